@@ -17,26 +17,29 @@ export function zoneOf(path: string): Zone {
   return SHELL.some((pattern) => pattern.test(path)) ? "shell" : "core";
 }
 
-/** Packages a package may import. They meet only in common. */
+/** Packages a package may import. Only the replay runs the code of manager and worker. */
 export const PACKAGE_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   common: ["common"],
   manager: ["manager", "common"],
   worker: ["worker", "common"],
-  cli: ["cli", "common", "dashboard"],
+  replay: ["replay", "manager", "worker", "common"],
+  cli: ["cli", "common", "dashboard", "replay"],
   dashboard: ["dashboard"],
 };
 
 /** The folders of each package, lowest layer first. A folder may not import a later one. */
 const FOLDERS: Readonly<Record<string, readonly string[]>> = {
-  common: words("io model wire host gossip relay bundle image dockerfile api trust compose system"),
+  common: words(
+    "io model wire host recording gossip relay bundle image dockerfile api trust compose system",
+  ),
   manager: words(
-    "raft store wal log-copies replication trust leader manager.ts bundles images api main.ts",
+    "raft store recording wal log-copies replication trust leader manager.ts bundles images api main.ts",
   ),
   worker: words(
     "upgrade dns logs engine dataplane discovery agent images builder bundles containers planes node main.ts",
   ),
   cli: words(
-    "api output server local build stack import commands library library.ts dashboard program.ts main.ts",
+    "api output server local build stack import commands library library.ts dashboard replay program.ts main.ts",
   ),
   dashboard: words("protocol.ts model experiments page"),
 };

@@ -357,6 +357,7 @@ function nodePorts(cluster: FakeCluster, bugs: unknown[]): ContainerPorts {
     }),
     volumes: new Volumes(VOLUMES, Date.now),
     gossip: () => ({}),
+    recorded: async () => ({ wall: 0, segments: [] }),
     audit: () => [],
     metricsText: () => Promise.resolve(""),
     defaults: { env: { PATH: process.env["PATH"] ?? "" }, directory: "/" },

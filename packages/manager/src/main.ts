@@ -27,6 +27,7 @@ import { lockDirectory } from "@skein/common/system/lock-file";
 import type { MetricsRegistry } from "@skein/common/system/metrics";
 import { createMetrics } from "@skein/common/system/metrics";
 import { readNodeFile } from "@skein/common/system/node-file";
+import { openRecording } from "@skein/common/system/node-recording";
 import { addProcessMetrics } from "@skein/common/system/process-metrics";
 import { dropStoreKey, readStoreKeys, writeStoreKey } from "@skein/common/system/store-key-file";
 import { systemClock, watchLoopLag } from "@skein/common/system/system-clock";
@@ -44,6 +45,7 @@ import { ClusterImages } from "./images/shell/cluster-images.ts";
 import { RESIGN_MS } from "./limits.ts";
 import { LogCopies } from "./log-copies/shell/log-copies.ts";
 import { Manager } from "./manager.ts";
+import { StoreTape } from "./recording/store-tape.ts";
 import type { Expulsion } from "./replication/member-messages.ts";
 import { EXPULSIONS } from "./replication/member-messages.ts";
 import { managerAddresses } from "./replication/redirect.ts";
@@ -82,6 +84,8 @@ async function main(): Promise<void> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const lock = lockDirectory(directory);
   if (!lock.ok) throw new ManagerStartError(lock.error.message);
+  const opened = openRecording(stateDir, "manager", adapters.log);
+  recording = opened && { ...opened, tape: new StoreTape({ ...opened, clock: adapters.clock }) };
   const manager = makeManager(adapters, await openMemberLog({ ...adapters, stateDir }));
   running = manager;
   keeper = await keepBundles(adapters, manager, join(directory, "bundles"));
@@ -108,6 +112,7 @@ let running: Manager | undefined;
 let office: TrustOffice | undefined;
 let clients: ClientListener | undefined;
 let logCopies: LogCopies | undefined;
+let recording: ApiBackend["recording"];
 const raft = new RaftWatch(() => Date.now());
 let keeper: Awaited<ReturnType<typeof keepBundles>> | undefined;
 
@@ -143,6 +148,7 @@ function openTrust(adapters: Adapters, manager: Manager): ApiBackend {
     ...base,
     trust,
     raft,
+    recording,
     leave: () => askWorker("leave"),
     goOnAlone: () => goOnAlone(stateDir),
     audit: new AuditTrail({ stateDir, log: adapters.log }),
@@ -211,7 +217,9 @@ function makeManager(adapters: Adapters, { member, opened }: MemberLog): Manager
     recovered,
     state,
     fatal: (reason) => stop(reason),
-    createRaft: raft.create,
+    recorder: recording?.recorder,
+    tape: recording?.tape,
+    createRaft: (options) => raft.create(options, recording?.recorder),
     soon: (what) => void setImmediate(what),
     roleChanged: (status) => {
       journal.setTerm(status.raft.term);

@@ -321,6 +321,7 @@ export class Manager {
       state,
       clock,
       compaction,
+      tape: this.#ports.tape,
       log,
       metrics,
       fatal,

@@ -47,6 +47,8 @@ export const ANSWERS = {
   "GET /skein/v1/gossip": gossipAnswerSchema,
   "GET /skein/v1/traffic": liveTrafficSchema,
   "GET /skein/v1/audit": skein.auditSchema,
+  "GET /skein/v1/recording": skein.nodeRecordingSchema,
+  "GET /skein/v1/recording/store": v.object({ history: v.exactOptional(v.string()) }),
   "GET /skein/v1/package": v.object({ sha256: v.string() }),
   "GET /skein/v1/explain/{name}": skein.explanationSchema,
   "POST /skein/v1/plan": skein.planSchema,

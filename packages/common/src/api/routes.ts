@@ -38,6 +38,8 @@ const TABLE = [
   ["GET", "/skein/v1/gossip", "skein-gossip", "any"],
   ["GET", "/skein/v1/traffic", "skein-traffic", "any"],
   ["GET", "/skein/v1/audit", "skein-audit", "any"],
+  ["GET", "/skein/v1/recording", "skein-recording", "any"],
+  ["GET", "/skein/v1/recording/store", "skein-store-recording", "any"],
   ["GET", "/skein/v1/package", "skein-package", "any"],
   ["GET", "/skein/v1/machines/{id}", "machine-inspect", "here"],
   ["POST", "/skein/v1/machines/{id}/upgrade", "machine-upgrade", "here"],

@@ -105,6 +105,14 @@ export const auditSchema = v.object({
 });
 export type AuditAnswer = Decoded<typeof auditSchema>;
 
+export const nodeRecordingSchema = v.object({
+  /** The node's wall time when the request arrived. */
+  wall: v.number(),
+  /** `data` is compressed with gzip, and written in base64. */
+  segments: v.array(v.object({ writtenAt: v.number(), data: v.string() })),
+});
+export type NodeRecording = Decoded<typeof nodeRecordingSchema>;
+
 export const networkAuditSchema = v.looseObject({
   networks: v.array(
     v.looseObject({

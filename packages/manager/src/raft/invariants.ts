@@ -1,13 +1,8 @@
 /**
- * Checks Raft's invariants after every step, for one member and for a cluster's whole history,
- * including crashes. Only tests and the simulator run these checks. A violation is a `BugError`.
+ * Checks Raft's invariants after every step, over a cluster's whole history, including crashes.
+ * Tests, the simulator and replays run these checks. A violation is a `BugError`.
  *
- * For one member:
- *   base <= snapshot <= applied <= commit <= last; applied entries are durable here; the log is
- *   contiguous and its terms ordered (L1); next > match, match <= last, the window bounded (P1,
- *   P2); a leader's commit index is backed by a quorum (A1).
- *
- * For a cluster:
+ * Besides those of one member (member-invariants.ts):
  *   election safety         one leader per term, for ever                                  (3.4)
  *   vote uniqueness         one vote per member and term, for ever                         (E1)
  *   authorship              an entry of term T first appears at the leader of T            (3.5)
@@ -20,10 +15,17 @@
  *   true disk               a member's disk holds the log up to its durable index          (L3)
  *   monotonicity            term, commit, applied never fall; nor the term over a restart  (S1, S2)
  */
-import { BugError, must } from "@skein/common/assert";
+import { must } from "@skein/common/assert";
 import type { LogIndex, RaftId, Term } from "@skein/common/ids";
 import { describeEntry, describeStatus } from "./describe.ts";
 import { toIndex } from "./log.ts";
+import {
+  checkLog,
+  checkPendingChanges,
+  checkRaftInvariants,
+  checkStatus,
+  hold,
+} from "./member-invariants.ts";
 import type { Entry, RaftEffect, RaftMessage, SnapshotMeta } from "./protocol.ts";
 import { quorumFloor } from "./quorum.ts";
 import type { Raft } from "./raft.ts";
@@ -39,15 +41,10 @@ export interface ClusterInvariants {
   released(from: RaftId, to: RaftId, message: RaftMessage): void;
   /** Call when a member starts or restarts from its disk. */
   started(raft: Raft): void;
+  /** Call for entries whose leader was not watched when it made them. */
+  assume(entries: readonly Entry[]): void;
   /** The highest index any member knows to be committed. */
   committed(): LogIndex;
-}
-
-export function checkRaftInvariants(raft: Raft): void {
-  const status = raft.status();
-  const log = raft.log();
-  checkStatus(status);
-  checkLog(status, log, log.baseIndex);
 }
 
 export function createClusterInvariants(durablyHolds: DurablyHolds): ClusterInvariants {
@@ -65,6 +62,12 @@ export function createClusterInvariants(durablyHolds: DurablyHolds): ClusterInva
     stepped: (raft, effects) => stepped(history, raft, effects),
     released: (from, to, message) => released(history, { from, to, message }),
     started: (raft) => started(history, raft),
+    assume: (entries) => {
+      for (const entry of entries) {
+        const key = keyOf(entry.index, entry.term);
+        if (!history.entries.has(key)) history.entries.set(key, { entry, prevTerm: undefined });
+      }
+    },
     committed: () => history.committedTo,
   };
 }
@@ -92,75 +95,6 @@ interface History {
   /** The highest term in which each member sent a vote message. It must survive a restart. */
   readonly termsShown: Map<RaftId, Term>;
   committedTo: LogIndex;
-}
-
-function checkStatus(status: RaftStatus): void {
-  checkCursors(status);
-  checkLeader(status);
-}
-
-function checkCursors(status: RaftStatus): void {
-  const text = (): string => describeStatus(status);
-  hold(status.baseIndex <= status.snapshotIndex, () => `base > snapshot: ${text()}`);
-  hold(status.snapshotIndex <= status.applied, () => `snapshot > applied: ${text()}`);
-  hold(status.applied <= status.commit, () => `applied > commit: ${text()}`);
-  hold(status.commit <= status.lastIndex, () => `commit > last: ${text()}`);
-  hold(status.durableIndex <= status.lastIndex, () => `durable > last: ${text()}`);
-  const safe = status.applied <= status.durableIndex || status.applied === status.snapshotIndex;
-  hold(safe, () => `applied what is not durable: ${text()}`);
-  hold(status.lastTerm <= status.term, () => `an entry of a later term: ${text()}`);
-}
-
-/** Checks L1 from entry `from` on. Earlier entries were checked when they were appended. */
-function checkLog(status: RaftStatus, log: RaftLogView, from: LogIndex | undefined): void {
-  if (from === undefined) return;
-  const first = Math.max(0, from - log.baseIndex - 1);
-  let index: number = log.baseIndex + first;
-  let term: number = log.entries[first - 1]?.term ?? log.baseTerm;
-  for (let at = first; at < log.entries.length; at += 1) {
-    const entry = must(log.entries[at], "an entry of the log");
-    hold(entry.index === index + 1, () => `a gap at ${describeEntry(entry)} of ${status.id}`);
-    hold(entry.term >= term, () => `terms fall at ${describeEntry(entry)} of ${status.id}`);
-    index = entry.index;
-    term = entry.term;
-  }
-}
-
-/** M3: once a leader's no-op has committed, its log has at most one uncommitted configuration. */
-function checkPendingChanges(status: RaftStatus, log: RaftLogView): void {
-  const { leading } = status;
-  if (leading === undefined || status.commit < leading.noopIndex) return;
-  let open = 0;
-  for (let index: number = status.commit + 1; index <= status.lastIndex; index += 1) {
-    if (log.entries[index - log.baseIndex - 1]?.kind === "config") open += 1;
-  }
-  hold(open <= 1, () => `${open} open changes: ${describeStatus(status)}`);
-}
-
-function checkLeader(status: RaftStatus): void {
-  const { leading } = status;
-  if (leading === undefined) return;
-  const text = (): string => describeStatus(status);
-  hold(status.leader === status.id, () => `a leader that follows another: ${text()}`);
-  hold(
-    leading.uncommittedBytes >= 0,
-    () => `uncommitted bytes ${leading.uncommittedBytes}: ${text()}`,
-  );
-  for (const peer of leading.peers) {
-    hold(peer.next > peer.match, () => `next <= match: ${text()}`);
-    hold(peer.match <= status.lastIndex, () => `match > last: ${text()}`);
-  }
-  const match = new Map(leading.peers.map((peer) => [peer.id, peer.match]));
-  const backed = quorumFloor(status.configuration, (id) =>
-    id === status.id ? status.durableIndex : (match.get(id) ?? 0),
-  );
-  // Until the no-op commits, the commit index comes from an earlier leader. Until the latest
-  // configuration commits, the commit index was decided under an earlier configuration.
-  const own = status.commit >= leading.noopIndex && status.commit >= status.configurationIndex;
-  hold(
-    !own || backed >= status.commit,
-    () => `commit ${status.commit} backed to ${backed}: ${text()}`,
-  );
 }
 
 function stepped(history: History, raft: Raft, effects: readonly RaftEffect[]): void {
@@ -387,9 +321,4 @@ function keyOf(index: LogIndex, term: Term): string {
 function sameContent(a: Entry, b: Entry): boolean {
   if (a.kind !== b.kind || a.data.length !== b.data.length) return false;
   return a.data.every((byte, at) => byte === b.data[at]);
-}
-
-/** Builds the message only on failure, because the checks run after every step. */
-function hold(condition: boolean, text: () => string): asserts condition {
-  if (!condition) throw new BugError(text());
 }

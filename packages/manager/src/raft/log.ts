@@ -21,6 +21,13 @@ interface Write {
   last: LogIndex;
 }
 
+/** How much of the log is on its way to the disk. A recording keeps it beside the entries. */
+export interface LogWrites {
+  readonly durable: LogIndex;
+  readonly unsavedFrom: LogIndex | undefined;
+  readonly inFlight: readonly Write[];
+}
+
 export interface BatchLimits {
   readonly bytesMax: number;
   readonly entriesMax: number;
@@ -188,6 +195,18 @@ export class RaftLog {
     }
     this.#writes.splice(0, done);
     assert(this.#durable <= this.last, () => `durable ${this.#durable} > last ${this.last}`);
+  }
+
+  writes(): LogWrites {
+    const inFlight = this.#writes.map((write) => ({ ...write }));
+    return { durable: this.#durable, unsavedFrom: this.#unsavedFrom, inFlight };
+  }
+
+  /** Takes up the writes of a recorded log. */
+  resume({ durable, unsavedFrom, inFlight }: LogWrites): void {
+    this.#durable = durable;
+    this.#unsavedFrom = unsavedFrom;
+    this.#writes = inFlight.map((write) => ({ ...write }));
   }
 
   #push(entry: Entry): void {

@@ -85,17 +85,28 @@ export interface CreateRaftOptions {
 
 /** Creates a member from recovered state. Submit a `wake` to get its role and configuration. */
 export function createRaft(options: CreateRaftOptions): Raft {
-  const { limits, ...rest } = options;
-  return new RaftMachine(createState({ ...rest, limits: raftLimits(limits ?? {}) }));
+  return new RaftMachine(startingParts(options));
 }
 
-class RaftMachine implements Raft {
-  readonly #state: RaftState;
-  readonly #told: Announced = { role: undefined, configuration: undefined };
+/** Everything that a member holds. Only a recording may read it from outside. */
+export interface RaftParts {
+  readonly state: RaftState;
+  readonly told: Announced;
+}
 
-  constructor(state: RaftState) {
-    this.#state = state;
-    startElectionClock(state);
+export function startingParts({ limits, ...rest }: CreateRaftOptions): RaftParts {
+  const state = createState({ ...rest, limits: raftLimits(limits ?? {}) });
+  startElectionClock(state);
+  return { state, told: { role: undefined, configuration: undefined } };
+}
+
+export class RaftMachine implements Raft {
+  readonly parts: RaftParts;
+  readonly #state: RaftState;
+
+  constructor(parts: RaftParts) {
+    this.parts = parts;
+    this.#state = parts.state;
   }
 
   step(now: Instant, input: RaftInput | Wake): readonly RaftEffect[] {
@@ -105,7 +116,7 @@ class RaftMachine implements Raft {
     state.started = true;
     dispatch(state, input);
     settle(state);
-    return takeEffects(state, this.#told);
+    return takeEffects(state, this.parts.told);
   }
 
   wakeAt(): Instant | undefined {

@@ -6,10 +6,12 @@ import type { Metrics } from "@skein/common/io/metrics";
 import type { Accept, LinkPath, Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import type { Recorder } from "@skein/common/recording/recorder";
 import type { ToWorker } from "@skein/common/wire/dispatch-messages";
 import type { RaftRecovered } from "../raft/protocol.ts";
 import type { CreateRaftOptions, Raft } from "../raft/raft.ts";
 import type { RaftStatus } from "../raft/status.ts";
+import type { StoreTape } from "../recording/store-tape.ts";
 import type { OpenSecret } from "../store/open-secret.ts";
 import type { RaftStorage } from "../wal/raft-storage.ts";
 import type { Expulsion } from "./member-messages.ts";
@@ -51,6 +53,9 @@ export interface ManagerDependencies {
   readonly snapshotChunkBytes?: number;
   /** Creates the Raft machine. The simulator's version checks invariants after every step. */
   createRaft?(options: CreateRaftOptions): Raft;
+  /** Both are absent if nothing is recorded. */
+  readonly recorder?: Recorder | undefined;
+  readonly tape?: StoreTape | undefined;
   /** Decrypts secrets for the nodes that need them. Absent in simulations, which have none. */
   readonly openSecret?: OpenSecret;
   /** Paths that only the real process serves, such as `/api`. */

@@ -12,6 +12,7 @@ import type { Result } from "@skein/common/result";
 import { decode } from "@skein/common/wire/codec";
 import type { Configuration, Entry, SnapshotMeta } from "../raft/protocol.ts";
 import { configurationSchema } from "../raft/protocol.ts";
+import type { StoreTape } from "../recording/store-tape.ts";
 import type { Accepted, Refusal } from "../store/command.ts";
 import { COMMAND_VERSION } from "../store/command-version.ts";
 import { encodeInSteps } from "../store/snapshot.ts";
@@ -42,6 +43,7 @@ export interface StateMachineOptions {
   readonly compaction: Compaction | undefined;
   readonly log: Log;
   readonly metrics: Metrics;
+  readonly tape?: StoreTape | undefined;
   fatal(reason: string): void;
   /** Called after every entry of any kind. */
   entryApplied(index: LogIndex): void;
@@ -74,7 +76,8 @@ export class StateMachine {
     this.#appliedTerm = options.snapshot.term;
     this.#configuration = options.snapshot.configuration;
     this.#snapshotIndex = options.snapshot.index;
-    if (options.state !== undefined) this.replace(options.snapshot, options.state);
+    if (options.state === undefined) options.tape?.restart(this.store);
+    else this.replace(options.snapshot, options.state);
   }
 
   /** Index of the last applied entry of any kind. */
@@ -116,6 +119,7 @@ export class StateMachine {
     this.#snapshotIndex = meta.index;
     this.#snapshotBytes = state.length;
     this.#logBytes = 0;
+    this.#options.tape?.restart(this.store);
     this.#options.replaced();
   }
 
@@ -128,6 +132,7 @@ export class StateMachine {
       return;
     }
     const result = this.store.applyEntry(entry.index, entry.data);
+    this.#options.tape?.applied(entry);
     if (!result.ok && result.error.code === "bug") {
       this.#options.metrics.count("skein_apply_bugs_total");
       this.#options.log.write("error", "apply met a bug", { reason: result.error.message });

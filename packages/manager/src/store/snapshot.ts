@@ -10,6 +10,7 @@
  *       snapshot was taken, and rows never change.
  */
 
+import { must } from "@skein/common/assert";
 import type { Bundle } from "@skein/common/model/bundle";
 import { bundleSchema } from "@skein/common/model/bundle";
 import type { Cluster } from "@skein/common/model/cluster";
@@ -166,6 +167,12 @@ export function decodeSnapshot(bytes: Uint8Array): Result<readonly Part[], Decod
     parts.push(part.value);
   }
   return checkParts(parts);
+}
+
+/** Replaces the part in one slice of `snapshotSlices`, which must not be empty. */
+export function mapSlice(slice: Uint8Array, replace: (part: Part) => Part): Uint8Array {
+  const part = decode(partSchema, slice.subarray(LENGTH_BYTES));
+  return frame(replace(must(part.ok ? part.value : undefined, "the part of a slice")));
 }
 
 function checkParts(parts: Part[]): Result<readonly Part[], DecodeError> {

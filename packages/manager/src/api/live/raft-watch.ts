@@ -3,10 +3,10 @@
  * role changes, which are too brief to catch by polling.
  */
 import type { LiveEvent } from "@skein/common/api/live";
-import type { Wake } from "@skein/common/host/machine";
-import type { RaftEffect, RaftInput } from "../../raft/protocol.ts";
+import type { Recorder } from "@skein/common/recording/recorder";
 import type { CreateRaftOptions, Raft } from "../../raft/raft.ts";
 import { createRaft } from "../../raft/raft.ts";
+import { createRecordedRaft, isRoutineStep } from "../../recording/raft-recording.ts";
 import { LIVE_EVENTS_MAX } from "./limits.ts";
 import { raftEventOf } from "./raft-row.ts";
 
@@ -22,8 +22,9 @@ export class RaftWatch {
   }
 
   /** Creates the Raft instance and observes its steps. Pass it as `ManagerPorts.createRaft`. */
-  readonly create = (options: CreateRaftOptions): Raft => {
-    const raft = createRaft(options);
+  readonly create = (options: CreateRaftOptions, recorder?: Recorder): Raft => {
+    const raft =
+      recorder === undefined ? createRaft(options) : createRecordedRaft(recorder, options);
     this.#raft = raft;
     const addresses = () => raft.status().configuration.addresses;
     return {
@@ -33,7 +34,7 @@ export class RaftWatch {
           const event = raftEventOf(effect, this.#wall, addresses);
           if (event !== undefined) this.#keep(event);
         }
-        if (this.#watchers.size > 0 && !isRoutine(input, effects)) {
+        if (this.#watchers.size > 0 && !isRoutineStep(input, effects)) {
           for (const changed of this.#watchers) changed();
         }
         return effects;
@@ -70,12 +71,4 @@ export class RaftWatch {
     this.#count += 1;
     if (this.#events.length > LIVE_EVENTS_MAX) this.#events.shift();
   }
-}
-
-/** Whether the step was a timer or heartbeat that only sent messages, and so changed no status. */
-function isRoutine(input: RaftInput | Wake, effects: readonly RaftEffect[]): boolean {
-  const isBeat =
-    input.kind === "wake" ||
-    (input.kind === "receive" && input.message.kind.startsWith("heartbeat"));
-  return isBeat && effects.every(({ kind }) => kind === "send");
 }

@@ -6,10 +6,12 @@ import type { LinkReceiver } from "@skein/common/io/network";
 import type { Result } from "@skein/common/result";
 import type { AuditTrail } from "@skein/common/system/audit-trail";
 import type { ImageStore } from "@skein/common/system/image/image-store";
+import type { ProcessRecording } from "@skein/common/system/node-recording";
 import type { StoreTime } from "@skein/common/time";
 import type { LogMessage, LogRequest } from "@skein/common/wire/log-messages";
 import type { BundleOffice } from "../../bundles/shell/bundle-keeper.ts";
 import type { LogCopies } from "../../log-copies/shell/log-copies.ts";
+import type { StoreTape } from "../../recording/store-tape.ts";
 import type { RequestFailure } from "../../replication/outcome.ts";
 import type { ReplicationAccess } from "../../replication/shell/access.ts";
 import type { Accepted, Refusal } from "../../store/command.ts";
@@ -61,6 +63,8 @@ export interface ApiBackend extends ReplicationAccess {
   changes(): readonly Change[];
   /** Raft's status and events, for the live stream. Absent in a simulation. */
   readonly raft?: RaftWatch;
+  /** Absent if nothing is recorded. */
+  readonly recording?: (ProcessRecording & { readonly tape: StoreTape }) | undefined;
   /** Every change of the store from now on (`Store.onChange`): the source of `/events`. */
   watch(onChange: (changes: readonly Change[]) => void): { cancel(): void };
 }

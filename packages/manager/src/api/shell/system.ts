@@ -18,6 +18,7 @@ import { bundleDigest } from "./bundles.ts";
 import { gossip } from "./gossip.ts";
 import type { ApiHandler } from "./handler.ts";
 import { imageDigest } from "./images.ts";
+import { recording, storeRecording } from "./recording.ts";
 import { failure, json } from "./reply.ts";
 import { usualPlace } from "./service-defaults.ts";
 import { traffic } from "./traffic.ts";
@@ -115,6 +116,8 @@ export const SYSTEM_HANDLERS = {
   distribution,
   "skein-status": status,
   "skein-gossip": gossip,
+  "skein-recording": recording,
+  "skein-store-recording": storeRecording,
   "skein-traffic": traffic,
 } as const;
 

@@ -10,7 +10,7 @@ import { logIndex, raftId, term } from "@skein/common/ids";
 import type { Random } from "@skein/common/io/random";
 import type { Instant } from "@skein/common/time";
 import { instant, later } from "@skein/common/time";
-import { checkRaftInvariants } from "../invariants.ts";
+import { checkRaftInvariants } from "../member-invariants.ts";
 import type {
   Configuration,
   Entry,

@@ -73,6 +73,7 @@ describe("the Engine API of a worker node", () => {
       volumes: new Volumes(join(directory, "volumes"), Date.now),
       gossip: () => ({}),
       audit: () => [],
+      recorded: async () => ({ wall: 0, segments: [] }),
       metricsText: () => Promise.resolve(""),
       defaults: { env: {} },
       log,

@@ -7,6 +7,7 @@ import type { ContainerFacts } from "@skein/common/api/container";
 import type { SingleFacts } from "@skein/common/api/container-single";
 import type { MachineFacts } from "@skein/common/api/machine-facts";
 import type { Match } from "@skein/common/api/match-route";
+import type { NodeRecording } from "@skein/common/api/skein-answers";
 import type { TaskId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
@@ -39,6 +40,8 @@ export interface ContainerPorts {
   readonly gossip: () => object;
   /** Describes this node's machine. Absent outside a cluster. */
   readonly machine?: () => MachineFacts;
+  /** What this node's processes recorded in the last `lastMs`. */
+  readonly recorded: (lastMs: number) => Promise<NodeRecording>;
   /** The newest lines of this node's audit trail. */
   readonly audit: (lines: number) => readonly object[];
   /** Every metric of this node's worker, the data plane's included. */

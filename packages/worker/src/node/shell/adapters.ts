@@ -15,6 +15,8 @@ import type { JsonLog } from "@skein/common/system/json-log";
 import { jsonLog } from "@skein/common/system/json-log";
 import type { MetricsRegistry } from "@skein/common/system/metrics";
 import { createMetrics } from "@skein/common/system/metrics";
+import type { ProcessRecording } from "@skein/common/system/node-recording";
+import { openRecording } from "@skein/common/system/node-recording";
 import { ownUsers } from "@skein/common/system/own-users";
 import { addProcessMetrics } from "@skein/common/system/process-metrics";
 import { systemClock, watchLoopLag } from "@skein/common/system/system-clock";
@@ -53,6 +55,7 @@ export interface Adapters {
   readonly clock: ReturnType<typeof systemClock>;
   readonly log: JsonLog;
   readonly metrics: MetricsRegistry;
+  readonly recording: ProcessRecording | undefined;
   readonly network: TlsNetwork;
   readonly engine: ProcessEngine;
   /** The program that starts the tasks of an engine (engine/shell/spawner-program.ts). */
@@ -120,6 +123,7 @@ export function makeAdapters(options: AdapterOptions): Adapters {
     clock,
     log: journal,
     metrics,
+    recording: openRecording(directory, "worker", journal),
     ...{ network, bundles, images },
     builder: new Builder({ images, stateDir: directory, entry, log: journal }),
     engine: createProcessEngine({

@@ -4,6 +4,7 @@ import type { Accept } from "@skein/common/io/network";
 import { AuditTrail, readAudit } from "@skein/common/system/audit-trail";
 import { createFileDisk } from "@skein/common/system/file-disk";
 import { joinMetricsTexts } from "@skein/common/system/metrics";
+import { answerRecording } from "@skein/common/system/node-recording";
 import { systemRandom } from "@skein/common/system/system-random";
 import type { TrustNotice } from "@skein/common/wire/dispatch-messages";
 import type { Worker } from "../../agent/worker.ts";
@@ -57,6 +58,7 @@ export async function assembleNode(host: WorkerProcess, adapters: Adapters): Pro
     singles,
     gossip: () => worker.gossip(),
     machine: () => readMachineFacts(adapters, stateDir, worker.facts().connected),
+    recorded: (lastMs) => answerRecording(stateDir, adapters.recording, lastMs),
     audit: (lines) => readAudit(stateDir, lines),
     metricsText: () => metricsText(adapters, worker),
     defaults,

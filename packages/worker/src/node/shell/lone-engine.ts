@@ -9,6 +9,7 @@ import { noMetrics } from "@skein/common/io/metrics";
 import { readAudit } from "@skein/common/system/audit-trail";
 import { bundleDirectory } from "@skein/common/system/bundle/place";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { answerRecording } from "@skein/common/system/node-recording";
 import { systemClock } from "@skein/common/system/system-clock";
 import { forgetTaskMemory } from "@skein/common/system/task-memory";
 import { Builder } from "../../builder/shell/builder.ts";
@@ -121,6 +122,7 @@ async function openParts({ home, entry, log, bug }: Options): Promise<Parts> {
     singles,
     noOverlay: NOT_IN_SWARM,
     gossip: () => ({}),
+    recorded: (lastMs) => answerRecording(stateDir, undefined, lastMs),
     audit: (lines) => readAudit(stateDir, lines),
     metricsText: () => Promise.resolve(""),
     defaults,

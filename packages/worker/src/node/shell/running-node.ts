@@ -78,6 +78,7 @@ export async function endParts(
   for (const close of node.closers) close();
   reach.close();
   worker.close();
+  await adapters.recording?.close();
   await singles.close();
   await adapters.plane?.close(keep);
   adapters.engine.close();

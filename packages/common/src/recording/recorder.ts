@@ -1,0 +1,266 @@
+/**
+ * Records what a process's machines are told, so that a replay can run them again
+ * (docs/design/recording.md). A step only adds to a list. A timer encodes the list and hands it to
+ * the ring, which never makes anybody wait.
+ *
+ * Invariants:
+ *   R1. Recording changes no step: a machine gets the same inputs and draws, and its effects are
+ *       returned as they are. A fault while recording ends the recording and nothing else.
+ *   R2. A machine's steps are numbered, and each segment has its state before its first step there.
+ *       So a reader notices every gap, and can go on after it.
+ */
+import type { Machine, Wake } from "../host/machine.ts";
+import type { Clock, Timer } from "../io/clock.ts";
+import type { Random } from "../io/random.ts";
+import type { Instant } from "../time.ts";
+import { untilTickMs } from "../time.ts";
+import {
+  RECORDING_FLUSH_MS,
+  RECORDING_ROUTINE_FLUSH_MS,
+  RING_SEGMENT_BYTES,
+  RING_SEGMENT_MS,
+} from "./limits.ts";
+import type { Redactor } from "./redact.ts";
+import type { RecordedStep, SegmentFrame } from "./segment.ts";
+import { encodeSegmentFrame, RECORDING_FORMAT } from "./segment.ts";
+
+/** Where segments go. Neither call waits or throws. A ring drops what it cannot write. */
+export interface SegmentSink {
+  begin(): void;
+  write(frame: Uint8Array): void;
+}
+
+/** How one kind of machine is recorded. */
+export interface Recordable<Subject, Input, Effect> {
+  readonly name: string;
+  /** The state as plain data, or undefined if it is too large. */
+  save(machine: Subject, redactor: Redactor): unknown;
+  /** What is written for an input. It is called later, so the input must not change. */
+  input(input: Input | Wake, redactor: Redactor): unknown;
+  /** A few numbers that sum up a step. A replay must arrive at the same. */
+  outcome(machine: Subject, effects: readonly Effect[]): readonly number[];
+  /** True for the steps of an idle cluster, which need not reach the disk soon. */
+  isRoutine(input: Input | Wake, effects: readonly Effect[]): boolean;
+}
+
+export interface RecorderPorts {
+  readonly clock: Clock;
+  readonly ring: SegmentSink;
+  readonly redactor: Redactor;
+  readonly version: string;
+  readonly run: string;
+  failed(error: unknown): void;
+}
+
+/** What a track needs from its recorder. */
+interface TrackOwner {
+  readonly redactor: Redactor;
+  opened(track: OpenTrack): void;
+  stepped(now: Instant, isRoutine: boolean): void;
+  closed(track: OpenTrack): void;
+}
+
+interface OpenTrack {
+  stateFrame(at: Instant): SegmentFrame;
+  takeSteps(): SegmentFrame | undefined;
+  mute(): void;
+}
+
+export class Recorder {
+  readonly #ports: RecorderPorts;
+  readonly #open = new Set<OpenTrack>();
+  #tracks = 0;
+  #segmentAt = Number.NEGATIVE_INFINITY;
+  #segmentBytes = 0;
+  #timer: Timer | undefined;
+  #timerAt = Number.POSITIVE_INFINITY;
+  #isOver = false;
+
+  constructor(ports: RecorderPorts) {
+    this.#ports = ports;
+  }
+
+  track<Subject extends Machine<Input, Effect>, Input, Effect>(
+    kind: Recordable<Subject, Input, Effect>,
+  ): Track<Subject, Input, Effect> {
+    this.#tracks += 1;
+    return new Track(this.#tracks, kind, {
+      redactor: this.#ports.redactor,
+      opened: (track) => this.#opened(track),
+      stepped: (now, isRoutine) => this.#stepped(now, isRoutine),
+      closed: (track) => this.#guarded(() => this.#closed(track)),
+    });
+  }
+
+  /** Hands all steps to the ring. */
+  flush(): void {
+    this.#timer?.cancel();
+    this.#timerAt = Number.POSITIVE_INFINITY;
+    this.#guarded(() => {
+      for (const track of this.#open) this.#write(track.takeSteps());
+    });
+  }
+
+  /** Writes the last steps. The machines may run on, unrecorded. */
+  close(): void {
+    this.flush();
+    this.#end();
+  }
+
+  #end(): void {
+    this.#isOver = true;
+    for (const track of this.#open) track.mute();
+  }
+
+  #opened(track: OpenTrack): void {
+    if (this.#isOver) return track.mute();
+    this.#open.add(track);
+    if (this.#isSegmentOver()) this.#turn();
+    else this.#guarded(() => this.#write(track.stateFrame(this.#ports.clock.now())));
+  }
+
+  #closed(track: OpenTrack): void {
+    if (this.#open.delete(track)) this.#write(track.takeSteps());
+    track.mute();
+  }
+
+  #stepped(now: Instant, isRoutine: boolean): void {
+    if (this.#isOver || (isRoutine && this.#timerAt !== Number.POSITIVE_INFINITY)) return;
+    const delayMs = isRoutine ? untilTickMs(now, RECORDING_ROUTINE_FLUSH_MS) : RECORDING_FLUSH_MS;
+    if (now + delayMs >= this.#timerAt) return;
+    this.#timer?.cancel();
+    this.#timerAt = now + delayMs;
+    this.#timer = this.#ports.clock.after(delayMs, () => this.#turn());
+  }
+
+  #isSegmentOver(): boolean {
+    const isOld = this.#ports.clock.now() - this.#segmentAt >= RING_SEGMENT_MS;
+    return isOld || this.#segmentBytes >= RING_SEGMENT_BYTES;
+  }
+
+  /** Writes the steps, and begins the next segment if this one is over (R2). */
+  #turn(): void {
+    this.flush();
+    if (!this.#isSegmentOver()) return;
+    const { clock, ring, version, run } = this.#ports;
+    const now = clock.now();
+    this.#guarded(() => {
+      ring.begin();
+      const offsetMs = clock.wall() - now;
+      this.#write({ kind: "head", format: RECORDING_FORMAT, version, run, offsetMs });
+      for (const track of this.#open) this.#write(track.stateFrame(now));
+    });
+    this.#segmentAt = now;
+    // States do not count, or a large one would end every segment at once.
+    this.#segmentBytes = 0;
+  }
+
+  #write(frame: SegmentFrame | undefined): void {
+    if (frame === undefined) return;
+    const bytes = encodeSegmentFrame(frame);
+    this.#segmentBytes += bytes.length;
+    this.#ports.ring.write(bytes);
+  }
+
+  /** R1 */
+  #guarded(work: () => void): void {
+    if (this.#isOver) return;
+    try {
+      work();
+    } catch (error) {
+      this.#end();
+      this.#ports.failed(error);
+    }
+  }
+}
+
+type PendingStep<Input> = [Instant, Input | Wake, unknown[], readonly number[]];
+const THREW: readonly number[] = [];
+
+/** The recording of one machine, from its creation to `close`. */
+export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
+  readonly #number: number;
+  readonly #kind: Recordable<Subject, Input, Effect>;
+  readonly #owner: TrackOwner;
+  #open: OpenTrack | undefined;
+  /** False while the machine's state is not in the segment. Its steps would be of no use. */
+  #isOn = false;
+  #count = 0;
+  #pending: PendingStep<Input>[] = [];
+  #stepping: PendingStep<Input> | undefined;
+
+  constructor(number: number, kind: Recordable<Subject, Input, Effect>, owner: TrackOwner) {
+    this.#number = number;
+    this.#kind = kind;
+    this.#owner = owner;
+  }
+
+  /** Notes a value that the machine reads from outside during a step, and returns it. */
+  drawn<Value>(value: Value): Value {
+    this.#stepping?.[2].push(value);
+    return value;
+  }
+
+  /** Returns a source whose draws are noted. */
+  random(source: Random): Random {
+    return { below: (bound) => this.drawn(source.below(bound)), id: () => this.drawn(source.id()) };
+  }
+
+  /** Saves the machine's state. Returns the machine that the driver must run in its place. */
+  record(machine: Subject): Machine<Input, Effect> {
+    this.#open = {
+      stateFrame: (at) => this.#stateFrame(machine, at),
+      takeSteps: () => this.#takeSteps(),
+      mute: () => {
+        this.#isOn = false;
+        this.#pending = [];
+      },
+    };
+    this.#owner.opened(this.#open);
+    return {
+      step: (now, input) => this.#step(machine, now, input),
+      wakeAt: () => machine.wakeAt(),
+    };
+  }
+
+  close(): void {
+    if (this.#open !== undefined) this.#owner.closed(this.#open);
+  }
+
+  #step(machine: Subject, now: Instant, input: Input | Wake): readonly Effect[] {
+    this.#count += 1;
+    // The step is noted first, so that one that throws is in the recording too.
+    const step: PendingStep<Input> = [now, input, [], THREW];
+    if (this.#isOn) this.#pending.push(step);
+    let isRoutine = !this.#isOn;
+    this.#stepping = this.#isOn ? step : undefined;
+    try {
+      const effects = machine.step(now, input);
+      step[3] = this.#kind.outcome(machine, effects);
+      isRoutine ||= this.#kind.isRoutine(input, effects);
+      return effects;
+    } finally {
+      this.#stepping = undefined;
+      this.#owner.stepped(now, isRoutine);
+    }
+  }
+
+  #stateFrame(machine: Subject, at: Instant): SegmentFrame {
+    const state = this.#kind.save(machine, this.#owner.redactor);
+    this.#isOn = state !== undefined;
+    const lack = this.#isOn ? {} : { lack: "its state is too large" };
+    const which = { track: this.#number, machine: this.#kind.name };
+    return { kind: "state", ...which, at, steps: this.#count, state, ...lack };
+  }
+
+  #takeSteps(): SegmentFrame | undefined {
+    if (this.#pending.length === 0) return undefined;
+    const { redactor } = this.#owner;
+    const steps = this.#pending.map(([at, input, draws, outcome]): RecordedStep => {
+      const hidden = draws.length === 0 ? draws : redactor.copy(draws);
+      return [at, this.#kind.input(input, redactor), hidden, outcome];
+    });
+    this.#pending = [];
+    return { kind: "steps", track: this.#number, first: this.#count - steps.length, steps };
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Replaces secrets and users' payloads with digests, so that a recording can be passed on. Equal
+ * values get equal digests, and the machines decide as they did with the real values.
+ *
+ * Names, ids, addresses, paths and states stay readable. A test walks the schemas, and fails for a
+ * field of free text that is neither hidden here nor known to be harmless.
+ */
+
+/** A keyed hash in hexadecimal digits. The key is never saved, so no password can be guessed. */
+export type KeyedDigest = (value: string | Uint8Array) => string;
+
+/** Fields that hold a text or a list of texts. Errors and reasons may quote a program's output. */
+export const HIDDEN_TEXTS: ReadonlySet<string> = new Set([
+  "args",
+  "authorities",
+  "command",
+  "compose",
+  "crossPem",
+  "engine",
+  "error",
+  "note",
+  "reason",
+  "rootPem",
+  "roots",
+  "signer",
+  "test",
+  "unlockKey",
+  "warning",
+]);
+/** Fields that hold named values. The names stay. */
+export const HIDDEN_VALUES: ReadonlySet<string> = new Set([
+  "env",
+  "labels",
+  "nodeLabels",
+  "options",
+]);
+/** These labels are settings that the machines read. */
+const SETTING = /^(skein|com\.docker\.stack)\./;
+
+export class Redactor {
+  readonly #digest: KeyedDigest;
+  /** Tasks share their service's spec, which may be a megabyte long. It is hashed once. */
+  readonly #known = new WeakMap<object, unknown>();
+
+  constructor(digest: KeyedDigest) {
+    this.#digest = digest;
+  }
+
+  /** Returns a copy of plain data, of the same type. Every byte array is hidden. */
+  copy<Value>(value: Value): Value {
+    // The cast holds, because a digest has the type of the value that it stands for.
+    return this.#copy(value) as Value;
+  }
+
+  /** Returns what stands for a field's value. That is the value itself if nothing is hidden. */
+  field(key: string, value: unknown): unknown {
+    if (value instanceof Uint8Array) return this.#once(value, () => this.#bytes(value));
+    if (typeof value === "string") return HIDDEN_TEXTS.has(key) ? this.#text(value) : value;
+    if (typeof value !== "object" || value === null) return value;
+    if (HIDDEN_VALUES.has(key)) return this.#once(value, () => this.#values(value));
+    if (!HIDDEN_TEXTS.has(key) || !isTexts(value)) return value;
+    return this.#once(value, () => value.map((item) => this.#text(item)));
+  }
+
+  #copy(value: unknown): unknown {
+    if (typeof value !== "object" || value === null) return value;
+    if (value instanceof Uint8Array) return this.field("", value);
+    if (Array.isArray(value)) return value.map((item) => this.#copy(item));
+    const fields = Object.entries(value).map(([key, item]) => {
+      const hidden = this.field(key, item);
+      return [key, hidden === item ? this.#copy(item) : hidden];
+    });
+    return Object.fromEntries(fields);
+  }
+
+  /** Takes a list of `NAME=value`, or a map. Returns any other object as it is. */
+  #values(values: object): unknown {
+    if (isTexts(values)) {
+      return values.map((item) => {
+        const at = item.indexOf("=") + 1;
+        return item.slice(0, at) + this.#text(item.slice(at));
+      });
+    }
+    const entries = Object.entries(values);
+    if (values instanceof Map || !entries.every(([, item]) => typeof item === "string")) {
+      return values;
+    }
+    return Object.fromEntries(
+      entries.map(([name, item]) => [name, SETTING.test(name) ? item : this.#text(item)]),
+    );
+  }
+
+  #text(text: string): string {
+    return text === "" ? text : `#${this.#digest(text)}`;
+  }
+
+  #bytes(bytes: Uint8Array): Uint8Array {
+    return Buffer.from(this.#digest(bytes));
+  }
+
+  #once(value: object, hide: () => unknown): unknown {
+    const hidden = this.#known.get(value) ?? hide();
+    this.#known.set(value, hidden);
+    return hidden;
+  }
+}
+
+function isTexts(value: object): value is readonly string[] {
+  return Array.isArray(value) && value.every((item) => typeof item === "string");
+}

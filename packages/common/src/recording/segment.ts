@@ -1,0 +1,88 @@
+/**
+ * The format of a ring's files. A segment is a sequence of frames, each a length (4 bytes, big
+ * endian) and msgpack. It starts with a head and the state of every machine, so it can be replayed
+ * without the segments before it.
+ */
+import { Packr } from "msgpackr";
+import * as v from "valibot";
+import type { Result } from "../result.ts";
+import { fail, ok } from "../result.ts";
+import type { Decoded } from "../schema.ts";
+import { count, decodeWith, shortText, variant } from "../schema.ts";
+
+export const RECORDING_FORMAT = 1;
+const LENGTH_BYTES = 4;
+
+/** Steps repeat a few shapes. With records, a frame names each shape's keys once. */
+const packr = new Packr({ useRecords: true, copyBuffers: true });
+
+const headSchema = v.object({
+  kind: v.literal("head"),
+  format: count,
+  version: shortText,
+  /** Names one life of a process. Track numbers are unique within it. */
+  run: shortText,
+  /** Wall time minus monotonic time. */
+  offsetMs: v.number(),
+});
+export type SegmentHead = Decoded<typeof headSchema>;
+
+/** The time, the input, the values drawn, and the outcome. A step that threw has no outcome. */
+const stepSchema = v.tuple([count, v.unknown(), v.array(v.unknown()), v.array(v.number())]);
+export type RecordedStep = Decoded<typeof stepSchema>;
+
+const frameSchema = variant("kind", [
+  headSchema,
+  v.object({
+    kind: v.literal("state"),
+    track: count,
+    machine: shortText,
+    at: count,
+    /** The number of steps before this state. */
+    steps: count,
+    state: v.unknown(),
+    /** Why there is no state, if there is none. */
+    lack: v.exactOptional(shortText),
+  }),
+  v.object({ kind: v.literal("steps"), track: count, first: count, steps: v.array(stepSchema) }),
+]);
+export type SegmentFrame = Decoded<typeof frameSchema>;
+
+export function encodeSegmentFrame(frame: SegmentFrame): Uint8Array {
+  const body = packr.pack(frame);
+  const framed = Buffer.allocUnsafe(LENGTH_BYTES + body.length);
+  framed.writeUInt32BE(body.length);
+  framed.set(body, LENGTH_BYTES);
+  return framed;
+}
+
+export interface DecodedSegment {
+  readonly head: SegmentHead;
+  readonly frames: readonly SegmentFrame[];
+}
+
+/** Reads up to the first frame that is cut off or damaged, as a crash leaves it. Never throws. */
+export function decodeSegment(bytes: Uint8Array): Result<DecodedSegment, string> {
+  const frames: SegmentFrame[] = [];
+  const lengths = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  for (let at = 0; at + LENGTH_BYTES <= bytes.length; ) {
+    const from = at + LENGTH_BYTES;
+    at = from + lengths.getUint32(at);
+    const frame = at > bytes.length ? undefined : unpacked(bytes.subarray(from, at));
+    if (frame === undefined) break;
+    frames.push(frame);
+  }
+  const head = frames.shift();
+  if (head?.kind !== "head") return fail("a segment is damaged");
+  if (head.format === RECORDING_FORMAT) return ok({ head, frames });
+  return fail(`a segment has format ${head.format}: replay it with Skein ${head.version}`);
+}
+
+function unpacked(body: Uint8Array): SegmentFrame | undefined {
+  try {
+    const frame = decodeWith(frameSchema, packr.unpack(body));
+    return frame.ok ? frame.value : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,148 @@
+/** Sets up a process's recording, and reads a node's. Both live in `recording/` of its state. */
+import { createHmac, randomBytes, randomUUID } from "node:crypto";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { gzip } from "node:zlib";
+import { SKEIN_VERSION } from "../api/api-version.ts";
+import type { NodeRecording } from "../api/skein-answers.ts";
+import { parseDuration } from "../compose/units.ts";
+import type { Log } from "../io/log.ts";
+import {
+  RECORDING_KEPT_MS,
+  RECORDING_KEPT_MS_MAX,
+  RING_BYTES_PER_MINUTE,
+} from "../recording/limits.ts";
+import { Recorder } from "../recording/recorder.ts";
+import { Redactor } from "../recording/redact.ts";
+import type { Result } from "../result.ts";
+import { fail, ok } from "../result.ts";
+import { encode } from "../wire/codec.ts";
+import type { RingSegment } from "./ring-files.ts";
+import { RingFiles, readRing } from "./ring-files.ts";
+import { systemClock } from "./system-clock.ts";
+
+export const RECORDING_DIRECTORY = "recording";
+const PROCESSES = ["manager", "worker"] as const;
+const MINUTE_MS = 60_000;
+const DIGEST_DIGITS = 16;
+
+export interface ProcessRecording {
+  readonly recorder: Recorder;
+  readonly redactor: Redactor;
+  readonly keptMs: number;
+  /** Resolves when every step so far is in the ring's files. */
+  flushed(): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** Reads `SKEIN_RECORD`: how long to keep a recording. 0 means that nothing is recorded. */
+export function recordingSetting(written = process.env["SKEIN_RECORD"]): Result<number, string> {
+  const text = written?.trim().toLowerCase() ?? "";
+  if (text === "") return ok(RECORDING_KEPT_MS);
+  if (text === "off" || text === "0") return ok(0);
+  const ms = (parseDuration(text) ?? 0) / 1e6;
+  if (ms >= MINUTE_MS && ms <= RECORDING_KEPT_MS_MAX) return ok(ms);
+  const most = RECORDING_KEPT_MS_MAX / MINUTE_MS;
+  return fail(
+    `SKEIN_RECORD is ${JSON.stringify(written)}: give off, or a time from 1m to ${most}m`,
+  );
+}
+
+/** Returns undefined if recording is off or impossible. A node never fails for its recording. */
+export function openRecording(
+  stateDir: string,
+  name: (typeof PROCESSES)[number],
+  log: Log,
+): ProcessRecording | undefined {
+  const failed = (error: unknown): undefined =>
+    void log.write("warn", "not recording", { reason: String(error) });
+  const setting = recordingSetting();
+  if (!setting.ok) return failed(setting.error);
+  const keptMs = setting.value;
+  if (keptMs === 0) return undefined;
+  try {
+    const ring = new RingFiles({
+      directory: join(stateDir, RECORDING_DIRECTORY, name),
+      bytesMax: (keptMs / MINUTE_MS) * RING_BYTES_PER_MINUTE,
+      keptMs,
+      changed: (problem) =>
+        problem === undefined ? log.write("info", "recording again") : failed(problem),
+    });
+    return recordInto(ring, keptMs, failed);
+  } catch (error) {
+    return failed(error);
+  }
+}
+
+function recordInto(
+  ring: RingFiles,
+  keptMs: number,
+  failed: (error: unknown) => void,
+): ProcessRecording {
+  const redactor = keyedRedactor();
+  const label = { version: SKEIN_VERSION, run: randomUUID() };
+  const recorder = new Recorder({ clock: systemClock(), ring, redactor, ...label, failed });
+  const atExit = (): void => {
+    recorder.flush();
+    ring.writeNow();
+  };
+  process.on("exit", atExit);
+  return {
+    recorder,
+    redactor,
+    keptMs,
+    flushed: () => {
+      recorder.flush();
+      return ring.drained();
+    },
+    close: () => {
+      process.off("exit", atExit);
+      recorder.close();
+      return ring.close();
+    },
+  };
+}
+
+/** A redactor with a key of its own, which stays in this process's memory. */
+export function keyedRedactor(): Redactor {
+  const key = randomBytes(32);
+  return new Redactor((value) =>
+    createHmac("sha256", key).update(value).digest("hex").slice(0, DIGEST_DIGITS),
+  );
+}
+
+/** Reads the rings of both processes. They need not be running. */
+export async function readRecording(stateDir: string, lastMs: number): Promise<RingSegment[]> {
+  const rings = PROCESSES.map((name) =>
+    readRing(join(stateDir, RECORDING_DIRECTORY, name), lastMs),
+  );
+  return (await Promise.all(rings)).flat();
+}
+
+/** The answer of `GET /skein/v1/recording`. */
+export async function answerRecording(
+  stateDir: string,
+  own: ProcessRecording | undefined,
+  lastMs: number,
+): Promise<NodeRecording> {
+  const wall = Date.now();
+  await own?.flushed();
+  const segments: NodeRecording["segments"][number][] = [];
+  // One at a time, because a manager's log on the same machine needs the disk and a core too.
+  for (const { writtenAt, bytes } of await readRecording(stateDir, lastMs)) {
+    segments.push({ writtenAt, data: await packRecorded(bytes) });
+  }
+  return { wall, segments };
+}
+
+/** Makes a value fit into JSON: msgpack, gzip, base64. */
+export async function packRecorded(value: unknown): Promise<string> {
+  return (await promisify(gzip)(encode(value))).toString("base64");
+}
+
+/** Reads the parameter `last`. Without it, everything that is kept is meant. */
+export function lastMsOf(query: URLSearchParams): Result<number, string> {
+  const last = query.get("last") ?? String(RECORDING_KEPT_MS_MAX);
+  if (/^\d{1,15}$/.test(last)) return ok(Number(last));
+  return fail("Cannot read the recording: last must be a number of milliseconds");
+}

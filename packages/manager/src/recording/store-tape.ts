@@ -1,0 +1,145 @@
+/**
+ * The store's recent history: a state, the commands after it, and the rows that each one changed.
+ *
+ * Redacting a command costs a fifth of a write, and a state costs as much as a snapshot. So the
+ * history is not in the ring. The tape only holds on to what is in memory anyway, and the work is
+ * done when somebody saves an incident. Every manager has the same history, and one that restarts
+ * has it again from its snapshot and log.
+ */
+import type { LogIndex } from "@skein/common/ids";
+import type { Clock, Timer } from "@skein/common/io/clock";
+import type { StoreHistory } from "@skein/common/recording/incident";
+import type { Redactor } from "@skein/common/recording/redact";
+import type { Instant } from "@skein/common/time";
+import { encode } from "@skein/common/wire/codec";
+import type { Entry } from "../raft/protocol.ts";
+import { decodeEnvelope, decodeHeader, encodeEnvelope } from "../store/envelope.ts";
+import { concatBytes, mapSlice } from "../store/snapshot.ts";
+import type { Store } from "../store/store.ts";
+import type { Change } from "../store/view.ts";
+import { HISTORY_SLICE_ROWS, STRETCH_BYTES_MAX, STRETCH_CHANGES_MAX } from "./limits.ts";
+import { RowsDigest } from "./rows-digest.ts";
+
+interface Taped {
+  readonly entry: Entry;
+  readonly changes: readonly Change[];
+}
+
+interface Stretch {
+  readonly since: Instant;
+  readonly index: LogIndex;
+  /** The state at `index`. It is encoded on first use, slice by slice into `slices`. */
+  readonly unread: Iterator<Uint8Array>;
+  readonly slices: Uint8Array[];
+  readonly commands: Taped[];
+  bytes: number;
+  changes: number;
+}
+
+export interface TapeOptions {
+  readonly clock: Clock;
+  readonly redactor: Redactor;
+  readonly keptMs: number;
+}
+
+type SavedHistory = Omit<StoreHistory, "version">;
+
+export class StoreTape {
+  readonly #options: TapeOptions;
+  /** At most two, oldest first. */
+  #stretches: readonly Stretch[] = [];
+  #changes: readonly Change[] = [];
+  #store: Store | undefined;
+  #timer: Timer | undefined;
+
+  constructor(options: TapeOptions) {
+    this.#options = options;
+  }
+
+  /** Starts over from the store's present state: at first, and after a snapshot replaced it. */
+  restart(store: Store): void {
+    if (this.#store === undefined) store.onChange((changes) => (this.#changes = changes));
+    this.#store = store;
+    this.#stretches = [];
+    this.#changes = [];
+    this.#turn(store);
+  }
+
+  /** Call after the store has applied a command. */
+  applied(entry: Entry): void {
+    const stretch = this.#stretches.at(-1);
+    if (stretch === undefined || this.#store === undefined) return;
+    stretch.commands.push({ entry, changes: this.#changes });
+    stretch.bytes += entry.data.length;
+    stretch.changes += this.#changes.length;
+    this.#changes = [];
+    const isFull = stretch.bytes >= STRETCH_BYTES_MAX || stretch.changes >= STRETCH_CHANGES_MAX;
+    if (isFull) this.#turn(this.#store);
+  }
+
+  /** The redacted history of at least the last `lastMs`, as far as it is kept. */
+  *save(lastMs: number): Generator<undefined, SavedHistory | undefined> {
+    const { clock, redactor } = this.#options;
+    const covering = this.#stretches.findLastIndex(({ since }) => since <= clock.now() - lastMs);
+    const stretches = this.#stretches.slice(Math.max(0, covering));
+    const [first] = stretches;
+    if (first === undefined) return undefined;
+    const commands = stretches.flatMap((stretch) => stretch.commands);
+    const digest = new RowsDigest();
+    const snapshot = yield* redactedState(first, redactor, digest);
+    const entries: SavedHistory["entries"][number][] = [];
+    let rows = 0;
+    for (const { entry, changes } of commands) {
+      for (const change of changes) {
+        digest.change(redactor.copy(change));
+        rows += 1;
+        if (rows % HISTORY_SLICE_ROWS === 0) yield;
+      }
+      const data = redactedCommand(entry.data, redactor);
+      entries.push({ index: entry.index, term: entry.term, data, digest: digest.hex() });
+      if (entries.length % HISTORY_SLICE_ROWS === 0) yield;
+    }
+    return { index: first.index, snapshot, entries };
+  }
+
+  #turn(store: Store): void {
+    const { clock, keptMs } = this.#options;
+    const unread = store.snapshotSlices()[Symbol.iterator]();
+    const start = { since: clock.now(), index: store.view.index, unread, slices: [] };
+    const next = { ...start, commands: [], bytes: 0, changes: 0 };
+    this.#stretches = [...this.#stretches.slice(-1), next];
+    this.#timer?.cancel();
+    this.#timer = clock.after(keptMs, () => this.#turn(store));
+  }
+}
+
+function* redactedState(
+  { unread, slices }: Stretch,
+  redactor: Redactor,
+  digest: RowsDigest,
+): Generator<undefined, Uint8Array> {
+  for (let next = unread.next(); next.done !== true; next = unread.next()) {
+    if (next.value.length > 0) slices.push(next.value);
+    yield;
+  }
+  const redacted: Uint8Array[] = [];
+  for (const slice of slices) {
+    redacted.push(
+      mapSlice(slice, (part) => {
+        const hidden = redactor.copy(part);
+        digest.include(hidden);
+        return hidden;
+      }),
+    );
+    yield;
+  }
+  return concatBytes(redacted);
+}
+
+/** The store refuses a command that does not decode, and reads only its header. */
+function redactedCommand(data: Uint8Array, redactor: Redactor): Uint8Array {
+  const envelope = decodeEnvelope(data);
+  if (envelope.ok) return encodeEnvelope(redactor.copy(envelope.value));
+  const header = decodeHeader(data);
+  return encode(header.ok ? header.value : {});
+}
