@@ -16,6 +16,7 @@ import { addGossip } from "./commands/gossip.ts";
 import { examples } from "./commands/help.ts";
 import { addImage } from "./commands/image.ts";
 import { addImport } from "./commands/import.ts";
+import { addIncident } from "./commands/incident.ts";
 import { addInstall } from "./commands/install.ts";
 import { addLoad } from "./commands/load.ts";
 import { addLogs } from "./commands/logs.ts";
@@ -32,6 +33,7 @@ import { addUp } from "./commands/up.ts";
 import { addUpgrade } from "./commands/upgrade.ts";
 import { addVolume } from "./commands/volume.ts";
 import { addDashboard } from "./dashboard/command.ts";
+import { addReplay } from "./replay/command.ts";
 
 export function createProgram(): Command {
   const program = new Command("skein");
@@ -76,6 +78,8 @@ export function createProgram(): Command {
   addLogs(program);
   addExec(program);
   addExplain(program);
+  addIncident(program);
+  addReplay(program);
   addExperiment(program);
   addLoad(program);
   addBackup(program);

@@ -21,6 +21,7 @@ import { ask, client, isLeader } from "./calls.ts";
 import type { GlobalOptions } from "./context.ts";
 import { CommandError, localStateDirectory, orFail, print, printJson } from "./context.ts";
 import { examples } from "./help.ts";
+import { offerIncident } from "./incident.ts";
 import { describeAftermath, watchAftermath } from "./kill-aftermath.ts";
 
 interface Verb {
@@ -121,12 +122,14 @@ async function kill(names: readonly string[], flags: KillFlags): Promise<void> {
   const isWatched = flags.timeline ?? (process.stdout.isTTY === true && flags.json !== true);
   if (!isWatched) {
     await act();
-    return report(flags, said);
+    report(flags, said);
+    return offerIncident();
   }
   const followed = await watchAftermath({ stateDir, file, killed, flags }, act);
   if (flags.json === true) return printJson({ messages: said, ...followed });
   report(flags, said);
   for (const line of describeAftermath(followed)) print(line);
+  offerIncident();
 }
 
 async function onNodes(
@@ -219,6 +222,7 @@ async function partition(words: readonly string[], flags: PartitionFlags): Promi
   report(flags, [
     await tellLauncher(stateDir, { do: "cut", groups, ...(oneWay && { oneWay }) }, what),
   ]);
+  offerIncident();
 }
 
 /** Parses "a,b / c" or "a b / rest" into lists of names. */

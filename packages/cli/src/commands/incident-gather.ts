@@ -1,0 +1,169 @@
+/** Gathers the recordings of a cluster's nodes. It needs no leader and no quorum. */
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { SKEIN_VERSION } from "@skein/common/api/api-version";
+import { isNoManager } from "@skein/common/api/status-answer";
+import type { Incident, IncidentNode, StoreHistory } from "@skein/common/recording/incident";
+import { INCIDENT_FORMAT, storeHistorySchema } from "@skein/common/recording/incident";
+import { INCIDENT_BYTES_MAX, RING_SEGMENT_MS } from "@skein/common/recording/limits";
+import type { Result } from "@skein/common/result";
+import { fail, ok } from "@skein/common/result";
+import { bytes } from "@skein/common/schema";
+import { readRecording } from "@skein/common/system/node-recording";
+import type { RingSegment } from "@skein/common/system/ring-files";
+import { decode } from "@skein/common/wire/codec";
+import type * as v from "valibot";
+import type { CallError } from "../api/client.ts";
+import { ApiClient } from "../api/client.ts";
+import { tryAsk } from "../api/typed-call.ts";
+import type { ClusterFile } from "../local/cluster-file.ts";
+import { socketPath } from "../local/cluster-file.ts";
+import { ask, client } from "./calls.ts";
+import type { GlobalOptions } from "./context.ts";
+import { localCluster } from "./context.ts";
+
+export const SAVE_INCIDENT = "save an incident";
+const ANSWER_MS = 40_000;
+const STATUS_MS = 2000;
+const NODES_AT_ONCE = 8;
+
+interface Rings {
+  readonly skewMs: number;
+  readonly segments: readonly RingSegment[];
+}
+
+interface GatheredNode {
+  readonly id: string;
+  readonly name: string;
+  readonly rings: Result<Rings, string>;
+}
+
+interface Gathered {
+  readonly nodes: readonly GatheredNode[];
+  readonly store: Result<StoreHistory, string>;
+}
+
+/** `lastMs` counts back from the newest record, so a cluster that has stopped gives its end. */
+export async function gatherIncident(flags: GlobalOptions, lastMs: number): Promise<Incident> {
+  const local = localCluster(flags);
+  const { nodes, store } = await (local === undefined
+    ? gatherRemote(await client(flags, SAVE_INCIDENT), lastMs)
+    : gatherLocal(local.stateDir, local.file, lastMs));
+  const ends = nodes.flatMap(({ rings }) =>
+    rings.ok ? rings.value.segments.map(({ writtenAt }) => writtenAt + rings.value.skewMs) : [],
+  );
+  const since = Math.max(0, ...ends) - lastMs;
+  const missing: string[] = [];
+  const kept = nodes.map(({ id, name, rings }): IncidentNode => {
+    const { skewMs, segments } = rings.ok ? rings.value : { skewMs: 0, segments: [] };
+    const recent = segments.filter(({ writtenAt }) => writtenAt + skewMs >= since);
+    if (!rings.ok) missing.push(`${name}: ${rings.error}`);
+    else if (recent.length === 0) missing.push(`${name}: it recorded nothing in that time`);
+    return { id, name, skewMs, segments: recent.map((segment) => segment.bytes) };
+  });
+  if (!store.ok) missing.push(`the store's history: ${store.error}`);
+  const label = { format: INCIDENT_FORMAT, version: SKEIN_VERSION, savedAt: Date.now() };
+  return { ...label, nodes: kept, missing, ...(store.ok ? { store: store.value } : {}) };
+}
+
+/** The rings of a local cluster are read from its files, so dead and frozen nodes are in it. */
+async function gatherLocal(stateDir: string, file: ClusterFile, lastMs: number): Promise<Gathered> {
+  const managers = file.nodes
+    .filter(({ role }) => role === "manager")
+    .map(({ api }) => new ApiClient([socketPath(api)]));
+  const applied = await Promise.all(managers.map(appliedBy));
+  const furthest = managers[applied.indexOf(Math.max(0, ...applied))];
+  // Each process that is asked writes its last steps to the ring first.
+  const flush = { query: { last: "0" }, timeoutMs: STATUS_MS, once: true };
+  await inGroups(file.nodes, ({ api }) =>
+    tryAsk(new ApiClient([socketPath(api)]), "GET /skein/v1/recording", flush),
+  );
+  const nodes = await inGroups(file.nodes, async ({ id, name }) => {
+    const segments = await readRecording(join(stateDir, name), lastMs);
+    return { id, name, rings: ok({ skewMs: 0, segments }) };
+  });
+  const none = fail("no manager answers: it is in their memory, start one and save again");
+  return { nodes, store: furthest === undefined ? none : await storeOf(furthest, lastMs) };
+}
+
+/** The last entry that a manager has applied, or -1 if no manager answers. */
+async function appliedBy(api: ApiClient): Promise<number> {
+  const status = await tryAsk(api, "GET /skein/v1/status", { timeoutMs: STATUS_MS, once: true });
+  return status.ok && !isNoManager(status.value) ? status.value.applied : -1;
+}
+
+/** A manager asks the other nodes for us. A worker has only its own rings. */
+async function gatherRemote(api: ApiClient, lastMs: number): Promise<Gathered> {
+  const { node: asked, members } = await ask(api, "GET /skein/v1/gossip", SAVE_INCIDENT);
+  const isWorker = (await appliedBy(api)) < 0;
+  const all = [asked, ...members.filter(({ id }) => id !== asked.id)];
+  const nodes = await inGroups(all, async ({ id, name }) => {
+    if (isWorker && id !== asked.id) return { id, name, rings: fail(ASK_A_MANAGER) };
+    return { id, name, rings: await ringsOf(api, id, lastMs) };
+  });
+  return { nodes, store: isWorker ? fail(ASK_A_MANAGER) : await storeOf(api, lastMs) };
+}
+
+const ASK_A_MANAGER = "a worker cannot fetch it: save the incident at a manager";
+
+async function ringsOf(
+  api: ApiClient,
+  node: string,
+  lastMs: number,
+): Promise<GatheredNode["rings"]> {
+  const askedAt = Date.now();
+  const query = { node, last: `${lastMs}` };
+  const answer = await tryAsk(api, "GET /skein/v1/recording", { query, timeoutMs: ANSWER_MS });
+  if (!answer.ok) return fail(whyNot(answer.error));
+  // The node read its clock during the request. A time within that span shows no skew.
+  const { wall } = answer.value;
+  const skewMs = Math.min(Math.max(wall, askedAt), Date.now()) - wall;
+  const segments: RingSegment[] = [];
+  for (const { writtenAt, data } of answer.value.segments) {
+    const segment = unpack(bytes, data);
+    if (!segment.ok) return segment;
+    segments.push({ writtenAt, bytes: segment.value });
+  }
+  return ok({ skewMs, segments });
+}
+
+async function storeOf(api: ApiClient, lastMs: number): Promise<Gathered["store"]> {
+  // Whole segments are saved, so the rings reach back further than was asked.
+  const query = { last: `${lastMs + RING_SEGMENT_MS}` };
+  const route = "GET /skein/v1/recording/store";
+  const answer = await tryAsk(api, route, { query, timeoutMs: ANSWER_MS, once: true });
+  if (!answer.ok) return fail(whyNot(answer.error));
+  const { history } = answer.value;
+  return history === undefined
+    ? fail("the manager does not record")
+    : unpack(storeHistorySchema, history);
+}
+
+function whyNot({ status, message }: CallError): string {
+  if (status === 404 || message.endsWith("it answered 404")) {
+    return "its version of Skein does not record: skein upgrade";
+  }
+  return message.replace(/^Cannot read the recording of node \S+: /, "");
+}
+
+/** Undoes `packRecorded`. */
+function unpack<Schema extends v.GenericSchema>(schema: Schema, text: string) {
+  try {
+    const packed = Buffer.from(text, "base64");
+    const value = decode(schema, gunzipSync(packed, { maxOutputLength: INCIDENT_BYTES_MAX }));
+    return value.ok ? value : fail(`its answer is damaged: ${value.error.reason}`);
+  } catch (error) {
+    return fail(`its answer is damaged: ${String(error)}`);
+  }
+}
+
+async function inGroups<Item, Answer>(
+  items: readonly Item[],
+  each: (item: Item) => Promise<Answer>,
+): Promise<Answer[]> {
+  const answers: Answer[] = [];
+  for (let at = 0; at < items.length; at += NODES_AT_ONCE) {
+    answers.push(...(await Promise.all(items.slice(at, at + NODES_AT_ONCE).map(each))));
+  }
+  return answers;
+}

@@ -1,0 +1,54 @@
+/** Opens an incident, and runs the commands that were given or typed. */
+import { createInterface } from "node:readline";
+import { Replay } from "@skein/replay/replay";
+import type { GlobalOptions } from "../commands/context.ts";
+import { CommandError, print, printJson } from "../commands/context.ts";
+import { readIncident } from "../commands/incident.ts";
+import { ReplayPrompt } from "./prompt.ts";
+import { summaryLines, summaryOf } from "./summary.ts";
+
+/** Without commands or a prompt, the exit code is 1 if the incident has a fault or a difference. */
+export async function runReplay(
+  file: string,
+  commands: readonly string[],
+  flags: GlobalOptions,
+): Promise<void> {
+  const replay = new Replay(await readIncident(file));
+  if (replay.length === 0) {
+    const reason = replay.differences[0] ?? replay.missing[0] ?? "it holds no steps";
+    const remedy = `it was saved by Skein ${replay.incident.version}, try that version`;
+    throw new CommandError(`Cannot replay ${file}: ${reason}: ${remedy}`);
+  }
+  const prompt = new ReplayPrompt(replay);
+  const show = (line: string): void => print(replay.named(line));
+  for (const command of commands) {
+    const answer = prompt.run(command);
+    if (!answer.ok) throw new CommandError(`Cannot replay ${file}: ${answer.error}`);
+    for (const line of answer.value) show(line);
+  }
+  if (commands.length > 0) return;
+  const summary = summaryOf(replay);
+  if (flags.json === true) printJson(summary);
+  else summaryLines(replay, summary).forEach(show);
+  if (flags.json !== true && process.stdin.isTTY) return converse(prompt, show);
+  if (summary.faults.length + summary.differences.length > 0) process.exitCode = 1;
+}
+
+async function converse(prompt: ReplayPrompt, show: (line: string) => void): Promise<void> {
+  show('\nTry "next election", "back", "view" or "help". Enter repeats a command.');
+  const lines = createInterface({ input: process.stdin, output: process.stdout });
+  const ask = (): void => {
+    lines.setPrompt(`step ${prompt.position}> `);
+    lines.prompt();
+  };
+  ask();
+  let last = "next";
+  for await (const line of lines) {
+    last = line.trim() === "" ? last : line.trim();
+    if (["quit", "exit", "q"].includes(last)) break;
+    const answer = prompt.run(last);
+    for (const text of answer.ok ? answer.value : [answer.error]) show(text);
+    ask();
+  }
+  lines.close();
+}

@@ -1,0 +1,73 @@
+/** Sorts a node's segments into pieces: a machine's state, and its steps up to the next gap. */
+import type { IncidentNode } from "@skein/common/recording/incident";
+import type { RecordedStep, SegmentFrame, SegmentHead } from "@skein/common/recording/segment";
+import { decodeSegment } from "@skein/common/recording/segment";
+
+export interface Piece {
+  readonly node: string;
+  readonly machine: string;
+  readonly version: string;
+  readonly state: unknown;
+  /** The number of steps that the machine made before this piece. */
+  readonly first: number;
+  readonly steps: RecordedStep[];
+  /** Added to a step's time, it gives the wall time. All pieces of a process share it. */
+  readonly clock: { offsetMs: number };
+}
+
+export interface NodePieces {
+  readonly pieces: readonly Piece[];
+  /** What cannot be replayed, a sentence for each part. */
+  readonly lacks: readonly string[];
+}
+
+export function piecesOf(node: IncidentNode): NodePieces {
+  const pieces: Piece[] = [];
+  const lacks = new Set<string>();
+  const runs = new Map<string, Run>();
+  for (const bytes of node.segments) {
+    const segment = decodeSegment(bytes);
+    if (!segment.ok) {
+      lacks.add(`${node.name}: ${segment.error}`);
+      continue;
+    }
+    const { head, frames } = segment.value;
+    const run = runs.get(head.run) ?? { head, clock: { offsetMs: 0 }, tracks: new Map() };
+    runs.set(head.run, run);
+    // The newest offset counts, because the skew was measured last. Monotonic time does not jump.
+    run.clock.offsetMs = head.offsetMs + node.skewMs;
+    for (const frame of frames) {
+      if (frame.kind === "state" && frame.lack !== undefined) {
+        lacks.add(`${node.name}: its ${frame.machine} was not always recorded: ${frame.lack}`);
+      } else {
+        pieces.push(...take(run, node.name, frame));
+      }
+    }
+  }
+  return { pieces: pieces.filter(({ steps }) => steps.length > 0), lacks: [...lacks] };
+}
+
+/** One life of a process. */
+interface Run {
+  readonly head: SegmentHead;
+  readonly clock: Piece["clock"];
+  /** The latest piece of each track. */
+  readonly tracks: Map<number, Piece>;
+}
+
+/** Returns the piece that this frame begins, if it begins one. */
+function take(run: Run, node: string, frame: SegmentFrame): readonly Piece[] {
+  if (frame.kind === "head") return [];
+  const last = run.tracks.get(frame.track);
+  const next = last && last.first + last.steps.length;
+  if (frame.kind === "steps") {
+    if (frame.first === next) for (const step of frame.steps) last?.steps.push(step);
+    return [];
+  }
+  if (frame.steps === next) return [];
+  const { machine, state, steps: first } = frame;
+  const { clock, head } = run;
+  const piece = { node, machine, version: head.version, state, first, steps: [], clock };
+  run.tracks.set(frame.track, piece);
+  return [piece];
+}

@@ -1,0 +1,89 @@
+/** Says what a step of Raft was told, and why a member voted as it did. */
+import { unreachable } from "@skein/common/assert";
+import type { Wake } from "@skein/common/host/machine";
+import type { RaftId } from "@skein/common/ids";
+import { describeMessage, describeSnapshot } from "@skein/manager/raft/describe";
+import type { MessageOf, RaftEffect, RaftInput } from "@skein/manager/raft/protocol";
+import type { RaftStatus } from "@skein/manager/raft/status";
+
+export function describeRaftInput(input: RaftInput | Wake): string {
+  switch (input.kind) {
+    case "wake":
+      return "its timer fires";
+    case "receive":
+      return `from ${input.from}: ${describeMessage(input.message)}`;
+    case "propose":
+      return "a write is proposed";
+    case "propose-all":
+      return input.proposals.length === 1
+        ? "a write is proposed"
+        : `${input.proposals.length} writes are proposed`;
+    case "change":
+      return `a change of members is proposed: ${input.change.kind} ${input.change.id}`;
+    case "read":
+      return `read #${input.token} begins`;
+    case "persisted":
+      return "its disk has synced";
+    case "peer-gone":
+      return `${input.peer} refuses connections`;
+    case "peer-linked":
+      return `its link to ${input.peer} is new`;
+    case "compact":
+      return `its snapshot is saved: ${describeSnapshot(input.meta)}`;
+    case "snapshot-received":
+      return `from ${input.from}: snapshot ${describeSnapshot(input.meta)}`;
+    case "snapshot-sent":
+      return `its snapshot ${input.delivered ? "reached" : "did not reach"} ${input.to}`;
+    case "transfer":
+      return "it is asked to hand over";
+    default:
+      return unreachable(input);
+  }
+}
+
+export interface AskedVote {
+  readonly from: RaftId;
+  readonly request: MessageOf<"vote"> | MessageOf<"pre-vote">;
+  /** The voter, before it read the request. */
+  readonly voter: RaftStatus;
+}
+
+/** The answer is the machine's own. The reason is the first rule of election.ts that forbids it. */
+export function explainVote(asked: AskedVote, effects: readonly RaftEffect[]): string {
+  const { from, request, voter } = asked;
+  const answer = effects
+    .flatMap((effect) => (effect.kind === "send" && effect.to === from ? [effect.message] : []))
+    .find((message) => message.kind === "vote-response" || message.kind === "pre-vote-response");
+  const what = `${from} its ${request.kind} for term ${request.term}`;
+  const logs =
+    `its own log ends at ${voter.lastIndex}:${voter.lastTerm}, ` +
+    `the candidate's at ${request.lastIndex}:${request.lastTerm}`;
+  if (answer?.granted === true) return `gives ${what}: ${logs}`;
+  const reason = answer === undefined ? whyIgnored(asked) : whyRefused(asked, logs);
+  return `refuses ${what}: ${reason}`;
+}
+
+function whyIgnored({ from, voter }: AskedVote): string {
+  const isRemoved = voter.committedConfiguration.removed?.includes(from) === true;
+  return isRemoved ? "the candidate was removed" : stillHears(voter);
+}
+
+function whyRefused({ from, request, voter }: AskedVote, logs: string): string {
+  const isVote = request.kind === "vote";
+  if (isVote ? request.term < voter.term : request.term <= voter.term) {
+    return `it is in term ${voter.term} already`;
+  }
+  if (isVote && request.term === voter.term && voter.votedFor !== from) {
+    if (voter.votedFor !== undefined) return `it has voted for ${voter.votedFor}`;
+    if (voter.leader !== undefined) return `${voter.leader} leads that term`;
+  }
+  const isBehind =
+    request.lastTerm === voter.lastTerm
+      ? request.lastIndex < voter.lastIndex
+      : request.lastTerm < voter.lastTerm;
+  return isBehind ? logs : stillHears(voter);
+}
+
+function stillHears({ role, leader }: RaftStatus): string {
+  return role === "leader" ? "it leads, and hears a majority" : `it still hears ${leader}`;
+}

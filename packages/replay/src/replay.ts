@@ -1,0 +1,191 @@
+/**
+ * An incident that one can step through (docs/design/recording.md). Steps are numbered from 1, over
+ * all machines of all nodes. The state at a step is the state after it.
+ */
+import { must } from "@skein/common/assert";
+import type { Incident } from "@skein/common/recording/incident";
+import type { Raft } from "@skein/manager/raft/raft";
+import type { Store } from "@skein/manager/store/store";
+import { RaftRerun } from "./raft-rerun.ts";
+import type { Landmark, Rerun } from "./rerun.ts";
+import type { AppliedCommand } from "./store-rerun.ts";
+import { StoreCursor } from "./store-rerun.ts";
+import type { Survey } from "./survey.ts";
+import { surveyIncident } from "./survey.ts";
+
+export interface ReplayStep {
+  readonly number: number;
+  readonly wall: number;
+  readonly node: string;
+  readonly machine: string;
+  readonly landmarks: readonly Landmark[];
+}
+
+/** The steps of one machine of one node, between two gaps. */
+export interface RecordedSpan {
+  readonly node: string;
+  readonly machine: string;
+  /** The numbers of its steps, in ascending order. */
+  readonly numbers: readonly number[];
+}
+
+export interface MachineAt {
+  readonly node: string;
+  readonly machine: string;
+  readonly rerun: Rerun;
+  /** The wall time of its last step, if its recording has ended before this step. */
+  readonly endedAt: number | undefined;
+}
+
+export class Replay {
+  readonly incident: Incident;
+  readonly missing: readonly string[];
+  readonly differences: readonly string[];
+  readonly spans: readonly RecordedSpan[];
+  readonly #survey: Survey;
+  readonly #store: StoreCursor | undefined;
+  readonly #names = new Map<string, string>();
+
+  constructor(incident: Incident) {
+    this.incident = incident;
+    this.#survey = surveyIncident(incident);
+    const { order, store, missing, differences } = this.#survey;
+    this.#store = store && new StoreCursor(store.history);
+    const spans = new Map<object, RecordedSpan & { numbers: number[] }>();
+    for (const [at, { step }] of order.entries()) {
+      const { node, machine } = step.cursor.piece;
+      if (step.index === 0) spans.set(step.cursor, { node, machine, numbers: [] });
+      spans.get(step.cursor)?.numbers.push(at + 1);
+    }
+    this.spans = [...spans.values()];
+    this.#learnNames();
+    this.missing = missing;
+    this.differences = differences.map((text) => this.named(text));
+  }
+
+  get length(): number {
+    return this.#survey.order.length;
+  }
+
+  /** The versions of Skein that recorded it. */
+  get versions(): readonly string[] {
+    const firsts = this.spans.map(({ numbers }) => this.#ordered(numbers[0] ?? 0));
+    return [...new Set(firsts.map(({ step }) => step.cursor.piece.version))];
+  }
+
+  /** The log indexes at which the store is known. */
+  get storeRange(): { readonly from: number; readonly until: number } | undefined {
+    const { store } = this.#survey;
+    const from = store?.history.index;
+    return from === undefined ? undefined : { from, until: store?.commands.at(-1)?.index ?? from };
+  }
+
+  step(number: number): ReplayStep {
+    const { step, wall } = this.#ordered(number);
+    const { node, machine } = step.cursor.piece;
+    return { number, wall, node, machine, landmarks: step.landmarks };
+  }
+
+  /** What the machine was told, and then each of its effects. */
+  lines(number: number): readonly string[] {
+    const { cursor, index } = this.#ordered(number).step;
+    return cursor.step(index).lines();
+  }
+
+  /** The nearest step after `from`, or before it, that is wanted. */
+  find(from: number, direction: 1 | -1, isWanted: (step: ReplayStep) => boolean) {
+    for (let number = from + direction; number >= 1 && number <= this.length; number += direction) {
+      const step = this.step(number);
+      if (isWanted(step)) return step;
+    }
+    return undefined;
+  }
+
+  /** Every machine that has made a step so far. A rerun is valid until the next call. */
+  machinesAt(number: number): readonly MachineAt[] {
+    const latest = new Map<string, RecordedSpan>();
+    for (const span of this.spans) {
+      if ((span.numbers[0] ?? 0) <= number) latest.set(`${span.node} ${span.machine}`, span);
+    }
+    return [...latest.values()].map(({ node, machine, numbers }) => {
+      const last = must(numbers[countUpTo(numbers, (one) => one, number) - 1], "a step of a span");
+      const { step, wall } = this.#ordered(last);
+      const hasEnded = last === numbers.at(-1) && last < number;
+      const rerun = step.cursor.at(step.index + 1);
+      return { node, machine, rerun, endedAt: hasEnded ? wall : undefined };
+    });
+  }
+
+  /** The Raft member of each manager, by the node's name. */
+  raftsAt(number: number): ReadonlyMap<string, Raft> {
+    return new Map(
+      this.machinesAt(number).flatMap(({ node, rerun }) =>
+        rerun instanceof RaftRerun ? [[node, rerun.raft] as const] : [],
+      ),
+    );
+  }
+
+  /** The Raft member that made this step, if one did. */
+  raftAfter(number: number): Raft | undefined {
+    const { cursor, index } = this.#ordered(number).step;
+    const rerun = cursor.piece.machine === "raft" ? cursor.at(index + 1) : undefined;
+    return rerun instanceof RaftRerun ? rerun.raft : undefined;
+  }
+
+  /** The store after the log entry `index`, or undefined if the incident does not reach there. */
+  storeAt(index: number): Store | undefined {
+    return this.digestAt(index) === undefined ? undefined : this.#store?.at(index);
+  }
+
+  digestAt(index: number): string | undefined {
+    const { store } = this.#survey;
+    const range = this.storeRange;
+    if (range === undefined || index < range.from || index > range.until) return undefined;
+    return this.#lastCommand(index)?.digest ?? store?.firstDigest;
+  }
+
+  command(index: number, term: number): AppliedCommand | undefined {
+    const command = this.#lastCommand(index);
+    return command?.index === index && command.term === term ? command : undefined;
+  }
+
+  /** Replaces the ids of nodes and Raft members with the nodes' names. */
+  named(text: string): string {
+    return text.replace(/[\w-]{8,}/g, (word) => this.#names.get(word) ?? word);
+  }
+
+  #lastCommand(index: number): AppliedCommand | undefined {
+    const commands = this.#survey.store?.commands ?? [];
+    return commands[countUpTo(commands, (command) => command.index, index) - 1];
+  }
+
+  #ordered(number: number): Survey["order"][number] {
+    return must(this.#survey.order[number - 1], `step ${number}`);
+  }
+
+  #learnNames(): void {
+    for (const { id, name } of this.incident.nodes) this.#names.set(id, name);
+    for (const { numbers } of this.spans) {
+      const { cursor, index } = this.#ordered(numbers.at(-1) ?? 0).step;
+      const rerun = cursor.at(index + 1);
+      if (!(rerun instanceof RaftRerun)) continue;
+      const { id, configuration } = rerun.raft.status();
+      for (const [member, { nodeId }] of Object.entries(configuration.addresses)) {
+        this.#names.set(member, this.#names.get(nodeId) ?? member);
+      }
+      this.#names.set(id, cursor.piece.node);
+    }
+  }
+}
+
+/** The number of items whose key is at most `limit`. The items are sorted by their keys. */
+function countUpTo<Item>(items: readonly Item[], keyOf: (item: Item) => number, limit: number) {
+  let low = 0;
+  let high = items.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (keyOf(must(items[middle], "an item")) <= limit) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
