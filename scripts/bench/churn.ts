@@ -90,7 +90,10 @@ async function soak(cluster: LocalCluster, minutes: number): Promise<void> {
   const sent = await load.atLeast(0);
   for (const line of failures(sent).slice(0, 20)) console.error(line);
   const kept = cluster.taskPids().filter((pid) => heavy.has(pid));
-  if (course.isAborted || failures(sent).length > 0 || kept.length < heavy.size) keepLogs(cluster);
+  if (course.isAborted || failures(sent).length > 0 || kept.length < heavy.size) {
+    keepLogs(cluster);
+    console.error(await cluster.keepIncident());
+  }
   tell("services created, updated and removed", "", rounds, "higher");
   tell("leaders killed", "", kills, "higher");
   tell("requests sent", "", sent.length, "higher");

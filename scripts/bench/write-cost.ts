@@ -47,7 +47,7 @@ async function measure(cluster: LocalCluster, connections: number, rounds: numbe
 }
 
 /** Sums all threads. `schedstat` counts nanoseconds, whereas `stat` has steps of 10 ms. */
-function processorUs(pid: number): number {
+export function processorUs(pid: number): number {
   let nanoseconds = 0;
   for (const thread of readdirSync(`/proc/${pid}/task`)) {
     const [ran = "0"] = readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8").split(" ");

@@ -2,17 +2,18 @@
  * A lane is a copy of the sources in which one bug at a time is planted, checked for ("hunted") and
  * removed. It shares the repository's third-party dependencies but has its own workspace packages.
  */
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, symlinkSync } from "node:fs";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { statFields } from "@skein/common/system/process-stat";
 import { bundle } from "../support/bundle.ts";
 import type { Catch, Hunt, PlantedBug } from "./planted-bug.ts";
 
 const ROOT = process.cwd();
-const COPIED = ["packages", "test", "package.json", "tsconfig.base.json"];
+const COPIED = ["packages", "scripts", "test", "package.json", "tsconfig.base.json"];
 const LEFT_OUT = ["node_modules", "dist"];
 const LOOK_MS = 1000;
 /** A check counts as hung once its wall time is this many times its CPU time limit. */
@@ -38,22 +39,36 @@ export class Lane {
   async hunt(bug: PlantedBug): Promise<Catch> {
     const originals = new Map<string, string>();
     try {
-      for (const { file, from, to } of bug.edits) {
-        const path = join(this.#directory, file);
-        const text = await readFile(path, "utf8");
-        if (!originals.has(path)) originals.set(path, text);
-        const places = text.split(from).length - 1;
-        if (places !== 1)
-          return { kind: "broken", message: `${file} has it ${places} times: ${from}` };
-        await writeFile(
-          path,
-          text.replace(from, () => to),
-        );
-      }
-      return await this.run(bug.hunt);
+      const misfit = await this.#plant(bug, originals);
+      return misfit === undefined ? await this.run(bug.hunt) : broken(misfit);
     } finally {
       for (const [path, text] of originals) await writeFile(path, text);
     }
+  }
+
+  /** Builds the real programs, with the bug if one is given. Returns the root of that checkout. */
+  async build(bug?: PlantedBug): Promise<string> {
+    const misfit = bug && (await this.#plant(bug, new Map()));
+    if (misfit !== undefined) throw new Error(misfit);
+    const build = ["--import", "tsx", "scripts/build.ts"];
+    await promisify(execFile)(process.execPath, build, { cwd: this.#directory });
+    return this.#directory;
+  }
+
+  /** Returns the edit that does not fit the sources, if there is one. */
+  async #plant(bug: PlantedBug, originals: Map<string, string>): Promise<string | undefined> {
+    for (const { file, from, to } of bug.edits) {
+      const path = join(this.#directory, file);
+      const text = await readFile(path, "utf8");
+      if (!originals.has(path)) originals.set(path, text);
+      const places = text.split(from).length - 1;
+      if (places !== 1) return `${file} has it ${places} times: ${from}`;
+      await writeFile(
+        path,
+        text.replace(from, () => to),
+      );
+    }
+    return undefined;
   }
 
   async run(hunt: Hunt): Promise<Catch> {

@@ -1,31 +1,11 @@
 /** Fills a small tmpfs that holds the log of the only manager. Needs root. */
 import { spawnSync } from "node:child_process";
-import { closeSync, openSync, rmSync, writeSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "chai";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { pause } from "../support/wait.ts";
-
-/** Mounts a 40 MB tmpfs over the directory, keeping its files. Returns false if that fails. */
-function mountSmallDisk(directory: string): boolean {
-  const script = `cp -a "$0" "$0.copy"
-    mount -t tmpfs -o size=40m none "$0" || { rm -r "$0.copy"; exit 1; }
-    cp -a "$0.copy/." "$0/"; rm -r "$0.copy"`;
-  return spawnSync("sh", ["-c", script, directory]).status === 0;
-}
-
-/** Appends to the file until the disk is full. */
-function fill(path: string): void {
-  const file = openSync(path, "a");
-  for (let size = 1024 * 1024; size >= 512; ) {
-    try {
-      writeSync(file, Buffer.alloc(size));
-    } catch {
-      size /= 2;
-    }
-  }
-  closeSync(file);
-}
+import { fill, mountSmallDisk } from "./support/small-disk.ts";
 
 const isRoot = process.getuid?.() === 0;
 

@@ -43,13 +43,13 @@ export class LocalCluster {
 
   readonly #command: ClusterCommand;
 
-  /** `inside` is a prefix for every command, such as `unshare`. */
-  constructor(purpose = "test", uid?: number, inside: readonly string[] = []) {
+  /** `inside` is a prefix for every command, such as `unshare`. `root` holds the build to run. */
+  constructor(purpose = "test", uid?: number, inside: readonly string[] = [], root = REPOSITORY) {
     this.stateDir = mkdtempSync(join(tmpdir(), `skein-${purpose}-`));
     const user = uid === undefined ? [] : asUser(uid, this.stateDir);
     if (uid !== undefined) chownSync(this.stateDir, uid, uid);
     this.name = basename(this.stateDir);
-    const skein = [process.execPath, join(REPOSITORY, "packages/cli/bin/skein.mjs")];
+    const skein = [process.execPath, join(root, "packages/cli/bin/skein.mjs")];
     const options = ["--state-dir", this.stateDir, "--cluster", this.name];
     this.#command = new ClusterCommand([...inside, ...user, ...skein, ...options]);
   }
@@ -95,6 +95,13 @@ export class LocalCluster {
     const said = await this.#command.attempt([...args, ...quiet], where);
     this.#look();
     return said;
+  }
+
+  /** Saves what the nodes recorded, after a test has failed. Returns a line for its output. */
+  async keepIncident(): Promise<string> {
+    const file = join(tmpdir(), `${this.name}.incident`);
+    const { code, err } = await this.tell("incident", "save", file);
+    return code === 0 ? `To step through this failure: skein replay ${file}` : err.trim();
   }
 
   nodes(): readonly LocalNode[] {

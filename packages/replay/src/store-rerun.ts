@@ -75,6 +75,7 @@ export function rerunStore(history: StoreHistory): StoreRun {
   let difference: string | undefined;
   for (const { index, term, data, digest: recorded } of history.entries) {
     changes = [];
+    const bugs = store.bugs.count;
     const result = store.applyEntry(index, data);
     for (const change of changes) digest.change(change);
     const text = describeCommand(data) + (result.ok ? "" : `, refused: ${result.error.code}`);
@@ -83,8 +84,9 @@ export function rerunStore(history: StoreHistory): StoreRun {
       break;
     }
     const landmarks = changes.flatMap(landmarksOf);
-    if (!result.ok && result.error.code === "bug") {
-      landmarks.push({ kind: "fault", text: result.error.message });
+    if (store.bugs.count > bugs) {
+      const error = String(store.bugs.last?.error);
+      landmarks.push({ kind: "fault", text: `cannot apply entry ${index} (${text}): ${error}` });
     }
     commands.push({ index, term, text, digest: recorded, landmarks });
   }

@@ -1,6 +1,6 @@
 /**
  * Shared setup for the failure suites. It builds once, always takes clusters down, prints the tail
- * of each node's log when a test fails, and prints the measured figures at the end.
+ * of each node's log and saves an incident when a test fails, and prints the measured figures at the end.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -48,8 +48,11 @@ export function useCluster(managers: number, workers: number): () => LocalCluste
     open.add(cluster);
     await cluster.up(managers, workers);
   });
-  afterEach("logs of a failure", function logs() {
-    if (this.currentTest?.state === "failed") showLogs(get());
+  afterEach("logs of a failure", async function logs() {
+    if (this.currentTest?.state !== "failed") return;
+    this.timeout(60_000);
+    showLogs(get());
+    console.log(await get().keepIncident());
   });
   after("down", async function down() {
     this.timeout(60_000);

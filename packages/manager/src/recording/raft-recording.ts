@@ -52,7 +52,10 @@ export const RECORDED_RAFT: Recordable<RaftMachine, RaftInput, RaftEffect> = {
   input: packInput,
   outcome: ({ parts: { state } }, effects) => {
     const vote = state.votedFor === undefined ? 0 : 1 + markOfText(state.votedFor);
-    return [state.term, vote, state.commit, state.log.last, effects.length];
+    // Raft announces an equal configuration again if it is another object. In a replay it may be.
+    let count = 0;
+    for (const { kind } of effects) if (kind !== "configuration") count += 1;
+    return [state.term, vote, state.commit, state.log.last, count];
   },
   isRoutine: isRoutineStep,
 };

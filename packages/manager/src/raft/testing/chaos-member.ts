@@ -13,7 +13,7 @@ import { wallTime } from "@skein/common/time";
 import type { ClusterInvariants } from "../invariants.ts";
 import { toIndex } from "../log.ts";
 import type { Entry, RaftEffect, RaftInput, RaftMessage, SnapshotMeta } from "../protocol.ts";
-import type { Raft } from "../raft.ts";
+import type { CreateRaftOptions, Raft } from "../raft.ts";
 import { createRaft } from "../raft.ts";
 import type { RaftLimits } from "../timing.ts";
 import type { EventQueue } from "./event-queue.ts";
@@ -37,6 +37,8 @@ export interface Surroundings {
   readonly random: Random;
   readonly invariants: ClusterInvariants;
   readonly limits: Partial<RaftLimits>;
+  /** Replaces `createRaft`. The clock's timers stop when the member crashes. */
+  readonly create?: ((options: CreateRaftOptions, clock: Clock) => Raft) | undefined;
   diskDelayMs(): number;
   deliver(from: RaftId, to: RaftId, message: RaftMessage): void;
   sendSnapshot(from: ChaosMember, to: RaftId, term: Term): void;
@@ -77,7 +79,8 @@ export class ChaosMember {
     const recovered = this.disk.recovered();
     const stored = must(this.snapshots.get(recovered.snapshot.index), "the recovered snapshot");
     this.machine = stored.state;
-    const raft = createRaft({ id: this.id, recovered, random, now: queue.now, limits });
+    const options = { id: this.id, recovered, random, now: queue.now, limits };
+    const raft = this.#around.create?.(options, this.#clock()) ?? createRaft(options);
     this.raft = raft;
     invariants.started(raft);
     this.#driver = this.#createDriver(raft);

@@ -38,8 +38,10 @@ const EVENTS_MAX = 200_000;
 /** The number of new members that may join during one run. */
 const JOINERS_MAX = 4;
 
-export function runChaos(seed: number, log?: (line: string) => void): ChaosReport {
-  return new Chaos(seed, log).run();
+type Create = Surroundings["create"];
+
+export function runChaos(seed: number, log?: (line: string) => void, create?: Create): ChaosReport {
+  return new Chaos(seed, log, create).run();
 }
 
 class Chaos {
@@ -66,7 +68,7 @@ class Chaos {
   #crashes = 0;
   #snapshotsSent = 0;
 
-  constructor(seed: number, log: ((line: string) => void) | undefined) {
+  constructor(seed: number, log: ((line: string) => void) | undefined, create: Create) {
     this.#random = seededRandom(seed);
     this.#log = log;
     this.#rates = drawRates(this.#random);
@@ -76,7 +78,7 @@ class Chaos {
     );
     const limits = drawLimits(this.#random);
     this.#heartbeatMs = limits.heartbeatMs;
-    this.#around = this.#surroundings(limits);
+    this.#around = { ...this.#surroundings(limits), create };
     this.#first = configuration;
     this.#members = membersOf(configuration).map((id) => this.#newMember(id, configuration));
     this.#note(() => `rates ${JSON.stringify(this.#rates)}`);

@@ -1,0 +1,123 @@
+import { createHash } from "node:crypto";
+import { logIndex, term } from "@skein/common/ids";
+import { HIDDEN_TEXTS, HIDDEN_VALUES, Redactor } from "@skein/common/recording/redact";
+import { instant, wallTime } from "@skein/common/time";
+import { STRETCH_BYTES_MAX } from "@skein/manager/recording/limits";
+import { StoreTape } from "@skein/manager/recording/store-tape";
+import type { Command, Envelope } from "@skein/manager/store/command";
+import { envelopeSchema } from "@skein/manager/store/command";
+import { encodeEnvelope } from "@skein/manager/store/envelope";
+import { drawArbitrary, envelopeOf } from "@skein/manager/store/random-commands.testing";
+import { finishSteps } from "@skein/manager/store/sort-in-steps";
+import { createStore } from "@skein/manager/store/store";
+import { createConfig, createService, initCluster } from "@skein/manager/store/testing";
+import { expect } from "chai";
+import fc from "fast-check";
+import { rerunStore, StoreCursor } from "./store-rerun.ts";
+
+function taped() {
+  const store = createStore();
+  const hash = (value: string | Uint8Array) => createHash("sha1").update(value).digest("hex");
+  const clock = { now: () => instant(0), wall: () => wallTime(0), after: () => ({ cancel() {} }) };
+  const tape = new StoreTape({ clock, redactor: new Redactor(hash), keptMs: 1000 });
+  const apply = (envelope: Envelope) => {
+    const index = logIndex(store.view.index + 1);
+    const data = encodeEnvelope(envelope);
+    store.applyEntry(index, data);
+    tape.applied({ index, term: term(1), kind: "command", data });
+  };
+  const run = (command: Command) => apply({ version: 1, time: 0, wall: 0, command });
+  const save = () => ({ ...Object(finishSteps(tape.save(Infinity))), version: "1" });
+  return { store, tape, apply, run, save };
+}
+
+describe("the store's history, redacted and replayed", function () {
+  this.timeout(120_000);
+
+  it("has the real store's digest after every command, from any starting point", () => {
+    const draws = fc.array(drawArbitrary, { minLength: 1, maxLength: 150, size: "max" });
+    fc.assert(
+      fc.property(draws, fc.nat(), (all, start) => {
+        const { store, tape, apply, save } = taped();
+        for (const [at, draw] of all.entries()) {
+          if (at === start % all.length) tape.restart(store);
+          apply(envelopeOf(store.view, draw));
+        }
+        const { commands, difference } = rerunStore(save());
+        expect(difference).to.equal(undefined);
+        expect(commands).to.have.length(all.length - (start % all.length));
+        const marks = commands.flatMap(({ landmarks }) => landmarks);
+        expect(marks.find(({ kind }) => kind === "fault")?.text).to.equal(undefined);
+      }),
+      { seed: 1, endOnFailure: true, numRuns: Number(process.env["SKEIN_REPLAY_SEEDS"] ?? 40) },
+    );
+  });
+
+  it("goes back as well as forwards", () => {
+    const { store, tape, run, save } = taped();
+    tape.restart(store);
+    for (const command of [initCluster(), createConfig("a"), createConfig("b")]) run(command);
+    const cursor = new StoreCursor(save());
+    const sizes = [3, 2, 0, 3].map((index) => cursor.at(index).view.configs.size);
+    expect(sizes).to.deep.equal([2, 1, 0, 2]);
+  });
+
+  it("is cut where the digest differs", () => {
+    const { store, tape, run, save } = taped();
+    tape.restart(store);
+    for (const command of [initCluster(), createConfig("a"), createConfig("b")]) run(command);
+    const history = save();
+    history.entries[1].digest = "other";
+    const { commands, difference } = rerunStore(history);
+    expect(commands).to.have.length(1);
+    expect(difference).to.match(/^entry 2 \(create-config a\) gives the digest \w+, not other$/);
+  });
+
+  it("names the command after which an invariant of the store is broken", () => {
+    const { store, tape, run, save } = taped();
+    for (const command of [initCluster(), createService("web")]) run(command);
+    Object(store.view.services.list()[0]).taskIndex = 99;
+    tape.restart(store);
+    run(createConfig("a"));
+    const [landmark] = rerunStore(save()).commands[0]?.landmarks ?? [];
+    expect(landmark?.text).to.match(/^the store is wrong: .*versions out of order/);
+  });
+
+  it("holds two stretches at most", () => {
+    const { store, tape, run, save } = taped();
+    tape.restart(store);
+    run(initCluster());
+    const data = new Uint8Array(STRETCH_BYTES_MAX / 8);
+    for (let n = 0; n < 20; n += 1) {
+      const command = createConfig(`c${n}`);
+      run({ ...command, spec: { ...command.spec, data } });
+    }
+    const history = save();
+    expect(history.entries).to.have.length(8 + 4);
+    expect(rerunStore(history).difference).to.equal(undefined);
+  });
+});
+
+describe("what a recording hides", () => {
+  /** Texts without a length limit that stay readable. They are names, paths and settings. */
+  const READABLE = [
+    ...["add", "aliases", "constraints", "directory", "drop", "formerStoreKeys", "generic"],
+    ...["groups", "hosts", "limits", "namespaces", "noCopy", "platforms", "source", "spread"],
+    ...["sysctls", "target", "templating"],
+  ];
+
+  it("covers every text of a command that is not known to be harmless", () => {
+    const open = new Set<string>();
+    const walk = (schema: Record<string, never>, key: string): void => {
+      const isBounded = Object(schema["pipe"]).length > 1;
+      if (schema["type"] === "string" && !isBounded) open.add(key);
+      for (const [name, one] of Object.entries(schema["entries"] ?? {})) walk(Object(one), name);
+      const inner = [schema["wrapped"], schema["item"], schema["value"], schema["options"]].flat();
+      for (const one of inner) if (typeof one === "object") walk(one, key);
+    };
+    walk(Object(envelopeSchema), "");
+    expect([...open]).to.include.members(["env", "args", "compose"]);
+    const shown = [...open].filter((key) => !HIDDEN_TEXTS.has(key) && !HIDDEN_VALUES.has(key));
+    expect(shown.toSorted()).to.deep.equal(READABLE);
+  });
+});

@@ -1,0 +1,148 @@
+/** Records Raft in seeded storms, damages the recordings as life does, and replays them. */
+import type { Incident } from "@skein/common/recording/incident";
+import { RING_SEGMENT_MS } from "@skein/common/recording/limits";
+import { Recorder } from "@skein/common/recording/recorder";
+import { Redactor } from "@skein/common/recording/redact";
+import { decodeSegment, encodeSegmentFrame } from "@skein/common/recording/segment";
+import { instant, wallTime } from "@skein/common/time";
+import { describeStatus } from "@skein/manager/raft/describe";
+import { runChaos } from "@skein/manager/raft/testing/chaos";
+import { seededRandom } from "@skein/manager/raft/testing/random";
+import { createRecordedRaft } from "@skein/manager/recording/raft-recording";
+import { expect } from "chai";
+import { Replay } from "./replay.ts";
+
+const SEEDS = Number(process.env["SKEIN_REPLAY_SEEDS"] ?? 6);
+/** A storm lasts seconds. The recorder's clock runs faster, so that it makes several segments. */
+const SPEED = RING_SEGMENT_MS / 1500;
+
+function recordStorm(seed: number) {
+  const rings = new Map<string, Uint8Array[][]>();
+  /** Each member's status after each of its steps. */
+  const lived = new Map<string, string[]>();
+  let runs = 0;
+  const report = runChaos(seed, undefined, (options, clock) => {
+    const segments = rings.get(options.id) ?? [];
+    rings.set(options.id, segments);
+    const statuses = lived.get(options.id) ?? [];
+    lived.set(options.id, statuses);
+    runs += 1;
+    const fast = () => clock.now() * SPEED;
+    const recorder = new Recorder({
+      clock: { now: () => instant(fast()), wall: () => wallTime(fast()), after: clock.after },
+      ring: {
+        begin: () => void segments.push([]),
+        write: (one) => void segments.at(-1)?.push(one),
+      },
+      redactor: new Redactor(() => ""),
+      version: "1.0.0",
+      run: `${runs}`,
+      failed: (error) => expect.fail(String(error)),
+    });
+    const raft = createRecordedRaft(recorder, options);
+    const step: typeof raft.step = (now, input) => {
+      const effects = raft.step(now, input);
+      statuses.push(describeStatus(raft.status()));
+      return effects;
+    };
+    return { ...raft, step };
+  });
+  const nodes = [...rings].map(([id, segments]) => ({
+    id,
+    name: id,
+    skewMs: 0,
+    segments: segments.map((frames) => Buffer.concat(frames)),
+  }));
+  const incident: Incident = { format: 1, version: "1.0.0", savedAt: 0, nodes, missing: [] };
+  return { incident, lived, report };
+}
+
+function landmarks(replay: Replay, kind: string): string[] {
+  return Array.from({ length: replay.length }, (_, at) => replay.step(at + 1).landmarks)
+    .flat()
+    .flatMap((landmark) => (landmark.kind === kind ? [landmark.text] : []));
+}
+
+/** Loses nodes, segments and the ends of segments, and sets clocks wrong. */
+function damaged(incident: Incident, seed: number): Incident {
+  const random = seededRandom(seed);
+  const nodes = incident.nodes
+    .filter(() => random.below(6) > 0)
+    .map((node) => ({
+      ...node,
+      skewMs: random.below(3) === 0 ? random.below(1000) - 500 : 0,
+      segments: node.segments
+        .filter(() => random.below(4) > 0)
+        .map((bytes) => bytes.subarray(0, random.below(4 * bytes.length))),
+    }));
+  return { ...incident, nodes };
+}
+
+describe("Raft, recorded in storms and replayed", function () {
+  this.timeout(300_000);
+
+  it("changes nothing of the run that it records", () => {
+    expect(recordStorm(1).report).to.deep.equal(runChaos(1));
+  });
+
+  it("passes through the states of the real run, forwards and backwards", () => {
+    const { incident, lived } = recordStorm(2);
+    const replay = new Replay(incident);
+    const statusAt = (step: number) => describeStatus(Object(replay.raftAfter(step)).status());
+    const forwards = Array.from({ length: replay.length }, (_, at) => statusAt(at + 1));
+    for (const { node, numbers } of replay.spans) {
+      const statuses = numbers.map((number) => forwards[number - 1]).join("\n");
+      expect(lived.get(node)?.join("\n").includes(statuses), node).to.equal(true);
+    }
+    expect(replay.length).to.be.above(500);
+    for (let step = replay.length; step > 0; step -= 97) {
+      expect(statusAt(step)).to.equal(forwards[step - 1]);
+    }
+  });
+
+  it("finds no difference and no fault, however much of the recording is lost", () => {
+    const reasons = new Set<string>();
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const { incident } = recordStorm(seed);
+      for (const one of [incident, damaged(incident, seed), damaged(incident, seed + SEEDS)]) {
+        const replay = new Replay(one);
+        expect([...replay.differences, ...landmarks(replay, "fault")], `seed ${seed}`).to.eql([]);
+        for (const text of landmarks(replay, "vote")) reasons.add(text);
+      }
+    }
+    const all = [...reasons].join("\n");
+    for (const reason of ["it is in term", "it has voted for", "its own log", "it still hears"]) {
+      expect(all).to.match(new RegExp(`^refuses .*: ${reason}`, "m"));
+    }
+    expect(all).not.to.contain("undefined");
+  });
+
+  it("stops a machine where it does not do what was recorded, and says so", () => {
+    const { incident } = recordStorm(3);
+    const [node, ...others] = incident.nodes;
+    const { head, frames } = Object(decodeSegment(Object(node).segments[0])).value;
+    frames[1].steps[0][3][0] += 1;
+    const segments = [Buffer.concat([head, ...frames].map(encodeSegmentFrame))];
+    const replay = new Replay({ ...incident, nodes: [{ ...Object(node), segments }, ...others] });
+    expect(replay.differences).to.deep.equal([
+      `the raft of ${node?.name}, recorded by Skein 1.0.0: its step 1 ends otherwise (its timer fires)`,
+    ]);
+    expect(replay.spans.map((span) => span.node)).not.to.include(node?.name);
+    expect(replay.length).to.be.above(0);
+  });
+
+  it("says why it cannot run a state or a machine of another version", () => {
+    const head = { kind: "head", format: 1, version: "9.0.0", run: "", offsetMs: 0 } as const;
+    const frames = ["raft", "oracle"].flatMap((machine, track) => [
+      { kind: "state", track, machine, at: 0, steps: 0, state: { newer: true } } as const,
+      { kind: "steps", track, first: 0, steps: [[0, { kind: "wake" }, [], [1]]] } as const,
+    ]);
+    const segments = [Buffer.concat([head, ...frames].map(encodeSegmentFrame))];
+    const nodes = [{ id: "a", name: "a", skewMs: 0, segments }];
+    const { differences } = new Replay({ ...head, savedAt: 0, nodes, missing: [] });
+    expect(differences[0]).to.contain(
+      "raft of a, recorded by Skein 9.0.0: its state cannot be read",
+    );
+    expect(differences[1]).to.contain("this version has no such machine");
+  });
+});
