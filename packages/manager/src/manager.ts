@@ -63,9 +63,11 @@ export class Manager {
   #addresses: Configuration["addresses"] = {};
   #closed = false;
 
-  constructor(ports: ManagerDependencies) {
+  constructor({ recovered, state, ...rest }: ManagerDependencies) {
+    // The ports live as long as the manager, so they must not hold the first snapshot and log.
+    const ports = { ...rest, recovered: { ...recovered, entries: [] }, state: undefined };
     this.#ports = ports;
-    const { clock, recovered, raftId, random } = ports;
+    const { clock, raftId, random } = ports;
     const nextToken = createTokens();
     this.#proposals = new Proposals(clock, nextToken);
     this.#gathered = new Batcher(ports.soon, (proposals) =>
@@ -74,7 +76,7 @@ export class Manager {
     this.#reads = new Reads(clock, nextToken, (token) =>
       this.#driver.submit({ kind: "read", token }),
     );
-    this.#state = this.#createStateMachine();
+    this.#state = this.#createStateMachine(state);
     const make = ports.createRaft ?? createRaft;
     this.#raft = make({ id: raftId, recovered, random, now: clock.now() });
     this.#audit = new StateAudit({
@@ -313,8 +315,8 @@ export class Manager {
     if (this.view.cluster === undefined) initCluster(this.#ports, propose);
   }
 
-  #createStateMachine(): StateMachine {
-    const { storage, recovered, state, clock, log, metrics, fatal, compaction } = this.#ports;
+  #createStateMachine(state: Uint8Array | undefined): StateMachine {
+    const { storage, recovered, clock, log, metrics, fatal, compaction } = this.#ports;
     return new StateMachine({
       storage,
       snapshot: recovered.snapshot,

@@ -58,7 +58,7 @@ export interface StateMachineOptions {
 export class StateMachine {
   readonly store: Store = createStore();
   readonly time: StoreClock;
-  readonly #options: StateMachineOptions;
+  readonly #options: Omit<StateMachineOptions, "state">;
   #applied: LogIndex;
   #appliedTerm: Term;
   /** The configuration as of `applied`, which a snapshot taken now must contain. */
@@ -69,15 +69,15 @@ export class StateMachine {
   #logBytes = 0;
   #saving = false;
 
-  constructor(options: StateMachineOptions) {
+  constructor({ state, ...options }: StateMachineOptions) {
     this.#options = options;
     this.time = new StoreClock(options.clock, this.store.view.time);
     this.#applied = options.snapshot.index;
     this.#appliedTerm = options.snapshot.term;
     this.#configuration = options.snapshot.configuration;
     this.#snapshotIndex = options.snapshot.index;
-    if (options.state === undefined) options.tape?.restart(this.store);
-    else this.replace(options.snapshot, options.state);
+    if (state === undefined) options.tape?.restart(this.store);
+    else this.replace(options.snapshot, state);
   }
 
   /** Index of the last applied entry of any kind. */

@@ -5,7 +5,7 @@
  */
 import type { LogIndex } from "@skein/common/ids";
 import type { Cluster } from "@skein/common/model/cluster";
-import type { Slot } from "@skein/common/model/task";
+import type { Slot, Task } from "@skein/common/model/task";
 import { slotKey } from "@skein/common/model/task";
 import type { Result } from "@skein/common/result";
 import { fail, ok } from "@skein/common/result";
@@ -65,7 +65,7 @@ function writesBetween(
   const nodes = parts.flatMap((part) => (part.part === "node" ? part.rows : []));
   const services = parts.flatMap((part) => (part.part === "service" ? part.rows : []));
   const slots = parts.flatMap((part) => (part.part === "slot" ? part.rows : []));
-  const tasks = parts.flatMap((part) => (part.part === "task" ? part.rows : []));
+  const tasks = shareSpecs(parts.flatMap((part) => (part.part === "task" ? part.rows : [])));
   const secrets = parts.flatMap((part) => (part.part === "secret" ? part.rows : []));
   const networks = parts.flatMap((part) => (part.part === "network" ? part.rows : []));
   const configs = parts.flatMap((part) => (part.part === "config" ? part.rows : []));
@@ -101,6 +101,19 @@ function writesBetween(
       (write) => ({ table: "image", ...write }) as const,
     ),
   ];
+}
+
+/** A snapshot repeats a spec for every task. In memory, tasks with equal specs share one. */
+function shareSpecs(tasks: readonly Task[]): readonly Task[] {
+  const latest = new Map<string, { readonly spec: Task["spec"]; readonly text: string }>();
+  return tasks.map((task) => {
+    const version = `${task.serviceId} ${task.taskIndex}`;
+    const known = latest.get(version);
+    const text = JSON.stringify(task.spec);
+    if (known?.text === text) return { ...task, spec: known.spec };
+    latest.set(version, { spec: task.spec, text });
+    return task;
+  });
 }
 
 function clusterWrite(before: Cluster | undefined, after: Cluster | undefined): readonly Write[] {

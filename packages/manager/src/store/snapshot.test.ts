@@ -32,6 +32,12 @@ function restored(bytes: Uint8Array, index = 100) {
 describe("a snapshot", function () {
   this.timeout(20_000);
 
+  it("gives the tasks of a service one spec again, not a copy each", () => {
+    const tasks = restored(grown().store.snapshot()).store.view.tasks.list();
+    expect(tasks.length).to.be.above(1);
+    expect(new Set(tasks.map(({ spec }) => spec)).size).to.equal(1);
+  });
+
   it("restores to the same state, whose snapshot has the same bytes", () => {
     const { store } = grown();
     const { store: other, said } = restored(store.snapshot());
