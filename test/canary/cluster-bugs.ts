@@ -73,8 +73,8 @@ export const DISPATCHER_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${DISPATCHER}/roster.ts`,
-        from: "    if (this.#current.get(connection.nodeId) === connection) {\n",
-        to: "    if (this.#current.has(connection.nodeId)) {\n",
+        from: "    if (this.current.get(connection.nodeId) === connection) {\n",
+        to: "    if (this.current.has(connection.nodeId)) {\n",
       },
     ],
     why: "a node that has come back is declared down a moment later",
@@ -111,7 +111,7 @@ export const DISPATCHER_BUGS: readonly PlantedBug[] = [
         file: `${DISPATCHER}/reporting.ts`,
         from: `{ kind: "report", connection: connection.id, batch });\n`,
         to: `{ kind: "report", connection: connection.id, batch });
-      this.#stored(turn, connection, batch);\n`,
+      this.stored(turn, connection, batch);\n`,
       },
     ],
     why: "a worker forgets what the cluster never learned",
@@ -122,7 +122,7 @@ export const DISPATCHER_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${DISPATCHER}/watch.ts`,
-        from: "this.#absences.returning(now, id, status.session);",
+        from: "this.absent.returning(now, id, status.session);",
         to: "void [now, id];",
       },
     ],

@@ -61,67 +61,67 @@ export interface DueProbes {
 const NOTHING_DUE: DueProbes = { start: [], indirect: [], failed: [], nacks: [] };
 
 export class Detector {
-  readonly #random: Random;
-  readonly #nextAt = new Map<NodeId, Instant>();
-  readonly #probes = new Map<NodeId, Probe>();
-  readonly #bySeq = new Map<number, NodeId>();
-  readonly #relays = new Map<number, Relay>();
-  readonly #rtts = new Map<NodeId, number>();
+  private readonly random: Random;
+  private readonly nextAt = new Map<NodeId, Instant>();
+  private readonly underWay = new Map<NodeId, Probe>();
+  private readonly bySeq = new Map<number, NodeId>();
+  private readonly relays = new Map<number, Relay>();
+  private readonly rtts = new Map<NodeId, number>();
   /** Cached earliest deadline, read at every step. Undefined if it must be recomputed. */
-  #first: Instant | undefined;
-  #health = 0;
-  #seq = 0;
+  private first: Instant | undefined;
+  private score = 0;
+  private seq = 0;
 
   constructor(random: Random) {
-    this.#random = random;
+    this.random = random;
   }
 
   health(): number {
-    return this.#health;
+    return this.score;
   }
 
   rttOf(id: NodeId): number | undefined {
-    return this.#rtts.get(id);
+    return this.rtts.get(id);
   }
 
   observed(): readonly NodeId[] {
-    return [...this.#nextAt.keys()];
+    return [...this.nextAt.keys()];
   }
 
   worse(): void {
-    this.#health = Math.min(GOSSIP_HEALTH_MAX, this.#health + 1);
+    this.score = Math.min(GOSSIP_HEALTH_MAX, this.score + 1);
   }
 
   /** Replaces the set of observed members. New members are first probed within one interval. */
   observe(now: Instant, subjects: readonly NodeId[]): void {
-    this.#first = undefined;
+    this.first = undefined;
     const wanted = new Set(subjects);
-    for (const id of this.#nextAt.keys()) {
+    for (const id of this.nextAt.keys()) {
       if (wanted.has(id)) continue;
-      this.#nextAt.delete(id);
-      this.#end(id);
-      this.#rtts.delete(id);
+      this.nextAt.delete(id);
+      this.end(id);
+      this.rtts.delete(id);
     }
     for (const id of wanted) {
-      if (this.#nextAt.has(id)) continue;
-      this.#nextAt.set(id, later(now, this.#random.below(GOSSIP_PROBE_MS)));
+      if (this.nextAt.has(id)) continue;
+      this.nextAt.set(id, later(now, this.random.below(GOSSIP_PROBE_MS)));
     }
   }
 
   /** Returns the sequence number for a ping. The ack echoes it. */
   nextSeq(): number {
-    this.#seq += 1;
-    return this.#seq;
+    this.seq += 1;
+    return this.seq;
   }
 
   begin(now: Instant, subject: NodeId): number {
     const seq = this.nextSeq();
-    const deadline = later(now, GOSSIP_PROBE_TIMEOUT_MS * (this.#health + 1));
+    const deadline = later(now, GOSSIP_PROBE_TIMEOUT_MS * (this.score + 1));
     const fresh = { subject, seqs: [seq], sentAt: now, deadline } as const;
-    this.#first = undefined;
-    this.#probes.set(subject, { ...fresh, indirect: false, mute: 0, heard: false });
-    this.#bySeq.set(seq, subject);
-    this.#schedule(now, subject);
+    this.first = undefined;
+    this.underWay.set(subject, { ...fresh, indirect: false, mute: 0, heard: false });
+    this.bySeq.set(seq, subject);
+    this.schedule(now, subject);
     return seq;
   }
 
@@ -130,38 +130,38 @@ export class Detector {
    * probing, because only answers restore its health.
    */
   pingedBy(now: Instant, subject: NodeId): void {
-    if (this.#health > 0 || !this.#nextAt.has(subject) || this.#probes.has(subject)) return;
-    this.#schedule(now, subject);
+    if (this.score > 0 || !this.nextAt.has(subject) || this.underWay.has(subject)) return;
+    this.schedule(now, subject);
   }
 
   /** Starts the indirect phase. The second ping and all helpers share one sequence number. */
   askAround(now: Instant, subject: NodeId, helpers: number): number {
     const seq = this.nextSeq();
-    const probe = this.#probes.get(subject);
+    const probe = this.underWay.get(subject);
     if (probe === undefined) return seq;
-    const deadline = later(now, GOSSIP_INDIRECT_TIMEOUT_MS * (this.#health + 1));
+    const deadline = later(now, GOSSIP_INDIRECT_TIMEOUT_MS * (this.score + 1));
     const seqs = [...probe.seqs, seq];
-    this.#first = undefined;
-    this.#probes.set(subject, { ...probe, seqs, deadline, indirect: true, mute: helpers });
-    this.#bySeq.set(seq, subject);
+    this.first = undefined;
+    this.underWay.set(subject, { ...probe, seqs, deadline, indirect: true, mute: helpers });
+    this.bySeq.set(seq, subject);
     return seq;
   }
 
   /** Ends our own probe on its ack and returns the subject. For relays, see `takeRelay`. */
   acked(now: Instant, seq: number): NodeId | undefined {
-    const subject = this.#bySeq.get(seq);
-    const probe = subject === undefined ? undefined : this.#probes.get(subject);
+    const subject = this.bySeq.get(seq);
+    const probe = subject === undefined ? undefined : this.underWay.get(subject);
     if (subject === undefined || probe === undefined) return undefined;
-    if (!probe.indirect) this.#rtts.set(subject, now - probe.sentAt);
-    this.#end(subject);
-    this.#health = Math.max(0, this.#health - 1);
+    if (!probe.indirect) this.rtts.set(subject, now - probe.sentAt);
+    this.end(subject);
+    this.score = Math.max(0, this.score - 1);
     return subject;
   }
 
   /** Records that the subject sent a message of any kind (F2). */
   heardFrom(subject: NodeId): void {
-    const probe = this.#probes.get(subject);
-    if (probe?.heard === false) this.#probes.set(subject, { ...probe, heard: true });
+    const probe = this.underWay.get(subject);
+    if (probe?.heard === false) this.underWay.set(subject, { ...probe, heard: true });
   }
 
   /**
@@ -169,28 +169,28 @@ export class Detector {
    * health.
    */
   declined(seq: number): void {
-    const subject = this.#bySeq.get(seq);
-    const probe = subject === undefined ? undefined : this.#probes.get(subject);
+    const subject = this.bySeq.get(seq);
+    const probe = subject === undefined ? undefined : this.underWay.get(subject);
     if (probe === undefined || subject === undefined || probe.mute === 0) return;
-    this.#probes.set(subject, { ...probe, mute: probe.mute - 1 });
+    this.underWay.set(subject, { ...probe, mute: probe.mute - 1 });
   }
 
   /** Starts a probe for another member. Returns undefined if too many relays are open. */
   relay(now: Instant, asked: Pick<Relay, "subject" | "link" | "theirSeq">): number | undefined {
-    if (this.#relays.size >= GOSSIP_RELAYS_MAX) return undefined;
+    if (this.relays.size >= GOSSIP_RELAYS_MAX) return undefined;
     const seq = this.nextSeq();
     const nackAt = later(now, (GOSSIP_INDIRECT_TIMEOUT_MS * GOSSIP_NACK_PERCENT) / 100);
     const until = later(now, GOSSIP_INDIRECT_TIMEOUT_MS * (GOSSIP_HEALTH_MAX + 1));
-    this.#first = undefined;
-    this.#relays.set(seq, { ...asked, sentAt: now, nackAt, until });
+    this.first = undefined;
+    this.relays.set(seq, { ...asked, sentAt: now, nackAt, until });
     return seq;
   }
 
   takeRelay(seq: number): Relay | undefined {
-    const relay = this.#relays.get(seq);
+    const relay = this.relays.get(seq);
     if (relay === undefined) return undefined;
-    this.#first = undefined;
-    this.#relays.delete(seq);
+    this.first = undefined;
+    this.relays.delete(seq);
     return relay;
   }
 
@@ -199,95 +199,95 @@ export class Detector {
    * pings wait for a link.
    */
   relaysTo(subject: NodeId): readonly number[] {
-    return [...this.#relays].filter(([, relay]) => relay.subject === subject).map(([seq]) => seq);
+    return [...this.relays].filter(([, relay]) => relay.subject === subject).map(([seq]) => seq);
   }
 
   /** Returns the due work. Failed probes are ended and raise our own health score (F1). */
   takeDue(now: Instant): DueProbes {
-    if (this.#firstDue() > now) return NOTHING_DUE;
-    this.#first = undefined;
+    if (this.firstDue() > now) return NOTHING_DUE;
+    this.first = undefined;
     const indirect: NodeId[] = [];
     const failed: NodeId[] = [];
-    for (const probe of [...this.#probes.values()]) {
+    for (const probe of [...this.underWay.values()]) {
       if (probe.deadline > now) continue;
       if (probe.heard) {
-        this.#end(probe.subject);
+        this.end(probe.subject);
         continue;
       }
       if (!probe.indirect) {
         indirect.push(probe.subject);
         continue;
       }
-      this.#end(probe.subject);
+      this.end(probe.subject);
       failed.push(probe.subject);
       this.worse();
       if (probe.mute > 0) this.worse();
     }
-    const start = [...this.#nextAt].filter(([, at]) => at <= now).map(([id]) => id);
+    const start = [...this.nextAt].filter(([, at]) => at <= now).map(([id]) => id);
     return {
-      start: start.filter((id) => !this.#probes.has(id)),
+      start: start.filter((id) => !this.underWay.has(id)),
       indirect,
       failed,
-      nacks: this.#takeNacks(now),
+      nacks: this.takeNacks(now),
     };
   }
 
   /** Moves the probe deadlines by the length of a stall of this process (F3). */
   forgive(milliseconds: number): void {
     this.worse();
-    this.#first = undefined;
+    this.first = undefined;
     const shift = (at: Instant): Instant => instant(at + milliseconds);
-    for (const [id, probe] of this.#probes) {
-      this.#probes.set(id, { ...probe, deadline: shift(probe.deadline) });
+    for (const [id, probe] of this.underWay) {
+      this.underWay.set(id, { ...probe, deadline: shift(probe.deadline) });
     }
-    for (const [id, at] of this.#nextAt) this.#nextAt.set(id, shift(at));
+    for (const [id, at] of this.nextAt) this.nextAt.set(id, shift(at));
   }
 
   wakeAt(): Instant | undefined {
-    const first = this.#firstDue();
+    const first = this.firstDue();
     return first === NEVER ? undefined : first;
   }
 
   probes(): readonly Probe[] {
-    return [...this.#probes.values()];
+    return [...this.underWay.values()];
   }
 
-  #schedule(now: Instant, subject: NodeId): void {
-    const jitter = this.#random.below(GOSSIP_PROBE_MS / 5) - GOSSIP_PROBE_MS / 10;
-    this.#first = undefined;
-    this.#nextAt.set(subject, later(now, GOSSIP_PROBE_MS + jitter));
+  private schedule(now: Instant, subject: NodeId): void {
+    const jitter = this.random.below(GOSSIP_PROBE_MS / 5) - GOSSIP_PROBE_MS / 10;
+    this.first = undefined;
+    this.nextAt.set(subject, later(now, GOSSIP_PROBE_MS + jitter));
   }
 
-  #firstDue(): Instant {
-    if (this.#first !== undefined) return this.#first;
+  private firstDue(): Instant {
+    if (this.first !== undefined) return this.first;
     let first = NEVER;
-    for (const [id, at] of this.#nextAt) if (at < first && !this.#probes.has(id)) first = at;
-    for (const { deadline } of this.#probes.values()) if (deadline < first) first = deadline;
-    for (const { nackAt, until } of this.#relays.values()) {
+    for (const [id, at] of this.nextAt) if (at < first && !this.underWay.has(id)) first = at;
+    for (const { deadline } of this.underWay.values()) if (deadline < first) first = deadline;
+    for (const { nackAt, until } of this.relays.values()) {
       const at = nackAt ?? until;
       if (at < first) first = at;
     }
-    this.#first = first;
+    this.first = first;
     return first;
   }
 
-  #takeNacks(now: Instant): readonly Relay[] {
+  private takeNacks(now: Instant): readonly Relay[] {
     const due: Relay[] = [];
-    for (const [seq, relay] of this.#relays) {
-      if (relay.until <= now) this.#relays.delete(seq);
+    for (const [seq, relay] of this.relays) {
+      if (relay.until <= now) this.relays.delete(seq);
       else if (relay.nackAt !== undefined && relay.nackAt <= now) {
         due.push(relay);
-        this.#relays.set(seq, { ...relay, nackAt: undefined });
+        this.relays.set(seq, { ...relay, nackAt: undefined });
       }
     }
     return due;
   }
 
-  #end(subject: NodeId): void {
-    const probe = this.#probes.get(subject);
+  private end(subject: NodeId): void {
+    const probe = this.underWay.get(subject);
     if (probe === undefined) return;
-    this.#first = undefined;
-    for (const seq of probe.seqs) this.#bySeq.delete(seq);
-    this.#probes.delete(subject);
+    this.first = undefined;
+    for (const seq of probe.seqs) this.bySeq.delete(seq);
+    this.underWay.delete(subject);
   }
 }

@@ -56,33 +56,33 @@ export function createGossip(options: GossipOptions): Gossip {
 }
 
 export class Gossip implements Machine<GossipInput, GossipEffect> {
-  readonly #state: GossipState;
-  #promisedAt: Instant | undefined;
+  private readonly state: GossipState;
+  private promisedAt: Instant | undefined;
 
   constructor(options: GossipOptions) {
-    this.#state = newState(options);
+    this.state = newState(options);
   }
 
   step(now: Instant, input: GossipInput | Wake): readonly GossipEffect[] {
     const effects: GossipEffect[] = [];
     const turn: GossipTurn = { now, emit: (effect) => effects.push(effect) };
-    this.#forgiveStall(turn);
-    this.#take(turn, input);
-    this.#followStore(turn);
-    probeDue(this.#state, turn);
-    judge(this.#state, turn);
-    flushNews(this.#state, turn);
-    tendTree(this.#state, turn);
-    if (now >= this.#state.housekeepingAt) this.#housekeeping(turn);
-    reconcile(this.#state, turn);
-    this.#tellReaders(turn);
-    this.#promisedAt = this.wakeAt();
+    this.forgiveStall(turn);
+    this.take(turn, input);
+    this.followStore(turn);
+    probeDue(this.state, turn);
+    judge(this.state, turn);
+    flushNews(this.state, turn);
+    tendTree(this.state, turn);
+    if (now >= this.state.housekeepingAt) this.housekeeping(turn);
+    reconcile(this.state, turn);
+    this.tellReaders(turn);
+    this.promisedAt = this.wakeAt();
     return effects;
   }
 
   wakeAt(): Instant | undefined {
-    const { detector, suspicions, verdicts, links, tree } = this.#state;
-    const { flushAt, housekeepingAt } = this.#state;
+    const { detector, suspicions, verdicts, links, tree } = this.state;
+    const { flushAt, housekeepingAt } = this.state;
     const judging = earliest(suspicions.wakeAt(), verdicts.wakeAt());
     const moving = earliest(earliest(links.wakeAt(), tree.wakeAt()), flushAt);
     return earliest(earliest(detector.wakeAt(), judging), earliest(moving, housekeepingAt));
@@ -90,7 +90,7 @@ export class Gossip implements Machine<GossipInput, GossipEffect> {
 
   /** Exposes the state to readers, `describe` and the invariant checks. They must not change it. */
   inspect(): Readonly<GossipState> {
-    return this.#state;
+    return this.state;
   }
 
   /**
@@ -98,41 +98,45 @@ export class Gossip implements Machine<GossipInput, GossipEffect> {
    * unknown owner's data is hidden, not deleted.
    */
   values(owner: NodeId): readonly (readonly [string, string])[] {
-    const { members, spaces } = this.#state;
+    const { members, spaces } = this.state;
     return STORE_OWNERS.includes(owner) || members.isLive(owner) ? spaces.values(owner) : [];
   }
 
-  #take(turn: GossipTurn, input: GossipInput | Wake): void {
+  private take(turn: GossipTurn, input: GossipInput | Wake): void {
     switch (input.kind) {
       case "wake":
         return;
       case "opened":
-        return opened(this.#state, turn, input);
+        return opened(this.state, turn, input);
       case "received":
-        return this.#received(turn, input);
+        return this.received(turn, input);
       case "closed":
-        return closed(this.#state, turn, input.link, input.end);
+        return closed(this.state, turn, input.link, input.end);
       case "store":
-        return this.#stored(turn, input);
+        return this.stored(turn, input);
       case "write":
-        return this.#write(turn, input);
+        return this.write(turn, input);
       case "leave":
-        return this.#leave(turn);
+        return this.leave(turn);
       default:
         return unreachable(input);
     }
   }
 
-  #received(turn: GossipTurn, { link, message }: Input<"received">): void {
-    const peer = this.#state.links.get(link)?.peer;
+  private received(turn: GossipTurn, { link, message }: Input<"received">): void {
+    const peer = this.state.links.get(link)?.peer;
     if (peer === undefined) return;
-    this.#state.detector.heardFrom(peer);
-    this.#state.heardAt = turn.now;
-    this.#heard(turn, { link, peer }, message);
+    this.state.detector.heardFrom(peer);
+    this.state.heardAt = turn.now;
+    this.heard(turn, { link, peer }, message);
   }
 
-  #heard(turn: GossipTurn, from: { link: number; peer: NodeId }, message: GossipMessage): void {
-    const state = this.#state;
+  private heard(
+    turn: GossipTurn,
+    from: { link: number; peer: NodeId },
+    message: GossipMessage,
+  ): void {
+    const state = this.state;
     const { link, peer } = from;
     switch (message.kind) {
       case "hello":
@@ -165,8 +169,8 @@ export class Gossip implements Machine<GossipInput, GossipEffect> {
    * Applies a table from the store. The change is not pushed to peers: every member with a session
    * gets it from the leader, and the other members get it by comparing digests.
    */
-  #stored(turn: GossipTurn, { owner, index, complete, put, remove }: Input<"store">): void {
-    const { spaces } = this.#state;
+  private stored(turn: GossipTurn, { owner, index, complete, put, remove }: Input<"store">): void {
+    const { spaces } = this.state;
     if (index <= spaces.version(owner)[2] || !STORE_OWNERS.includes(owner)) return;
     const told = new Set(put.map(({ key }) => key));
     const gone = complete
@@ -179,12 +183,12 @@ export class Gossip implements Machine<GossipInput, GossipEffect> {
       ...gone.map((key) => [key, undefined] as const),
     ];
     spaces.write(turn.now, owner, { epoch: 1, seq: index, put: changes });
-    noteChange(this.#state, owner);
+    noteChange(this.state, owner);
   }
 
   /** Admits and expels members to match the members table, whether the leader or a peer sent it. */
-  #followStore(turn: GossipTurn): void {
-    const state = this.#state;
+  private followStore(turn: GossipTurn): void {
+    const state = this.state;
     if (!state.changedOwners.has(MEMBERS_OWNER)) return;
     const named = new Set<NodeId>();
     for (const [key, value] of state.spaces.values(MEMBERS_OWNER)) {
@@ -196,13 +200,13 @@ export class Gossip implements Machine<GossipInput, GossipEffect> {
       if (known?.facts.address === facts.address && known.facts.role === facts.role) continue;
       state.members.admit(turn.now, id, facts);
       state.rings.put(id);
-      this.#admitted(turn, id);
+      this.admitted(turn, id);
     }
-    for (const id of [...state.members.ids()]) if (!named.has(id)) this.#expel(turn, id);
+    for (const id of [...state.members.ids()]) if (!named.has(id)) this.expel(turn, id);
   }
 
-  #admitted(turn: GossipTurn, id: NodeId): void {
-    const state = this.#state;
+  private admitted(turn: GossipTurn, id: NodeId): void {
+    const state = this.state;
     state.topologyChanged = true;
     state.membersChanged = true;
     if (id === state.self) {
@@ -213,8 +217,8 @@ export class Gossip implements Machine<GossipInput, GossipEffect> {
     }
   }
 
-  #expel(turn: GossipTurn, id: NodeId): void {
-    const state = this.#state;
+  private expel(turn: GossipTurn, id: NodeId): void {
+    const state = this.state;
     state.members.expel(id);
     state.rings.remove(id);
     if (id !== state.self) state.spaces.drop(id);
@@ -229,8 +233,8 @@ export class Gossip implements Machine<GossipInput, GossipEffect> {
     turn.emit({ kind: "close", link, reason: "removed from the cluster" });
   }
 
-  #write(turn: GossipTurn, { key, value }: Input<"write">): void {
-    const { spaces, self, writes } = this.#state;
+  private write(turn: GossipTurn, { key, value }: Input<"write">): void {
+    const { spaces, self, writes } = this.state;
     const known = spaces.value(self, key) !== undefined || writes.has(key);
     const size = key.length + (value?.length ?? 0);
     const full =
@@ -241,39 +245,39 @@ export class Gossip implements Machine<GossipInput, GossipEffect> {
       return;
     }
     writes.set(key, value);
-    scheduleFlush(this.#state, turn);
+    scheduleFlush(this.state, turn);
   }
 
-  #leave(turn: GossipTurn): void {
-    const { self: subject, epoch, round } = this.#state;
-    this.#state.left = true;
+  private leave(turn: GossipTurn): void {
+    const { self: subject, epoch, round } = this.state;
+    this.state.left = true;
     const dead = { subject, epoch, round, state: "dead", evidence: "left" } as const;
-    flood(this.#state, turn, { statements: [dead] });
+    flood(this.state, turn, { statements: [dead] });
   }
 
   /** Extends the deadlines if this step runs much later than scheduled (G2). */
-  #forgiveStall(turn: GossipTurn): void {
-    const lateMs = this.#promisedAt === undefined ? 0 : turn.now - this.#promisedAt;
+  private forgiveStall(turn: GossipTurn): void {
+    const lateMs = this.promisedAt === undefined ? 0 : turn.now - this.promisedAt;
     if (lateMs < GOSSIP_STALL_MS) return;
-    const { detector, suspicions, verdicts } = this.#state;
+    const { detector, suspicions, verdicts } = this.state;
     detector.forgive(lateMs);
     suspicions.postpone(later(turn.now, GOSSIP_STALL_GRACE_MS));
     verdicts.postpone(later(turn.now, GOSSIP_STALL_GRACE_MS));
     turn.emit({ kind: "count", name: "skein_gossip_stalls_total" });
   }
 
-  #housekeeping(turn: GossipTurn): void {
-    this.#state.housekeepingAt = later(turn.now, untilTickMs(turn.now, GOSSIP_HOUSEKEEPING_MS));
-    closeIdle(this.#state, turn);
-    sweep(this.#state, turn);
+  private housekeeping(turn: GossipTurn): void {
+    this.state.housekeepingAt = later(turn.now, untilTickMs(turn.now, GOSSIP_HOUSEKEEPING_MS));
+    closeIdle(this.state, turn);
+    sweep(this.state, turn);
   }
 
-  #tellReaders(turn: GossipTurn): void {
-    const { changedOwners, membersChanged: members } = this.#state;
+  private tellReaders(turn: GossipTurn): void {
+    const { changedOwners, membersChanged: members } = this.state;
     if (changedOwners.size === 0 && !members) return;
     const owners = [...changedOwners].sort();
     turn.emit({ kind: "changed", owners, members });
     changedOwners.clear();
-    this.#state.membersChanged = false;
+    this.state.membersChanged = false;
   }
 }

@@ -23,22 +23,22 @@ export function hashNumbers(hash: number, numbers: readonly number[]): number {
 
 /** An order-independent hash of a set: the XOR of its entries' hashes. */
 export class RootSum {
-  #a = 0;
-  #b = 0;
+  private a = 0;
+  private b = 0;
 
   /** Adds the entry if it is absent, and removes it if it is present. */
   toggle(id: string, numbers: readonly number[]): void {
-    this.#a = (this.#a ^ hashNumbers(hashText(id, 1), numbers)) >>> 0;
-    this.#b = (this.#b ^ hashNumbers(hashText(id, 2), numbers)) >>> 0;
+    this.a = (this.a ^ hashNumbers(hashText(id, 1), numbers)) >>> 0;
+    this.b = (this.b ^ hashNumbers(hashText(id, 2), numbers)) >>> 0;
   }
 
   lanes(): Root {
-    return [this.#a, this.#b];
+    return [this.a, this.b];
   }
 
   copy(): RootSum {
     const copy = new RootSum();
-    [copy.#a, copy.#b] = [this.#a, this.#b];
+    [copy.a, copy.b] = [this.a, this.b];
     return copy;
   }
 }

@@ -3,23 +3,23 @@
  * the same knowledge, and sharing keeps one copy of it in memory.
  */
 export class LayeredMap<K, V> {
-  #base: ReadonlyMap<K, V>;
+  private base: ReadonlyMap<K, V>;
   /** Changes to the base. An undefined value marks a deleted key. */
-  #own = new Map<K, V | undefined>();
-  #size: number;
+  private own = new Map<K, V | undefined>();
+  private count: number;
 
   constructor(base: ReadonlyMap<K, V> = new Map<K, V>()) {
-    this.#base = base;
-    this.#size = base.size;
+    this.base = base;
+    this.count = base.size;
   }
 
   get size(): number {
-    return this.#size;
+    return this.count;
   }
 
   get(key: K): V | undefined {
-    const own = this.#own.get(key);
-    return own !== undefined || this.#own.has(key) ? own : this.#base.get(key);
+    const own = this.own.get(key);
+    return own !== undefined || this.own.has(key) ? own : this.base.get(key);
   }
 
   has(key: K): boolean {
@@ -28,30 +28,30 @@ export class LayeredMap<K, V> {
 
   /** True if the value comes from the shared base. Such a value must not be mutated. */
   isShared(key: K): boolean {
-    return !this.#own.has(key) && this.#base.has(key);
+    return !this.own.has(key) && this.base.has(key);
   }
 
   set(key: K, value: V): void {
-    if (!this.has(key)) this.#size += 1;
-    this.#own.set(key, value);
+    if (!this.has(key)) this.count += 1;
+    this.own.set(key, value);
   }
 
   delete(key: K): boolean {
     if (!this.has(key)) return false;
-    this.#size -= 1;
-    if (this.#base.has(key)) this.#own.set(key, undefined);
-    else this.#own.delete(key);
+    this.count -= 1;
+    if (this.base.has(key)) this.own.set(key, undefined);
+    else this.own.delete(key);
     return true;
   }
 
   /** Yields the keys of the base first, in the base's order. */
   *entries(): IterableIterator<[K, V]> {
-    for (const [key, value] of this.#base) {
-      const now = this.#own.has(key) ? this.#own.get(key) : value;
+    for (const [key, value] of this.base) {
+      const now = this.own.has(key) ? this.own.get(key) : value;
       if (now !== undefined) yield [key, now];
     }
-    for (const [key, value] of this.#own) {
-      if (value !== undefined && !this.#base.has(key)) yield [key, value];
+    for (const [key, value] of this.own) {
+      if (value !== undefined && !this.base.has(key)) yield [key, value];
     }
   }
 
@@ -65,8 +65,8 @@ export class LayeredMap<K, V> {
 
   /** Returns a map with the same content. The base is rebuilt only if this map has changes. */
   share(): LayeredMap<K, V> {
-    if (this.#own.size > 0) this.#base = new Map(this.entries());
-    this.#own = new Map();
-    return new LayeredMap(this.#base);
+    if (this.own.size > 0) this.base = new Map(this.entries());
+    this.own = new Map();
+    return new LayeredMap(this.base);
   }
 }

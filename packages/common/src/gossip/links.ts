@@ -56,128 +56,128 @@ export interface Ended {
 const NOBODY: readonly NodeId[] = [];
 
 export class Links {
-  readonly #self: NodeId;
-  readonly #random: Random;
-  readonly #links = new Map<number, GossipLink>();
-  readonly #byPeer = new Map<NodeId, Set<number>>();
-  readonly #redials = new Map<NodeId, Redial>();
+  private readonly self: NodeId;
+  private readonly random: Random;
+  private readonly links = new Map<number, GossipLink>();
+  private readonly byPeer = new Map<NodeId, Set<number>>();
+  private readonly redials = new Map<NodeId, Redial>();
   /** Cache for `peers()`. Undefined if it must be rebuilt. */
-  #peers: readonly NodeId[] | undefined;
-  #wanted: ReadonlySet<NodeId> = new Set();
-  #nextNumber = 1;
-  #open = 0;
+  private openPeers: readonly NodeId[] | undefined;
+  private wantedPeers: ReadonlySet<NodeId> = new Set();
+  private nextNumber = 1;
+  private open = 0;
   /** The number of dials in progress. */
-  #dialling = 0;
+  private dialling = 0;
 
   constructor(self: NodeId, random: Random) {
-    this.#self = self;
-    this.#random = random;
+    this.self = self;
+    this.random = random;
   }
 
   /** Returns the number of an open link to the peer. */
   to(peer: NodeId): number | undefined {
-    for (const number of this.#byPeer.get(peer) ?? []) {
-      if (this.#links.get(number)?.open === true) return number;
+    for (const number of this.byPeer.get(peer) ?? []) {
+      if (this.links.get(number)?.open === true) return number;
     }
     return undefined;
   }
 
   get(number: number): GossipLink | undefined {
-    return this.#links.get(number);
+    return this.links.get(number);
   }
 
   openCount(): number {
-    return this.#open;
+    return this.open;
   }
 
   isWanted(peer: NodeId): boolean {
-    return this.#wanted.has(peer);
+    return this.wantedPeers.has(peer);
   }
 
   wanted(): ReadonlySet<NodeId> {
-    return this.#wanted;
+    return this.wantedPeers;
   }
 
   /** Peers with an open link, in order of id. */
   peers(): readonly NodeId[] {
-    this.#peers ??= [...this.#byPeer.keys()]
+    this.openPeers ??= [...this.byPeer.keys()]
       .filter((peer) => this.to(peer) !== undefined)
       .sort(compareIds);
-    return this.#peers;
+    return this.openPeers;
   }
 
   list(): readonly GossipLink[] {
-    return [...this.#links.values()].toSorted((a, b) => a.number - b.number);
+    return [...this.links.values()].toSorted((a, b) => a.number - b.number);
   }
 
   want(now: Instant, wanted: ReadonlySet<NodeId>): void {
-    this.#wanted = wanted;
-    for (const peer of this.#redials.keys()) if (!wanted.has(peer)) this.#redials.delete(peer);
+    this.wantedPeers = wanted;
+    for (const peer of this.redials.keys()) if (!wanted.has(peer)) this.redials.delete(peer);
     for (const peer of wanted) {
-      if (this.#byPeer.has(peer) || this.#redials.has(peer)) continue;
-      const first = compareIds(this.#self, peer) < 0 || this.#open === 0;
-      const jitter = this.#random.below(first ? 10 : GOSSIP_DIAL_JITTER_MS);
+      if (this.byPeer.has(peer) || this.redials.has(peer)) continue;
+      const first = compareIds(this.self, peer) < 0 || this.open === 0;
+      const jitter = this.random.below(first ? 10 : GOSSIP_DIAL_JITTER_MS);
       const at = later(now, jitter + (first ? 0 : GOSSIP_DIAL_SECOND_MS));
-      this.#redials.set(peer, { at, failures: 0, confirms: 0 });
+      this.redials.set(peer, { at, failures: 0, confirms: 0 });
     }
   }
 
   /** Returns the peers to dial now, longest waiting first, so dead peers cannot starve others. */
   takeDue(now: Instant): readonly NodeId[] {
-    if (this.#redials.size === 0) return NOBODY;
+    if (this.redials.size === 0) return NOBODY;
     const due: { readonly peer: NodeId; readonly at: Instant }[] = [];
-    for (const [peer, { at }] of this.#redials) {
-      if (at <= now && !this.#byPeer.has(peer)) due.push({ peer, at });
+    for (const [peer, { at }] of this.redials) {
+      if (at <= now && !this.byPeer.has(peer)) due.push({ peer, at });
     }
     due.sort((a, b) => a.at - b.at || compareIds(a.peer, b.peer));
-    const free = Math.max(0, GOSSIP_DIALS_MAX - this.#dialling);
+    const free = Math.max(0, GOSSIP_DIALS_MAX - this.dialling);
     return due.slice(0, free).map(({ peer }) => peer);
   }
 
   /** Returns the new link's number, or undefined if a link or dial exists or a limit is reached. */
   dial(now: Instant, peer: NodeId): number | undefined {
-    if (this.#byPeer.has(peer) || this.#links.size >= GOSSIP_LINKS_MAX) return undefined;
-    if (this.#dialling >= GOSSIP_DIALS_MAX) return undefined;
-    const number = this.#nextNumber;
-    this.#nextNumber += 2;
-    this.#put({ number, peer, dialled: true, open: false, usedAt: now });
+    if (this.byPeer.has(peer) || this.links.size >= GOSSIP_LINKS_MAX) return undefined;
+    if (this.dialling >= GOSSIP_DIALS_MAX) return undefined;
+    const number = this.nextNumber;
+    this.nextNumber += 2;
+    this.put({ number, peer, dialled: true, open: false, usedAt: now });
     return number;
   }
 
   /** Records an opened link. Returns the numbers of duplicate links to close (L2). */
   opened(now: Instant, number: number, peer: NodeId, dialled: boolean): readonly number[] {
-    const known = this.#links.get(number);
+    const known = this.links.get(number);
     if (known === undefined && dialled) return [number];
-    this.#put({ number, peer, dialled, open: true, usedAt: now });
-    this.#redials.delete(peer);
-    if (compareIds(this.#self, peer) > 0) return [];
-    const open = [...(this.#byPeer.get(peer) ?? [])].filter((one) => this.#isOpen(one));
-    const keep = open.find((one) => this.#links.get(one)?.dialled === true) ?? open[0];
+    this.put({ number, peer, dialled, open: true, usedAt: now });
+    this.redials.delete(peer);
+    if (compareIds(this.self, peer) > 0) return [];
+    const open = [...(this.byPeer.get(peer) ?? [])].filter((one) => this.isOpen(one));
+    const keep = open.find((one) => this.links.get(one)?.dialled === true) ?? open[0];
     return open.filter((one) => one !== keep);
   }
 
   /** Records a closed link. `isDead` means the peer counts as dead, so redials may be slower. */
   closed(now: Instant, number: number, end: { kind: LinkEnd["kind"]; isDead: boolean }): Ended {
-    const link = this.#links.get(number);
-    const peer = link?.peer ?? this.#self;
+    const link = this.links.get(number);
+    const peer = link?.peer ?? this.self;
     const none = { peer, broke: false, refused: false };
     if (link === undefined) return none;
-    this.#remove(link);
-    if (this.#byPeer.has(peer)) return none;
+    this.remove(link);
+    if (this.byPeer.has(peer)) return none;
     const refused = link.dialled && !link.open && end.kind === "refused";
     const how = { wasOpen: link.open, refused, silent: end.kind === "timeout", ...end };
-    if (this.#wanted.has(peer)) this.#again(now, peer, how);
+    if (this.wantedPeers.has(peer)) this.again(now, peer, how);
     return { peer, broke: link.open, refused };
   }
 
   /** Forgets a link that this member closes itself. */
   drop(number: number): void {
-    const link = this.#links.get(number);
-    if (link !== undefined) this.#remove(link);
+    const link = this.links.get(number);
+    if (link !== undefined) this.remove(link);
   }
 
   touch(now: Instant, number: number): void {
-    const link = this.#links.get(number);
+    const link = this.links.get(number);
     if (link !== undefined) link.usedAt = now;
   }
 
@@ -185,21 +185,23 @@ export class Links {
   idle(now: Instant): readonly number[] {
     return this.list()
       .filter(({ peer, dialled, open, usedAt }) => {
-        return dialled && open && !this.#wanted.has(peer) && now - usedAt >= GOSSIP_LINK_IDLE_MS;
+        return (
+          dialled && open && !this.wantedPeers.has(peer) && now - usedAt >= GOSSIP_LINK_IDLE_MS
+        );
       })
       .map(({ number }) => number);
   }
 
   wakeAt(): Instant | undefined {
-    if (this.#dialling >= GOSSIP_DIALS_MAX) return undefined; // A finished dial causes a step.
+    if (this.dialling >= GOSSIP_DIALS_MAX) return undefined; // A finished dial causes a step.
     let first: Instant | undefined;
-    for (const [peer, { at }] of this.#redials) {
-      if (!this.#byPeer.has(peer)) first = earliest(first, at);
+    for (const [peer, { at }] of this.redials) {
+      if (!this.byPeer.has(peer)) first = earliest(first, at);
     }
     return first;
   }
 
-  #again(
+  private again(
     now: Instant,
     peer: NodeId,
     how: {
@@ -209,46 +211,46 @@ export class Links {
       readonly isDead: boolean;
     },
   ): void {
-    const { failures = 0, confirms = 0 } = this.#redials.get(peer) ?? {};
+    const { failures = 0, confirms = 0 } = this.redials.get(peer) ?? {};
     if (how.wasOpen) {
-      this.#redials.set(peer, { at: now, failures: 0, confirms: GOSSIP_CONFIRM_TRIES });
+      this.redials.set(peer, { at: now, failures: 0, confirms: GOSSIP_CONFIRM_TRIES });
     } else if (confirms > 0 && !how.refused) {
       const at = later(now, GOSSIP_CONFIRM_MS);
-      this.#redials.set(peer, { at, failures, confirms: confirms - 1 });
+      this.redials.set(peer, { at, failures, confirms: confirms - 1 });
     } else {
       const pause = Math.min(longestPauseMs(how), GOSSIP_DIAL_MIN_MS * 2 ** Math.min(failures, 10));
-      const at = later(now, Math.ceil(pause * 0.75) + this.#random.below(Math.ceil(pause / 2)));
-      this.#redials.set(peer, { at, failures: failures + 1, confirms: 0 });
+      const at = later(now, Math.ceil(pause * 0.75) + this.random.below(Math.ceil(pause / 2)));
+      this.redials.set(peer, { at, failures: failures + 1, confirms: 0 });
     }
   }
 
-  #isOpen(number: number): boolean {
-    return this.#links.get(number)?.open === true;
+  private isOpen(number: number): boolean {
+    return this.links.get(number)?.open === true;
   }
 
-  #put(link: GossipLink): void {
-    this.#peers = undefined;
-    const known = this.#links.get(link.number);
-    if (known !== undefined) this.#count(known, -1);
-    this.#count(link, 1);
-    this.#links.set(link.number, link);
-    const numbers = this.#byPeer.get(link.peer) ?? new Set();
+  private put(link: GossipLink): void {
+    this.openPeers = undefined;
+    const known = this.links.get(link.number);
+    if (known !== undefined) this.count(known, -1);
+    this.count(link, 1);
+    this.links.set(link.number, link);
+    const numbers = this.byPeer.get(link.peer) ?? new Set();
     numbers.add(link.number);
-    this.#byPeer.set(link.peer, numbers);
+    this.byPeer.set(link.peer, numbers);
   }
 
-  #count({ open, dialled }: GossipLink, by: 1 | -1): void {
-    if (open) this.#open += by;
-    else if (dialled) this.#dialling += by;
+  private count({ open, dialled }: GossipLink, by: 1 | -1): void {
+    if (open) this.open += by;
+    else if (dialled) this.dialling += by;
   }
 
-  #remove(link: GossipLink): void {
-    this.#peers = undefined;
-    this.#count(link, -1);
-    this.#links.delete(link.number);
-    const numbers = this.#byPeer.get(link.peer);
+  private remove(link: GossipLink): void {
+    this.openPeers = undefined;
+    this.count(link, -1);
+    this.links.delete(link.number);
+    const numbers = this.byPeer.get(link.peer);
     numbers?.delete(link.number);
-    if (numbers?.size === 0) this.#byPeer.delete(link.peer);
+    if (numbers?.size === 0) this.byPeer.delete(link.peer);
   }
 }
 

@@ -31,70 +31,70 @@ export interface Member {
 const RANK: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2 };
 
 export class Members {
-  #members = new LayeredMap<NodeId, Member>();
-  #root = new RootSum();
-  #dead = 0;
+  private members = new LayeredMap<NodeId, Member>();
+  private sum = new RootSum();
+  private dead = 0;
 
   /** Returns a copy-on-write copy. */
   share(): Members {
     const copy = new Members();
-    copy.#members = this.#members.share();
-    copy.#root = this.#root.copy();
-    copy.#dead = this.#dead;
+    copy.members = this.members.share();
+    copy.sum = this.sum.copy();
+    copy.dead = this.dead;
     return copy;
   }
 
   get(id: NodeId): Member | undefined {
-    return this.#members.get(id);
+    return this.members.get(id);
   }
 
   has(id: NodeId): boolean {
-    return this.#members.has(id);
+    return this.members.has(id);
   }
 
   size(): number {
-    return this.#members.size;
+    return this.members.size;
   }
 
   liveCount(): number {
-    return this.#members.size - this.#dead;
+    return this.members.size - this.dead;
   }
 
   isLive(id: NodeId): boolean {
-    const member = this.#members.get(id);
+    const member = this.members.get(id);
     return member !== undefined && member.state !== "dead";
   }
 
   /** Sorted by id. */
   list(): readonly Member[] {
-    return [...this.#members.values()].toSorted((a, b) => compareIds(a.id, b.id));
+    return [...this.members.values()].toSorted((a, b) => compareIds(a.id, b.id));
   }
 
   ids(): IterableIterator<NodeId> {
-    return this.#members.keys();
+    return this.members.keys();
   }
 
   admit(now: Instant, id: NodeId, facts: MemberFacts): void {
-    const known = this.#members.get(id);
+    const known = this.members.get(id);
     if (known !== undefined) {
-      this.#members.set(id, { ...known, facts });
+      this.members.set(id, { ...known, facts });
       return;
     }
     const fresh = { id, facts, epoch: 0, round: 0, evidence: undefined, since: now } as const;
-    this.#put({ ...fresh, state: "alive" });
+    this.put({ ...fresh, state: "alive" });
   }
 
   expel(id: NodeId): void {
-    const known = this.#members.get(id);
+    const known = this.members.get(id);
     if (known === undefined) return;
-    this.#toggle(known);
-    if (known.state === "dead") this.#dead -= 1;
-    this.#members.delete(id);
+    this.toggle(known);
+    if (known.state === "dead") this.dead -= 1;
+    this.members.delete(id);
   }
 
   /** True if the statement is newer than the member's entry (M1). */
   isNews({ subject, epoch, round, state }: Statement): boolean {
-    const known = this.#members.get(subject);
+    const known = this.members.get(subject);
     if (known === undefined) return false;
     if (epoch !== known.epoch) return epoch > known.epoch;
     if (round !== known.round) return round > known.round;
@@ -103,21 +103,21 @@ export class Members {
 
   /** Applies the statement. Returns true if it was new. */
   take(now: Instant, statement: Statement): boolean {
-    const known = this.#members.get(statement.subject);
+    const known = this.members.get(statement.subject);
     if (known === undefined || !this.isNews(statement)) return false;
     const { epoch, round, state, evidence } = statement;
     const since = state === known.state ? known.since : now;
-    this.#put({ ...known, epoch, round, state, evidence, since });
+    this.put({ ...known, epoch, round, state, evidence, since });
     return true;
   }
 
   root(): Root {
-    return this.#root.lanes();
+    return this.sum.lanes();
   }
 
   /** Returns the liveness part of the member's digest row. */
   row(id: NodeId): readonly [number, number, number] {
-    const { epoch = 0, round = 0, state = "alive" } = this.#members.get(id) ?? {};
+    const { epoch = 0, round = 0, state = "alive" } = this.members.get(id) ?? {};
     return [epoch, round, state === "dead" ? 1 : 0];
   }
 
@@ -126,19 +126,19 @@ export class Members {
     return { subject, epoch, round, state: dead === 1 ? "dead" : "alive" };
   }
 
-  #put(member: Member): void {
-    const known = this.#members.get(member.id);
+  private put(member: Member): void {
+    const known = this.members.get(member.id);
     if (known !== undefined) {
-      this.#toggle(known);
-      if (known.state === "dead") this.#dead -= 1;
+      this.toggle(known);
+      if (known.state === "dead") this.dead -= 1;
     }
-    this.#members.set(member.id, member);
-    if (member.state === "dead") this.#dead += 1;
-    this.#toggle(member);
+    this.members.set(member.id, member);
+    if (member.state === "dead") this.dead += 1;
+    this.toggle(member);
   }
 
   /** A suspect hashes like a live member, because a suspicion is not yet confirmed. */
-  #toggle({ id, epoch, round, state }: Member): void {
-    this.#root.toggle(id, [epoch, round, state === "dead" ? 1 : 0]);
+  private toggle({ id, epoch, round, state }: Member): void {
+    this.sum.toggle(id, [epoch, round, state === "dead" ? 1 : 0]);
   }
 }

@@ -48,61 +48,61 @@ const NO_RECORDS = new Map<string, GossipRecord>();
 export type TakenDelta = "news" | "old" | "gap" | "full";
 
 export class GossipNamespaces {
-  #spaces = new LayeredMap<NodeId, Namespace>();
-  #root = new RootSum();
+  private spaces = new LayeredMap<NodeId, Namespace>();
+  private sum = new RootSum();
 
   /** Returns a copy-on-write copy. */
   share(): GossipNamespaces {
     const copy = new GossipNamespaces();
-    copy.#spaces = this.#spaces.share();
-    copy.#root = this.#root.copy();
+    copy.spaces = this.spaces.share();
+    copy.sum = this.sum.copy();
     return copy;
   }
 
   version(owner: NodeId): VersionRow {
-    const space = this.#spaces.get(owner);
+    const space = this.spaces.get(owner);
     return [owner, space?.epoch ?? 0, space?.seq ?? 0];
   }
 
   /** Values by key, in order of key; tombstones are not shown. */
   values(owner: NodeId): readonly (readonly [string, string])[] {
     const values: [string, string][] = [];
-    for (const { key, value } of this.#recordsOf(owner).values()) {
+    for (const { key, value } of this.recordsOf(owner).values()) {
       if (value !== undefined) values.push([key, value]);
     }
     return values.toSorted(([a], [b]) => compareIds(a, b));
   }
 
   value(owner: NodeId, key: string): string | undefined {
-    return this.#recordsOf(owner).get(key)?.value;
+    return this.recordsOf(owner).get(key)?.value;
   }
 
   /** True if the key was deleted and its tombstone still exists. */
   isDeleted(owner: NodeId, key: string): boolean {
-    return this.#spaces.get(owner)?.tombstones?.has(key) === true;
+    return this.spaces.get(owner)?.tombstones?.has(key) === true;
   }
 
   /** Counts keys, including tombstones. */
   keyCount(owner: NodeId): number {
-    return this.#recordsOf(owner).size;
+    return this.recordsOf(owner).size;
   }
 
   /** Returns the total length of all keys and values. */
   characters(owner: NodeId): number {
-    return this.#spaces.get(owner)?.characters ?? 0;
+    return this.spaces.get(owner)?.characters ?? 0;
   }
 
   owners(): readonly NodeId[] {
-    return [...this.#spaces.keys()].toSorted(compareIds);
+    return [...this.spaces.keys()].toSorted(compareIds);
   }
 
   take(now: Instant, delta: Delta): TakenDelta {
-    const known = this.#spaces.get(delta.owner);
+    const known = this.spaces.get(delta.owner);
     const fresh = known === undefined || delta.epoch > known.epoch;
     if (!fresh && (delta.epoch < known.epoch || delta.to <= known.seq)) return "old";
     if (delta.base > (fresh ? 0 : known.seq)) return "gap"; // N2
     if (!hasRoom(delta.base === 0 ? undefined : known, delta)) return "full"; // N6
-    this.#apply(now, delta, fresh || delta.base === 0);
+    this.apply(now, delta, fresh || delta.base === 0);
     return "news";
   }
 
@@ -112,14 +112,14 @@ export class GossipNamespaces {
    */
   write(now: Instant, owner: NodeId, written: OwnWrites): Delta {
     const { epoch, put } = written;
-    const known = this.#spaces.get(owner);
+    const known = this.spaces.get(owner);
     const base = known?.epoch === epoch ? known.seq : 0;
     const seq = written.seq ?? base + 1;
     const records = put.map(([key, value]) =>
       value === undefined ? { key, seq } : { key, value, seq },
     );
     const delta = { owner, epoch, base, to: seq, records };
-    this.#apply(now, delta, base === 0);
+    this.apply(now, delta, base === 0);
     return delta;
   }
 
@@ -127,7 +127,7 @@ export class GossipNamespaces {
    * Returns the records that a peer at `epoch` and `seq` lacks, split into message-sized deltas.
    */
   since([owner, epoch, seq]: VersionRow): readonly Delta[] {
-    const space = this.#spaces.get(owner);
+    const space = this.spaces.get(owner);
     if (space === undefined || epoch > space.epoch) return [];
     const same = epoch === space.epoch;
     if (same && seq >= space.seq) return [];
@@ -142,17 +142,17 @@ export class GossipNamespaces {
   }
 
   drop(owner: NodeId): void {
-    const space = this.#spaces.get(owner);
-    if (space !== undefined) this.#toggle(owner, space);
-    this.#spaces.delete(owner);
+    const space = this.spaces.get(owner);
+    if (space !== undefined) this.toggle(owner, space);
+    this.spaces.delete(owner);
   }
 
   /** Drops tombstones old enough to have reached every member (N4). */
   dropTombstones(now: Instant): void {
-    for (const [owner, { tombstones }] of this.#spaces.entries()) {
+    for (const [owner, { tombstones }] of this.spaces.entries()) {
       const old = [...(tombstones ?? [])].filter(([, at]) => now - at >= GOSSIP_TOMBSTONE_MS);
       if (old.length === 0) continue;
-      const space = this.#writable(owner);
+      const space = this.writable(owner);
       for (const [key] of old) {
         space.floor = Math.max(space.floor, space.records.get(key)?.seq ?? 0);
         space.tombstones?.delete(key);
@@ -163,38 +163,38 @@ export class GossipNamespaces {
   }
 
   root(): Root {
-    return this.#root.lanes();
+    return this.sum.lanes();
   }
 
-  #recordsOf(owner: NodeId): ReadonlyMap<string, GossipRecord> {
-    return this.#spaces.get(owner)?.records ?? NO_RECORDS;
+  private recordsOf(owner: NodeId): ReadonlyMap<string, GossipRecord> {
+    return this.spaces.get(owner)?.records ?? NO_RECORDS;
   }
 
-  #apply(now: Instant, delta: Delta, whole: boolean): void {
+  private apply(now: Instant, delta: Delta, whole: boolean): void {
     const { owner, epoch } = delta;
-    const known = this.#spaces.get(owner);
-    if (known !== undefined) this.#toggle(owner, known);
-    const space = known === undefined || whole ? emptySpace(epoch) : this.#writable(owner);
-    this.#spaces.set(owner, space);
+    const known = this.spaces.get(owner);
+    if (known !== undefined) this.toggle(owner, known);
+    const space = known === undefined || whole ? emptySpace(epoch) : this.writable(owner);
+    this.spaces.set(owner, space);
     for (const record of delta.records) put(space, now, record);
     space.seq = delta.to;
     if (whole) space.floor = Math.min(delta.floor ?? 0, delta.to); // N4
-    this.#toggle(owner, space);
+    this.toggle(owner, space);
   }
 
   /** Returns the owner's namespace for mutation, copying it first if it is shared. */
-  #writable(owner: NodeId): Namespace {
-    const space = must(this.#spaces.get(owner), `namespace of ${owner}`);
-    if (!this.#spaces.isShared(owner)) return space;
+  private writable(owner: NodeId): Namespace {
+    const space = must(this.spaces.get(owner), `namespace of ${owner}`);
+    if (!this.spaces.isShared(owner)) return space;
     const records = space.records.size === 0 ? NO_RECORDS : new Map(space.records);
     const tombstones = space.tombstones && new Map(space.tombstones);
     const copy = { ...space, records, tombstones };
-    this.#spaces.set(owner, copy);
+    this.spaces.set(owner, copy);
     return copy;
   }
 
-  #toggle(owner: NodeId, { epoch, seq }: Namespace): void {
-    if (seq > 0) this.#root.toggle(owner, [epoch, seq]);
+  private toggle(owner: NodeId, { epoch, seq }: Namespace): void {
+    if (seq > 0) this.sum.toggle(owner, [epoch, seq]);
   }
 }
 

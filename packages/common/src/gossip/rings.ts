@@ -22,77 +22,77 @@ interface Built {
 export type IsLive = (id: NodeId) => boolean;
 
 export class Rings {
-  #members = new Set<NodeId>();
-  #isShared = false;
-  #built: Built | undefined;
+  private members = new Set<NodeId>();
+  private isShared = false;
+  private built: Built | undefined;
 
   /** Returns a copy-on-write copy. */
   share(): Rings {
     const copy = new Rings();
-    copy.#built = this.#build();
-    copy.#members = this.#members;
-    copy.#isShared = this.#isShared = true;
+    copy.built = this.build();
+    copy.members = this.members;
+    copy.isShared = this.isShared = true;
     return copy;
   }
 
   put(id: NodeId): void {
-    if (this.#members.has(id)) return;
-    this.#change().add(id);
+    if (this.members.has(id)) return;
+    this.change().add(id);
   }
 
   remove(id: NodeId): void {
-    if (this.#members.has(id)) this.#change().delete(id);
+    if (this.members.has(id)) this.change().delete(id);
   }
 
   size(): number {
-    return this.#members.size;
+    return this.members.size;
   }
 
   isMesh(): boolean {
-    return this.#members.size <= GOSSIP_MESH_MAX;
+    return this.members.size <= GOSSIP_MESH_MAX;
   }
 
   /** The members that `id` observes. */
   observed(id: NodeId, isLive: IsLive): readonly NodeId[] {
-    return this.isMesh() ? this.#others(id, isLive) : this.#next(id, isLive, 1);
+    return this.isMesh() ? this.others(id, isLive) : this.next(id, isLive, 1);
   }
 
   /** The members that observe `id`. */
   observers(id: NodeId, isLive: IsLive): readonly NodeId[] {
-    return this.isMesh() ? this.#others(id, isLive) : this.#next(id, isLive, -1);
+    return this.isMesh() ? this.others(id, isLive) : this.next(id, isLive, -1);
   }
 
   /** The predecessor and successor on every ring, without duplicates. */
   neighbours(id: NodeId, isLive: IsLive): readonly NodeId[] {
-    if (this.isMesh()) return this.#others(id, isLive);
-    return [...new Set([...this.#next(id, isLive, 1), ...this.#next(id, isLive, -1)])];
+    if (this.isMesh()) return this.others(id, isLive);
+    return [...new Set([...this.next(id, isLive, 1), ...this.next(id, isLive, -1)])];
   }
 
   /** All members, in order of id. */
   ids(): readonly NodeId[] {
-    return this.#build().ids;
+    return this.build().ids;
   }
 
   /** Lists the members of each ring in ring order, for display. */
   list(): readonly (readonly NodeId[])[] {
-    const { ids, rings } = this.#build();
+    const { ids, rings } = this.build();
     return rings.map((ring) => Array.from(ring, (at) => idAt(ids, at)));
   }
 
-  #change(): Set<NodeId> {
-    if (this.#isShared) this.#members = new Set(this.#members);
-    this.#isShared = false;
-    this.#built = undefined;
-    return this.#members;
+  private change(): Set<NodeId> {
+    if (this.isShared) this.members = new Set(this.members);
+    this.isShared = false;
+    this.built = undefined;
+    return this.members;
   }
 
-  #others(id: NodeId, isLive: IsLive): readonly NodeId[] {
-    return [...this.#members].filter((other) => other !== id && isLive(other)).toSorted(compareIds);
+  private others(id: NodeId, isLive: IsLive): readonly NodeId[] {
+    return [...this.members].filter((other) => other !== id && isLive(other)).toSorted(compareIds);
   }
 
-  #next(id: NodeId, isLive: IsLive, step: 1 | -1): readonly NodeId[] {
+  private next(id: NodeId, isLive: IsLive, step: 1 | -1): readonly NodeId[] {
     const found = new Set<NodeId>();
-    const { ids, rings } = this.#build();
+    const { ids, rings } = this.build();
     for (const [number, ring] of rings.entries()) {
       const start = placeOf({ ids, ring, number }, id);
       for (let away = 1; away <= ring.length; away += 1) {
@@ -105,13 +105,13 @@ export class Rings {
     return [...found];
   }
 
-  #build(): Built {
-    if (this.#built === undefined) {
-      const ids = [...this.#members].sort(compareIds);
+  private build(): Built {
+    if (this.built === undefined) {
+      const ids = [...this.members].sort(compareIds);
       const numbers = Array.from({ length: GOSSIP_RINGS }, (_, number) => number);
-      this.#built = { ids, rings: numbers.map((number) => ringOf(ids, number)) };
+      this.built = { ids, rings: numbers.map((number) => ringOf(ids, number)) };
     }
-    return this.#built;
+    return this.built;
   }
 }
 

@@ -48,26 +48,26 @@ export function suspicionMs(observers: number, needed: number): number {
 const NONE: readonly Suspicion[] = [];
 
 export class Suspicions {
-  readonly #suspicions = new Map<NodeId, Suspicion>();
+  private readonly suspicions = new Map<NodeId, Suspicion>();
   /** Suspects whose suspicion has expired and who await a verdict. */
-  readonly #judged = new Set<NodeId>();
-  #postponedTo: Instant | undefined;
+  private readonly judgedIds = new Set<NodeId>();
+  private postponedTo: Instant | undefined;
   /** Cached earliest deadline of the other suspects. Undefined if it must be recomputed. */
-  #first: Instant | undefined = NEVER;
+  private first: Instant | undefined = NEVER;
 
   get(subject: NodeId): Suspicion | undefined {
-    return this.#suspicions.get(subject);
+    return this.suspicions.get(subject);
   }
 
   /** Sorted by subject. */
   list(): readonly Suspicion[] {
-    return [...this.#suspicions.values()].toSorted((a, b) => compareIds(a.subject, b.subject));
+    return [...this.suspicions.values()].toSorted((a, b) => compareIds(a.subject, b.subject));
   }
 
   /** Records an observer's alert. Returns true if the alert was new. */
   add(now: Instant, alert: Statement, members: number): boolean {
     const { subject, epoch, round } = alert;
-    const known = this.#suspicions.get(subject);
+    const known = this.suspicions.get(subject);
     const same = known !== undefined && known.epoch === epoch && known.round === round;
     const { observer, evidence } = alert;
     const isRefused = evidence === "refused";
@@ -79,35 +79,35 @@ export class Suspicions {
     const since = same ? known.since : now;
     const due = later(since, waitMs({ silent, refused }, observersNeeded(members)));
     const soonest = earliest(same ? known.until : undefined, due) ?? due;
-    const until = latest(soonest, this.#postponedTo); // S4
-    this.#suspicions.set(subject, { subject, epoch, round, since, silent, refused, until });
-    if (this.#judged.has(subject)) return true;
-    if (known !== undefined && known.until === this.#first) this.#first = undefined;
-    else if (this.#first !== undefined && until < this.#first) this.#first = until;
+    const until = latest(soonest, this.postponedTo); // S4
+    this.suspicions.set(subject, { subject, epoch, round, since, silent, refused, until });
+    if (this.judgedIds.has(subject)) return true;
+    if (known !== undefined && known.until === this.first) this.first = undefined;
+    else if (this.first !== undefined && until < this.first) this.first = until;
     return true;
   }
 
   clear(subject: NodeId): void {
-    const known = this.#suspicions.get(subject);
+    const known = this.suspicions.get(subject);
     if (known === undefined) return;
-    this.#suspicions.delete(subject);
-    if (!this.#judged.delete(subject) && known.until === this.#first) this.#first = undefined;
+    this.suspicions.delete(subject);
+    if (!this.judgedIds.delete(subject) && known.until === this.first) this.first = undefined;
   }
 
   /** Returns the newly expired suspicions, sorted by subject. Each is returned once. */
   takeDue(now: Instant): readonly Suspicion[] {
-    if (this.#firstDue() > now) return NONE;
+    if (this.firstDue() > now) return NONE;
     const due: Suspicion[] = [];
     let first = NEVER;
-    for (const suspicion of this.#suspicions.values()) {
+    for (const suspicion of this.suspicions.values()) {
       const { subject, until } = suspicion;
       if (until > now && until >= first) continue;
-      if (this.#judged.has(subject)) continue;
+      if (this.judgedIds.has(subject)) continue;
       if (until <= now) due.push(suspicion);
       else first = until;
     }
-    this.#first = first;
-    for (const { subject } of due) this.#judged.add(subject);
+    this.first = first;
+    for (const { subject } of due) this.judgedIds.add(subject);
     return due.sort((a, b) => compareIds(a.subject, b.subject));
   }
 
@@ -116,31 +116,31 @@ export class Suspicions {
    * becomes due again.
    */
   judged(subject: NodeId): void {
-    if (this.#judged.delete(subject)) this.#first = undefined;
+    if (this.judgedIds.delete(subject)) this.first = undefined;
   }
 
   /** Keeps all suspicions from expiring before `until`. Used after a stall of this process. */
   postpone(until: Instant): void {
-    this.#postponedTo = latest(until, this.#postponedTo);
-    for (const [subject, suspicion] of this.#suspicions) {
-      if (suspicion.until < until) this.#suspicions.set(subject, { ...suspicion, until });
+    this.postponedTo = latest(until, this.postponedTo);
+    for (const [subject, suspicion] of this.suspicions) {
+      if (suspicion.until < until) this.suspicions.set(subject, { ...suspicion, until });
     }
-    this.#first = undefined;
+    this.first = undefined;
   }
 
   /** Ignores suspects that await a verdict, because the verdicts have their own timer. */
   wakeAt(): Instant | undefined {
-    const first = this.#firstDue();
+    const first = this.firstDue();
     return first === NEVER ? undefined : first;
   }
 
-  #firstDue(): Instant {
-    if (this.#first !== undefined) return this.#first;
+  private firstDue(): Instant {
+    if (this.first !== undefined) return this.first;
     let first = NEVER;
-    for (const { subject, until } of this.#suspicions.values()) {
-      if (until < first && !this.#judged.has(subject)) first = until;
+    for (const { subject, until } of this.suspicions.values()) {
+      if (until < first && !this.judgedIds.has(subject)) first = until;
     }
-    this.#first = first;
+    this.first = first;
     return first;
   }
 }

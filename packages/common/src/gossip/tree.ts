@@ -27,77 +27,77 @@ export interface Graft {
 const NO_GRAFTS: readonly Graft[] = [];
 
 export class BroadcastTree {
-  readonly #lazy = new Set<NodeId>();
+  private readonly lazyLinks = new Set<NodeId>();
   /**
    * The owners whose new versions are to be announced. Each maps to the peer that sent its latest
    * delta, because that peer needs no announcement.
    */
-  readonly #announce = new Map<NodeId, NodeId | undefined>();
-  readonly #missing = new Map<NodeId, { readonly peer: NodeId; readonly at: Instant }>();
-  #haveAt: Instant | undefined;
+  private readonly unannounced = new Map<NodeId, NodeId | undefined>();
+  private readonly awaited = new Map<NodeId, { readonly peer: NodeId; readonly at: Instant }>();
+  private haveAt: Instant | undefined;
 
   isEager(peer: NodeId, members: number): boolean {
-    return members <= GOSSIP_TREE_ABOVE || !this.#lazy.has(peer);
+    return members <= GOSSIP_TREE_ABOVE || !this.lazyLinks.has(peer);
   }
 
   eager(peer: NodeId): void {
-    this.#lazy.delete(peer);
+    this.lazyLinks.delete(peer);
   }
 
   lazy(peer: NodeId): void {
-    this.#lazy.add(peer);
+    this.lazyLinks.add(peer);
   }
 
   lazyCount(): number {
-    return this.#lazy.size;
+    return this.lazyLinks.size;
   }
 
   /** Forgets a peer whose link has closed. */
   forget(peer: NodeId): void {
-    this.#lazy.delete(peer);
-    for (const [owner, { peer: from }] of this.#missing) {
-      if (from === peer) this.#missing.delete(owner);
+    this.lazyLinks.delete(peer);
+    for (const [owner, { peer: from }] of this.awaited) {
+      if (from === peer) this.awaited.delete(owner);
     }
   }
 
   /** Queues an announcement of this owner's new version for the lazy links, which get no deltas. */
   announce(now: Instant, owner: NodeId, from: NodeId | undefined): void {
-    if (this.#lazy.size === 0) return;
-    this.#announce.set(owner, from);
-    this.#haveAt ??= later(now, GOSSIP_HAVE_MS);
+    if (this.lazyLinks.size === 0) return;
+    this.unannounced.set(owner, from);
+    this.haveAt ??= later(now, GOSSIP_HAVE_MS);
   }
 
   takeAnnounced(now: Instant): readonly { readonly owner: NodeId; readonly from?: NodeId }[] {
-    if (this.#haveAt === undefined || this.#haveAt > now) return [];
-    this.#haveAt = undefined;
-    const announced = [...this.#announce]
+    if (this.haveAt === undefined || this.haveAt > now) return [];
+    this.haveAt = undefined;
+    const announced = [...this.unannounced]
       .map(([owner, from]) => (from === undefined ? { owner } : { owner, from }))
       .toSorted((a, b) => compareIds(a.owner, b.owner));
-    this.#announce.clear();
+    this.unannounced.clear();
     return announced;
   }
 
   lazyPeers(): readonly NodeId[] {
-    return [...this.#lazy].sort(compareIds);
+    return [...this.lazyLinks].sort(compareIds);
   }
 
   /** Records that a peer announced a version that we lack. */
   missing(now: Instant, [owner]: VersionRow, peer: NodeId): void {
-    if (this.#missing.has(owner) || this.#missing.size >= GOSSIP_MISSING_MAX) return;
-    this.#missing.set(owner, { peer, at: later(now, GOSSIP_GRAFT_MS) });
+    if (this.awaited.has(owner) || this.awaited.size >= GOSSIP_MISSING_MAX) return;
+    this.awaited.set(owner, { peer, at: later(now, GOSSIP_GRAFT_MS) });
   }
 
   came(owner: NodeId): void {
-    this.#missing.delete(owner);
+    this.awaited.delete(owner);
   }
 
   /** Returns the owners whose announced deltas are overdue, grouped by the peer to ask (T2). */
   takeGrafts(now: Instant): readonly Graft[] {
-    if (this.#missing.size === 0) return NO_GRAFTS;
+    if (this.awaited.size === 0) return NO_GRAFTS;
     const byPeer = new Map<NodeId, NodeId[]>();
-    for (const [owner, { peer, at }] of this.#missing) {
+    for (const [owner, { peer, at }] of this.awaited) {
       if (at > now) continue;
-      this.#missing.delete(owner);
+      this.awaited.delete(owner);
       byPeer.set(peer, [...(byPeer.get(peer) ?? []), owner]);
     }
     return Array.from(byPeer, ([peer, owners]) => ({ peer, owners })).sort((a, b) =>
@@ -106,8 +106,8 @@ export class BroadcastTree {
   }
 
   wakeAt(): Instant | undefined {
-    let first = this.#haveAt;
-    for (const { at } of this.#missing.values()) first = earliest(first, at);
+    let first = this.haveAt;
+    for (const { at } of this.awaited.values()) first = earliest(first, at);
     return first;
   }
 }

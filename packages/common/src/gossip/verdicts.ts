@@ -31,65 +31,65 @@ export interface World {
 }
 
 export class GossipVerdicts {
-  readonly #held = new Set<NodeId>();
-  #heldSince: Instant | undefined;
-  #releaseAt: Instant | undefined;
-  #lastAt: Instant | undefined;
+  private readonly heldBack = new Set<NodeId>();
+  private heldSince: Instant | undefined;
+  private releaseAt: Instant | undefined;
+  private lastAt: Instant | undefined;
   /** The times of recent deaths, whichever member declared them. */
-  #deaths: Instant[] = [];
-  #isolatedSince: Instant | undefined;
+  private deaths: Instant[] = [];
+  private isolatedSince: Instant | undefined;
   /** When this member last found that it receives no messages. */
-  #unheardAt: Instant | undefined;
+  private unheardAt: Instant | undefined;
 
   isIsolated(): boolean {
-    return this.#isolatedSince !== undefined;
+    return this.isolatedSince !== undefined;
   }
 
   held(): ReadonlySet<NodeId> {
-    return this.#held;
+    return this.heldBack;
   }
 
   /** Queues a verdict on a subject whose suspicion has expired. */
   propose(now: Instant, subject: NodeId): void {
-    if (this.#held.has(subject)) return;
-    const quiet = this.#lastAt === undefined || now - this.#lastAt >= GOSSIP_BATCH_QUIET_MS;
-    this.#lastAt = now;
-    const first = this.#held.size === 0;
-    this.#held.add(subject);
-    this.#heldSince = first || this.#heldSince === undefined ? now : this.#heldSince;
+    if (this.heldBack.has(subject)) return;
+    const quiet = this.lastAt === undefined || now - this.lastAt >= GOSSIP_BATCH_QUIET_MS;
+    this.lastAt = now;
+    const first = this.heldBack.size === 0;
+    this.heldBack.add(subject);
+    this.heldSince = first || this.heldSince === undefined ? now : this.heldSince;
     const quietAt = first && quiet ? now : later(now, GOSSIP_BATCH_QUIET_MS);
-    const latest = later(this.#heldSince, GOSSIP_BATCH_MAX_MS);
-    this.#releaseAt = quietAt < latest ? quietAt : latest;
+    const latest = later(this.heldSince, GOSSIP_BATCH_MAX_MS);
+    this.releaseAt = quietAt < latest ? quietAt : latest;
   }
 
   /** Drops the pending verdict on a subject that is already dead or removed. */
   withdraw(subject: NodeId): void {
-    this.#held.delete(subject);
+    this.heldBack.delete(subject);
   }
 
   /** Returns the subjects to declare dead now (V1), or none while isolated (V2, V3). */
   release(now: Instant, world: World): NodeId[] {
-    if (this.#releaseAt === undefined || now < this.#releaseAt) return [];
-    if (this.#held.size === 0) {
-      this.#releaseAt = undefined;
+    if (this.releaseAt === undefined || now < this.releaseAt) return [];
+    if (this.heldBack.size === 0) {
+      this.releaseAt = undefined;
       return [];
     }
-    if (this.#hearsNobody(now, world) || this.#isAlone(now, world)) {
-      this.#isolatedSince ??= now;
-      this.#releaseAt = later(now, GOSSIP_BATCH_MAX_MS);
+    if (this.hearsNobody(now, world) || this.isAlone(now, world)) {
+      this.isolatedSince ??= now;
+      this.releaseAt = later(now, GOSSIP_BATCH_MAX_MS);
       return [];
     }
-    this.#isolatedSince = undefined;
-    const subjects = [...this.#held];
-    this.#held.clear();
-    this.#releaseAt = undefined;
+    this.isolatedSince = undefined;
+    const subjects = [...this.heldBack];
+    this.heldBack.clear();
+    this.releaseAt = undefined;
     return subjects;
   }
 
   /** Records a death, whichever member declared it. */
   died(now: Instant): void {
-    this.#deaths = this.#deaths.filter((at) => now - at < GOSSIP_ISOLATION_MS);
-    this.#deaths.push(now);
+    this.deaths = this.deaths.filter((at) => now - at < GOSSIP_ISOLATION_MS);
+    this.deaths.push(now);
   }
 
   /**
@@ -97,31 +97,31 @@ export class GossipVerdicts {
    * when no verdict is pending.
    */
   heardFrom(subject: NodeId): void {
-    this.#held.delete(subject);
-    if (this.#held.size === 0) this.#isolatedSince = undefined;
+    this.heldBack.delete(subject);
+    if (this.heldBack.size === 0) this.isolatedSince = undefined;
   }
 
   postpone(until: Instant): void {
-    if (this.#releaseAt !== undefined && this.#releaseAt < until) this.#releaseAt = until;
+    if (this.releaseAt !== undefined && this.releaseAt < until) this.releaseAt = until;
   }
 
   wakeAt(): Instant | undefined {
-    return this.#releaseAt;
+    return this.releaseAt;
   }
 
   /**
    * True if no message has arrived lately (V3). A cluster of two is exempt, because the only other
    * member may really be dead.
    */
-  #hearsNobody(now: Instant, { members, heardAt }: World): boolean {
-    if (members > 2 && now - heardAt >= GOSSIP_ALONE_MS) this.#unheardAt = now;
-    return this.#unheardAt !== undefined && now - this.#unheardAt < GOSSIP_ALONE_AFTER_MS;
+  private hearsNobody(now: Instant, { members, heardAt }: World): boolean {
+    if (members > 2 && now - heardAt >= GOSSIP_ALONE_MS) this.unheardAt = now;
+    return this.unheardAt !== undefined && now - this.unheardAt < GOSSIP_ALONE_AFTER_MS;
   }
 
-  #isAlone(now: Instant, { members, links }: World): boolean {
-    const recent = this.#deaths.filter((at) => now - at < GOSSIP_ISOLATION_MS).length;
-    if ((recent + this.#held.size) * 2 <= members) return false;
-    const since = this.#isolatedSince ?? now;
+  private isAlone(now: Instant, { members, links }: World): boolean {
+    const recent = this.deaths.filter((at) => now - at < GOSSIP_ISOLATION_MS).length;
+    if ((recent + this.heldBack.size) * 2 <= members) return false;
+    const since = this.isolatedSince ?? now;
     return links === 0 || now < instant(since + GOSSIP_ISOLATION_MS);
   }
 }

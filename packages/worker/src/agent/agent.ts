@@ -46,314 +46,317 @@ export function createAgent(options: AgentOptions): Agent {
 }
 
 export class Agent implements Machine<AgentInput, AgentEffect> {
-  readonly #options: AgentOptions;
-  readonly #session: Session;
-  readonly #outbox = new StatusOutbox();
-  readonly #tasks = new Map<TaskId, AgentTask>();
+  private readonly options: AgentOptions;
+  private readonly session: Session;
+  private readonly outbox = new StatusOutbox();
+  private readonly byId = new Map<TaskId, AgentTask>();
   /** Tasks that have a timer, for a drain delay or a health check. */
-  readonly #timed = new Set<AgentTask>();
-  readonly #streams = new SessionStreams();
-  readonly #verdicts = new VerdictOutbox();
-  #routes = new Map<string, ServiceRoute>();
-  readonly #files = new FileValues();
-  readonly #departure = new Departure();
-  readonly #starts: StartGate;
-  #left = false;
-  #isOutdated = false; // The node's description changed after the last hello.
-  #effects: AgentEffect[] = [];
+  private readonly timed = new Set<AgentTask>();
+  private readonly streams = new SessionStreams();
+  private readonly verdicts = new VerdictOutbox();
+  private routes = new Map<string, ServiceRoute>();
+  private readonly files = new FileValues();
+  private readonly departure = new Departure();
+  private readonly starts: StartGate;
+  private left = false;
+  private isOutdated = false; // The node's description changed after the last hello.
+  private effects: AgentEffect[] = [];
 
   constructor(options: AgentOptions) {
-    this.#options = options;
-    this.#session = new Session(options.managers, options.random);
-    this.#starts = new StartGate(options.startsMax);
+    this.options = options;
+    this.session = new Session(options.managers, options.random);
+    this.starts = new StartGate(options.startsMax);
   }
 
   step(now: Instant, input: AgentInput | Wake): readonly AgentEffect[] {
-    this.#effects = [];
-    if (this.#left) return this.#effects;
+    this.effects = [];
+    if (this.left) return this.effects;
     const turn: TaskTurn = {
       now,
-      wall: this.#options.wall(),
-      defaults: this.#options.defaults,
-      files: this.#files.values,
-      starts: this.#starts,
-      emit: (effect) => this.#effects.push(effect),
+      wall: this.options.wall(),
+      defaults: this.options.defaults,
+      files: this.files.values,
+      starts: this.starts,
+      emit: (effect) => this.effects.push(effect),
     };
-    this.#take(input, turn);
-    this.#report(turn);
-    this.#finishLeaving(turn);
-    return this.#effects;
+    this.take(input, turn);
+    this.report(turn);
+    this.finishLeaving(turn);
+    return this.effects;
   }
 
   wakeAt(): Instant | undefined {
-    if (this.#left) return undefined;
-    let at = earliest(this.#session.wakeAt(), this.#departure.wakeAt());
-    if (this.#session.isLive()) at = earliest(at, this.#outbox.deadline());
-    for (const task of this.#timed) at = earliest(at, task.wakeAt());
+    if (this.left) return undefined;
+    let at = earliest(this.session.wakeAt(), this.departure.wakeAt());
+    if (this.session.isLive()) at = earliest(at, this.outbox.deadline());
+    for (const task of this.timed) at = earliest(at, task.wakeAt());
     return at;
   }
 
   /** Every task in order of id: for `/info`, invariants.ts and describe.ts. */
   tasks(): readonly AgentTask[] {
-    return [...this.#tasks.values()].toSorted((a, b) => compareIds(a.taskId, b.taskId));
+    return [...this.byId.values()].toSorted((a, b) => compareIds(a.taskId, b.taskId));
   }
 
   task(taskId: TaskId): AgentTask | undefined {
-    return this.#tasks.get(taskId);
+    return this.byId.get(taskId);
   }
 
   facts(): AgentFacts {
     return {
-      connected: this.#session.isLive(),
-      managers: this.#session.managers(),
-      unreported: this.#outbox.size(),
+      connected: this.session.isLive(),
+      managers: this.session.managers(),
+      unreported: this.outbox.size(),
     };
   }
 
-  #take(input: AgentInput | Wake, turn: TaskTurn): void {
+  private take(input: AgentInput | Wake, turn: TaskTurn): void {
     switch (input.kind) {
       case "wake":
-        return this.#wake(turn);
+        return this.wake(turn);
       case "restore":
-        return this.#restore(input, turn);
+        return this.restore(input, turn);
       case "opened":
-        return this.#opened(input.link, turn);
+        return this.opened(input.link, turn);
       case "received":
-        return this.#received(input.link, input.message, turn);
+        return this.received(input.link, input.message, turn);
       case "closed":
-        return this.#closed(input.link, input.end, turn);
+        return this.closed(input.link, input.end, turn);
       case "engine":
-        return this.#engine(input.event, turn);
+        return this.engine(input.event, turn);
       case "data-plane":
-        return this.#dataPlane(input.message, turn);
+        return this.dataPlane(input.message, turn);
       case "verdict":
-        return this.#verdicts.judged(turn, input, this.#session);
+        return this.verdicts.judged(turn, input, this.session);
       case "reconnect":
-        return this.#reconnect(turn);
+        return this.reconnect(turn);
       case "described":
-        return this.#described(turn);
+        return this.described(turn);
       case "leave":
-        return this.#leave(input, turn);
+        return this.leave(input, turn);
       default:
         return unreachable(input);
     }
   }
 
-  #restore(input: Extract<AgentInput, { readonly kind: "restore" }>, turn: TaskTurn): void {
+  private restore(input: Extract<AgentInput, { readonly kind: "restore" }>, turn: TaskTurn): void {
     for (const record of input.records) {
       const { taskId } = record.assignment;
-      this.#tasks.set(taskId, AgentTask.restored(taskId, record, turn.wall));
+      this.byId.set(taskId, AgentTask.restored(taskId, record, turn.wall));
     }
     for (const found of input.found) {
-      const task = this.#tasks.get(found.taskId) ?? new AgentTask(found.taskId, turn.wall);
-      this.#tasks.set(found.taskId, task);
+      const task = this.byId.get(found.taskId) ?? new AgentTask(found.taskId, turn.wall);
+      this.byId.set(found.taskId, task);
       task.found(found, turn);
     }
     for (const task of this.tasks()) {
-      if (this.#departure.endsTasks()) task.leave();
-      this.#advance(task, turn);
+      if (this.departure.endsTasks()) task.leave();
+      this.advance(task, turn);
     }
-    this.#session.begin(turn.now, input.managers, turn);
+    this.session.begin(turn.now, input.managers, turn);
   }
 
-  #wake(turn: TaskTurn): void {
-    if (this.#session.wake(turn.now, turn)) this.#restartStreams();
-    const deadline = this.#session.isLive() ? this.#outbox.deadline() : undefined;
+  private wake(turn: TaskTurn): void {
+    if (this.session.wake(turn.now, turn)) this.restartStreams();
+    const deadline = this.session.isLive() ? this.outbox.deadline() : undefined;
     if (deadline !== undefined && turn.now >= deadline) {
-      this.#session.abandon(turn.now, "statuses were not stored in time", turn);
-      this.#restartStreams();
+      this.session.abandon(turn.now, "statuses were not stored in time", turn);
+      this.restartStreams();
     }
-    for (const task of this.#timed) this.#advance(task, turn);
+    for (const task of this.timed) this.advance(task, turn);
   }
 
-  #opened(link: number, turn: TaskTurn): void {
-    if (!this.#session.owns(link)) return;
-    this.#session.opened(turn.now);
-    this.#isOutdated = false;
-    turn.emit({ kind: "send", link, message: helloOf(this.#options, this.tasks(), this.#outbox) });
+  private opened(link: number, turn: TaskTurn): void {
+    if (!this.session.owns(link)) return;
+    this.session.opened(turn.now);
+    this.isOutdated = false;
+    turn.emit({ kind: "send", link, message: helloOf(this.options, this.tasks(), this.outbox) });
   }
 
   /** Redials even if the handshake is unfinished: the current link uses the old certificate. */
-  #reconnect(turn: TaskTurn): void {
-    if (!this.#session.owns(this.#session.link())) return;
-    this.#restartStreams();
-    this.#session.abandon(turn.now, "the certificate was renewed", turn);
+  private reconnect(turn: TaskTurn): void {
+    if (!this.session.owns(this.session.link())) return;
+    this.restartStreams();
+    this.session.abandon(turn.now, "the certificate was renewed", turn);
   }
 
   /** Sends the node's new description to the leader, or defers that until a session is live. */
-  #described(turn: TaskTurn): void {
-    const link = this.#session.link();
-    this.#isOutdated = !this.#session.isLive();
-    if (this.#isOutdated) return;
-    const description = this.#options.describe();
+  private described(turn: TaskTurn): void {
+    const link = this.session.link();
+    this.isOutdated = !this.session.isLive();
+    if (this.isOutdated) return;
+    const description = this.options.describe();
     turn.emit({ kind: "send", link, message: { kind: "description", description } });
   }
 
-  #closed(link: number, end: LinkEnd, turn: TaskTurn): void {
-    if (!this.#session.owns(link)) return;
-    this.#restartStreams();
-    if (end.cause === "removed") this.#removed(turn);
-    else this.#session.closed(turn.now, turn);
+  private closed(link: number, end: LinkEnd, turn: TaskTurn): void {
+    if (!this.session.owns(link)) return;
+    this.restartStreams();
+    if (end.cause === "removed") this.removed(turn);
+    else this.session.closed(turn.now, turn);
   }
 
-  #restartStreams(): void {
-    this.#outbox.restart();
-    this.#streams.restart();
+  private restartStreams(): void {
+    this.outbox.restart();
+    this.streams.restart();
   }
 
-  #received(link: number, message: ToWorker, turn: TaskTurn): void {
-    if (!this.#session.owns(link)) return;
-    this.#session.heard(turn.now);
+  private received(link: number, message: ToWorker, turn: TaskTurn): void {
+    if (!this.session.owns(link)) return;
+    this.session.heard(turn.now);
     switch (message.kind) {
       case "redirect":
-        return this.#redirected(message, turn);
+        return this.redirected(message, turn);
       case "welcome":
-        return this.#welcomed(message, turn);
+        return this.welcomed(message, turn);
       case "assignments":
-        return this.#assigned(message, turn);
+        return this.assigned(message, turn);
       case "routes":
-        return this.#routed(message, turn);
+        return this.routed(message, turn);
       case "members":
-        if (!this.#streams.members.follows(message)) return this.#gap("members", turn);
+        if (!this.streams.members.follows(message)) return this.gap("members", turn);
         return turn.emit({ kind: "learnt", message });
       case "status-stored":
-        return this.#outbox.stored(message.sequence);
+        return this.outbox.stored(message.sequence);
       case "managers":
-        return this.#learn(message.managers, turn);
+        return this.learn(message.managers, turn);
       case "file":
-        this.#files.put(message.id, message);
-        return this.tasks().forEach((task) => this.#advance(task, turn));
+        this.files.put(message.id, message);
+        return this.tasks().forEach((task) => this.advance(task, turn));
       case "certificate":
         return turn.emit({ kind: "data-plane", message });
       case "trust":
         return turn.emit({ kind: "trust", notice: message });
       case "heartbeat":
-        return this.#session.heartbeatAnswered();
+        return this.session.heartbeatAnswered();
       default:
         return unreachable(message);
     }
   }
 
-  #redirected(message: Received<"redirect">, turn: TaskTurn): void {
+  private redirected(message: Received<"redirect">, turn: TaskTurn): void {
     // An empty list means that the managers are unknown, so keep the current list.
-    if (message.managers.length > 0) this.#learn(message.managers, turn);
-    this.#restartStreams();
-    this.#session.redirected(turn.now, message.leader, turn);
+    if (message.managers.length > 0) this.learn(message.managers, turn);
+    this.restartStreams();
+    this.session.redirected(turn.now, message.leader, turn);
   }
 
-  #welcomed(message: Received<"welcome">, turn: TaskTurn): void {
-    this.#session.welcomed(turn.now, message.heartbeatMs);
-    if (message.managers.length > 0) this.#learn(message.managers, turn);
+  private welcomed(message: Received<"welcome">, turn: TaskTurn): void {
+    this.session.welcomed(turn.now, message.heartbeatMs);
+    if (message.managers.length > 0) this.learn(message.managers, turn);
     turn.emit({ kind: "count", name: "skein_agent_sessions_total" });
-    this.#verdicts.welcomed(turn, this.#session);
-    this.#announceLeave(turn);
-    if (this.#isOutdated) this.#described(turn);
+    this.verdicts.welcomed(turn, this.session);
+    this.announceLeave(turn);
+    if (this.isOutdated) this.described(turn);
   }
 
-  #learn(managers: readonly string[], turn: TaskTurn): void {
-    if (!this.#session.learn(managers)) return;
-    const known = this.#session.managers();
+  private learn(managers: readonly string[], turn: TaskTurn): void {
+    if (!this.session.learn(managers)) return;
+    const known = this.session.managers();
     turn.emit({ kind: "save", entry: { kind: "managers", managers: known } });
   }
 
-  #assigned(message: Received<"assignments">, turn: TaskTurn): void {
-    if (!this.#streams.assignments.follows(message)) return this.#gap("assignments", turn);
-    for (const assignment of message.put) this.#put(assignment, turn);
-    this.#files.forget(this.#tasks.values());
+  private assigned(message: Received<"assignments">, turn: TaskTurn): void {
+    if (!this.streams.assignments.follows(message)) return this.gap("assignments", turn);
+    for (const assignment of message.put) this.put(assignment, turn);
+    this.files.forget(this.byId.values());
     const removed = message.complete ? absentFrom(this.tasks(), message.put) : message.remove;
-    for (const taskId of removed) this.#discard(taskId, turn);
-    const link = this.#session.link();
+    for (const taskId of removed) this.discard(taskId, turn);
+    const link = this.session.link();
     turn.emit({ kind: "send", link, message: { kind: "taken", version: message.version } });
   }
 
-  #put(assignment: Assignment, turn: TaskTurn): void {
-    const known = this.#tasks.get(assignment.taskId);
-    if (known === undefined && this.#departure.hasBegun()) return; // A4
-    if (known === undefined && this.#tasks.size >= TASKS_MAX) {
+  private put(assignment: Assignment, turn: TaskTurn): void {
+    const known = this.byId.get(assignment.taskId);
+    if (known === undefined && this.departure.hasBegun()) return; // A4
+    if (known === undefined && this.byId.size >= TASKS_MAX) {
       const error = `the node holds ${TASKS_MAX} tasks already`;
       const status = { state: "rejected", at: turn.wall, message: "assigned", error } as const;
-      return this.#outbox.add(assignment.taskId, status);
+      return this.outbox.add(assignment.taskId, status);
     }
     const task = known ?? new AgentTask(assignment.taskId, turn.wall);
-    this.#tasks.set(assignment.taskId, task);
+    this.byId.set(assignment.taskId, task);
     task.assign(assignment);
-    this.#advance(task, turn);
+    this.advance(task, turn);
   }
 
   /** The task is no longer assigned to this node: stop it, then delete every trace (A2). */
-  #discard(taskId: TaskId, turn: TaskTurn): void {
-    const task = this.#tasks.get(taskId);
+  private discard(taskId: TaskId, turn: TaskTurn): void {
+    const task = this.byId.get(taskId);
     if (task === undefined) return;
     task.discard();
-    this.#advance(task, turn);
+    this.advance(task, turn);
   }
 
-  #routed(message: Received<"routes">, turn: TaskTurn): void {
-    if (!this.#streams.routes.follows(message)) return this.#gap("routes", turn);
+  private routed(message: Received<"routes">, turn: TaskTurn): void {
+    if (!this.streams.routes.follows(message)) return this.gap("routes", turn);
     if (message.index !== undefined) turn.emit({ kind: "learnt", message });
-    if (message.complete) this.#routes = new Map();
-    for (const route of message.put) this.#routes.set(route.serviceId, route);
-    for (const serviceId of message.remove) this.#routes.delete(serviceId);
-    this.#tellRoutes(turn);
+    if (message.complete) this.routes = new Map();
+    for (const route of message.put) this.routes.set(route.serviceId, route);
+    for (const serviceId of message.remove) this.routes.delete(serviceId);
+    this.tellRoutes(turn);
   }
 
   /** Sends the data plane the cluster's routes plus the host-mode ports of local tasks. */
-  #tellRoutes(turn: TaskTurn): void {
-    const { nodeId, describe } = this.#options;
+  private tellRoutes(turn: TaskTurn): void {
+    const { nodeId, describe } = this.options;
     const own = hostRoutes(this.tasks(), { nodeId, dataAddress: describe().dataAddress });
-    const routes = [...this.#routes.values(), ...own].toSorted((a, b) =>
+    const routes = [...this.routes.values(), ...own].toSorted((a, b) =>
       compareIds(a.serviceId, b.serviceId),
     );
     turn.emit({ kind: "data-plane", message: { kind: "routes", routes } });
   }
 
-  #gap(what: string, turn: TaskTurn): void {
+  private gap(what: string, turn: TaskTurn): void {
     turn.emit({ kind: "count", name: "skein_agent_gaps_total" });
-    this.#restartStreams();
-    this.#session.abandon(turn.now, `${what} do not follow the version before`, turn);
+    this.restartStreams();
+    this.session.abandon(turn.now, `${what} do not follow the version before`, turn);
   }
 
-  #engine(event: EngineEvent, turn: TaskTurn): void {
-    const task = this.#tasks.get(event.taskId);
+  private engine(event: EngineEvent, turn: TaskTurn): void {
+    const task = this.byId.get(event.taskId);
     task?.engine(event, turn);
-    this.#advance(task, turn);
-    for (const next of this.#starts.next(event)) this.#advance(this.#tasks.get(next), turn);
+    this.advance(task, turn);
+    for (const next of this.starts.next(event)) this.advance(this.byId.get(next), turn);
   }
 
-  #dataPlane(message: FromDataPlane, turn: TaskTurn): void {
+  private dataPlane(message: FromDataPlane, turn: TaskTurn): void {
     if (!("taskId" in message)) return; // The shell handles ports and metrics.
-    const task = this.#tasks.get(message.taskId);
+    const task = this.byId.get(message.taskId);
     if (task === undefined) return;
     heard(task, message);
-    this.#advance(task, turn);
+    this.advance(task, turn);
   }
 
-  #leave(manner: { readonly keepTasks: boolean; readonly backWithinMs: number }, turn: TaskTurn) {
-    if (!this.#departure.begin(manner)) return;
-    if (this.#session.isLive()) this.#announceLeave(turn);
+  private leave(
+    manner: { readonly keepTasks: boolean; readonly backWithinMs: number },
+    turn: TaskTurn,
+  ) {
+    if (!this.departure.begin(manner)) return;
+    if (this.session.isLive()) this.announceLeave(turn);
     if (manner.keepTasks) return;
     for (const task of this.tasks()) {
       task.leave();
-      this.#advance(task, turn);
+      this.advance(task, turn);
     }
   }
 
-  #announceLeave(turn: TaskTurn): void {
-    const message = this.#departure.announcement();
-    if (message !== undefined) turn.emit({ kind: "send", link: this.#session.link(), message });
+  private announceLeave(turn: TaskTurn): void {
+    const message = this.departure.announcement();
+    if (message !== undefined) turn.emit({ kind: "send", link: this.session.link(), message });
   }
 
   /** The cluster removed this node: drop the session and the routes, and stop all tasks. */
-  #removed(turn: TaskTurn): void {
+  private removed(turn: TaskTurn): void {
     turn.emit({ kind: "note", level: "warn", message: "this node was removed from its cluster" });
-    this.#session.end(turn);
-    this.#routes = new Map();
-    this.#tellRoutes(turn);
-    this.#leave({ keepTasks: false, backWithinMs: 0 }, turn);
+    this.session.end(turn);
+    this.routes = new Map();
+    this.tellRoutes(turn);
+    this.leave({ keepTasks: false, backWithinMs: 0 }, turn);
   }
 
   /** Advances a task. Tasks act only here, so the database, outbox and timers stay in step. */
-  #advance(task: AgentTask | undefined, turn: TaskTurn): void {
+  private advance(task: AgentTask | undefined, turn: TaskTurn): void {
     if (task === undefined) return;
     // A1: the record is saved before the effects that `advance` emits for the engine.
     const held: AgentEffect[] = [];
@@ -364,35 +367,35 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
       const record = { assignment, status: task.status() };
       turn.emit({ kind: "save", entry: { kind: "task", record } });
     }
-    if (changes.status) this.#outbox.add(task.taskId, task.status());
-    if (changes.status && hasHostPorts(task)) this.#tellRoutes(turn);
+    if (changes.status) this.outbox.add(task.taskId, task.status());
+    if (changes.status && hasHostPorts(task)) this.tellRoutes(turn);
     for (const effect of held) turn.emit(effect);
-    if (task.wakeAt() === undefined) this.#timed.delete(task);
-    else this.#timed.add(task);
-    if (task.isTerminal() && task.isDiscarded()) this.#forget(task, turn);
+    if (task.wakeAt() === undefined) this.timed.delete(task);
+    else this.timed.add(task);
+    if (task.isTerminal() && task.isDiscarded()) this.forget(task, turn);
   }
 
-  #forget(task: AgentTask, turn: TaskTurn): void {
-    this.#tasks.delete(task.taskId);
+  private forget(task: AgentTask, turn: TaskTurn): void {
+    this.byId.delete(task.taskId);
     turn.emit({ kind: "save", entry: { kind: "forget", taskId: task.taskId } });
     turn.emit({ kind: "remove", taskId: task.taskId });
   }
 
-  #report(turn: TaskTurn): void {
-    if (!this.#session.isLive()) return;
-    const batch = this.#outbox.next(turn.now);
+  private report(turn: TaskTurn): void {
+    if (!this.session.isLive()) return;
+    const batch = this.outbox.next(turn.now);
     if (batch === undefined) return;
-    turn.emit({ kind: "send", link: this.#session.link(), message: { kind: "status", ...batch } });
+    turn.emit({ kind: "send", link: this.session.link(), message: { kind: "status", ...batch } });
   }
 
-  #finishLeaving({ now, emit }: TaskTurn): void {
-    if (!this.#departure.hasBegun()) return;
-    const isKnown = this.#session.hasBegun(); // A4
+  private finishLeaving({ now, emit }: TaskTurn): void {
+    if (!this.departure.hasBegun()) return;
+    const isKnown = this.session.hasBegun(); // A4
     const isIdle = isKnown && this.tasks().every((task) => task.isTerminal());
-    const isTold = this.#outbox.isEmpty() || !this.#session.isLive();
-    if (!this.#departure.isOver(now, { isIdle, isTold })) return;
-    this.#left = true;
-    this.#session.end({ emit });
+    const isTold = this.outbox.isEmpty() || !this.session.isLive();
+    if (!this.departure.isOver(now, { isIdle, isTold })) return;
+    this.left = true;
+    this.session.end({ emit });
     emit({ kind: "left" });
   }
 }

@@ -14,41 +14,41 @@ interface Manner {
 }
 
 export class Departure {
-  #manner: Manner | undefined;
+  private manner: Manner | undefined;
   /** The deadline for reporting the last statuses. Set once no task is left to wait for. */
-  #reportUntil: Instant | undefined;
+  private reportUntil: Instant | undefined;
 
   hasBegun(): boolean {
-    return this.#manner !== undefined;
+    return this.manner !== undefined;
   }
 
   endsTasks(): boolean {
-    return this.#manner?.keepTasks === false;
+    return this.manner?.keepTasks === false;
   }
 
   /** Returns false if a shutdown is already under way; its options then stay as they are. */
   begin(manner: Manner): boolean {
-    if (this.#manner !== undefined) return false;
-    this.#manner = manner;
+    if (this.manner !== undefined) return false;
+    this.manner = manner;
     return true;
   }
 
   /** The `leaving` message for the leader. Undefined until the shutdown begins. */
   announcement(): Extract<FromWorker, { readonly kind: "leaving" }> | undefined {
-    if (this.#manner === undefined) return undefined;
-    const { keepTasks: restarting, backWithinMs } = this.#manner;
+    if (this.manner === undefined) return undefined;
+    const { keepTasks: restarting, backWithinMs } = this.manner;
     return { kind: "leaving", restarting, backWithinMs };
   }
 
   wakeAt(): Instant | undefined {
-    return this.#reportUntil;
+    return this.reportUntil;
   }
 
   /** Whether the shutdown is complete. Called after each step of the agent. */
   isOver(now: Instant, facts: { readonly isIdle: boolean; readonly isTold: boolean }): boolean {
-    if (this.#manner === undefined) return false;
-    if (!this.#manner.keepTasks && !facts.isIdle) return false;
-    this.#reportUntil ??= later(now, LEAVE_REPORT_MS);
-    return facts.isTold || now >= this.#reportUntil;
+    if (this.manner === undefined) return false;
+    if (!this.manner.keepTasks && !facts.isIdle) return false;
+    this.reportUntil ??= later(now, LEAVE_REPORT_MS);
+    return facts.isTold || now >= this.reportUntil;
   }
 }

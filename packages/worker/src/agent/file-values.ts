@@ -11,20 +11,20 @@ export interface FileValue {
 }
 
 export class FileValues {
-  readonly #values = new Map<string, FileValue>();
+  private readonly byId = new Map<string, FileValue>();
 
   get values(): ReadonlyMap<string, FileValue> {
-    return this.#values;
+    return this.byId;
   }
 
   put(id: string, value: FileValue): void {
-    this.#values.set(id, value);
+    this.byId.set(id, value);
   }
 
   /** Drops the values that no task is waiting for. */
   forget(tasks: Iterable<AgentTask>): void {
-    if (this.#values.size === 0) return;
+    if (this.byId.size === 0) return;
     const waiting = new Set([...tasks].flatMap((task) => task.awaitedFiles()));
-    for (const id of [...this.#values.keys()]) if (!waiting.has(id)) this.#values.delete(id);
+    for (const id of [...this.byId.keys()]) if (!waiting.has(id)) this.byId.delete(id);
   }
 }

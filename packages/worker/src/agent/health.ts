@@ -19,97 +19,100 @@ import { HEALTH_START_INTERVAL_MS } from "../limits.ts";
 export type HealthState = "starting" | "healthy" | "unhealthy";
 
 export class Health {
-  readonly #check: HealthCheck;
+  private readonly spec: HealthCheck;
   /** Failures count from this time on. Each counted failure sets it one interval ahead. */
-  #countsFrom: Instant;
-  #nextAt: Instant | undefined;
-  #state: HealthState;
-  #failures = 0;
-  #reason = "";
-  #isUnderWay = false;
+  private countsFrom: Instant;
+  private nextAt: Instant | undefined;
+  private current: HealthState;
+  private failures = 0;
+  private error = "";
+  private isUnderWay = false;
   /** The task is paused, or asked to end: no check begins. */
-  #rests = false;
+  private rests = false;
   /** The check under way began before a pause (C4). */
-  #isStale = false;
+  private isStale = false;
 
   /** `adopted`: the task ran before this agent started, and is assumed to be healthy. */
   constructor(check: HealthCheck, now: Instant, adopted: boolean) {
-    this.#check = check;
-    this.#state = adopted ? "healthy" : "starting";
-    this.#countsFrom = later(now, check.startPeriodMs + (adopted ? 0 : check.intervalMs));
-    this.#nextAt = later(now, adopted ? 0 : this.#pauseMs());
+    this.spec = check;
+    this.current = adopted ? "healthy" : "starting";
+    this.countsFrom = later(now, check.startPeriodMs + (adopted ? 0 : check.intervalMs));
+    this.nextAt = later(now, adopted ? 0 : this.pauseMs());
   }
 
   get check(): HealthCheck {
-    return this.#check;
+    return this.spec;
   }
 
   get state(): HealthState {
-    return this.#state;
+    return this.current;
   }
 
   /** Describes the latest run of failures. */
   get reason(): string {
-    return this.#reason;
+    return this.error;
   }
 
   wakeAt(): Instant | undefined {
-    return this.#nextAt;
+    return this.nextAt;
   }
 
   /** True once when a check is due (C1). */
   takeDue(now: Instant): boolean {
-    if (this.#nextAt === undefined || now < this.#nextAt) return false;
-    this.#nextAt = undefined;
-    this.#isUnderWay = true;
+    if (this.nextAt === undefined || now < this.nextAt) return false;
+    this.nextAt = undefined;
+    this.isUnderWay = true;
     return true;
   }
 
   checked(now: Instant, result: { readonly healthy: boolean; readonly output: string }): void {
-    this.#isUnderWay = false;
-    if (this.#state === "unhealthy") return;
-    if (!this.#isStale) this.#judge(now, result);
-    this.#isStale = false;
-    this.#schedule(now);
+    this.isUnderWay = false;
+    if (this.current === "unhealthy") return;
+    if (!this.isStale) this.judge(now, result);
+    this.isStale = false;
+    this.schedule(now);
   }
 
   /** Suspends the checks for `docker pause` (C4). */
   pause(): void {
-    this.#isStale = this.#isUnderWay;
+    this.isStale = this.isUnderWay;
     this.stop();
   }
 
   resume(now: Instant): void {
-    this.#rests = false;
-    if (!this.#isUnderWay) this.#schedule(now);
+    this.rests = false;
+    if (!this.isUnderWay) this.schedule(now);
   }
 
   /** No further check: the task is asked to end. */
   stop(): void {
-    this.#rests = true;
-    this.#nextAt = undefined;
+    this.rests = true;
+    this.nextAt = undefined;
   }
 
-  #judge(now: Instant, result: { readonly healthy: boolean; readonly output: string }): void {
+  private judge(
+    now: Instant,
+    result: { readonly healthy: boolean; readonly output: string },
+  ): void {
     if (result.healthy) {
-      this.#state = "healthy";
-      this.#failures = 0;
+      this.current = "healthy";
+      this.failures = 0;
       return;
     }
-    if (this.#state !== "healthy" && now < this.#countsFrom) return;
-    this.#failures += 1;
-    this.#countsFrom = later(now, this.#check.intervalMs);
-    this.#reason = `unhealthy: ${this.#failures} checks failed in a row: ${result.output}`;
-    if (this.#failures >= this.#check.retries) this.#state = "unhealthy";
+    if (this.current !== "healthy" && now < this.countsFrom) return;
+    this.failures += 1;
+    this.countsFrom = later(now, this.spec.intervalMs);
+    this.error = `unhealthy: ${this.failures} checks failed in a row: ${result.output}`;
+    if (this.failures >= this.spec.retries) this.current = "unhealthy";
   }
 
-  #schedule(now: Instant): void {
-    const isOver = this.#rests || this.#state === "unhealthy";
-    this.#nextAt = isOver ? undefined : later(now, this.#pauseMs());
+  private schedule(now: Instant): void {
+    const isOver = this.rests || this.current === "unhealthy";
+    this.nextAt = isOver ? undefined : later(now, this.pauseMs());
   }
 
-  #pauseMs(): number {
-    const { intervalMs, startIntervalMs = HEALTH_START_INTERVAL_MS } = this.#check;
-    return this.#state === "starting" ? Math.min(intervalMs, startIntervalMs) : intervalMs;
+  private pauseMs(): number {
+    const { intervalMs, startIntervalMs = HEALTH_START_INTERVAL_MS } = this.spec;
+    return this.current === "starting" ? Math.min(intervalMs, startIntervalMs) : intervalMs;
   }
 }

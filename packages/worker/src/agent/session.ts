@@ -53,69 +53,69 @@ type SessionState =
 type Setback = "none" | "failed" | "no-leader";
 
 export class Session {
-  readonly #random: Random;
+  private readonly random: Random;
   /** The managers from `node.json`. Always kept, so a wrong list cannot cut the agent off. */
-  readonly #configured: readonly string[];
-  #managers: readonly string[];
-  #cursor = 0;
+  private readonly configured: readonly string[];
+  private addresses: readonly string[];
+  private cursor = 0;
   /** The leader's address from the last redirect. It is dialled next. */
-  #hint: string | undefined;
-  #redirects = 0;
+  private hint: string | undefined;
+  private redirects = 0;
   /** Attempts in a row that led to no steady session. */
-  #failures = 0;
-  #link = 0;
-  #state: SessionState = { kind: "unbegun" };
+  private failures = 0;
+  private linkNumber = 0;
+  private state: SessionState = { kind: "unbegun" };
 
   constructor(configured: readonly string[], random: Random) {
-    this.#random = random;
-    this.#configured = configured;
-    this.#managers = unique(configured);
+    this.random = random;
+    this.configured = configured;
+    this.addresses = unique(configured);
   }
 
   /** Starts dialling. `learnt` holds the managers that the previous agent saved. */
   begin(now: Instant, learnt: readonly string[], turn: AgentTurn): void {
     this.learn(learnt);
-    this.#cursor = this.#managers.length === 0 ? 0 : this.#random.below(this.#managers.length);
-    this.#dial(now, turn);
+    this.cursor = this.addresses.length === 0 ? 0 : this.random.below(this.addresses.length);
+    this.dial(now, turn);
   }
 
   hasBegun(): boolean {
-    return this.#state.kind !== "unbegun";
+    return this.state.kind !== "unbegun";
   }
 
   /** Takes over the leader's list of managers; true when it changed. */
   learn(managers: readonly string[]): boolean {
-    const room = Math.max(0, MANAGERS_MAX - this.#configured.length);
-    const merged = unique([...managers.slice(0, room), ...this.#configured]);
-    const changed = merged.join() !== this.#managers.join();
-    this.#managers = merged;
+    const room = Math.max(0, MANAGERS_MAX - this.configured.length);
+    const merged = unique([...managers.slice(0, room), ...this.configured]);
+    const changed = merged.join() !== this.addresses.join();
+    this.addresses = merged;
     return changed;
   }
 
   managers(): readonly string[] {
-    return this.#managers;
+    return this.addresses;
   }
 
   /** True when this link is the one in use (L1). */
   owns(link: number): boolean {
-    return link === this.#link && this.#hasLink();
+    return link === this.linkNumber && this.hasLink();
   }
 
   isLive(): boolean {
-    return this.#state.kind === "live";
+    return this.state.kind === "live";
   }
 
   link(): number {
-    return this.#link;
+    return this.linkNumber;
   }
 
   opened(now: Instant): void {
-    this.#state = { kind: "greeting", until: later(now, GREETING_TIMEOUT_MS) };
+    this.state = { kind: "greeting", until: later(now, GREETING_TIMEOUT_MS) };
   }
 
   welcomed(now: Instant, heartbeatMs: number): void {
-    this.#redirects = 0;
-    this.#state = {
+    this.redirects = 0;
+    this.state = {
       kind: "live",
       since: now,
       heartbeatMs,
@@ -126,110 +126,110 @@ export class Session {
   }
 
   heard(now: Instant): void {
-    if (this.#state.kind === "live") this.#state = { ...this.#state, heardAt: now };
+    if (this.state.kind === "live") this.state = { ...this.state, heardAt: now };
   }
 
   heartbeatAnswered(): void {
-    if (this.#state.kind === "live") this.#state = { ...this.#state, answers: true };
+    if (this.state.kind === "live") this.state = { ...this.state, answers: true };
   }
 
   /** Dials the named leader at once. Backs off if none is named or after too many redirects. */
   redirected(now: Instant, leader: string | undefined, turn: AgentTurn): void {
-    turn.emit({ kind: "close", link: this.#link, reason: "redirected" });
-    this.#redirects += 1;
-    this.#hint = leader;
-    const follow = leader !== undefined && this.#redirects <= REDIRECTS_MAX;
-    if (!follow) this.#redirects = 0;
-    this.#lost(now, follow ? "none" : "no-leader", turn);
+    turn.emit({ kind: "close", link: this.linkNumber, reason: "redirected" });
+    this.redirects += 1;
+    this.hint = leader;
+    const follow = leader !== undefined && this.redirects <= REDIRECTS_MAX;
+    if (!follow) this.redirects = 0;
+    this.lost(now, follow ? "none" : "no-leader", turn);
   }
 
   closed(now: Instant, turn: AgentTurn): void {
-    this.#lost(now, "failed", turn);
+    this.lost(now, "failed", turn);
   }
 
   /** Closes the current link and looks for a leader again. */
   abandon(now: Instant, reason: string, turn: AgentTurn): void {
     turn.emit({ kind: "note", level: "warn", message: "left the leader", fields: { reason } });
-    turn.emit({ kind: "close", link: this.#link, reason });
-    this.#lost(now, "failed", turn);
+    turn.emit({ kind: "close", link: this.linkNumber, reason });
+    this.lost(now, "failed", turn);
   }
 
   end(turn: AgentTurn): void {
-    if (this.#hasLink()) {
-      turn.emit({ kind: "close", link: this.#link, reason: "the agent ends" });
+    if (this.hasLink()) {
+      turn.emit({ kind: "close", link: this.linkNumber, reason: "the agent ends" });
     }
-    this.#state = { kind: "ended" };
+    this.state = { kind: "ended" };
   }
 
   wakeAt(): Instant | undefined {
-    const state = this.#state;
+    const state = this.state;
     if (state.kind === "waiting" || state.kind === "greeting") return state.until;
     if (state.kind !== "live") return undefined;
-    const silentAt = this.#silentAt();
+    const silentAt = this.silentAt();
     return silentAt !== undefined && silentAt < state.beatAt ? silentAt : state.beatAt;
   }
 
   /** Runs due timers. Returns true if the session was abandoned, so the outbox must restart. */
   wake(now: Instant, turn: AgentTurn): boolean {
-    const state = this.#state;
-    if (state.kind === "waiting" && now >= state.until) this.#dial(now, turn);
+    const state = this.state;
+    if (state.kind === "waiting" && now >= state.until) this.dial(now, turn);
     if (state.kind === "greeting" && now >= state.until) {
       this.abandon(now, `no answer to hello within ${GREETING_TIMEOUT_MS} ms`, turn);
       return true;
     }
     if (state.kind !== "live") return false;
-    const silentAt = this.#silentAt();
+    const silentAt = this.silentAt();
     if (silentAt !== undefined && now >= silentAt) {
       this.abandon(now, `the leader was silent for ${now - state.heardAt} ms`, turn);
       return true;
     }
     if (now >= state.beatAt) {
-      turn.emit({ kind: "send", link: this.#link, message: { kind: "heartbeat" } });
-      this.#state = { ...state, beatAt: later(now, state.heartbeatMs) };
+      turn.emit({ kind: "send", link: this.linkNumber, message: { kind: "heartbeat" } });
+      this.state = { ...state, beatAt: later(now, state.heartbeatMs) };
     }
     return false;
   }
 
-  #hasLink(): boolean {
-    return ["dialing", "greeting", "live"].includes(this.#state.kind);
+  private hasLink(): boolean {
+    return ["dialing", "greeting", "live"].includes(this.state.kind);
   }
 
-  #silentAt(): Instant | undefined {
-    if (this.#state.kind !== "live" || !this.#state.answers) return undefined;
-    return later(this.#state.heardAt, SILENT_HEARTBEATS_MAX * this.#state.heartbeatMs);
+  private silentAt(): Instant | undefined {
+    if (this.state.kind !== "live" || !this.state.answers) return undefined;
+    return later(this.state.heardAt, SILENT_HEARTBEATS_MAX * this.state.heartbeatMs);
   }
 
-  #lost(now: Instant, setback: Setback, turn: AgentTurn): void {
-    const state = this.#state;
+  private lost(now: Instant, setback: Setback, turn: AgentTurn): void {
+    const state = this.state;
     if (state.kind === "ended") return;
-    if (state.kind === "live" && now - state.since >= SESSION_STEADY_MS) this.#failures = 0;
-    else if (setback !== "none") this.#failures += 1;
-    const pause = setback === "none" ? 0 : this.#pause(setback);
-    this.#state = { kind: "waiting", until: later(now, pause) };
-    if (pause === 0) this.#dial(now, turn);
+    if (state.kind === "live" && now - state.since >= SESSION_STEADY_MS) this.failures = 0;
+    else if (setback !== "none") this.failures += 1;
+    const pause = setback === "none" ? 0 : this.pause(setback);
+    this.state = { kind: "waiting", until: later(now, pause) };
+    if (pause === 0) this.dial(now, turn);
   }
 
   /** The backoff: zero during the first round over all managers (L3), then doubling. */
-  #pause(setback: "failed" | "no-leader"): number {
-    const round = this.#failures - this.#managers.length;
+  private pause(setback: "failed" | "no-leader"): number {
+    const round = this.failures - this.addresses.length;
     if (round < 0) return 0;
     const most = setback === "no-leader" ? ELECTION_BACKOFF_MAX_MS : SESSION_BACKOFF_MAX_MS;
     const full = Math.min(most, SESSION_BACKOFF_MIN_MS * 2 ** Math.min(round, 10));
-    return Math.ceil(full / 2) + this.#random.below(Math.floor(full / 2) + 1);
+    return Math.ceil(full / 2) + this.random.below(Math.floor(full / 2) + 1);
   }
 
-  #dial(now: Instant, turn: AgentTurn): void {
-    const address = this.#hint ?? this.#managers[this.#cursor % this.#managers.length];
-    if (this.#hint === undefined) this.#cursor += 1;
-    this.#hint = undefined;
+  private dial(now: Instant, turn: AgentTurn): void {
+    const address = this.hint ?? this.addresses[this.cursor % this.addresses.length];
+    if (this.hint === undefined) this.cursor += 1;
+    this.hint = undefined;
     if (address === undefined) {
       // No manager is known: node.json lists none. Retry later in case one is learnt.
-      this.#state = { kind: "waiting", until: later(now, SESSION_BACKOFF_MAX_MS) };
+      this.state = { kind: "waiting", until: later(now, SESSION_BACKOFF_MAX_MS) };
       return;
     }
-    this.#link += 1;
-    this.#state = { kind: "dialing" };
-    turn.emit({ kind: "dial", link: this.#link, address });
+    this.linkNumber += 1;
+    this.state = { kind: "dialing" };
+    turn.emit({ kind: "dial", link: this.linkNumber, address });
   }
 }
 

@@ -12,32 +12,32 @@ import type { TaskId } from "@skein/common/ids";
 import type { EngineEvent } from "../engine/engine.ts";
 
 export class StartGate {
-  readonly #max: number;
-  readonly #underWay = new Set<TaskId>();
-  readonly #waiting = new Set<TaskId>();
+  private readonly max: number;
+  private readonly underWay = new Set<TaskId>();
+  private readonly waiting = new Set<TaskId>();
 
   constructor(max: number) {
-    this.#max = max;
+    this.max = max;
   }
 
   /** Returns true if the task may start now. Otherwise queues it, once however often it asks. */
   admits(taskId: TaskId): boolean {
-    if (this.#underWay.size < this.#max) {
-      this.#waiting.delete(taskId);
-      this.#underWay.add(taskId);
+    if (this.underWay.size < this.max) {
+      this.waiting.delete(taskId);
+      this.underWay.add(taskId);
       return true;
     }
-    this.#waiting.add(taskId);
+    this.waiting.add(taskId);
     return false;
   }
 
   /** Yields waiting tasks while there is room. Each must call `admits` again to start. */
   *next({ kind, taskId }: EngineEvent): Iterable<TaskId> {
     const isOver = kind === "settled" || kind === "exited" || kind === "rejected";
-    if (isOver) this.#underWay.delete(taskId);
-    for (const first of this.#waiting) {
-      if (this.#underWay.size >= this.#max) return;
-      this.#waiting.delete(first);
+    if (isOver) this.underWay.delete(taskId);
+    for (const first of this.waiting) {
+      if (this.underWay.size >= this.max) return;
+      this.waiting.delete(first);
       yield first;
     }
   }

@@ -21,30 +21,30 @@ export interface StatusBatch {
 }
 
 export class StatusOutbox {
-  readonly #waiting = new Map<TaskId, TaskStatus>();
-  #underWay: (StatusBatch & { readonly deadline: Instant }) | undefined;
-  #sequence = 0;
+  private readonly waiting = new Map<TaskId, TaskStatus>();
+  private underWay: (StatusBatch & { readonly deadline: Instant }) | undefined;
+  private sequence = 0;
 
   add(taskId: TaskId, status: TaskStatus): void {
-    this.#waiting.set(taskId, clipStatus(status));
+    this.waiting.set(taskId, clipStatus(status));
   }
 
   /** The next batch, if statuses are waiting and no batch is in flight (S2). */
   next(now: Instant): StatusBatch | undefined {
-    if (this.#underWay !== undefined || this.#waiting.size === 0) return undefined;
-    const ids = [...this.#waiting.keys()].toSorted(compareIds).slice(0, STATUS_BATCH_MAX);
+    if (this.underWay !== undefined || this.waiting.size === 0) return undefined;
+    const ids = [...this.waiting.keys()].toSorted(compareIds).slice(0, STATUS_BATCH_MAX);
     const reports: TaskReport[] = [];
     let bytes = 0;
     for (const taskId of ids) {
       if (bytes >= STATUS_BATCH_BYTES) break;
-      const status = this.#waiting.get(taskId);
+      const status = this.waiting.get(taskId);
       if (status !== undefined) reports.push({ taskId, status });
       bytes += encode({ taskId, status }).length;
-      this.#waiting.delete(taskId);
+      this.waiting.delete(taskId);
     }
-    this.#sequence += 1;
-    const batch = { sequence: this.#sequence, reports };
-    this.#underWay = { ...batch, deadline: later(now, STATUS_STORED_TIMEOUT_MS) };
+    this.sequence += 1;
+    const batch = { sequence: this.sequence, reports };
+    this.underWay = { ...batch, deadline: later(now, STATUS_STORED_TIMEOUT_MS) };
     return batch;
   }
 
@@ -52,29 +52,29 @@ export class StatusOutbox {
    * The leader has made the batch of this number durable. Numbers of other sessions are ignored.
    */
   stored(sequence: number): void {
-    if (this.#underWay?.sequence === sequence) this.#underWay = undefined;
+    if (this.underWay?.sequence === sequence) this.underWay = undefined;
   }
 
   /** The session ended: queue the unacknowledged batch again (S1). */
   restart(): void {
-    const batch = this.#underWay;
-    this.#underWay = undefined;
+    const batch = this.underWay;
+    this.underWay = undefined;
     for (const { taskId, status } of batch?.reports ?? []) {
-      if (!this.#waiting.has(taskId)) this.#waiting.set(taskId, status);
+      if (!this.waiting.has(taskId)) this.waiting.set(taskId, status);
     }
   }
 
   /** The agent abandons a leader that has not stored the batch by this time. */
   deadline(): Instant | undefined {
-    return this.#underWay?.deadline;
+    return this.underWay?.deadline;
   }
 
   isEmpty(): boolean {
-    return this.#underWay === undefined && this.#waiting.size === 0;
+    return this.underWay === undefined && this.waiting.size === 0;
   }
 
   size(): number {
-    return this.#waiting.size + (this.#underWay?.reports.length ?? 0);
+    return this.waiting.size + (this.underWay?.reports.length ?? 0);
   }
 }
 

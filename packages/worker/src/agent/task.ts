@@ -49,26 +49,26 @@ type Details = Partial<Omit<TaskStatus, "state" | "at">>;
 export class AgentTask {
   readonly taskId: TaskId;
   /** Undefined for a task that was found without a record, until a leader assigns it. */
-  #assignment: Assignment | undefined;
-  #desired: DesiredState = "ready";
-  #status: TaskStatus;
+  private assigned: Assignment | undefined;
+  private wanted: DesiredState = "ready";
+  private latest: TaskStatus;
   /** Set when the status changed since `takeChanges`. */
-  #statusChanged = true;
-  #recordChanged = false;
-  #drainUntil: Instant | undefined;
-  #stopAsked = false;
+  private statusChanged = true;
+  private recordChanged = false;
+  private drainUntil: Instant | undefined;
+  private stopAsked = false;
   /** This node is shutting down, so the task stops whatever the leader wants. */
-  #leaving = false;
+  private leaving = false;
   /** The task is no longer assigned here. Once it has ended, the agent forgets it. */
-  #discarded = false;
-  #announced = false;
+  private discarded = false;
+  private announced = false;
   /** The task was already running when this agent started. */
-  #isAdopted = false;
-  #health: Health | undefined;
+  private isAdopted = false;
+  private health: Health | undefined;
 
   constructor(taskId: TaskId, wall: WallTime) {
     this.taskId = taskId;
-    this.#status = { state: "assigned", at: wall, message: "assigned" };
+    this.latest = { state: "assigned", at: wall, message: "assigned" };
   }
 
   /** Rebuilds a task of the previous agent from its record. */
@@ -79,32 +79,32 @@ export class AgentTask {
   ): AgentTask {
     const task = new AgentTask(taskId, wall);
     if (record === undefined) return task;
-    task.#assignment = record.assignment;
-    task.#desired = record.assignment.desired;
+    task.assigned = record.assignment;
+    task.wanted = record.assignment.desired;
     if (!isTerminal(record.status.state)) return task;
-    task.#status = record.status;
-    task.#announced = true; // The previous agent may have announced it, so withdraw it.
+    task.latest = record.status;
+    task.announced = true; // The previous agent may have announced it, so withdraw it.
     return task;
   }
 
   status(): TaskStatus {
-    return this.#status;
+    return this.latest;
   }
 
   assignment(): Assignment | undefined {
-    return this.#assignment;
+    return this.assigned;
   }
 
   desired(): DesiredState {
-    return this.#desired;
+    return this.wanted;
   }
 
   isTerminal(): boolean {
-    return isTerminal(this.#status.state);
+    return isTerminal(this.latest.state);
   }
 
   wakeAt(): Instant | undefined {
-    return earliest(this.#drainUntil, this.#health?.wakeAt());
+    return earliest(this.drainUntil, this.health?.wakeAt());
   }
 
   /** Facts for invariants.ts and describe.ts. */
@@ -114,91 +114,91 @@ export class AgentTask {
     readonly announced: boolean;
   } {
     return {
-      stopAsked: this.#stopAsked,
-      draining: this.#drainUntil !== undefined,
-      announced: this.#announced,
+      stopAsked: this.stopAsked,
+      draining: this.drainUntil !== undefined,
+      announced: this.announced,
     };
   }
 
   /** True once after each change of the status, or of what the record holds. */
   takeChanges(): { readonly status: boolean; readonly record: boolean } {
-    const changes = { status: this.#statusChanged, record: this.#recordChanged };
-    this.#statusChanged = false;
-    this.#recordChanged = false;
+    const changes = { status: this.statusChanged, record: this.recordChanged };
+    this.statusChanged = false;
+    this.recordChanged = false;
     return changes;
   }
 
   /** Takes the leader's assignment. For a known task only the desired state can change. */
   assign(assignment: Assignment): void {
-    this.#discarded = false;
-    if (this.#assignment === undefined) {
-      this.#assignment = assignment;
-      this.#recordChanged = true;
+    this.discarded = false;
+    if (this.assigned === undefined) {
+      this.assigned = assignment;
+      this.recordChanged = true;
     }
     this.want(assignment.desired);
   }
 
   /** Moves the desired state forward, never back (T3). */
   want(desired: DesiredState): void {
-    if (DESIRED_STATES.indexOf(desired) <= DESIRED_STATES.indexOf(this.#desired)) return;
-    this.#desired = desired;
-    if (this.#assignment === undefined) return;
-    this.#assignment = { ...this.#assignment, desired };
-    this.#recordChanged = true;
+    if (DESIRED_STATES.indexOf(desired) <= DESIRED_STATES.indexOf(this.wanted)) return;
+    this.wanted = desired;
+    if (this.assigned === undefined) return;
+    this.assigned = { ...this.assigned, desired };
+    this.recordChanged = true;
   }
 
   /** The leader has no such task any more: stop it; the agent then forgets it. */
   discard(): void {
-    this.#discarded = true;
+    this.discarded = true;
     this.want("remove");
   }
 
   isDiscarded(): boolean {
-    return this.#discarded;
+    return this.discarded;
   }
 
   /** Stops the task because the node shuts down, whatever the leader wants. */
   leave(): void {
-    this.#leaving = true;
+    this.leaving = true;
   }
 
   /** Applies the state that the engine found after an agent restart. */
   found(found: FoundTask, turn: TaskTurn): void {
     if (this.isTerminal()) return;
     if (found.state === "running") {
-      this.#isAdopted = true;
-      this.#move("running", turn, {
+      this.isAdopted = true;
+      this.move("running", turn, {
         message: "adopted",
         ...(found.pid === undefined ? {} : { pid: found.pid }),
         ...(found.paused && { paused: true }),
       });
-      this.#beginChecks(turn, found);
-      if (found.paused) this.#health?.pause();
+      this.beginChecks(turn, found);
+      if (found.paused) this.health?.pause();
       return;
     }
-    this.#announced = true; // As in `restored`.
-    this.#ended(found, this.#wantsStop(), turn);
+    this.announced = true; // As in `restored`.
+    this.ended(found, this.wantsStop(), turn);
   }
 
   engine(event: EngineEvent, turn: TaskTurn): void {
     if (this.isTerminal()) return;
     switch (event.kind) {
       case "prepared":
-        return this.#prepared(turn);
+        return this.prepared(turn);
       case "fetching":
-        return this.#amend({ message: event.message });
+        return this.amend({ message: event.message });
       case "rejected":
-        return this.#refused(event.error, turn);
+        return this.refused(event.error, turn);
       case "started":
-        return this.#started(event, turn);
+        return this.started(event, turn);
       case "exited":
-        return this.#ended(event, event.stopped || this.#stopAsked, turn);
+        return this.ended(event, event.stopped || this.stopAsked, turn);
       case "checked":
-        return this.#checked(event, turn);
+        return this.checked(event, turn);
       case "paused":
-        return this.#paused(event.isPaused, turn);
+        return this.paused(event.isPaused, turn);
       case "warning":
-        return this.#amend({ warning: event.message });
+        return this.amend({ warning: event.message });
       case "settled":
         return undefined; // Only start-gate.ts acts on this event.
     }
@@ -210,177 +210,184 @@ export class AgentTask {
     readonly warning?: string;
     readonly listens?: readonly number[];
   }): void {
-    if (this.#status.state !== "running" || this.#drainUntil !== undefined || this.#stopAsked)
-      return;
-    const { warning: _, ...rest } = this.#status;
-    const cleared = change.inRotation === true ? rest : this.#status;
-    const before = this.#status;
-    this.#status = { ...cleared, ...change };
+    if (this.latest.state !== "running" || this.drainUntil !== undefined || this.stopAsked) return;
+    const { warning: _, ...rest } = this.latest;
+    const cleared = change.inRotation === true ? rest : this.latest;
+    const before = this.latest;
+    this.latest = { ...cleared, ...change };
     // A report that repeats the current status, as for a task without ports, is not a change.
-    const { inRotation, warning } = this.#status;
+    const { inRotation, warning } = this.latest;
     const isNews = inRotation !== before.inRotation || warning !== before.warning;
-    if (isNews || change.listens !== undefined) this.#statusChanged = true;
+    if (isNews || change.listens !== undefined) this.statusChanged = true;
   }
 
   /** Does whatever the current facts require. Idempotent. */
   advance(turn: TaskTurn): void {
-    if (this.isTerminal()) return this.#withdraw(turn);
-    if (this.#status.state === "assigned" && this.#assignment !== undefined) {
-      this.#move("accepted", turn, { message: "accepted" });
-      this.#recordChanged = true;
+    if (this.isTerminal()) return this.withdraw(turn);
+    if (this.latest.state === "assigned" && this.assigned !== undefined) {
+      this.move("accepted", turn, { message: "accepted" });
+      this.recordChanged = true;
     }
-    if (this.#wantsStop()) return this.#stop(turn);
-    if (this.#status.state === "accepted") this.#prepare(turn);
-    const isDue = this.#status.state === "ready" && this.#desired === "running";
+    if (this.wantsStop()) return this.stop(turn);
+    if (this.latest.state === "accepted") this.prepare(turn);
+    const isDue = this.latest.state === "ready" && this.wanted === "running";
     if (isDue && turn.starts.admits(this.taskId)) {
-      this.#move("starting", turn, { message: "starting" });
+      this.move("starting", turn, { message: "starting" });
       turn.emit({ kind: "start", taskId: this.taskId });
     }
-    if (this.#health?.takeDue(turn.now) === true) {
-      const spec = buildCheckSpec(this.#assignment, turn.defaults, this.#health.check);
+    if (this.health?.takeDue(turn.now) === true) {
+      const spec = buildCheckSpec(this.assigned, turn.defaults, this.health.check);
       if (spec !== undefined) turn.emit({ kind: "check", spec });
     }
-    if (this.#status.state === "running") this.#announce(turn);
+    if (this.latest.state === "running") this.announce(turn);
   }
 
   /** Ids of the secrets and configs that the task needs before it can be prepared. */
   awaitedFiles(): readonly string[] {
-    const { state } = this.#status;
+    const { state } = this.latest;
     if (state !== "assigned" && state !== "accepted") return [];
-    return (this.#assignment?.spec.process.files ?? []).map(({ id }) => id);
+    return (this.assigned?.spec.process.files ?? []).map(({ id }) => id);
   }
 
-  #wantsStop(): boolean {
-    if (this.#leaving || this.#health?.state === "unhealthy") return true;
-    return this.#desired === "shutdown" || this.#desired === "remove";
+  private wantsStop(): boolean {
+    if (this.leaving || this.health?.state === "unhealthy") return true;
+    return this.wanted === "shutdown" || this.wanted === "remove";
   }
 
-  #prepare(turn: TaskTurn): void {
-    const assignment = this.#assignment;
+  private prepare(turn: TaskTurn): void {
+    const assignment = this.assigned;
     assert(assignment !== undefined, `${this.taskId} is accepted without an assignment`);
     // The leader sends the values, so a restarted agent must wait for a session.
     if (this.awaitedFiles().some((id) => !turn.files.has(id))) return;
-    this.#move("preparing", turn, { message: "preparing" });
+    this.move("preparing", turn, { message: "preparing" });
     const spec = buildRunSpec(assignment, turn.defaults, turn.files);
     if (spec.ok) turn.emit({ kind: "prepare", spec: spec.value });
-    else this.#refused(spec.error, turn);
+    else this.refused(spec.error, turn);
   }
 
-  #prepared(turn: TaskTurn): void {
-    if (this.#status.state === "preparing") this.#move("ready", turn, { message: "prepared" });
+  private prepared(turn: TaskTurn): void {
+    if (this.latest.state === "preparing") this.move("ready", turn, { message: "prepared" });
   }
 
-  #started(event: Extract<EngineEvent, { readonly kind: "started" }>, turn: TaskTurn): void {
+  private started(event: Extract<EngineEvent, { readonly kind: "started" }>, turn: TaskTurn): void {
     const { pid } = event;
-    if (this.#status.state !== "starting") return;
-    this.#beginChecks(turn, event);
-    if (this.#health === undefined) return this.#move("running", turn, { message: "started", pid });
-    this.#amend({ message: "waiting for its health check", pid });
+    if (this.latest.state !== "starting") return;
+    this.beginChecks(turn, event);
+    if (this.health === undefined) return this.move("running", turn, { message: "started", pid });
+    this.amend({ message: "waiting for its health check", pid });
   }
 
-  #beginChecks(turn: TaskTurn, { imageHealth }: Pick<FoundTask, "imageHealth">): void {
-    const check = this.#assignment?.spec.process.health ?? imageHealth;
-    if (check !== undefined) this.#health = new Health(check, turn.now, this.#isAdopted);
+  private beginChecks(turn: TaskTurn, { imageHealth }: Pick<FoundTask, "imageHealth">): void {
+    const check = this.assigned?.spec.process.health ?? imageHealth;
+    if (check !== undefined) this.health = new Health(check, turn.now, this.isAdopted);
   }
 
   /** Applies a health check's result. As in Swarm, a task is `running` only once healthy. */
-  #checked(event: Extract<EngineEvent, { readonly kind: "checked" }>, turn: TaskTurn): void {
-    this.#health?.checked(turn.now, event);
-    if (this.#health?.state !== "healthy" || this.#status.state !== "starting") return;
-    const { pid } = this.#status;
-    this.#move("running", turn, { message: "healthy", ...(pid === undefined ? {} : { pid }) });
+  private checked(event: Extract<EngineEvent, { readonly kind: "checked" }>, turn: TaskTurn): void {
+    this.health?.checked(turn.now, event);
+    if (this.health?.state !== "healthy" || this.latest.state !== "starting") return;
+    const { pid } = this.latest;
+    this.move("running", turn, { message: "healthy", ...(pid === undefined ? {} : { pid }) });
   }
 
   /** A paused task stays running and in rotation, as in Docker. Only its health checks stop. */
-  #paused(isPaused: boolean, turn: TaskTurn): void {
-    const { paused: _, ...status } = this.#status;
-    this.#status = isPaused ? { ...status, paused: true } : status;
-    this.#statusChanged = true;
-    if (isPaused) this.#health?.pause();
-    else if (!this.#stopAsked) this.#health?.resume(turn.now);
+  private paused(isPaused: boolean, turn: TaskTurn): void {
+    const { paused: _, ...status } = this.latest;
+    this.latest = isPaused ? { ...status, paused: true } : status;
+    this.statusChanged = true;
+    if (isPaused) this.health?.pause();
+    else if (!this.stopAsked) this.health?.resume(turn.now);
   }
 
   /** As in Swarm, an error before the start means `rejected`, and one during the start `failed`. */
-  #refused(error: string, turn: TaskTurn): void {
-    const message = this.#status.message;
-    this.#move(this.#status.state === "starting" ? "failed" : "rejected", turn, { message, error });
+  private refused(error: string, turn: TaskTurn): void {
+    const message = this.latest.message;
+    this.move(this.latest.state === "starting" ? "failed" : "rejected", turn, { message, error });
   }
 
-  #ended(end: Pick<FoundTask, "exitCode" | "outOfMemory">, stopped: boolean, turn: TaskTurn): void {
+  private ended(
+    end: Pick<FoundTask, "exitCode" | "outOfMemory">,
+    stopped: boolean,
+    turn: TaskTurn,
+  ): void {
     const { exitCode = 137, outOfMemory } = end;
-    if (this.#health?.state === "unhealthy") {
-      const error = this.#health.reason;
-      return this.#move("failed", turn, { message: "unhealthy", error, exitCode });
+    if (this.health?.state === "unhealthy") {
+      const error = this.health.reason;
+      return this.move("failed", turn, { message: "unhealthy", error, exitCode });
     }
-    if (stopped) return this.#move("shutdown", turn, { message: "shutdown", exitCode });
-    if (exitCode === 0) return this.#move("complete", turn, { message: "finished", exitCode });
+    if (stopped) return this.move("shutdown", turn, { message: "shutdown", exitCode });
+    if (exitCode === 0) return this.move("complete", turn, { message: "finished", exitCode });
     const error = `task: non-zero exit (${exitCode})${outOfMemory ? `: ${OUT_OF_MEMORY}` : ""}`;
-    this.#move("failed", turn, { message: this.#status.message, error, exitCode });
+    this.move("failed", turn, { message: this.latest.message, error, exitCode });
   }
 
-  #stop(turn: TaskTurn): void {
-    const state = this.#status.state;
+  private stop(turn: TaskTurn): void {
+    const state = this.latest.state;
     if (state !== "starting" && state !== "running") {
-      this.#move("shutdown", turn, { message: "shutdown" });
-      return this.#withdraw(turn);
+      this.move("shutdown", turn, { message: "shutdown" });
+      return this.withdraw(turn);
     }
-    if (this.#stopAsked) return;
-    this.#health?.stop();
-    if (this.#drainUntil === undefined && this.#serves()) {
+    if (this.stopAsked) return;
+    this.health?.stop();
+    if (this.drainUntil === undefined && this.serves()) {
       // T4: leave the rotation first. The stop signal follows after the drain delay.
-      this.#drainUntil = later(turn.now, DRAIN_DELAY_MS);
-      this.#amend({ inRotation: false, message: "draining" });
-      this.#announce(turn);
+      this.drainUntil = later(turn.now, DRAIN_DELAY_MS);
+      this.amend({ inRotation: false, message: "draining" });
+      this.announce(turn);
     }
-    if (this.#drainUntil !== undefined && turn.now < this.#drainUntil) return;
-    this.#drainUntil = undefined;
-    this.#stopAsked = true;
-    this.#amend({ inRotation: false, message: "stopping" });
+    if (this.drainUntil !== undefined && turn.now < this.drainUntil) return;
+    this.drainUntil = undefined;
+    this.stopAsked = true;
+    this.amend({ inRotation: false, message: "stopping" });
     turn.emit({ kind: "stop", taskId: this.taskId });
   }
 
-  #serves(): boolean {
-    const { ports = [], networks } = this.#assignment ?? {};
+  private serves(): boolean {
+    const { ports = [], networks } = this.assigned ?? {};
     const isReached = ports.length > 0 || networks !== undefined;
     // After adoption, other nodes may still route here because of what the former agent announced.
-    return (this.#status.inRotation ?? this.#isAdopted) && isReached;
+    return (this.latest.inRotation ?? this.isAdopted) && isReached;
   }
 
   /** Tells the data plane about a running task: once, and again when it drains. */
-  #announce(turn: TaskTurn): void {
-    const draining = this.#drainUntil !== undefined;
-    if ((this.#announced && !draining) || this.#assignment === undefined) return;
-    this.#announced = true;
+  private announce(turn: TaskTurn): void {
+    const draining = this.drainUntil !== undefined;
+    if ((this.announced && !draining) || this.assigned === undefined) return;
+    this.announced = true;
     // Only TCP ports are probed, so a task without any enters the rotation at once.
-    const isProbed = targetPorts(this.#assignment).length > 0;
-    const unserved = !isProbed || this.#assignment.address === undefined;
+    const isProbed = targetPorts(this.assigned).length > 0;
+    const unserved = !isProbed || this.assigned.address === undefined;
     if (unserved && !draining) this.rotation({ inRotation: true });
-    const { pid } = this.#status;
-    const task = announcementOf(this.#assignment, turn.defaults, { pid, draining });
+    const { pid } = this.latest;
+    const task = announcementOf(this.assigned, turn.defaults, { pid, draining });
     if (task !== undefined) turn.emit({ kind: "data-plane", message: { kind: "task", task } });
   }
 
-  #withdraw(turn: TaskTurn): void {
-    if (!this.#announced) return;
-    this.#announced = false;
+  private withdraw(turn: TaskTurn): void {
+    if (!this.announced) return;
+    this.announced = false;
     turn.emit({ kind: "data-plane", message: { kind: "task-gone", taskId: this.taskId } });
   }
 
-  #move(state: TaskState, turn: TaskTurn, details: Details & { readonly message: string }): void {
-    const from = this.#status.state;
+  private move(
+    state: TaskState,
+    turn: TaskTurn,
+    details: Details & { readonly message: string },
+  ): void {
+    const from = this.latest.state;
     assert(transitionOwner(from, state) === "agent", `task ${this.taskId}: ${from} -> ${state}`);
-    const warning = this.#status.warning;
+    const warning = this.latest.warning;
     const kept = warning === undefined || state === "running" ? {} : { warning };
-    this.#status = { ...kept, ...details, state, at: turn.wall };
-    this.#statusChanged = true;
+    this.latest = { ...kept, ...details, state, at: turn.wall };
+    this.statusChanged = true;
     if (!isTerminal(state)) return;
-    this.#drainUntil = undefined;
-    this.#health?.stop();
-    this.#recordChanged = true;
+    this.drainUntil = undefined;
+    this.health?.stop();
+    this.recordChanged = true;
   }
 
-  #amend(details: Details): void {
-    this.#status = { ...this.#status, ...details };
-    this.#statusChanged = true;
+  private amend(details: Details): void {
+    this.latest = { ...this.latest, ...details };
+    this.statusChanged = true;
   }
 }

@@ -26,26 +26,26 @@ interface Step extends AgentTurn {
 }
 
 export class VerdictOutbox {
-  readonly #kept = new Map<NodeId, Kept>();
+  private readonly kept = new Map<NodeId, Kept>();
 
   judged(turn: Step, verdict: Pick<Verdict, "nodeId" | "evidence">, leader: Leader): void {
     const { nodeId, evidence } = verdict;
-    this.#dropOld(turn.now);
-    if (this.#kept.size < VERDICTS_MAX) this.#kept.set(nodeId, { evidence, at: turn.now });
+    this.dropOld(turn.now);
+    if (this.kept.size < VERDICTS_MAX) this.kept.set(nodeId, { evidence, at: turn.now });
     if (leader.isLive()) tell(turn, leader, { kind: "verdict", nodeId, evidence });
   }
 
   /** Sends the recent verdicts to a leader that has just welcomed this agent. */
   welcomed(turn: Step, leader: Leader): void {
-    this.#dropOld(turn.now);
-    for (const [nodeId, { evidence }] of this.#kept) {
+    this.dropOld(turn.now);
+    for (const [nodeId, { evidence }] of this.kept) {
       tell(turn, leader, { kind: "verdict", nodeId, evidence });
     }
   }
 
-  #dropOld(now: Instant): void {
-    for (const [nodeId, { at }] of this.#kept) {
-      if (now - at > VERDICT_KEPT_MS) this.#kept.delete(nodeId);
+  private dropOld(now: Instant): void {
+    for (const [nodeId, { at }] of this.kept) {
+      if (now - at > VERDICT_KEPT_MS) this.kept.delete(nodeId);
     }
   }
 }

@@ -10,18 +10,17 @@ export interface Increment {
 }
 
 export class VersionedStream {
-  #version: number | undefined;
+  private version: number | undefined;
 
   /** Forgets the version: a new session must begin with a complete set. */
   restart(): void {
-    this.#version = undefined;
+    this.version = undefined;
   }
 
   /** Returns true, and records the new version, if the message follows the previous one. */
   follows(message: Increment): boolean {
-    const fits =
-      message.complete || (this.#version !== undefined && message.base === this.#version);
-    if (fits) this.#version = message.version;
+    const fits = message.complete || (this.version !== undefined && message.base === this.version);
+    if (fits) this.version = message.version;
     return fits;
   }
 }

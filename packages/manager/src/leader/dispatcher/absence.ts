@@ -49,14 +49,14 @@ const GONE = "worker process ended: connection refused";
 const REPORTED = "cannot be reached by other nodes: connection refused";
 
 export class Absences {
-  readonly #absences = new Map<NodeId, Absence>();
+  private readonly absences = new Map<NodeId, Absence>();
 
   lost(
     now: Instant,
     nodeId: NodeId,
     lost: { session: SessionId | undefined; heardAt: Instant },
   ): void {
-    this.#absences.set(nodeId, {
+    this.absences.set(nodeId, {
       kind: "lost",
       session: lost.session,
       until: later(lost.heardAt, DISPATCH_SILENCE_MS),
@@ -69,11 +69,11 @@ export class Absences {
   restarting(nodeId: NodeId, session: SessionId | undefined, until: Instant): void {
     const reason = "did not come back from its restart";
     const base = { kind: "restarting", session, until, reason } as const;
-    this.#absences.set(nodeId, { ...base, probeAt: undefined, refusals: 0 });
+    this.absences.set(nodeId, { ...base, probeAt: undefined, refusals: 0 });
   }
 
   returning(now: Instant, nodeId: NodeId, session: SessionId | undefined): void {
-    this.#absences.set(nodeId, {
+    this.absences.set(nodeId, {
       kind: "returning",
       session,
       until: later(now, DISPATCH_RETURN_MS),
@@ -84,22 +84,22 @@ export class Absences {
   }
 
   get(nodeId: NodeId): Absence | undefined {
-    return this.#absences.get(nodeId);
+    return this.absences.get(nodeId);
   }
 
   end(nodeId: NodeId): void {
-    this.#absences.delete(nodeId);
+    this.absences.delete(nodeId);
   }
 
   list(): readonly (readonly [NodeId, Absence])[] {
-    return [...this.#absences].sort(([a], [b]) => compareIds(a, b));
+    return [...this.absences].sort(([a], [b]) => compareIds(a, b));
   }
 
   /** Returns the nodes to probe now and unschedules their probes, so that each is sent once. */
   takeProbes(now: Instant): readonly (readonly [NodeId, Absence])[] {
     const due = this.list().filter(([, { probeAt }]) => probeAt !== undefined && probeAt <= now);
     for (const [nodeId, absence] of due) {
-      this.#absences.set(nodeId, { ...absence, probeAt: undefined });
+      this.absences.set(nodeId, { ...absence, probeAt: undefined });
     }
     return due;
   }
@@ -109,44 +109,44 @@ export class Absences {
    * enough: the worker may have restarted since.
    */
   reported(now: Instant, nodeId: NodeId): void {
-    const absence = this.#absences.get(nodeId);
+    const absence = this.absences.get(nodeId);
     if (absence === undefined || absence.isReported === true) return;
-    this.#absences.set(nodeId, { ...absence, isReported: true, probeAt: now });
+    this.absences.set(nodeId, { ...absence, isReported: true, probeAt: now });
   }
 
   /** Records a probe's result. If it proves that the node is down, returns the reason. */
   probed(now: Instant, { nodeId, session, outcome }: ProbeAnswer): string | undefined {
-    const absence = this.#absences.get(nodeId);
+    const absence = this.absences.get(nodeId);
     if (absence === undefined || absence.session !== session) return undefined;
     if (absence.isReported === true && outcome !== "answered") return REPORTED;
     if (outcome !== "refused") {
-      this.#absences.set(nodeId, { ...absence, isReported: false });
+      this.absences.set(nodeId, { ...absence, isReported: false });
       return undefined;
     }
     const refusals = absence.refusals + 1;
     if (absence.kind === "lost" || refusals > 1) return GONE;
     const probeAt = later(now, DISPATCH_PROBE_AGAIN_MS);
-    this.#absences.set(nodeId, { ...absence, refusals, probeAt });
+    this.absences.set(nodeId, { ...absence, refusals, probeAt });
     return undefined;
   }
 
   /** Removes and returns the absences whose deadline has passed. */
   takeDue(now: Instant): readonly DueAbsence[] {
     const due = this.list().filter(([, { until }]) => until <= now);
-    for (const [nodeId] of due) this.#absences.delete(nodeId);
+    for (const [nodeId] of due) this.absences.delete(nodeId);
     return due.map(([nodeId, { reason }]) => ({ nodeId, reason }));
   }
 
   /** Extends all deadlines after this manager stalled: messages from that time are still unread. */
   forgive(milliseconds: number): void {
-    for (const [nodeId, absence] of this.#absences) {
-      this.#absences.set(nodeId, { ...absence, until: instant(absence.until + milliseconds) });
+    for (const [nodeId, absence] of this.absences) {
+      this.absences.set(nodeId, { ...absence, until: instant(absence.until + milliseconds) });
     }
   }
 
   wakeAt(): Instant | undefined {
     let first: Instant | undefined;
-    for (const { until, probeAt } of this.#absences.values()) {
+    for (const { until, probeAt } of this.absences.values()) {
       first = earliest(earliest(first, until), probeAt);
     }
     return first;

@@ -53,139 +53,139 @@ export function assignmentsOf(view: ClusterView, nodeId: NodeId): readonly Assig
 }
 
 export class AssignmentStream {
-  readonly #nodeId: NodeId;
+  private readonly nodeId: NodeId;
   /** For each task, a fingerprint of the assignment that was sent last (see `stampOf`). */
-  readonly #told = new Map<TaskId, string>();
-  readonly #dirty = new Set<TaskId>();
-  readonly #files: SentFiles;
-  #version = 0;
-  #taken = 0;
-  /** Total bytes sent up to each version. Versions above `#taken` are unacknowledged. */
-  readonly #bytesAt = new Map<number, number>();
-  #bytesSent = 0;
-  #bytesTaken = 0;
+  private readonly told = new Map<TaskId, string>();
+  private readonly dirty = new Set<TaskId>();
+  private readonly files: SentFiles;
+  private version = 0;
+  private takenVersion = 0;
+  /** Total bytes sent up to each version. Versions above `takenVersion` are unacknowledged. */
+  private readonly bytesAt = new Map<number, number>();
+  private bytesSent = 0;
+  private bytesTaken = 0;
   /**
    * True if files were just sent. A worker acknowledges assignment increments but not files, so an
    * increment, even an empty one, must follow.
    */
-  #owesIncrement = false;
+  private owesIncrement = false;
   /** When the wait for the next acknowledgement began. Undefined if none is outstanding. */
-  #untakenSince: Instant | undefined;
+  private untakenSince: Instant | undefined;
 
   constructor(nodeId: NodeId, open: OpenSecret) {
-    this.#nodeId = nodeId;
-    this.#files = new SentFiles(open);
+    this.nodeId = nodeId;
+    this.files = new SentFiles(open);
   }
 
   /** Builds the session's first message. `known` lists the tasks from the worker's hello. */
   complete(now: Instant, view: ClusterView, known: readonly TaskReport[]): ToWorker {
-    const all = assignmentsOf(view, this.#nodeId);
+    const all = assignmentsOf(view, this.nodeId);
     const states = new Map(known.map(({ taskId, status }) => [taskId, status.state]));
     const fits = all.reduce((sum, one) => sum + bytesOf(one), 0) <= DISPATCH_BATCH_BYTES;
     const put: Assignment[] = [];
     for (const one of all) {
       const state = states.get(one.taskId);
       if (!fits && state === undefined) {
-        this.#dirty.add(one.taskId);
+        this.dirty.add(one.taskId);
         continue;
       }
       put.push(fits ? one : withoutSpec(one));
-      this.#told.set(one.taskId, stampOf(one));
+      this.told.set(one.taskId, stampOf(one));
       // A task that has reached `preparing` has its files. In an earlier state it still needs them.
       const isPrepared = state !== undefined && TASK_STATES[state] >= TASK_STATES.preparing;
-      if (!isPrepared) this.#files.want(one);
+      if (!isPrepared) this.files.want(one);
     }
-    return this.#message(now, true, { put, remove: [] });
+    return this.message(now, true, { put, remove: [] });
   }
 
   mark(taskId: TaskId): void {
-    this.#dirty.add(taskId);
+    this.dirty.add(taskId);
   }
 
   /** Marks all assignments as changed. Each contains the node's labels and hostname. */
   markAll(): void {
-    for (const taskId of this.#told.keys()) this.#dirty.add(taskId);
+    for (const taskId of this.told.keys()) this.dirty.add(taskId);
   }
 
   isDirty(): boolean {
-    return this.#dirty.size > 0 || this.#files.areWanted() || this.#owesIncrement;
+    return this.dirty.size > 0 || this.files.areWanted() || this.owesIncrement;
   }
 
   /** Returns the pending increments and files, as many as the worker has room for (D3). */
   flush(now: Instant, view: ClusterView): readonly ToWorker[] {
     const messages: ToWorker[] = [];
-    while (this.isDirty() && this.#hasRoom()) {
-      const changes = this.#changes(view);
+    while (this.isDirty() && this.hasRoom()) {
+      const changes = this.changes(view);
       const isNews = changes.put.length > 0 || changes.remove.length > 0;
-      if (isNews || this.#owesIncrement) messages.push(this.#message(now, false, changes));
-      const files = this.#files.next(view, DISPATCH_BATCH_BYTES);
-      this.#owesIncrement = files.length > 0;
-      for (const file of files) this.#bytesSent += file.data.length;
+      if (isNews || this.owesIncrement) messages.push(this.message(now, false, changes));
+      const files = this.files.next(view, DISPATCH_BATCH_BYTES);
+      this.owesIncrement = files.length > 0;
+      for (const file of files) this.bytesSent += file.data.length;
       messages.push(...files);
     }
     return messages;
   }
 
   taken(now: Instant, version: number): void {
-    if (version <= this.#taken || version > this.#version) return;
-    for (let each = this.#taken + 1; each <= version; each += 1) {
-      this.#bytesTaken = this.#bytesAt.get(each) ?? this.#bytesTaken;
-      this.#bytesAt.delete(each);
+    if (version <= this.takenVersion || version > this.version) return;
+    for (let each = this.takenVersion + 1; each <= version; each += 1) {
+      this.bytesTaken = this.bytesAt.get(each) ?? this.bytesTaken;
+      this.bytesAt.delete(each);
     }
-    this.#taken = version;
-    this.#untakenSince = version === this.#version ? undefined : now;
+    this.takenVersion = version;
+    this.untakenSince = version === this.version ? undefined : now;
   }
 
   /** The deadline for the worker's next acknowledgement. The session is closed after it. */
   giveUpAt(): Instant | undefined {
-    const since = this.#untakenSince;
+    const since = this.untakenSince;
     return since === undefined ? undefined : later(since, DISPATCH_TAKEN_MS);
   }
 
   /** The latest versions sent and acknowledged, for `describe` and the invariants. */
   versions(): { readonly sent: number; readonly taken: number } {
-    return { sent: this.#version, taken: this.#taken };
+    return { sent: this.version, taken: this.takenVersion };
   }
 
-  #hasRoom(): boolean {
-    const untaken = this.#version - this.#taken;
-    const bytes = this.#bytesSent - this.#bytesTaken;
+  private hasRoom(): boolean {
+    const untaken = this.version - this.takenVersion;
+    const bytes = this.bytesSent - this.bytesTaken;
     return untaken < DISPATCH_UNTAKEN_MAX && bytes < DISPATCH_UNTAKEN_BYTES;
   }
 
-  #message(
+  private message(
     now: Instant,
     complete: boolean,
     changes: { readonly put: readonly Assignment[]; readonly remove: readonly TaskId[] },
   ): ToWorker {
-    this.#untakenSince ??= now;
-    this.#bytesSent += changes.put.reduce((sum, one) => sum + bytesOf(one), 0);
-    const base = this.#version;
-    this.#version += 1;
-    this.#bytesAt.set(this.#version, this.#bytesSent);
-    return { kind: "assignments", complete, base, version: this.#version, ...changes };
+    this.untakenSince ??= now;
+    this.bytesSent += changes.put.reduce((sum, one) => sum + bytesOf(one), 0);
+    const base = this.version;
+    this.version += 1;
+    this.bytesAt.set(this.version, this.bytesSent);
+    return { kind: "assignments", complete, base, version: this.version, ...changes };
   }
 
   /** Collects the current state of the changed tasks, up to about `DISPATCH_BATCH_BYTES`. */
-  #changes(view: ClusterView): { readonly put: Assignment[]; readonly remove: TaskId[] } {
+  private changes(view: ClusterView): { readonly put: Assignment[]; readonly remove: TaskId[] } {
     const put: Assignment[] = [];
     const remove: TaskId[] = [];
-    const node = view.nodes.get(this.#nodeId);
+    const node = view.nodes.get(this.nodeId);
     let bytes = 0;
-    for (const taskId of [...this.#dirty].sort(compareIds)) {
+    for (const taskId of [...this.dirty].sort(compareIds)) {
       if (bytes >= DISPATCH_BATCH_BYTES) break;
-      this.#dirty.delete(taskId);
+      this.dirty.delete(taskId);
       const task = view.tasks.get(taskId);
-      if (node === undefined || task?.nodeId !== this.#nodeId || !isAssignable(task)) {
-        if (this.#told.delete(taskId)) remove.push(taskId);
+      if (node === undefined || task?.nodeId !== this.nodeId || !isAssignable(task)) {
+        if (this.told.delete(taskId)) remove.push(taskId);
         continue;
       }
       const assignment = assignmentOf(view, task, node);
       const stamp = stampOf(assignment);
-      if (this.#told.get(taskId) === stamp) continue;
-      this.#told.set(taskId, stamp);
+      if (this.told.get(taskId) === stamp) continue;
+      this.told.set(taskId, stamp);
       put.push(assignment);
-      this.#files.want(assignment);
+      this.files.want(assignment);
       bytes += bytesOf(assignment);
     }
     return { put, remove };

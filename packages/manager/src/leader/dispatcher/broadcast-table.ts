@@ -36,86 +36,86 @@ export interface TableKind<Id, Row> {
 }
 
 export class BroadcastTable<Id extends string, Row> {
-  readonly #kind: TableKind<Id, Row>;
-  readonly #rows = new Map<Id, Row>();
-  readonly #dirty = new Set<Id>();
-  #version = 1;
+  private readonly kind: TableKind<Id, Row>;
+  private readonly rows = new Map<Id, Row>();
+  private readonly dirty = new Set<Id>();
+  private current = 1;
   /** All changes up to this index of the store have been seen. */
-  #index: number;
-  #flushedIndex: number;
+  private index: number;
+  private flushedIndex: number;
   /** Caches the full table's messages until the next flush. */
-  #complete: readonly ToWorker[] | undefined;
+  private cached: readonly ToWorker[] | undefined;
 
   constructor(kind: TableKind<Id, Row>, view: ClusterView) {
-    this.#kind = kind;
-    this.#index = view.index;
-    this.#flushedIndex = view.index;
-    for (const row of kind.rowsOf(view)) this.#rows.set(kind.idOf(row), row);
+    this.kind = kind;
+    this.index = view.index;
+    this.flushedIndex = view.index;
+    for (const row of kind.rowsOf(view)) this.rows.set(kind.idOf(row), row);
   }
 
   complete(): readonly ToWorker[] {
-    this.#complete ??= this.#whole();
-    return this.#complete;
+    this.cached ??= this.whole();
+    return this.cached;
   }
 
   reached(index: number): void {
-    this.#index = Math.max(this.#index, index);
+    this.index = Math.max(this.index, index);
   }
 
   mark(id: Id): void {
-    this.#dirty.add(id);
+    this.dirty.add(id);
   }
 
   isDirty(): boolean {
-    return this.#dirty.size > 0;
+    return this.dirty.size > 0;
   }
 
   version(): number {
-    return this.#version;
+    return this.current;
   }
 
   /** Returns the increment to send to all workers, or no messages if nothing changed. */
   flush(view: ClusterView): readonly ToWorker[] {
     const put: Row[] = [];
     const remove: Id[] = [];
-    for (const id of [...this.#dirty].sort(compareIds)) {
-      const row = this.#kind.rowOf(view, id);
+    for (const id of [...this.dirty].sort(compareIds)) {
+      const row = this.kind.rowOf(view, id);
       if (row === undefined) {
-        if (this.#rows.delete(id)) remove.push(id);
-      } else if (JSON.stringify(this.#rows.get(id)) !== JSON.stringify(row)) {
-        this.#rows.set(id, row);
+        if (this.rows.delete(id)) remove.push(id);
+      } else if (JSON.stringify(this.rows.get(id)) !== JSON.stringify(row)) {
+        this.rows.set(id, row);
         put.push(row);
       }
     }
-    this.#dirty.clear();
-    this.#flushedIndex = this.#index;
-    this.#complete = undefined;
+    this.dirty.clear();
+    this.flushedIndex = this.index;
+    this.cached = undefined;
     if (put.length === 0 && remove.length === 0) return [];
-    this.#version += 1;
-    return this.#messages(false, { put, remove });
+    this.current += 1;
+    return this.messages(false, { put, remove });
   }
 
-  #whole(): readonly ToWorker[] {
-    const { idOf } = this.#kind;
-    const put = [...this.#rows.values()].sort((a, b) => compareIds(idOf(a), idOf(b)));
-    return this.#messages(true, { put, remove: [] });
+  private whole(): readonly ToWorker[] {
+    const { idOf } = this.kind;
+    const put = [...this.rows.values()].sort((a, b) => compareIds(idOf(a), idOf(b)));
+    return this.messages(true, { put, remove: [] });
   }
 
-  #messages(
+  private messages(
     complete: boolean,
     { put, remove }: { readonly put: readonly Row[]; readonly remove: Id[] },
   ): readonly ToWorker[] {
-    const version = this.#version;
+    const version = this.current;
     const parts = partsOf(put);
     return parts.map((part, at) => {
       const isFirst = at === 0;
-      return this.#kind.message({
+      return this.kind.message({
         complete: complete && isFirst,
         base: isFirst ? version - 1 : version,
         version,
         put: part,
         remove: isFirst ? remove : [],
-        index: this.#flushedIndex,
+        index: this.flushedIndex,
         ...(at < parts.length - 1 && { more: true }),
       });
     });

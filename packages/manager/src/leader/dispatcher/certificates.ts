@@ -12,58 +12,58 @@ import type { OpenSecret } from "../../store/open-secret.ts";
 import type { Change, ClusterView } from "../../store/view.ts";
 
 export class CertificateTable {
-  readonly #view: ClusterView;
-  readonly #open: OpenSecret;
+  private readonly view: ClusterView;
+  private readonly open: OpenSecret;
   /** The version of each secret that workers were sent last, by name. */
-  #told: ReadonlyMap<string, number>;
-  #dirty = false;
+  private told: ReadonlyMap<string, number>;
+  private dirty = false;
 
   constructor(view: ClusterView, open: OpenSecret) {
-    this.#view = view;
-    this.#open = open;
-    this.#told = this.#versions();
+    this.view = view;
+    this.open = open;
+    this.told = this.versions();
   }
 
   changed({ table, before, after }: Change): void {
-    if (table === "secret") this.#dirty ||= this.#told.size > 0 || this.#versions().size > 0;
+    if (table === "secret") this.dirty ||= this.told.size > 0 || this.versions().size > 0;
     if (table !== "service") return;
     // The table's name determines the type of its rows (store/view.ts).
     const rows = [before, after] as readonly (Service | undefined)[];
-    this.#dirty ||= rows.some((row) => certificatesOf(row).length > 0);
+    this.dirty ||= rows.some((row) => certificatesOf(row).length > 0);
   }
 
   /** Returns all certificates, for a worker that begins a session. */
   complete(): readonly ToWorker[] {
-    return this.#messages([...this.#versions().keys()]);
+    return this.messages([...this.versions().keys()]);
   }
 
   /** Returns the new and changed certificates, for all workers. */
   flush(): readonly ToWorker[] {
-    if (!this.#dirty) return [];
-    this.#dirty = false;
-    const told = this.#told;
-    const now = this.#versions();
-    this.#told = now;
-    return this.#messages([...now.keys()].filter((name) => told.get(name) !== now.get(name)));
+    if (!this.dirty) return [];
+    this.dirty = false;
+    const told = this.told;
+    const now = this.versions();
+    this.told = now;
+    return this.messages([...now.keys()].filter((name) => told.get(name) !== now.get(name)));
   }
 
   isDirty(): boolean {
-    return this.#dirty;
+    return this.dirty;
   }
 
-  #versions(): ReadonlyMap<string, number> {
-    const names = new Set(this.#view.services.list().flatMap(certificatesOf));
+  private versions(): ReadonlyMap<string, number> {
+    const names = new Set(this.view.services.list().flatMap(certificatesOf));
     const found = [...names].toSorted().flatMap((name) => {
-      const secret = this.#view.secretByName(name);
+      const secret = this.view.secretByName(name);
       return secret === undefined ? [] : [[name, secret.version] as const];
     });
     return new Map(found);
   }
 
-  #messages(names: readonly string[]): readonly ToWorker[] {
+  private messages(names: readonly string[]): readonly ToWorker[] {
     return names.flatMap((name) => {
-      const secret = this.#view.secretByName(name);
-      const data = secret === undefined ? undefined : this.#open(secret.id, secret.spec.data);
+      const secret = this.view.secretByName(name);
+      const data = secret === undefined ? undefined : this.open(secret.id, secret.spec.data);
       return data === undefined ? [] : [{ kind: "certificate", name, data } as const];
     });
   }

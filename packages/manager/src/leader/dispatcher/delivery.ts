@@ -21,25 +21,25 @@ import type { LiveConnection, Roster } from "./roster.ts";
 import { routeTable } from "./routes.ts";
 
 export class Delivery {
-  readonly #view: ClusterView;
-  readonly #roster: Roster;
-  readonly #routes: BroadcastTable<ServiceId, ServiceRoute>;
-  readonly #members: BroadcastTable<NodeId, ClusterMember>;
-  readonly #certificates: CertificateTable;
+  private readonly view: ClusterView;
+  private readonly roster: Roster;
+  private readonly routes: BroadcastTable<ServiceId, ServiceRoute>;
+  private readonly members: BroadcastTable<NodeId, ClusterMember>;
+  private readonly certificates: CertificateTable;
   /** Ids of the connections whose node has changed assignments. */
-  readonly #dirty = new Set<number>();
-  readonly #pace = new Pace(DISPATCH_CHANGES_MS);
+  private readonly dirty = new Set<number>();
+  private readonly pace = new Pace(DISPATCH_CHANGES_MS);
 
   constructor(view: ClusterView, roster: Roster, open: OpenSecret) {
-    this.#view = view;
-    this.#roster = roster;
-    this.#routes = new BroadcastTable(routeTable, view);
-    this.#members = new BroadcastTable(memberTable, view);
-    this.#certificates = new CertificateTable(view, open);
+    this.view = view;
+    this.roster = roster;
+    this.routes = new BroadcastTable(routeTable, view);
+    this.members = new BroadcastTable(memberTable, view);
+    this.certificates = new CertificateTable(view, open);
   }
 
   routesVersion(): number {
-    return this.#routes.version();
+    return this.routes.version();
   }
 
   /**
@@ -48,33 +48,33 @@ export class Delivery {
    */
   begin(turn: Turn, connection: LiveConnection, known: readonly TaskReport[]): void {
     const { id, phase } = connection;
-    const assignments = phase.assignments.complete(turn.now, this.#view, known);
+    const assignments = phase.assignments.complete(turn.now, this.view, known);
     turn.emit({ kind: "send", connection: id, message: assignments });
-    if (phase.assignments.isDirty()) this.#dirty.add(id);
-    const tables = [...this.#routes.complete(), ...this.#members.complete()];
-    for (const message of [...this.#certificates.complete(), ...tables]) {
+    if (phase.assignments.isDirty()) this.dirty.add(id);
+    const tables = [...this.routes.complete(), ...this.members.complete()];
+    for (const message of [...this.certificates.complete(), ...tables]) {
       turn.emit({ kind: "send", connection: id, message });
     }
   }
 
   changed(change: Change, node: Concerned["node"]): void {
-    this.#routes.reached(change.index);
-    this.#members.reached(change.index);
-    this.#certificates.changed(change);
-    tellConcerned(this.#view, change, {
-      route: (id) => this.#routes.mark(id),
+    this.routes.reached(change.index);
+    this.members.reached(change.index);
+    this.certificates.changed(change);
+    tellConcerned(this.view, change, {
+      route: (id) => this.routes.mark(id),
       assignment: (nodeId, taskId) => {
-        const connection = this.#roster.liveOf(nodeId);
+        const connection = this.roster.liveOf(nodeId);
         connection?.phase.assignments.mark(taskId);
-        if (connection !== undefined) this.#dirty.add(connection.id);
+        if (connection !== undefined) this.dirty.add(connection.id);
       },
       assignments: (nodeId) => {
-        const connection = this.#roster.liveOf(nodeId);
+        const connection = this.roster.liveOf(nodeId);
         connection?.phase.assignments.markAll();
-        if (connection !== undefined) this.#dirty.add(connection.id);
+        if (connection !== undefined) this.dirty.add(connection.id);
       },
       node: (nodeId, after) => {
-        this.#members.mark(nodeId);
+        this.members.mark(nodeId);
         node(nodeId, after);
       },
     });
@@ -84,36 +84,36 @@ export class Delivery {
     const { assignments } = connection.phase;
     assignments.taken(turn.now, version);
     // Changes that were held back while the worker lagged can be sent now (D3).
-    if (assignments.isDirty()) this.#dirty.add(connection.id);
+    if (assignments.isDirty()) this.dirty.add(connection.id);
   }
 
   flush(turn: Turn): void {
-    if (!this.#isWaiting() || !this.#pace.isDue(turn.now)) return;
-    this.#pace.flushed(turn.now);
-    const tables = [...this.#routes.flush(this.#view), ...this.#members.flush(this.#view)];
-    for (const message of [...this.#certificates.flush(), ...tables]) {
+    if (!this.isWaiting() || !this.pace.isDue(turn.now)) return;
+    this.pace.flushed(turn.now);
+    const tables = [...this.routes.flush(this.view), ...this.members.flush(this.view)];
+    for (const message of [...this.certificates.flush(), ...tables]) {
       if (message === undefined) continue;
-      for (const { id } of this.#roster.live()) {
+      for (const { id } of this.roster.live()) {
         turn.emit({ kind: "send", connection: id, message });
       }
     }
-    const dirty = [...this.#dirty].sort((a, b) => a - b);
-    this.#dirty.clear();
+    const dirty = [...this.dirty].sort((a, b) => a - b);
+    this.dirty.clear();
     for (const id of dirty) {
-      const connection = this.#roster.get(id);
+      const connection = this.roster.get(id);
       if (connection?.phase.kind !== "live") continue;
-      for (const message of connection.phase.assignments.flush(turn.now, this.#view)) {
+      for (const message of connection.phase.assignments.flush(turn.now, this.view)) {
         turn.emit({ kind: "send", connection: id, message });
       }
     }
   }
 
   wakeAt(): Instant | undefined {
-    return this.#isWaiting() ? this.#pace.dueAt() : undefined;
+    return this.isWaiting() ? this.pace.dueAt() : undefined;
   }
 
-  #isWaiting(): boolean {
-    const tables = [this.#routes, this.#members, this.#certificates];
-    return this.#dirty.size > 0 || tables.some((table) => table.isDirty());
+  private isWaiting(): boolean {
+    const tables = [this.routes, this.members, this.certificates];
+    return this.dirty.size > 0 || tables.some((table) => table.isDirty());
   }
 }

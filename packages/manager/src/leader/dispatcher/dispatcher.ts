@@ -82,306 +82,317 @@ type Received<K extends FromWorker["kind"]> = Extract<FromWorker, { readonly kin
 type Input<K extends DispatcherInput["kind"]> = Extract<DispatcherInput, { readonly kind: K }>;
 
 class DispatcherMachine implements Dispatcher {
-  readonly #view: ClusterView;
-  readonly #newId: () => string;
-  readonly #heartbeatMs: number;
-  readonly #roster = new Roster();
-  readonly #ledger = new Ledger();
-  readonly #open: OpenSecret;
-  readonly #delivery: Delivery;
-  readonly #reporting: Reporting;
-  readonly #watch: Watch;
-  readonly #removed = new Set<NodeId>();
-  #managers: readonly string[];
+  private readonly view: ClusterView;
+  private readonly newId: () => string;
+  private readonly heartbeatMs: number;
+  private readonly roster = new Roster();
+  private readonly ledger = new Ledger();
+  private readonly open: OpenSecret;
+  private readonly delivery: Delivery;
+  private readonly reporting: Reporting;
+  private readonly watch: Watch;
+  private readonly removed = new Set<NodeId>();
+  private managers: readonly string[];
   /** No connection times out before this. It is a lower bound, so heartbeats need not update it. */
-  #sweepAt: Instant | undefined;
-  #promisedAt: Instant | undefined;
+  private sweepAt: Instant | undefined;
+  private promisedAt: Instant | undefined;
 
   constructor(options: DispatcherOptions) {
     const { view, newId, now, managers, heartbeatMs } = options;
-    this.#view = view;
-    this.#newId = newId;
-    this.#heartbeatMs = heartbeatMs ?? DISPATCH_HEARTBEAT_MS;
-    this.#managers = managers;
-    this.#open = options.openSecret ?? (() => undefined);
-    this.#delivery = new Delivery(view, this.#roster, this.#open);
-    this.#reporting = new Reporting(view, this.#roster, this.#ledger);
-    this.#watch = new Watch(view, this.#roster, this.#ledger);
-    this.#watch.begin(now);
-    this.#promisedAt = this.wakeAt();
+    this.view = view;
+    this.newId = newId;
+    this.heartbeatMs = heartbeatMs ?? DISPATCH_HEARTBEAT_MS;
+    this.managers = managers;
+    this.open = options.openSecret ?? (() => undefined);
+    this.delivery = new Delivery(view, this.roster, this.open);
+    this.reporting = new Reporting(view, this.roster, this.ledger);
+    this.watch = new Watch(view, this.roster, this.ledger);
+    this.watch.begin(now);
+    this.promisedAt = this.wakeAt();
   }
 
   step(now: Instant, input: DispatcherInput | Wake): readonly DispatcherEffect[] {
     const effects: DispatcherEffect[] = [];
     const turn: Turn = { now, emit: (effect) => effects.push(effect) };
-    this.#forgiveStall(now);
-    this.#take(turn, input);
-    if (this.#sweepAt !== undefined && this.#sweepAt <= now) this.#sweep(turn);
-    this.#watch.flush(turn);
-    this.#reporting.flush(turn);
-    this.#delivery.flush(turn);
-    this.#promisedAt = this.wakeAt();
+    this.forgiveStall(now);
+    this.take(turn, input);
+    if (this.sweepAt !== undefined && this.sweepAt <= now) this.sweep(turn);
+    this.watch.flush(turn);
+    this.reporting.flush(turn);
+    this.delivery.flush(turn);
+    this.promisedAt = this.wakeAt();
     return effects;
   }
 
   wakeAt(): Instant | undefined {
-    const streams = earliest(this.#delivery.wakeAt(), this.#reporting.wakeAt());
-    return earliest(earliest(this.#sweepAt, this.#watch.wakeAt()), streams);
+    const streams = earliest(this.delivery.wakeAt(), this.reporting.wakeAt());
+    return earliest(earliest(this.sweepAt, this.watch.wakeAt()), streams);
   }
 
   inspect(): DispatcherState {
-    const connections = this.#roster.list();
+    const connections = this.roster.list();
     return {
       connections,
-      current: connections.filter((one) => this.#roster.currentOf(one.nodeId) === one),
-      absences: this.#watch.absences(),
-      verdicts: this.#watch.verdicts(),
-      routesVersion: this.#delivery.routesVersion(),
-      proposals: this.#ledger.size,
+      current: connections.filter((one) => this.roster.currentOf(one.nodeId) === one),
+      absences: this.watch.absences(),
+      verdicts: this.watch.verdicts(),
+      routesVersion: this.delivery.routesVersion(),
+      proposals: this.ledger.size,
     };
   }
 
-  #take(turn: Turn, input: DispatcherInput | Wake): void {
+  private take(turn: Turn, input: DispatcherInput | Wake): void {
     switch (input.kind) {
       case "wake":
         return;
       case "opened":
-        return this.#opened(turn, input);
+        return this.opened(turn, input);
       case "received":
-        return this.#received(turn, input);
+        return this.received(turn, input);
       case "closed":
-        return this.#closed(turn, input.connection);
+        return this.closed(turn, input.connection);
       case "probed":
-        return this.#watch.probed(turn, input);
+        return this.watch.probed(turn, input);
       case "changed":
-        return this.#changed(turn, input);
+        return this.changed(turn, input);
       case "committed":
-        return this.#committed(turn, input);
+        return this.committed(turn, input);
       case "managers":
-        return this.#tellManagers(turn, input.managers);
+        return this.tellManagers(turn, input.managers);
       default:
         return unreachable(input);
     }
   }
 
-  #opened(turn: Turn, { connection: id, nodeId, role }: Input<"opened">): void {
-    if (this.#roster.size >= DISPATCH_CONNECTIONS_MAX) {
+  private opened(turn: Turn, { connection: id, nodeId, role }: Input<"opened">): void {
+    if (this.roster.size >= DISPATCH_CONNECTIONS_MAX) {
       const reason = `more than ${DISPATCH_CONNECTIONS_MAX} connections`;
       turn.emit({ kind: "close", connection: id, reason });
       return;
     }
     const connection = newConnection(turn.now, { id, nodeId, role });
-    this.#roster.add(connection);
-    this.#sweepBy(silenceOf(connection).at);
+    this.roster.add(connection);
+    this.sweepBy(silenceOf(connection).at);
   }
 
-  #received(turn: Turn, { connection: id, message }: Input<"received">): void {
-    const connection = this.#roster.get(id);
+  private received(turn: Turn, { connection: id, message }: Input<"received">): void {
+    const connection = this.roster.get(id);
     if (connection === undefined) return;
-    if (message.kind === "hello") return this.#greeted(turn, connection, message);
+    if (message.kind === "hello") return this.greeted(turn, connection, message);
     connection.heardAt = turn.now;
-    if (inSession(connection)) return this.#heard(turn, connection, message);
-    this.#drop(turn, connection, `${message.kind} before welcome`);
+    if (inSession(connection)) return this.heard(turn, connection, message);
+    this.drop(turn, connection, `${message.kind} before welcome`);
   }
 
-  #greeted(turn: Turn, connection: Connection, hello: Received<"hello">): void {
+  private greeted(turn: Turn, connection: Connection, hello: Received<"hello">): void {
     const { nodeId, role } = connection;
-    const refusal = this.#whyNot(connection, hello);
-    if (refusal !== undefined) return this.#drop(turn, connection, refusal);
-    const older = this.#roster.currentOf(nodeId);
-    this.#roster.makeCurrent(connection);
-    if (older !== undefined) this.#drop(turn, older, "replaced by a newer session"); // D10
-    this.#watch.came(nodeId);
-    const session = sessionId(this.#newId());
+    const refusal = this.whyNot(connection, hello);
+    if (refusal !== undefined) return this.drop(turn, connection, refusal);
+    const older = this.roster.currentOf(nodeId);
+    this.roster.makeCurrent(connection);
+    if (older !== undefined) this.drop(turn, older, "replaced by a newer session"); // D10
+    this.watch.came(nodeId);
+    const session = sessionId(this.newId());
     connection.heardAt = turn.now;
     connection.phase = { kind: "joining", session, tasks: hello.tasks };
-    this.#sweepBy(silenceOf(connection).at);
+    this.sweepBy(silenceOf(connection).at);
     const { name, availability, description } = hello;
     const what = { nodeId, role, name, availability, description, session };
     const purpose = { kind: "join", connection: connection.id } as const;
-    this.#ledger.propose(turn, { kind: "join-node", ...what }, purpose);
+    this.ledger.propose(turn, { kind: "join-node", ...what }, purpose);
   }
 
-  #whyNot({ nodeId, phase }: Connection, { version }: Received<"hello">): string | undefined {
+  private whyNot(
+    { nodeId, phase }: Connection,
+    { version }: Received<"hello">,
+  ): string | undefined {
     if (phase.kind !== "opened") return "said hello twice";
-    if (this.#removed.has(nodeId)) return "the node was removed from the cluster";
+    if (this.removed.has(nodeId)) return "the node was removed from the cluster";
     if (version === DISPATCH_VERSION) return undefined;
     return `dispatch version ${version} is not spoken here: this manager wants ${DISPATCH_VERSION}`;
   }
 
-  #joined(turn: Turn, connection: Connection, ok: boolean): void {
+  private joined(turn: Turn, connection: Connection, ok: boolean): void {
     const { id, nodeId, phase } = connection;
     if (phase.kind !== "joining") return;
-    if (!ok) return this.#drop(turn, connection, "the session could not be stored: come back");
+    if (!ok) return this.drop(turn, connection, "the session could not be stored: come back");
     const { session, tasks } = phase;
-    if (this.#view.nodes.get(nodeId)?.status.session !== session) {
-      return this.#drop(turn, connection, "the session was not taken: come back");
+    if (this.view.nodes.get(nodeId)?.status.session !== session) {
+      return this.drop(turn, connection, "the session was not taken: come back");
     }
-    const assignments = new AssignmentStream(nodeId, this.#open);
+    const assignments = new AssignmentStream(nodeId, this.open);
     const reports = new ReportLane(nodeId);
     const live = Object.assign(connection, {
       phase: { kind: "live", session, assignments, reports } as const,
     });
     const welcome = { kind: "welcome", version: DISPATCH_VERSION, session } as const;
-    const terms = { heartbeatMs: this.#heartbeatMs, managers: this.#managers };
+    const terms = { heartbeatMs: this.heartbeatMs, managers: this.managers };
     turn.emit({ kind: "send", connection: id, message: { ...welcome, ...terms } });
-    this.#tellTrust(turn, live);
-    this.#delivery.begin(turn, live, tasks);
-    this.#reporting.greet(live, tasks);
-    this.#sweepBy(assignments.giveUpAt());
+    this.tellTrust(turn, live);
+    this.delivery.begin(turn, live, tasks);
+    this.reporting.greet(live, tasks);
+    this.sweepBy(assignments.giveUpAt());
   }
 
-  #heard(turn: Turn, connection: LiveConnection, message: Exclude<FromWorker, { kind: "hello" }>) {
+  private heard(
+    turn: Turn,
+    connection: LiveConnection,
+    message: Exclude<FromWorker, { kind: "hello" }>,
+  ) {
     switch (message.kind) {
       case "heartbeat":
         turn.emit({ kind: "send", connection: connection.id, message: { kind: "heartbeat" } });
         return;
       case "taken":
-        return this.#delivery.taken(turn, connection, message.version);
+        return this.delivery.taken(turn, connection, message.version);
       case "status":
-        return this.#reported(turn, connection, message);
+        return this.reported(turn, connection, message);
       case "description":
-        return this.#described(turn, connection, message);
+        return this.described(turn, connection, message);
       case "verdict":
-        return this.#watch.gossiped(turn, message);
+        return this.watch.gossiped(turn, message);
       case "leaving":
-        return this.#leaving(turn, connection, message);
+        return this.leaving(turn, connection, message);
       default:
         return unreachable(message);
     }
   }
 
-  #described(turn: Turn, { id, nodeId, phase }: LiveConnection, message: Received<"description">) {
+  private described(
+    turn: Turn,
+    { id, nodeId, phase }: LiveConnection,
+    message: Received<"description">,
+  ) {
     const { description } = message;
     const command = { kind: "describe-node", nodeId, session: phase.session, description } as const;
-    this.#ledger.propose(turn, command, { kind: "describe", connection: id });
+    this.ledger.propose(turn, command, { kind: "describe", connection: id });
   }
 
-  #reported(turn: Turn, connection: LiveConnection, message: Received<"status">): void {
+  private reported(turn: Turn, connection: LiveConnection, message: Received<"status">): void {
     const { sequence, reports } = message;
-    if (this.#reporting.status(connection, sequence, reports)) return;
-    this.#drop(turn, connection, "more statuses than can be stored: come back");
+    if (this.reporting.status(connection, sequence, reports)) return;
+    this.drop(turn, connection, "more statuses than can be stored: come back");
   }
 
   /** A restarting worker keeps its tasks for a while. A stopping worker's node is down at once. */
-  #leaving(turn: Turn, connection: LiveConnection, message: Received<"leaving">): void {
+  private leaving(turn: Turn, connection: LiveConnection, message: Received<"leaving">): void {
     if (message.restarting) {
       const patienceMs = Math.min(message.backWithinMs, DISPATCH_RESTART_MS_MAX);
       connection.patientUntil = later(turn.now, patienceMs);
       return;
     }
     connection.isLeaving = true;
-    this.#watch.judge(turn, connection.nodeId, "worker was stopped");
+    this.watch.judge(turn, connection.nodeId, "worker was stopped");
   }
 
-  #closed(turn: Turn, id: number): void {
-    const connection = this.#roster.get(id);
-    if (connection !== undefined) this.#forget(turn, connection);
+  private closed(turn: Turn, id: number): void {
+    const connection = this.roster.get(id);
+    if (connection !== undefined) this.forget(turn, connection);
   }
 
-  #drop(turn: Turn, connection: Connection, reason: string): void {
+  private drop(turn: Turn, connection: Connection, reason: string): void {
     turn.emit({ kind: "close", connection: connection.id, reason });
-    this.#forget(turn, connection);
+    this.forget(turn, connection);
   }
 
-  #forget(turn: Turn, connection: Connection): void {
-    if (inSession(connection)) this.#reporting.farewell(turn, connection);
-    this.#roster.remove(connection);
-    this.#watch.went(turn.now, connection);
+  private forget(turn: Turn, connection: Connection): void {
+    if (inSession(connection)) this.reporting.farewell(turn, connection);
+    this.roster.remove(connection);
+    this.watch.went(turn.now, connection);
   }
 
-  #changed(turn: Turn, { changes }: Input<"changed">): void {
+  private changed(turn: Turn, { changes }: Input<"changed">): void {
     for (const change of changes) {
-      this.#delivery.changed(change, (nodeId, after) => this.#nodeChanged(turn, nodeId, after));
-      for (const live of concernedByTrust(this.#roster, change)) this.#tellTrust(turn, live);
+      this.delivery.changed(change, (nodeId, after) => this.nodeChanged(turn, nodeId, after));
+      for (const live of concernedByTrust(this.roster, change)) this.tellTrust(turn, live);
     }
   }
 
-  #nodeChanged(turn: Turn, nodeId: NodeId, after: Node | undefined): void {
-    const current = this.#roster.currentOf(nodeId);
+  private nodeChanged(turn: Turn, nodeId: NodeId, after: Node | undefined): void {
+    const current = this.roster.currentOf(nodeId);
     if (after === undefined) {
-      this.#remember(nodeId);
-      if (current !== undefined) this.#drop(turn, current, "the node was removed from the cluster");
+      this.remember(nodeId);
+      if (current !== undefined) this.drop(turn, current, "the node was removed from the cluster");
     } else if (current !== undefined && inSession(current) && isDeclaredDown(current, after)) {
-      this.#drop(turn, current, `the node was declared down: ${after.status.message}`);
+      this.drop(turn, current, `the node was declared down: ${after.status.message}`);
     }
-    this.#watch.nodeChanged(turn.now, nodeId, after);
+    this.watch.nodeChanged(turn.now, nodeId, after);
   }
 
-  #tellTrust(turn: Turn, { id, nodeId }: LiveConnection): void {
-    const parts = trustParts(trustNotice(this.#view, nodeId, this.#open));
+  private tellTrust(turn: Turn, { id, nodeId }: LiveConnection): void {
+    const parts = trustParts(trustNotice(this.view, nodeId, this.open));
     for (const message of parts) turn.emit({ kind: "send", connection: id, message });
   }
 
-  #remember(nodeId: NodeId): void {
-    const [oldest] = this.#removed;
-    if (oldest !== undefined && this.#removed.size >= DISPATCH_REMOVED_MAX) {
-      this.#removed.delete(oldest);
+  private remember(nodeId: NodeId): void {
+    const [oldest] = this.removed;
+    if (oldest !== undefined && this.removed.size >= DISPATCH_REMOVED_MAX) {
+      this.removed.delete(oldest);
     }
-    this.#removed.add(nodeId);
+    this.removed.add(nodeId);
   }
 
-  #committed(turn: Turn, { token, ok }: Input<"committed">): void {
-    const purpose = this.#ledger.take(token);
+  private committed(turn: Turn, { token, ok }: Input<"committed">): void {
+    const purpose = this.ledger.take(token);
     if (purpose === undefined || purpose.kind === "farewell") return;
     if (purpose.kind === "judge") {
-      this.#watch.judged(turn.now, { nodeId: purpose.nodeId, ok });
+      this.watch.judged(turn.now, { nodeId: purpose.nodeId, ok });
       return;
     }
-    const connection = this.#roster.get(purpose.connection);
+    const connection = this.roster.get(purpose.connection);
     if (connection === undefined) return;
-    if (purpose.kind === "join") return this.#joined(turn, connection, ok);
+    if (purpose.kind === "join") return this.joined(turn, connection, ok);
     if (!inSession(connection)) return;
     if (purpose.kind === "describe") {
-      if (!ok) this.#drop(turn, connection, "its description could not be stored: come back");
+      if (!ok) this.drop(turn, connection, "its description could not be stored: come back");
       return;
     }
     const { batch } = purpose;
-    if (this.#reporting.committed(turn, connection, { batch, ok })) return;
-    this.#drop(turn, connection, "statuses could not be stored: come back");
+    if (this.reporting.committed(turn, connection, { batch, ok })) return;
+    this.drop(turn, connection, "statuses could not be stored: come back");
   }
 
-  #tellManagers(turn: Turn, managers: readonly string[]): void {
-    this.#managers = managers;
-    for (const { id } of this.#roster.live()) {
+  private tellManagers(turn: Turn, managers: readonly string[]): void {
+    this.managers = managers;
+    for (const { id } of this.roster.live()) {
       turn.emit({ kind: "send", connection: id, message: { kind: "managers", managers } });
     }
   }
 
   /** Closes the connections that have timed out, and schedules the next sweep. */
-  #sweep(turn: Turn): void {
-    this.#sweepAt = undefined;
-    for (const connection of this.#roster.list()) {
+  private sweep(turn: Turn): void {
+    this.sweepAt = undefined;
+    for (const connection of this.roster.list()) {
       const silence = silenceOf(connection);
       const giveUpAt = inSession(connection) ? connection.phase.assignments.giveUpAt() : undefined;
-      if (silence.at <= turn.now) this.#silent(turn, connection, silence.reason);
+      if (silence.at <= turn.now) this.silent(turn, connection, silence.reason);
       else if (giveUpAt !== undefined && giveUpAt <= turn.now) {
-        this.#drop(turn, connection, "assignments were not taken: come back");
+        this.drop(turn, connection, "assignments were not taken: come back");
       } else {
-        this.#sweepBy(earliest(silence.at, giveUpAt));
+        this.sweepBy(earliest(silence.at, giveUpAt));
       }
     }
   }
 
-  #silent(turn: Turn, connection: Connection, reason: string): void {
-    const isCurrent = this.#roster.currentOf(connection.nodeId) === connection;
-    if (isCurrent) this.#watch.judge(turn, connection.nodeId, reason);
-    this.#drop(turn, connection, reason);
+  private silent(turn: Turn, connection: Connection, reason: string): void {
+    const isCurrent = this.roster.currentOf(connection.nodeId) === connection;
+    if (isCurrent) this.watch.judge(turn, connection.nodeId, reason);
+    this.drop(turn, connection, reason);
   }
 
-  #sweepBy(at: Instant | undefined): void {
-    this.#sweepAt = earliest(this.#sweepAt, at);
+  private sweepBy(at: Instant | undefined): void {
+    this.sweepAt = earliest(this.sweepAt, at);
   }
 
   /** Extends the deadlines after a late wake-up, since heartbeats may still be unread (D11). */
-  #forgiveStall(now: Instant): void {
-    const lateMs = this.#promisedAt === undefined ? 0 : now - this.#promisedAt;
+  private forgiveStall(now: Instant): void {
+    const lateMs = this.promisedAt === undefined ? 0 : now - this.promisedAt;
     if (lateMs < DISPATCH_STALL_MS) return;
     const heardAt = instant(now - DISPATCH_SILENCE_MS + DISPATCH_HEARTBEAT_MS);
-    for (const connection of this.#roster.list()) {
+    for (const connection of this.roster.list()) {
       if (connection.heardAt < heardAt) connection.heardAt = heardAt;
     }
-    this.#watch.forgive(lateMs);
+    this.watch.forgive(lateMs);
   }
 }
 

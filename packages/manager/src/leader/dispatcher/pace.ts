@@ -6,16 +6,16 @@ import type { Instant } from "@skein/common/time";
 import { instant, later } from "@skein/common/time";
 
 export class Pace {
-  readonly #pauseMs: number;
-  #lastAt: Instant = instant(Number.NEGATIVE_INFINITY);
+  private readonly pauseMs: number;
+  private lastAt: Instant = instant(Number.NEGATIVE_INFINITY);
 
   constructor(pauseMs: number) {
-    this.#pauseMs = pauseMs;
+    this.pauseMs = pauseMs;
   }
 
   /** The earliest time for the next flush. */
   dueAt(): Instant {
-    return later(this.#lastAt, this.#pauseMs);
+    return later(this.lastAt, this.pauseMs);
   }
 
   isDue(now: Instant): boolean {
@@ -23,6 +23,6 @@ export class Pace {
   }
 
   flushed(now: Instant): void {
-    this.#lastAt = now;
+    this.lastAt = now;
   }
 }

@@ -37,53 +37,53 @@ export interface ReportProposal {
 }
 
 export class ReportLane {
-  readonly #nodeId: NodeId;
-  #waiting = new Map<TaskId, TaskStatus>();
-  #sequences: number[] = [];
+  private readonly nodeId: NodeId;
+  private queued = new Map<TaskId, TaskStatus>();
+  private sequences: number[] = [];
   /** Batches that were proposed but not yet acknowledged to the worker, oldest first. */
-  readonly #underWay: Batch[] = [];
-  #next = 1;
+  private readonly underWay: Batch[] = [];
+  private next = 1;
 
   constructor(nodeId: NodeId) {
-    this.#nodeId = nodeId;
+    this.nodeId = nodeId;
   }
 
   add(reports: readonly TaskReport[], sequence?: number): void {
-    for (const { taskId, status } of reports) this.#waiting.set(taskId, status);
-    if (sequence !== undefined) this.#sequences.push(sequence);
+    for (const { taskId, status } of reports) this.queued.set(taskId, status);
+    if (sequence !== undefined) this.sequences.push(sequence);
   }
 
   waiting(): number {
-    return this.#waiting.size;
+    return this.queued.size;
   }
 
   /** The number of statuses queued or in flight. The dispatcher limits it. */
   size(): number {
-    return this.#underWay.reduce((sum, { command }) => sum + command.items.length, this.waiting());
+    return this.underWay.reduce((sum, { command }) => sum + command.items.length, this.waiting());
   }
 
   /** Whether nothing can be proposed now: the queue is empty, or too many batches are in flight. */
   isBlocked(): boolean {
-    const isEmpty = this.#waiting.size === 0 && this.#sequences.length === 0;
-    return isEmpty || this.#underWay.length >= DISPATCH_REPORTS_COMMANDS_MAX;
+    const isEmpty = this.queued.size === 0 && this.sequences.length === 0;
+    return isEmpty || this.underWay.length >= DISPATCH_REPORTS_COMMANDS_MAX;
   }
 
   /** Returns the batches to propose now. The last batch carries the worker's sequence numbers. */
   flush(): readonly ReportProposal[] {
     const proposals: ReportProposal[] = [];
-    while (!this.isBlocked()) proposals.push(this.#cut());
+    while (!this.isBlocked()) proposals.push(this.cut());
     return proposals;
   }
 
   /** Returns the failed proposals that are due for a retry. */
   retries(now: Instant): readonly ReportProposal[] {
-    const due = this.#underWay.filter(({ retryAt }) => retryAt !== undefined && retryAt <= now);
+    const due = this.underWay.filter(({ retryAt }) => retryAt !== undefined && retryAt <= now);
     for (const batch of due) batch.retryAt = undefined;
     return due.map(({ number, command }) => ({ batch: number, command }));
   }
 
   retryAt(): Instant | undefined {
-    return this.#underWay.reduce<Instant | undefined>(
+    return this.underWay.reduce<Instant | undefined>(
       (first, { retryAt }) => earliest(first, retryAt),
       undefined,
     );
@@ -91,39 +91,39 @@ export class ReportLane {
 
   /** Marks a batch as stored. Returns the sequence numbers that can now be acknowledged (D6). */
   stored(number: number): readonly number[] {
-    for (const batch of this.#underWay) if (batch.number === number) batch.isStored = true;
+    for (const batch of this.underWay) if (batch.number === number) batch.isStored = true;
     const told: number[] = [];
-    while (this.#underWay[0]?.isStored === true) {
-      told.push(...(this.#underWay.shift()?.sequences ?? []));
+    while (this.underWay[0]?.isStored === true) {
+      told.push(...(this.underWay.shift()?.sequences ?? []));
     }
     return told;
   }
 
   /** Schedules a retry of the batch. Returns false if it has used up its attempts. */
   failed(now: Instant, number: number): boolean {
-    const batch = this.#underWay.find((one) => one.number === number);
+    const batch = this.underWay.find((one) => one.number === number);
     if (batch === undefined) return true;
     batch.tries += 1;
     batch.retryAt = later(now, DISPATCH_RETRY_MS);
     return batch.tries < DISPATCH_REPORT_TRIES_MAX;
   }
 
-  #cut(): ReportProposal {
-    const ids = [...this.#waiting.keys()].slice(0, DISPATCH_REPORTS_WAITING_MAX);
+  private cut(): ReportProposal {
+    const ids = [...this.queued.keys()].slice(0, DISPATCH_REPORTS_WAITING_MAX);
     const items: TaskReport[] = [];
     for (const taskId of ids.sort(compareIds)) {
-      const status = this.#waiting.get(taskId);
+      const status = this.queued.get(taskId);
       if (status !== undefined) items.push({ taskId, status });
-      this.#waiting.delete(taskId);
+      this.queued.delete(taskId);
     }
-    const isLast = this.#waiting.size === 0;
-    const sequences = isLast ? this.#sequences : [];
-    if (isLast) this.#sequences = [];
-    const number = this.#next;
-    this.#next += 1;
-    const command = { kind: "report-tasks", nodeId: this.#nodeId, items } as const;
+    const isLast = this.queued.size === 0;
+    const sequences = isLast ? this.sequences : [];
+    if (isLast) this.sequences = [];
+    const number = this.next;
+    this.next += 1;
+    const command = { kind: "report-tasks", nodeId: this.nodeId, items } as const;
     const state = { tries: 0, isStored: false, retryAt: undefined };
-    this.#underWay.push({ number, command, sequences, ...state });
+    this.underWay.push({ number, command, sequences, ...state });
     return { batch: number, command };
   }
 }

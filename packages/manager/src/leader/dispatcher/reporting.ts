@@ -20,20 +20,20 @@ import type { LiveConnection, Roster } from "./roster.ts";
 import { inSession } from "./roster.ts";
 
 export class Reporting {
-  readonly #view: ClusterView;
-  readonly #roster: Roster;
-  readonly #ledger: Ledger;
+  private readonly view: ClusterView;
+  private readonly roster: Roster;
+  private readonly ledger: Ledger;
   /** Ids of the connections with statuses waiting to be proposed. */
-  readonly #waiting = new Set<number>();
+  private readonly waiting = new Set<number>();
   /** Statuses received since the last flush: an upper bound on the number queued. */
-  #told = 0;
-  readonly #pace = new Pace(DISPATCH_REPORTS_MS);
-  #retryAt: Instant | undefined;
+  private told = 0;
+  private readonly pace = new Pace(DISPATCH_REPORTS_MS);
+  private retryAt: Instant | undefined;
 
   constructor(view: ClusterView, roster: Roster, ledger: Ledger) {
-    this.#view = view;
-    this.#roster = roster;
-    this.#ledger = ledger;
+    this.view = view;
+    this.roster = roster;
+    this.ledger = ledger;
   }
 
   /**
@@ -42,27 +42,27 @@ export class Reporting {
    */
   greet(connection: LiveConnection, tasks: readonly TaskReport[]): void {
     const news = tasks.filter(({ taskId, status }) => {
-      const task = this.#view.tasks.get(taskId);
+      const task = this.view.tasks.get(taskId);
       return task?.nodeId === connection.nodeId && !isKnown(status, task.status);
     });
     connection.phase.reports.add(news);
-    this.#told += news.length;
-    this.#note(connection);
+    this.told += news.length;
+    this.note(connection);
   }
 
   /** Queues statuses. Returns false if the session has more pending than a correct worker sends. */
   status(connection: LiveConnection, sequence: number, reports: readonly TaskReport[]): boolean {
     connection.phase.reports.add(reports, sequence);
-    this.#told += reports.length;
-    this.#note(connection);
+    this.told += reports.length;
+    this.note(connection);
     return connection.phase.reports.size() <= DISPATCH_REPORTS_SESSION_MAX;
   }
 
   /** Proposes the last statuses of a closed connection. They are stored but not acknowledged. */
   farewell(turn: Turn, connection: LiveConnection): void {
-    this.#waiting.delete(connection.id);
+    this.waiting.delete(connection.id);
     for (const { command } of connection.phase.reports.flush()) {
-      if (command.items.length > 0) this.#ledger.propose(turn, command, { kind: "farewell" });
+      if (command.items.length > 0) this.ledger.propose(turn, command, { kind: "farewell" });
     }
   }
 
@@ -77,64 +77,67 @@ export class Reporting {
     const { reports } = connection.phase;
     if (!answer.ok) {
       const goesOn = reports.failed(turn.now, answer.batch);
-      this.#retryAt = earliest(this.#retryAt, reports.retryAt());
+      this.retryAt = earliest(this.retryAt, reports.retryAt());
       return goesOn;
     }
-    this.#stored(turn, connection, answer.batch);
-    this.#note(connection);
+    this.stored(turn, connection, answer.batch);
+    this.note(connection);
     return true;
   }
 
   flush(turn: Turn): void {
-    const isFull = this.#told >= DISPATCH_REPORTS_WAITING_MAX;
-    if (this.#waiting.size > 0 && (isFull || this.#pace.isDue(turn.now))) {
-      this.#pace.flushed(turn.now);
-      this.#told = 0;
-      const ids = [...this.#waiting].sort((a, b) => a - b);
-      this.#waiting.clear();
-      for (const connection of this.#liveOnes(ids)) {
-        this.#propose(turn, connection, connection.phase.reports.flush());
+    const isFull = this.told >= DISPATCH_REPORTS_WAITING_MAX;
+    if (this.waiting.size > 0 && (isFull || this.pace.isDue(turn.now))) {
+      this.pace.flushed(turn.now);
+      this.told = 0;
+      const ids = [...this.waiting].sort((a, b) => a - b);
+      this.waiting.clear();
+      for (const connection of this.liveOnes(ids)) {
+        this.propose(turn, connection, connection.phase.reports.flush());
       }
     }
-    if (this.#retryAt !== undefined && this.#retryAt <= turn.now) this.#retry(turn);
+    if (this.retryAt !== undefined && this.retryAt <= turn.now) this.retry(turn);
   }
 
   wakeAt(): Instant | undefined {
-    return earliest(this.#waiting.size > 0 ? this.#pace.dueAt() : undefined, this.#retryAt);
+    return earliest(this.waiting.size > 0 ? this.pace.dueAt() : undefined, this.retryAt);
   }
 
-  #note(connection: LiveConnection): void {
-    if (!connection.phase.reports.isBlocked()) this.#waiting.add(connection.id);
+  private note(connection: LiveConnection): void {
+    if (!connection.phase.reports.isBlocked()) this.waiting.add(connection.id);
   }
 
-  #retry(turn: Turn): void {
-    this.#retryAt = undefined;
-    for (const connection of this.#roster.live()) {
+  private retry(turn: Turn): void {
+    this.retryAt = undefined;
+    for (const connection of this.roster.live()) {
       const { reports } = connection.phase;
-      this.#propose(turn, connection, reports.retries(turn.now));
-      this.#retryAt = earliest(this.#retryAt, reports.retryAt());
+      this.propose(turn, connection, reports.retries(turn.now));
+      this.retryAt = earliest(this.retryAt, reports.retryAt());
     }
   }
 
-  #propose(turn: Turn, connection: LiveConnection, proposals: readonly ReportProposal[]): void {
+  private propose(
+    turn: Turn,
+    connection: LiveConnection,
+    proposals: readonly ReportProposal[],
+  ): void {
     for (const { batch, command } of proposals) {
-      if (command.items.length === 0) this.#stored(turn, connection, batch);
-      else
-        this.#ledger.propose(turn, command, { kind: "report", connection: connection.id, batch });
+      if (command.items.length === 0) this.stored(turn, connection, batch);
+      else this.ledger.propose(turn, command, { kind: "report", connection: connection.id, batch });
     }
   }
 
   /** Acknowledges statuses to the worker once they and all earlier ones are committed (D6). */
-  #stored(turn: Turn, connection: LiveConnection, batch: number): void {
+  private stored(turn: Turn, connection: LiveConnection, batch: number): void {
     for (const sequence of connection.phase.reports.stored(batch)) {
       const message = { kind: "status-stored", sequence } as const;
       turn.emit({ kind: "send", connection: connection.id, message });
     }
   }
 
-  #liveOnes(ids: readonly number[]): readonly LiveConnection[] {
+  private liveOnes(ids: readonly number[]): readonly LiveConnection[] {
     return ids.flatMap((id) => {
-      const connection = this.#roster.get(id);
+      const connection = this.roster.get(id);
       return connection !== undefined && inSession(connection) ? [connection] : [];
     });
   }

@@ -5,40 +5,40 @@ import type { Connection, Live } from "./connection.ts";
 export type LiveConnection = Connection & { readonly phase: Live };
 
 export class Roster {
-  readonly #connections = new Map<number, Connection>();
+  private readonly connections = new Map<number, Connection>();
   /** For each node, the connection that said hello last. */
-  readonly #current = new Map<NodeId, Connection>();
+  private readonly current = new Map<NodeId, Connection>();
 
   get size(): number {
-    return this.#connections.size;
+    return this.connections.size;
   }
 
   add(connection: Connection): void {
-    this.#connections.set(connection.id, connection);
+    this.connections.set(connection.id, connection);
   }
 
   get(id: number): Connection | undefined {
-    return this.#connections.get(id);
+    return this.connections.get(id);
   }
 
   currentOf(nodeId: NodeId): Connection | undefined {
-    return this.#current.get(nodeId);
+    return this.current.get(nodeId);
   }
 
   makeCurrent(connection: Connection): void {
-    this.#current.set(connection.nodeId, connection);
+    this.current.set(connection.nodeId, connection);
   }
 
   remove(connection: Connection): void {
-    this.#connections.delete(connection.id);
-    if (this.#current.get(connection.nodeId) === connection) {
-      this.#current.delete(connection.nodeId);
+    this.connections.delete(connection.id);
+    if (this.current.get(connection.nodeId) === connection) {
+      this.current.delete(connection.nodeId);
     }
   }
 
   /** Returns the connections in the order in which they were opened, which is by ascending id. */
   list(): readonly Connection[] {
-    return [...this.#connections.values()];
+    return [...this.connections.values()];
   }
 
   live(): readonly LiveConnection[] {
@@ -46,7 +46,7 @@ export class Roster {
   }
 
   liveOf(nodeId: NodeId): LiveConnection | undefined {
-    const connection = this.#current.get(nodeId);
+    const connection = this.current.get(nodeId);
     return connection !== undefined && inSession(connection) ? connection : undefined;
   }
 }

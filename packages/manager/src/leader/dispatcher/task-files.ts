@@ -13,30 +13,30 @@ type FileMessage = Extract<ToWorker, { readonly kind: "file" }>;
 
 /** The queue of files to send to one worker. */
 export class SentFiles {
-  readonly #open: OpenSecret;
-  readonly #wanted = new Map<string, TaskFile>();
+  private readonly open: OpenSecret;
+  private readonly wanted = new Map<string, TaskFile>();
 
   constructor(open: OpenSecret) {
-    this.#open = open;
+    this.open = open;
   }
 
   want(assignment: Assignment): void {
     if (!mayStart(assignment)) return;
-    for (const file of assignment.spec.process.files ?? []) this.#wanted.set(file.id, file);
+    for (const file of assignment.spec.process.files ?? []) this.wanted.set(file.id, file);
   }
 
   areWanted(): boolean {
-    return this.#wanted.size > 0;
+    return this.wanted.size > 0;
   }
 
   /** Dequeues files until their total size reaches `bytes`. */
   next(view: ClusterView, bytes: number): readonly FileMessage[] {
     const messages: FileMessage[] = [];
     let total = 0;
-    for (const file of this.#wanted.values()) {
+    for (const file of this.wanted.values()) {
       if (total >= bytes) break;
-      this.#wanted.delete(file.id);
-      const found = valueOf(view, file, this.#open);
+      this.wanted.delete(file.id);
+      const found = valueOf(view, file, this.open);
       if (found === undefined) continue;
       messages.push({ kind: "file", id: file.id, ...found });
       total += found.data.length;

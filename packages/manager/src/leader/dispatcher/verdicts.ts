@@ -18,14 +18,14 @@ export interface Verdict {
 }
 
 export class Verdicts {
-  readonly #verdicts = new Map<NodeId, Verdict>();
+  private readonly verdicts = new Map<NodeId, Verdict>();
 
   has(nodeId: NodeId): boolean {
-    return this.#verdicts.has(nodeId);
+    return this.verdicts.has(nodeId);
   }
 
   list(): readonly (readonly [NodeId, Verdict])[] {
-    return [...this.#verdicts].sort(([a], [b]) => compareIds(a, b));
+    return [...this.verdicts].sort(([a], [b]) => compareIds(a, b));
   }
 
   /**
@@ -37,9 +37,9 @@ export class Verdicts {
     reason: string,
   ): CommandOf<"set-node-state"> | undefined {
     const status = view.nodes.get(nodeId)?.status;
-    if (status?.state !== "ready" || this.#verdicts.has(nodeId)) return undefined;
+    if (status?.state !== "ready" || this.verdicts.has(nodeId)) return undefined;
     const verdict: Verdict = { session: status.session, reason, retryAt: undefined };
-    this.#verdicts.set(nodeId, verdict);
+    this.verdicts.set(nodeId, verdict);
     return commandOf(nodeId, verdict);
   }
 
@@ -48,30 +48,30 @@ export class Verdicts {
    */
   answered(now: Instant, view: ClusterView, answer: { nodeId: NodeId; ok: boolean }): void {
     const { nodeId, ok } = answer;
-    const verdict = this.#verdicts.get(nodeId);
+    const verdict = this.verdicts.get(nodeId);
     if (verdict === undefined) return;
     const status = view.nodes.get(nodeId)?.status;
     const isOpen = status?.state === "ready" && status.session === verdict.session;
-    if (ok || !isOpen) this.#verdicts.delete(nodeId);
-    else this.#verdicts.set(nodeId, { ...verdict, retryAt: later(now, DISPATCH_RETRY_MS) });
+    if (ok || !isOpen) this.verdicts.delete(nodeId);
+    else this.verdicts.set(nodeId, { ...verdict, retryAt: later(now, DISPATCH_RETRY_MS) });
   }
 
   end(nodeId: NodeId): void {
-    this.#verdicts.delete(nodeId);
+    this.verdicts.delete(nodeId);
   }
 
   retries(now: Instant): readonly CommandOf<"set-node-state">[] {
     return this.list()
       .filter(([, { retryAt }]) => retryAt !== undefined && retryAt <= now)
       .map(([nodeId, verdict]) => {
-        this.#verdicts.set(nodeId, { ...verdict, retryAt: undefined });
+        this.verdicts.set(nodeId, { ...verdict, retryAt: undefined });
         return commandOf(nodeId, verdict);
       });
   }
 
   wakeAt(): Instant | undefined {
     let first: Instant | undefined;
-    for (const { retryAt } of this.#verdicts.values()) first = earliest(first, retryAt);
+    for (const { retryAt } of this.verdicts.values()) first = earliest(first, retryAt);
     return first;
   }
 }
