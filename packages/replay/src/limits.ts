@@ -7,3 +7,7 @@ export const STORE_CHECK_ROWS_MAX = 1_000_000;
  * that was sent even later is another one.
  */
 export const CLOCK_ERROR_MS_MAX = 2000;
+/** Tasks or nodes that a machine's invariants may read for each step, on average. */
+export const STEP_CHECK_ROWS_MAX = 20;
+/** Names in one cell of a view, so that several nodes fit side by side. */
+export const VIEW_NAMES_MAX = 3;

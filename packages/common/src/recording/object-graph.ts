@@ -22,7 +22,7 @@ export type SavedGraph = readonly GraphObject[];
 export function saveGraph(
   root: object,
   parts: GraphParts,
-  redactor?: Redactor,
+  redactor?: Pick<Redactor, "field">,
 ): SavedGraph | undefined {
   const types = new Map(Object.entries(parts.classes).map(([name, of]) => [of.prototype, name]));
   const outside = new Map(Object.entries(parts.outside).map(([name, one]) => [one, name]));

@@ -13,15 +13,18 @@ export type KeyedDigest = (value: string | Uint8Array) => string;
 export const HIDDEN_TEXTS: ReadonlySet<string> = new Set([
   "args",
   "authorities",
+  "certificate",
   "command",
   "compose",
   "crossPem",
   "engine",
   "error",
   "note",
+  "output",
   "reason",
   "rootPem",
   "roots",
+  "signature",
   "signer",
   "test",
   "unlockKey",
@@ -66,8 +69,10 @@ export class Redactor {
     if (typeof value !== "object" || value === null) return value;
     if (value instanceof Uint8Array) return this.field("", value);
     if (Array.isArray(value)) return value.map((item) => this.#copy(item));
+    // The message of a warning becomes a task's `warning`, and must get the same digest.
+    const isWarning = "kind" in value && value.kind === "warning";
     const fields = Object.entries(value).map(([key, item]) => {
-      const hidden = this.field(key, item);
+      const hidden = this.field(isWarning && key === "message" ? "warning" : key, item);
       return [key, hidden === item ? this.#copy(item) : hidden];
     });
     return Object.fromEntries(fields);

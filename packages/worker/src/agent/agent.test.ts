@@ -5,7 +5,7 @@ import type { Assignment, ToWorker } from "@skein/common/wire/dispatch-messages"
 import { expect } from "chai";
 import * as fc from "fast-check";
 import type { EngineEvent, FoundTask } from "../engine/engine.ts";
-import { createAgent } from "./agent.ts";
+import { Agent } from "./agent.ts";
 import { describeAgent, describeAgentEffect } from "./describe.ts";
 import { assignment, DESCRIPTION, NODE } from "./fixtures.ts";
 import { agentHistory, checkAgentInvariants } from "./invariants.ts";
@@ -22,7 +22,7 @@ class Talk {
   now = 0;
 
   constructor(managers: readonly string[] = ["m1", "m2", "m3"]) {
-    this.agent = createAgent({
+    this.agent = new Agent({
       nodeId: NODE,
       name: "worker-1",
       availability: "active",

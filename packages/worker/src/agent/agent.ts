@@ -18,6 +18,7 @@ import type { TaskId } from "@skein/common/ids";
 import { compareIds } from "@skein/common/ids";
 import type { LinkEnd } from "@skein/common/io/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import { unnoted } from "@skein/common/recording/draws";
 import type { Instant } from "@skein/common/time";
 import { earliest } from "@skein/common/time";
 import type { Assignment, ToWorker } from "@skein/common/wire/dispatch-messages";
@@ -41,10 +42,6 @@ import { SessionStreams } from "./versions.ts";
 
 type Received<K extends ToWorker["kind"]> = Extract<ToWorker, { readonly kind: K }>;
 
-export function createAgent(options: AgentOptions): Agent {
-  return new Agent(options);
-}
-
 export class Agent implements Machine<AgentInput, AgentEffect> {
   private readonly options: AgentOptions;
   private readonly session: Session;
@@ -60,7 +57,6 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
   private readonly starts: StartGate;
   private left = false;
   private isOutdated = false; // The node's description changed after the last hello.
-  private effects: AgentEffect[] = [];
 
   constructor(options: AgentOptions) {
     this.options = options;
@@ -69,20 +65,21 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
   }
 
   step(now: Instant, input: AgentInput | Wake): readonly AgentEffect[] {
-    this.effects = [];
-    if (this.left) return this.effects;
+    const effects: AgentEffect[] = [];
+    if (this.left) return effects;
     const turn: TaskTurn = {
       now,
       wall: this.options.wall(),
       defaults: this.options.defaults,
       files: this.files.values,
       starts: this.starts,
-      emit: (effect) => this.effects.push(effect),
+      noted: this.options.noted ?? unnoted,
+      emit: (effect) => effects.push(effect),
     };
     this.take(input, turn);
     this.report(turn);
     this.finishLeaving(turn);
-    return this.effects;
+    return effects;
   }
 
   wakeAt(): Instant | undefined {
@@ -383,7 +380,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
 
   private report(turn: TaskTurn): void {
     if (!this.session.isLive()) return;
-    const batch = this.outbox.next(turn.now);
+    const batch = this.outbox.next(turn.now, turn.noted);
     if (batch === undefined) return;
     turn.emit({ kind: "send", link: this.session.link(), message: { kind: "status", ...batch } });
   }

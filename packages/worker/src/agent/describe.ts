@@ -31,7 +31,7 @@ export function describeAgentEffect(effect: AgentEffect): string {
     case "dial":
       return `dial #${effect.link} ${effect.address}`;
     case "send":
-      return `send #${effect.link} ${describeMessage(effect.message)}`;
+      return `send #${effect.link} ${describeFromWorker(effect.message)}`;
     case "close":
       return `close #${effect.link}: ${effect.reason}`;
     case "save":
@@ -61,7 +61,7 @@ export function describeAgentEffect(effect: AgentEffect): string {
   }
 }
 
-function describeMessage(message: FromWorker): string {
+export function describeFromWorker(message: FromWorker): string {
   switch (message.kind) {
     case "hello":
       return `hello${describeReports(message.tasks)}`;

@@ -5,6 +5,8 @@
  */
 
 import { TASK_STATES } from "@skein/common/model/task-state";
+import type { Noted } from "@skein/common/recording/draws";
+import { unnoted } from "@skein/common/recording/draws";
 import { encode } from "@skein/common/wire/codec";
 import type { FromWorker, TaskReport } from "@skein/common/wire/dispatch-messages";
 import { DISPATCH_VERSION } from "@skein/common/wire/dispatch-messages";
@@ -15,17 +17,18 @@ import { clipStatus } from "./status-report.ts";
 import type { AgentTask } from "./task.ts";
 
 export function helloOf(
-  { name, availability, describe }: Pick<AgentOptions, "name" | "availability" | "describe">,
+  node: Pick<AgentOptions, "name" | "availability" | "describe" | "noted">,
   tasks: readonly AgentTask[],
   outbox: StatusOutbox,
 ): FromWorker {
+  const { name, availability, describe, noted = unnoted } = node;
   return {
     kind: "hello",
     version: DISPATCH_VERSION,
     name,
     availability,
     description: describe(),
-    tasks: reportsOf(tasks, outbox),
+    tasks: reportsOf(tasks, outbox, noted),
   };
 }
 
@@ -34,7 +37,11 @@ export function helloOf(
  * report only shows whether the task still needs its secrets and configs. Its full status follows
  * through the outbox.
  */
-function reportsOf(tasks: readonly AgentTask[], outbox: StatusOutbox): readonly TaskReport[] {
+function reportsOf(
+  tasks: readonly AgentTask[],
+  outbox: StatusOutbox,
+  noted: Noted,
+): readonly TaskReport[] {
   let bytes = 0;
   return tasks
     .filter((task) => task.assignment() !== undefined)
@@ -42,7 +49,7 @@ function reportsOf(tasks: readonly AgentTask[], outbox: StatusOutbox): readonly 
       const { taskId } = task;
       const status = clipStatus(task.status());
       bytes += encode({ taskId, status }).length;
-      if (bytes <= STATUS_BATCH_BYTES) return { taskId, status };
+      if (noted(bytes <= STATUS_BATCH_BYTES)) return { taskId, status };
       outbox.add(taskId, status);
       // The store never moves a state backwards, so this is harmless for a task that is further on.
       const state = TASK_STATES[status.state] < TASK_STATES.preparing ? status.state : "preparing";

@@ -1,4 +1,5 @@
 import { taskId } from "@skein/common/ids";
+import { unnoted } from "@skein/common/recording/draws";
 import { instant, wallTime } from "@skein/common/time";
 import { expect } from "chai";
 import type { FileValue } from "./file-values.ts";
@@ -20,6 +21,7 @@ describe("host-mode ports", () => {
       defaults: { env: {} },
       files: new Map<string, FileValue>(),
       starts: new StartGate(1),
+      noted: unnoted,
       emit: () => undefined,
     };
     task.found({ taskId: taskId("t1"), state: "running", pid: 7 }, turn);

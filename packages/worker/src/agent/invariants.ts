@@ -19,7 +19,7 @@ export function agentHistory(): AgentHistory {
 }
 
 export function checkAgentInvariants(
-  agent: Agent,
+  agent: Pick<Agent, "tasks">,
   effects: readonly AgentEffect[],
   history: AgentHistory,
 ): void {

@@ -9,6 +9,8 @@
 import type { TaskId } from "@skein/common/ids";
 import { compareIds } from "@skein/common/ids";
 import type { TaskStatus } from "@skein/common/model/task";
+import type { Noted } from "@skein/common/recording/draws";
+import { unnoted } from "@skein/common/recording/draws";
 import type { Instant } from "@skein/common/time";
 import { later } from "@skein/common/time";
 import { encode } from "@skein/common/wire/codec";
@@ -30,13 +32,13 @@ export class StatusOutbox {
   }
 
   /** The next batch, if statuses are waiting and no batch is in flight (S2). */
-  next(now: Instant): StatusBatch | undefined {
+  next(now: Instant, noted: Noted = unnoted): StatusBatch | undefined {
     if (this.underWay !== undefined || this.waiting.size === 0) return undefined;
     const ids = [...this.waiting.keys()].toSorted(compareIds).slice(0, STATUS_BATCH_MAX);
     const reports: TaskReport[] = [];
     let bytes = 0;
     for (const taskId of ids) {
-      if (bytes >= STATUS_BATCH_BYTES) break;
+      if (noted(bytes >= STATUS_BATCH_BYTES)) break;
       const status = this.waiting.get(taskId);
       if (status !== undefined) reports.push({ taskId, status });
       bytes += encode({ taskId, status }).length;

@@ -20,6 +20,7 @@ import type { TaskStatus } from "@skein/common/model/task";
 import { OUT_OF_MEMORY } from "@skein/common/model/task";
 import type { DesiredState, TaskState } from "@skein/common/model/task-state";
 import { DESIRED_STATES, isTerminal, transitionOwner } from "@skein/common/model/task-state";
+import type { Noted } from "@skein/common/recording/draws";
 import type { Instant, WallTime } from "@skein/common/time";
 import { earliest, later } from "@skein/common/time";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
@@ -42,6 +43,7 @@ export interface TaskTurn extends AgentTurn {
   /** The values of secrets and configs received so far, by id. */
   readonly files: ReadonlyMap<string, FileValue>;
   readonly starts: StartGate;
+  readonly noted: Noted;
 }
 
 type Details = Partial<Omit<TaskStatus, "state" | "at">>;
@@ -261,8 +263,10 @@ export class AgentTask {
     if (this.awaitedFiles().some((id) => !turn.files.has(id))) return;
     this.move("preparing", turn, { message: "preparing" });
     const spec = buildRunSpec(assignment, turn.defaults, turn.files);
-    if (spec.ok) turn.emit({ kind: "prepare", spec: spec.value });
-    else this.refused(spec.error, turn);
+    // A template fails by its text, which a recording hides.
+    const { error } = turn.noted({ error: spec.ok ? undefined : spec.error });
+    if (error !== undefined) this.refused(error, turn);
+    else if (spec.ok) turn.emit({ kind: "prepare", spec: spec.value });
   }
 
   private prepared(turn: TaskTurn): void {

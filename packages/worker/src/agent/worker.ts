@@ -13,6 +13,7 @@ import type { NodeDescription } from "@skein/common/model/node";
 import { listenHost } from "@skein/common/model/node-config";
 import type { TaskState } from "@skein/common/model/task-state";
 import { isTerminal, TASK_STATES } from "@skein/common/model/task-state";
+import type { Recorder } from "@skein/common/recording/recorder";
 import { encode } from "@skein/common/wire/codec";
 import type { TrustNotice } from "@skein/common/wire/dispatch-messages";
 import type { LogRequest } from "@skein/common/wire/log-messages";
@@ -27,7 +28,8 @@ import type { LogReader } from "../logs/log-session.ts";
 import { LogSession } from "../logs/log-session.ts";
 import { LogTailer } from "../logs/log-tailer.ts";
 import type { Agent } from "./agent.ts";
-import { createAgent } from "./agent.ts";
+import type { AgentOptions } from "./agent-options.ts";
+import { createRecordedAgent } from "./agent-recording.ts";
 import { Echo } from "./echo.ts";
 import type { LeaderLinksPorts } from "./leader-links.ts";
 import { LeaderLinks } from "./leader-links.ts";
@@ -60,6 +62,8 @@ export interface WorkerPorts extends GossipHostPorts, LeaderLinksPorts {
   readonly trusted?: (notice: TrustNotice) => void;
   /** The published ports this node serves have changed. */
   readonly published: (ports: readonly number[]) => void;
+  /** Absent if nothing is recorded. */
+  readonly recording?: { readonly recorder: Recorder } | undefined;
   /** Absent in a simulation. */
   readonly images?: { readonly sendLayer: Accept };
   /** Paths that only the real process serves, such as `/node`. */
@@ -130,7 +134,7 @@ class WorkerHost implements Worker, Host<AgentEffect, AgentInput> {
   constructor(ports: WorkerPorts) {
     this.#ports = ports;
     const { config, clock, disk, log, metrics } = ports;
-    this.#agent = createAgent({
+    const options: AgentOptions = {
       nodeId: config.nodeId,
       name: config.name,
       availability: config.availability,
@@ -140,8 +144,10 @@ class WorkerHost implements Worker, Host<AgentEffect, AgentInput> {
       wall: () => clock.wall(),
       describe: ports.describe,
       startsMax: ports.startsMax,
-    });
-    this.#driver = new Driver(this.#agent, this, clock);
+    };
+    const { agent, machine } = createRecordedAgent(options, ports.recording?.recorder);
+    this.#agent = agent;
+    this.#driver = new Driver(machine, this, clock);
     this.#engine = new LeasedEngine(ports, this.#agent, (ask) => this.#links.askForLeases(ask));
     this.#links = new LeaderLinks(ports, (input) => this.#driver.submit(input), this.#engine);
     this.#gossip = new GossipHost(ports, {

@@ -18,7 +18,7 @@ export function describeDispatcherEffect(effect: DispatcherEffect): string {
   }
 }
 
-function describeToWorker(message: ToWorker): string {
+export function describeToWorker(message: ToWorker): string {
   switch (message.kind) {
     case "redirect":
       return `redirect ${message.leader ?? "nowhere"}`;

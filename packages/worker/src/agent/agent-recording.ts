@@ -1,0 +1,97 @@
+/**
+ * How the agent is recorded. It holds specs and the values of secrets, so its state and its inputs
+ * are redacted. Whatever it decides from hidden data is noted (recording/draws.ts).
+ */
+import type { Machine, Wake } from "@skein/common/host/machine";
+import type { NodeId } from "@skein/common/ids";
+import type { RecordedDraws } from "@skein/common/recording/draws";
+import { redrawn } from "@skein/common/recording/draws";
+import type { SavedGraph } from "@skein/common/recording/object-graph";
+import { restoreGraph, saveGraph } from "@skein/common/recording/object-graph";
+import { outcomeOf } from "@skein/common/recording/outcome";
+import type { Recordable, Recorder } from "@skein/common/recording/recorder";
+import type { Redactor } from "@skein/common/recording/redact";
+import { Agent } from "./agent.ts";
+import type { AgentOptions } from "./agent-options.ts";
+import { Departure } from "./departure.ts";
+import { FileValues } from "./file-values.ts";
+import { Health } from "./health.ts";
+import type { AgentEffect, AgentInput } from "./protocol.ts";
+import { Session } from "./session.ts";
+import { StartGate } from "./start-gate.ts";
+import { StatusOutbox } from "./status-report.ts";
+import { AgentTask } from "./task.ts";
+import { VerdictOutbox } from "./verdict-outbox.ts";
+import { SessionStreams, VersionedStream } from "./versions.ts";
+
+const classes = {
+  Agent,
+  AgentTask,
+  Departure,
+  FileValues,
+  Health,
+  Session,
+  SessionStreams,
+  StartGate,
+  StatusOutbox,
+  VerdictOutbox,
+  VersionedStream,
+};
+
+type Outside = Required<Pick<AgentOptions, "random" | "wall" | "describe" | "noted">>;
+
+interface SavedAgent {
+  readonly nodeId: NodeId;
+  readonly graph: SavedGraph;
+}
+
+/** Returns the agent, and the machine that the driver must run in its place. */
+export function createRecordedAgent(
+  options: AgentOptions,
+  recorder: Recorder | undefined,
+): { readonly agent: Agent; readonly machine: Machine<AgentInput, AgentEffect> } {
+  if (recorder === undefined) {
+    const agent = new Agent(options);
+    return { agent, machine: agent };
+  }
+  const kind: Recordable<Agent, AgentInput, AgentEffect> = {
+    name: "agent",
+    save: (agent, redactor): SavedAgent | undefined => {
+      const graph = saveGraph(agent, { classes, outside }, redactor);
+      return graph && { nodeId: options.nodeId, graph };
+    },
+    input: hideInput,
+    outcome: outcomeOf,
+    isRoutine: (_input, effects) => effects.every(isRoutine),
+  };
+  const track = recorder.track(kind);
+  const outside: Outside = {
+    random: track.random(options.random),
+    wall: () => track.drawn(options.wall()),
+    describe: () => track.drawn(options.describe()),
+    noted: (value) => track.drawn(value),
+  };
+  const agent = new Agent({ ...options, ...outside });
+  return { agent, machine: track.record(agent) };
+}
+
+/** Builds the agent of a saved state. Throws if the state is not one that was saved here. */
+export function restoreAgent(state: unknown, draws: RecordedDraws) {
+  // A recording is trusted this far. A replay reports whatever a wrong one throws.
+  const { nodeId, graph } = state as SavedAgent;
+  const next = redrawn(draws);
+  const outside: Outside = { random: draws, wall: next, describe: next, noted: next };
+  return { nodeId, agent: restoreGraph(graph, { classes, outside }) as Agent };
+}
+
+function hideInput(input: AgentInput | Wake, redactor: Redactor): AgentInput | Wake {
+  // The agent ignores such a message, and the text of the metrics is long.
+  if (input.kind === "data-plane" && input.message.kind === "metrics") {
+    return { ...input, message: { ...input.message, text: "" } };
+  }
+  return redactor.copy(input);
+}
+
+function isRoutine(effect: AgentEffect): boolean {
+  return effect.kind === "check" || (effect.kind === "send" && effect.message.kind === "heartbeat");
+}
