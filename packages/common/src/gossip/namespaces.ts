@@ -206,7 +206,7 @@ function emptySpace(epoch: number): Namespace {
 }
 
 function put(space: Namespace, now: Instant, record: GossipRecord): void {
-  if (space.records === NO_RECORDS) space.records = new Map();
+  if (space.records.size === 0) space.records = new Map();
   const { key, value } = record;
   const known = space.records.get(key);
   if (known !== undefined && known.seq >= record.seq) return;

@@ -1,0 +1,75 @@
+/**
+ * How gossip is recorded. Its values are members, routes and the states of ports, which are no
+ * secrets. They stay as they are, because gossip reads them and counts their lengths.
+ */
+import type { Machine } from "../host/machine.ts";
+import type { Random } from "../io/random.ts";
+import type { SavedGraph } from "../recording/object-graph.ts";
+import { restoreGraph, saveGraph } from "../recording/object-graph.ts";
+import { outcomeOf } from "../recording/outcome.ts";
+import type { Recordable, Recorder } from "../recording/recorder.ts";
+import { Detector } from "./detector.ts";
+import { createGossip, Gossip } from "./gossip.ts";
+import { RootSum } from "./hash.ts";
+import { LayeredMap } from "./layered-map.ts";
+import { Links } from "./links.ts";
+import { Members } from "./members.ts";
+import { GossipNamespaces } from "./namespaces.ts";
+import type { GossipEffect, GossipInput } from "./protocol.ts";
+import { Rings } from "./rings.ts";
+import type { GossipOptions } from "./state.ts";
+import { rootOf } from "./state.ts";
+import { Suspicions } from "./suspicion.ts";
+import { BroadcastTree } from "./tree.ts";
+import { GossipVerdicts } from "./verdicts.ts";
+
+const classes = {
+  BroadcastTree,
+  Detector,
+  Gossip,
+  GossipNamespaces,
+  GossipVerdicts,
+  LayeredMap,
+  Links,
+  Members,
+  Rings,
+  RootSum,
+  Suspicions,
+};
+
+/** Returns the member, and the machine that the driver must run in its place. */
+export function createRecordedGossip(
+  options: GossipOptions,
+  recorder: Recorder | undefined,
+): { readonly gossip: Gossip; readonly machine: Machine<GossipInput, GossipEffect> } {
+  const track = recorder?.track(RECORDED_GOSSIP);
+  const random = track?.random(options.random) ?? options.random;
+  const gossip = createGossip({ ...options, random });
+  return { gossip, machine: track?.record(gossip) ?? gossip };
+}
+
+export const RECORDED_GOSSIP: Recordable<Gossip, GossipInput, GossipEffect> = {
+  name: "gossip",
+  save: (gossip, redactor) => {
+    const { random } = gossip.inspect();
+    // `Rings.built` is a cache of typed arrays. It is built again on first use.
+    const field = (key: string, value: unknown): unknown =>
+      key === "built" ? undefined : redactor.field(key, value);
+    return saveGraph(gossip, { classes, outside: { random } }, { field });
+  },
+  input: (input, redactor) => redactor.copy(input),
+  outcome: (gossip, effects) => [...outcomeOf(gossip, effects), rootOf(gossip.inspect())[0]],
+  isRoutine: (_input, effects) => !effects.some(isNews),
+};
+
+/** Builds the member of a saved state. Throws if the state is not one that `save` made. */
+export function restoreGossip(state: unknown, random: Random): Gossip {
+  // A recording is trusted this far. A replay reports whatever a wrong one throws.
+  return restoreGraph(state as SavedGraph, { classes, outside: { random } }) as Gossip;
+}
+
+/** An idle member pings, and now and then dials another member to compare digests. */
+function isNews(effect: GossipEffect): boolean {
+  if (effect.kind !== "send") return effect.kind === "changed" || effect.kind === "verdict";
+  return effect.message.kind === "news" || effect.message.kind === "ping-req";
+}
