@@ -21,9 +21,17 @@ export interface NodePieces {
   readonly lacks: readonly string[];
 }
 
-export function piecesOf(node: IncidentNode): NodePieces {
+/** Whether the incident holds the part of the store that a machine's state or step needs. */
+export interface Reach {
+  hasState(machine: string, state: unknown): boolean;
+  hasStep(machine: string, step: RecordedStep): boolean;
+}
+
+export function piecesOf(node: IncidentNode, reach: Reach): NodePieces {
   const pieces: Piece[] = [];
   const lacks = new Set<string>();
+  const beyond = (machine: string): void =>
+    void lacks.add(`${node.name}: its ${machine} is left out where the store is not recorded`);
   const runs = new Map<string, Run>();
   for (const bytes of node.segments) {
     const segment = decodeSegment(bytes);
@@ -39,10 +47,18 @@ export function piecesOf(node: IncidentNode): NodePieces {
     for (const frame of frames) {
       if (frame.kind === "state" && frame.lack !== undefined) {
         lacks.add(`${node.name}: its ${frame.machine} was not always recorded: ${frame.lack}`);
+      } else if (frame.kind === "state" && !reach.hasState(frame.machine, frame.state)) {
+        beyond(frame.machine);
       } else {
         pieces.push(...take(run, node.name, frame));
       }
     }
+  }
+  for (const { machine, steps } of pieces) {
+    const end = steps.findIndex((step) => !reach.hasStep(machine, step));
+    if (end < 0) continue;
+    steps.length = end;
+    beyond(machine);
   }
   return { pieces: pieces.filter(({ steps }) => steps.length > 0), lacks: [...lacks] };
 }

@@ -3,7 +3,7 @@
  * the steps of all nodes, checks the invariants, and notes where something happened.
  */
 import type { Incident, StoreHistory } from "@skein/common/recording/incident";
-import { startersOf } from "./machines.ts";
+import { reachOf, startersOf } from "./machines.ts";
 import type { OrderedStep, TimedStep } from "./order.ts";
 import { orderSteps } from "./order.ts";
 import type { Piece } from "./pieces.ts";
@@ -38,7 +38,7 @@ export function surveyIncident(incident: Incident): Survey {
   const starters = startersOf(store?.history);
   const lanes = new Map<string, SurveyedStep[]>();
   for (const node of incident.nodes) {
-    const { pieces, lacks } = piecesOf(node);
+    const { pieces, lacks } = piecesOf(node, reachOf(store?.history));
     missing.push(...lacks);
     for (const piece of pieces) {
       const key = `${node.id} ${piece.machine}`;

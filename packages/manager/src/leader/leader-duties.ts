@@ -12,6 +12,7 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Accept, Link, Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
+import type { Recorder } from "@skein/common/recording/recorder";
 import { decode, encode } from "@skein/common/wire/codec";
 import type { ToWorker } from "@skein/common/wire/dispatch-messages";
 import { fromNodeSchema } from "@skein/common/wire/dispatch-messages";
@@ -24,8 +25,8 @@ import type { OpenSecret } from "../store/open-secret.ts";
 import type { Change, ClusterView } from "../store/view.ts";
 import { ControllerRuns } from "./controller-runs.ts";
 import { controllers } from "./controllers.ts";
-import type { Dispatcher } from "./dispatcher/dispatcher.ts";
-import { createDispatcher } from "./dispatcher/dispatcher.ts";
+import type { RecordedDispatcher } from "./dispatcher/dispatcher-recording.ts";
+import { createRecordedDispatcher } from "./dispatcher/dispatcher-recording.ts";
 import type { DispatcherEffect, DispatcherInput } from "./dispatcher/protocol.ts";
 import { Lessor } from "./lessor.ts";
 import { LinkFaults } from "./link-faults.ts";
@@ -40,6 +41,7 @@ export interface LeaderDutiesOptions {
   readonly metrics: Metrics;
   readonly managers: readonly string[];
   readonly openSecret?: OpenSecret | undefined;
+  readonly recorder?: Recorder | undefined;
   linearize(done: ReadDone): void;
   readonly signTables?: ((message: ToWorker) => ToWorker) | undefined;
   propose(command: Command, done: ProposalDone): void;
@@ -48,7 +50,7 @@ export interface LeaderDutiesOptions {
 export class LeaderDuties {
   readonly #options: LeaderDutiesOptions;
   readonly time: StoreClock;
-  readonly #machine: Dispatcher;
+  readonly #recorded: RecordedDispatcher;
   readonly #dispatcher: Driver<DispatcherInput, DispatcherEffect>;
   readonly #links = new Map<number, Link>();
   readonly #controllers: ControllerRuns;
@@ -65,18 +67,16 @@ export class LeaderDuties {
     this.time = time;
     this.#lessor = new Lessor(options);
     this.#faults = new LinkFaults(options, (nodeId) =>
-      this.#machine.inspect().verdicts.some(([judged]) => judged === nodeId),
+      this.#recorded.dispatcher.inspect().verdicts.some(([judged]) => judged === nodeId),
     );
     const newId = (): string => random.id();
-    this.#machine = createDispatcher({
-      view,
-      newId,
-      now: clock.now(),
-      managers,
-      ...(options.openSecret === undefined ? {} : { openSecret: options.openSecret }),
-    });
+    const opens = options.openSecret === undefined ? {} : { openSecret: options.openSecret };
+    this.#recorded = createRecordedDispatcher(
+      { view, newId, now: clock.now(), managers, ...opens },
+      options.recorder,
+    );
     this.#dispatcher = new Driver(
-      this.#machine,
+      this.#recorded.machine,
       { timing: () => "now", perform: (effect) => this.#perform(effect) },
       clock,
     );
@@ -134,6 +134,7 @@ export class LeaderDuties {
     this.#lessor.close();
     this.#faults.close();
     this.#dispatcher.close();
+    this.#recorded.close();
     for (const link of this.#links.values()) link.close(reason);
     this.#links.clear();
   }

@@ -24,6 +24,7 @@ import type { Task } from "@skein/common/model/task";
 import type { DesiredState } from "@skein/common/model/task-state";
 import { isTerminal, TASK_STATES } from "@skein/common/model/task-state";
 import { withClaims } from "@skein/common/model/volume-claims";
+import type { Noted } from "@skein/common/recording/draws";
 import type { Instant } from "@skein/common/time";
 import { later } from "@skein/common/time";
 import { encode } from "@skein/common/wire/codec";
@@ -55,9 +56,10 @@ export function assignmentsOf(view: ClusterView, nodeId: NodeId): readonly Assig
 export class AssignmentStream {
   private readonly nodeId: NodeId;
   /** For each task, a fingerprint of the assignment that was sent last (see `stampOf`). */
-  private readonly told = new Map<TaskId, string>();
+  private readonly stamps = new Map<TaskId, string>();
   private readonly dirty = new Set<TaskId>();
   private readonly files: SentFiles;
+  private readonly noted: Noted;
   private version = 0;
   private takenVersion = 0;
   /** Total bytes sent up to each version. Versions above `takenVersion` are unacknowledged. */
@@ -72,16 +74,18 @@ export class AssignmentStream {
   /** When the wait for the next acknowledgement began. Undefined if none is outstanding. */
   private untakenSince: Instant | undefined;
 
-  constructor(nodeId: NodeId, open: OpenSecret) {
+  constructor(nodeId: NodeId, open: OpenSecret, noted: Noted) {
     this.nodeId = nodeId;
-    this.files = new SentFiles(open);
+    this.files = new SentFiles(open, noted);
+    this.noted = noted;
   }
 
   /** Builds the session's first message. `known` lists the tasks from the worker's hello. */
   complete(now: Instant, view: ClusterView, known: readonly TaskReport[]): ToWorker {
     const all = assignmentsOf(view, this.nodeId);
     const states = new Map(known.map(({ taskId, status }) => [taskId, status.state]));
-    const fits = all.reduce((sum, one) => sum + bytesOf(one), 0) <= DISPATCH_BATCH_BYTES;
+    const bytes = all.reduce((sum, one) => sum + bytesOf(one), 0);
+    const fits = this.noted(bytes <= DISPATCH_BATCH_BYTES);
     const put: Assignment[] = [];
     for (const one of all) {
       const state = states.get(one.taskId);
@@ -90,7 +94,7 @@ export class AssignmentStream {
         continue;
       }
       put.push(fits ? one : withoutSpec(one));
-      this.told.set(one.taskId, stampOf(one));
+      this.stamps.set(one.taskId, stampOf(one));
       // A task that has reached `preparing` has its files. In an earlier state it still needs them.
       const isPrepared = state !== undefined && TASK_STATES[state] >= TASK_STATES.preparing;
       if (!isPrepared) this.files.want(one);
@@ -104,7 +108,7 @@ export class AssignmentStream {
 
   /** Marks all assignments as changed. Each contains the node's labels and hostname. */
   markAll(): void {
-    for (const taskId of this.told.keys()) this.dirty.add(taskId);
+    for (const taskId of this.stamps.keys()) this.dirty.add(taskId);
   }
 
   isDirty(): boolean {
@@ -150,7 +154,7 @@ export class AssignmentStream {
   private hasRoom(): boolean {
     const untaken = this.version - this.takenVersion;
     const bytes = this.bytesSent - this.bytesTaken;
-    return untaken < DISPATCH_UNTAKEN_MAX && bytes < DISPATCH_UNTAKEN_BYTES;
+    return untaken < DISPATCH_UNTAKEN_MAX && this.noted(bytes < DISPATCH_UNTAKEN_BYTES);
   }
 
   private message(
@@ -173,17 +177,17 @@ export class AssignmentStream {
     const node = view.nodes.get(this.nodeId);
     let bytes = 0;
     for (const taskId of [...this.dirty].sort(compareIds)) {
-      if (bytes >= DISPATCH_BATCH_BYTES) break;
+      if (this.noted(bytes >= DISPATCH_BATCH_BYTES)) break;
       this.dirty.delete(taskId);
       const task = view.tasks.get(taskId);
       if (node === undefined || task?.nodeId !== this.nodeId || !isAssignable(task)) {
-        if (this.told.delete(taskId)) remove.push(taskId);
+        if (this.stamps.delete(taskId)) remove.push(taskId);
         continue;
       }
       const assignment = assignmentOf(view, task, node);
       const stamp = stampOf(assignment);
-      if (this.told.get(taskId) === stamp) continue;
-      this.told.set(taskId, stamp);
+      if (this.noted(this.stamps.get(taskId) === stamp)) continue;
+      this.stamps.set(taskId, stamp);
       put.push(assignment);
       this.files.want(assignment);
       bytes += bytesOf(assignment);

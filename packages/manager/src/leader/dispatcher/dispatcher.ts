@@ -18,6 +18,8 @@ import type { Machine, Wake } from "@skein/common/host/machine";
 import type { NodeId } from "@skein/common/ids";
 import { sessionId } from "@skein/common/ids";
 import type { Node } from "@skein/common/model/node";
+import type { Noted } from "@skein/common/recording/draws";
+import { unnoted } from "@skein/common/recording/draws";
 import type { Instant } from "@skein/common/time";
 import { earliest, instant, later } from "@skein/common/time";
 import type { FromWorker } from "@skein/common/wire/dispatch-messages";
@@ -29,6 +31,7 @@ import { AssignmentStream } from "./assignments.ts";
 import type { Connection } from "./connection.ts";
 import { newConnection, silenceOf } from "./connection.ts";
 import { Delivery } from "./delivery.ts";
+import type { DispatcherOptions } from "./dispatcher-options.ts";
 import { Ledger } from "./ledger.ts";
 import {
   DISPATCH_CONNECTIONS_MAX,
@@ -46,18 +49,6 @@ import { inSession, Roster } from "./roster.ts";
 import { concernedByTrust, trustNotice, trustParts } from "./trust-notice.ts";
 import type { Verdict } from "./verdicts.ts";
 import { Watch } from "./watch.ts";
-
-export interface DispatcherOptions {
-  /** A live view: it shows a change before the `changed` input reports it. */
-  readonly view: ClusterView;
-  readonly newId: () => string;
-  readonly now: Instant;
-  /** Addresses workers may dial: "127.0.1.1:2377". */
-  readonly managers: readonly string[];
-  readonly heartbeatMs?: number;
-  /** Decrypts secrets for the nodes that need them. Without it, no secret is sent. */
-  readonly openSecret?: OpenSecret;
-}
 
 export interface Dispatcher extends Machine<DispatcherInput, DispatcherEffect> {
   /** Exposes the internal state, for `describe` and the invariants. */
@@ -81,13 +72,14 @@ export function createDispatcher(options: DispatcherOptions): Dispatcher {
 type Received<K extends FromWorker["kind"]> = Extract<FromWorker, { readonly kind: K }>;
 type Input<K extends DispatcherInput["kind"]> = Extract<DispatcherInput, { readonly kind: K }>;
 
-class DispatcherMachine implements Dispatcher {
+export class DispatcherMachine implements Dispatcher {
   private readonly view: ClusterView;
   private readonly newId: () => string;
   private readonly heartbeatMs: number;
   private readonly roster = new Roster();
   private readonly ledger = new Ledger();
   private readonly open: OpenSecret;
+  private readonly noted: Noted;
   private readonly delivery: Delivery;
   private readonly reporting: Reporting;
   private readonly watch: Watch;
@@ -104,8 +96,9 @@ class DispatcherMachine implements Dispatcher {
     this.heartbeatMs = heartbeatMs ?? DISPATCH_HEARTBEAT_MS;
     this.managers = managers;
     this.open = options.openSecret ?? (() => undefined);
+    this.noted = options.noted ?? unnoted;
     this.delivery = new Delivery(view, this.roster, this.open);
-    this.reporting = new Reporting(view, this.roster, this.ledger);
+    this.reporting = new Reporting(view, this.roster, this.ledger, this.noted);
     this.watch = new Watch(view, this.roster, this.ledger);
     this.watch.begin(now);
     this.promisedAt = this.wakeAt();
@@ -220,7 +213,7 @@ class DispatcherMachine implements Dispatcher {
     if (this.view.nodes.get(nodeId)?.status.session !== session) {
       return this.drop(turn, connection, "the session was not taken: come back");
     }
-    const assignments = new AssignmentStream(nodeId, this.open);
+    const assignments = new AssignmentStream(nodeId, this.open, this.noted);
     const reports = new ReportLane(nodeId);
     const live = Object.assign(connection, {
       phase: { kind: "live", session, assignments, reports } as const,

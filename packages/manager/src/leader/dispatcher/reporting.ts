@@ -3,6 +3,7 @@
  * node's statuses go into a separate command.
  */
 import type { TaskStatus } from "@skein/common/model/task";
+import type { Noted } from "@skein/common/recording/draws";
 import type { Instant } from "@skein/common/time";
 import { earliest } from "@skein/common/time";
 import type { TaskReport } from "@skein/common/wire/dispatch-messages";
@@ -23,6 +24,7 @@ export class Reporting {
   private readonly view: ClusterView;
   private readonly roster: Roster;
   private readonly ledger: Ledger;
+  private readonly noted: Noted;
   /** Ids of the connections with statuses waiting to be proposed. */
   private readonly waiting = new Set<number>();
   /** Statuses received since the last flush: an upper bound on the number queued. */
@@ -30,10 +32,11 @@ export class Reporting {
   private readonly pace = new Pace(DISPATCH_REPORTS_MS);
   private retryAt: Instant | undefined;
 
-  constructor(view: ClusterView, roster: Roster, ledger: Ledger) {
+  constructor(view: ClusterView, roster: Roster, ledger: Ledger, noted: Noted) {
     this.view = view;
     this.roster = roster;
     this.ledger = ledger;
+    this.noted = noted;
   }
 
   /**
@@ -43,7 +46,7 @@ export class Reporting {
   greet(connection: LiveConnection, tasks: readonly TaskReport[]): void {
     const news = tasks.filter(({ taskId, status }) => {
       const task = this.view.tasks.get(taskId);
-      return task?.nodeId === connection.nodeId && !isKnown(status, task.status);
+      return task?.nodeId === connection.nodeId && !this.noted(isKnown(status, task.status));
     });
     connection.phase.reports.add(news);
     this.told += news.length;

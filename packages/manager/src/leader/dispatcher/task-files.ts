@@ -5,6 +5,7 @@
  */
 import { configId, secretId } from "@skein/common/ids";
 import type { TaskFile } from "@skein/common/model/secret";
+import type { Noted } from "@skein/common/recording/draws";
 import type { Assignment, ToWorker } from "@skein/common/wire/dispatch-messages";
 import type { OpenSecret } from "../../store/open-secret.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -14,10 +15,12 @@ type FileMessage = Extract<ToWorker, { readonly kind: "file" }>;
 /** The queue of files to send to one worker. */
 export class SentFiles {
   private readonly open: OpenSecret;
+  private readonly noted: Noted;
   private readonly wanted = new Map<string, TaskFile>();
 
-  constructor(open: OpenSecret) {
+  constructor(open: OpenSecret, noted: Noted) {
     this.open = open;
+    this.noted = noted;
   }
 
   want(assignment: Assignment): void {
@@ -34,7 +37,7 @@ export class SentFiles {
     const messages: FileMessage[] = [];
     let total = 0;
     for (const file of this.wanted.values()) {
-      if (total >= bytes) break;
+      if (this.noted(total >= bytes)) break;
       this.wanted.delete(file.id);
       const found = valueOf(view, file, this.open);
       if (found === undefined) continue;

@@ -1,0 +1,19 @@
+/** The options that a dispatcher is created with. */
+import type { Noted } from "@skein/common/recording/draws";
+import type { Instant } from "@skein/common/time";
+import type { OpenSecret } from "../../store/open-secret.ts";
+import type { ClusterView } from "../../store/view.ts";
+
+export interface DispatcherOptions {
+  /** A live view: it shows a change before the `changed` input reports it. */
+  readonly view: ClusterView;
+  readonly newId: () => string;
+  readonly now: Instant;
+  /** Addresses workers may dial: "127.0.1.1:2377". */
+  readonly managers: readonly string[];
+  readonly heartbeatMs?: number;
+  /** Decrypts secrets for the nodes that need them. Without it, no secret is sent. */
+  readonly openSecret?: OpenSecret;
+  /** Absent if the dispatcher is not recorded. */
+  readonly noted?: Noted;
+}

@@ -1,0 +1,147 @@
+/**
+ * How the dispatcher is recorded. The store is not saved with it: the state and each step name the
+ * store's index, and a replay moves the store's recorded history there. That history may have been
+ * redacted with another key, so every comparison with its hidden texts is noted
+ * (recording/draws.ts).
+ */
+import type { Machine, Wake } from "@skein/common/host/machine";
+import type { Noted, RecordedDraws } from "@skein/common/recording/draws";
+import { redrawn } from "@skein/common/recording/draws";
+import type { GraphParts, SavedGraph } from "@skein/common/recording/object-graph";
+import { restoreGraph, saveGraph } from "@skein/common/recording/object-graph";
+import { outcomeOf } from "@skein/common/recording/outcome";
+import type { Recordable, Recorder } from "@skein/common/recording/recorder";
+import type { Redactor } from "@skein/common/recording/redact";
+import type { OpenSecret } from "../../store/open-secret.ts";
+import type { ClusterView } from "../../store/view.ts";
+import { Absences } from "./absence.ts";
+import { AssignmentStream } from "./assignments.ts";
+import { BroadcastTable } from "./broadcast-table.ts";
+import { CertificateTable } from "./certificates.ts";
+import { Delivery } from "./delivery.ts";
+import type { Dispatcher } from "./dispatcher.ts";
+import { createDispatcher, DispatcherMachine } from "./dispatcher.ts";
+import type { DispatcherOptions } from "./dispatcher-options.ts";
+import { Ledger } from "./ledger.ts";
+import { memberTable } from "./members.ts";
+import { Pace } from "./pace.ts";
+import type { DispatcherEffect, DispatcherInput } from "./protocol.ts";
+import { ReportLane } from "./report-lane.ts";
+import { Reporting } from "./reporting.ts";
+import { Roster } from "./roster.ts";
+import { routeTable } from "./routes.ts";
+import { SentFiles } from "./task-files.ts";
+import { Verdicts } from "./verdicts.ts";
+import { Watch } from "./watch.ts";
+
+const classes = {
+  Absences,
+  AssignmentStream,
+  BroadcastTable,
+  CertificateTable,
+  Delivery,
+  DispatcherMachine,
+  Ledger,
+  Pace,
+  ReportLane,
+  Reporting,
+  Roster,
+  SentFiles,
+  Verdicts,
+  Watch,
+};
+
+type Outside = Required<Pick<DispatcherOptions, "view" | "newId" | "openSecret" | "noted">>;
+type Driven = Machine<DispatcherInput, DispatcherEffect>;
+
+export interface SavedDispatcher {
+  /** The store's index. Each step has it too, as its first draw. */
+  readonly index: number;
+  readonly graph: SavedGraph;
+}
+
+/** The changed rows are left out. They are those of the store's entry `index`. */
+export type RecordedDispatcherInput =
+  | Exclude<DispatcherInput, { readonly kind: "changed" }>
+  | Wake
+  | { readonly kind: "changed"; readonly index: number };
+
+export interface RecordedDispatcher {
+  readonly dispatcher: Dispatcher;
+  /** The driver must run this in the dispatcher's place. */
+  readonly machine: Driven;
+  close(): void;
+}
+
+export function createRecordedDispatcher(
+  options: DispatcherOptions,
+  recorder: Recorder | undefined,
+): RecordedDispatcher {
+  if (recorder === undefined) {
+    const dispatcher = createDispatcher(options);
+    return { dispatcher, machine: dispatcher, close: () => undefined };
+  }
+  const { view } = options;
+  const kind: Recordable<Driven, DispatcherInput, DispatcherEffect> = {
+    name: "dispatcher",
+    save: (_machine, redactor): SavedDispatcher | undefined => {
+      const graph = saveGraph(dispatcher, partsOf(outside), hiderOf(redactor));
+      return graph && { index: view.index, graph };
+    },
+    input: packInput,
+    outcome: outcomeOf,
+    isRoutine: (_input, effects) =>
+      effects.every((effect) => effect.kind === "send" && effect.message.kind === "heartbeat"),
+  };
+  const track = recorder.track(kind);
+  const noted: Noted = (value) => track.drawn(value);
+  const openSecret: OpenSecret = (id, sealed) => {
+    const opened = options.openSecret?.(id, sealed);
+    noted(opened !== undefined);
+    return opened;
+  };
+  const outside: Outside = { view, newId: () => noted(options.newId()), openSecret, noted };
+  const dispatcher = createDispatcher({ ...options, ...outside });
+  const machine = track.record({
+    step: (now, input) => {
+      noted(view.index);
+      return dispatcher.step(now, input);
+    },
+    wakeAt: () => dispatcher.wakeAt(),
+  });
+  return { dispatcher, machine, close: () => track.close() };
+}
+
+/** Builds the dispatcher of a saved state. `view` must be at the state's index. */
+export function restoreDispatcher(
+  { graph }: SavedDispatcher,
+  view: ClusterView,
+  draws: RecordedDraws,
+): Dispatcher {
+  const next = redrawn(draws);
+  const openSecret: OpenSecret = (_id, sealed) => (next() ? sealed.box : undefined);
+  // A recording is trusted this far. A replay reports whatever a wrong one throws.
+  return restoreGraph(graph, partsOf({ view, newId: next, openSecret, noted: next })) as Dispatcher;
+}
+
+function partsOf(outside: Outside): GraphParts {
+  return { classes, outside: { ...outside, routeTable, memberTable } };
+}
+
+function hiderOf(redactor: Redactor): Pick<Redactor, "field"> {
+  return {
+    field: (key, value) => {
+      // Stamps hold the values of node labels. A replay needs none, since comparisons are noted.
+      if (key === "stamps" && value instanceof Map) {
+        return new Map(Array.from(value.keys(), (taskId) => [taskId, ""]));
+      }
+      // The dispatcher words the reasons of its verdicts itself.
+      return key === "reason" ? value : redactor.field(key, value);
+    },
+  };
+}
+
+function packInput(input: DispatcherInput | Wake, redactor: Redactor): RecordedDispatcherInput {
+  if (input.kind !== "changed") return redactor.copy(input);
+  return { kind: "changed", index: input.changes[0]?.index ?? 0 };
+}

@@ -1,0 +1,132 @@
+/** Runs a recorded dispatcher again over the store's history, and checks its invariants. */
+import { must } from "@skein/common/assert";
+import type { Wake } from "@skein/common/host/machine";
+import type { NodeId } from "@skein/common/ids";
+import type { StoreHistory } from "@skein/common/recording/incident";
+import { outcomeOf } from "@skein/common/recording/outcome";
+import type { Instant } from "@skein/common/time";
+import { describeDispatcherEffect } from "@skein/manager/leader/dispatcher/describe";
+import type { Dispatcher } from "@skein/manager/leader/dispatcher/dispatcher";
+import type {
+  RecordedDispatcherInput,
+  SavedDispatcher,
+} from "@skein/manager/leader/dispatcher/dispatcher-recording";
+import { restoreDispatcher } from "@skein/manager/leader/dispatcher/dispatcher-recording";
+import { checkDispatcherInvariants } from "@skein/manager/leader/dispatcher/invariants";
+import type { DispatcherEffect, DispatcherInput } from "@skein/manager/leader/dispatcher/protocol";
+import type { Change } from "@skein/manager/store/view";
+import { describeFromWorker } from "@skein/worker/agent/describe";
+import type { Draws, Landmark, MachineView, Rerun, RerunStep } from "./rerun.ts";
+import { dispatchKey, listed } from "./rerun-words.ts";
+import { StepChecks } from "./step-checks.ts";
+import { StoreCursor } from "./store-rerun.ts";
+
+export class DispatcherRerun implements Rerun {
+  readonly #draws: Draws;
+  readonly #cursor: StoreCursor;
+  readonly #dispatcher: Dispatcher;
+  readonly #checks = new StepChecks();
+  /** The node of each connection. */
+  readonly #nodes = new Map<number, NodeId>();
+  /** The store's changes that the dispatcher has not been told yet, by index. */
+  readonly #untold = new Map<number, readonly Change[]>();
+
+  constructor(state: unknown, draws: Draws, history: StoreHistory) {
+    // A recording is trusted this far. A replay reports whatever a wrong one throws.
+    const saved = state as SavedDispatcher;
+    this.#draws = draws;
+    this.#cursor = new StoreCursor(history);
+    const store = this.#cursor.at(saved.index);
+    store.onChange((changes) => this.#untold.set(store.view.index, changes));
+    this.#dispatcher = restoreDispatcher(saved, store.view, draws);
+    for (const { id, nodeId } of this.#dispatcher.inspect().connections)
+      this.#nodes.set(id, nodeId);
+  }
+
+  step(now: Instant, recorded: unknown): RerunStep {
+    this.#cursor.at(Number(this.#draws.next()));
+    const input = this.#inputOf(recorded as RecordedDispatcherInput);
+    if (input.kind === "opened") this.#nodes.set(input.connection, input.nodeId);
+    const effects = this.#dispatcher.step(now, input);
+    return {
+      outcome: outcomeOf(this.#dispatcher, effects),
+      landmarks: [...effects.flatMap(verdictOf), ...this.#check()],
+      sent: effects.flatMap((effect) =>
+        effect.kind === "send" ? (this.#keyOf(effect) ?? []) : [],
+      ),
+      received: input.kind === "received" ? this.#keyOf(input) : undefined,
+      lines: () => [
+        this.#nodeOf(input) + describeInput(input),
+        ...effects.map((effect) => this.#nodeOf(effect) + describeDispatcherEffect(effect)),
+      ],
+    };
+  }
+
+  view(): MachineView {
+    const { current, absences, verdicts, routesVersion, proposals } = this.#dispatcher.inspect();
+    const joining = current.filter(({ phase }) => phase.kind !== "live");
+    return [
+      ["sessions", `${current.length - joining.length}`],
+      ["joining", listed(joining.map(({ nodeId }) => nodeId))],
+      ["absent", listed(absences.map(([nodeId, { kind }]) => `${nodeId} (${kind})`))],
+      ["to mark down", listed(verdicts.map(([nodeId]) => nodeId))],
+      ["proposals", `${proposals}`],
+      ["routes version", `${routesVersion}`],
+      ["store at", `${this.#cursor.store.view.index}`],
+    ];
+  }
+
+  #inputOf(recorded: RecordedDispatcherInput): DispatcherInput | Wake {
+    if (recorded.kind !== "changed") return recorded;
+    const changes = must(this.#untold.get(recorded.index), `the changes of ${recorded.index}`);
+    this.#untold.delete(recorded.index);
+    return { kind: "changed", changes };
+  }
+
+  #keyOf(sent: { connection: number; message: Parameters<typeof dispatchKey>[1] }) {
+    const node = this.#nodes.get(sent.connection);
+    return node && dispatchKey(node, sent.message);
+  }
+
+  #nodeOf(one: DispatcherInput | DispatcherEffect | Wake): string {
+    return "connection" in one ? `${this.#nodes.get(one.connection) ?? "a former node"} ` : "";
+  }
+
+  /** The invariants hold only once the dispatcher has been told what the view shows. */
+  #check(): readonly Landmark[] {
+    return this.#checks.run((isDue) => {
+      if (!isDue || this.#untold.size > 0) return 0;
+      const { view } = this.#cursor.store;
+      checkDispatcherInvariants(view, this.#dispatcher.inspect());
+      return view.nodes.size;
+    });
+  }
+}
+
+function verdictOf(effect: DispatcherEffect): readonly Landmark[] {
+  if (effect.kind !== "propose" || effect.command.kind !== "set-node-state") return [];
+  const { nodeId, state, message } = effect.command;
+  return [{ kind: "verdict", text: `decides that ${nodeId} is ${state}: ${message}` }];
+}
+
+function describeInput(input: DispatcherInput | Wake): string {
+  switch (input.kind) {
+    case "opened":
+    case "closed":
+      return `#${input.connection} ${input.kind}`;
+    case "received":
+      return `#${input.connection} -> ${describeFromWorker(input.message)}`;
+    case "probed":
+      return `probe of ${input.nodeId}: ${input.outcome}`;
+    case "changed": {
+      const rows = input.changes.map(({ action, table, id }) => `${action} ${table} ${id}`);
+      return `entry ${input.changes[0]?.index}: ${listed(rows)}`;
+    }
+    case "committed":
+      return `proposal ${input.token} ${input.ok ? "is stored" : "failed"}`;
+    case "managers":
+      return `managers ${input.managers.join(" ")}`;
+    default:
+      return input.kind;
+  }
+}
