@@ -95,7 +95,7 @@ export class SimEngine implements Engine {
     const pid = this.#machine.pid();
     const process: SimTaskProcess = { spec, pid, state: "prepared", exitCode: 0, stopped: false };
     this.#machine.processes.set(spec.taskId, process);
-    this.#later(() => this.#tell({ kind: "prepared", taskId: spec.taskId }));
+    this.#later(() => this.tell({ kind: "prepared", taskId: spec.taskId }));
   }
 
   start(taskId: TaskId): void {
@@ -103,9 +103,9 @@ export class SimEngine implements Engine {
       const process = this.#machine.processes.get(taskId);
       if (process?.state !== "prepared") return;
       process.state = "running";
-      this.#tell({ kind: "started", taskId, pid: process.pid });
+      this.tell({ kind: "started", taskId, pid: process.pid });
       if (process.state === "running") this.#machine.began?.(process.spec);
-      this.#tell({ kind: "settled", taskId });
+      this.tell({ kind: "settled", taskId });
       // As with the real engine, a stop requested before the start takes effect now.
       if (process.stopped) this.#later(() => this.#machine.end(taskId, 143));
     });
@@ -115,7 +115,7 @@ export class SimEngine implements Engine {
   check({ taskId }: CheckSpec): void {
     this.#later(() => {
       const healthy = this.#machine.processes.get(taskId)?.state === "running";
-      this.#tell({ kind: "checked", taskId, healthy, output: healthy ? "" : "it has ended" });
+      this.tell({ kind: "checked", taskId, healthy, output: healthy ? "" : "it has ended" });
     });
   }
 
@@ -135,14 +135,14 @@ export class SimEngine implements Engine {
   exited(process: SimTaskProcess): void {
     const { taskId } = must(process.spec, "spec");
     const { exitCode, stopped } = process;
-    this.#clock.deliver(0, () => this.#tell({ kind: "exited", taskId, exitCode, stopped }));
+    this.#clock.deliver(0, () => this.tell({ kind: "exited", taskId, exitCode, stopped }));
   }
 
   #later(what: () => void): void {
     this.#clock.deliver(this.#random.between(1, 20), what);
   }
 
-  #tell(event: EngineEvent): void {
+  tell(event: EngineEvent): void {
     this.#listener?.(event);
   }
 }

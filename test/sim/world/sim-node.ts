@@ -11,7 +11,7 @@ import { LEASES_ABILITY } from "@skein/common/model/singleton";
 import { Manager } from "@skein/manager/manager";
 import type { ManagerDependencies } from "@skein/manager/replication/dependencies";
 import { openRaftStorage } from "@skein/manager/wal/raft-storage";
-import type { Worker } from "@skein/worker/agent/worker";
+import type { Worker, WorkerPorts } from "@skein/worker/agent/worker";
 import { createWorker } from "@skein/worker/agent/worker";
 import type { SimClock, SimProcessClock, SimProcessOptions } from "../sim-clock.ts";
 import type { SimEndpoint, SimNetwork } from "../sim-network.ts";
@@ -24,7 +24,14 @@ import { SimWatchdog } from "./sim-watchdog.ts";
 /** Compare digests often, because a run has only a few hundred entries. */
 const DIGEST_EVERY = 8;
 
+/** Ports that most simulations do without. Each is made for one process of the named node. */
+export interface ExtraPorts {
+  manager(name: string, clock: SimProcessClock): Partial<ManagerDependencies>;
+  worker(name: string, clock: SimProcessClock): Partial<WorkerPorts>;
+}
+
 export interface SimNodeOptions {
+  readonly extras: ExtraPorts | undefined;
   readonly config: NodeConfig;
   readonly clusterId: ClusterId;
   readonly clock: SimClock;
@@ -183,6 +190,7 @@ export class SimNode {
           createRaft: this.#options.createRaft,
           roleChanged: ({ raft }) =>
             this.#options.note(`${this.name} ${raft.role} term ${raft.term} of ${raft.leader}`),
+          ...this.#options.extras?.manager(this.name, process.clock),
         });
         this.#options.managerMade(this.name, this.#manager);
         this.#manager.start((error) => assert(error === undefined, () => `${this.name}: ${error}`));
@@ -213,6 +221,7 @@ export class SimNode {
       metrics: noMetrics,
       fatal: (reason) => assert(false, () => `${this.name}: ${reason}`),
       published: () => undefined,
+      ...this.#options.extras?.worker(this.name, process.clock),
     });
     this.#worker.start((error) => assert(error === undefined, () => `${this.name}: ${error}`));
   }

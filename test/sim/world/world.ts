@@ -17,6 +17,7 @@ import { SimNetwork } from "../sim-network.ts";
 import { SimRandom } from "../sim-random.ts";
 import { configNode } from "./config-server.ts";
 import { RaftChecks } from "./raft-checks.ts";
+import type { ExtraPorts } from "./sim-node.ts";
 import { SimNode } from "./sim-node.ts";
 import { WatchChecks } from "./watch-checks.ts";
 
@@ -24,6 +25,7 @@ export interface WorldOptions {
   readonly seed: number;
   readonly managers: number;
   readonly workers: number;
+  readonly extras?: ExtraPorts;
 }
 
 export class World implements ClientWorld {
@@ -47,6 +49,7 @@ export class World implements ClientWorld {
       (config) =>
         new SimNode({
           config,
+          extras: options.extras,
           clusterId: id,
           clock: this.clock,
           network: this.network,
