@@ -12,7 +12,7 @@ import { agentHistory, checkAgentInvariants } from "@skein/worker/agent/invarian
 import type { AgentEffect, AgentInput } from "@skein/worker/agent/protocol";
 import type { AgentTask } from "@skein/worker/agent/task";
 import type { Draws, Landmark, MachineView, Rerun, RerunStep } from "./rerun.ts";
-import { dispatchKey, listed } from "./rerun-words.ts";
+import { dispatchKey, shortList } from "./rerun-words.ts";
 import { StepChecks } from "./step-checks.ts";
 
 export class AgentRerun implements Rerun {
@@ -54,7 +54,7 @@ export class AgentRerun implements Rerun {
     const live = tasks.filter((task) => !task.isTerminal());
     const named = (isWanted: (state: string) => boolean): string => {
       const wanted = live.filter((task) => isWanted(phaseOf(task)));
-      return listed(wanted.map(nameOf).toSorted());
+      return shortList(wanted.map(nameOf).toSorted());
     };
     return [
       ["session", connected ? "live" : "none"],

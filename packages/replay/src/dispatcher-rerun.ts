@@ -17,7 +17,7 @@ import type { DispatcherEffect, DispatcherInput } from "@skein/manager/leader/di
 import type { Change } from "@skein/manager/store/view";
 import { describeFromWorker } from "@skein/worker/agent/describe";
 import type { Draws, Landmark, MachineView, Rerun, RerunStep } from "./rerun.ts";
-import { dispatchKey, listed } from "./rerun-words.ts";
+import { dispatchKey, shortList } from "./rerun-words.ts";
 import { StepChecks } from "./step-checks.ts";
 import { StoreCursor } from "./store-rerun.ts";
 
@@ -67,9 +67,9 @@ export class DispatcherRerun implements Rerun {
     const joining = current.filter(({ phase }) => phase.kind !== "live");
     return [
       ["sessions", `${current.length - joining.length}`],
-      ["joining", listed(joining.map(({ nodeId }) => nodeId))],
-      ["absent", listed(absences.map(([nodeId, { kind }]) => `${nodeId} (${kind})`))],
-      ["to mark down", listed(verdicts.map(([nodeId]) => nodeId))],
+      ["joining", shortList(joining.map(({ nodeId }) => nodeId))],
+      ["absent", shortList(absences.map(([nodeId, { kind }]) => `${nodeId} (${kind})`))],
+      ["to mark down", shortList(verdicts.map(([nodeId]) => nodeId))],
       ["proposals", `${proposals}`],
       ["routes version", `${routesVersion}`],
       ["store at", `${this.#cursor.store.view.index}`],
@@ -120,7 +120,7 @@ function describeInput(input: DispatcherInput | Wake): string {
       return `probe of ${input.nodeId}: ${input.outcome}`;
     case "changed": {
       const rows = input.changes.map(({ action, table, id }) => `${action} ${table} ${id}`);
-      return `entry ${input.changes[0]?.index}: ${listed(rows)}`;
+      return `entry ${input.changes[0]?.index}: ${shortList(rows)}`;
     }
     case "committed":
       return `proposal ${input.token} ${input.ok ? "is stored" : "failed"}`;

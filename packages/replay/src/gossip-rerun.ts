@@ -9,7 +9,7 @@ import type { Wake } from "@skein/common/host/machine";
 import type { NodeId } from "@skein/common/ids";
 import type { Instant } from "@skein/common/time";
 import type { Draws, Landmark, MachineView, Rerun, RerunStep } from "./rerun.ts";
-import { listed } from "./rerun-words.ts";
+import { shortList } from "./rerun-words.ts";
 import { StepChecks } from "./step-checks.ts";
 
 const EVIDENCE: Readonly<Record<Evidence, string>> = {
@@ -60,8 +60,8 @@ export class GossipRerun implements Rerun {
     const that = (state: string) => all.filter((one) => one.state === state).map(({ id }) => id);
     return [
       ["alive", `${that("alive").length} of ${all.length}`],
-      ["suspects", listed(that("suspect"))],
-      ["dead", listed(that("dead"))],
+      ["suspects", shortList(that("suspect"))],
+      ["dead", shortList(that("dead"))],
       ["links", `${links.openCount()}`],
       ["own health", `${detector.health()}${verdicts.isIsolated() ? ", isolated" : ""}`],
       ["members as of", `${spaces.version(MEMBERS_OWNER)[2]}`],
@@ -94,7 +94,7 @@ function describeInput(input: GossipInput | Wake, from: NodeId | undefined): str
     case "closed":
       return `${peer} #${input.link} ended: ${input.end}`;
     case "store":
-      return `${input.owner} as of ${input.index}: ${input.put.length} put, ${input.remove.length} removed`;
+      return `${input.owner} as of ${input.index}: +${input.put.length} -${input.remove.length} rows`;
     case "write":
       return input.value === undefined
         ? `delete ${input.key}`

@@ -5,7 +5,7 @@ import type { SavedDispatcher } from "@skein/manager/leader/dispatcher/dispatche
 import { AgentRerun } from "./agent-rerun.ts";
 import { DispatcherRerun } from "./dispatcher-rerun.ts";
 import { GossipRerun } from "./gossip-rerun.ts";
-import type { Reach } from "./pieces.ts";
+import type { StoreReach } from "./pieces.ts";
 import { RaftRerun } from "./raft-rerun.ts";
 import type { StartRerun } from "./rerun.ts";
 
@@ -19,7 +19,7 @@ export function startersOf(history: StoreHistory | undefined): ReadonlyMap<strin
 }
 
 /** The dispatcher reads the store, so it can run only where the store's history is known. */
-export function reachOf(history: StoreHistory | undefined): Reach {
+export function reachOf(history: StoreHistory | undefined): StoreReach {
   const from = history?.index ?? Number.POSITIVE_INFINITY;
   const until = history?.entries.at(-1)?.index ?? from;
   const holds = (machine: string, index: unknown): boolean =>

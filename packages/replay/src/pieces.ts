@@ -22,12 +22,12 @@ export interface NodePieces {
 }
 
 /** Whether the incident holds the part of the store that a machine's state or step needs. */
-export interface Reach {
+export interface StoreReach {
   hasState(machine: string, state: unknown): boolean;
   hasStep(machine: string, step: RecordedStep): boolean;
 }
 
-export function piecesOf(node: IncidentNode, reach: Reach): NodePieces {
+export function piecesOf(node: IncidentNode, reach: StoreReach): NodePieces {
   const pieces: Piece[] = [];
   const lacks = new Set<string>();
   const beyond = (machine: string): void =>

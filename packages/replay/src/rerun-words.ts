@@ -13,7 +13,7 @@ export function dispatchKey(node: NodeId, message: FromWorker | ToWorker): strin
 }
 
 /** A list that fits a cell of a table. */
-export function listed(names: readonly string[]): string {
+export function shortList(names: readonly string[]): string {
   const more = names.length - VIEW_NAMES_MAX;
   const shown = names.slice(0, VIEW_NAMES_MAX).join(", ");
   return more > 0 ? `${shown} and ${more} more` : shown;

@@ -146,17 +146,13 @@ export class SimNode {
     const bootstrap = this.#wipes === 0 ? (this.config.bootstrap ?? []) : [];
     const random = this.#options.random.fork(`manager-${this.#lives}`);
     const log = this.#log("manager");
-    const addresses = Object.fromEntries(
-      bootstrap.map(({ raftId: member, nodeId, address }) => [member, { nodeId, address }]),
-    );
-    const voters = bootstrap.map((member) => member.raftId).toSorted();
     openRaftStorage(
       {
         disk: this.#managerDisk.disk,
         directory: "raft",
         clusterId: this.#options.clusterId,
         raftId: id,
-        bootstrap: { voters, learners: [], addresses },
+        bootstrap: configurationOf(bootstrap),
         random,
         log,
         metrics: noMetrics,
@@ -343,6 +339,13 @@ export class SimNode {
       },
     };
   }
+}
+
+function configurationOf(members: NonNullable<NodeConfig["bootstrap"]>) {
+  const addresses = Object.fromEntries(
+    members.map(({ raftId: member, nodeId, address }) => [member, { nodeId, address }]),
+  );
+  return { voters: members.map((member) => member.raftId).toSorted(), learners: [], addresses };
 }
 
 function describe(config: NodeConfig): ReturnType<Parameters<typeof createWorker>[0]["describe"]> {
