@@ -94,7 +94,7 @@ function describeInput(input: GossipInput | Wake, from: NodeId | undefined): str
     case "closed":
       return `${peer} #${input.link} ended: ${input.end}`;
     case "store":
-      return `${input.owner} as of ${input.index}: +${input.put.length} -${input.remove.length} rows`;
+      return `${input.owner} as of ${input.index}: +${input.put.length} -${input.remove.length}`;
     case "write":
       return input.value === undefined
         ? `delete ${input.key}`
