@@ -13,7 +13,7 @@ import { Operator, serviceSpec } from "./world/operator.ts";
 import type { RecordedOptions } from "./world/recorded-world.ts";
 import { LOST_KEY, RecordedWorld } from "./world/recorded-world.ts";
 
-const MACHINES = ["agent"];
+const MACHINES = ["agent", "gossip", "dispatcher"];
 /** Every planted text starts with this. */
 const PLANTED = "hush";
 
@@ -54,6 +54,11 @@ describe("recorded agents, gossip and dispatchers", () => {
     lost.stop();
     world.run(8000);
     const replay = expectRepeated(world.incident());
+    const verdicts = landmarks(replay, "verdict");
+    expect(verdicts).to.include(
+      "tells the leader that worker-1 is dead: it does not answer probes",
+    );
+    expect(verdicts).to.include("decides that worker-1 is down: silent for 3 s");
     const views = (step: number) => replay.machinesAt(step).map(({ rerun }) => rerun.view());
     const middle = replay.length >> 1;
     const before = views(middle);
@@ -62,6 +67,23 @@ describe("recorded agents, gossip and dispatchers", () => {
     for (let step = 1; step <= replay.length; step += 1) {
       expect(replay.lines(step).join()).to.not.match(/^$|undefined|\[object/);
     }
+  });
+
+  it("leave the dispatcher out where the store is not recorded", () => {
+    const world = started({ seed: 5, managers: 1, workers: 1, haste: 60, keptMs: 2000 });
+    for (const name of ["a", "b", "c", "d"]) {
+      create(world, name, 1);
+      world.run(1500);
+    }
+    const incident = world.incident();
+    const store = must(incident.store, "a history");
+    const replay = new Replay({
+      ...incident,
+      store: { ...store, entries: store.entries.slice(0, -1) },
+    });
+    expect(replay.differences).to.deep.equal([]);
+    expect(replay.missing.join()).to.match(/^manager-1: its dispatcher is left out where/);
+    expect(replay.spans.map(({ machine }) => machine)).to.include("dispatcher");
   });
 
   it("wake an idle worker once in a while only, also with health checks", () => {

@@ -308,6 +308,7 @@ export class Manager {
       openSecret,
       managers: managerAddresses(this.status()),
       signTables: this.#ports.signTables,
+      recorder: this.#ports.recorder,
       propose,
       linearize: (done) => this.linearize(done),
     });

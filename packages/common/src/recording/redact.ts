@@ -69,6 +69,7 @@ export class Redactor {
     if (typeof value !== "object" || value === null) return value;
     if (value instanceof Uint8Array) return this.field("", value);
     if (Array.isArray(value)) return value.map((item) => this.#copy(item));
+    if (isOwnWords(value)) return value;
     // The message of a warning becomes a task's `warning`, and must get the same digest.
     const isWarning = "kind" in value && value.kind === "warning";
     const fields = Object.entries(value).map(([key, item]) => {
@@ -108,6 +109,12 @@ export class Redactor {
     this.#known.set(value, hidden);
     return hidden;
   }
+}
+
+/** The reason why a task waits comes from the scheduler or the store, and quotes no program. */
+function isOwnWords(value: object): boolean {
+  if ("kind" in value) return value.kind === "explain-tasks";
+  return "at" in value && "state" in value && (value.state === "new" || value.state === "pending");
 }
 
 function isTexts(value: object): value is readonly string[] {

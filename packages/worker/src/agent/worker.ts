@@ -13,7 +13,6 @@ import type { NodeDescription } from "@skein/common/model/node";
 import { listenHost } from "@skein/common/model/node-config";
 import type { TaskState } from "@skein/common/model/task-state";
 import { isTerminal, TASK_STATES } from "@skein/common/model/task-state";
-import type { Recorder } from "@skein/common/recording/recorder";
 import { encode } from "@skein/common/wire/codec";
 import type { TrustNotice } from "@skein/common/wire/dispatch-messages";
 import type { LogRequest } from "@skein/common/wire/log-messages";
@@ -62,8 +61,6 @@ export interface WorkerPorts extends GossipHostPorts, LeaderLinksPorts {
   readonly trusted?: (notice: TrustNotice) => void;
   /** The published ports this node serves have changed. */
   readonly published: (ports: readonly number[]) => void;
-  /** Absent if nothing is recorded. */
-  readonly recording?: { readonly recorder: Recorder } | undefined;
   /** Absent in a simulation. */
   readonly images?: { readonly sendLayer: Accept };
   /** Paths that only the real process serves, such as `/node`. */

@@ -4,7 +4,7 @@
  */
 import { unreachable } from "@skein/common/assert";
 import type { Gossip } from "@skein/common/gossip/gossip";
-import { createGossip } from "@skein/common/gossip/gossip";
+import { createRecordedGossip } from "@skein/common/gossip/gossip-recording";
 import { memberFactsOf } from "@skein/common/gossip/member-facts";
 import type {
   Evidence,
@@ -27,6 +27,7 @@ import type { Accept, Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import type { Recorder } from "@skein/common/recording/recorder";
 import type { Instant } from "@skein/common/time";
 import type { FromDataPlane, ToDataPlane } from "../dataplane/protocol.ts";
 import type { EndpointWrite } from "./endpoints.ts";
@@ -48,6 +49,8 @@ export interface GossipHostPorts {
   readonly disk: Disk;
   readonly log: Log;
   readonly metrics: Metrics;
+  /** Absent if nothing is recorded. */
+  readonly recording?: { readonly recorder: Recorder } | undefined;
   /** Checks a manager's signature. Absent in the simulator, which has no keys. */
   readonly isSigned?: (table: SignedTable) => boolean;
 }
@@ -91,12 +94,14 @@ export class GossipHost {
     const epoch = Math.max(1, clock.wall());
     const now = clock.now();
     this.#startedAt = now;
-    this.gossip = createGossip({ self, epoch, now, random });
+    const options = { self, epoch, now, random };
+    const { gossip, machine } = createRecordedGossip(options, ports.recording?.recorder);
+    this.gossip = gossip;
     const host = {
       timing: () => "now" as const,
       perform: (effect: GossipEffect) => this.#perform(effect),
     };
-    this.#driver = new Driver(this.gossip, host, clock);
+    this.#driver = new Driver(machine, host, clock);
     this.#guard = new TableGuard({
       spaces: this.gossip.inspect().spaces,
       isSigned: (table) => ports.isSigned?.(table) === true,
