@@ -62,6 +62,8 @@ const BENCHES: Readonly<Record<string, (rounds: number) => Promise<void>>> = {
   wal: (rounds) => benchWal(rounds),
   // Imported lazily, because it bundles the code that it measures.
   ingress: async (rounds) => (await import("./bench/ingress.ts")).benchIngress(Math.min(rounds, 3)),
+  "ingress-soak": async (minutes) =>
+    (await import("./bench/ingress-soak.ts")).benchIngressSoak(minutes),
   page: async () => (await import("./bench/page.ts")).benchPage(),
   "page-idle": async (rounds) =>
     (await import("./bench/page.ts")).benchIdlePage(Math.min(rounds, 3)),
@@ -69,10 +71,11 @@ const BENCHES: Readonly<Record<string, (rounds: number) => Promise<void>>> = {
     (await import("./bench/ingress-kernel.ts")).benchIngressKernel(Math.min(rounds, 5)),
 };
 
-/** Defaults for ROUNDS other than 20. It counts minutes for `churn`, and kills for the others. */
+/** Defaults for ROUNDS other than 20. It counts minutes for the soaks, and kills for the others. */
 const DEFAULT_ROUNDS: Readonly<Record<string, string>> = {
   churn: "60",
   failover: "30",
+  "ingress-soak": "60",
   "leader-kill": "30",
   raft: "30",
 };

@@ -86,7 +86,7 @@ export async function setUp(directory: string, children: ChildProcess[]): Promis
 }
 
 /** Returns a certificate and its key in one PEM text, as a user would supply them. */
-async function certificate(): Promise<string> {
+export async function certificate(): Promise<string> {
   const about = { clusterId: clusterId("users"), now: systemClock().wall() };
   const authority = await createAuthority(about);
   const node = { ...about, nodeId: nodeId("site"), role: "worker", addresses: [] } as const;
