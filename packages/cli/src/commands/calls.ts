@@ -73,13 +73,16 @@ export function filterQuery(words: readonly string[], what: string): Record<stri
   return words.length === 0 ? {} : { filters: JSON.stringify(filters) };
 }
 
-/** Lists the tasks that match the `key=value` filters in `words`. */
+/**
+ * Lists the tasks that match the `key=value` filters in `words`, without their specs and networks.
+ * A manager of an earlier version ignores `brief` and sends them.
+ */
 export function tasksOf(
   api: ApiClient,
   words: readonly string[],
   what: string,
 ): Promise<readonly ApiTask[]> {
-  return ask(api, "GET /tasks", what, { query: filterQuery(words, what) });
+  return ask(api, "GET /tasks", what, { query: { ...filterQuery(words, what), brief: "1" } });
 }
 
 export interface SpecEdit<Kind extends "services" | "nodes"> {

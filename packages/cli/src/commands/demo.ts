@@ -136,7 +136,7 @@ async function removeFormer(api: ApiClient): Promise<void> {
   await call(api, { method: "DELETE", path }, WHAT);
   const id = former.value.ID;
   await until("the tasks of the former demo have ended", async () => {
-    const tasks = await ask(api, "GET /tasks", WHAT);
+    const tasks = await tasksOf(api, [], WHAT);
     return !tasks.some((task) => task.ServiceID === id);
   });
 }

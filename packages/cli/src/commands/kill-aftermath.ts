@@ -161,7 +161,7 @@ async function tasksAreReplaced({ killed, flags }: KilledNodes): Promise<boolean
 
 function tasksOn(api: ApiClient | undefined, nodes: readonly LocalNode[]) {
   const words = [...nodes.map((node) => `node=${node.id}`), "desired-state=running"];
-  return valueOf(api, "GET /tasks", filterQuery(words, "list tasks"));
+  return valueOf(api, "GET /tasks", { ...filterQuery(words, "list tasks"), brief: "1" });
 }
 
 async function clientOf(flags: GlobalOptions): Promise<ApiClient | undefined> {

@@ -8,7 +8,16 @@ import { Option } from "commander";
 import type { ApiClient } from "../api/client.ts";
 import { age } from "../output/age.ts";
 import { table } from "../output/table.ts";
-import { ask, client, compareNames, listAtTime, serviceName, taskSlot, tasksOf } from "./calls.ts";
+import {
+  ask,
+  client,
+  compareNames,
+  filterQuery,
+  listAtTime,
+  serviceName,
+  taskSlot,
+  tasksOf,
+} from "./calls.ts";
 import type { GlobalOptions } from "./context.ts";
 import { print, printJson } from "./context.ts";
 import { collect, moment } from "./values.ts";
@@ -63,6 +72,9 @@ export async function printTasks(
 ): Promise<void> {
   const what = "list tasks";
   const words = [...filters, ...(flags.filter ?? [])];
+  if (flags.json === true && flags.at === undefined) {
+    return printJson(await ask(api, "GET /tasks", what, { query: filterQuery(words, what) }));
+  }
   const tasks =
     flags.at === undefined
       ? await tasksOf(api, words, what)

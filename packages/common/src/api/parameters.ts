@@ -136,6 +136,7 @@ export const OWN_PARAMETERS: Readonly<Partial<Record<Endpoint, readonly string[]
   "GET /events": ["asked", "single"],
   "GET /networks": ["asked"],
   "GET /services/{id}/logs": ["access", "framed"],
+  "GET /tasks": ["brief"],
   "GET /tasks/{id}/logs": ["framed"],
   "POST /services/{id}/update": ["to"],
 };

@@ -75,8 +75,10 @@ const nodeRemove = changing(
 const taskList = reading((port, request) => {
   const filters = filtersOf(request, TASK_FILTERS);
   if (!filters.ok) return { kind: "error", error: filters.error };
+  // Every task repeats its spec and its networks' labels, each of which can take a megabyte.
+  const omitted = isSet(parameter(request, "brief")) && { Spec: {}, NetworksAttachments: [] };
   return replyTo(listTasks(port.view, filters.value), (tasks) =>
-    listed(tasks, (task) => taskToEngine(task, port.view)),
+    listed(tasks, (task) => ({ ...taskToEngine(task, port.view), ...omitted })),
   );
 });
 
