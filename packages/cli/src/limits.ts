@@ -52,6 +52,8 @@ export const HEDGE_MS = 1500;
 export const REQUEST_RETRY_PAUSE_MS = 50;
 /** The largest API response that is read into memory. A list of all tasks fits. */
 export const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
+/** The longest frame of a log stream. Nodes cut lines at 64 KiB, so a longer one is no log line. */
+export const LOG_FRAME_BYTES_MAX = 1024 * 1024;
 /** The most attempts at an update that conflicts with concurrent changes. */
 export const UPDATE_ATTEMPTS_MAX = 5;
 /** A command waits this long for a service to run, then gives up and says why. */

@@ -2,6 +2,7 @@ import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { expect } from "chai";
 import * as fc from "fast-check";
+import { LOG_FRAME_BYTES_MAX } from "../limits.ts";
 import type { TaskLogLine } from "./log-frames.ts";
 import { parseLine, readLogLines } from "./log-frames.ts";
 
@@ -50,6 +51,20 @@ describe("frames of logs", () => {
       }),
       { numRuns: 50 },
     );
+  });
+
+  it("end the stream when a header announces more than the limit", async () => {
+    const longest = frame("x".repeat(LOG_FRAME_BYTES_MAX));
+    const header = frame("x".repeat(LOG_FRAME_BYTES_MAX + 1)).subarray(0, 8);
+    const response = Readable.from([longest, header, frame("unread\n")]);
+    const lines = readLogLines(response as IncomingMessage);
+    expect((await lines.next()).value)
+      .to.have.property("text")
+      .with.length(LOG_FRAME_BYTES_MAX);
+    expect((await lines.next()).value)
+      .to.have.property("error")
+      .that.includes("1048577 bytes");
+    expect(response.destroyed).to.equal(true);
   });
 
   it("are dropped if truncated", async () => {

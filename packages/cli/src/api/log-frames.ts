@@ -1,5 +1,8 @@
 /** The framed stream of `/services/{id}/logs`: 8 bytes of header, then one whole line. */
 import type { IncomingMessage } from "node:http";
+import type { Result } from "@skein/common/result";
+import { fail, ok } from "@skein/common/result";
+import { LOG_FRAME_BYTES_MAX } from "../limits.ts";
 
 export interface TaskLogLine {
   readonly stream: "stdout" | "stderr";
@@ -13,20 +16,30 @@ export interface TaskLogLine {
 
 const HEADER_BYTES = 8;
 
-/** Yields lines as they arrive. A frame that is incomplete when the stream ends is dropped. */
-export async function* readLogLines(response: IncomingMessage): AsyncGenerator<TaskLogLine> {
+/**
+ * Yields lines as they arrive, and fails at a frame that is too long. A frame that is incomplete
+ * when the stream ends is dropped.
+ */
+export async function* readLogLines(
+  response: IncomingMessage,
+): AsyncGenerator<TaskLogLine, Result<undefined, string>> {
   let pending = Buffer.alloc(0);
   for await (const chunk of response) {
     // A response without an encoding gives buffers.
     pending = Buffer.concat([pending, chunk as Buffer]);
     for (;;) {
       if (pending.length < HEADER_BYTES) break;
-      const end = HEADER_BYTES + pending.readUInt32BE(4);
+      const length = pending.readUInt32BE(4);
+      if (length > LOG_FRAME_BYTES_MAX) {
+        return fail(`the answer is not Skein's (a line of ${length} bytes): check SKEIN_HOST`);
+      }
+      const end = HEADER_BYTES + length;
       if (pending.length < end) break;
       yield parseLine(pending.subarray(HEADER_BYTES, end).toString("utf8"), pending[0] === 2);
       pending = pending.subarray(end);
     }
   }
+  return ok(undefined);
 }
 
 /**

@@ -6,7 +6,7 @@ import type { TaskLogLine } from "../api/log-frames.ts";
 import { readLogLines } from "../api/log-frames.ts";
 import { client, refusal, tasksOf } from "./calls.ts";
 import type { GlobalOptions } from "./context.ts";
-import { CommandError, colours, printJson } from "./context.ts";
+import { CommandError, colours, orFail, printJson } from "./context.ts";
 import { examples } from "./help.ts";
 import { fetchNames } from "./tasks.ts";
 import { wholeNumber } from "./values.ts";
@@ -92,7 +92,7 @@ export async function* openLogs(
     const answer = await api.stream(request);
     if (!answer.ok) throw refusal(answer.error, what);
     const status = answer.value.statusCode ?? 0;
-    if (status === 200) return yield* readLogLines(answer.value);
+    if (status === 200) return orFail(yield* readLogLines(answer.value), what);
     let said = "";
     for await (const chunk of answer.value) said += String(chunk);
     const error = { status, message: messageOf(said, status) };
