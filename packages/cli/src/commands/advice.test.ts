@@ -10,6 +10,17 @@ describe("the advice for a service that does not run", () => {
     expect(adviceFor(failed)).to.match(/or remove it \(skein service rm web\)$/);
   });
 
+  it("suggests a named user to a program that looks its user up", () => {
+    const lines = [
+      "initdb: could not look up effective user ID 1892545660: user does not exist",
+      "KeyError: 'getpwuid(): uid not found: 1892545660'",
+      "No user exists for uid 1892545660",
+    ];
+    for (const line of lines) {
+      expect(adviceFor({ ...failed, output: [line] })).to.include("update --user NAME web");
+    }
+  });
+
   it("offers a network of its own to a program whose port is taken", () => {
     const lines = ["OSError: [Errno 98] Address already in use", "bind: Address in use"];
     for (const line of lines) {

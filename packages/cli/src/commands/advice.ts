@@ -21,6 +21,10 @@ function remedyFor(name: string, text: string): string {
   if (/address (already )?in use|EADDRINUSE/i.test(text)) {
     return `its port is taken: listen on $HOST, or skein service update --own-network ${name}`;
   }
+  // A service's own user is a bare number. PostgreSQL, Python and OpenSSH look up its name.
+  if (/could not look up effective user ID|uid not found: \d|No user exists for uid/.test(text)) {
+    return `it needs a user with a name: skein service update --user NAME ${name}`;
+  }
   if (text.includes("limits cannot be enforced")) {
     return "limits need cgroups, from root or from skein install: run it again without them";
   }
