@@ -110,3 +110,9 @@ export function slotKey(service: ServiceId, slot: number): string {
 
 /** The error suffix of a task that the kernel killed. `docker inspect` shows `OOMKilled`. */
 export const OUT_OF_MEMORY = "killed for lack of memory";
+
+/**
+ * The suffix of a warning that waiting may cure. Managers give up sooner on any other warning.
+ * Workers of earlier versions send this text, so it must not change.
+ */
+export const NOT_YET = " yet";

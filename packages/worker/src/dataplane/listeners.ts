@@ -3,6 +3,7 @@
  * that does not listen at its own address. Pure; `shell/proc-sockets.ts` reads the files.
  */
 import { formatIpv6 } from "@skein/common/ipv6";
+import { NOT_YET } from "@skein/common/model/task";
 import { NAMED_SOCKETS_MAX } from "../limits.ts";
 
 export interface ListenSocket {
@@ -100,7 +101,7 @@ export function elsewhereText(
 }
 
 export function nowhereText(name: string, address: string, port: number): string {
-  return `${name} does not listen on ${endpointText(address, port)} yet`;
+  return `${name} does not listen on ${endpointText(address, port)}${NOT_YET}`;
 }
 
 /** The warning for when another process accepts connections at the task's address. */
