@@ -282,8 +282,6 @@ export const DISK_TRANSFER_PAUSE_MS = 60_000;
 export const WAL_SPARE_RETRY_BATCHES = 64;
 /** Snapshot bytes in one write, under one checksum: a millisecond of work at most. */
 export const SNAPSHOT_FILE_CHUNK_BYTES = 1024 * 1024;
-/** Snapshots kept on disk: the newest, and a fallback with the log that follows it. */
-export const SNAPSHOTS_KEPT_MAX = 2;
 /** Snapshots waiting to be saved. A local and a received one may overlap; many mean a bug. */
 export const SNAPSHOT_SAVES_MAX = 4;
 /**

@@ -35,8 +35,8 @@ export interface GossipLink {
   readonly peer: NodeId;
   readonly dialled: boolean;
   readonly open: boolean;
-  /** When the link was opened or last used. */
-  usedAt: Instant;
+  /** When the link was dialled or opened. */
+  readonly since: Instant;
 }
 
 interface Redial {
@@ -140,7 +140,7 @@ export class Links {
     if (this.dialling >= GOSSIP_DIALS_MAX) return undefined;
     const number = this.nextNumber;
     this.nextNumber += 2;
-    this.put({ number, peer, dialled: true, open: false, usedAt: now });
+    this.put({ number, peer, dialled: true, open: false, since: now });
     return number;
   }
 
@@ -148,7 +148,7 @@ export class Links {
   opened(now: Instant, number: number, peer: NodeId, dialled: boolean): readonly number[] {
     const known = this.links.get(number);
     if (known === undefined && dialled) return [number];
-    this.put({ number, peer, dialled, open: true, usedAt: now });
+    this.put({ number, peer, dialled, open: true, since: now });
     this.redials.delete(peer);
     if (compareIds(this.self, peer) > 0) return [];
     const open = [...(this.byPeer.get(peer) ?? [])].filter((one) => this.isOpen(one));
@@ -176,18 +176,11 @@ export class Links {
     if (link !== undefined) this.remove(link);
   }
 
-  touch(now: Instant, number: number): void {
-    const link = this.links.get(number);
-    if (link !== undefined) link.usedAt = now;
-  }
-
   /** Returns the idle links that this member should close (L4). */
   idle(now: Instant): readonly number[] {
     return this.list()
-      .filter(({ peer, dialled, open, usedAt }) => {
-        return (
-          dialled && open && !this.wantedPeers.has(peer) && now - usedAt >= GOSSIP_LINK_IDLE_MS
-        );
+      .filter(({ peer, dialled, open, since }) => {
+        return dialled && open && !this.wantedPeers.has(peer) && now - since >= GOSSIP_LINK_IDLE_MS;
       })
       .map(({ number }) => number);
   }
