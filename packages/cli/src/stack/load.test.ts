@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import type { TreeMap } from "@skein/common/compose/tree";
 import { mapAt } from "@skein/common/compose/tree";
 import { expect } from "chai";
+import { COMPOSE_FILE_BYTES_MAX, CONFIG_BYTES_MAX } from "../limits.ts";
 import type { LoadedStack, LoadOptions } from "./load.ts";
 import { loadStack, loadTree } from "./load.ts";
 
@@ -138,6 +139,26 @@ secrets: {s: {content: x}}
       "/a.yml:4: services.web.privileged: cannot be honoured: a task of a service has no such setting, as in Swarm",
       "/b.yml:3: services.web.mem_limit: must be a size such as 50M or 1g, not much",
     ]);
+  });
+
+  // /dev/zero reports no size and never ends, so only a limit on reading can refuse it.
+  for (const [what, text, bytesMax] of [
+    ["an included file", "include: [/dev/zero]", COMPOSE_FILE_BYTES_MAX],
+    ["an env_file", "services: {web: {image: host, env_file: /dev/zero}}", COMPOSE_FILE_BYTES_MAX],
+    ["a config's file", "services: {}\nconfigs: {big: {file: /dev/zero}}", CONFIG_BYTES_MAX],
+    ["a secret's file", "services: {}\nsecrets: {big: {file: /dev/zero}}", CONFIG_BYTES_MAX],
+  ] as const) {
+    it(`stops reading ${what} at its limit`, () => {
+      write({ "a.yml": text });
+      expect(refusals(["a.yml"])).to.include(`/dev/zero is larger than ${bytesMax} bytes`);
+    });
+  }
+
+  it("reads a file of exactly the limit, and refuses one byte more", () => {
+    const text = "services: {web: {image: host}}\n#".padEnd(COMPOSE_FILE_BYTES_MAX, "x");
+    write({ "a.yml": text, "b.yml": `${text}x` });
+    expect(web(["a.yml"])).to.include({ image: "host" });
+    expect(refusals(["b.yml"])).to.equal(`/b.yml is larger than ${COMPOSE_FILE_BYTES_MAX} bytes`);
   });
 
   it("keeps a directory that the file names", () => {

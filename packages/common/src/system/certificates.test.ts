@@ -9,6 +9,7 @@ import type { Authority } from "./certificates.ts";
 import { createAuthority, issueNodeCertificate } from "./certificates.ts";
 import type { NodeIdentity } from "./identity.ts";
 import { parseIdentity, readIdentity, subjectIdentity, writeIdentity } from "./identity.ts";
+import { nodeTls } from "./node-tls.ts";
 
 const NOW = wallTime(Date.UTC(2026, 10, 1));
 const CLUSTER = clusterId("cluster0000000000000000001");
@@ -40,6 +41,12 @@ describe("certificates", function () {
     directory = mkdtempSync(join(tmpdir(), "skein-identity-"));
   });
   afterEach(() => rmSync(directory, { recursive: true }));
+
+  it("are parsed once for an identity, however often the node describes itself", async () => {
+    expect(nodeTls(identity)).to.equal(nodeTls(identity));
+    const other = await createAuthority({ clusterId: CLUSTER, now: NOW });
+    expect(nodeTls(await issue(other, "node1")).issuer).not.to.equal(nodeTls(identity).issuer);
+  });
 
   it("issues what Swarm issues: names, usages, 90 days, a P-256 key", () => {
     const certificate = new X509Certificate(identity.certificatePem);

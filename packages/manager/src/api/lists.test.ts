@@ -2,6 +2,7 @@ import { parseFilters } from "@skein/common/api/filters";
 import { serviceId } from "@skein/common/ids";
 import { expect } from "chai";
 import { SmallCluster } from "../leader/orchestrator/small-cluster.test.ts";
+import { describeNode, joinNode } from "../store/testing.ts";
 import { listConfigs } from "./list-configs.ts";
 import { listNetworks } from "./list-networks.ts";
 import { listNodes } from "./list-nodes.ts";
@@ -200,6 +201,17 @@ describe("problems", () => {
       "service web: web.2 listens on 0.0.0.0:8000, not on 10.65.0.5:3000",
     ]);
     for (const { remedy } of problems) expect(remedy).not.to.equal("");
+  });
+
+  it("removes a node by its id when another has its name", () => {
+    const made = new SmallCluster();
+    const remedy = () =>
+      findProblems({ view: made.view, raft: healthy, isLocal: false })[0]?.remedy;
+    made.apply({ ...joinNode("old"), name: "host5", description: describeNode("host5") });
+    made.down("old");
+    expect(remedy()).to.match(/skein node rm --force host5$/);
+    made.apply({ ...joinNode("new"), name: "host5", description: describeNode("host5") });
+    expect(remedy()).to.equal("if that takes its place: skein node rm --force old");
   });
 
   it("names a manager that has no vote", () => {
