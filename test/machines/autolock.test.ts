@@ -1,6 +1,9 @@
 /** With autolock, a manager's disk holds no readable key, and a restart needs the unlock key. */
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@skein/common/assert";
+import { bundleDirectory } from "@skein/common/system/bundle/place";
+import { readNodeFile } from "@skein/common/system/node-file";
 import { expect } from "chai";
 import { DockerCli, versionOf } from "../support/docker-cli.ts";
 import { Machine } from "../support/machine.ts";
@@ -75,6 +78,24 @@ describe("autolock", function () {
     await machine.stop();
     await machine.start();
     await serves(machine);
+  });
+
+  it("leaves while it is locked, and removes its layers from the machine's cache", async function () {
+    // An ordinary user's layers lie in the state directory.
+    if (process.getuid?.() !== 0) this.skip();
+    await DockerCli.at(machine.socket).ok("swarm", "update", "--autolock=true");
+    await until(DEADLINE_MS, "no key on the disk", () => privateKeys(machine).length === 0);
+    await machine.stop();
+    // A power cut leaves a locked node with its cache.
+    const cache = bundleDirectory(
+      machine.directory,
+      must(readNodeFile(machine.directory), "node.json").nodeId,
+    );
+    mkdirSync(join(cache, "layers"), { recursive: true });
+    await machine.start();
+    const left = await machine.ask("POST /swarm/leave", { query: { force: "1" } });
+    expect(left.status, String(left.message)).to.equal(200);
+    expect(existsSync(cache)).to.equal(false);
   });
 });
 

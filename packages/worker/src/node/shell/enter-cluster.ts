@@ -7,7 +7,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync } from "node:fs";
 import os from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { SwarmSettings } from "@skein/common/api/swarm-spec";
 import { clusterId, nodeId, raftId } from "@skein/common/ids";
 import { planeRefusal } from "@skein/common/model/cluster";
@@ -16,11 +16,12 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Result } from "@skein/common/result";
 import { fail, ok } from "@skein/common/result";
 import { writeAuthoritySeed } from "@skein/common/system/authority-seed";
-import { removeLocked } from "@skein/common/system/bundle/place";
+import { bundleDirectory, removeLocked } from "@skein/common/system/bundle/place";
 import { join as askToJoin } from "@skein/common/system/ca-client";
 import type { IdentityPems } from "@skein/common/system/identity";
 import { writeIdentity } from "@skein/common/system/identity";
 import { forgetUnlockKey } from "@skein/common/system/key-lock";
+import { readNodeFile } from "@skein/common/system/node-file";
 import { replaceFile } from "@skein/common/system/replace-file";
 import { newStoreKey, storeKeyFromJson } from "@skein/common/system/store-key";
 import { writeStoreKey } from "@skein/common/system/store-key-file";
@@ -261,12 +262,25 @@ const FORGOTTEN = [
 /** Deletes all state of the cluster that this machine leaves, including the output of tasks. */
 export function forgetCluster(home: Home): void {
   forgetUnlockKey(join(home.stateDir, "identity"));
+  forgetCache(home);
   rmSync(join(home.stateDir, "node.json"), { force: true });
   for (const name of FORGOTTEN) {
     // Containers leave files that even their owner may not open.
     removeLocked(join(home.stateDir, name));
     rmSync(join(home.stateDir, name), { recursive: true, force: true });
   }
+}
+
+/**
+ * Root's cache is named by the node's id, so nothing finds it once `node.json` is gone. A locked
+ * node has not cleared it, and a running one fails to while an image is unpacking. A cache in the
+ * state directory stays: containers outside the cluster use it too.
+ */
+function forgetCache({ stateDir }: Home): void {
+  const config = readNodeFile(stateDir);
+  if (config === undefined) return;
+  const cache = bundleDirectory(stateDir, config.nodeId);
+  if (dirname(cache) !== stateDir) removeLocked(cache);
 }
 
 export function storeOwnConfig(stateDir: string, config: NodeConfig): void {
