@@ -17,6 +17,7 @@ import type { Decoded } from "@skein/common/schema";
 import { count, stringMap } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { withAllIds } from "@skein/common/system/id-map";
+import { ownUsers } from "@skein/common/system/own-users";
 import * as v from "valibot";
 import { PROGRAM_ANSWER_MS } from "../../limits.ts";
 import type { FileOwner } from "./secrets.ts";
@@ -71,7 +72,6 @@ export class Volumes {
     if (refused !== undefined) return fail(refused);
     const there = await this.find(name);
     if (there !== undefined) {
-      // A volume that `docker volume create` made belongs to the first task that uses it.
       if (owner !== undefined && (await isUnclaimed(there.path))) await give(there.path, owner);
       return ok(there);
     }
@@ -127,8 +127,15 @@ export class Volumes {
   }
 }
 
+/**
+ * True for an empty volume of root, as `docker volume create` makes it, or of a service's own user.
+ * That user keeps access through the volume's group. A named user would not, so it keeps its volume.
+ */
 async function isUnclaimed(path: string): Promise<boolean> {
-  return (await fs.stat(path)).uid === 0 && (await fs.readdir(path)).length === 0;
+  const { uid } = await fs.stat(path);
+  const { first = 0, count: users = 0 } = ownUsers() ?? {};
+  const isOwnUser = first <= uid && uid < first + users;
+  return (uid === 0 || isOwnUser) && (await fs.readdir(path)).length === 0;
 }
 
 /** Sets the owner, if we are root. New files in a shared volume inherit its group. */
