@@ -12,6 +12,7 @@ import { benchGrowth } from "./bench/growth.ts";
 import { benchIdle } from "./bench/idle.ts";
 import { benchImages } from "./bench/images.ts";
 import { benchJoin } from "./bench/join.ts";
+import { benchLarge } from "./bench/large.ts";
 import { benchLeader } from "./bench/leader.ts";
 import { benchLife } from "./bench/life.ts";
 import { benchLogs } from "./bench/logs.ts";
@@ -36,6 +37,7 @@ const BENCHES: Readonly<Record<string, (rounds: number) => Promise<void>>> = {
   idle: () => benchIdle(),
   images: (rounds) => benchImages(Math.min(rounds, 10)),
   join: (rounds) => benchJoin(Math.min(rounds, 10)),
+  large: (nodes) => benchLarge(nodes),
   leader: (thousands) => benchLeader({ nodes: 5000, tasks: thousands * 1000 }),
   "leader-1000": (thousands) => benchLeader({ nodes: 1000, tasks: thousands * 1000 }),
   life: (thousands) => benchLife(thousands * 1000),
@@ -71,11 +73,12 @@ const BENCHES: Readonly<Record<string, (rounds: number) => Promise<void>>> = {
     (await import("./bench/ingress-kernel.ts")).benchIngressKernel(Math.min(rounds, 5)),
 };
 
-/** Defaults for ROUNDS other than 20. It counts minutes for the soaks, and kills for the others. */
+/** Defaults for ROUNDS other than 20. It counts minutes for the soaks, nodes for `large`, else kills. */
 const DEFAULT_ROUNDS: Readonly<Record<string, string>> = {
   churn: "60",
   failover: "30",
   "ingress-soak": "60",
+  large: "50",
   "leader-kill": "30",
   raft: "30",
 };

@@ -12,8 +12,10 @@ import { pssMegabytes } from "./idle.ts";
 import { report } from "./report.ts";
 
 const REST_MS = 5000;
+/** New processes compile and collect garbage for a while, which is no cost of being idle. */
+const SETTLE_MS = 30_000;
 const QUIET_MS = 20_000;
-const SLEEP = { ContainerSpec: { Image: "host", Args: ["sleep", "100000"] } };
+export const SLEEP = { ContainerSpec: { Image: "host", Args: ["sleep", "100000"] } };
 
 interface Cost {
   readonly processorMs: number;
@@ -33,8 +35,12 @@ const CASES: Readonly<Record<string, { readonly count: number; readonly measure:
 };
 
 export async function benchGrowth(): Promise<void> {
+  const only = process.env["SKEIN_GROWTH"];
+  if (only !== undefined && !(only in CASES)) {
+    throw new Error(`Cannot measure ${only}: choose one of ${Object.keys(CASES).join(", ")}`);
+  }
   for (const [name, { count, measure }] of Object.entries(CASES)) {
-    if (name !== (process.env["SKEIN_GROWTH"] ?? name)) continue;
+    if (name !== (only ?? name)) continue;
     for (const size of [count, 10 * count]) {
       const cluster = new LocalCluster("bench");
       const cost = await measure(cluster, size).finally(() => cluster.down());
@@ -66,14 +72,24 @@ function costOf(work: Work, setUp?: Work): Measure {
   };
 }
 
-/** Measures `count` idle workers together with their manager. */
+/** Measures `count` idle workers. The cost of their manager alone is taken off. */
 async function costOfNodes(cluster: LocalCluster, count: number): Promise<Cost> {
-  await cluster.up(1, count);
-  await pause(REST_MS);
+  const lone = new LocalCluster("bench");
+  const manager = await costAtRest(lone, 0).finally(() => lone.down());
+  const all = await costAtRest(cluster, count);
+  return {
+    processorMs: all.processorMs - manager.processorMs,
+    megabytes: all.megabytes - manager.megabytes,
+  };
+}
+
+async function costAtRest(cluster: LocalCluster, workers: number): Promise<Cost> {
+  await cluster.up(1, workers);
+  await pause(SETTLE_MS);
   return during(cluster, () => pause(QUIET_MS));
 }
 
-async function during(cluster: LocalCluster, work: () => Promise<unknown>) {
+export async function during(cluster: LocalCluster, work: () => Promise<unknown>) {
   const pids = cluster.nodes().flatMap((node) => Object.values(node.pids));
   // A tick of user or system time is 10 ms.
   const usedMs = (): number =>
@@ -120,7 +136,7 @@ async function createConfigs(cluster: LocalCluster, count: number): Promise<void
   for (let at = 0; at < count; at += 1) await create(cluster, "configs", { Name: `c${at}`, Data });
 }
 
-async function create(cluster: LocalCluster, kind: string, body: object): Promise<void> {
+export async function create(cluster: LocalCluster, kind: string, body: object): Promise<void> {
   const answer = await cluster.ask(`POST /${kind}/create`, { body });
   if (answer.status !== 201) throw new Error(`${kind}: ${JSON.stringify(answer.body)}`);
 }

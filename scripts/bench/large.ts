@@ -1,0 +1,73 @@
+/**
+ * A cluster of real processes at the size that Skein promises: 50 nodes with 1,000 services and
+ * 5,000 tasks. It is filled in ten steps, and then loses its leader. No task may be replaced.
+ */
+import { numberAt } from "@skein/cli/api/read";
+import { killProcess } from "@skein/common/system/kill";
+import { LocalCluster } from "../../test/support/local-cluster.ts";
+import { pause, until } from "../../test/support/wait.ts";
+import { create, during, SLEEP } from "./growth.ts";
+import { report } from "./report.ts";
+
+const MANAGERS = 3;
+const STEPS = 10;
+const SERVICES_A_NODE = 20;
+const REPLICAS = 5;
+const STEP_LIMIT_MS = 300_000;
+const POLL_MS = 2000;
+/** Several times what it takes to mark a silent node down. */
+const WATCH_MS = 20_000;
+
+export async function benchLarge(nodes: number): Promise<void> {
+  const cluster = new LocalCluster("bench");
+  try {
+    const since = performance.now();
+    await cluster.up(MANAGERS, nodes - MANAGERS);
+    tell(`${nodes} nodes ready`, "ms", performance.now() - since);
+    const services = nodes * SERVICES_A_NODE;
+    await fill(cluster, services);
+    const rest = await during(cluster, () => pause(WATCH_MS));
+    tell("at rest: processor time", "% of a core", (100 * rest.processorMs) / rest.wallMs);
+    tell("at rest: memory of the nodes (PSS)", "MB", rest.megabytes);
+    const before = new Set(cluster.taskPids());
+    killProcess((await cluster.leader()).pids.manager, "SIGKILL");
+    await pause(WATCH_MS);
+    await allRun(cluster, services);
+    const kept = cluster.taskPids().filter((pid) => before.has(pid));
+    tell("processes of tasks that ended after the leader's death", "", before.size - kept.length);
+  } finally {
+    await cluster.down();
+  }
+}
+
+async function fill(cluster: LocalCluster, services: number): Promise<void> {
+  const Mode = { Replicated: { Replicas: REPLICAS } };
+  const step = services / STEPS;
+  for (let made = 0; made < services; made += step) {
+    const cost = await during(cluster, async () => {
+      for (let at = made; at < made + step; at += 1) {
+        await create(cluster, "services", { Name: `s${at}`, TaskTemplate: SLEEP, Mode });
+      }
+      await allRun(cluster, made + step);
+    });
+    const name = `services ${made + 1} to ${made + step} run`;
+    tell(name, "ms", cost.wallMs);
+    tell(`${name}: processor time of the nodes`, "ms", cost.processorMs);
+  }
+  const tasks = await cluster.get("/tasks?brief=1");
+  tell("tasks replaced while the cluster was filled", "", tasks.length - services * REPLICAS);
+}
+
+async function allRun(cluster: LocalCluster, services: number): Promise<void> {
+  await until(STEP_LIMIT_MS, `${services} services run`, async () => {
+    await pause(POLL_MS);
+    const all = await cluster.get("/services?status=true");
+    const whole = all.filter((one) => numberAt(one, "ServiceStatus", "RunningTasks") === REPLICAS);
+    if (whole.length < services) throw new Error(`${whole.length} do`);
+    return true;
+  });
+}
+
+function tell(name: string, unit: string, ours: number): void {
+  report({ bench: "large", case: name, unit, better: "lower", ours: Math.round(ours), peer: null });
+}
