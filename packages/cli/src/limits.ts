@@ -13,6 +13,8 @@ export const LOCAL_NODES_MAX = 250;
 export const MANAGER_DISK_BYTES_MIN = 20 * 1024 * 1024;
 /** `up` gives up if the cluster is not ready in this time, and says what is missing. */
 export const UP_READY_MS = 60_000;
+/** A larger cluster gets this long for each node, since all of them start on the same cores. */
+export const UP_NODE_READY_MS = 10_000;
 /** The pause between two polls while a command waits for local nodes. */
 export const READY_LOOK_MS = 25;
 /** A node counts as removed if the managers of a resumed cluster do not list it for this long. */

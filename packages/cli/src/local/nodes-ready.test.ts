@@ -1,6 +1,6 @@
 import type { ApiNode } from "@skein/common/api/objects";
 import { expect } from "chai";
-import { judgeNodes, standingNodes } from "./nodes-ready.ts";
+import { judgeNodes, readyWithinMs, standingNodes } from "./nodes-ready.ts";
 
 const NODES = [
   { id: "a", name: "manager-1" },
@@ -36,5 +36,11 @@ describe("a local cluster that comes up", () => {
 
   it("goes on without nodes that were removed from it", () => {
     expect(judgeNodes([row("a", "ready")], NODES, true)).to.deep.equal({ removed: ["worker-1"] });
+  });
+});
+
+describe("the time that a cluster gets to start", () => {
+  it("is a minute up to the default size, and grows with the nodes beyond it", () => {
+    expect([1, 6, 50].map(readyWithinMs)).to.deep.equal([60_000, 60_000, 500_000]);
   });
 });

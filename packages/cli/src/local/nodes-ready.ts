@@ -2,7 +2,7 @@
 import type { ApiNode } from "@skein/common/api/objects";
 import { ApiClient, plainReason } from "../api/client.ts";
 import { tryAsk } from "../api/typed-call.ts";
-import { READY_LOOK_MS, UNLISTED_MS, UP_READY_MS } from "../limits.ts";
+import { READY_LOOK_MS, UNLISTED_MS, UP_NODE_READY_MS, UP_READY_MS } from "../limits.ts";
 import type { LocalNode } from "./cluster-file.ts";
 import { socketPath } from "./cluster-file.ts";
 import type { Launcher } from "./launcher.ts";
@@ -45,6 +45,11 @@ export function standingNodes<Node extends Pick<LocalNode, "id" | "role">>(
   });
 }
 
+/** How long `up` waits for the processes of a cluster, and then for the API to list them. */
+export function readyWithinMs(nodes: number): number {
+  return Math.max(UP_READY_MS, nodes * UP_NODE_READY_MS);
+}
+
 export interface Readiness {
   /** True if the cluster existed before, so that each of its nodes has already joined once. */
   readonly isResumed: boolean;
@@ -58,7 +63,7 @@ export async function nodesReady(
 ): Promise<string | undefined> {
   const { api, nodes } = launcher.file;
   const client = new ApiClient([socketPath(api)]);
-  const deadline = Date.now() + UP_READY_MS;
+  const deadline = Date.now() + readyWithinMs(nodes.length);
   let missing = "no answer from the API";
   let answeredAt: number | undefined;
   while (Date.now() < deadline) {
@@ -77,5 +82,5 @@ export async function nodesReady(
     }
     await new Promise((resolve) => setTimeout(resolve, READY_LOOK_MS));
   }
-  return `not ready after ${UP_READY_MS / 1000} s: ${missing}`;
+  return `not ready after ${readyWithinMs(nodes.length) / 1000} s: ${missing}`;
 }

@@ -21,7 +21,7 @@ import { Launcher } from "./launcher.ts";
 import { machineFacts, missingText, ONE_ADDRESS_REMARK, spaceText } from "./machine.ts";
 import { notBuilt } from "./node-process.ts";
 import type { Readiness } from "./nodes-ready.ts";
-import { nodesReady } from "./nodes-ready.ts";
+import { nodesReady, readyWithinMs } from "./nodes-ready.ts";
 import { claimSocketDirectory, launcherSocket, makePrivateDirectory } from "./paths.ts";
 import { chooseLocalPlane } from "./planes.ts";
 import { killTasks, livingNodes } from "./processes.ts";
@@ -146,7 +146,8 @@ async function startLocked(options: UpOptions, lock: DirectoryLock): Promise<Res
 
 async function startNodes(launcher: Launcher, how: Readiness): Promise<string | undefined> {
   launcher.startAll();
-  const failed = await launcher.ready(launcher.file.nodes, UP_READY_MS);
+  const { nodes } = launcher.file;
+  const failed = await launcher.ready(nodes, readyWithinMs(nodes.length));
   return failed ?? (await nodesReady(launcher, how));
 }
 
