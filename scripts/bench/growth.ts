@@ -1,7 +1,7 @@
 /**
  * What one object costs when there are ten times as many: processor time and memory of all nodes'
  * processes together, with the cost of the idle cluster taken off.
- * SKEIN_GROWTH=stacks runs one case.
+ * SKEIN_GROWTH=stacks runs one case, and SKEIN_GROWTH="stacks: 200" one size of it.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -35,25 +35,21 @@ const CASES: Readonly<Record<string, { readonly count: number; readonly measure:
 };
 
 export async function benchGrowth(): Promise<void> {
+  const parts = Object.entries(CASES).flatMap(([name, { count, measure }]) =>
+    [count, 10 * count].map((size) => ({ name, title: `${name}: ${size}`, size, measure })),
+  );
   const only = process.env["SKEIN_GROWTH"];
-  if (only !== undefined && !(only in CASES)) {
+  const chosen = parts.filter(({ name, title }) => [undefined, name, title].includes(only));
+  if (chosen.length === 0) {
     throw new Error(`Cannot measure ${only}: choose one of ${Object.keys(CASES).join(", ")}`);
   }
-  for (const [name, { count, measure }] of Object.entries(CASES)) {
-    if (name !== (only ?? name)) continue;
-    for (const size of [count, 10 * count]) {
-      const cluster = new LocalCluster("bench");
-      const cost = await measure(cluster, size).finally(() => cluster.down());
-      const figure = {
-        bench: "growth",
-        case: `${name}: ${size}`,
-        better: "lower",
-        peer: null,
-      } as const;
-      const each = (total: number): number => Number((total / size).toFixed(2));
-      report({ ...figure, unit: "ms of processor time each", ours: each(cost.processorMs) });
-      report({ ...figure, unit: "MB each", ours: each(cost.megabytes) });
-    }
+  for (const { title, size, measure } of chosen) {
+    const cluster = new LocalCluster("bench");
+    const cost = await measure(cluster, size).finally(() => cluster.down());
+    const figure = { bench: "growth", case: title, better: "lower", peer: null } as const;
+    const each = (total: number): number => Number((total / size).toFixed(2));
+    report({ ...figure, unit: "ms of processor time each", ours: each(cost.processorMs) });
+    report({ ...figure, unit: "MB each", ours: each(cost.megabytes) });
   }
 }
 

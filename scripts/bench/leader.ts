@@ -4,8 +4,10 @@
  * processor time, including the simulated workers', and the longest time that controllers held the
  * event loop.
  */
+import type { ServiceId } from "@skein/common/ids";
 import { serviceId } from "@skein/common/ids";
 import type { ServiceSpec } from "@skein/common/model/service";
+import type { Task } from "@skein/common/model/task";
 import { LeaderCluster } from "./leader-cluster.ts";
 import { report } from "./report.ts";
 
@@ -38,7 +40,7 @@ export function benchLeader({ nodes, tasks }: Size): Promise<void> {
   for (const id of ids) {
     cluster.write({ kind: "create-service", serviceId: id, spec: specOf(id, "V=1") });
   }
-  measure("all tasks created", tasks, () => allRun(cluster, tasks));
+  measure("all tasks created", tasks, allRun(cluster, ids));
   clock.runFor(5000);
   cluster.meter.read();
   const until = clock.now() + 5000;
@@ -46,7 +48,8 @@ export function benchLeader({ nodes, tasks }: Size): Promise<void> {
   for (let number = 0; number < nodes; number += 10) cluster.lose(number);
   const isNoticed = (): boolean =>
     view.nodes.list().filter(({ status }) => status.state === "down").length === nodes / 10;
-  measure("a tenth of the nodes lost", tasks / 10, () => isNoticed() && allRun(cluster, tasks));
+  const runAgain = allRun(cluster, ids);
+  measure("a tenth of the nodes lost", tasks / 10, () => isNoticed() && runAgain());
   for (const id of ids) {
     const version = view.services.get(id)?.version ?? 0;
     const spec = specOf(id, "V=2");
@@ -70,13 +73,24 @@ function tell(
   figure("heap", "MB", Math.round(process.memoryUsage().heapUsed / 1024 ** 2));
 }
 
-function allRun({ view }: LeaderCluster, tasks: number): boolean {
-  let running = 0;
-  for (const { desired, status, nodeId } of view.tasks.list()) {
-    if (desired !== "running" || status.state !== "running" || nodeId === undefined) continue;
-    if (view.nodes.get(nodeId)?.status.state === "ready") running += 1;
-  }
-  return running === tasks;
+/**
+ * Returns a check that every task of the services runs. It looks no further than the first service
+ * that is not whole, and at no whole one again: reading all tasks would cost more than the leader.
+ */
+function allRun({ view }: LeaderCluster, services: readonly ServiceId[]): () => boolean {
+  const runs = ({ desired, status, nodeId }: Task): boolean =>
+    desired === "running" &&
+    status.state === "running" &&
+    nodeId !== undefined &&
+    view.nodes.get(nodeId)?.status.state === "ready";
+  let waiting = services;
+  return () => {
+    const first = waiting.findIndex(
+      (id) => view.tasksOfService(id).filter(runs).length !== TASKS_OF_SERVICE,
+    );
+    waiting = first === -1 ? [] : waiting.slice(first);
+    return waiting.length === 0;
+  };
 }
 
 function allUpdated({ view }: LeaderCluster): boolean {
