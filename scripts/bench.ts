@@ -73,7 +73,7 @@ const BENCHES: Readonly<Record<string, (rounds: number) => Promise<void>>> = {
     (await import("./bench/ingress-kernel.ts")).benchIngressKernel(Math.min(rounds, 5)),
 };
 
-/** Defaults for ROUNDS other than 20. It counts minutes for the soaks, nodes for `large`, else kills. */
+/** Defaults for ROUNDS other than 20: minutes for the soaks, nodes for `large`, else kills. */
 const DEFAULT_ROUNDS: Readonly<Record<string, string>> = {
   churn: "60",
   failover: "30",

@@ -38,16 +38,19 @@ type Echo = (host: string, body: Buffer) => Promise<Buffer>;
 
 /** One kind of client, and what it has seen so far. */
 class Client {
+  readonly name: string;
+  readonly perRound: number;
+  readonly echo: Echo;
   sent = 0;
   failed = 0;
   late = 0;
   slowestMs = 0;
 
-  constructor(
-    readonly name: string,
-    readonly perRound: number,
-    readonly echo: Echo,
-  ) {}
+  constructor(name: string, perRound: number, echo: Echo) {
+    this.name = name;
+    this.perRound = perRound;
+    this.echo = echo;
+  }
 
   async send(hosts: readonly string[]): Promise<void> {
     const at = this.sent;

@@ -80,7 +80,7 @@ describe("autolock", function () {
     await serves(machine);
   });
 
-  it("leaves while it is locked, and removes its layers from the machine's cache", async function () {
+  it("leaves while it is locked, and takes its layers out of the cache", async function () {
     // An ordinary user's layers lie in the state directory.
     if (process.getuid?.() !== 0) this.skip();
     await DockerCli.at(machine.socket).ok("swarm", "update", "--autolock=true");

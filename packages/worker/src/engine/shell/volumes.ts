@@ -129,7 +129,7 @@ export class Volumes {
 
 /**
  * True for an empty volume of root, as `docker volume create` makes it, or of a service's own user.
- * That user keeps access through the volume's group. A named user would not, so it keeps its volume.
+ * That user keeps access through the volume's group. A named user would not, so it stays owner.
  */
 async function isUnclaimed(path: string): Promise<boolean> {
   const { uid } = await fs.stat(path);
