@@ -35,6 +35,7 @@ export async function benchLarge(nodes: number): Promise<void> {
     await allRun(cluster, services);
     const kept = cluster.taskPids().filter((pid) => before.has(pid));
     tell("processes of tasks that ended after the leader's death", "", before.size - kept.length);
+    if (kept.length < before.size) process.exitCode = 1;
   } finally {
     await cluster.down();
   }
