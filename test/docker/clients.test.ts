@@ -93,6 +93,7 @@ describe("clients", function () {
       for (const field of [
         ...["ID", "Spec.Name", "Spec.Mode.Replicated", "Endpoint.Ports[0].PublishMode"],
         ...["Endpoint.Ports[0].PublishedPort", "Spec.TaskTemplate.ContainerSpec.Image"],
+        "Endpoint.VirtualIPs[0].Addr",
       ]) {
         expect(service, field).to.have.nested.property(field);
       }
@@ -107,6 +108,8 @@ describe("clients", function () {
       for (const field of ["Id", "Name", "Scope", "Internal", "Ingress", "Labels"]) {
         expect(network, field).to.have.property(field);
       }
+      const { Id } = network as { Id: string };
+      expect(service).to.have.nested.property("Endpoint.VirtualIPs[0].NetworkID", Id);
     });
   });
 });

@@ -353,6 +353,10 @@ export const RESTORE_INDEX_AHEAD = 1_000_000;
 /** Largest backup read into memory: the largest snapshot that a manager accepts, plus a header. */
 export const BACKUP_BYTES_MAX = 513 * 1024 * 1024;
 
+// Networks
+/** Auxiliary addresses of one network. Every allocation of an address reads all of them. */
+export const RESERVED_ADDRESSES_MAX = 256;
+
 // Processes
 /**
  * A search of /proc reads a process environment of this size or more only once, and caches what it

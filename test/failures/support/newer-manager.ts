@@ -1,5 +1,5 @@
 /**
- * Builds a manager of a pretend next version of Skein. It adds one command of version 4, which
+ * Builds a manager of a pretend next version of Skein. It adds one command of version 5, which
  * labels the configs that it creates. The rest of the code is unchanged.
  */
 import { readFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { build } from "esbuild";
 import { REPOSITORY } from "../../support/local-cluster.ts";
 
 /** The label on a config that the new command created. */
-export const NEWER_LABEL = "made-by-version-4";
+export const NEWER_LABEL = "made-by-version-5";
 
 interface Edit {
   readonly from: string;
@@ -20,10 +20,10 @@ const SOURCES = join(REPOSITORY, "packages/manager/src");
 
 const EDITS: Readonly<Record<string, readonly Edit[]>> = {
   "store/command-version.ts": [
-    { from: "export const COMMAND_VERSION = 3;", to: "export const COMMAND_VERSION = 4;" },
+    { from: "export const COMMAND_VERSION = 4;", to: "export const COMMAND_VERSION = 5;" },
     {
       from: 'const LATER_KINDS: Partial<Record<Command["kind"], number>> = {',
-      to: 'const LATER_KINDS = { "make-config": 4,',
+      to: 'const LATER_KINDS = { "make-config": 5,',
     },
   ],
   "store/command.ts": [
@@ -50,7 +50,7 @@ const EDITS: Readonly<Record<string, readonly Edit[]>> = {
     {
       from: "  const operation = `creation of config ${command.value.spec.name}`;",
       to: `  const operation = "creation of a config";
-        if (port.view.cluster.clusterVersion >= 4) command.value.kind = "make-config";`,
+        if (port.view.cluster.clusterVersion >= 5) command.value.kind = "make-config";`,
     },
   ],
 };

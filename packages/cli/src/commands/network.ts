@@ -15,6 +15,8 @@ type CreateFlags = GlobalOptions & {
   readonly driver: string;
   readonly subnet?: readonly string[];
   readonly gateway?: string;
+  readonly ipRange?: string;
+  readonly auxAddress?: readonly string[];
   readonly opt?: readonly string[];
   readonly label?: readonly string[];
   readonly attachable?: boolean;
@@ -61,6 +63,8 @@ function addCreate(network: Command): void {
     .addOption(new Option("-d, --driver <name>", "driver").default("overlay"))
     .option("--subnet <cidr>", "subnet, of each family one; left out, the cluster chooses", collect)
     .option("--gateway <address>", "gateway of the subnet")
+    .option("--ip-range <cidr>", "give out addresses only from this part of the subnet")
+    .option("--aux-address <name=address>", "never give out this address", collect)
     .option("-o, --opt <key=value>", "driver option, as in encrypted", collect)
     .option("-l, --label <key=value>", "label", collect)
     .option("--attachable", "let single containers attach")
@@ -79,10 +83,18 @@ async function create(name: string, flags: CreateFlags): Promise<void> {
   if (gateway !== undefined && !subnets.some(isIts)) {
     throw new CommandError(`Cannot ${what}: a gateway needs a subnet: give --subnet`);
   }
+  const { ipRange: IPRange, auxAddress: reserved } = flags;
+  if ((IPRange ?? reserved) !== undefined && subnets.every((subnet) => subnet.includes(":"))) {
+    const reason = "--ip-range and --aux-address need an IPv4 subnet: give --subnet";
+    throw new CommandError(`Cannot ${what}: ${reason}`);
+  }
+  const AuxiliaryAddresses = reserved && Object.fromEntries(reserved.map(keyAndValue));
   const api = await client(flags, what);
-  const pools = subnets.map((Subnet) =>
-    isIts(Subnet) ? { Subnet, Gateway: gateway } : { Subnet },
-  );
+  const pools = subnets.map((Subnet) => ({
+    Subnet,
+    ...(isIts(Subnet) ? { Gateway: gateway } : {}),
+    ...(Subnet.includes(":") ? {} : { IPRange, AuxiliaryAddresses }),
+  }));
   const body = {
     Name: name,
     Driver: flags.driver,

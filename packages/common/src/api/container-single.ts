@@ -10,6 +10,7 @@ export const bridgeEndpointSchema = v.object({
   id: v.string(),
   name: v.string(),
   subnet: v.string(),
+  gateway: v.exactOptional(v.string()),
   internal: flag,
   address: v.string(),
   aliases: v.array(v.string()),
@@ -75,13 +76,15 @@ export function singlePortRows({ exposed, published }: SingleFacts): readonly ob
   });
 }
 
-export function bridgeGateway(subnet: string): string {
-  return formatAddress((parseSubnet(subnet)?.base ?? 0) + 1);
+/** The gateway that the user chose, or else the subnet's first host. */
+export function bridgeGateway({ subnet, gateway }: Pick<BridgeEndpoint, "subnet" | "gateway">) {
+  return gateway ?? formatAddress((parseSubnet(subnet)?.base ?? 0) + 1);
 }
 
-export function endpointAddresses({ subnet, address }: BridgeEndpoint): object {
+export function endpointAddresses(endpoint: BridgeEndpoint): object {
+  const { subnet, address } = endpoint;
   return {
-    Gateway: bridgeGateway(subnet),
+    Gateway: bridgeGateway(endpoint),
     IPAddress: address,
     IPPrefixLen: parseSubnet(subnet)?.bits ?? 0,
   };

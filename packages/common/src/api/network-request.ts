@@ -1,4 +1,6 @@
 /** Requests about networks. Managers serve overlay networks, and each node its own bridges. */
+import type { AddressRules } from "../address-range.ts";
+import { RESERVED_ADDRESSES_MAX } from "../limits.ts";
 import type { Checked } from "./api-error.ts";
 import { badRequest, refuseWith } from "./api-error.ts";
 import type { Filters } from "./filters.ts";
@@ -41,6 +43,30 @@ export const networkCreateShape = struct("NetworkCreateRequest", {
 });
 
 export type EngineNetworkCreate = GoValue<typeof networkCreateShape>;
+
+export type EnginePool = NonNullable<NonNullable<EngineNetworkCreate["IPAM"]>["Config"]>[number];
+type RangeFields = Pick<AddressRules, "range" | "reserved">;
+
+/** Reads a pool's `--ip-range` and `--aux-address`. */
+export function readRange({ IPRange: range, AuxiliaryAddresses: reserved }: EnginePool = {}) {
+  return { ...(range && { range }), ...(reserved && { reserved }) } satisfies RangeFields;
+}
+
+export function rangeToEngine({ range, reserved }: RangeFields) {
+  return { ...(range && { IPRange: range }), ...(reserved && { AuxiliaryAddresses: reserved }) };
+}
+
+/** Returns why a pool's range or reserved addresses are refused before any address is checked. */
+export function whyNoRange(pool: EnginePool = {}): string | undefined {
+  const { IPRange, AuxiliaryAddresses, Subnet } = pool;
+  if ((IPRange ?? AuxiliaryAddresses) === undefined) return undefined;
+  if (Subnet === undefined) return "--ip-range and --aux-address need a subnet: give --subnet";
+  if (Subnet.includes(":")) {
+    return "IPv6 addresses follow the IPv4 addresses: give --ip-range and --aux-address for IPv4";
+  }
+  if (Object.keys(AuxiliaryAddresses ?? {}).length <= RESERVED_ADDRESSES_MAX) return undefined;
+  return `it has more than ${RESERVED_ADDRESSES_MAX} auxiliary addresses: use --ip-range`;
+}
 
 export function refuseNetworkName(name: string): Checked<never> | undefined {
   if (name === "") return badRequest("network name cannot be empty");

@@ -114,14 +114,15 @@ function readIpam(place: Place): Json | undefined {
     .list()
     .map((item) => {
       item.onlyKeys(["subnet", "gateway", "ip_range", "aux_addresses"], "an address pool");
-      for (const key of ["ip_range", "aux_addresses"]) {
-        if (!item.at(key).isAbsent) item.at(key).refuse("the cluster gives tasks their addresses");
-      }
+      const range = item.at("ip_range").text();
+      const reserved = readLabels(item.at("aux_addresses"));
       const subnet = item.at("subnet").text();
       const gateway = item.at("gateway").text();
       return {
         ...(subnet === undefined ? {} : { Subnet: subnet }),
         ...(gateway === undefined ? {} : { Gateway: gateway }),
+        ...(range === undefined ? {} : { IPRange: range }),
+        ...(Object.keys(reserved).length === 0 ? {} : { AuxiliaryAddresses: reserved }),
       };
     });
   return { Driver: "default", ...(pools.length === 0 ? {} : { Config: pools }) };

@@ -19,6 +19,10 @@ export const networkSpecSchema = v.object({
   /** Absent: the cluster chooses. */
   subnet: v.exactOptional(shortText),
   gateway: v.exactOptional(shortText),
+  /** The part of `subnet` from which addresses are given out. Absent: all of it. */
+  range: v.exactOptional(shortText),
+  /** Addresses that are never given out, by the user's name for each. */
+  reserved: v.exactOptional(stringMap),
   /** Every IPv4 address has a matching IPv6 address. */
   ipv6: v.exactOptional(v.literal(true)),
   /** Absent: the cluster chooses. */

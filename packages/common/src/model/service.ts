@@ -253,6 +253,8 @@ export const serviceSchema = v.object({
   ports: v.array(portSpecSchema),
   /** Virtual IP addresses, one per network. None if names resolve to the tasks (`dnsrr`). */
   vips: v.exactOptional(v.array(networkAddressSchema)),
+  /** The virtual address on `ingress`. It is kept, but not shown, without an ingress port. */
+  ingressAddress: v.exactOptional(shortText),
   updateStatus: v.exactOptional(updateStatusSchema),
   /** The state of a blue-green cutover. If absent, tasks of every version get traffic. */
   traffic: v.exactOptional(trafficSchema),

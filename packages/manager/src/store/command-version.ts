@@ -7,7 +7,7 @@ import { isSingleton } from "@skein/common/model/singleton";
 import type { Command } from "./command.ts";
 
 /** The highest command version that this binary supports. */
-export const COMMAND_VERSION = 3;
+export const COMMAND_VERSION = 4;
 /** The version that every binary supports. A new cluster starts with it. */
 export const COMMAND_VERSION_FIRST = 1;
 
@@ -26,10 +26,19 @@ const IPV6_VERSION = 2;
 /** The command version that added singleton services. An older leader would start a second task. */
 const SINGLETON_VERSION = 3;
 
+/**
+ * The command version that added virtual addresses on `ingress`, and a network's address range and
+ * reserved addresses. Older managers would allocate other addresses.
+ */
+export const ADDRESSES_VERSION = 4;
+
 /** The minimum cluster version that a command needs. */
 export function versionOf(command: Command): number {
   const isService = command.kind === "create-service" || command.kind === "update-service";
   if (isService && command.spec.task.platforms !== undefined) return IMAGES_VERSION;
+  if (command.kind === "create-network" && (command.spec.range ?? command.spec.reserved)) {
+    return ADDRESSES_VERSION;
+  }
   const isLater = command.kind === "create-network" && command.spec.ipv6 === true;
   const own = isLater ? IPV6_VERSION : (LATER_KINDS[command.kind] ?? COMMAND_VERSION_FIRST);
   return command.kind === "write-stack" ? Math.max(own, ...command.steps.map(versionOf)) : own;

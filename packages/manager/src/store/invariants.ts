@@ -153,7 +153,10 @@ function hostPorts({ ports }: Service): readonly string[] {
 /** T3 and W4: no address is held twice, and no task waits while an address is free. */
 function addressFaults(view: ClusterView): readonly string[] {
   const tasks = view.tasks.list();
-  const held = tasks.flatMap(({ address }) => address ?? []);
+  const held = [
+    ...tasks.flatMap(({ address }) => address ?? []),
+    ...view.services.list().flatMap(({ ingressAddress }) => ingressAddress ?? []),
+  ];
   const pool = parsePool(taskRange(view.cluster?.taskPool ?? ""));
   // Tasks with networks may still wait: the leader's allocator, not `apply`, retries them.
   const isWaiting = (task: Task) =>

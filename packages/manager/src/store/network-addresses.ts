@@ -5,21 +5,21 @@
  *   N1. An address is held by at most one task or service.
  *   N2. A released address "rests" (cools down) for `ADDRESS_REST_MS` of store time before reuse.
  *       By then no table, cache or connection on any node refers to its former holder.
- *   N3. The subnet's first and last address and the gateway are never allocated.
+ *   N3. The subnet's first and last address and the gateway are never allocated. Neither are
+ *       reserved addresses, nor those outside the network's range.
  *   N4. A task gets all its addresses or none. Otherwise it would be reachable under only some of
  *       its names.
  */
+import type { AddressSpan } from "@skein/common/address-range";
+import { addressSpan, spanSize } from "@skein/common/address-range";
 import type { NetworkId } from "@skein/common/ids";
-import type { Subnet } from "@skein/common/ipv4";
 import { formatAddress, parseAddress, parseSubnet } from "@skein/common/ipv4";
 import type { OverlayNetwork, Resting } from "@skein/common/model/network";
 import { ADDRESS_REST_MS } from "../limits.ts";
 
 /** How many addresses of the network are available at `now`, given that `held` are in use. */
 export function freeAddresses(network: OverlayNetwork, held: number, now: number): number {
-  const subnet = parseSubnet(network.subnet);
-  if (subnet === undefined) return 0;
-  return Math.max(0, usable(subnet) - held - stillResting(network, now).length);
+  return Math.max(0, spanSize(spanOf(network)) - held - stillResting(network, now).length);
 }
 
 /** When the next released address may be reused, or undefined if no address is waiting for that. */
@@ -35,7 +35,7 @@ export function exhausted(network: OverlayNetwork, held: number, now: number): s
   const resting = stillResting(network, now).length;
   const rests = resting === 0 ? "" : `, ${resting} rest for ${ADDRESS_REST_MS / 1000} s`;
   return (
-    `no address free in network ${network.spec.name} (${network.subnet}): ` +
+    `no address free in network ${network.spec.name} (${network.spec.range ?? network.subnet}): ` +
     `${held} in use${rests}`
   );
 }
@@ -44,9 +44,9 @@ export function stillResting(network: OverlayNetwork, now: number): readonly Res
   return network.resting.filter((one) => one.since + ADDRESS_REST_MS > now);
 }
 
-/** The number of addresses in the subnet, without the network, broadcast and gateway addresses. */
-function usable(subnet: Subnet): number {
-  return subnet.size - 3;
+/** The addresses that may be allocated (N3). */
+export function spanOf({ spec, subnet, gateway }: OverlayNetwork): AddressSpan {
+  return addressSpan({ ...spec, subnet, gateway });
 }
 
 export interface Lease {
@@ -63,14 +63,16 @@ export function lease(
   const subnet = parseSubnet(network.subnet);
   if (subnet === undefined) return undefined;
   const resting = stillResting(network, now);
-  const barred = new Set(resting.map(({ host }) => host));
-  barred.add((parseAddress(network.gateway) ?? subnet.base) - subnet.base);
-  const span = subnet.size - 2;
+  const cooling = new Set(resting.map(({ host }) => subnet.base + host));
+  const { first, last, barred } = spanOf(network);
+  const span = last - first + 1;
+  const start = Math.max(0, subnet.base + network.cursor - first);
   for (let step = 0; step < span; step += 1) {
-    const host = 1 + ((Math.max(1, network.cursor) - 1 + step) % span);
-    const address = formatAddress(subnet.base + host);
-    if (barred.has(host) || isHeld(address)) continue;
-    return { network: { ...network, cursor: (host % span) + 1, resting }, address };
+    const value = first + ((start + step) % span);
+    const address = formatAddress(value);
+    if (barred.has(value) || cooling.has(value) || isHeld(address)) continue;
+    const cursor = (value === last ? first : value + 1) - subnet.base;
+    return { network: { ...network, cursor, resting }, address };
   }
   return undefined;
 }

@@ -6,6 +6,7 @@
 import { formatSubnet, parseAddress, parseSubnet } from "@skein/common/ipv4";
 import { formatIpv6Subnet, ipv6Overlaps, parseIpv6Subnet } from "@skein/common/ipv6";
 import type { NetworkAddress, OverlayNetwork } from "@skein/common/model/network";
+import { spanOf } from "./network-addresses.ts";
 import { taskRange } from "./subnets.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -52,10 +53,10 @@ function ipv6Faults(networks: readonly OverlayNetwork[]): readonly string[] {
 
 function strayAddress(view: ClusterView, { networkId, address }: NetworkAddress) {
   const network = view.networks.get(networkId);
-  const subnet = parseSubnet(network?.subnet ?? "");
-  const host = (parseAddress(address) ?? -1) - (subnet?.base ?? 0);
-  const isInside = subnet !== undefined && host > 0 && host < subnet.size - 1;
-  return isInside && address !== network?.gateway ? [] : [`address ${address} is in no network`];
+  const span = network && spanOf(network);
+  const value = parseAddress(address) ?? -1;
+  const isInside = span !== undefined && value >= span.first && value <= span.last;
+  return isInside && !span.barred.has(value) ? [] : [`address ${address} is in no network`];
 }
 
 function repeated(values: readonly string[]): readonly string[] {

@@ -17,7 +17,7 @@ export const MORE_MAKERS: readonly ((view: ClusterView, draw: Draw) => Command)[
   putBundle,
   (_view, { a }) => ({ kind: "remove-bundle", bundleId: bundleId(name(a)) }),
   runIn,
-  (_view, { a }) => ({ kind: "raise-version", version: a % 4 }),
+  (_view, { a }) => ({ kind: "raise-version", version: a % 5 }),
   runIn,
 ];
 

@@ -25,11 +25,19 @@ function createNetwork(_view: ClusterView, { a, b }: Draw): Command {
   const subnet6 = subnets6[a % subnets6.length];
   const both = { ipv6: true, ...(subnet6 === undefined ? {} : { subnet6 }) } as const;
   const asked = { ...(subnet === undefined ? {} : { subnet }), ...(b % 3 === 0 ? both : {}) };
+  const ranges = [{}, {}, { range: "10.65.8.4/30" }, { reserved: { router: "10.65.9.2" } }, {}];
+  const kept = ranges[(a + b) % ranges.length];
   const named = { name: NAMES[a % NAMES.length] ?? "", labels: {}, options: {} };
   return {
     kind: "create-network",
     networkId: network(a),
-    spec: { ...named, ...flags, ...asked, ...(b % 7 === 6 ? { gateway: "10.65.8.3" } : {}) },
+    spec: {
+      ...named,
+      ...flags,
+      ...asked,
+      ...kept,
+      ...(b % 7 === 6 ? { gateway: "10.65.8.3" } : {}),
+    },
   };
 }
 

@@ -162,8 +162,12 @@ const NOT_DESCRIBED: Node["description"] = {
 };
 
 function serviceOf({ moved }: Turn, service: Service): Service {
-  if (service.vips === undefined) return service;
-  return { ...service, vips: movedAll(moved, service.vips) };
+  const { vips, ingressAddress } = service;
+  return {
+    ...service,
+    ...(vips === undefined ? {} : { vips: movedAll(moved, vips) }),
+    ...(ingressAddress === undefined ? {} : { ingressAddress: moved(ingressAddress) }),
+  };
 }
 
 /** Clears `servesUntil`, because the old task that was still serving is gone. */
@@ -194,9 +198,12 @@ function pinnedTo({ places }: Turn, { pinnedTo: old }: Pick<Task, "pinnedTo">) {
 
 function networkOf({ moved }: Turn, network: OverlayNetwork): OverlayNetwork {
   const { subnet, gateway, spec } = network;
+  const reserved = Object.entries(spec.reserved ?? {}).map(([name, one]) => [name, moved(one)]);
   const wish = {
     ...(spec.subnet === undefined ? {} : { subnet: moved(spec.subnet) }),
     ...(spec.gateway === undefined ? {} : { gateway: moved(spec.gateway) }),
+    ...(spec.range === undefined ? {} : { range: moved(spec.range) }),
+    ...(spec.reserved === undefined ? {} : { reserved: Object.fromEntries(reserved) }),
   };
   return { ...network, subnet: moved(subnet), gateway: moved(gateway), spec: { ...spec, ...wish } };
 }

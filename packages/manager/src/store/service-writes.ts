@@ -10,6 +10,7 @@ import type { Refusal } from "./command.ts";
 import { isSame } from "./compare.ts";
 import type { Draft } from "./draft.ts";
 import { checkImage } from "./image-uses.ts";
+import { withIngressAddress } from "./ingress-address.ts";
 import { assignPorts } from "./ports.ts";
 import { noPreviousSpec } from "./refusal.ts";
 import { whatTasksAre } from "./task-version.ts";
@@ -58,7 +59,7 @@ export function changeSpec(
     ...nextHistory(service, change.historyMax),
   };
   const taken = takeBack(draft, service, next);
-  draft.services.put({ ...next, ...nextTraffic(service, next, taken) });
+  draft.services.put(withIngressAddress(draft, { ...next, ...nextTraffic(service, next, taken) }));
   return ok(undefined);
 }
 

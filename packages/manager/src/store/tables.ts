@@ -8,6 +8,7 @@
  *       service holds neither, though its row and tasks may still be there.
  *   T3. An address is held by at most one task, from its allocation until the task's row is
  *       deleted. A service holds a virtual address until it is removed or leaves the network.
+ *       Its address on `ingress` is from the tasks' pool, and is held until its row is deleted.
  */
 import { unreachable } from "@skein/common/assert";
 import type {
@@ -46,7 +47,7 @@ export interface StoreView extends ClusterView {
   /** Where the search for a free task address resumes. */
   readonly addressCursor: number;
   readonly addressesHeld: number;
-  addressHolder(address: string): TaskId | undefined;
+  addressHolder(address: string): TaskId | ServiceId | undefined;
   /** The task or service that holds an address of an overlay network. */
   networkAddressHolder(address: string): string | undefined;
   /** Tasks in state `new`, which were created when no address was free. Sorted by id. */
@@ -93,7 +94,7 @@ export class Tables implements StoreView {
   readonly #networkNames = new Map<string, NetworkId>();
   readonly #networkHolders = new AddressHolders();
   readonly #ports = new GroupedRows<string, ServiceId, Service>(() => byId<ServiceId, Service>());
-  readonly #addresses = new Map<string, TaskId>();
+  readonly #addresses = new Map<string, TaskId | ServiceId>();
 
   readonly nodes = readOnly(this.#nodes);
   readonly services = readOnly(this.#services);
@@ -162,7 +163,7 @@ export class Tables implements StoreView {
   portHolders(port: PortSpec): readonly Service[] {
     return this.#ports.list(portKey(port));
   }
-  addressHolder(address: string): TaskId | undefined {
+  addressHolder(address: string): TaskId | ServiceId | undefined {
     return this.#addresses.get(address);
   }
 
@@ -230,6 +231,10 @@ export class Tables implements StoreView {
       }
       this.#hold(after.id, after.vips);
     }
+    if (before?.ingressAddress !== undefined) {
+      release(this.#addresses, before.ingressAddress, before.id);
+    }
+    if (after?.ingressAddress !== undefined) this.#addresses.set(after.ingressAddress, after.id);
     writeRow(this.#services, { before, after });
   }
 

@@ -47,13 +47,12 @@ export function moveTask(
 export function deleteTask(draft: Draft, task: Task): void {
   draft.tasks.remove(task.id);
   draft.releaseNetworkAddresses(task.networks ?? []);
-  if (task.address === undefined) return;
-  draft.releaseAddress(task.address);
-  serveWaiting(draft);
+  if (task.address !== undefined) passAddressOn(draft, task.address);
 }
 
-/** Gives the one freed address to the first waiting task that can use it (W4). */
-function serveWaiting(draft: Draft): void {
+/** Frees an address of the pool, and gives it to the first waiting task that can use it (W4). */
+export function passAddressOn(draft: Draft, address: string): void {
+  draft.releaseAddress(address);
   for (let task = draft.nextWaiting(); task !== undefined; task = draft.nextWaiting()) {
     if (!isKept(task.desired)) continue;
     // A task that waits for an address of a network must not hold up those that do not.

@@ -1,8 +1,11 @@
 /** Validates requests for a node's bridge networks, and allocates their subnets and addresses. */
+import type { AddressRules } from "@skein/common/address-range";
+import { addressSpan } from "@skein/common/address-range";
 import type { Checked } from "@skein/common/api/api-error";
 import { badRequest, refuseWith } from "@skein/common/api/api-error";
 import { bridgeGateway } from "@skein/common/api/container-single";
 import type { EngineNetworkCreate } from "@skein/common/api/network-request";
+import { whyNoRange } from "@skein/common/api/network-request";
 import { must } from "@skein/common/assert";
 import type { Subnet } from "@skein/common/ipv4";
 import {
@@ -23,6 +26,10 @@ export const bridgeNetworkSchema = v.object({
   driver: v.picklist(["bridge", "host", "null"]),
   /** Empty for `host` and `none`. */
   subnet: v.string(),
+  gateway: v.exactOptional(v.string()),
+  /** `--ip-range` and `--aux-address`. */
+  range: v.exactOptional(v.string()),
+  reserved: v.exactOptional(v.record(v.string(), v.string())),
   internal: flag,
   attachable: flag,
   labels: v.record(v.string(), v.string()),
@@ -42,7 +49,9 @@ export function whyNoBridge(sent: EngineNetworkCreate): string | undefined {
   const [pool = {}, ...more] = ipam.Config ?? [];
   if (!["bridge", "default"].includes(driver))
     return `there is no driver ${driver}: use bridge or overlay`;
-  const gateway = bridgeGateway(pool.Subnet ?? "");
+  if (pool.Gateway !== undefined && pool.Subnet === undefined) {
+    return "a gateway needs a subnet: give --subnet";
+  }
   const asked = {
     "--ipv6": sent.EnableIPv6 === true || sent.EnableIPv4 === false,
     "--ingress": sent.Ingress === true,
@@ -51,14 +60,13 @@ export function whyNoBridge(sent: EngineNetworkCreate): string | undefined {
     "--config-from": sent.ConfigFrom?.Network !== undefined,
     "--ipam-driver": (ipam.Driver ?? "default") !== "default",
     "--ipam-opt": ipam.Options !== undefined,
-    "--ip-range": pool.IPRange !== undefined,
-    "--aux-address": pool.AuxiliaryAddresses !== undefined,
     "--opt": sent.Options !== undefined,
     "a second --subnet": more.length > 0,
-    "a --gateway other than the first address": (pool.Gateway ?? gateway) !== gateway,
   };
   const [option] = Object.entries(asked).find(([, isAsked]) => isAsked) ?? [];
-  return option && `bridge networks do not support ${option}: leave it out`;
+  return option === undefined
+    ? whyNoRange(pool)
+    : `bridge networks do not support ${option}: leave it out`;
 }
 
 /** `avoided` lists the machine's own networks, which an overlapping bridge would hide. */
@@ -85,21 +93,35 @@ export function chooseBridgeSubnet(
   return badRequest("all predefined address pools have been fully subnetted: give a --subnet");
 }
 
-/** Returns the requested address, or else the lowest free one after the gateway. */
+type Addressed = Pick<BridgeNetwork, "name" | "subnet" | "gateway" | "range" | "reserved">;
+
+export function bridgeRules(network: Addressed): AddressRules {
+  return { ...network, gateway: bridgeGateway(network) };
+}
+
+/** Returns the requested address, which may be outside the range, or the range's lowest free one. */
 export function chooseBridgeAddress(
-  network: Pick<BridgeNetwork, "name" | "subnet">,
+  network: Addressed,
   wish: string | undefined,
   taken: ReadonlySet<string>,
 ): Checked<string> {
-  const { base, size } = must(parseSubnet(network.subnet), "a bridge's subnet");
-  const last = base + size - 2;
+  const rules = bridgeRules(network);
+  const { first, last, barred } = addressSpan(
+    wish === undefined ? rules : { ...rules, range: network.subnet },
+  );
   if (wish !== undefined) {
     const address = parseAddress(wish) ?? 0;
-    if (address >= base + 2 && address <= last) return ok(formatAddress(address));
+    if (barred.has(address)) {
+      return badRequest(
+        `${wish} is the gateway or an auxiliary address of network ${network.name}`,
+      );
+    }
+    if (address >= first && address <= last) return ok(formatAddress(address));
     return badRequest(`invalid address ${wish}: network ${network.name} has ${network.subnet}`);
   }
-  for (let address = base + 2; address <= last; address += 1) {
-    if (!taken.has(formatAddress(address))) return ok(formatAddress(address));
+  for (let address = first; address <= last; address += 1) {
+    if (barred.has(address) || taken.has(formatAddress(address))) continue;
+    return ok(formatAddress(address));
   }
   return badRequest(`network ${network.name} has no free address: remove stopped containers`);
 }

@@ -4,11 +4,16 @@ import type { Checked } from "@skein/common/api/api-error";
 import { badRequest, refuseWith, unsupported } from "@skein/common/api/api-error";
 import { decodeGo } from "@skein/common/api/go-decode";
 import type { EngineNetworkCreate } from "@skein/common/api/network-request";
-import { networkCreateShape, refuseNetworkName } from "@skein/common/api/network-request";
+import {
+  networkCreateShape,
+  readRange,
+  refuseNetworkName,
+  whyNoRange,
+} from "@skein/common/api/network-request";
 import type { Cluster } from "@skein/common/model/cluster";
 import type { NetworkSpec } from "@skein/common/model/network";
 import { ok } from "@skein/common/result";
-import { INGRESS } from "./network.ts";
+import { INGRESS, INGRESS_REMEDY } from "./network.ts";
 
 export interface ReadNetwork {
   readonly spec: NetworkSpec;
@@ -38,6 +43,7 @@ export function readNetworkSpec(body: unknown, plane: Cluster["plane"]): Checked
     encrypted: "encrypted" in options && options["encrypted"] !== "false",
     ...(isAbsent(config?.Subnet) ? {} : { subnet: config?.Subnet ?? "" }),
     ...(isAbsent(config?.Gateway) ? {} : { gateway: config?.Gateway ?? "" }),
+    ...readRange(config),
     ...(sent.EnableIPv6 === true ? { ipv6: true as const } : {}),
     ...(config6 === undefined ? {} : { subnet6: config6.Subnet ?? "" }),
   };
@@ -50,16 +56,17 @@ function poolsOf(sent: EngineNetworkCreate) {
   const pools = sent.IPAM?.Config ?? [];
   const [config6, ...more6] = pools.filter(({ Subnet = "" }) => Subnet.includes(":"));
   const [config, ...more] = pools.filter(({ Subnet = "" }) => !Subnet.includes(":"));
-  return { pools, config, config6, more: [...more, ...more6] };
+  return { config, config6, more: [...more, ...more6] };
 }
 
 function whyNot(sent: EngineNetworkCreate, plane: Cluster["plane"]): string | undefined {
   const { Driver: driver = "overlay", Options: options = {} } = sent;
-  const { pools, config6, more } = poolsOf(sent);
+  const { config, config6, more } = poolsOf(sent);
   if (!["overlay", "default", ""].includes(driver)) {
     return `the driver ${driver} is not supported, use overlay or bridge`;
   }
-  if (sent.Ingress === true) return "there is one ingress network already, named ingress";
+  if (sent.Ingress === true)
+    return `there is one ingress network, and it cannot be replaced: ${INGRESS_REMEDY}`;
   if (sent.ConfigOnly === true || !isAbsent(sent.ConfigFrom?.Network)) {
     return "configuration networks (--config-only, --config-from) are for drivers of one node";
   }
@@ -67,12 +74,8 @@ function whyNot(sent: EngineNetworkCreate, plane: Cluster["plane"]): string | un
   if (!["default", ""].includes(sent.IPAM?.Driver ?? "")) {
     return `the address driver ${sent.IPAM?.Driver} is not supported: leave --ipam-driver out`;
   }
-  if (pools.some(({ IPRange }) => !isAbsent(IPRange))) {
-    return "address ranges (--ip-range) are not supported yet";
-  }
-  if (pools.some(({ AuxiliaryAddresses = {} }) => Object.keys(AuxiliaryAddresses).length > 0)) {
-    return "auxiliary addresses (--aux-address) are not supported yet";
-  }
+  const noRange = whyNoRange(config) ?? whyNoRange(config6);
+  if (noRange !== undefined) return noRange;
   if (more.length > 0) return "more than one subnet of a family is not supported yet";
   if (config6 !== undefined && sent.EnableIPv6 !== true) {
     return `the subnet ${config6.Subnet} is of IPv6, which has to be asked for (--ipv6)`;

@@ -1,5 +1,6 @@
 import { networkId } from "@skein/common/ids";
 import { expect } from "chai";
+import { ADDRESSES_VERSION } from "../../store/command-version.ts";
 import type { Bench } from "../../store/testing.ts";
 import {
   createBench,
@@ -31,6 +32,42 @@ function create(bench: Bench, pools: readonly object[], more: object = { EnableI
   return made.ok ? bench.say(made.value.command, { version: 2 }) : made.error.message;
 }
 
+describe("networks with an address range", () => {
+  const pool = {
+    Subnet: "10.9.0.0/24",
+    Gateway: "10.9.0.9",
+    IPRange: "10.9.0.8/30",
+    AuxiliaryAddresses: { printer: "10.9.0.10" },
+  };
+  const run = (bench: Bench, version: number, Config: readonly object[] = [pool]): string => {
+    const made = createNetwork(bench.store.view, { Name: "part", IPAM: { Config } }, "part");
+    return made.ok ? bench.say(made.value.command, { version }) : made.error.message;
+  };
+
+  it("wait until every manager knows them, and need a subnet", () => {
+    expect(run(cluster(), ADDRESSES_VERSION)).to.match(/^newer-version/);
+    expect(run(cluster(), 2)).to.include("does not decode");
+    expect(run(cluster(), 2, [{ IPRange: pool.IPRange }])).to.include("give --subnet");
+  });
+
+  it("give out only the range's free addresses, and show what was asked", () => {
+    const bench = cluster();
+    bench.run({ kind: "raise-version", version: ADDRESSES_VERSION });
+    expect(run(bench, ADDRESSES_VERSION)).to.equal("accepted");
+    const spec = serviceSpec("web");
+    const networks = [{ networkId: networkId("part"), aliases: [] }];
+    bench.run(createService("web", { ...spec, task: { ...spec.task, networks } }));
+    bench.run(fillSlots(bench.store, "web", { 1: "t1", 2: "t2" }));
+    const { view } = bench.store;
+    const [first, second] = view.tasks.list();
+    expect(view.services.list()[0]?.vips?.[0]?.address).to.equal("10.9.0.8");
+    expect(first?.networks?.[0]?.address).to.equal("10.9.0.11");
+    expect(second?.status.error).to.include("no address free in network part (10.9.0.8/30)");
+    const shown = inspectNetwork(view, { reference: "part", verbose: false, scope: "" });
+    expect(shown.ok && shown.value.IPAM.Config).to.deep.equal([pool]);
+  });
+});
+
 describe("networks with IPv6 in the Engine API", () => {
   const four = { Subnet: "10.9.0.0/24", Gateway: "10.9.0.9" };
   const six = { Subnet: "fd00:9::/64" };
@@ -59,7 +96,11 @@ describe("networks with IPv6 in the Engine API", () => {
     [[six], {}, "the subnet fd00:9::/64 is of IPv6, which has to be asked for (--ipv6)"],
     [[six, six], { EnableIPv6: true }, "more than one subnet of a family"],
     [[{ ...six, Gateway: "fd00:9::9" }], { EnableIPv6: true }, "leave fd00:9::9 out"],
-    [[{ ...six, IPRange: "fd00:9::/96" }], { EnableIPv6: true }, "(--ip-range)"],
+    [
+      [{ ...six, IPRange: "fd00:9::/96" }],
+      { EnableIPv6: true },
+      "--ip-range and --aux-address for IPv4",
+    ],
     [[{ Subnet: "fe80::/64" }], { EnableIPv6: true }, "subnet fe80::/64 is not for hosts"],
   ] as const) {
     it(`are refused with the reason: ${reason}`, () => {

@@ -1,6 +1,7 @@
 /** Converts the ingress network and user-defined networks to the Engine API's shape. */
 
 import type { ApiNetwork } from "@skein/common/api/engine-answers";
+import { rangeToEngine } from "@skein/common/api/network-request";
 import { formatWall } from "@skein/common/api/time";
 import { ipv6Beside } from "@skein/common/ipv6";
 import type { Cluster } from "@skein/common/model/cluster";
@@ -8,6 +9,11 @@ import type { OverlayNetwork } from "@skein/common/model/network";
 import type { ClusterView } from "../../store/view.ts";
 
 export const INGRESS = "ingress";
+
+/** People replace Docker's ingress network to get another subnet, or encryption. */
+export const INGRESS_REMEDY =
+  "choose its subnet with swarm init --default-addr-pool, " +
+  "and encrypt a service's ports by putting it on a network with --opt encrypted";
 
 /** Derived from the cluster's id, so that it is unique and stable across restarts. */
 export function ingressNetworkId(cluster: Cluster): string {
@@ -63,11 +69,12 @@ export function networkToEngine(network: OverlayNetwork): ApiNetwork {
 
 /** The network's subnets with their gateways, IPv4 first. */
 export function addressPools({
+  spec,
   subnet,
   subnet6,
   gateway,
 }: OverlayNetwork): ApiNetwork["IPAM"]["Config"] {
-  const first = { Subnet: subnet, Gateway: gateway };
+  const first = { Subnet: subnet, Gateway: gateway, ...rangeToEngine(spec) };
   if (subnet6 === undefined) return [first];
   return [first, { Subnet: subnet6, Gateway: ipv6Beside({ subnet, subnet6 }, gateway) }];
 }

@@ -18,9 +18,10 @@ import type {
   ServiceSpec,
   UpdateStatus,
 } from "@skein/common/model/service";
+import { hasIngressPort } from "../../store/ingress-address.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { insertDefaults } from "./insert-defaults.ts";
-import { addressesWithPrefix } from "./network.ts";
+import { addressesWithPrefix, ingressNetworkId, withPrefix } from "./network.ts";
 import type { EngineServiceSpec } from "./service-shape.ts";
 import { serviceSpecShape } from "./service-shape.ts";
 
@@ -37,13 +38,17 @@ export interface ServiceView {
   readonly insertDefaults: boolean;
   readonly counts: ServiceCounts | undefined;
   /** For the prefix lengths of virtual addresses. */
-  readonly view: Pick<ClusterView, "networks">;
+  readonly view: Pick<ClusterView, "cluster" | "networks">;
 }
 
 export function serviceToEngine(service: Service, view: ServiceView): ApiService {
   const sent = engineSpec(service.spec, view.listed);
   const spec = view.insertDefaults ? insertDefaults(sent) : sent;
-  const { previousSpec: previous, updateStatus: update, ports, vips = [] } = service;
+  const { previousSpec: previous, updateStatus: update, ports } = service;
+  const vips = [
+    ...ingressVip(service, view.view),
+    ...(service.vips ?? []).flatMap((vip) => virtualIps(vip, view.view)),
+  ];
   return {
     ID: service.id,
     Version: { Index: service.version },
@@ -54,9 +59,7 @@ export function serviceToEngine(service: Service, view: ServiceView): ApiService
     Endpoint: {
       Spec: ports.length === 0 && vips.length === 0 ? {} : (sent.EndpointSpec ?? {}),
       ...(ports.length === 0 ? {} : { Ports: ports.map(portToEngine) }),
-      ...(vips.length === 0
-        ? {}
-        : { VirtualIPs: vips.flatMap((vip) => virtualIps(vip, view.view)) }),
+      ...(vips.length === 0 ? {} : { VirtualIPs: vips }),
     },
     ...(update === undefined ? {} : { UpdateStatus: updateStatus(update) }),
     ...(view.counts === undefined ? {} : { ServiceStatus: serviceStatus(view.counts) }),
@@ -89,6 +92,16 @@ export function portToEngine(port: PortSpec): ApiPublishedPort {
     ...(port.publishedPort === 0 ? {} : { PublishedPort: port.publishedPort }),
     PublishMode: port.mode,
   };
+}
+
+/** Docker lists it first, and only while the service has an ingress port. */
+function ingressVip(
+  service: Service,
+  { cluster }: Pick<ClusterView, "cluster">,
+): readonly object[] {
+  const { ingressAddress: address } = service;
+  if (address === undefined || cluster === undefined || !hasIngressPort(service)) return [];
+  return [{ NetworkID: ingressNetworkId(cluster), Addr: withPrefix(address, cluster.taskPool) }];
 }
 
 function virtualIps(

@@ -218,7 +218,10 @@ function ownAttachment(address: string, network: OverlayNetwork): object {
       },
       IPAMOptions: {
         Driver: { Name: "default" },
-        Configs: addressPools(network),
+        // SwarmKit's form of a pool has another name for the range, and no reserved addresses.
+        Configs: addressPools(network).map(({ Subnet, Gateway, IPRange: Range }) => {
+          return { Subnet, ...(Range === undefined ? {} : { Range }), Gateway };
+        }),
       },
     },
     Addresses: addressesWithPrefix(network, address),

@@ -5,6 +5,7 @@ import { NETWORK_FILTERS } from "@skein/common/api/network-request";
 import { parseBool } from "@skein/common/api/query";
 import { auditNetworks } from "../audit-networks.ts";
 import { findLocalNetwork } from "../engine/local-networks.ts";
+import { INGRESS_REMEDY } from "../engine/network.ts";
 import { inspectNetwork, isIngress, listNetworks, resolveNetwork } from "../list-networks.ts";
 import { createNetwork } from "../write-network.ts";
 import { changing, reading, write } from "./handler.ts";
@@ -49,7 +50,7 @@ const networkRemove = changing(
   async (port, request): Promise<Reply> => {
     const { cluster } = port.view;
     if (cluster !== undefined && isIngress(cluster, request.subject)) {
-      const reason = "published ports are served by it, and another cannot be created yet";
+      const reason = `every task has its address on it; ${INGRESS_REMEDY}`;
       return replyTo(badRequest(`Cannot remove network ingress: ${reason}`), json);
     }
     const own = cluster && findLocalNetwork(cluster, request.subject);

@@ -1,5 +1,6 @@
 /** Creates an overlay network and chooses its subnet, gateway and VNI. */
 
+import { whyBadAddressRules } from "@skein/common/address-range";
 import { formatSubnet } from "@skein/common/ipv4";
 import { ok } from "@skein/common/result";
 import { NETWORK_VNI_FIRST, NETWORKS_MAX } from "../../limits.ts";
@@ -26,6 +27,9 @@ export function applyCreateNetwork(
   if (!subnet.ok) return networkRefused(spec.name, subnet.error);
   const gateway = chooseGateway(subnet.value, spec.gateway);
   if (!gateway.ok) return networkRefused(spec.name, gateway.error);
+  const chosen = { subnet: formatSubnet(subnet.value), gateway: gateway.value };
+  const wrong = whyBadAddressRules({ ...spec, ...chosen });
+  if (wrong !== undefined) return networkRefused(spec.name, wrong);
   const clusterId = view.cluster?.id ?? "";
   const subnet6 = spec.ipv6 === true ? chooseSubnet6(clusterId, networks, spec.subnet6) : ok("");
   if (!subnet6.ok) return networkRefused(spec.name, subnet6.error);
@@ -34,8 +38,7 @@ export function applyCreateNetwork(
     id: networkId,
     ...draft.born(),
     spec,
-    subnet: formatSubnet(subnet.value),
-    gateway: gateway.value,
+    ...chosen,
     ...(subnet6.value === "" ? {} : { subnet6: subnet6.value }),
     vni: freeNumber(networks.map(({ vni }) => vni)),
     cursor: 0,

@@ -1,12 +1,13 @@
 /** Creates a service and assigns its published ports. The orchestrator creates its tasks. */
 
-import type { JobStatus, ServiceSpec } from "@skein/common/model/service";
+import type { JobStatus, Service, ServiceSpec } from "@skein/common/model/service";
 import { isJob, scheduleOf } from "@skein/common/model/service-mode";
 import { checkBundle } from "../bundle-uses.ts";
 import type { CommandOf } from "../command.ts";
 import type { CommandOutcome, Facts } from "../draft.ts";
 import { Draft } from "../draft.ts";
 import { checkImage } from "../image-uses.ts";
+import { withIngressAddress } from "../ingress-address.ts";
 import { assignPorts } from "../ports.ts";
 import { serviceNameTaken } from "../refusal.ts";
 import type { StoreView } from "../tables.ts";
@@ -30,7 +31,7 @@ export function applyCreateService(
   const draft = new Draft(view, facts);
   const vips = assignVips(draft, spec);
   if (!vips.ok) return vips;
-  draft.services.put({
+  const service: Service = {
     id: serviceId,
     ...draft.born(),
     specIndex: facts.index,
@@ -39,7 +40,8 @@ export function applyCreateService(
     ports: ports.value,
     ...firstRun(spec, facts),
     ...vips.value,
-  });
+  };
+  draft.services.put(withIngressAddress(draft, service));
   return draft.accept(serviceId);
 }
 

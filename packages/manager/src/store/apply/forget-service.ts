@@ -3,6 +3,7 @@ import type { CommandOf } from "../command.ts";
 import type { CommandOutcome, Facts } from "../draft.ts";
 import { Draft } from "../draft.ts";
 import type { StoreView } from "../tables.ts";
+import { passAddressOn } from "../task-writes.ts";
 
 export function applyForgetService(
   view: StoreView,
@@ -15,6 +16,9 @@ export function applyForgetService(
   if (service === undefined) draft.skip(serviceId, "service is gone");
   else if (service.removed !== true) draft.skip(serviceId, "service is not removed");
   else if (view.tasksOfService(serviceId).length > 0) draft.skip(serviceId, "tasks are left");
-  else draft.services.remove(serviceId);
+  else {
+    draft.services.remove(serviceId);
+    if (service.ingressAddress !== undefined) passAddressOn(draft, service.ingressAddress);
+  }
   return draft.accept(serviceId);
 }

@@ -2,6 +2,7 @@
 import type { CommandOf } from "../command.ts";
 import type { CommandOutcome, Facts } from "../draft.ts";
 import { Draft } from "../draft.ts";
+import { withIngressAddress } from "../ingress-address.ts";
 import { noCluster } from "../refusal.ts";
 import type { StoreView } from "../tables.ts";
 
@@ -17,6 +18,11 @@ export function applyRaiseVersion(
   if (version > cluster.clusterVersion) {
     const written = { version: facts.index, updatedAt: facts.wall };
     draft.putCluster({ ...cluster, ...written, clusterVersion: version });
+    // Services that were stored under an earlier version have no address on `ingress` yet.
+    for (const service of view.services.list()) {
+      const addressed = withIngressAddress(draft, service, version);
+      if (addressed !== service) draft.services.put(addressed);
+    }
   }
   return draft.accept(cluster.id);
 }

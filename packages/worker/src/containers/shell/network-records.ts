@@ -2,17 +2,23 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
+import { whyBadAddressRules } from "@skein/common/address-range";
 import type { Checked } from "@skein/common/api/api-error";
-import { notFound, refuseWith, unsupported } from "@skein/common/api/api-error";
+import { badRequest, notFound, refuseWith, unsupported } from "@skein/common/api/api-error";
 import { hexId } from "@skein/common/api/container";
 import type { EngineNetworkCreate } from "@skein/common/api/network-request";
-import { refuseNetworkName } from "@skein/common/api/network-request";
+import { readRange, refuseNetworkName } from "@skein/common/api/network-request";
 import { decodeJson } from "@skein/common/gossip/member-facts";
 import { ok } from "@skein/common/result";
 import { replaceFile } from "@skein/common/system/replace-file";
 import * as v from "valibot";
 import type { BridgeNetwork } from "../bridge-network.ts";
-import { bridgeNetworkSchema, chooseBridgeSubnet, whyNoBridge } from "../bridge-network.ts";
+import {
+  bridgeNetworkSchema,
+  bridgeRules,
+  chooseBridgeSubnet,
+  whyNoBridge,
+} from "../bridge-network.ts";
 import { BRIDGE_NETWORKS_MAX } from "../limits.ts";
 
 const fileSchema = v.object({ schema: v.literal(1), networks: v.array(bridgeNetworkSchema) });
@@ -75,18 +81,23 @@ export class NetworkRecords {
       .flat()
       .map((one) => one?.cidr ?? "");
     const taken = this.list().map((network) => network.subnet);
-    const subnet = chooseBridgeSubnet(sent.IPAM?.Config?.[0]?.Subnet, taken, machine);
+    const [pool = {}] = sent.IPAM?.Config ?? [];
+    const subnet = chooseBridgeSubnet(pool.Subnet, taken, machine);
     if (!subnet.ok) return subnet;
     const network: BridgeNetwork = {
       id: randomBytes(32).toString("hex"),
       name,
       driver: "bridge",
       subnet: subnet.value,
+      ...(pool.Gateway === undefined ? {} : { gateway: pool.Gateway }),
+      ...readRange(pool),
       internal: sent.Internal === true,
       attachable: sent.Attachable === true,
       labels: sent.Labels ?? {},
       createdAt: Date.now(),
     };
+    const bad = whyBadAddressRules(bridgeRules(network));
+    if (bad !== undefined) return badRequest(`Cannot create network ${name}: ${bad}`);
     this.#write([...this.#made, network]);
     return ok(network);
   }

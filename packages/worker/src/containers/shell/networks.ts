@@ -10,6 +10,7 @@ import {
   matchesNetwork,
   NETWORK_FILTERS,
   networkCreateShape,
+  rangeToEngine,
 } from "@skein/common/api/network-request";
 import { formatWall } from "@skein/common/api/time";
 import type { BridgeNetwork } from "../bridge-network.ts";
@@ -136,7 +137,8 @@ function membersOf({ singles }: ContainerPorts, network: BridgeNetwork) {
 
 function toEngine(network: BridgeNetwork): object {
   const { subnet } = network;
-  const Config = subnet === "" ? [] : [{ Subnet: subnet, Gateway: bridgeGateway(subnet) }];
+  const pool = { Subnet: subnet, Gateway: bridgeGateway(network), ...rangeToEngine(network) };
+  const Config = subnet === "" ? [] : [pool];
   return {
     Name: network.name,
     Id: network.id,

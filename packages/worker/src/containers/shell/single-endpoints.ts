@@ -55,7 +55,7 @@ export function endpointOn(
   network: BridgeNetwork,
   wish: EndpointRequest,
 ): Checked<BridgeEndpoint> {
-  const { id, name, subnet, internal } = network;
+  const { id, name, subnet, gateway, internal } = network;
   const what = `Cannot connect to network ${name}`;
   if (subnet === "") return badRequest(`${what}: it must be the container's only network`);
   const { IPv6Address, LinkLocalIPs } = wish.IPAMConfig ?? {};
@@ -70,7 +70,8 @@ export function endpointOn(
   const { Aliases: aliases = [], Links: links = [] } = wish;
   const odd = [...aliases, ...links].find((alias) => !/^[\w./:-]{1,253}$/.test(alias));
   if (odd !== undefined) return badRequest(`${what}: invalid alias ${JSON.stringify(odd)}`);
-  return ok({ id, name, subnet, internal, address: address.value, aliases, links });
+  const where = { subnet, ...(gateway === undefined ? {} : { gateway }), address: address.value };
+  return ok({ id, name, ...where, internal, aliases, links });
 }
 
 function findBridge({ networks }: Known, reference: string): Checked<BridgeNetwork> {

@@ -1,0 +1,58 @@
+/**
+ * Which addresses of a network's subnet are given out: those of `--ip-range`, without the gateway
+ * and without those of `--aux-address`. Overlay and bridge networks share these rules.
+ */
+import { formatAddress, formatSubnet, parseAddress, parseSubnet, subnetContains } from "./ipv4.ts";
+
+export interface AddressRules {
+  readonly subnet: string;
+  readonly gateway: string;
+  /** Absent: the whole subnet. */
+  readonly range?: string;
+  /** Addresses that the user keeps for other hosts, by name. */
+  readonly reserved?: Readonly<Record<string, string>>;
+}
+
+/** Addresses as numbers: `first` to `last`, except `barred`. Every barred address is in between. */
+export interface AddressSpan {
+  readonly first: number;
+  readonly last: number;
+  readonly barred: ReadonlySet<number>;
+}
+
+/** The subnet's own first and last address are left out. Those of a smaller range are not. */
+export function addressSpan({ subnet, gateway, range, reserved = {} }: AddressRules): AddressSpan {
+  const whole = parseSubnet(subnet) ?? { base: 0, size: 0 };
+  const part = parseSubnet(range ?? "") ?? whole;
+  const first = Math.max(whole.base + 1, part.base);
+  const last = Math.min(whole.base + whole.size - 2, part.base + part.size - 1);
+  const kept = [gateway, ...Object.values(reserved)].flatMap((text) => parseAddress(text) ?? []);
+  return { first, last, barred: new Set(kept.filter((one) => one >= first && one <= last)) };
+}
+
+export function spanSize({ first, last, barred }: AddressSpan): number {
+  return Math.max(0, last - first + 1 - barred.size);
+}
+
+/** Returns why the rules are refused. The text follows "Cannot create network NAME: ". */
+export function whyBadAddressRules(rules: AddressRules): string | undefined {
+  const { subnet, gateway, range, reserved = {} } = rules;
+  const whole = parseSubnet(subnet);
+  const part = parseSubnet(range ?? subnet);
+  if (whole === undefined || part === undefined || !subnetContains(whole, part)) {
+    return `the range ${range} is not a part of the subnet ${subnet}: give a prefix inside it`;
+  }
+  const hosts = addressSpan({ subnet, gateway });
+  const seen = new Set<number>();
+  for (const text of [gateway, ...Object.values(reserved)]) {
+    const address = parseAddress(text) ?? -1;
+    if (address < hosts.first || address > hosts.last) {
+      const between = `${formatAddress(hosts.first)} to ${formatAddress(hosts.last)}`;
+      return `${text} is not a host of the subnet ${subnet}: give an address from ${between}`;
+    }
+    if (seen.has(address)) return `${text} is the gateway, or is reserved twice: give another`;
+    seen.add(address);
+  }
+  if (spanSize(addressSpan(rules)) > 0) return undefined;
+  return `no address of ${formatSubnet(part)} is left to give out: widen it, or reserve fewer`;
+}
