@@ -86,6 +86,12 @@ describe(`images and a registry${MISSING.map((name) => ` (needs ${name})`).join(
     await docker(`${create} --with-registry-auth ${app}`);
     expect(await pinned()).to.equal(`${app}:latest@${first}`);
     await logs(/one/);
+    const id = await docker(`inspect -f {{.Id}} ${app}`);
+    for (const node of ["", "worker-1"]) {
+      expect(await docker("ps --no-trunc --format {{.Command}}", node)).to.include("cat /version");
+    }
+    expect(await docker("inspect -f {{.Path}},{{.Image}} web.1")).to.equal(`sh,${id}`);
+    expect(await docker("system df", "worker-1")).to.match(/^Containers +1 +1 /m);
     expect((await attempt(`rmi ${app}`)).err).to.include("used by service web");
   });
 
@@ -118,6 +124,7 @@ describe(`images and a registry${MISSING.map((name) => ` (needs ${name})`).join(
     await skopeo(`copy oci-archive:${saved} oci-archive:${saved}.oci:again:v1`);
     expect(await docker(`load -i ${saved}.oci`, "worker-1")).to.equal("Loaded image: again:v1");
     expect(await docker("images -q", "worker-1")).to.equal(await docker(`images -q ${app}`));
+    expect(await docker("info -f {{.Images}}", "worker-1")).to.equal("1");
   });
 
   it("imports, and prunes only what no service can go back to", async () => {

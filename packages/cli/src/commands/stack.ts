@@ -328,7 +328,9 @@ async function diff(
   };
   const older = find(from, -2);
   const newer = find(to, -1);
-  for (const line of diffLines(stringify(older.Compose), stringify(newer.Compose))) {
+  const changed = diffLines(stringify(older.Compose), stringify(newer.Compose));
+  if (flags.json === true) return printJson({ From: older, To: newer, Lines: changed });
+  for (const line of changed) {
     if (line.startsWith("+")) print(colours.green(line));
     else print(line.startsWith("-") ? colours.red(line) : line);
   }

@@ -35,7 +35,7 @@ export function inspectContainer(facts: ContainerFacts, context: InspectContext)
     Path: path,
     Args: args,
     State: stateOf(facts),
-    Image: facts.single?.image?.id ?? HOST_IMAGE_ID,
+    Image: (facts.single ?? facts).image?.id ?? HOST_IMAGE_ID,
     ResolvConfPath: "",
     HostnamePath: "",
     HostsPath: "",

@@ -174,7 +174,7 @@ export function containerRow(row: ContainerFacts, context: ListContext): object 
     Id: containerId(row.taskId),
     Names: [`/${containerName(row)}`],
     Image: row.single?.image?.name ?? row.spec.process.image,
-    ImageID: row.single?.image?.id ?? HOST_IMAGE_ID,
+    ImageID: (row.single ?? row).image?.id ?? HOST_IMAGE_ID,
     Command: containerCommand(row).join(" "),
     Created: Math.floor(row.createdAt / 1000),
     Ports: row.single === undefined ? row.ports.map(portOf) : singlePortRows(row.single),

@@ -32,6 +32,8 @@ export interface ContainerFacts {
   readonly startedAt?: number;
   readonly address?: string;
   readonly single?: SingleFacts;
+  /** A task's image, once its configuration has been read. `argv` includes the image's defaults. */
+  readonly image?: { readonly id: string; readonly argv: readonly string[] };
 }
 
 /** Docker's names for container states. */
@@ -88,7 +90,7 @@ export function containerLabels(facts: ContainerFacts): Readonly<Record<string, 
 
 /** The command as it runs: entry point, then arguments. */
 export function containerCommand(facts: ContainerFacts): readonly string[] {
-  return [...facts.spec.process.command, ...facts.spec.process.args];
+  return facts.image?.argv ?? [...facts.spec.process.command, ...facts.spec.process.args];
 }
 
 /** Derives the container id from the task id (C1). */

@@ -5,6 +5,9 @@
 import type { ContainerFacts } from "@skein/common/api/container";
 import { containerRow, listContainers } from "@skein/common/api/container-list";
 import { isSet } from "@skein/common/api/query";
+import { resolveImage } from "@skein/common/system/image/image-reads";
+import type { ImageStore } from "@skein/common/system/image/image-store";
+import { withTaskImages } from "@skein/common/system/image/task-images";
 import { clusterContainers } from "../containers.ts";
 import { ingressNetworkId } from "../engine/network.ts";
 import { reading } from "./handler.ts";
@@ -22,8 +25,15 @@ const containerList = reading(async (port, request) => {
   const singles = found.map(({ row }) => row).toSorted((a, b) => b.Created - a.Created);
   const limit = Number(request.query.get("limit") ?? "0");
   const shown = rows.value.slice(0, limit > 0 ? Math.max(0, limit - singles.length) : undefined);
-  return listed([...singles, ...shown], (row) => (isFacts(row) ? containerRow(row, context) : row));
+  const tasks = port.images === undefined ? shown : await withImages(port.images, shown);
+  return listed([...singles, ...tasks], (row) => (isFacts(row) ? containerRow(row, context) : row));
 });
+
+function withImages(store: ImageStore, rows: readonly ContainerFacts[]) {
+  return withTaskImages(rows, async (digest) => {
+    return Buffer.from((await resolveImage(store, digest)).Config, "base64");
+  });
+}
 
 /** Tells tasks from the standalone containers that workers list, already in the API's shape. */
 function isFacts(row: ContainerFacts | object): row is ContainerFacts {

@@ -33,7 +33,7 @@ import { ContainerApi } from "./container-api.ts";
 export interface WorkerApiPorts {
   /** This node's tasks as containers. */
   readonly containers: ContainerApi;
-  readonly images: Pick<NodeImages, "serve">;
+  readonly images: Pick<NodeImages, "serve" | "count">;
   readonly config: NodeConfig;
   readonly facts: () => WorkerFacts;
   /** Every metric of this node's worker, the data plane's included. */
@@ -75,7 +75,7 @@ async function answer(
   request.resume();
   if (route.name === "ping") return ping(request, response);
   if (route.name === "version") return answerJson(response, 200, workerVersion());
-  if (route.name === "info") return answerJson(response, 200, infoOf(ports));
+  if (route.name === "info") return answerJson(response, 200, await infoOf(ports));
   if (route.name === "skein-status") return answerJson(response, 200, statusOf(ports));
   if (route.name === "metrics") {
     const text = await ports.metricsText();
@@ -152,7 +152,7 @@ export function workerVersion(): object {
   };
 }
 
-function infoOf({ config, facts }: WorkerApiPorts): object {
+async function infoOf({ config, facts, images }: WorkerApiPorts): Promise<object> {
   const { connected, managers, running, ended } = facts();
   const swarm = {
     NodeID: config.nodeId,
@@ -164,7 +164,7 @@ function infoOf({ config, facts }: WorkerApiPorts): object {
     RemoteManagers: managers.map((address) => ({ NodeID: "", Addr: address })),
   };
   const { nodeId: id, name, plane } = config;
-  return machineInfo({ id, name, plane, swarm, running, ended });
+  return machineInfo({ id, name, plane, swarm, running, ended, images: await images.count() });
 }
 
 export interface MachineInfo {
@@ -176,6 +176,7 @@ export interface MachineInfo {
   readonly swarm: ApiInfo["Swarm"];
   readonly running: number;
   readonly ended: number;
+  readonly images: number;
 }
 
 export function machineInfo(info: MachineInfo): object {
@@ -186,7 +187,7 @@ export function machineInfo(info: MachineInfo): object {
     ContainersRunning: running,
     ContainersPaused: 0,
     ContainersStopped: ended,
-    Images: 0,
+    Images: info.images,
     Driver: "host",
     DriverStatus: [["Plane", plane], ...(lacks === undefined ? [] : planesOf(lacks))],
     Plugins: { Volume: ["local"], Network: ["overlay"], Authorization: null, Log: LOG_DRIVERS },

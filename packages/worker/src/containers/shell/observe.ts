@@ -9,13 +9,14 @@ import { containerRow, listContainers } from "@skein/common/api/container-list";
 import { isSet } from "@skein/common/api/query";
 import { pinnedImage } from "@skein/common/image/reference";
 import { ok } from "@skein/common/result";
+import { withTaskImages } from "@skein/common/system/image/task-images";
 import { PROGRAM_ANSWER_MS, TOP_OUTPUT_BYTES_MAX } from "../../limits.ts";
 import { answerJson, sendRefusal } from "./answers.ts";
 import type { ContainerCall, ContainerPorts } from "./container-ports.ts";
 import type { ExecRegistry } from "./exec-registry.ts";
 import { findLocal, findRunning, localContainers } from "./local-containers.ts";
 
-export function list(ports: ContainerPorts, call: ContainerCall): void {
+export async function list(ports: ContainerPorts, call: ContainerCall): Promise<void> {
   const withSize = isSet(call.query.get("size") ?? undefined);
   const context = { now: Date.now(), networkId: "", withSize };
   // Managers ask only for standalone containers, which the store does not know.
@@ -23,14 +24,20 @@ export function list(ports: ContainerPorts, call: ContainerCall): void {
   const known = localContainers(ports).filter((row) => !isAskedForSingles || isSingle(row));
   const rows = listContainers(known, call.query);
   if (!rows.ok) return sendRefusal(call.response, rows.error);
-  const shown = rows.value.map((row) => containerRow(row, context));
+  const complete = await withTaskImages(rows.value, ports.images.configOf);
+  const shown = complete.map((row) => containerRow(row, context));
   return answerJson(call.response, 200, shown);
 }
 
-export function inspect(ports: ContainerPorts, call: ContainerCall, execs: ExecRegistry): void {
+export async function inspect(
+  ports: ContainerPorts,
+  call: ContainerCall,
+  execs: ExecRegistry,
+): Promise<void> {
   const found = findLocal(ports, call.match.subject);
   if (!found.ok) return sendRefusal(call.response, found.error);
-  const body = inspectContainer(found.value, {
+  const [complete = found.value] = await withTaskImages([found.value], ports.images.configOf);
+  const body = inspectContainer(complete, {
     networkId: "",
     logPath: `${ports.engine.directory(found.value.taskId)}/stdout`,
     execIds: execs.runningOf(found.value.taskId),

@@ -9,12 +9,14 @@ import { randomBytes } from "node:crypto";
 import type { Checked } from "@skein/common/api/api-error";
 import { refuseWith } from "@skein/common/api/api-error";
 import { containerId, containerState, isSingle } from "@skein/common/api/container";
+import { containerRow } from "@skein/common/api/container-list";
 import type { Filters } from "@skein/common/api/filters";
 import { allLabels, anyOf, parseFilters } from "@skein/common/api/filters";
 import { compareVersions } from "@skein/common/api/match-route";
 import { isSet } from "@skein/common/api/query";
 import { formatWall } from "@skein/common/api/time";
 import { ok } from "@skein/common/result";
+import { withTaskImages } from "@skein/common/system/image/task-images";
 import type { Volume } from "../../engine/shell/volumes.ts";
 import { answerJson, sendEmpty, sendRefusal } from "./answers.ts";
 import type { ContainerCall, ContainerPorts } from "./container-ports.ts";
@@ -129,7 +131,7 @@ export async function pruneVolumes(ports: ContainerPorts, call: ContainerCall): 
   return answerJson(call.response, 200, { VolumesDeleted: names, SpaceReclaimed: bytes });
 }
 
-/** `docker system df`: reports volumes and images. Containers and build cache are left empty. */
+/** `docker system df`: reports volumes, images and containers. The build cache is left empty. */
 export async function usage(ports: ContainerPorts, call: ContainerCall): Promise<void> {
   const types = call.query.getAll("type");
   const isAsked = types.length === 0 || types.includes("volume");
@@ -139,13 +141,18 @@ export async function usage(ports: ContainerPorts, call: ContainerCall): Promise
     const UsageData = { RefCount: volumeUsers(ports, volume.name).length, Size: size };
     return { ...toEngine(volume), UsageData };
   });
-  const none = { LayersSize: 0, Images: [], Containers: [], BuildCache: [], BuilderSize: 0 };
+  const containers =
+    types.length === 0 || types.includes("container") ? localContainers(ports) : [];
+  const context = { now: Date.now(), networkId: "", withSize: true };
+  const complete = await withTaskImages(containers, ports.images.configOf);
+  const Containers = complete.map((row) => containerRow(row, context));
+  const rest = { LayersSize: 0, Images: [], Containers, BuildCache: [], BuilderSize: 0 };
   const images =
     types.length === 0 || types.includes("image")
       ? await ports.images.usage().catch((error: Error) => error)
       : {};
   if (images instanceof Error) return answerJson(call.response, 503, { message: images.message });
-  return answerJson(call.response, 200, { ...none, ...images, Volumes: await Promise.all(rows) });
+  return answerJson(call.response, 200, { ...rest, ...images, Volumes: await Promise.all(rows) });
 }
 
 function toEngine({ name, path, labels, createdAt }: Volume): object {

@@ -182,12 +182,13 @@ export function layerPath(bundles: string, layer: string): string {
   return join(bundles, LAYERS, `${hexOf(layer)}${hasSubordinateIds() ? MAPPED : ""}`);
 }
 
+export function readImageConfig(bundles: string, digest: string): Promise<Buffer> {
+  return fs.readFile(configPath(bundles, digest));
+}
+
 export async function readImage(bundles: string, digest: string): Promise<ImageConfig> {
-  return decodeDocument(
-    imageConfigSchema,
-    await fs.readFile(configPath(bundles, digest)),
-    "its configuration",
-  );
+  const bytes = await readImageConfig(bundles, digest);
+  return decodeDocument(imageConfigSchema, bytes, "its configuration");
 }
 
 function configPath(bundles: string, digest: string): string {

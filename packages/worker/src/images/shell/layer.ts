@@ -105,6 +105,14 @@ async function markDeleted(directory: string): Promise<void> {
   await run("tar", [...tarOptions(directory), "--file", "-"], await archive);
 }
 
+/** Whether any of the directories hides those of lower layers. Node.js cannot read xattrs. */
+export async function isAnyOpaque(directories: readonly string[]): Promise<boolean> {
+  if (directories.length === 0) return false;
+  const options = ["--no-recursion", "--absolute-names", "--xattrs-include=user.overlay.opaque"];
+  const archive = await run("tar", ["-cf", "-", "--xattrs", ...options, ...directories]);
+  return archive.includes(` ${OPAQUE_ATTRIBUTE}=y\n`);
+}
+
 /** Returns the path that a whiteout hides in lower layers. */
 function hiddenBy(mark: string): string {
   const name = basename(mark);
@@ -140,7 +148,8 @@ async function statAll(paths: readonly string[]): Promise<ReadonlyMap<string, St
 }
 
 const ROOT = { uid: 0, gid: 0, devmajor: 0, devminor: 0 };
-const IS_OPAQUE = { "SCHILY.xattr.user.overlay.opaque": "y" };
+const OPAQUE_ATTRIBUTE = "SCHILY.xattr.user.overlay.opaque";
+const IS_OPAQUE = { [OPAQUE_ATTRIBUTE]: "y" };
 
 function addDirectory(
   pack: Pack,

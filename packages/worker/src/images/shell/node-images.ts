@@ -52,6 +52,10 @@ export interface NodeImages {
   pull(name: string, options?: NodePull): Promise<NodeImage>;
   /** Fetches and unpacks missing layers. Returns their directories, the lowest first. */
   unpack(digest: string, fetching?: () => void): Promise<readonly string[]>;
+  /** The configuration of an image that is unpacked here. */
+  configOf(digest: string): Promise<Buffer>;
+  /** How many images the node's own store lists. */
+  count(): Promise<number>;
   put(image: NewImage): Promise<NodeImage>;
   /** Keeps these images unpacked. Others are deleted ten minutes after their last use. */
   hold(digests: () => Iterable<string>): void;

@@ -12,12 +12,13 @@ import { askOwnManager } from "@skein/common/system/image/ask-manager";
 import { blobDigest, decodeDocument } from "@skein/common/system/image/documents";
 import { serveImages } from "@skein/common/system/image/image-api";
 import { ImageError } from "@skein/common/system/image/image-error";
+import { variantOf } from "@skein/common/system/image/image-store";
 import { askLayerSource } from "@skein/common/system/image/layer-source";
 import { jsonTarFile, saveImages, tarOfFiles } from "@skein/common/system/image/save";
 import { LAYER_SWEEP_MS } from "../limits.ts";
 import type { ImageClient } from "./image-clients.ts";
 import { managerImageClient, ownImageClient } from "./image-clients.ts";
-import { ImageLayers } from "./image-layers.ts";
+import { ImageLayers, readImageConfig } from "./image-layers.ts";
 import type { NewImage, NodeImage, NodeImages } from "./node-images.ts";
 import { OwnImages } from "./own-images.ts";
 
@@ -64,11 +65,20 @@ export function openNodeImages(options: NodeImagesOptions): NodeImages {
     put: async (image) => put(await client(), image),
     usage: async () => (await client()).usage(),
     unpack: (digest, fetching) => layers.open(digest, fetch, fetching),
+    configOf: (digest) => readImageConfig(options.place, digest),
+    count: () => countOwnImages(stateDir),
     hold: (digests) => layers.hold(digests),
     sendLayer: layers.blobs.accept,
     serve: async (match, incoming, response) =>
       serveImages(await storeOf(stateDir), match, incoming, response),
   };
+}
+
+/** Stored images that share a configuration count as one, as in `docker images`. */
+export async function countOwnImages(stateDir: string): Promise<number> {
+  if (!existsSync(join(stateDir, "images"))) return 0;
+  const { images } = await (await storeOf(stateDir)).read();
+  return new Set(images.map((image) => variantOf(image).config)).size;
 }
 
 /** A node that founds a cluster gives it the images and registry settings that it had before. */

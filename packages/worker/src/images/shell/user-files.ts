@@ -7,6 +7,7 @@ import { USER_FILE_BYTES_MAX } from "../limits.ts";
 import type { UserFiles } from "../passwd.ts";
 import { findUser } from "../passwd.ts";
 import type { ContainerUser } from "../runtime-config.ts";
+import { isAnyOpaque } from "./layer.ts";
 
 /** `layers`: the highest first. */
 export async function readUserFiles(layers: readonly string[]): Promise<UserFiles> {
@@ -15,14 +16,19 @@ export async function readUserFiles(layers: readonly string[]): Promise<UserFile
 }
 
 async function readIn(layers: readonly string[], name: string): Promise<string> {
+  const passed: string[] = [];
   for (const layer of layers) {
     const folder = await fs.lstat(join(layer, "etc")).catch(() => undefined);
     if (folder === undefined) continue;
     const path = join(layer, "etc", name);
     const file = folder.isDirectory() ? await fs.lstat(path).catch(() => undefined) : undefined;
-    if (file === undefined && folder.isDirectory()) continue;
+    if (file === undefined && folder.isDirectory()) {
+      passed.push(join(layer, "etc"));
+      continue;
+    }
     const isSound = file?.isFile() === true && file.size <= USER_FILE_BYTES_MAX;
-    return isSound ? fs.readFile(path, "utf8") : "";
+    // An opaque /etc of a higher layer hides the file.
+    return isSound && !(await isAnyOpaque(passed)) ? fs.readFile(path, "utf8") : "";
   }
   return "";
 }

@@ -104,7 +104,7 @@ function infoOf(name: string): object {
     Error: LOCKED,
     RemoteManagers: null,
   };
-  return machineInfo({ id: "", name, plane: "none", swarm, running: 0, ended: 0 });
+  return machineInfo({ id: "", name, plane: "none", swarm, running: 0, ended: 0, images: 0 });
 }
 
 function parseJson(text: string): unknown {

@@ -24,6 +24,7 @@ import {
   workerVersion,
 } from "../../containers/shell/api.ts";
 import { ContainerApi } from "../../containers/shell/container-api.ts";
+import { countOwnImages } from "../../images/shell/open-images.ts";
 import { ENTER_BODY_BYTES_MAX } from "../../limits.ts";
 import { lackingPlanes } from "../../planes/shell/open-plane.ts";
 import type { Home } from "./enter-cluster.ts";
@@ -201,6 +202,7 @@ export class Lobby {
       lacks: await this.#lacks,
       swarm,
       ...(await this.#engine.counts()),
+      images: await countOwnImages(this.#home.stateDir),
     });
   }
 }

@@ -1,0 +1,31 @@
+/** Completes tasks' containers with what only their image knows: its id and default command. */
+import type { ContainerFacts } from "../../api/container.ts";
+import { argvOf, imageConfigSchema } from "../../image/config.ts";
+import { pinnedImage } from "../../image/reference.ts";
+import { blobDigest, decodeDocument } from "./documents.ts";
+
+/**
+ * `configOf` reads the configuration of the image with a pinned digest, once for each image. If it
+ * fails, as before a node has fetched the image, the container shows only what its spec says.
+ */
+export function withTaskImages<Row extends ContainerFacts>(
+  rows: readonly Row[],
+  configOf: (digest: string) => Promise<Buffer>,
+): Promise<readonly Row[]> {
+  const read = async (digest: string) => {
+    const bytes = await configOf(digest);
+    return { id: blobDigest(bytes), config: decodeDocument(imageConfigSchema, bytes, "an image") };
+  };
+  const images = new Map<string, ReturnType<typeof read>>();
+  const complete = async (row: Row): Promise<Row> => {
+    const { process } = row.spec;
+    const digest = row.single === undefined ? pinnedImage(process.image)?.digest : undefined;
+    if (digest === undefined) return row;
+    const reading = images.get(digest) ?? read(digest);
+    images.set(digest, reading);
+    const image = await reading.catch(() => undefined);
+    if (image === undefined) return row;
+    return { ...row, image: { id: image.id, argv: argvOf(image.config, process) } };
+  };
+  return Promise.all(rows.map(complete));
+}
