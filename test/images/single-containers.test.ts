@@ -54,6 +54,30 @@ describe("single containers", function () {
     expect(await ok("ps -aq")).to.equal("");
   });
 
+  it("passes the node's later mounts on to an rslave bind, and to no other", async function () {
+    const shared = join(directory, "shared");
+    fs.mkdirSync(join(shared, "later"), { recursive: true });
+    const mount = (...args: string[]) => spawnSync("mount", args).status === 0;
+    if (!mount("--bind", "--make-shared", shared, shared)) {
+      console.log("    skipped: it needs the right to mount");
+      this.skip();
+    }
+    try {
+      await ok(
+        `run -d --name binds --network none -v ${shared}:/a:rslave -v ${shared}:/b box sleep 600`,
+      );
+      expect(mount("-t", "tmpfs", "later", join(shared, "later"))).to.equal(true);
+      expect((await ok("exec binds cat /proc/mounts")).match(/\/.\/later/g)).to.deep.equal([
+        "/a/later",
+      ]);
+      const shown = await ok("inspect binds -f", "{{range .Mounts}}{{.Propagation}},{{end}}");
+      expect(shown.trim()).to.equal("rslave,rprivate,");
+    } finally {
+      await client.run(words("rm -f binds"));
+      spawnSync("umount", ["--recursive", "--lazy", shared]);
+    }
+  });
+
   it("publishes a port, and resolves names on a bridge network only", async () => {
     await ok("network create front");
     await ok(

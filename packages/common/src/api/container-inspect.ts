@@ -14,7 +14,7 @@ import {
   containerState,
   HOST_IMAGE_ID,
 } from "./container.ts";
-import { containerNetworks, listedState, mountPoint } from "./container-list.ts";
+import { containerNetworks, listedState, mountPoints } from "./container-list.ts";
 import { endpointAddresses, singlePortMap } from "./container-single.ts";
 import { formatWall, ZERO_TIME } from "./time.ts";
 
@@ -51,7 +51,7 @@ export function inspectContainer(facts: ContainerFacts, context: InspectContext)
     HostConfig: { ...hostConfig(facts), ...facts.single?.hostConfig },
     GraphDriver: { Data: null, Name: "host" },
     ...(context.withSize ? { SizeRw: 0, SizeRootFs: 0 } : {}),
-    Mounts: (facts.spec.process.mounts ?? []).map(mountPoint),
+    Mounts: mountPoints(facts),
     Config: { ...configOf(facts), ...facts.single?.config },
     NetworkSettings: networkSettings(facts, context),
   };

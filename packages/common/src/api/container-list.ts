@@ -1,6 +1,7 @@
 /** GET /containers/json: filters containers and builds the rows. */
 
 import { compareIds } from "../ids.ts";
+import { isContainerImage } from "../image/reference.ts";
 import type { Mount } from "../model/mount.ts";
 import { ok } from "../result.ts";
 import type { Checked } from "./api-error.ts";
@@ -184,7 +185,7 @@ export function containerRow(row: ContainerFacts, context: ListContext): object 
     Status: statusText(row, context.now),
     HostConfig: { NetworkMode: row.single?.networkMode ?? "ingress" },
     NetworkSettings: { Networks: containerNetworks(row, context.networkId) },
-    Mounts: (row.spec.process.mounts ?? []).map(mountPoint),
+    Mounts: mountPoints(row),
   };
 }
 
@@ -195,8 +196,16 @@ function portOf(port: ContainerFacts["ports"][number]): object {
   return { IP: "0.0.0.0", PublicPort: port.publishedPort, ...target };
 }
 
+export function mountPoints({ spec: { process } }: ContainerFacts): readonly object[] {
+  const isHost = !isContainerImage(process.image);
+  return (process.mounts ?? []).map((mount) => {
+    return mountPoint(mount, mount.slave ?? (isHost && mount.private !== true));
+  });
+}
+
 /** A volume's `Source` is empty. Only its node knows the path: see `docker volume inspect`. */
-export function mountPoint({ kind, source, target, readOnly = false }: Mount): object {
+function mountPoint({ kind, source, target, readOnly = false }: Mount, isSlave: boolean): object {
+  const propagation = isSlave ? "rslave" : "rprivate";
   return {
     Type: kind,
     ...(kind === "volume" ? { Name: source, Driver: "local" } : {}),
@@ -204,7 +213,7 @@ export function mountPoint({ kind, source, target, readOnly = false }: Mount): o
     Destination: target,
     Mode: "",
     RW: !readOnly,
-    Propagation: kind === "bind" ? "rslave" : "",
+    Propagation: kind === "bind" ? propagation : "",
   };
 }
 

@@ -112,11 +112,13 @@ function readMount(mount: EngineMount): Mount {
     const { Labels } = VolumeOptions ?? {};
     return { kind: "volume", ...base, ...(Labels === undefined ? {} : { labels: Labels }) };
   }
+  const propagation = BindOptions?.Propagation && propagationOf(BindOptions.Propagation);
   return {
     kind: "bind",
     ...base,
     ...(BindOptions?.NonRecursive === true ? { alone: true } : {}),
-    ...(propagationOf(BindOptions?.Propagation ?? "") === "private" ? { private: true } : {}),
+    ...(propagation === "private" ? { private: true } : {}),
+    ...(propagation === "slave" ? { slave: true } : {}),
   };
 }
 

@@ -14,6 +14,8 @@ export const mountSchema = v.object({
   alone: v.exactOptional(flag),
   /** Mounts that the node adds below the source later do not propagate to the task. */
   private: v.exactOptional(flag),
+  /** They do propagate. With neither flag they reach a host task, but not a container. */
+  slave: v.exactOptional(flag),
   /** Labels for the volume, if it has to be created. */
   labels: v.exactOptional(stringMap),
   sizeBytes: v.exactOptional(count),

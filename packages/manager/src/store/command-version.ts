@@ -32,9 +32,15 @@ const SINGLETON_VERSION = 3;
  */
 export const ADDRESSES_VERSION = 4;
 
+/** The command version that added `slave` to a bind mount. Older managers would drop the field. */
+const SLAVE_MOUNT_VERSION = 4;
+
 /** The minimum cluster version that a command needs. */
 export function versionOf(command: Command): number {
   const isService = command.kind === "create-service" || command.kind === "update-service";
+  if (isService && command.spec.task.process.mounts?.some(({ slave }) => slave === true)) {
+    return SLAVE_MOUNT_VERSION;
+  }
   if (isService && command.spec.task.platforms !== undefined) return IMAGES_VERSION;
   if (command.kind === "create-network" && (command.spec.range ?? command.spec.reserved)) {
     return ADDRESSES_VERSION;

@@ -44,5 +44,6 @@ function toRunMount(mount: Mount, users: UserRange | undefined): RunMount {
     source,
     ...(mount.alone === true ? { alone: true } : {}),
     ...(mount.private === true ? { private: true } : {}),
+    ...(mount.slave === true ? { slave: true } : {}),
   };
 }

@@ -103,6 +103,8 @@ export type RunMount = { readonly target: string; readonly readOnly?: true } & (
       readonly alone?: true;
       /** Mounts that the node makes there later do not propagate to the task. */
       readonly private?: true;
+      /** They do propagate, into a container too. */
+      readonly slave?: true;
     }
   /** A directory on the node that outlives its tasks. It is created if missing. */
   | {

@@ -65,6 +65,8 @@ export function runtimeConfig(plan: ContainerPlan, all: readonly string[]): obje
       ...(isMapped ? { uidMappings: map(user.uid), gidMappings: map(user.gid) } : {}),
       ...(Object.keys(plan.sysctls).length === 0 ? {} : { sysctl: plan.sysctls }),
       seccomp: seccompOf(isRoot, capabilitiesOf(plan.rights, all)),
+      // A private root would cut every mount off from the node, whatever its own options say.
+      ...(plan.mounts.some(isSlave) ? { rootfsPropagation: "rslave" } : {}),
       maskedPaths: MASKED,
       readonlyPaths: READ_ONLY,
     },
@@ -118,7 +120,12 @@ function systemMounts(isRoot: boolean): readonly object[] {
     mount("/dev/shm", "tmpfs", [...SAFE, "mode=1777", "size=65536k"]),
     mount("/dev/mqueue", "mqueue", SAFE),
     // Without "rro" the mounts below stay writable, and the machine's cgroups are among them.
-    { destination: "/sys", type: "none", source: "/sys", options: ["rbind", ...SAFE, "ro", "rro"] },
+    {
+      destination: "/sys",
+      type: "none",
+      source: "/sys",
+      options: ["rbind", "rprivate", ...SAFE, "ro", "rro"],
+    },
   ];
 }
 
@@ -141,5 +148,10 @@ function toMount(mount: PlannedMount, at: number, { textFile }: ContainerPlan): 
   }
   const source = mount.kind === "text" ? textFile(at) : mount.source;
   const isAlone = mount.kind === "text" || mount.alone === true;
-  return { destination, type: "none", source, options: [isAlone ? "bind" : "rbind", ...lock] };
+  const options = [isAlone ? "bind" : "rbind", isSlave(mount) ? "rslave" : "rprivate", ...lock];
+  return { destination, type: "none", source, options };
+}
+
+function isSlave(mount: PlannedMount): boolean {
+  return mount.kind === "bind" && mount.slave === true;
 }

@@ -91,7 +91,7 @@ describe("single-spec", () => {
     expect(spec.ok && spec.value.task.process).to.deep.include({
       mounts: [
         { kind: "volume", source: "", target: "/own" },
-        { kind: "bind", source: "/srv", target: "/data", readOnly: true },
+        { kind: "bind", source: "/srv", target: "/data", readOnly: true, slave: true },
         { kind: "volume", source: "cache", target: "/cache" },
         { kind: "tmpfs", source: "", target: "/run", sizeBytes: 1 << 20, mode: 0o700 },
       ],
