@@ -160,6 +160,8 @@ describe(`a build${lack ? ` (needs ${lack})` : ""}`, function () {
         );
       }
       expect(await deploy()).not.to.include("service shop_web");
+      const diff = JSON.parse(await cluster.skein("stack", "diff", "--json", "shop", "1", "1"));
+      expect([diff.From.Number, diff.To.Number, diff.Lines]).to.deep.equal([1, 1, []]);
     });
 
     // The worker is killed last, because no build can run afterwards.

@@ -37,6 +37,21 @@ function wrongWith(service: Tree): readonly string[] {
   return reasons({ services: { web: { image: "host", ...Object(service) } } });
 }
 
+describe("a network of a stack", () => {
+  it("passes its range and auxiliary addresses on", () => {
+    const pool = {
+      subnet: "10.9.0.0/24",
+      ip_range: "10.9.0.0/25",
+      aux_addresses: { a: "10.9.0.5" },
+    };
+    const networks = { default: { ipam: { config: [pool] } } };
+    const stack = readStack({ services: { web: { image: "host" } }, networks });
+    expect(stack).to.have.deep.nested.property("value.networks[0].engine.IPAM.Config", [
+      { Subnet: pool.subnet, IPRange: pool.ip_range, AuxiliaryAddresses: pool.aux_addresses },
+    ]);
+  });
+});
+
 describe("a service of a stack", () => {
   it("carries the stack's name and labels, and is on its default network", () => {
     expect(specOf({ command: "node server.js" })).to.deep.equal({
