@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import type { ApiNode, ApiTask } from "@skein/common/api/objects";
+import type { ApiNode, ApiService, ApiTask } from "@skein/common/api/objects";
 import {
   ownPackageRoot,
   readPackageDirectory,
@@ -44,7 +44,8 @@ describe("a cluster of the released version", function () {
     for (const machine of machines.slice(1)) {
       await machine.start();
       const token = managers.includes(machine) ? tokens.Manager : tokens.Worker;
-      expect((await machine.join(leader, token)).status).to.equal(200);
+      const joined = await machine.join(leader, token);
+      expect(joined.status, String(joined.message)).to.equal(200);
     }
     await allTakePart();
     writeFileSync(join(scratch, "word"), "hush");
@@ -101,6 +102,17 @@ describe("a cluster of the released version", function () {
   it("has every write in the end", async () => {
     const listed = await skein(leader, "config", "ls");
     expect(written.filter((name) => !listed.includes(name))).to.deep.equal([]);
+  });
+
+  it("shows the stored service's address on ingress, the same at every manager", async () => {
+    const shown = managers.map((manager) =>
+      until(DEADLINE_MS, `${manager.name} shows the address`, async () => {
+        const { Endpoint } = (await manager.ask("GET /services/web")).body as ApiService;
+        return Endpoint?.VirtualIPs?.find(({ NetworkID }) => NetworkID?.startsWith("ingress"))
+          ?.Addr;
+      }),
+    );
+    expect(new Set(await Promise.all(shown)).size).to.equal(1);
   });
 
   async function allTakePart(): Promise<void> {

@@ -24,7 +24,8 @@ At the top of a file: \`name\`, \`services\`, \`networks\`, \`configs\`, \`secre
 \`content\`, or \`external\`; a \`name\` of their own and \`labels\` are honoured, drivers are
 refused. A network may have \`enable_ipv6\` and \`internal\`, but for the loopback plane, which has
 neither. Its \`ipam\` may have a \`subnet\`, \`gateway\`, \`ip_range\` and \`aux_addresses\`; on the
-loopback plane the subnet must be in the upper half of the cluster's pool. YAML tags \`!reset\` and \`!override\`, anchors, \`<<\` and every form of
+loopback plane the subnet must be in the upper half of the cluster's pool.
+YAML tags \`!reset\` and \`!override\`, anchors, \`<<\` and every form of
 \`\${VARIABLE}\` work as the Compose specification says.
 
 ## Files, variables, values
@@ -49,7 +50,7 @@ Where Docker Compose means something else:
 | \`$2y$05$…\`, \`$apr1$…\`: a password's hash | a text | variables, mostly empty |
 | \`replicas: 010\` | 10 | 8 |
 | \`KEY= # note\` in a file of variables | empty, with a comment | \`# note\` |
-| \`command: a x && b\`, or another operator of a shell | \`a\` gets all the words | \`a\` gets only \`x\` |
+| \`command: a x && b\`, or another shell operator | \`a\` gets all words | \`a\` gets only \`x\` |
 | a service named \`a.b\`; a network's \`driver: bridge\` | refused, as in Swarm | taken |
 | \`8080-8081:80\` | both ports lead to 80, as in Swarm | one of them |
 | the condition \`service_completed_successfully\` | of a job only | of any service |

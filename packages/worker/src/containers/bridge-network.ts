@@ -99,7 +99,7 @@ export function bridgeRules(network: Addressed): AddressRules {
   return { ...network, gateway: bridgeGateway(network) };
 }
 
-/** Returns the requested address, which may be outside the range, or the range's lowest free one. */
+/** Returns the requested address, even outside the range, or else the range's lowest free one. */
 export function chooseBridgeAddress(
   network: Addressed,
   wish: string | undefined,
