@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { PageMessage } from "@skein/dashboard/protocol";
+import axe from "axe-core";
 import type { Browser, Page } from "playwright-core";
 import { chromium } from "playwright-core";
 import type { Moment } from "./moments.ts";
@@ -99,4 +100,11 @@ function answersTo(message: PageMessage, moment: Moment, series: unknown[]): rea
   if (message.do === "kill") return [answer, ...(moment.afterKill ?? [])];
   const output = { kind: "output", id: message.id, text: moment.log };
   return message.do === "logs" ? [answer, output] : [answer];
+}
+
+/** What axe finds wrong for people who use a screen reader or see poorly. */
+export async function violationsOf(page: Page): Promise<readonly string[]> {
+  await page.evaluate(axe.source);
+  const { violations } = (await page.evaluate("axe.run()")) as axe.AxeResults;
+  return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
 }

@@ -8,6 +8,7 @@
 
 import type { Beliefs, Flow, SentLoad, Step, Version, Vitals } from "./details.ts";
 import type { Experiment } from "./experiment.ts";
+import type { PageIncident, PageStep, Seek } from "./incident.ts";
 
 /** Times are milliseconds since 1970, durations end in `Ms`. */
 type Time = number;
@@ -92,6 +93,8 @@ export interface PageManager {
   /** If false, the other fields are its last report, from `toldAt`. */
   readonly answers: boolean;
   readonly toldAt: Time;
+  /** Only in a replay: its recording has ended. Whether it still runs is unknown. */
+  readonly hasEnded?: boolean;
   readonly role: ManagerRole;
   readonly term: number;
   readonly votedFor?: NodeKey;
@@ -241,6 +244,8 @@ export interface Welcome {
   /** The server's clock, to correct the browser's. */
   readonly now: Time;
   readonly state: State;
+  /** Only from `skein replay --page`. No `Change` follows then, and `seek` is the only call. */
+  readonly replay?: { readonly incident: PageIncident; readonly step: PageStep };
 }
 
 /** A null row removes the row. `lists` are appended. Absent fields are unchanged. */
@@ -344,6 +349,8 @@ export interface Calls {
   readonly story: Call<{ readonly object: string }, { readonly steps: readonly Step[] }>;
   /** The cluster as it was. */
   readonly past: Call<{ readonly time: Time }, PagePast>;
+  /** A step of a replay. */
+  readonly seek: Call<Seek, { readonly state: State; readonly step: PageStep }>;
   /** Then `Output` follows until it is closed. `object`: a service, or a task by its slot. */
   readonly logs: Call<
     { readonly object: string; readonly tail?: number; readonly access?: true },

@@ -1,9 +1,8 @@
 /** Every state of the page in a real Chromium: nothing breaks, and a screen reader can read it. */
-import axe from "axe-core";
 import { expect } from "chai";
 import type { Browser, Page } from "playwright-core";
 import type { Look } from "../browser.ts";
-import { openBrowser, openMoment } from "../browser.ts";
+import { openBrowser, openMoment, violationsOf } from "../browser.ts";
 import type { MomentName } from "../moments.ts";
 import { momentOf } from "../moments.ts";
 import { allMoments } from "../recorded.ts";
@@ -101,9 +100,3 @@ describe("dashboard: the page in Chromium", function () {
     await page.close();
   });
 });
-
-async function violationsOf(page: Page): Promise<readonly string[]> {
-  await page.evaluate(axe.source);
-  const { violations } = (await page.evaluate("axe.run()")) as axe.AxeResults;
-  return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
-}

@@ -72,6 +72,9 @@ const CALLS: Handlers = {
     if (answer === undefined) return { answered: false, message: "it cannot be asked from here" };
     return { answered: answer.ok, message: answer.ok ? "" : answer.error.message };
   },
+  seek: () => {
+    throw new CommandError("Cannot go to a step: this is a live cluster: skein replay FILE --page");
+  },
   explain: async ({ object }, { watch }) => {
     const what = `explain ${object}`;
     const { lines } = await ask(watch.api(), "GET /skein/v1/explain/{name}", what, { id: object });

@@ -35,6 +35,8 @@ const requestSchema = v.variant("do", [
   v.object({ id: count, do: v.literal("spread"), service: v.exactOptional(shortText) }),
   v.object({ id: count, do: v.picklist(["explain", "story"]), ...object }),
   v.object({ id: count, do: v.literal("past"), time: count }),
+  v.object({ id: count, do: v.literal("seek"), step: count }),
+  v.object({ id: count, do: v.literal("seek"), time: count, after: yes }),
   v.object({
     id: count,
     do: v.literal("logs"),

@@ -1,5 +1,11 @@
 /** The pages that are open. The cluster is watched for all of them together, or not at all. */
-import type { PageChange, ServerMessage } from "@skein/dashboard/protocol";
+import type {
+  PageChange,
+  PageInput,
+  PageRequest,
+  PageRights,
+  ServerMessage,
+} from "@skein/dashboard/protocol";
 import { CLOSED } from "@skein/dashboard/protocol";
 import type { RawData, WebSocket } from "ws";
 import type { Tokens } from "./guard.ts";
@@ -24,28 +30,15 @@ export class Pages {
     this.#tokens = tokens;
   }
 
-  /** Sends nothing before the first message, which must contain a token. */
   open(socket: WebSocket): void {
-    const late = setTimeout(() => socket.close(CLOSED.slow, "no token in time"), HELLO_MS);
-    socket.on("error", () => undefined);
-    socket.once("close", () => clearTimeout(late));
-    socket.once("message", (data) => {
-      clearTimeout(late);
-      const hello = readHello(textOf(data));
-      if (hello === undefined) return socket.close(CLOSED.message, "a token comes first");
-      const rights = rightsOf(hello.token, this.#tokens);
-      if (rights === undefined) return socket.close(CLOSED.token, "wrong token");
+    admit(socket, this.#tokens, (rights) => {
       clearTimeout(this.#leaving);
       this.#watch ??= new ClusterWatch(this.#place, (change) => this.#tell(change));
       const watch = this.#watch;
       const say = (message: ServerMessage) => send(socket, JSON.stringify(message));
       const visit = new Visit({ watch, place: this.#place, rights, say });
       this.#visits.add(visit);
-      socket.on("message", (next) => {
-        const message = readPageMessage(textOf(next));
-        if (message === undefined) return socket.close(CLOSED.message, "no such message");
-        void visit.take(message);
-      });
+      onRequests(socket, (message) => void visit.take(message));
       socket.once("close", () => this.#leave(socket, visit));
       void watch.ready.then(() => {
         if (!this.#visits.has(visit)) return;
@@ -78,6 +71,37 @@ export class Pages {
       else void send(socket, text);
     }
   }
+}
+
+/** Sends nothing before the first message, which must contain a token. */
+export function admit(
+  socket: WebSocket,
+  tokens: Tokens,
+  admitted: (rights: PageRights) => void,
+): void {
+  const late = setTimeout(() => socket.close(CLOSED.slow, "no token in time"), HELLO_MS);
+  socket.on("error", () => undefined);
+  socket.once("close", () => clearTimeout(late));
+  socket.once("message", (data) => {
+    clearTimeout(late);
+    const hello = readHello(textOf(data));
+    if (hello === undefined) return socket.close(CLOSED.message, "a token comes first");
+    const rights = rightsOf(hello.token, tokens);
+    if (rights === undefined) return socket.close(CLOSED.token, "wrong token");
+    admitted(rights);
+  });
+}
+
+/** An invalid message closes the socket. */
+export function onRequests(
+  socket: WebSocket,
+  take: (message: PageRequest | PageInput) => void,
+): void {
+  socket.on("message", (data) => {
+    const message = readPageMessage(textOf(data));
+    if (message === undefined) return socket.close(CLOSED.message, "no such message");
+    take(message);
+  });
 }
 
 function send(socket: WebSocket, text: string): Promise<void> {

@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import type { Result } from "@skein/common/result";
 import { fail, ok } from "@skein/common/result";
+import type { WebSocket } from "ws";
 import type { DashboardLinks } from "../local/dashboard-process.ts";
 import { errorText } from "../local/paths.ts";
 import type { Tokens } from "./guard.ts";
@@ -21,20 +22,30 @@ export interface PortWish {
   readonly files?: ReadonlyMap<string, PageFile> | undefined;
 }
 
-export async function serve(
-  place: WatchedCluster,
+type Serving = Promise<Result<DashboardLinks & Served, string>>;
+
+export function serve(place: WatchedCluster, wish: PortWish): Serving {
+  return serveSockets(wish, (tokens) => {
+    const pages = new Pages(place, tokens);
+    return (socket) => pages.open(socket);
+  });
+}
+
+/** `handlerOf` makes the handler of new sockets, which must check their tokens with `admit`. */
+export async function serveSockets(
   { port, index, files = readPage() }: PortWish,
-): Promise<Result<DashboardLinks & Served, string>> {
+  handlerOf: (tokens: Tokens) => (socket: WebSocket) => void,
+): Serving {
   if (files === undefined) return fail("its page is not built: npm run build");
   const token = (): string => randomBytes(TOKEN_BYTES).toString("base64url");
   const tokens: Tokens = { full: token(), look: token() };
-  const pages = new Pages(place, tokens);
+  const opened = handlerOf(tokens);
   try {
     const served = await servePage({
       files,
       port: port ?? DASHBOARD_PORT + index,
       isFixed: port !== undefined,
-      opened: (socket) => pages.open(socket),
+      opened,
     });
     const link = (of: string): string => `http://127.0.0.1:${served.port}/#t=${of}`;
     return ok({ ...served, url: link(tokens.full), lookUrl: link(tokens.look) });

@@ -1,7 +1,15 @@
 /** `skein replay` steps through a saved incident. It needs no cluster. */
 import type { Command } from "commander";
 import type { GlobalOptions } from "../commands/context.ts";
+import { CommandError, colours, orFail, print, printJson } from "../commands/context.ts";
 import { examples } from "../commands/help.ts";
+import { wholeNumber } from "../commands/values.ts";
+import { serveReplay } from "./page-server.ts";
+
+interface ReplayFlags extends GlobalOptions {
+  readonly page?: boolean;
+  readonly port?: number;
+}
 
 export function addReplay(program: Command): void {
   program
@@ -9,17 +17,42 @@ export function addReplay(program: Command): void {
     .description("Check a saved incident, and step through it")
     .argument("<file>", "made by skein incident save")
     .argument("[commands...]", 'run these and exit, without a prompt; "help" lists them')
+    .option("--page", "show it in the dashboard's page, until Ctrl-C")
+    .option(
+      "--port <port>",
+      "serve the page there on 127.0.0.1 (the first that is free)",
+      wholeNumber,
+    )
     .addHelpText(
       "after",
       examples(
         "skein replay failover.incident",
+        "skein replay failover.incident --page",
         'skein replay failover.incident "next election" view',
         'skein replay bug.incident "next fault" "back vote" "log manager-2"',
       ),
     )
-    .action(async (file: string, commands: string[], _flags: unknown, command: Command) => {
-      // Only this command loads the code of managers and workers.
-      const { runReplay } = await import("./run.ts");
-      await runReplay(file, commands, command.optsWithGlobals<GlobalOptions>());
-    });
+    .action((file: string, commands: string[], _flags: unknown, command: Command) =>
+      replay(file, commands, command.optsWithGlobals<ReplayFlags>()),
+    );
+}
+
+async function replay(file: string, commands: string[], flags: ReplayFlags): Promise<void> {
+  const { page = false, port } = flags;
+  const what = `replay ${file}`;
+  if (page && commands.length > 0) {
+    throw new CommandError(`Cannot ${what}: the page takes no commands: give them without --page`);
+  }
+  if (!page && port !== undefined) {
+    throw new CommandError(`Cannot ${what}: --port is for the page: add --page`);
+  }
+  // Only this command loads the code of managers and workers. The page's server is not loaded that
+  // way, because it finds its files beside the main bundle.
+  const { openPageSteps, runReplay } = await import("./run.ts");
+  if (!page) return runReplay(file, commands, flags);
+  const served = await serveReplay(await openPageSteps(file), { port, index: 0 });
+  const { lookUrl: url } = orFail(served, what);
+  if (flags.json === true) return printJson({ url });
+  print(url);
+  print(colours.dim("Ctrl-C ends the page's server."));
 }

@@ -1,9 +1,11 @@
 /** Opens an incident, and runs the commands that were given or typed. */
+import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import { Replay } from "@skein/replay/replay";
 import type { GlobalOptions } from "../commands/context.ts";
 import { CommandError, print, printJson } from "../commands/context.ts";
 import { readIncident } from "../commands/incident.ts";
+import { PageSteps } from "./page-steps.ts";
 import { ReplayPrompt } from "./prompt.ts";
 import { summaryLines, summaryOf } from "./summary.ts";
 
@@ -13,12 +15,7 @@ export async function runReplay(
   commands: readonly string[],
   flags: GlobalOptions,
 ): Promise<void> {
-  const replay = new Replay(await readIncident(file));
-  if (replay.length === 0) {
-    const reason = replay.differences[0] ?? replay.missing[0] ?? "it holds no steps";
-    const remedy = `it was saved by Skein ${replay.incident.version}, try that version`;
-    throw new CommandError(`Cannot replay ${file}: ${reason}: ${remedy}`);
-  }
+  const replay = await openReplay(file);
   const prompt = new ReplayPrompt(replay);
   const show = (line: string): void => print(replay.named(line));
   for (const command of commands) {
@@ -32,6 +29,20 @@ export async function runReplay(
   else summaryLines(replay, summary).forEach(show);
   if (flags.json !== true && process.stdin.isTTY) return converse(prompt, show);
   if (summary.faults.length + summary.differences.length > 0) process.exitCode = 1;
+}
+
+export async function openPageSteps(file: string): Promise<PageSteps> {
+  return new PageSteps(await openReplay(file), basename(file));
+}
+
+async function openReplay(file: string): Promise<Replay> {
+  const replay = new Replay(await readIncident(file));
+  if (replay.length === 0) {
+    const reason = replay.differences[0] ?? replay.missing[0] ?? "it holds no steps";
+    const remedy = `it was saved by Skein ${replay.incident.version}, try that version`;
+    throw new CommandError(`Cannot replay ${file}: ${reason}: ${remedy}`);
+  }
+  return replay;
 }
 
 async function converse(prompt: ReplayPrompt, show: (line: string) => void): Promise<void> {

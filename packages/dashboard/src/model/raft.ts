@@ -47,7 +47,7 @@ export interface ShownEntry {
   readonly term: number;
   readonly command: string;
   /** This entry's state on each manager, in name order. `open` means stored, but not committed. */
-  readonly held: readonly ("committed" | "open" | "missing")[];
+  readonly held: readonly ("committed" | "open" | "missing" | "unknown")[];
 }
 
 /** The newest entries, the last one first. */
@@ -66,6 +66,8 @@ export function entriesOf({ log, managers }: State, amount: number): readonly Sh
 
 function holding(manager: PageManager, index: number, term: number): ShownEntry["held"][number] {
   const { last, commit, first, terms } = manager;
+  // After its recording ended, only what it had committed is certain.
+  if (manager.hasEnded === true && index > commit) return "unknown";
   if (index > last) return "missing";
   const own = terms.findLast(([begin]) => begin <= index)?.[1];
   // Entries before `first` are in the manager's snapshot.

@@ -40,7 +40,7 @@ export function ropesOf(
     manager,
     node: nodes[manager.id],
     strands: strandsOf(manager, first),
-    missing: last - Math.max(first - 1, manager.last),
+    missing: manager.hasEnded === true ? 0 : last - Math.max(first - 1, manager.last),
   }));
   return { rows, first, plies: last - first + 1 };
 }

@@ -12,9 +12,21 @@ import { Loom } from "./loom.tsx";
 import { AftermathView, Events, Problems, recentLoss } from "./news.tsx";
 import { NodeScreen, NodeSide } from "./node.tsx";
 import { RaftScreen } from "./raft.tsx";
+import { ReplaySide } from "./replay.tsx";
 import { RopesView } from "./ropes.tsx";
 import { ServiceScreen, ServiceSide } from "./service.tsx";
-import { clusterName, isDark, link, notice, rights, route, switchTheme } from "./store.ts";
+import {
+  canShow,
+  clusterName,
+  isDark,
+  isReplay,
+  link,
+  notice,
+  replay,
+  rights,
+  route,
+  switchTheme,
+} from "./store.ts";
 import { TaskScreen, TaskSide } from "./task.tsx";
 import { TimelineView } from "./timeline.tsx";
 import { TrafficScreen, TrafficSide } from "./traffic.tsx";
@@ -24,9 +36,9 @@ const NOTICE_MS = 6000;
 export function App() {
   const faded = link.value.is === "lost" || link.value.is === "refused" ? "faded" : "";
   return (
-    <div class={`page at-${route.value.screen} ${faded}`}>
+    <div class={`page at-${isReplay.value ? "replay" : route.value.screen} ${faded}`}>
       <Bar />
-      <Screen />
+      {isReplay.value ? <ReplayScreen /> : <Screen />}
       <Notice />
       <Finder />
     </div>
@@ -52,6 +64,33 @@ function Screen() {
         <Problems />
         {to.screen === "cluster" && <Invitation />}
         {to.screen !== "learn" && <Events />}
+      </aside>
+      <TimelineView />
+    </>
+  );
+}
+
+function ReplayScreen() {
+  if (replay.value === undefined) return null;
+  return (
+    <>
+      <main>
+        <HeadlineView />
+        {route.value.screen === "raft" ? (
+          <RaftScreen />
+        ) : (
+          <>
+            <RopesView />
+            {replay.value.step.hasStore ? (
+              <Loom />
+            ) : (
+              <p class="unstored">Nodes, services and tasks are not recorded at this step.</p>
+            )}
+          </>
+        )}
+      </main>
+      <aside tabIndex={0}>
+        <ReplaySide replay={replay.value} />
       </aside>
       <TimelineView />
     </>
@@ -112,21 +151,35 @@ function Bar() {
         skein
       </Link>
       <span>{clusterName.value}</span>
-      <span class={`link ${link.value.is}`}>{CONDITIONS[link.value.is]}</span>
-      {link.value.is === "live" && rights.value === "look" && <span>look only</span>}
+      <Condition />
       <span class="gap" />
       <div class="tabs">
-        {Object.entries(TABS).map(([label, to]) => (
-          <a key={label} href={pathOf(to)} aria-current={to.screen === route.value.screen}>
-            {label}
-          </a>
-        ))}
+        {Object.entries(TABS)
+          .filter(([, to]) => canShow(to))
+          .map(([label, to]) => (
+            <a key={label} href={pathOf(to)} aria-current={to.screen === route.value.screen}>
+              {label}
+            </a>
+          ))}
       </div>
-      <button type="button" class="tool" onClick={() => (isFinding.value = true)}>
-        Find <kbd aria-hidden="true">/</kbd>
-      </button>
+      {!isReplay.value && (
+        <button type="button" class="tool" onClick={() => (isFinding.value = true)}>
+          Find <kbd aria-hidden="true">/</kbd>
+        </button>
+      )}
       <Theme />
     </nav>
+  );
+}
+
+function Condition() {
+  const { is } = link.value;
+  if (is === "live" && isReplay.value) return <span class="replaying">replay</span>;
+  return (
+    <>
+      <span class={`link ${is}`}>{CONDITIONS[is]}</span>
+      {is === "live" && rights.value === "look" && <span>look only</span>}
+    </>
   );
 }
 

@@ -13,6 +13,7 @@ import {
   newest,
   notice,
   remember,
+  replay,
   rights,
   serverNow,
   setClock,
@@ -106,6 +107,9 @@ function takeNews(): void {
       if (message.kind === "welcome") {
         link.value = { is: "live" };
         rights.value = message.rights;
+        // A replay stays at its step when the page reconnects.
+        if (replay.peek() !== undefined) continue;
+        replay.value = message.replay;
         told = withoutPrototypes(message.state);
       } else if (told !== undefined) {
         told = withChange(told, message);

@@ -1,7 +1,7 @@
 /** The page's keys: a letter for each screen, / to find, arrows for time, Esc to go back. */
 import type { PageRoute } from "../model/route.ts";
 import { isFinding } from "./finder.tsx";
-import { go, past } from "./store.ts";
+import { go, isReplay, past } from "./store.ts";
 import { present, stepInTime } from "./time.ts";
 
 const SCREENS: Readonly<Record<string, PageRoute>> = {
@@ -34,7 +34,7 @@ function actionOf(key: string): (() => void) | undefined {
 }
 
 function find(): void {
-  isFinding.value = true;
+  isFinding.value = !isReplay.value;
 }
 
 /** Returns to the present first, then to the cluster screen. */

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import type { PageRoute } from "../model/route.ts";
 import { pathOf, routeOf } from "../model/route.ts";
-import { go } from "./store.ts";
+import { canShow, go } from "./store.ts";
 
 interface Props {
   readonly to: PageRoute;
@@ -10,10 +10,10 @@ interface Props {
   readonly title?: string;
 }
 
-/** A link to another screen. */
+/** A link to another screen. It is plain text if a replay does not have that screen. */
 export function Link({ to, children, ...rest }: Props) {
   return (
-    <a href={pathOf(to)} {...rest}>
+    <a {...(canShow(to) && { href: pathOf(to) })} {...rest}>
       {children}
     </a>
   );

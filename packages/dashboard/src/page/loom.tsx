@@ -10,7 +10,7 @@ import { Link } from "./link.tsx";
 import { Many } from "./many.tsx";
 import { NodeMenu } from "./node-menu.tsx";
 import { useSize } from "./size.ts";
-import { second, yarn } from "./store.ts";
+import { isReplay, second, yarn } from "./store.ts";
 import { Tail } from "./tail.tsx";
 
 /** A narrower column has no room for its name. */
@@ -33,7 +33,8 @@ export function Loom({ only }: LoomProps) {
   const width = size?.width ?? 0;
   const narrow = width < NARROW;
   const isCrowded = only === undefined && rowsIn(woven?.services ?? {}).length > THREADS_FEW;
-  const [left, right] = narrow ? [0, 0] : [NAMES, isCrowded ? SHORT_TAILS : TAILS];
+  const tails = isCrowded ? SHORT_TAILS : TAILS;
+  const [left, right] = narrow ? [0, 0] : [NAMES, isReplay.value ? 0 : tails];
   const height = narrow ? NARROW_HEIGHT : (size?.height ?? 0);
   const frame = { width: width - left - right, height, narrow, only };
   const last = useRef<Cloth | undefined>(undefined);
@@ -68,8 +69,8 @@ export function Loom({ only }: LoomProps) {
           </div>
         )}
         {names}
-        {around?.tails}
-        {cloth?.threads.length === 0 && Object.keys(woven?.nodes ?? {}).length > 0 && <Empty />}
+        {!isReplay.value && around?.tails}
+        {cloth?.threads.length === 0 && <Empty hasNodes={rowsIn(woven?.nodes ?? {}).length > 0} />}
       </div>
     </section>
   );
@@ -145,7 +146,9 @@ function heightOf({ threads, height }: Cloth, frame: { readonly height: number }
   return threads.length === 0 ? frame.height : height;
 }
 
-function Empty() {
+function Empty({ hasNodes }: { readonly hasNodes: boolean }) {
+  if (isReplay.value) return <h2 class="empty">No service at this step</h2>;
+  if (!hasNodes) return null;
   return (
     <div class="empty">
       <h2>No service yet</h2>
@@ -163,7 +166,8 @@ function Head({ column: { node, width, dead, tasks } }: { readonly column: Colum
   const condition = (): string => {
     if (node.local === "frozen") return "frozen";
     if (node.local === "cut") return "cut off";
-    if (dead) return `gone for ${roughAge(second.value - node.since)}`;
+    // In a replay, `since` is by the clock of another machine.
+    if (dead && !isReplay.value) return `gone for ${roughAge(second.value - node.since)}`;
     if (node.state !== "ready") return node.state;
     return tasks === 0 ? "no tasks" : countText(tasks, "task");
   };
@@ -270,7 +274,7 @@ const OneBead = memo(({ name, slot, state: condition, size, className, x, y }: B
   return (
     <a
       class={className}
-      href={pathOf({ screen: "task", name })}
+      {...(isReplay.value ? { role: "img" } : { href: pathOf({ screen: "task", name }) })}
       aria-label={`${name}, ${condition}`}
       title={`${name}: ${condition}`}
       style={{ transform, width: size, height: size }}

@@ -2,11 +2,11 @@
 import type { Election, ManagerSeat, ShownEntry } from "../model/raft.ts";
 import { entriesOf, lastElection, seatsOf } from "../model/raft.ts";
 import { colourOfTerm } from "../model/ropes.ts";
-import { inNameOrder, nameById } from "../model/tables.ts";
+import { inNameOrder } from "../model/tables.ts";
 import { countText, figure, listText } from "../model/words.ts";
 import type { PageManager, State } from "../protocol.ts";
 import { RopesView } from "./ropes.tsx";
-import { state } from "./store.ts";
+import { isReplay, replay, state } from "./store.ts";
 
 const RADIUS = 104;
 const ENTRIES = 60;
@@ -22,9 +22,9 @@ export function RaftScreen() {
             <h2>{electionTitle(told)}</h2>
             <Ring told={told} election={lastElection(told)} />
             <p>
-              A small dot is a vote, next to the candidate that got it. A candidate also votes for
-              itself, and needs {Math.floor(told.cluster.voters / 2) + 1} of {told.cluster.voters}.
-              Lines join the leader to its followers.
+              A small dot is a vote, next to the candidate that got it; a hollow one is a refusal. A
+              candidate also votes for itself, and needs {Math.floor(told.cluster.voters / 2) + 1}{" "}
+              of {told.cluster.voters}. Lines join the leader to its followers.
             </p>
           </section>
           <Entries told={told} />
@@ -36,11 +36,15 @@ export function RaftScreen() {
 
 function electionTitle(told: State): string {
   const election = lastElection(told);
-  if (election === undefined) return "No election since this page was opened";
+  if (election === undefined) {
+    return isReplay.value ? "No vote is recorded so far" : "No election since this page was opened";
+  }
   const counts = election.counts.map(({ candidate, votes }) => {
-    return `${nameById(told.managers, candidate)} got ${countText(votes, "vote")}`;
+    const { name } = told.managers[candidate] ?? told.nodes[candidate] ?? { name: candidate };
+    return `${name} got ${countText(votes, "vote")}`;
   });
-  return `Term ${election.term}: ${listText(counts)}`;
+  const isPartial = (replay.value?.step.unrecorded.length ?? 0) > 0;
+  return `Term ${election.term}${isPartial ? ", as recorded" : ""}: ${listText(counts)}`;
 }
 
 interface RingProps {
@@ -140,6 +144,7 @@ const HELD = {
   committed: "committed",
   open: "stored, not committed yet",
   missing: "missing",
+  unknown: "not recorded",
 } as const;
 
 function Entries({ told }: { readonly told: State }) {
@@ -168,11 +173,16 @@ function Entries({ told }: { readonly told: State }) {
   );
 }
 
+/** In a replay a name may follow the command. It keeps its hyphens. */
+function inWords(command: string): string {
+  return command.replace(/^\S+/, (kind) => kind.replaceAll("-", " "));
+}
+
 function EntryRow({ entry: { index, term, command, held } }: { readonly entry: ShownEntry }) {
   return (
     <tr class={`term${colourOfTerm(term)}`}>
       <td title={`term ${term}`}>{figure(index)}</td>
-      <td>{command === "noop" ? `term ${term} begins` : command.replaceAll("-", " ")}</td>
+      <td>{command === "noop" ? `term ${term} begins` : inWords(command)}</td>
       {held.map((how, at) => (
         // biome-ignore lint/suspicious/noArrayIndexKey: managers keep their order.
         <td key={at} class="mark">

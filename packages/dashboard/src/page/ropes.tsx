@@ -4,7 +4,7 @@ import { colourOfTerm, goneSince, ropesOf } from "../model/ropes.ts";
 import { figure, roughAge } from "../model/words.ts";
 import { NodeMenu } from "./node-menu.tsx";
 import { useSize } from "./size.ts";
-import { live, second, state } from "./store.ts";
+import { isReplay, live, second, state } from "./store.ts";
 
 const PLY = 13;
 const HEIGHT = 22;
@@ -36,16 +36,21 @@ export function RopesView() {
 function Row({ rope }: { readonly rope: Rope }) {
   const { manager, node } = rope;
   const condition = conditionOf(rope);
-  const behind = manager.term < (state.value?.cluster.term ?? 0);
+  const behind = manager.hasEnded !== true && manager.term < (state.value?.cluster.term ?? 0);
+  const label = (
+    <>
+      <b>{manager.name}</b>
+      <small>{condition.text}</small>
+    </>
+  );
   return (
     <div class={`manager ${manager.role} ${condition.kind} term${colourOfTerm(manager.term)}`}>
       <i class="knot" />
       {node === undefined ? (
-        <div class="node">{manager.name}</div>
+        <div class="node">{label}</div>
       ) : (
         <NodeMenu node={node} place="rope">
-          <b>{manager.name}</b>
-          <small>{condition.text}</small>
+          {label}
         </NodeMenu>
       )}
       <RopeDrawing rope={rope} />
@@ -65,9 +70,12 @@ function conditionOf(rope: Rope): { readonly kind: string; readonly text: string
   const { manager, node } = rope;
   if (node?.local === "frozen") return { kind: "frozen", text: "frozen" };
   if (node?.local === "cut") return { kind: "cut", text: "cut off" };
+  if (manager.hasEnded === true) return { kind: "gone", text: "not recorded" };
   if (!manager.answers)
     return { kind: "gone", text: `gone for ${roughAge(second.value - goneSince(rope))}` };
-  const waits = state.value?.cluster.leader === undefined && manager.role === "follower";
+  // A replay may lack the leader's recording, so a follower's own belief counts there.
+  const leader = isReplay.value ? manager.follows : state.value?.cluster.leader;
+  const waits = leader === undefined && manager.role === "follower";
   return { kind: "", text: waits ? "no leader" : ROLES[manager.role] };
 }
 

@@ -7,6 +7,8 @@ import { stateThen, withSnapshot } from "../model/history.ts";
 import type { Lesson } from "../model/lesson.ts";
 import type { Yarn } from "../model/loom.ts";
 import { BEADS_FEW } from "../model/loom.ts";
+import type { Replaying } from "../model/replay.ts";
+import { replayHeadline } from "../model/replay.ts";
 import type { PageRoute } from "../model/route.ts";
 import { pathOf, routeOf } from "../model/route.ts";
 import { rowsIn } from "../model/tables.ts";
@@ -17,6 +19,9 @@ export const live = signal<State | undefined>(undefined);
 export const link = signal<LinkState>({ is: "opening" });
 export const rights = signal<PageRights>("look");
 export const past = signal<PagePast | undefined>(undefined);
+/** Set if the server shows an incident. `live` is then the state at the shown step. */
+export const replay = signal<Replaying | undefined>(undefined);
+export const isReplay = computed(() => replay.value !== undefined);
 export const lesson = signal<Lesson | undefined>(undefined);
 export const route = signal<PageRoute>(routeOf(location.pathname));
 /** The result of the user's last action: the equivalent command, or why it failed. */
@@ -106,6 +111,7 @@ const tables = computed<Yarn | undefined>(() => {
 });
 
 export const headline = computed<Headline>(() => {
+  if (replay.value && state.value) return replayHeadline(replay.value, state.value, link.value);
   const view = { link: link.value, now: now.value };
   const told = state.value === undefined ? {} : { state: state.value };
   return headlineOf({
@@ -120,7 +126,13 @@ export const mayChange = computed(() => {
   return rights.value === "full" && link.value.is === "live" && past.value === undefined;
 });
 
+/** The other screens ask a live cluster for what they show. */
+export function canShow({ screen }: PageRoute): boolean {
+  return !isReplay.value || screen === "cluster" || screen === "raft";
+}
+
 export function go(to: PageRoute): void {
+  if (!canShow(to)) return;
   if (pathOf(to) !== location.pathname) history.pushState(null, "", pathOf(to));
   route.value = to;
 }

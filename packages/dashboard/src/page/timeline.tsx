@@ -1,42 +1,84 @@
-/** The last minutes. Drag it, or use the arrow keys, to see the cluster as it was. */
+/** The last minutes, or a whole incident. Drag it, or use the arrow keys, to see the cluster as it was. */
 import { useRef } from "preact/hooks";
+import type { Replaying } from "../model/replay.ts";
+import { replayTimeline, timeOfStep } from "../model/replay.ts";
 import type { Point, Timeline } from "../model/timeline.ts";
 import { SPAN_MS, smooth, timelineOf } from "../model/timeline.ts";
 import { roughAge } from "../model/words.ts";
+import { Steppers } from "./replay.tsx";
 import { useSize } from "./size.ts";
-import { live, now, past } from "./store.ts";
-import { lookBack, present } from "./time.ts";
+import { live, now, past, replay } from "./store.ts";
+import { lookBack, present, seek } from "./time.ts";
 
 const HEIGHT = 40;
+
+/** What the slider spans. Places run from 0 to 1. */
+interface Scale extends Timeline {
+  readonly caption: string;
+  /** The place that is shown. Undefined in the present. */
+  readonly hand: number | undefined;
+  /** For screen readers, in seconds. */
+  readonly range: readonly [min: number, max: number];
+  readonly spoken: string;
+  readonly moveTo: (place: number) => void;
+}
+
+function liveScale(): Scale {
+  const { rates = [], events = [] } = live.value ?? {};
+  const age = past.value && now.value - past.value.at;
+  return {
+    ...timelineOf(rates, events, Math.floor(now.value / 1000) * 1000),
+    caption: "All requests. Drag to go back.",
+    hand: age === undefined ? undefined : 1 - age / SPAN_MS,
+    range: [-SPAN_MS / 1000, 0],
+    spoken: age === undefined ? "now" : `${roughAge(age)} ago`,
+    moveTo: (place) => (place > 0.995 ? present() : lookBack(now.value - (1 - place) * SPAN_MS)),
+  };
+}
+
+function replayScale(shown: Replaying): Scale {
+  const { from, until, steps } = shown.incident;
+  const timeAt = (place: number): number => Math.round(from + place * (until - from));
+  return {
+    ...replayTimeline(shown.incident),
+    caption: "Blue: elections. Grey: verdicts. Red: faults.",
+    hand: (shown.step.at - from) / Math.max(1, until - from),
+    range: [0, Math.round((until - from) / 1000)],
+    spoken: `step ${shown.step.number}, at ${timeOfStep(shown)}`,
+    moveTo: (place) =>
+      seek(() => (place % 1 === 0 ? { step: place * steps } : { time: timeAt(place) })),
+  };
+}
 
 export function TimelineView() {
   const { ref, size } = useSize();
   const dragging = useRef(false);
   const width = size?.width ?? 0;
-  const told = live.value;
-  const { requests, failures, marks, labels } = timelineOf(
-    told?.rates ?? [],
-    told?.events ?? [],
-    Math.floor(now.value / 1000) * 1000,
-  );
-  const at = past.value === undefined ? 1 : 1 - (now.value - past.value.at) / SPAN_MS;
-  const moveTo = (event: PointerEvent): void => {
-    const place = Math.max(0, Math.min(1, event.offsetX / width));
-    if (place > 0.995) present();
-    else lookBack(now.value - (1 - place) * SPAN_MS);
-  };
+  const scale = replay.value === undefined ? liveScale() : replayScale(replay.value);
+  const {
+    requests,
+    failures,
+    marks,
+    labels,
+    caption,
+    hand,
+    range: [min, max],
+  } = scale;
+  const moveTo = (event: PointerEvent): void =>
+    scale.moveTo(Math.max(0, Math.min(1, event.offsetX / width)));
   return (
     <footer class="timeline">
+      {replay.value !== undefined && <Steppers replay={replay.value} />}
       <div
         class="track"
         ref={ref}
         role="slider"
         tabIndex={0}
         aria-label="Time: drag to see the cluster as it was"
-        aria-valuemin={-SPAN_MS / 1000}
-        aria-valuemax={0}
-        aria-valuenow={Math.round(((at - 1) * SPAN_MS) / 1000)}
-        aria-valuetext={at === 1 ? "now" : `${roughAge((1 - at) * SPAN_MS)} ago`}
+        aria-valuemin={min}
+        aria-valuemax={max}
+        aria-valuenow={Math.round(min + (hand ?? 1) * (max - min))}
+        aria-valuetext={scale.spoken}
         onPointerDown={(event) => {
           dragging.current = true;
           event.currentTarget.setPointerCapture(event.pointerId);
@@ -48,7 +90,7 @@ export function TimelineView() {
         }}
       >
         <svg width={width} height={HEIGHT + 22} aria-hidden="true">
-          <Axis labels={labels} width={width} />
+          <Axis caption={caption} labels={labels} width={width} />
           <path class="requests" d={area(requests, width)} />
           <path class="failures" d={area(failures, width)} />
           {marks.map((mark) => (
@@ -58,19 +100,23 @@ export function TimelineView() {
               <title>{mark.text}</title>
             </g>
           ))}
-          {at < 1 && <path class="hand" d={`M${at * width} -4V${HEIGHT + 4}`} />}
+          {hand !== undefined && <path class="hand" d={`M${hand * width} -4V${HEIGHT + 4}`} />}
         </svg>
       </div>
     </footer>
   );
 }
 
-function Axis({ labels, width }: Pick<Timeline, "labels"> & { readonly width: number }) {
+function Axis({
+  caption,
+  labels,
+  width,
+}: Pick<Scale, "caption" | "labels"> & { readonly width: number }) {
   return (
     <>
       <path class="axis" d={`M0 ${HEIGHT}H${width}`} />
       <text class="caption" y={HEIGHT + 18}>
-        All requests. Drag to go back.
+        {caption}
       </text>
       {labels.map((label) => (
         <text key={label.text} x={label.at * width} y={HEIGHT + 18}>

@@ -1,0 +1,35 @@
+/** Serves the dashboard's page with an incident in place of a cluster. Each page seeks by itself. */
+import type { PageAnswer, PageRequest, ServerMessage } from "@skein/dashboard/protocol";
+import { PAGE_QUEUE_BYTES_MAX } from "../dashboard/limits.ts";
+import { admit, onRequests } from "../dashboard/pages.ts";
+import type { PortWish } from "../dashboard/serve.ts";
+import { serveSockets } from "../dashboard/serve.ts";
+import type { PageSteps } from "./page-steps.ts";
+
+export function serveReplay(steps: PageSteps, wish: PortWish) {
+  const { state, step } = steps.seek({ step: steps.opening });
+  const opening = { rights: "look", state, replay: { incident: steps.incident, step } } as const;
+  return serveSockets(wish, (tokens) => (socket) => {
+    const say = (message: ServerMessage): void => {
+      if (socket.bufferedAmount > PAGE_QUEUE_BYTES_MAX) socket.terminate();
+      else socket.send(JSON.stringify(message));
+    };
+    admit(socket, tokens, () => {
+      say({ kind: "welcome", now: Date.now(), ...opening });
+      onRequests(socket, (message) => "do" in message && say(answer(steps, message)));
+    });
+  });
+}
+
+function answer(steps: PageSteps, request: PageRequest): PageAnswer {
+  const head = { kind: "answer", id: request.id } as const;
+  if (request.do !== "seek") {
+    const message = "Cannot do that: this is a replay: skein dashboard shows a live cluster";
+    return { ...head, ok: false, message };
+  }
+  try {
+    return { ...head, ok: true, value: steps.seek(request) };
+  } catch (error) {
+    return { ...head, ok: false, message: `Cannot show that step: ${String(error)}` };
+  }
+}

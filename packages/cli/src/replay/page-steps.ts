@@ -1,0 +1,155 @@
+/** Makes the page's state for any step of an incident, with the model of a live cluster. */
+import type { PageIncident, PageStep, Seek, Stop, StopKind } from "@skein/dashboard/incident";
+import { STOP_KINDS } from "@skein/dashboard/incident";
+import type { Calls, PagePlies, State, Vote } from "@skein/dashboard/protocol";
+import { LISTS_MAX } from "@skein/dashboard/protocol";
+import type { RecordedManager } from "@skein/replay/live-lines";
+import { managersAt, rowsAt, votesIn } from "@skein/replay/live-lines";
+import type { Replay } from "@skein/replay/replay";
+import { Model } from "../dashboard/model.ts";
+import { REPLAY_LIST_LINES_MAX, REPLAY_MARKS_MAX } from "./limits.ts";
+
+export class PageSteps {
+  readonly incident: PageIncident;
+  readonly #replay: Replay;
+  readonly #name: string;
+  /** The numbers of the steps with a landmark of each kind, ascending. */
+  readonly #stops = new Map<string, number[]>(STOP_KINDS.map((kind) => [kind, []]));
+  readonly #votes: (readonly [step: number, vote: Vote])[] = [];
+
+  constructor(replay: Replay, name: string) {
+    this.#replay = replay;
+    this.#name = name;
+    for (let step = 1; step <= replay.length; step += 1) {
+      const kinds = new Set(replay.step(step).landmarks.map(({ kind }) => kind));
+      for (const kind of kinds) this.#stops.get(kind)?.push(step);
+      if (!kinds.has("vote") && !kinds.has("election")) continue;
+      for (const vote of votesIn(replay, step)) this.#votes.push([step, vote]);
+    }
+    this.incident = this.#describe();
+  }
+
+  /** The first fault, or else the step by which every recorded manager has begun. */
+  get opening(): number {
+    const rafts = this.#replay.spans.filter(({ machine }) => machine === "raft");
+    const firsts = new Map(rafts.toReversed().map(({ node, numbers }) => [node, numbers[0] ?? 1]));
+    return this.incident.faults[0]?.step ?? Math.max(1, ...firsts.values());
+  }
+
+  /** A step or time outside the incident gives its first or last step. */
+  seek(to: Seek): Calls["seek"]["value"] {
+    const replay = this.#replay;
+    const wanted = "step" in to ? to.step : this.#stepAt(to.time, to.after === true);
+    const number = Math.max(1, Math.min(replay.length, wanted));
+    const { node, machine, wall: at } = replay.step(number);
+    const [input = "it stops"] = replay.lines(number);
+    const managers = managersAt(replay, number);
+    const rows = rowsAt(replay, Math.max(-1, ...managers.map(({ raft }) => raft.applied)));
+    const model = new Model({ name: this.#name, local: false }, at);
+    model.hear("", { at, whole: true, ...rows }, at);
+    const state = this.#stateOf(model, managers, number);
+    const step: PageStep = {
+      number,
+      at,
+      who: `${machine} of ${node}`,
+      input: replay.named(input),
+      recent: STOP_KINDS.flatMap((kind) => this.#recent(kind, number)).sort(
+        (a, b) => a.step - b.step,
+      ),
+      around: STOP_KINDS.map((kind) => [
+        kind,
+        this.#stepsOf(kind).findLast((one) => one < number) ?? null,
+        this.#stepsOf(kind).find((one) => one > number) ?? null,
+      ]),
+      unrecorded: unrecordedOf(managers).map((id) => state.managers[id]?.name ?? replay.named(id)),
+      hasStore: rows !== undefined,
+    };
+    return { state, step };
+  }
+
+  #stateOf(model: Model, recorded: readonly RecordedManager[], number: number): State {
+    const at = this.#replay.step(number).wall;
+    for (const { raft, log, hasEnded } of recorded) {
+      model.hear(raft.id, { at, whole: true, raft, log }, at);
+      if (hasEnded) model.silent(raft.id, at);
+    }
+    // The model takes names from the store, which may be missing.
+    for (const { name, raft, hasEnded } of recorded) {
+      const row = model.journal.rows("managers").get(raft.id);
+      const ended = hasEnded ? { hasEnded } : {};
+      if (row !== undefined) model.journal.setRow("managers", raft.id, { ...row, name, ...ended });
+    }
+    const cast = this.#votes.findLastIndex(([step]) => step <= number) + 1;
+    const votes = this.#votes.slice(Math.max(0, cast - LISTS_MAX.votes), cast);
+    return { ...model.journal.state(), log: logOf(recorded), votes: votes.map(([, vote]) => vote) };
+  }
+
+  /** Wall times never fall along the steps. */
+  #stepAt(time: number, isAfter: boolean): number {
+    let low = 0;
+    let high = this.#replay.length;
+    while (low < high) {
+      const middle = (low + high + 1) >>> 1;
+      const { wall } = this.#replay.step(middle);
+      if (isAfter ? wall < time : wall <= time) low = middle;
+      else high = middle - 1;
+    }
+    return isAfter ? low + 1 : low;
+  }
+
+  #stepsOf(kind: StopKind): readonly number[] {
+    return this.#stops.get(kind) ?? [];
+  }
+
+  #recent(kind: StopKind, number: number): readonly Stop[] {
+    const steps = this.#stepsOf(kind);
+    const end = steps.findLastIndex((step) => step <= number) + 1;
+    const last = steps.slice(Math.max(0, end - REPLAY_LIST_LINES_MAX), end);
+    return last.flatMap((step) => this.#stopsIn(step, kind)).slice(-REPLAY_LIST_LINES_MAX);
+  }
+
+  #stopsIn(step: number, kind: StopKind): readonly Stop[] {
+    const { node, landmarks } = this.#replay.step(step);
+    const texts = landmarks.filter((one) => one.kind === kind).map(({ text }) => `${node} ${text}`);
+    return shortened(texts).map((text) => ({ step, kind, text: this.#replay.named(text) }));
+  }
+
+  #describe(): PageIncident {
+    const replay = this.#replay;
+    const from = replay.step(1).wall;
+    const until = replay.step(replay.length).wall;
+    const placeOf = (step: number): number =>
+      Math.round(((replay.step(step).wall - from) / Math.max(1, until - from)) * REPLAY_MARKS_MAX);
+    const marks = (["verdict", "election", "fault"] as const).flatMap((kind) => {
+      const places = new Map(this.#stepsOf(kind).map((step) => [placeOf(step), step]));
+      return [...places.values()].map((step) => ({
+        at: (replay.step(step).wall - from) / Math.max(1, until - from),
+        kind,
+      }));
+    });
+    const faulty = this.#stepsOf("fault").slice(0, REPLAY_LIST_LINES_MAX);
+    const faults = faulty.flatMap((step) => this.#stopsIn(step, "fault"));
+    const [missing, differences] = [shortened(replay.missing), shortened(replay.differences)];
+    return { steps: replay.length, from, until, marks, faults, missing, differences };
+  }
+}
+
+function shortened(lines: readonly string[]): readonly string[] {
+  if (lines.length <= REPLAY_LIST_LINES_MAX) return lines;
+  const kept = lines.slice(0, REPLAY_LIST_LINES_MAX - 1);
+  return [...kept, `and ${lines.length - kept.length} more`];
+}
+
+/** Every entry that some manager holds. An entry that will be overwritten is one of them. */
+function logOf(managers: readonly RecordedManager[]): readonly PagePlies[] {
+  const all = managers.flatMap(({ log }) => log.plies);
+  const distinct = new Map(all.map((ply) => [`${ply[2]} ${ply[0]}`, ply]));
+  return [...distinct.values()].sort((a, b) => a[2] - b[2] || a[0] - b[0]).slice(-LISTS_MAX.log);
+}
+
+/** The ids of voters, as the running recordings know them, that have no running recording. */
+function unrecordedOf(managers: readonly RecordedManager[]): readonly string[] {
+  const running = managers.filter(({ hasEnded }) => !hasEnded);
+  const voters = (running.length > 0 ? running : managers).flatMap(({ raft }) => raft.voters);
+  return [...new Set(voters)].filter((id) => !running.some(({ raft }) => raft.id === id));
+}

@@ -1,0 +1,69 @@
+/** What the server of `skein replay --page` answers, without a browser. */
+import { once } from "node:events";
+import { serveReplay } from "@skein/cli/replay/page-server";
+import { PageSteps } from "@skein/cli/replay/page-steps";
+import { must } from "@skein/common/assert";
+import { CLOSED } from "@skein/dashboard/protocol";
+import { Replay } from "@skein/replay/replay";
+import { expect } from "chai";
+import { WebSocket } from "ws";
+import { failover } from "./incident.ts";
+
+describe("dashboard: the steps of a replay", function () {
+  this.timeout(60_000);
+  let run: ReturnType<typeof failover>;
+  let replay: Replay;
+  let steps: PageSteps;
+
+  before(() => {
+    run = failover();
+    replay = new Replay(run.incident);
+    steps = new PageSteps(replay, "failover");
+  });
+
+  it("shows the same at a step, whichever step was shown before", () => {
+    const numbers = [1, 2, 3, 4].map((part) => Math.floor((replay.length * part) / 4));
+    const forwards = numbers.map((step) => JSON.stringify(steps.seek({ step })));
+    const backwards = numbers.toReversed().map((step) => JSON.stringify(steps.seek({ step })));
+    expect(backwards.reverse()).to.deep.equal(forwards);
+  });
+
+  it("finds the steps around a time, and stays within the incident", () => {
+    const numberAt = (to: Parameters<PageSteps["seek"]>[0]) => steps.seek(to).step.number;
+    const time = replay.step(replay.length >> 1).wall;
+    const [first, last] = [numberAt({ time, after: true }), numberAt({ time })];
+    const walls = [first - 1, first, last, last + 1].map((step) => replay.step(step).wall);
+    expect(walls.map((wall) => Math.sign(wall - time))).to.deep.equal([-1, 0, 0, 1]);
+    expect([{ time: 0 }, { step: 0 }].map(numberAt)).to.deep.equal([1, 1]);
+    expect(numberAt({ time: 2 ** 50, after: true })).to.equal(replay.length);
+  });
+
+  it("shows no leader once the leader's recording has ended", () => {
+    const end = must(replay.spans.find(({ node }) => node === run.dead)?.numbers.at(-1), "an end");
+    const [before, after] = [steps.seek({ step: end }), steps.seek({ step: end + 1 })];
+    expect([before.state.cluster.leader, before.step.unrecorded]).to.eql([`node-${run.dead}`, []]);
+    expect([after.state.cluster.leader, after.step.unrecorded]).to.eql([undefined, [run.dead]]);
+  });
+
+  it("wants a token, gives only the right to look, and refuses other calls", async () => {
+    const served = await serveReplay(steps, { port: 0, index: 0, files: new Map() });
+    if (!served.ok) throw new Error(served.error);
+    const { origin, hash } = new URL(served.value.url);
+    const hello = async (token: string): Promise<WebSocket> => {
+      const socket = new WebSocket(origin.replace("http", "ws"), { origin });
+      await once(socket, "open");
+      socket.send(JSON.stringify({ token }));
+      return socket;
+    };
+    try {
+      expect((await once(await hello("wrong"), "close"))[0]).to.equal(CLOSED.token);
+      const socket = await hello(hash.replace("#t=", ""));
+      const next = async () => JSON.parse(String((await once(socket, "message"))[0]));
+      expect(await next()).to.include({ kind: "welcome", rights: "look" });
+      socket.send(JSON.stringify({ id: 1, do: "kill", node: "node-manager-1" }));
+      expect((await next()).message).to.contain("this is a replay");
+    } finally {
+      served.value.close();
+    }
+  });
+});
