@@ -94,7 +94,7 @@ export class RecordedWorld extends World {
   }
 }
 
-/** A follower misses a write while it is cut off. It returns when the leader dies. */
+/** A follower loses the leader, misses a write, and is refused votes. Then the leader dies. */
 export function failover() {
   const world = new RecordedWorld(1);
   world.start();
@@ -105,8 +105,8 @@ export function failover() {
     world.managers.find((node) => node !== dead),
     "a follower",
   );
-  const others = world.nodes.filter((node) => node !== behind);
-  world.network.partition([[behind.config.address], others.map(({ config }) => config.address)]);
+  world.network.cut(dead.config.address, behind.config.address);
+  world.network.cut(behind.config.address, dead.config.address);
   const spec = serviceSpec("web", 4, 8080);
   world.write({ kind: "create-service", serviceId: serviceId("service-web"), spec });
   world.run(3000);
@@ -115,7 +115,7 @@ export function failover() {
   world.until("web is served", 60_000, () => served(world));
   world.run(1000);
   const heir = must(world.leader(), "a leader").name;
-  return { incident: world.incident(), dead: dead.name, behind: behind.name, heir };
+  return { incident: world.incident(), dead: dead.name, heir };
 }
 
 /** Joins the recordings of two runs that elected different leaders in one term. It has no store. */

@@ -41,7 +41,7 @@ function plyOf(replay: Replay, { index, term, kind }: Entry): Plies {
 }
 
 /** The rows of the store after this log entry. Undefined if the incident does not reach there. */
-export function rowsAt(replay: Replay, index: number): ReturnType<typeof allRows> | undefined {
+export function storeRowsAt(replay: Replay, index: number): ReturnType<typeof allRows> | undefined {
   const store = replay.storeAt(index);
   return store && allRows(store.view);
 }

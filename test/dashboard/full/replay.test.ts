@@ -58,7 +58,7 @@ describe("dashboard: a replay in Chromium", function () {
     const replay = new Replay(incident);
     const page = await open(incident, "/raft");
     const slider = page.getByRole("slider");
-    const { width } = must(await slider.boundingBox(), "a slider");
+    const { width } = must((await slider.boundingBox()) ?? undefined, "a slider");
     await slider.click({ position: { x: width - 40, y: 20 } });
     await page.getByRole("heading", { name: `${heir} leads term` }).waitFor();
     await page.locator(".manager.gone", { hasText: dead }).getByText("not recorded").waitFor();

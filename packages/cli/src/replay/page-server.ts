@@ -1,4 +1,4 @@
-/** Serves the dashboard's page with an incident in place of a cluster. Each page seeks by itself. */
+/** Serves the dashboard's page with an incident in place of a cluster. */
 import type { PageAnswer, PageRequest, ServerMessage } from "@skein/dashboard/protocol";
 import { PAGE_QUEUE_BYTES_MAX } from "../dashboard/limits.ts";
 import { admit, onRequests } from "../dashboard/pages.ts";

@@ -4,7 +4,7 @@ import { STOP_KINDS } from "@skein/dashboard/incident";
 import type { Calls, PagePlies, State, Vote } from "@skein/dashboard/protocol";
 import { LISTS_MAX } from "@skein/dashboard/protocol";
 import type { RecordedManager } from "@skein/replay/live-lines";
-import { managersAt, rowsAt, votesIn } from "@skein/replay/live-lines";
+import { managersAt, storeRowsAt, votesIn } from "@skein/replay/live-lines";
 import type { Replay } from "@skein/replay/replay";
 import { Model } from "../dashboard/model.ts";
 import { REPLAY_LIST_LINES_MAX, REPLAY_MARKS_MAX } from "./limits.ts";
@@ -44,7 +44,7 @@ export class PageSteps {
     const { node, machine, wall: at } = replay.step(number);
     const [input = "it stops"] = replay.lines(number);
     const managers = managersAt(replay, number);
-    const rows = rowsAt(replay, Math.max(-1, ...managers.map(({ raft }) => raft.applied)));
+    const rows = storeRowsAt(replay, Math.max(-1, ...managers.map(({ raft }) => raft.applied)));
     const model = new Model({ name: this.#name, local: false }, at);
     model.hear("", { at, whole: true, ...rows }, at);
     const state = this.#stateOf(model, managers, number);

@@ -22,7 +22,7 @@ export function Steppers({ replay: { incident, step } }: { readonly replay: Repl
       {[single, ...around].map(([kind, before, after]) => {
         const name = kind === "task" ? "task change" : kind;
         return (
-          <div key={kind} class={kind}>
+          <div key={kind}>
             <StepButton to={before} label={`Previous ${name}`} text="‹" />
             {name}
             <StepButton to={after} label={`Next ${name}`} text="›" />

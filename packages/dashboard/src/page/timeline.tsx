@@ -1,4 +1,4 @@
-/** The last minutes, or a whole incident. Drag it, or use the arrow keys, to see the cluster as it was. */
+/** The last minutes, or a whole incident. Drag it or use the arrow keys to move in time. */
 import { useRef } from "preact/hooks";
 import type { Replaying } from "../model/replay.ts";
 import { replayTimeline, timeOfStep } from "../model/replay.ts";
