@@ -21,16 +21,23 @@ export function RaftScreen() {
           <section>
             <h2>{electionTitle(told)}</h2>
             <Ring told={told} election={lastElection(told)} />
-            <p>
-              A small dot is a vote, next to the candidate that got it; a hollow one is a refusal. A
-              candidate also votes for itself, and needs {Math.floor(told.cluster.voters / 2) + 1}{" "}
-              of {told.cluster.voters}. Lines join the leader to its followers.
-            </p>
+            <Legend voters={told.cluster.voters} />
           </section>
           <Entries told={told} />
         </div>
       )}
     </>
+  );
+}
+
+function Legend({ voters }: { readonly voters: number }) {
+  const majority = Math.floor(voters / 2) + 1;
+  return (
+    <p>
+      A small dot is a vote, next to the candidate that got it. A hollow one is a refusal. A
+      candidate also votes for itself, and needs {majority} of {voters}. Lines join the leader to
+      its followers.
+    </p>
   );
 }
 
