@@ -28,6 +28,14 @@ export function hasQuorumContact(state: RaftState, leader: LeaderRole): boolean 
   return quorumContactAge(state, leader) < state.limits.electionTimeoutMsMin; // K1
 }
 
+/** Moves the check to the first moment at which it could fail, which saves a wake-up (K2). */
+export function postponeQuorumCheck(state: RaftState, leader: LeaderRole): void {
+  const at = later(state.now, state.limits.electionTimeoutMsMax - quorumContactAge(state, leader));
+  if (at <= leader.quorumCheckAt) return;
+  leader.quorumCheckAt = at;
+  state.forgaveStall = false;
+}
+
 /**
  * Whether the leader must step down. Called at `quorumCheckAt`; schedules the next check. A late
  * check means that this process stalled and answers may be unread in its sockets, so the check is

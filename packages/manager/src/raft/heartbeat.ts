@@ -6,9 +6,13 @@
  *       unchecked. The answer says nothing about the peer's log and never advances `match`.
  *   H2. Every broadcast has a new round number, so an answer to round k was sent after round k
  *       began.
+ *   H3. An idle leader sends heartbeats less often, but still within the shortest vote lease. A
+ *       write, a late timer or an unanswered round brings back the usual interval.
  */
 import type { LogIndex, RaftId } from "@skein/common/ids";
 import { later } from "@skein/common/time";
+import { postponeQuorumCheck } from "./check-quorum.ts";
+import { RAFT_IDLE_AFTER_ROUNDS, RAFT_IDLE_HEARTBEAT_PERCENT } from "./limits.ts";
 import type { Progress } from "./progress.ts";
 import { becomeReplicate, releaseOldest, windowFull } from "./progress.ts";
 import type { MessageOf } from "./protocol.ts";
@@ -18,8 +22,12 @@ import { advanceCommitTo, send } from "./state.ts";
 
 /** Starts a new round and sends its heartbeat to every peer. */
 export function broadcastHeartbeat(state: RaftState, leader: LeaderRole): void {
+  const rounds = wasQuiet(state, leader) ? leader.quiet.rounds + 1 : 0;
+  leader.quiet = { rounds, last: state.log.last };
+  const percent = rounds < RAFT_IDLE_AFTER_ROUNDS ? 100 : RAFT_IDLE_HEARTBEAT_PERCENT; // H3
   leader.round += 1; // H2
-  leader.heartbeatAt = later(state.now, state.limits.heartbeatMs);
+  leader.heartbeatAt = later(state.now, Math.floor((state.limits.heartbeatMs * percent) / 100));
+  postponeQuorumCheck(state, leader);
   for (const [id, peer] of leader.peers) sendHeartbeat(state, leader, { id, peer });
 }
 
@@ -66,6 +74,16 @@ export function receiveHeartbeatResponse(
   // empty append at the end of the stream shows which.
   if (windowFull(peer, state.limits)) releaseOldest(peer);
   sendEmptyAppend(state, from, peer);
+}
+
+/** Whether the round that ends now had no write, no late timer and an answer from every peer. */
+function wasQuiet(state: RaftState, leader: LeaderRole): boolean {
+  if (state.log.last !== leader.quiet.last) return false;
+  if (state.now - leader.heartbeatAt > state.limits.heartbeatMs / 2) return false;
+  for (const peer of leader.peers.values()) {
+    if (peer.round < leader.round || peer.match < state.log.last) return false;
+  }
+  return true;
 }
 
 function sendHeartbeat(

@@ -106,6 +106,7 @@ function createLeaderRole(state: RaftState, votes: ReadonlyMap<RaftId, boolean>)
     peersOf: effective(state),
     round: 0,
     heartbeatAt: later(state.now, heartbeatMs),
+    quiet: { rounds: 0, last: state.log.last },
     quorumCheckAt: later(state.now, electionTimeoutMsMax),
     flushAt: undefined,
     noticeAt: undefined,

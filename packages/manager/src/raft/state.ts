@@ -79,6 +79,8 @@ export interface LeaderRole {
   /** The newest heartbeat round that was sent. */
   round: number;
   heartbeatAt: Instant;
+  /** Rounds in a row without a write, a delay or a loss, and the last log index during them. */
+  quiet: { readonly rounds: number; readonly last: LogIndex };
   quorumCheckAt: Instant;
   /** When entries that wait to be batched must be sent. */
   flushAt: Instant | undefined;
