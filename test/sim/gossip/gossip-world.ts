@@ -50,7 +50,7 @@ export class GossipWorld {
   }
 
   /** Starts a process. It becomes a member with the next `admit`. */
-  add(knows?: GossipOptions["knows"]): SimMember {
+  add(knows?: GossipOptions["knows"], sharesClock = false): SimMember {
     const id = idOf(this.members.length);
     const member = new SimMember(id, this.fabric, {
       find: (other) => this.#byId.get(other),
@@ -60,7 +60,7 @@ export class GossipWorld {
     this.#byId.set(id, member);
     this.#roster.add(id);
     this.#facts = undefined;
-    member.start(knows);
+    member.start(knows, sharesClock);
     return member;
   }
 

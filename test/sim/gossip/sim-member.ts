@@ -50,13 +50,13 @@ export class SimMember {
   }
 
   /** `knows` is the member's initial state. By default it starts empty. */
-  start(knows?: GossipOptions["knows"]): void {
+  start(knows?: GossipOptions["knows"], sharesClock = false): void {
     this.#lives += 1;
     const clock = this.#fabric.clock.process({ instantOffsetMs: 1000 * this.#lives });
     const random = this.#fabric.random.fork(`${this.id} ${this.#lives}`);
     const epoch = FIRST_EPOCH + Math.floor(this.#fabric.clock.exactNow());
     this.#clock = clock;
-    const options = { self: this.id, epoch, now: clock.now(), random };
+    const options = { self: this.id, epoch, now: clock.now(), random, sharesClock };
     this.#gossip = createGossip(knows === undefined ? options : { ...options, knows });
     const host = {
       timing: () => "now" as const,

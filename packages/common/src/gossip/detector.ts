@@ -27,6 +27,8 @@ import {
 } from "../limits.ts";
 import type { Instant } from "../time.ts";
 import { instant, later, NEVER } from "../time.ts";
+import type { ProbeSlot } from "./slots.ts";
+import { nextProbeAt } from "./slots.ts";
 
 export interface Probe {
   readonly subject: NodeId;
@@ -67,6 +69,7 @@ export class Detector {
   private readonly bySeq = new Map<number, NodeId>();
   private readonly relays = new Map<number, Relay>();
   private readonly rtts = new Map<NodeId, number>();
+  private slots: ReadonlyMap<NodeId, ProbeSlot> | undefined;
   /** Cached earliest deadline, read at every step. Undefined if it must be recomputed. */
   private first: Instant | undefined;
   private score = 0;
@@ -92,9 +95,13 @@ export class Detector {
     this.score = Math.min(GOSSIP_HEALTH_MAX, this.score + 1);
   }
 
-  /** Replaces the set of observed members. New members are first probed within one interval. */
-  observe(now: Instant, subjects: readonly NodeId[]): void {
+  /**
+   * Replaces the set of observed members. New members are first probed within one interval. A
+   * member without a slot is probed at random times.
+   */
+  observe(now: Instant, subjects: readonly NodeId[], slots?: ReadonlyMap<NodeId, ProbeSlot>): void {
     this.first = undefined;
+    this.slots = slots;
     const wanted = new Set(subjects);
     for (const id of this.nextAt.keys()) {
       if (wanted.has(id)) continue;
@@ -253,9 +260,14 @@ export class Detector {
   }
 
   private schedule(now: Instant, subject: NodeId): void {
-    const jitter = this.random.below(GOSSIP_PROBE_MS / 5) - GOSSIP_PROBE_MS / 10;
+    const slot = this.slots?.get(subject);
     this.first = undefined;
-    this.nextAt.set(subject, later(now, GOSSIP_PROBE_MS + jitter));
+    this.nextAt.set(subject, slot === undefined ? this.drawNext(now) : nextProbeAt(now, slot));
+  }
+
+  private drawNext(now: Instant): Instant {
+    const jitter = this.random.below(GOSSIP_PROBE_MS / 5) - GOSSIP_PROBE_MS / 10;
+    return later(now, GOSSIP_PROBE_MS + jitter);
   }
 
   private firstDue(): Instant {

@@ -11,6 +11,7 @@ import { alert, takeStatements } from "./judge.ts";
 import { pingWaiting } from "./probing.ts";
 import type { GossipTurn } from "./protocol.ts";
 import { MEMBERS_OWNER } from "./protocol.ts";
+import { slotsOf } from "./slots.ts";
 import { rememberRoot, sendDigest, sendNews } from "./spread.ts";
 import type { GossipState } from "./state.ts";
 import { rootOf } from "./state.ts";
@@ -23,7 +24,10 @@ export function reconcile(state: GossipState, turn: GossipTurn): void {
     state.topologyChanged = false;
     const isLive = (id: NodeId): boolean => state.members.isLive(id);
     state.links.want(turn.now, wantedLinks(state, isLive));
-    state.detector.observe(turn.now, state.rings.observed(state.self, isLive));
+    const { rings, self, sharesClock } = state;
+    const hasSlots = sharesClock && rings.isMesh();
+    const slots = hasSlots ? slotsOf(self, rings.ids().filter(isLive)) : undefined;
+    state.detector.observe(turn.now, rings.observed(self, isLive), slots);
   }
   for (const peer of state.links.takeDue(turn.now)) dialOnce(state, turn, peer);
 }

@@ -21,6 +21,8 @@ export interface GossipOptions {
   readonly epoch: number;
   readonly now: Instant;
   readonly random: Random;
+  /** True if all members read the same monotonic clock, because they share a machine. */
+  readonly sharesClock?: boolean;
   /** Starts with another member's members and namespaces. Used by tests of large clusters. */
   readonly knows?: Pick<GossipState, "members" | "rings" | "spaces">;
 }
@@ -28,6 +30,7 @@ export interface GossipOptions {
 export interface GossipState {
   readonly self: NodeId;
   readonly random: Random;
+  readonly sharesClock: boolean;
   readonly members: Members;
   readonly rings: Rings;
   readonly spaces: GossipNamespaces;
@@ -63,10 +66,12 @@ export interface GossipState {
   sweepAt: Instant;
 }
 
-export function newState({ self, epoch, now, random, knows }: GossipOptions): GossipState {
+export function newState(options: GossipOptions): GossipState {
+  const { self, epoch, now, random, sharesClock = false, knows } = options;
   return {
     self,
     random,
+    sharesClock,
     members: knows?.members.share() ?? new Members(),
     rings: knows?.rings.share() ?? new Rings(),
     spaces: knows?.spaces.share() ?? new GossipNamespaces(),

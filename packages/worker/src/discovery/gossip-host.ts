@@ -94,7 +94,7 @@ export class GossipHost {
     const epoch = Math.max(1, clock.wall());
     const now = clock.now();
     this.#startedAt = now;
-    const options = { self, epoch, now, random };
+    const options = { self, epoch, now, random, sharesClock: config.local };
     const { gossip, machine } = createRecordedGossip(options, ports.recording?.recorder);
     this.gossip = gossip;
     const host = {
