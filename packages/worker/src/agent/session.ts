@@ -20,7 +20,7 @@
 
 import type { Random } from "@skein/common/io/random";
 import type { Instant } from "@skein/common/time";
-import { later } from "@skein/common/time";
+import { later, untilTickMs } from "@skein/common/time";
 import {
   ELECTION_BACKOFF_MAX_MS,
   GREETING_TIMEOUT_MS,
@@ -119,7 +119,7 @@ export class Session {
       kind: "live",
       since: now,
       heartbeatMs,
-      beatAt: later(now, heartbeatMs),
+      beatAt: nextBeatAt(now, heartbeatMs),
       heardAt: now,
       answers: false,
     };
@@ -185,7 +185,7 @@ export class Session {
     }
     if (now >= state.beatAt) {
       turn.emit({ kind: "send", link: this.linkNumber, message: { kind: "heartbeat" } });
-      this.state = { ...state, beatAt: later(now, state.heartbeatMs) };
+      this.state = { ...state, beatAt: nextBeatAt(now, state.heartbeatMs) };
     }
     return false;
   }
@@ -235,4 +235,9 @@ export class Session {
 
 function unique(managers: readonly string[]): readonly string[] {
   return [...new Set(managers)];
+}
+
+/** Heartbeats leave on the tick of the node's other routine work, to share its wake-up. */
+function nextBeatAt(now: Instant, heartbeatMs: number): Instant {
+  return later(now, untilTickMs(now, heartbeatMs));
 }

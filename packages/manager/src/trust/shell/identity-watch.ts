@@ -8,6 +8,7 @@ import { join } from "node:path";
 import type { Log } from "@skein/common/io/log";
 import type { NodeIdentity } from "@skein/common/system/identity";
 import { readIdentity } from "@skein/common/system/identity";
+import { untilTick } from "@skein/common/system/system-clock";
 import { IDENTITY_LOOK_MS } from "../../limits.ts";
 
 export interface IdentityWatchOptions {
@@ -18,17 +19,24 @@ export interface IdentityWatchOptions {
 
 export class IdentityWatch {
   readonly #options: IdentityWatchOptions;
-  readonly #timer: NodeJS.Timeout;
+  #timer: NodeJS.Timeout | undefined;
   #seen: string;
 
   constructor(options: IdentityWatchOptions) {
     this.#options = options;
     this.#seen = this.#stamp();
-    this.#timer = setInterval(() => this.#look(), IDENTITY_LOOK_MS).unref();
+    this.#arm();
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
+  }
+
+  #arm(): void {
+    this.#timer = setTimeout(() => {
+      this.#arm();
+      this.#look();
+    }, untilTick(IDENTITY_LOOK_MS)).unref();
   }
 
   #look(): void {

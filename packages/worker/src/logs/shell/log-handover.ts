@@ -16,6 +16,8 @@ import type { Metrics } from "@skein/common/io/metrics";
 import type { Network } from "@skein/common/io/network";
 import type { LogPart } from "@skein/common/wire/log-copy-messages";
 import {
+  LOG_COPY_CALM_AFTER_MS,
+  LOG_COPY_CALM_LOOK_MS,
   LOG_COPY_LOOK_MS,
   LOG_COPY_ROUND_BYTES,
   LOG_COPY_STREAM_BYTES_MIN,
@@ -61,6 +63,9 @@ export class LogHandover {
   readonly #options: LogHandoverOptions;
   readonly #copies = new Map<string, ManagerCopy>();
   #looks: RepeatedLook | undefined;
+  #changedAt = Number.NEGATIVE_INFINITY;
+  /** True if the next check was planned with the long period. */
+  #isCalm = false;
 
   constructor(options: LogHandoverOptions) {
     this.#options = options;
@@ -68,7 +73,17 @@ export class LogHandover {
 
   /** Calls `look` periodically until `close`. */
   start(): void {
-    this.#looks = repeatLook(LOG_COPY_LOOK_MS, () => this.look());
+    this.changed();
+    this.#looks = repeatLook(
+      () => this.#plan(),
+      () => this.look(),
+    );
+  }
+
+  /** Call when a task wrote or changed. */
+  changed(): void {
+    this.#changedAt = this.#options.clock.now();
+    if (this.#isCalm) this.#looks?.replan();
   }
 
   close(): void {
@@ -95,6 +110,11 @@ export class LogHandover {
       copy.forgetBut(tasks);
       await this.#hand(copy, outputs);
     }
+  }
+
+  #plan(): number {
+    this.#isCalm = this.#options.clock.now() - this.#changedAt >= LOG_COPY_CALM_AFTER_MS;
+    return this.#isCalm ? LOG_COPY_CALM_LOOK_MS : LOG_COPY_LOOK_MS;
   }
 
   #managers(): readonly ManagerCopy[] {

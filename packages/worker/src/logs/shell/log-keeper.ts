@@ -45,7 +45,10 @@ export class LogKeeper {
 
   /** Calls `look` periodically until `close`. */
   start(): void {
-    this.#looks = repeatLook(LOG_KEEP_LOOK_MS, () => this.look());
+    this.#looks = repeatLook(
+      () => LOG_KEEP_LOOK_MS,
+      () => this.look(),
+    );
   }
 
   close(): void {

@@ -2,19 +2,29 @@
 import { untilTick } from "@skein/common/system/system-clock";
 
 export interface RepeatedLook {
+  /** Asks for the period again, instead of waiting for the next run. */
+  replan(): void;
   close(): void;
 }
 
 /** Continues after a failed run. The process's unhandled-rejection handler counts that as a bug. */
-export function repeatLook(periodMs: number, look: () => Promise<void>): RepeatedLook {
+export function repeatLook(periodMs: () => number, look: () => Promise<void>): RepeatedLook {
   let timer: NodeJS.Timeout | undefined;
   let isClosed = false;
   const again = (): void => {
     if (isClosed) return;
-    timer = setTimeout(() => void look().finally(again), untilTick(periodMs)).unref();
+    clearTimeout(timer);
+    timer = setTimeout(run, untilTick(periodMs())).unref();
+  };
+  const run = (): void => {
+    timer = undefined;
+    void look().finally(again);
   };
   again();
   return {
+    replan: () => {
+      if (timer !== undefined) again();
+    },
     close: () => {
       isClosed = true;
       clearTimeout(timer);

@@ -53,6 +53,8 @@ export function keepLogs(
     managers: () => worker.facts().managers,
   });
   handover.start();
+  worker.watchTasks(() => handover.changed());
+  worker.tailer.watch(() => handover.changed());
   return () => {
     keeper.close();
     forwarder.close();
