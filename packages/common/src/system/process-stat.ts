@@ -1,12 +1,12 @@
 /** Reads a process's status from /proc/<pid>/stat, or from `ps` if there is no /proc. */
-import { readFileSync } from "node:fs";
+import { readProcText } from "./proc-file.ts";
 import { HAS_PROC, psRow } from "./ps.ts";
 
 /** Returns the fields from the state onward, or undefined if the process does not exist. */
 export function statFields(pid: number): readonly string[] | undefined {
   if (!HAS_PROC) return psRow(pid)?.fields;
   try {
-    const text = readFileSync(`/proc/${pid}/stat`, "latin1");
+    const text = readProcText(`/proc/${pid}/stat`);
     // The name may hold spaces and parentheses: everything else follows its last ")".
     return text.slice(text.lastIndexOf(")") + 2).split(" ");
   } catch {

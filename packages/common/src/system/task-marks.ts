@@ -3,8 +3,9 @@
  * session. Child processes inherit each mark. Several are needed because some programs (redis,
  * PostgreSQL, nginx) overwrite their environment with a new title.
  */
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 import { LONG_ENVIRONMENT_BYTES } from "../limits.ts";
+import { borrowProcFile, readProcText } from "./proc-file.ts";
 import { hasEnded, statFields } from "./process-stat.ts";
 import { allPsRows, HAS_PROC } from "./ps.ts";
 
@@ -36,7 +37,7 @@ export function marksOf(pid: number): ReadonlySet<string> {
 
 function marksWith(pid: number, variables: readonly string[] | undefined): ReadonlySet<string> {
   const places = [
-    readOr(() => readFileSync(`/proc/${pid}/cgroup`, "latin1")),
+    readOr(() => readProcText(`/proc/${pid}/cgroup`)),
     ...[1, 2, MARK_DESCRIPTOR].map((one) => readOr(() => readlinkSync(`/proc/${pid}/fd/${one}`))),
     variables !== undefined ? "" : readOr(() => hostsFileOf(pid)),
   ];
@@ -47,7 +48,7 @@ function marksWith(pid: number, variables: readonly string[] | undefined): Reado
 function variablesOf(pid: number): readonly string[] | undefined {
   let bytes: Buffer;
   try {
-    bytes = readFileSync(`/proc/${pid}/environ`);
+    bytes = borrowProcFile(`/proc/${pid}/environ`);
   } catch {
     return undefined;
   }
@@ -81,7 +82,7 @@ function longEnvironmentKey(pid: number, fields: readonly string[]): string | un
  */
 function hostsFileOf(pid: number): string {
   if (readlinkSync(`/proc/${pid}/ns/user`) === readlinkSync("/proc/self/ns/user")) return "";
-  return /(\S+) \/etc\/hosts /.exec(readFileSync(`/proc/${pid}/mountinfo`, "latin1"))?.[1] ?? "";
+  return /(\S+) \/etc\/hosts /.exec(readProcText(`/proc/${pid}/mountinfo`))?.[1] ?? "";
 }
 
 export interface MarkedProcess {

@@ -6,6 +6,7 @@
 import { readFileSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { killProcess } from "@skein/common/system/kill";
+import { readProcText } from "@skein/common/system/proc-file";
 import { hasEnded, statFields } from "@skein/common/system/process-stat";
 import { HAS_PROC, psRow } from "@skein/common/system/ps";
 import type { LongEnvironments } from "@skein/common/system/task-marks";
@@ -83,7 +84,7 @@ function withDescendants(pid: number): readonly ProcessStat[] {
 /** Children of the process's first thread. */
 function childrenOf(pid: number): readonly number[] | undefined {
   try {
-    const text = readFileSync(`/proc/${pid}/task/${pid}/children`, "latin1");
+    const text = readProcText(`/proc/${pid}/task/${pid}/children`);
     return text.split(" ").filter(Boolean).map(Number);
   } catch {
     return undefined; // The process is gone, or the kernel does not list children.
@@ -101,7 +102,7 @@ export function isAlive(identity: ProcessIdentity, bootId: string): boolean {
 export function readCommand(pid: number): string {
   if (!HAS_PROC) return psRow(pid)?.command ?? "";
   try {
-    return readFileSync(`/proc/${pid}/cmdline`, "latin1");
+    return readProcText(`/proc/${pid}/cmdline`);
   } catch {
     return "";
   }

@@ -1,0 +1,29 @@
+/**
+ * Reads files of /proc through one buffer. They report a size of 0, so `readFileSync` allocates at
+ * least 16 KiB outside the heap for each. One scan of all processes would take tens of megabytes,
+ * which the allocator does not give back to the system.
+ */
+import { closeSync, openSync, readSync } from "node:fs";
+
+const shared = Buffer.allocUnsafeSlow(64 * 1024);
+
+/** The bytes are valid until the next read. Throws as `readFileSync` does. */
+export function borrowProcFile(path: string): Buffer {
+  const descriptor = openSync(path, "r");
+  try {
+    let buffer: Buffer = shared;
+    let length = 0;
+    for (;;) {
+      if (length === buffer.length) buffer = Buffer.concat([buffer], 2 * length);
+      const count = readSync(descriptor, buffer, length, buffer.length - length, null);
+      if (count === 0) return buffer.subarray(0, length);
+      length += count;
+    }
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+export function readProcText(path: string): string {
+  return borrowProcFile(path).toString("latin1");
+}
