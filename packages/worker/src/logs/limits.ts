@@ -4,10 +4,8 @@
 
 /** How often a node checks for new task output to copy to the managers. */
 export const LOG_COPY_LOOK_MS = 500;
-/** How often it checks once no task has written or changed for LOG_COPY_CALM_AFTER_MS. */
+/** How often a node without tasks checks its links for log copies. */
 export const LOG_COPY_CALM_LOOK_MS = 2000;
-/** Checks stay frequent for this long after a task wrote or changed. A retry falls within it. */
-export const LOG_COPY_CALM_AFTER_MS = 10_000;
 /** The pause between two rounds of log copies, until the manager sets its own. */
 export const LOG_COPY_PAUSE_MS = 2000;
 /** Output bytes per copy round and manager, for all streams. A busy task sends its last lines. */

@@ -16,7 +16,6 @@ import type { Metrics } from "@skein/common/io/metrics";
 import type { Network } from "@skein/common/io/network";
 import type { LogPart } from "@skein/common/wire/log-copy-messages";
 import {
-  LOG_COPY_CALM_AFTER_MS,
   LOG_COPY_CALM_LOOK_MS,
   LOG_COPY_LOOK_MS,
   LOG_COPY_ROUND_BYTES,
@@ -63,8 +62,7 @@ export class LogHandover {
   readonly #options: LogHandoverOptions;
   readonly #copies = new Map<string, ManagerCopy>();
   #looks: RepeatedLook | undefined;
-  #changedAt = Number.NEGATIVE_INFINITY;
-  /** True if the next check was planned with the long period. */
+  /** True if the last check found no task, and none has changed since. */
   #isCalm = false;
 
   constructor(options: LogHandoverOptions) {
@@ -73,17 +71,17 @@ export class LogHandover {
 
   /** Calls `look` periodically until `close`. */
   start(): void {
-    this.changed();
     this.#looks = repeatLook(
-      () => this.#plan(),
+      () => (this.#isCalm ? LOG_COPY_CALM_LOOK_MS : LOG_COPY_LOOK_MS),
       () => this.look(),
     );
   }
 
-  /** Call when a task wrote or changed. */
+  /** Call when a task may have changed. */
   changed(): void {
-    this.#changedAt = this.#options.clock.now();
-    if (this.#isCalm) this.#looks?.replan();
+    if (!this.#isCalm) return;
+    this.#isCalm = false;
+    this.#looks?.replan();
   }
 
   close(): void {
@@ -94,6 +92,7 @@ export class LogHandover {
   /** Starts a round to each manager that is due. Resolves when the rounds have been sent. */
   async look(): Promise<void> {
     const tasks = this.#options.tasks();
+    this.#isCalm = tasks.length === 0;
     const due = this.#managers().filter((copy) => copy.isDue(tasks));
     if (due.length === 0) return;
     const open = tasks.filter((task) => !due.every((copy) => copy.isComplete(task)));
@@ -110,11 +109,6 @@ export class LogHandover {
       copy.forgetBut(tasks);
       await this.#hand(copy, outputs);
     }
-  }
-
-  #plan(): number {
-    this.#isCalm = this.#options.clock.now() - this.#changedAt >= LOG_COPY_CALM_AFTER_MS;
-    return this.#isCalm ? LOG_COPY_CALM_LOOK_MS : LOG_COPY_LOOK_MS;
   }
 
   #managers(): readonly ManagerCopy[] {

@@ -54,7 +54,6 @@ export function keepLogs(
   });
   handover.start();
   worker.watchTasks(() => handover.changed());
-  worker.tailer.watch(() => handover.changed());
   return () => {
     keeper.close();
     forwarder.close();
