@@ -3,23 +3,22 @@
  * rename, so it is never missing. Polling detects a manager that is frozen or partitioned.
  */
 import { readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
-import { Agent, request } from "node:http";
-import { untilTick } from "@skein/common/system/system-clock";
+import { ApiClient } from "../api/client.ts";
+import { tryAsk } from "../api/typed-call.ts";
 import { TOP_SOCKET_LOOK_MS, TOP_SOCKET_PATIENCE_MS } from "../limits.ts";
 
 export class TopSocket {
   readonly #link: string;
   readonly #managers: () => readonly string[];
-  /** Keeps the connection, since a new one costs a manager more than the ping does. */
-  readonly #agent = new Agent({ keepAlive: true });
-  #timer: NodeJS.Timeout | undefined;
+  readonly #timer: NodeJS.Timeout;
   #looking = false;
 
   /** `managers` returns the sockets of the running manager processes. */
   constructor(link: string, managers: () => readonly string[]) {
     this.#link = link;
     this.#managers = managers;
-    this.#arm();
+    this.#timer = setInterval(() => void this.#look(), TOP_SOCKET_LOOK_MS);
+    this.#timer.unref();
   }
 
   /** Points the link at a running manager. It keeps the current one as long as that runs. */
@@ -31,16 +30,8 @@ export class TopSocket {
   }
 
   close(): void {
-    clearTimeout(this.#timer);
-    this.#agent.destroy();
+    clearInterval(this.#timer);
     rmSync(this.#link, { force: true });
-  }
-
-  #arm(): void {
-    this.#timer = setTimeout(() => {
-      this.#arm();
-      void this.#look();
-    }, untilTick(TOP_SOCKET_LOOK_MS)).unref();
   }
 
   async #look(): Promise<void> {
@@ -48,9 +39,9 @@ export class TopSocket {
     this.#looking = true;
     const target = this.#target();
     const others = this.#managers().filter((socket) => socket !== target);
-    if (others.length > 0 && (target === "" || !(await isGood(target, this.#agent)))) {
+    if (others.length > 0 && !(await isGood(target))) {
       for (const socket of others) {
-        if (!(await isGood(socket, this.#agent))) continue;
+        if (!(await isGood(socket))) continue;
         pointAt(this.#link, socket);
         break;
       }
@@ -74,16 +65,9 @@ function pointAt(link: string, socket: string): void {
   renameSync(beside, link);
 }
 
-/** True if the manager answers and has a leader, which it loses within a second of a cut. */
-function isGood(socketPath: string, agent: Agent): Promise<boolean> {
-  const timeout = TOP_SOCKET_PATIENCE_MS;
-  return new Promise((resolve) => {
-    const ping = request({ socketPath, agent, timeout, path: "/_ping" }, (answer) => {
-      answer.resume();
-      resolve(answer.headers["swarm"] === "active/manager");
-    });
-    ping.on("timeout", () => ping.destroy());
-    ping.on("error", () => resolve(false));
-    ping.end();
-  });
+/** True if the manager answers and is in contact with the others. */
+async function isGood(socket: string): Promise<boolean> {
+  const options = { once: true, timeoutMs: TOP_SOCKET_PATIENCE_MS };
+  const answer = await tryAsk(new ApiClient([socket]), "GET /skein/v1/status", options);
+  return answer.ok && !answer.value.stale;
 }
