@@ -21,6 +21,7 @@ import { benchOverlay } from "./bench/overlay.ts";
 import { benchPlanes } from "./bench/planes.ts";
 import { benchLeaderKills, benchRaft } from "./bench/raft.ts";
 import { benchReads } from "./bench/reads.ts";
+import { benchRecording } from "./bench/recording.ts";
 import { benchRecovery } from "./bench/recovery.ts";
 import { benchReplicas } from "./bench/replicas.ts";
 import { benchRestart } from "./bench/restart.ts";
@@ -55,6 +56,7 @@ const BENCHES: Readonly<Record<string, (rounds: number) => Promise<void>>> = {
   failover: (rounds) => benchFailover(rounds),
   snapshot: (rounds) => benchSnapshot(Math.min(rounds, 10)),
   soak: (minutes) => benchSoak(minutes),
+  recording: (rounds) => benchRecording(Math.min(rounds, 20)),
   recovery: (rounds) => benchRecovery(rounds),
   replicas: (rounds) => benchReplicas(Math.min(rounds, 5)),
   restart: () => benchRestart(),

@@ -41,6 +41,7 @@ export class RecordedWorld extends World {
           random: this.random.fork(config.name),
           note: (line) => this.note(line),
           createRaft: (raft) => this.#record(config.name, raft),
+          extras: undefined,
           managerMade: () => undefined,
           count: () => undefined,
         }),

@@ -70,7 +70,7 @@ function damaged(incident: Incident, seed: number): Incident {
     .filter(() => random.below(6) > 0)
     .map((node) => ({
       ...node,
-      skewMs: random.below(3) === 0 ? random.below(1000) - 500 : 0,
+      skewMs: [0, 0, -300, 300, -5000, 5000, 1e7][random.below(7)] ?? 0,
       segments: node.segments
         .filter(() => random.below(4) > 0)
         .map((bytes) => bytes.subarray(0, random.below(4 * bytes.length))),
@@ -125,7 +125,8 @@ describe("Raft, recorded in storms and replayed", function () {
     const segments = [Buffer.concat([head, ...frames].map(encodeSegmentFrame))];
     const replay = new Replay({ ...incident, nodes: [{ ...Object(node), segments }, ...others] });
     expect(replay.differences).to.deep.equal([
-      `the raft of ${node?.name}, recorded by Skein 1.0.0: its step 1 ends otherwise (its timer fires)`,
+      `the raft of ${node?.name}, recorded by Skein 1.0.0: ` +
+        "its step 1 ends otherwise (its timer fires)",
     ]);
     expect(replay.spans.map((span) => span.node)).not.to.include(node?.name);
     expect(replay.length).to.be.above(0);

@@ -1,6 +1,6 @@
 /**
  * Shared setup for the failure suites. It builds once, always takes clusters down, prints the tail
- * of each node's log and saves an incident when a test fails, and prints the measured figures at the end.
+ * of each node's log and saves an incident when a test fails, and prints the figures at the end.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";

@@ -252,7 +252,8 @@ function checkElected(history: History, status: RaftStatus, log: RaftLogView): v
   if (known !== undefined) return;
   history.leaders.set(status.term, status.id);
   for (const [index, { term, inTerm }] of history.committed) {
-    if (inTerm > status.term) continue;
+    // A replay with wrong clocks may show a follower of this term before the election.
+    if (inTerm > status.term || term === status.term) continue;
     const held = index < log.baseIndex ? term : termIn(log, index);
     hold(
       held === term,

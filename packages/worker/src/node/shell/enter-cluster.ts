@@ -22,6 +22,7 @@ import type { IdentityPems } from "@skein/common/system/identity";
 import { writeIdentity } from "@skein/common/system/identity";
 import { forgetUnlockKey } from "@skein/common/system/key-lock";
 import { readNodeFile } from "@skein/common/system/node-file";
+import { RECORDING_DIRECTORY } from "@skein/common/system/node-recording";
 import { replaceFile } from "@skein/common/system/replace-file";
 import { newStoreKey, storeKeyFromJson } from "@skein/common/system/store-key";
 import { writeStoreKey } from "@skein/common/system/store-key-file";
@@ -255,6 +256,7 @@ const FORGOTTEN = [
   "member.json",
   RESTORE_FILE,
   "gossip.json",
+  RECORDING_DIRECTORY,
   "tasks",
   "tasks.db",
 ];
