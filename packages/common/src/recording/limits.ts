@@ -14,8 +14,10 @@ export const RING_SEGMENT_BYTES = 3 * 1024 * 1024;
 export const RING_FREE_BYTES_MIN = 64 * 1024 * 1024;
 /** Bytes that may wait for a slow disk. After that the recording has a gap. */
 export const RING_WAITING_BYTES_MAX = 8 * 1024 * 1024;
-/** Steps are written after this time, so a killed process loses at most this much. */
+/** Steps are written after this time. A killed process loses those that still wait. */
 export const RECORDING_FLUSH_MS = 50;
+/** The least time between two writes. A write costs more than hundreds of steps. */
+export const RECORDING_FLUSH_GAP_MS = 300;
 /** Heartbeats and probes wait longer, because each write wakes an idle process. */
 export const RECORDING_ROUTINE_FLUSH_MS = 5000;
 /** A machine with more values is not recorded: saving its state would stall the process. */

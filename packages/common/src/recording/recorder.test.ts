@@ -3,7 +3,12 @@ import fc from "fast-check";
 import { instant, wallTime } from "../time.ts";
 import { encode } from "../wire/codec.ts";
 import { decodeIncident } from "./incident.ts";
-import { RECORDING_FLUSH_MS, RECORDING_ROUTINE_FLUSH_MS, RING_SEGMENT_MS } from "./limits.ts";
+import {
+  RECORDING_FLUSH_GAP_MS,
+  RECORDING_FLUSH_MS,
+  RECORDING_ROUTINE_FLUSH_MS,
+  RING_SEGMENT_MS,
+} from "./limits.ts";
 import { Recorder } from "./recorder.ts";
 import { Redactor } from "./redact.ts";
 import { decodeSegment, encodeSegmentFrame } from "./segment.ts";
@@ -67,7 +72,7 @@ describe("the recorder", () => {
     expect(frames()[1].steps).to.deep.equal([[0, { kind: "run", args: ["#digest"] }, [7], [7]]]);
   });
 
-  it("lets routine steps wait, unless another step follows", () => {
+  it("lets routine steps wait, and leaves a gap between writes", () => {
     const { step, pass, frames } = bench();
     step({ kind: "wake" });
     pass(RECORDING_ROUTINE_FLUSH_MS - 1);
@@ -75,7 +80,9 @@ describe("the recorder", () => {
     pass(1);
     step({ kind: "wake" });
     step({ kind: "run" });
-    pass(RECORDING_FLUSH_MS);
+    pass(RECORDING_FLUSH_GAP_MS - 1);
+    expect(frames()).to.have.length(2);
+    pass(1);
     expect(frames().map(({ first }: { first?: number }) => first)).to.deep.equal([undefined, 0, 1]);
     expect(frames()[2].steps).to.have.length(2);
   });
@@ -119,7 +126,7 @@ describe("reading a recording", () => {
   const { step, pass, segments } = bench();
   for (let round = 0; round < 5; round += 1) {
     step({ kind: "run" });
-    pass(RECORDING_FLUSH_MS);
+    pass(RECORDING_FLUSH_GAP_MS);
   }
   const frames = segments[0] ?? [];
   const whole = Buffer.concat(frames);

@@ -15,6 +15,7 @@ import type { Random } from "../io/random.ts";
 import type { Instant } from "../time.ts";
 import { untilTickMs } from "../time.ts";
 import {
+  RECORDING_FLUSH_GAP_MS,
   RECORDING_FLUSH_MS,
   RECORDING_ROUTINE_FLUSH_MS,
   RING_SEGMENT_BYTES,
@@ -74,6 +75,7 @@ export class Recorder {
   #segmentBytes = 0;
   #timer: Timer | undefined;
   #timerAt = Number.POSITIVE_INFINITY;
+  #flushedAt = Number.NEGATIVE_INFINITY;
   #isOver = false;
 
   constructor(ports: RecorderPorts) {
@@ -126,11 +128,16 @@ export class Recorder {
 
   #stepped(now: Instant, isRoutine: boolean): void {
     if (this.#isOver || (isRoutine && this.#timerAt !== Number.POSITIVE_INFINITY)) return;
-    const delayMs = isRoutine ? untilTickMs(now, RECORDING_ROUTINE_FLUSH_MS) : RECORDING_FLUSH_MS;
+    const delayMs = isRoutine
+      ? untilTickMs(now, RECORDING_ROUTINE_FLUSH_MS)
+      : Math.max(RECORDING_FLUSH_MS, this.#flushedAt + RECORDING_FLUSH_GAP_MS - now);
     if (now + delayMs >= this.#timerAt) return;
     this.#timer?.cancel();
     this.#timerAt = now + delayMs;
-    this.#timer = this.#ports.clock.after(delayMs, () => this.#turn());
+    this.#timer = this.#ports.clock.after(delayMs, () => {
+      this.#flushedAt = this.#timerAt;
+      this.#turn();
+    });
   }
 
   #isSegmentOver(): boolean {
