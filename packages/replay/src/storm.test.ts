@@ -12,7 +12,7 @@ import { createRecordedRaft } from "@skein/manager/recording/raft-recording";
 import { expect } from "chai";
 import { Replay } from "./replay.ts";
 
-const SEEDS = Number(process.env["SKEIN_REPLAY_SEEDS"] ?? 6);
+const SEEDS = Number(process.env["SKEIN_REPLAY_SEEDS"] ?? 12);
 /** A storm lasts seconds. The recorder's clock runs faster, so that it makes several segments. */
 const SPEED = RING_SEGMENT_MS / 1500;
 
