@@ -29,6 +29,7 @@ const PROGRAMS = {
 
 /** Modules loaded by `import()` get fixed names, so a running daemon finds them after a rebuild. */
 const LOADED_LATER = {
+  "cli/dist/replay": "packages/cli/src/replay/run.ts",
   "worker/dist/certificates": "packages/common/src/system/certificates.ts",
   "worker/dist/x509": "packages/common/src/system/x509.ts",
 };
