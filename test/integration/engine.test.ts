@@ -552,6 +552,17 @@ describe("the process engine", function () {
     expect(error).to.match(/^cannot run as user "root": the worker does not run as root/);
   });
 
+  it("leaves nothing of tasks that are removed while they are prepared", async () => {
+    const tasks = Array.from({ length: 20 }, () => spec(["sleep", "1000"]));
+    for (const task of tasks) bench.engine.prepare(task);
+    for (const task of tasks) bench.engine.remove(task.taskId);
+    const later = Array.from({ length: 20 }, () => spec(["sleep", "1000"]));
+    for (const task of later) await bench.prepared(task);
+    const isGone = (task: RunSpec) => !existsSync(bench.engine.directory(task.taskId));
+    await bench.until(() => tasks.every(isGone), "removal");
+    expect(bench.events).to.have.length(later.length);
+  });
+
   it("starts a hundred tasks and leaves none", async () => {
     const tasks = Array.from({ length: 100 }, () => spec(["sleep", "1000"]));
     const began = Date.now();

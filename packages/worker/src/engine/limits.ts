@@ -43,3 +43,5 @@ export const LEASE_ASK_MS = 100;
 export const LEASE_LOOK_MS = 100;
 /** While a singleton's lease is not renewed, its guard lists the task's processes this often. */
 export const LEASE_SEARCH_MS = 800;
+/** A task whose preparation takes longer, on a slow file server say, no longer delays others. */
+export const PREPARE_PLACE_MS = 2000;

@@ -10,31 +10,31 @@
  *   E3. No signal is sent on a pid alone (tree.ts).
  *   E4. Dropping the engine (agent's death, `close`) does nothing to any task.
  */
+import { availableParallelism } from "node:os";
 import { assert, must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
-import type { Result } from "@skein/common/result";
 import type { CheckSpec, Engine, EngineEvent, FoundTask, RunSpec } from "../engine.ts";
 import { ADOPTED_POLL_MS } from "../limits.ts";
 import { containerMade, entranceOf, isContainer } from "./container.ts";
 import type { ProcessRecord } from "./files.ts";
 import type { Entrance } from "./launch.ts";
-import { preludeOf } from "./limits.ts";
 import type { ProcessEngineOptions } from "./options.ts";
 import { needsOf } from "./options.ts";
+import { Preparations } from "./preparations.ts";
 import type { Prepared, PreparePorts } from "./prepare.ts";
 import { prepareTask } from "./prepare.ts";
 import { systemWords } from "./resolve.ts";
 import type { Process, Running, Starting } from "./running.ts";
 import { factsOfProcess, isAdopted, recordOf, runningOf } from "./running.ts";
+import { spawnRequestOf } from "./spawn-request.ts";
 import type { Spawned } from "./spawner.ts";
 import { Spawner } from "./spawner.ts";
 import type { FoundProcess } from "./stat.ts";
 import { readBootId } from "./stat.ts";
 import type { TaskTree } from "./tree.ts";
 import { ProcessTrees } from "./tree.ts";
-import { homeOf } from "./user.ts";
 
 /** The exit code of a task that left no status, which means that its wrapper was killed. */
 const KILLED = 137;
@@ -51,6 +51,7 @@ export class ProcessEngine implements Engine {
   readonly #trees: ProcessTrees;
   readonly #processes = new Map<TaskId, Process>();
   readonly #spawner: Spawner;
+  readonly #preparations: Preparations;
   #listener: ((event: EngineEvent) => void) | undefined;
   #poll: Timer | undefined;
   #closed = false;
@@ -62,6 +63,7 @@ export class ProcessEngine implements Engine {
     this.#clock = options.clock;
     this.#log = options.log;
     this.#trees = new ProcessTrees(this.#bootId, options.clock);
+    this.#preparations = new Preparations(options.clock, Math.max(2, availableParallelism()));
     this.#spawner = new Spawner(options.spawner, {
       settled: (taskId) => this.#settled(taskId),
       ended: (taskId) => this.#ended(taskId),
@@ -90,13 +92,17 @@ export class ProcessEngine implements Engine {
   }
 
   prepare(spec: RunSpec): void {
-    this.#background("prepare", spec.taskId, async () => {
-      this.#noteBoot();
-      const prepared = await prepareTask(this.#needs, spec);
-      if (!prepared.ok) return this.#reject(spec.taskId, prepared.error);
-      this.#processes.set(spec.taskId, prepared.value);
-      this.#tell({ kind: "prepared", taskId: spec.taskId });
-    });
+    const { taskId } = spec;
+    this.#preparations.add(taskId, (dropped) =>
+      this.#attempt("prepare", taskId, async () => {
+        this.#noteBoot();
+        const prepared = await prepareTask(this.#needs, spec);
+        if (prepared.ok) this.#processes.set(taskId, prepared.value);
+        if (dropped.aborted) return;
+        if (prepared.ok) this.#tell({ kind: "prepared", taskId });
+        else this.#reject(taskId, prepared.error);
+      }),
+    );
   }
 
   start(taskId: TaskId): void {
@@ -105,7 +111,8 @@ export class ProcessEngine implements Engine {
     const starting: Starting = { kind: "starting", stopped: false };
     this.#processes.set(taskId, starting);
     this.#background("start", taskId, async () => {
-      const spawned = await this.#spawn(prepared);
+      const spawned = await this.#spawner.spawn(spawnRequestOf(this.#needs, prepared));
+      prepared.namespaces?.close();
       if (spawned.ok) return this.#record(prepared, spawned.value, starting);
       this.#reject(taskId, `exec: "${prepared.spec.argv[0]}": ${spawned.error}`);
     });
@@ -184,6 +191,9 @@ export class ProcessEngine implements Engine {
   }
 
   remove(taskId: TaskId): void {
+    // A preparation that is under way still writes the task's files.
+    const preparing = this.#preparations.drop(taskId);
+    if (preparing !== undefined) return void preparing.then(() => this.remove(taskId));
     const process = this.#processes.get(taskId);
     const busy = process?.kind === "starting" || process?.kind === "running";
     assert(!busy, `task ${taskId} is removed while it runs`);
@@ -198,33 +208,11 @@ export class ProcessEngine implements Engine {
   close(): void {
     this.#closed = true;
     this.#poll?.cancel();
+    this.#preparations.close();
     for (const process of this.#processes.values()) {
       if (process.kind === "running") process.graceTimer?.cancel();
     }
     this.#spawner.close();
-  }
-
-  async #spawn(prepared: Prepared): Promise<Result<Spawned, string>> {
-    const { spec, program, user, rights, namespaces } = prepared;
-    const spawned = await this.#spawner.spawn({
-      spec,
-      root: this.#needs.files.root,
-      wrapper: {
-        program: program.program,
-        args: spec.argv.slice(1),
-        directory: program.directory,
-        env: { ...homeOf(user), ...spec.env },
-        prelude: preludeOf(spec),
-        hasGroup: this.#needs.cgroups.marks,
-        user,
-        rights,
-        entrance: namespaces?.entrance,
-      },
-      // The spawner reopens this process's descriptors through /proc.
-      inherits: (namespaces?.descriptors ?? []).map((one) => `/proc/${process.pid}/fd/${one}`),
-    });
-    namespaces?.close();
-    return spawned;
   }
 
   /** Records the process, then lets the command start (E2). */
@@ -379,9 +367,13 @@ export class ProcessEngine implements Engine {
     if (!this.#closed) must(this.#listener, "the engine's listener")(event);
   }
 
-  /** Logs a system failure (no space, no memory). In prepare or start it also rejects the task. */
   #background(what: string, taskId: TaskId | undefined, work: () => Promise<unknown>): void {
-    work().catch((error: unknown) => {
+    void this.#attempt(what, taskId, work);
+  }
+
+  /** Logs a system failure (no space, no memory). In prepare or start it also rejects the task. */
+  async #attempt(what: string, taskId: TaskId | undefined, work: () => Promise<unknown>) {
+    await work().catch((error: unknown) => {
       this.#log.write("error", `cannot ${what} a task`, { task: taskId, error: String(error) });
       if (taskId === undefined || (what !== "prepare" && what !== "start")) return;
       this.#reject(taskId, `cannot ${what}: ${systemWords(error)}`);

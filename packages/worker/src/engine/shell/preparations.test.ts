@@ -1,0 +1,62 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { taskId } from "@skein/common/ids";
+import { instant, wallTime } from "@skein/common/time";
+import { expect } from "chai";
+import { Preparations } from "./preparations.ts";
+
+function twoPlaces(...names: string[]) {
+  const timers = new Set<() => void>();
+  const after = (_delayMs: number, what: () => void) => {
+    timers.add(what);
+    return { cancel: () => void timers.delete(what) };
+  };
+  const clock = { now: () => instant(0), wall: () => wallTime(0), after };
+  const preparations = new Preparations(clock, 2);
+  const begun = new Map<string, { dropped: AbortSignal; end(): void }>();
+  for (const name of names) {
+    preparations.add(
+      taskId(name),
+      (dropped) => new Promise((end) => void begun.set(name, { dropped, end })),
+    );
+  }
+  const end = async (name: string) => {
+    begun.get(name)?.end();
+    await nextTurn();
+  };
+  return { preparations, timers, begun, end, order: () => [...begun.keys()].join("") };
+}
+
+describe("preparations", () => {
+  it("run a few at a time, in order", async () => {
+    const { end, order } = twoPlaces("a", "b", "c", "d");
+    expect(order()).to.equal("ab");
+    await end("b");
+    expect(order()).to.equal("abc");
+  });
+
+  it("go past one that hangs, whose place is given away once", async () => {
+    const { end, order, timers } = twoPlaces("a", "b", "c", "d");
+    const [first] = timers;
+    first?.();
+    expect(order()).to.equal("abc");
+    await end("a");
+    expect(order()).to.equal("abc");
+  });
+
+  it("skip a task that was dropped while it waited", async () => {
+    const { preparations, end, order } = twoPlaces("a", "b", "c", "d");
+    expect(preparations.drop(taskId("c"))).to.equal(undefined);
+    await end("a");
+    expect(order()).to.equal("abd");
+  });
+
+  it("tell one that is under way that it was dropped, and tell its end", async () => {
+    const { preparations, begun, end } = twoPlaces("a");
+    const ended = preparations.drop(taskId("a"));
+    expect(begun.get("a")?.dropped.aborted).to.equal(true);
+    expect(await Promise.race([ended, nextTurn("under way")])).to.equal("under way");
+    await end("a");
+    await ended;
+    expect(preparations.drop(taskId("a"))).to.equal(undefined);
+  });
+});

@@ -1,0 +1,76 @@
+/**
+ * Prepares a few tasks at a time. Preparing starts programs, such as the script that mounts a
+ * task's files. A hundred of them at once would starve the agent's heartbeats.
+ *
+ * Invariants:
+ *   P1. At most `max` preparations hold a place. One that hangs, on a file server for example,
+ *       gives up its place after `PREPARE_PLACE_MS` and goes on without.
+ *   P2. Preparations begin in the order in which they were asked for.
+ */
+import type { TaskId } from "@skein/common/ids";
+import type { Clock } from "@skein/common/io/clock";
+import { PREPARE_PLACE_MS } from "../limits.ts";
+
+/** The signal aborts if the task is dropped meanwhile. The promise must not reject. */
+type Work = (dropped: AbortSignal) => Promise<void>;
+
+interface UnderWay {
+  readonly drop: AbortController;
+  readonly ended: Promise<void>;
+}
+
+export class Preparations {
+  readonly #clock: Clock;
+  readonly #waiting = new Map<TaskId, Work>();
+  readonly #underWay = new Map<TaskId, UnderWay>();
+  #free: number;
+
+  constructor(clock: Clock, max: number) {
+    this.#clock = clock;
+    this.#free = max;
+  }
+
+  add(taskId: TaskId, work: Work): void {
+    this.#waiting.set(taskId, work);
+    this.#next();
+  }
+
+  /** If the task's preparation has begun, returns a promise of its end. */
+  drop(taskId: TaskId): Promise<void> | undefined {
+    this.#waiting.delete(taskId);
+    const underWay = this.#underWay.get(taskId);
+    underWay?.drop.abort();
+    return underWay?.ended;
+  }
+
+  close(): void {
+    this.#waiting.clear();
+  }
+
+  #next(): void {
+    for (const [taskId, work] of this.#waiting) {
+      if (this.#free === 0) return;
+      this.#waiting.delete(taskId);
+      this.#begin(taskId, work);
+    }
+  }
+
+  #begin(taskId: TaskId, work: Work): void {
+    this.#free -= 1;
+    let hasPlace = true;
+    const leave = (): void => {
+      if (!hasPlace) return;
+      hasPlace = false;
+      timer.cancel();
+      this.#free += 1;
+      this.#next();
+    };
+    const timer = this.#clock.after(PREPARE_PLACE_MS, leave);
+    const drop = new AbortController();
+    const ended = work(drop.signal).then(() => {
+      if (this.#underWay.get(taskId)?.drop === drop) this.#underWay.delete(taskId);
+      leave();
+    });
+    this.#underWay.set(taskId, { drop, ended });
+  }
+}
