@@ -162,7 +162,22 @@ describe("containers", () => {
     await until(5000, "the first signal", () => signals[0]);
     stop(1);
     await until(5000, "the end of the second stop", () => signals[2]);
-    expect(signals).to.deep.equal(["SIGTERM", "SIGTERM", "SIGKILL"]);
+    expect(signals.slice(0, 3)).to.deep.equal(["SIGTERM", "SIGTERM", "SIGKILL"]);
+  });
+
+  it("kills again, and does not claim success while the task still runs", async function () {
+    this.timeout(60_000);
+    const calls = [
+      "POST /containers/$/kill",
+      "POST /containers/$/stop?t=0",
+      "DELETE /containers/$?force=1",
+    ];
+    const answers = await Promise.all(calls.map((call) => ask(socket, call.replace("$", id))));
+    for (const { status, message } of answers) {
+      expect(status).to.equal(500);
+      expect(message).to.match(/^Cannot kill \w+: it still runs 10 s after SIGKILL; /);
+    }
+    expect(signals.filter((signal) => signal === "SIGKILL").length).to.be.above(4);
   });
 
   it("asks the node of a task without a leader, too", async () => {

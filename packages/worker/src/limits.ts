@@ -330,7 +330,9 @@ export const PROGRAM_ANSWER_MS = 5000;
 /** Output of `ps` that is read: 10,000 processes with long command lines. */
 export const TOP_OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 /** After SIGKILL a task's end is waited for this long before the client is answered. */
-export const REAP_WAIT_MS = 5000;
+export const REAP_WAIT_MS = 10_000;
+/** SIGKILL is sent again after this time, for processes that began after the last one. */
+export const KILL_AGAIN_MS = 500;
 
 // Ingress: HTTP
 /** Size of a request's or response's start line and headers, as in HAProxy and Node.js. */

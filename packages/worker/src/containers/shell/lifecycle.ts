@@ -11,7 +11,7 @@ import type { TaskId } from "@skein/common/ids";
 import { signalName } from "@skein/common/model/signals";
 import { ok } from "@skein/common/result";
 import { systemClock } from "@skein/common/system/system-clock";
-import { REAP_WAIT_MS, STOP_GRACE_DEFAULT_MS } from "../../limits.ts";
+import { KILL_AGAIN_MS, REAP_WAIT_MS, STOP_GRACE_DEFAULT_MS } from "../../limits.ts";
 import { beginStream, sendDone, sendEmpty, sendRefusal } from "./answers.ts";
 import type { Attachments } from "./attachments.ts";
 import type { ContainerCall, ContainerPorts, LocalContainer } from "./container-ports.ts";
@@ -65,9 +65,10 @@ export async function kill(ports: ContainerPorts, call: ContainerCall): Promise<
   const { taskId } = found.value;
   const stopSignal = signalName(found.value.spec.process.stopSignal ?? "SIGTERM");
   if (["SIGKILL", stopSignal].includes(signal.value)) await restPolicy(ports, taskId);
-  if (isRunning(found.value) && (await ports.engine.signal(taskId, signal.value))) {
-    if (signal.value === "SIGKILL") await hasEnded(ports, taskId, REAP_WAIT_MS);
-    return sendEmpty(call.response, 204);
+  if (isRunning(found.value)) {
+    if (signal.value === "SIGKILL")
+      return sendDone(call.response, 204, await end(ports, call, taskId));
+    if (await ports.engine.signal(taskId, signal.value)) return sendEmpty(call.response, 204);
   }
   const reason = `container ${containerId(taskId)} is not running`;
   const message = `cannot kill container: ${subject}: ${reason}`;
@@ -100,11 +101,22 @@ export async function stopContainer(
   await ports.engine.signal(taskId, signal.value);
   // Docker: a negative time waits for ever.
   const limitMs = asked === null ? graceMs : seconds < 0 ? undefined : seconds * 1000;
-  if (!(await hasEnded(ports, taskId, limitMs))) {
+  return (await hasEnded(ports, taskId, limitMs)) ? ok(undefined) : end(ports, call, taskId);
+}
+
+/** Kills until the container has ended. One that is still starting can outrun a single signal. */
+async function end(
+  ports: ContainerPorts,
+  call: ContainerCall,
+  taskId: TaskId,
+): Promise<Checked<void>> {
+  for (let waitedMs = 0; waitedMs < REAP_WAIT_MS; waitedMs += KILL_AGAIN_MS) {
     await ports.engine.signal(taskId, "SIGKILL");
-    await hasEnded(ports, taskId, REAP_WAIT_MS);
+    if (await hasEnded(ports, taskId, KILL_AGAIN_MS)) return ok(undefined);
   }
-  return ok(undefined);
+  const cause = `it still runs ${REAP_WAIT_MS / 1000} s after SIGKILL`;
+  const remedy = "its node is overloaded or it waits for a disk: try again";
+  return refuseWith(500, "running", `Cannot kill ${call.match.subject}: ${cause}; ${remedy}`);
 }
 
 /** A client cannot start a task: answers 304 if it runs, and 409 otherwise. */
@@ -145,8 +157,8 @@ export async function remove(ports: ContainerPorts, call: ContainerCall): Promis
     return sendRefusal(call.response, { status: 409, code: "running", message });
   }
   await restPolicy(ports, taskId);
-  await ports.engine.signal(taskId, "SIGKILL");
-  await hasEnded(ports, taskId, REAP_WAIT_MS);
+  const ended = await end(ports, call, taskId);
+  if (!ended.ok) return sendRefusal(call.response, ended.error);
   const removed = await ports.singles.remove(taskId, isSet(call.query.get("v") ?? undefined));
   // If no such standalone container is left, succeed: it was a task, or `--rm` removed it.
   sendDone(call.response, 204, ports.singles.has(taskId) ? removed : ok(undefined));
