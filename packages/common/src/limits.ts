@@ -363,3 +363,11 @@ export const RESERVED_ADDRESSES_MAX = 256;
  * found.
  */
 export const LONG_ENVIRONMENT_BYTES = 32 * 1024;
+/** Garbage of a snapshot is collected after this time, unless another snapshot follows. */
+export const SWEEP_AFTER_MS = 5000;
+/** A process that uses more of a core is not held up to collect garbage. It tries again later. */
+export const SWEEP_BUSY_SHARE_MAX = 0.2;
+/** A larger heap is left to V8. Collecting holds the process for up to 3 ms a megabyte. */
+export const SWEPT_HEAP_BYTES_MAX = 96 * 1024 * 1024;
+/** A manager's buffers of this size go back to the system when freed. Smaller ones are reused. */
+export const MANAGER_MAPPED_BYTES_MIN = 256 * 1024;

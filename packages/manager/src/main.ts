@@ -17,6 +17,7 @@ import { readAuthoritySeed, removeAuthoritySeed } from "@skein/common/system/aut
 import { introduce } from "@skein/common/system/caller";
 import type { ClientListener } from "@skein/common/system/client-listener";
 import { serveClients } from "@skein/common/system/client-listener";
+import { HeapSweeper } from "@skein/common/system/heap-sweeper";
 import type { NodeIdentity } from "@skein/common/system/identity";
 import { readIdentity } from "@skein/common/system/identity";
 import type { JsonLog } from "@skein/common/system/json-log";
@@ -206,6 +207,7 @@ function makeManager(adapters: Adapters, { member, opened }: MemberLog): Manager
   memberBegun(stateDir, raftId);
   if (replaced) journal.write("warn", "its log is gone: joining as a new member", { raftId });
   const { storage, recovered, state } = opened;
+  const sweeper = new HeapSweeper(adapters.clock);
   return new Manager({
     ...adapters,
     raftId,
@@ -219,6 +221,7 @@ function makeManager(adapters: Adapters, { member, opened }: MemberLog): Manager
     fatal: (reason) => stop(reason),
     recorder: recording?.recorder,
     tape: recording?.tape,
+    littered: () => sweeper.littered(),
     createRaft: (options) => raft.create(options, recording?.recorder),
     soon: (what) => void setImmediate(what),
     roleChanged: (status) => {

@@ -330,6 +330,7 @@ export class Manager {
       fatal,
       entryApplied: (index) => this.#audit?.applied(index),
       replaced: () => this.#audit?.restored(),
+      littered: this.#ports.littered,
       answered: (index, term, result) => this.#proposals.applied(index, term, result),
       snapshotTaken: (meta, keepFrom) => this.#driver.submit({ kind: "compact", meta, keepFrom }),
     });

@@ -44,6 +44,7 @@ export interface StateMachineOptions {
   readonly log: Log;
   readonly metrics: Metrics;
   readonly tape?: StoreTape | undefined;
+  readonly littered?: (() => void) | undefined;
   fatal(reason: string): void;
   /** Called after every entry of any kind. */
   entryApplied(index: LogIndex): void;
@@ -121,6 +122,7 @@ export class StateMachine {
     this.#logBytes = 0;
     this.#options.tape?.restart(this.store);
     this.#options.replaced();
+    this.#options.littered?.();
   }
 
   #applyOne(entry: Entry): void {
@@ -168,6 +170,7 @@ export class StateMachine {
   #save(meta: SnapshotMeta, state: Uint8Array): void {
     this.#options.storage.saveSnapshot(meta, state, (error) => {
       this.#saving = false;
+      this.#options.littered?.();
       if (error !== undefined) {
         this.#options.log.write("error", "snapshot not saved", { reason: error });
         return;

@@ -12,6 +12,7 @@ import type { Log } from "@skein/common/io/log";
 import { decodeWith } from "@skein/common/schema";
 import { killProcess } from "@skein/common/system/kill";
 import { lockHolder } from "@skein/common/system/lock-file";
+import { managerEnvironment } from "@skein/common/system/manager-environment";
 import type { FromLauncher } from "@skein/common/wire/local-messages";
 import { toLauncherSchema } from "@skein/common/wire/local-messages";
 import { MANAGER_RESTART_MS, MANAGER_STOP_MS } from "../../limits.ts";
@@ -80,6 +81,7 @@ export class ManagerChild {
   #fork(): Promise<string | undefined> {
     const child = fork(PROGRAM, ["--state-dir", this.#options.stateDir], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
+      env: managerEnvironment(process.env),
       execArgv: [],
     });
     this.#child = child;

@@ -1,0 +1,52 @@
+/**
+ * Gives memory back after work that leaves much garbage, such as a snapshot. V8 does so by itself
+ * only when the process is idle, so a lightly used one would hold three times what it needs.
+ */
+import { getHeapStatistics } from "node:v8";
+import type { Clock, Timer } from "../io/clock.ts";
+import { SWEEP_AFTER_MS, SWEEP_BUSY_SHARE_MAX, SWEPT_HEAP_BYTES_MAX } from "../limits.ts";
+
+export interface Heap {
+  usedBytes(): number;
+  /** The processor time of this process so far. */
+  busyMs(): number;
+  collect(): void;
+}
+
+export class HeapSweeper {
+  readonly #clock: Clock;
+  readonly #heap: Heap;
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock, heap = OWN_HEAP) {
+    this.#clock = clock;
+    this.#heap = heap;
+  }
+
+  /** Collects at the next quiet time. A busy process must not be held up. */
+  littered(): void {
+    const before = this.#heap.busyMs();
+    this.#timer?.cancel();
+    this.#timer = this.#clock.after(SWEEP_AFTER_MS, () => {
+      const isBusy = this.#heap.busyMs() - before > SWEEP_BUSY_SHARE_MAX * SWEEP_AFTER_MS;
+      if (isBusy) this.littered();
+      else if (this.#heap.usedBytes() <= SWEPT_HEAP_BYTES_MAX) this.#heap.collect();
+    });
+  }
+}
+
+const OWN_HEAP: Heap = {
+  usedBytes: () => getHeapStatistics().used_heap_size,
+  busyMs: () => {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1000;
+  },
+  collect: () => {
+    // Unlike `gc()`, this shrinks the heap too. A session within the process opens no port.
+    if (!process.features.inspector) return;
+    const session = new (process.getBuiltinModule("node:inspector").Session)();
+    session.connect();
+    // The callback runs inside the session, which must outlive it.
+    session.post("HeapProfiler.collectGarbage", () => setImmediate(() => session.disconnect()));
+  },
+};
