@@ -22,7 +22,7 @@ import {
   RING_SEGMENT_MS,
 } from "./limits.ts";
 import type { Redactor } from "./redact.ts";
-import type { RecordedStep, SegmentFrame } from "./segment.ts";
+import type { SegmentFrame } from "./segment.ts";
 import { encodeSegmentFrame, RECORDING_FORMAT } from "./segment.ts";
 
 /** Where segments go. Neither call waits or throws. A ring drops what it cannot write. */
@@ -181,8 +181,10 @@ export class Recorder {
   }
 }
 
-type PendingStep<Input> = [Instant, Input | Wake, unknown[], readonly number[]];
+type PendingStep = [Instant, unknown, unknown[], readonly number[]];
 const THREW: readonly number[] = [];
+/** Most steps draw nothing, and share this list. */
+const NO_DRAWS: unknown[] = [];
 
 /** The recording of one machine, from its creation to `close`. */
 export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
@@ -193,8 +195,8 @@ export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
   /** False while the machine's state is not in the segment. Its steps would be of no use. */
   #isOn = false;
   #count = 0;
-  #pending: PendingStep<Input>[] = [];
-  #stepping: PendingStep<Input> | undefined;
+  #pending: PendingStep[] = [];
+  #stepping: PendingStep | undefined;
 
   constructor(number: number, kind: Recordable<Subject, Input, Effect>, owner: TrackOwner) {
     this.#number = number;
@@ -204,7 +206,9 @@ export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
 
   /** Notes a value that the machine reads from outside during a step, and returns it. */
   drawn<Value>(value: Value): Value {
-    this.#stepping?.[2].push(value);
+    const step = this.#stepping;
+    if (step?.[2] === NO_DRAWS) step[2] = [value];
+    else step?.[2].push(value);
     return value;
   }
 
@@ -237,7 +241,7 @@ export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
   #step(machine: Subject, now: Instant, input: Input | Wake): readonly Effect[] {
     this.#count += 1;
     // The step is noted first, so that one that throws is in the recording too.
-    const step: PendingStep<Input> = [now, input, [], THREW];
+    const step: PendingStep = [now, input, NO_DRAWS, THREW];
     if (this.#isOn) this.#pending.push(step);
     let isRoutine = !this.#isOn;
     this.#stepping = this.#isOn ? step : undefined;
@@ -263,11 +267,17 @@ export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
   #takeSteps(): SegmentFrame | undefined {
     if (this.#pending.length === 0) return undefined;
     const { redactor } = this.#owner;
-    const steps = this.#pending.map(([at, input, draws, outcome]): RecordedStep => {
-      const hidden = draws.length === 0 ? draws : redactor.copy(draws);
-      return [at, this.#kind.input(input, redactor), hidden, outcome];
-    });
+    const steps = this.#pending;
     this.#pending = [];
+    for (const step of steps) {
+      // Until now the step has held its input as it came.
+      step[1] = this.#kind.input(step[1] as Input | Wake, redactor);
+      if (!step[2].every(isNumber)) step[2] = redactor.copy(step[2]);
+    }
     return { kind: "steps", track: this.#number, first: this.#count - steps.length, steps };
   }
+}
+
+function isNumber(value: unknown): boolean {
+  return typeof value === "number";
 }

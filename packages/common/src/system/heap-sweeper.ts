@@ -6,7 +6,7 @@ import { getHeapStatistics } from "node:v8";
 import type { Clock, Timer } from "../io/clock.ts";
 import { SWEEP_AFTER_MS, SWEEP_BUSY_SHARE_MAX, SWEPT_HEAP_BYTES_MAX } from "../limits.ts";
 
-export interface Heap {
+export interface SweptHeap {
   usedBytes(): number;
   /** The processor time of this process so far. */
   busyMs(): number;
@@ -15,7 +15,7 @@ export interface Heap {
 
 export class HeapSweeper {
   readonly #clock: Clock;
-  readonly #heap: Heap;
+  readonly #heap: SweptHeap;
   #timer: Timer | undefined;
 
   constructor(clock: Clock, heap = OWN_HEAP) {
@@ -35,7 +35,7 @@ export class HeapSweeper {
   }
 }
 
-const OWN_HEAP: Heap = {
+const OWN_HEAP: SweptHeap = {
   usedBytes: () => getHeapStatistics().used_heap_size,
   busyMs: () => {
     const { user, system } = process.cpuUsage();

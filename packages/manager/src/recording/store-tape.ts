@@ -20,20 +20,18 @@ import type { Change } from "../store/view.ts";
 import { HISTORY_SLICE_ROWS, STRETCH_BYTES_MAX, STRETCH_CHANGES_MAX } from "./limits.ts";
 import { RowsDigest } from "./rows-digest.ts";
 
-interface Taped {
-  readonly entry: Entry;
-  readonly changes: readonly Change[];
-}
-
 interface Stretch {
   readonly since: Instant;
   readonly index: LogIndex;
   /** The state at `index`. It is encoded on first use, slice by slice into `slices`. */
   readonly unread: Iterator<Uint8Array>;
   readonly slices: Uint8Array[];
-  readonly commands: Taped[];
+  /** Flat lists, because an object for each write would cost the garbage collector time. */
+  readonly entries: Entry[];
+  readonly changes: Change[];
+  /** For each entry, the length of `changes` after it. */
+  readonly ends: number[];
   bytes: number;
-  changes: number;
 }
 
 export interface TapeOptions {
@@ -41,6 +39,8 @@ export interface TapeOptions {
   readonly redactor: Redactor;
   readonly keptMs: number;
 }
+
+const NO_CHANGES: readonly Change[] = [];
 
 type SavedHistory = Omit<StoreHistory, "version">;
 
@@ -69,11 +69,13 @@ export class StoreTape {
   applied(entry: Entry): void {
     const stretch = this.#stretches.at(-1);
     if (stretch === undefined || this.#store === undefined) return;
-    stretch.commands.push({ entry, changes: this.#changes });
+    stretch.entries.push(entry);
+    for (const change of this.#changes) stretch.changes.push(change);
+    stretch.ends.push(stretch.changes.length);
     stretch.bytes += entry.data.length;
-    stretch.changes += this.#changes.length;
-    this.#changes = [];
-    const isFull = stretch.bytes >= STRETCH_BYTES_MAX || stretch.changes >= STRETCH_CHANGES_MAX;
+    this.#changes = NO_CHANGES;
+    const { bytes, changes } = stretch;
+    const isFull = bytes >= STRETCH_BYTES_MAX || changes.length >= STRETCH_CHANGES_MAX;
     if (isFull) this.#turn(this.#store);
   }
 
@@ -84,7 +86,9 @@ export class StoreTape {
     const stretches = this.#stretches.slice(Math.max(0, covering));
     const [first] = stretches;
     if (first === undefined) return undefined;
-    const commands = stretches.flatMap((stretch) => stretch.commands);
+    const commands = stretches.flatMap(({ entries, changes, ends }) =>
+      entries.map((entry, at) => ({ entry, changes: changes.slice(ends[at - 1] ?? 0, ends[at]) })),
+    );
     const digest = new RowsDigest();
     const snapshot = yield* redactedState(first, redactor, digest);
     const entries: SavedHistory["entries"][number][] = [];
@@ -106,7 +110,7 @@ export class StoreTape {
     const { clock, keptMs } = this.#options;
     const unread = store.snapshotSlices()[Symbol.iterator]();
     const start = { since: clock.now(), index: store.view.index, unread, slices: [] };
-    const next = { ...start, commands: [], bytes: 0, changes: 0 };
+    const next = { ...start, entries: [], changes: [], ends: [], bytes: 0 };
     this.#stretches = [...this.#stretches.slice(-1), next];
     this.#timer?.cancel();
     this.#timer = clock.after(keptMs, () => this.#turn(store));
