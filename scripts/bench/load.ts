@@ -4,6 +4,8 @@ import { Agent, request } from "node:http";
 export interface LoadOptions {
   readonly connections: number;
   readonly durationMs: number;
+  /** Ends the load early, after so many requests. */
+  readonly requests?: number;
   /** Where each connection goes; "/path" is a unix socket, "host:port" is TCP. */
   readonly targets: readonly string[];
   readonly path: string;
@@ -30,7 +32,7 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   );
   const worker = async (agent: Agent, at: number): Promise<void> => {
     const target = options.targets[at % options.targets.length] ?? "";
-    while (performance.now() < end) {
+    while (performance.now() < end && next !== options.requests) {
       next += 1;
       const since = performance.now();
       const status = await send(agent, target, options.path, options.body?.(next));

@@ -1,33 +1,62 @@
 /**
  * What recording costs. Two clusters, one with `SKEIN_RECORD=off`, take the same writes in turn.
  * The figure is the processor time of all their processes for one write.
+ *
+ * Two equal clusters differ by a few percent, because each process compiles and collects garbage in
+ * its own way. So every round has a new pair, and the ratio of each round is printed.
+ * `SKEIN_RECORD=off` in the environment shows that spread: then neither cluster records.
  */
-import { readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { LocalCluster, REPOSITORY } from "../../test/support/local-cluster.ts";
-import { pause } from "../../test/support/wait.ts";
 import { report } from "./report.ts";
 import { processorUs } from "./write-cost.ts";
 import { ourWrites } from "./writes.ts";
 
-const CONNECTIONS = [64, 1];
-const WARM_UP = { connections: 64, durationMs: 10_000 };
-const ROUND_MS = 2000;
-/** Long enough for a segment to end, which saves every machine's state. */
-const IDLE_MS = 60_000;
+interface Load {
+  readonly name: string;
+  readonly connections: number;
+  /** Both clusters get equally many, so they take their snapshots at the same writes. */
+  readonly requests: number;
+  readonly turns: number;
+}
+
+const WARM_UP: Load = { name: "warm-up", connections: 64, requests: 2000, turns: 10 };
+const LOADS: readonly Load[] = [
+  { name: "a write at full load", connections: 64, requests: 1000, turns: 24 },
+  { name: "a write, 1 connection", connections: 1, requests: 200, turns: 6 },
+];
+const TURN_MS_MAX = 60_000;
+
+/** The recorded cluster, then the other. */
+type Pair<Value> = readonly [Value, Value];
 
 export async function benchRecording(rounds: number): Promise<void> {
+  const results: Awaited<ReturnType<typeof measurePair>>[] = [];
+  for (let round = 0; round < rounds; round += 1) results.push(await measurePair(round));
+  const base = { bench: "recording", better: "lower" } as const;
+  for (const [at, { name }] of LOADS.entries()) {
+    const mean = (side: 0 | 1): number =>
+      Math.round(results.reduce((sum, { costs }) => sum + (costs[at]?.[side] ?? 0), 0) / rounds);
+    const peer = { name: "SKEIN_RECORD=off", value: mean(1) };
+    report({ ...base, case: name, unit: "us", ours: mean(0), peer });
+  }
+  const ours = Math.max(...results.map(({ ring }) => ring)) / 1e6;
+  report({ ...base, case: "largest ring of a manager", unit: "MB", ours, peer: null });
+}
+
+async function measurePair(round: number) {
   const on = new LocalCluster("recorded");
   const off = new LocalCluster("unrecorded");
   try {
-    await start(on, "5m");
-    await start(off, "off");
-    await measureIdle(on, off);
-    for (const cluster of [on, off]) await ourWrites(cluster, WARM_UP, "warm");
-    for (const connections of CONNECTIONS) await measureWrites([on, off], connections, rounds);
-    const ours = Math.max(...on.managers().map(({ name }) => ringBytes(on, name))) / 1e6;
-    const size = { case: "largest ring of a manager", unit: "MB", ours, peer: null };
-    report({ bench: "recording", better: "lower", ...size });
+    const starts = [() => start(on, process.env["SKEIN_RECORD"] ?? "5m"), () => start(off, "off")];
+    for (const begin of inOrder(starts, round)) await begin();
+    await measure([on, off], WARM_UP);
+    const costs: Pair<number>[] = [];
+    for (const load of LOADS) costs.push(await measure([on, off], load));
+    const ratios = costs.map(([ours, other]) => (ours / other).toFixed(3));
+    console.error(`round ${round + 1}: ${ratios.join(", ")}`);
+    return { costs, ring: Math.max(...on.managers().map(({ name }) => ringBytes(on, name))) };
   } finally {
     await on.down();
     await off.down();
@@ -39,39 +68,23 @@ async function start(cluster: LocalCluster, SKEIN_RECORD: string): Promise<void>
   await cluster.skeinIn({ cwd: REPOSITORY, env: { SKEIN_RECORD } }, ...up);
 }
 
-async function measureIdle(on: LocalCluster, off: LocalCluster): Promise<void> {
-  await pause(IDLE_MS / 2);
-  const before = [on, off].map(usedUs);
-  await pause(IDLE_MS);
-  const [ours = 0, other = 0] = [on, off].map(
-    (cluster, at) => (usedUs(cluster) - (before[at] ?? 0)) / (IDLE_MS * 10),
-  );
-  tell("idle", "% of a core", ours, other);
-}
-
-async function measureWrites(
-  clusters: readonly LocalCluster[],
-  connections: number,
-  rounds: number,
-): Promise<void> {
-  const totals = clusters.map((cluster) => ({ cluster, us: 0, writes: 0 }));
-  for (let round = 0; round < rounds; round += 1) {
-    for (const total of round % 2 === 0 ? totals : totals.toReversed()) {
-      const before = usedUs(total.cluster);
-      const load = { connections, durationMs: ROUND_MS };
-      const { perSecond } = await ourWrites(total.cluster, load, `${connections}-${round}`);
-      total.us += usedUs(total.cluster) - before;
-      total.writes += (perSecond * ROUND_MS) / 1000;
+/** Counts the time between a cluster's turns too, because the ring is written then. */
+async function measure(pair: Pair<LocalCluster>, load: Load): Promise<Pair<number>> {
+  const { name, connections, requests, turns } = load;
+  const before = [usedUs(pair[0]), usedUs(pair[1])] as const;
+  for (let turn = 0; turn < turns; turn += 1) {
+    for (const cluster of inOrder(pair, turn)) {
+      const options = { connections, requests, durationMs: TURN_MS_MAX };
+      const { errors } = await ourWrites(cluster, options, `${requests}-${turn}`);
+      if (errors > 0) throw new Error(`${name}: ${errors} writes failed`);
     }
   }
-  const [ours = 0, other = 0] = totals.map(({ us, writes }) => us / writes);
-  tell(`a write, ${connections} connections`, "us", ours, other);
+  const each = (side: 0 | 1): number => (usedUs(pair[side]) - before[side]) / (requests * turns);
+  return [each(0), each(1)];
 }
 
-function tell(name: string, unit: string, on: number, off: number): void {
-  const [ours = 0, value = 0] = [on, off].map((one) => Number(one.toFixed(2)));
-  const peer = { name: "SKEIN_RECORD=off", value };
-  report({ bench: "recording", case: name, unit, better: "lower", ours, peer });
+function inOrder<Value>(values: readonly Value[], turn: number): readonly Value[] {
+  return turn % 2 === 0 ? values : values.toReversed();
 }
 
 function usedUs(cluster: LocalCluster): number {
@@ -83,5 +96,6 @@ function usedUs(cluster: LocalCluster): number {
 
 function ringBytes(cluster: LocalCluster, node: string): number {
   const ring = join(cluster.stateDir, node, "recording", "manager");
+  if (!existsSync(ring)) return 0;
   return readdirSync(ring).reduce((sum, name) => sum + statSync(join(ring, name)).size, 0);
 }

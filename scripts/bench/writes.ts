@@ -64,7 +64,7 @@ async function compare(
 
 export async function ourWrites(
   cluster: LocalCluster,
-  load: Pick<LoadOptions, "connections" | "durationMs">,
+  load: Pick<LoadOptions, "connections" | "durationMs" | "requests">,
   run: string,
 ): Promise<LoadResult> {
   // As with etcd: the clients are spread over all members.
