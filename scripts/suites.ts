@@ -103,6 +103,7 @@ export const SUITES: readonly Suite[] = [
     name: "page",
     realProcesses: true,
     tier: "full",
+    apart: true,
     mocha: ["test/dashboard/full/*.test.ts"],
     needs: ["chromium"],
   },

@@ -1,5 +1,6 @@
 /** Failures of real processes are saved as incidents, and replayed without the cluster. */
-import { execFile, spawnSync } from "node:child_process";
+import { execFile, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import {
   mkdtempSync,
   readdirSync,
@@ -136,6 +137,30 @@ describe("incidents", function () {
       expect(out).to.match(/^RAFT +manager-1 +manager-2 +manager-3$/m);
       expect(out).to.match(/^\d+ .*t\d+ committed.* create-config c-/m);
       expect(out).to.match(/^web\.1 +manager-\d +\w+ +\w+/m);
+    });
+
+    it("prompts on a terminal, where Enter repeats and a wrong word ends nothing", async () => {
+      const words = [
+        process.execPath,
+        join(REPOSITORY, "packages/cli/bin/skein"),
+        "replay",
+        file(),
+      ];
+      const child = spawn("script", ["-qec", words.join(" "), "/dev/null"]);
+      let out = "";
+      child.stdout.on("data", (chunk) => (out += chunk));
+      const typed = { "": 1, "go 10\n": 10, "back 2\n": 8, "\n": 6, "jump\nnext\n": 7 };
+      try {
+        for (const [line, step] of Object.entries(typed)) {
+          child.stdin.write(line);
+          await until(60_000, `the prompt of step ${step}`, () => out.includes(`step ${step}> `));
+        }
+        expect(out).to.contain('there is no command "jump"');
+        child.stdin.write("quit\n");
+        expect(await once(child, "exit")).to.deep.equal([0, null]);
+      } finally {
+        child.kill();
+      }
     });
 
     it("holds no payload, and neither do the rings", () => {

@@ -35,6 +35,9 @@ export interface Where {
 }
 
 export class LocalCluster {
+  /** The clusters of this process that have not been taken down. */
+  static readonly open = new Set<LocalCluster>();
+
   readonly stateDir: string;
   readonly name: string;
   readonly #nodeIds = new Set<string>();
@@ -52,6 +55,7 @@ export class LocalCluster {
     const skein = [process.execPath, join(root, "packages/cli/bin/skein.mjs")];
     const options = ["--state-dir", this.stateDir, "--cluster", this.name];
     this.#command = new ClusterCommand([...inside, ...user, ...skein, ...options]);
+    LocalCluster.open.add(this);
   }
 
   async up(managers: number, workers: number): Promise<void> {
@@ -65,6 +69,7 @@ export class LocalCluster {
     await this.kill();
     rmSync(this.stateDir, { recursive: true, force: true });
     this.#command.release();
+    LocalCluster.open.delete(this);
   }
 
   /** Ends every process of this cluster at once. */

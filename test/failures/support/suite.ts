@@ -1,6 +1,6 @@
 /**
  * Shared setup for the failure suites. It builds once, always takes clusters down, prints the tail
- * of each node's log and saves an incident when a test fails, and prints the figures at the end.
+ * of each node's log when a test fails, and prints the figures at the end.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -10,7 +10,6 @@ import { LocalCluster, REPOSITORY } from "../../support/local-cluster.ts";
 const LOG_LINES_SHOWN = 25;
 
 const figures: string[] = [];
-const open = new Set<LocalCluster>();
 
 before(function build() {
   this.timeout(180_000);
@@ -28,7 +27,7 @@ after("figures", () => {
 
 // An interrupted run must not leave a cluster behind either.
 process.once("exit", () => {
-  for (const cluster of open) cluster.kill();
+  for (const cluster of LocalCluster.open) cluster.kill();
 });
 
 export function figure(what: string, value: string): void {
@@ -45,19 +44,14 @@ export function useCluster(managers: number, workers: number): () => LocalCluste
   before("up", async function up() {
     this.timeout(90_000);
     cluster = new LocalCluster();
-    open.add(cluster);
     await cluster.up(managers, workers);
   });
-  afterEach("logs of a failure", async function logs() {
-    if (this.currentTest?.state !== "failed") return;
-    this.timeout(60_000);
-    showLogs(get());
-    console.log(await get().keepIncident());
+  afterEach("logs of a failure", function logs() {
+    if (this.currentTest?.state === "failed") showLogs(get());
   });
   after("down", async function down() {
     this.timeout(60_000);
     await get().down();
-    open.delete(get());
     expect(get().leftBehind(), "processes left behind").to.deep.equal([]);
     expect(existsSync(get().stateDir), "state directory left behind").to.equal(false);
   });
