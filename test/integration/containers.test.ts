@@ -85,6 +85,11 @@ describe("containers", () => {
     expect([missing.status, missing.message]).to.deep.equal([404, "No such container: nosuch"]);
   });
 
+  it("counts them in a manager's info", async () => {
+    const { body } = await ask(socket, "GET /info");
+    expect(body).to.include({ Containers: 1, ContainersRunning: 1, ContainersStopped: 0 });
+  });
+
   it("executes a program with the task's environment, its streams framed", async () => {
     const run = "echo $GREETING; echo oops >&2; exit 5";
     const execId = await exec({ Cmd: ["sh", "-c", run], AttachStdout: true, AttachStderr: true });

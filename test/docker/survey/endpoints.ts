@@ -115,7 +115,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
 /** Known limitations, keyed by "METHOD /path" or "METHOD /path parameter". */
 export const LIMITED: Readonly<Record<string, string>> = {
   "POST /swarm/leave": "of a machine that joined one; a local cluster ends with `skein down`",
-  "GET /info": "what an image store and plugins would say is empty",
+  "GET /info": "a manager counts the cluster's tasks as containers; there are no plugins",
   "GET /system/df": "images, volumes, and containers without their sizes",
   "GET /volumes": "those of the node that is asked, as everywhere below",
   "GET /plugins": "always empty: there are no plugins",

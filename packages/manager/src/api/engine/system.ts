@@ -1,9 +1,11 @@
 /** `/version` and `/info`: facts about the machine and the process, in the Engine API's shape. */
 
 import { API_VERSION, API_VERSION_MIN, SKEIN_VERSION } from "@skein/common/api/api-version";
+import { shownState } from "@skein/common/api/container";
 import type { ApiInfo } from "@skein/common/api/engine-answers";
 import { formatWall } from "@skein/common/api/time";
 import { LOG_DRIVERS } from "@skein/common/model/log-options";
+import type { Task } from "@skein/common/model/task";
 
 /** Facts about the machine and the process, which the shell gets from the operating system. */
 export interface HostFacts {
@@ -47,6 +49,7 @@ export interface InfoFacts {
   readonly swarm: ApiInfo["Swarm"];
   readonly plane: string;
   readonly images: number;
+  readonly tasks: readonly Task[];
   readonly stateDirectory: string;
   readonly warnings: readonly string[];
 }
@@ -54,10 +57,7 @@ export interface InfoFacts {
 export function infoToEngine(host: HostFacts, facts: InfoFacts): ApiInfo {
   return {
     ID: facts.id,
-    Containers: 0,
-    ContainersRunning: 0,
-    ContainersPaused: 0,
-    ContainersStopped: 0,
+    ...containerCounts(facts.tasks),
     Images: facts.images,
     Driver: "host",
     DriverStatus: [["Plane", facts.plane]],
@@ -89,6 +89,22 @@ export function infoToEngine(host: HostFacts, facts: InfoFacts): ApiInfo {
     Isolation: "",
     SecurityOptions: [],
     Warnings: facts.warnings,
+  };
+}
+
+/** Single containers are left out: only their nodes know them, and `/info` waits for no node. */
+function containerCounts(tasks: readonly Task[]) {
+  const counts = { created: 0, running: 0, paused: 0, exited: 0 };
+  for (const { status } of tasks) {
+    const state = shownState(status);
+    if (state !== undefined) counts[state] += 1;
+  }
+  const stopped = counts.created + counts.exited;
+  return {
+    Containers: counts.running + counts.paused + stopped,
+    ContainersRunning: counts.running,
+    ContainersPaused: counts.paused,
+    ContainersStopped: stopped,
   };
 }
 

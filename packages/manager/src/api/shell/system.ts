@@ -47,6 +47,7 @@ const info: ApiHandler = (port) => {
       swarm,
       plane: config.plane,
       images: view.images.list().length,
+      tasks: view.tasks.list(),
       stateDirectory: "",
       warnings: [...stale, ...managersWarning(nodes), hostWarning(), ...rootWarning(port)],
     }),
