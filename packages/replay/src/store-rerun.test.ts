@@ -15,11 +15,11 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { rerunStore, StoreCursor } from "./store-rerun.ts";
 
-function taped() {
+function taped(keptMs = Infinity) {
   const store = createStore();
   const hash = (value: string | Uint8Array) => createHash("sha1").update(value).digest("hex");
   const clock = { now: () => instant(0), wall: () => wallTime(0), after: () => ({ cancel() {} }) };
-  const tape = new StoreTape({ clock, redactor: new Redactor(hash), keptMs: 1000 });
+  const tape = new StoreTape({ clock, redactor: new Redactor(hash), keptMs });
   const apply = (envelope: Envelope) => {
     const index = logIndex(store.view.index + 1);
     const data = encodeEnvelope(envelope);
@@ -51,6 +51,18 @@ describe("the store's history, redacted and replayed", function () {
       }),
       { seed: 1, endOnFailure: true, numRuns: Number(process.env["SKEIN_REPLAY_SEEDS"] ?? 40) },
     );
+  });
+
+  it("drops the distant past of a log that a restart applies at once", () => {
+    const { store, tape, apply, run, save } = taped(1000);
+    tape.restart(store);
+    run(initCluster());
+    for (let time = 100; time <= 5500; time += 100) {
+      apply({ version: 1, time, wall: 0, command: createConfig(`c${time}`) });
+    }
+    const { commands, difference } = rerunStore(save());
+    expect(difference).to.equal(undefined);
+    expect(commands).to.have.length(15);
   });
 
   it("goes back as well as forwards", () => {

@@ -23,6 +23,8 @@ import { RowsDigest } from "./rows-digest.ts";
 interface Stretch {
   readonly since: Instant;
   readonly index: LogIndex;
+  /** The store's time at `index`. */
+  readonly time: number;
   /** The state at `index`. It is encoded on first use, slice by slice into `slices`. */
   readonly unread: Iterator<Uint8Array>;
   readonly slices: Uint8Array[];
@@ -76,7 +78,9 @@ export class StoreTape {
     this.#changes = NO_CHANGES;
     const { bytes, changes } = stretch;
     const isFull = bytes >= STRETCH_BYTES_MAX || changes.length >= STRETCH_CHANGES_MAX;
-    if (isFull) this.#turn(this.#store);
+    // A restart applies a long past at once, which the timer does not notice.
+    const isOld = this.#store.view.time - stretch.time >= this.#options.keptMs;
+    if (isFull || isOld) this.#turn(this.#store);
   }
 
   /** The redacted history of at least the last `lastMs`, as far as it is kept. */
@@ -109,7 +113,8 @@ export class StoreTape {
   #turn(store: Store): void {
     const { clock, keptMs } = this.#options;
     const unread = store.snapshotSlices()[Symbol.iterator]();
-    const start = { since: clock.now(), index: store.view.index, unread, slices: [] };
+    const { index, time } = store.view;
+    const start = { since: clock.now(), index, time, unread, slices: [] };
     const next = { ...start, entries: [], changes: [], ends: [], bytes: 0 };
     this.#stretches = [...this.#stretches.slice(-1), next];
     this.#timer?.cancel();

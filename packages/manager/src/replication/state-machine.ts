@@ -18,6 +18,7 @@ import { COMMAND_VERSION } from "../store/command-version.ts";
 import { encodeInSteps } from "../store/snapshot.ts";
 import {
   ENTRIES_KEPT_FOR_FOLLOWERS,
+  ENTRY_OVERHEAD_BYTES,
   SNAPSHOT_INTERVAL_ENTRIES,
   SNAPSHOT_LOG_BYTES_MAX,
 } from "../store/snapshot-limits.ts";
@@ -66,7 +67,7 @@ export class StateMachine {
   #configuration: Configuration;
   #snapshotIndex: LogIndex;
   #snapshotBytes = 0;
-  /** Bytes of the entries applied since the last snapshot was begun. */
+  /** Memory of the entries applied since the last snapshot was begun. */
   #logBytes = 0;
   #saving = false;
 
@@ -99,7 +100,7 @@ export class StateMachine {
       }
       this.#applied = entry.index;
       this.#appliedTerm = entry.term;
-      this.#logBytes += entry.data.length;
+      this.#logBytes += entry.data.length + ENTRY_OVERHEAD_BYTES;
       this.#options.entryApplied(entry.index);
     }
     this.time.applied(this.store.view.time);

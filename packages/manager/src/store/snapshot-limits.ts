@@ -8,6 +8,8 @@ export const SNAPSHOT_INTERVAL_ENTRIES = 10_000;
  * write does not grow with the state.
  */
 export const SNAPSHOT_LOG_BYTES_MAX = 64 * 1024 * 1024;
+/** Roughly the memory that a log entry takes besides its data. It counts as log growth. */
+export const ENTRY_OVERHEAD_BYTES = 400;
 /** Entries kept before a snapshot for followers that lag (Swarm keeps 500). */
 export const ENTRIES_KEPT_FOR_FOLLOWERS = 500;
 /** Rows sorted or merged in one step of making a snapshot: about a millisecond. */
