@@ -70,8 +70,10 @@ describe("single containers", function () {
       expect((await ok("exec binds cat /proc/mounts")).match(/\/.\/later/g)).to.deep.equal([
         "/a/later",
       ]);
-      const shown = await ok("inspect binds -f", "{{range .Mounts}}{{.Propagation}},{{end}}");
-      expect(shown.trim()).to.equal("rslave,rprivate,");
+      const format = "{{range .Mounts}}{{.Destination}}={{.Propagation}} {{end}}";
+      // The docker CLI sends binds in any order.
+      const shown = (await ok("inspect binds -f", format)).trim().split(" ");
+      expect(shown).to.have.members(["/a=rslave", "/b=rprivate"]);
     } finally {
       await client.run(words("rm -f binds"));
       spawnSync("umount", ["--recursive", "--lazy", shared]);
