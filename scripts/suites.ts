@@ -103,7 +103,6 @@ export const SUITES: readonly Suite[] = [
     name: "page",
     realProcesses: true,
     tier: "full",
-    apart: true,
     mocha: ["test/dashboard/full/*.test.ts"],
     needs: ["chromium"],
   },
