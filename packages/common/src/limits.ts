@@ -365,6 +365,11 @@ export const RESERVED_ADDRESSES_MAX = 256;
 export const LONG_ENVIRONMENT_BYTES = 32 * 1024;
 /** Garbage of a snapshot is collected after this time, unless another snapshot follows. */
 export const SWEEP_AFTER_MS = 5000;
+/**
+ * The garbage of a smaller snapshot is left to V8. A forced collection also drops compiled code,
+ * and compiling it again costs about a second.
+ */
+export const SWEPT_WORK_BYTES_MIN = 8 * 1024 * 1024;
 /** A process that uses more of a core is not held up to collect garbage. It tries again later. */
 export const SWEEP_BUSY_SHARE_MAX = 0.2;
 /** A larger heap is left to V8. Collecting holds the process for up to 3 ms a megabyte. */

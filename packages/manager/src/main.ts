@@ -221,7 +221,7 @@ function makeManager(adapters: Adapters, { member, opened }: MemberLog): Manager
     fatal: (reason) => stop(reason),
     recorder: recording?.recorder,
     tape: recording?.tape,
-    littered: () => sweeper.littered(),
+    littered: (bytes) => sweeper.littered(bytes),
     createRaft: (options) => raft.create(options, recording?.recorder),
     soon: (what) => void setImmediate(what),
     roleChanged: (status) => {

@@ -4,7 +4,12 @@
  */
 import { getHeapStatistics } from "node:v8";
 import type { Clock, Timer } from "../io/clock.ts";
-import { SWEEP_AFTER_MS, SWEEP_BUSY_SHARE_MAX, SWEPT_HEAP_BYTES_MAX } from "../limits.ts";
+import {
+  SWEEP_AFTER_MS,
+  SWEEP_BUSY_SHARE_MAX,
+  SWEPT_HEAP_BYTES_MAX,
+  SWEPT_WORK_BYTES_MIN,
+} from "../limits.ts";
 
 export interface SweptHeap {
   usedBytes(): number;
@@ -23,13 +28,18 @@ export class HeapSweeper {
     this.#heap = heap;
   }
 
-  /** Collects at the next quiet time. A busy process must not be held up. */
-  littered(): void {
+  /** Call after making or reading so many bytes. */
+  littered(bytes: number): void {
+    if (bytes >= SWEPT_WORK_BYTES_MIN) this.#sweepWhenQuiet();
+  }
+
+  /** A busy process must not be held up. */
+  #sweepWhenQuiet(): void {
     const before = this.#heap.busyMs();
     this.#timer?.cancel();
     this.#timer = this.#clock.after(SWEEP_AFTER_MS, () => {
       const isBusy = this.#heap.busyMs() - before > SWEEP_BUSY_SHARE_MAX * SWEEP_AFTER_MS;
-      if (isBusy) this.littered();
+      if (isBusy) this.#sweepWhenQuiet();
       else if (this.#heap.usedBytes() <= SWEPT_HEAP_BYTES_MAX) this.#heap.collect();
     });
   }

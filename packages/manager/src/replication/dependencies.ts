@@ -56,8 +56,8 @@ export interface ManagerDependencies {
   /** Both are absent if nothing is recorded. */
   readonly recorder?: Recorder | undefined;
   readonly tape?: StoreTape | undefined;
-  /** A snapshot was made or read, which leaves much garbage. */
-  readonly littered?: (() => void) | undefined;
+  /** A snapshot of this size was made or read, which leaves much garbage. */
+  readonly littered?: ((bytes: number) => void) | undefined;
   /** Decrypts secrets for the nodes that need them. Absent in simulations, which have none. */
   readonly openSecret?: OpenSecret;
   /** Paths that only the real process serves, such as `/api`. */

@@ -45,7 +45,7 @@ export interface StateMachineOptions {
   readonly log: Log;
   readonly metrics: Metrics;
   readonly tape?: StoreTape | undefined;
-  readonly littered?: (() => void) | undefined;
+  readonly littered?: ((bytes: number) => void) | undefined;
   fatal(reason: string): void;
   /** Called after every entry of any kind. */
   entryApplied(index: LogIndex): void;
@@ -123,7 +123,7 @@ export class StateMachine {
     this.#logBytes = 0;
     this.#options.tape?.restart(this.store);
     this.#options.replaced();
-    this.#options.littered?.();
+    this.#options.littered?.(state.length);
   }
 
   #applyOne(entry: Entry): void {
@@ -171,7 +171,7 @@ export class StateMachine {
   #save(meta: SnapshotMeta, state: Uint8Array): void {
     this.#options.storage.saveSnapshot(meta, state, (error) => {
       this.#saving = false;
-      this.#options.littered?.();
+      this.#options.littered?.(state.length);
       if (error !== undefined) {
         this.#options.log.write("error", "snapshot not saved", { reason: error });
         return;
