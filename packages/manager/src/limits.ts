@@ -62,6 +62,8 @@ export const NETWORK_VNI_FIRST = 4097;
 export const REQUESTS_ANSWERED_MAX = 16_384;
 /** Changes kept so that a watch can resume. A watch further behind must reread everything. */
 export const HISTORY_CHANGES_MAX = 8_192;
+/** Bytes of the commands behind those changes. The history keeps removed configs in memory. */
+export const HISTORY_BYTES_MAX = 32 * 1024 * 1024;
 /**
  * Log entries between two state digests that managers compare. A diverged replica is found within
  * this many entries, and digests add a few per cent to the cost of applying them.

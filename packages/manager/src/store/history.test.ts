@@ -1,5 +1,6 @@
 import { logIndex } from "@skein/common/ids";
 import { expect } from "chai";
+import { HISTORY_BYTES_MAX } from "../limits.ts";
 import { ChangeHistory } from "./history.ts";
 import type { Change } from "./view.ts";
 
@@ -36,6 +37,16 @@ describe("ChangeHistory", () => {
     history.add(changes(4, 4));
     expect(since(history, 3)).to.equal("too old");
     expect(since(history, 4)).to.equal("");
+  });
+
+  it("forgets large commands sooner (C3)", () => {
+    const history = new ChangeHistory();
+    for (let index = 1; index <= 100; index += 1) {
+      history.add(changes(index, index === 100 ? 0 : 2));
+      history.weigh(logIndex(index), HISTORY_BYTES_MAX / 2);
+    }
+    expect(since(history, 96)).to.equal("too old");
+    expect(since(history, 97)).to.equal("98.0 98.1 99.0 99.1");
   });
 
   it("keeps answering after many commands", () => {

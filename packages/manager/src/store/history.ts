@@ -5,27 +5,45 @@
  * Invariants:
  *   C1. It holds every change after `#since`, in order. Whole commands are evicted, oldest first.
  *   C2. It holds at most `HISTORY_CHANGES_MAX` changes. A larger command empties it.
+ *   C3. The commands behind its changes have at most `HISTORY_BYTES_MAX` together.
  */
 import type { LogIndex } from "@skein/common/ids";
 import { logIndex } from "@skein/common/ids";
-import { HISTORY_CHANGES_MAX } from "../limits.ts";
+import { HISTORY_BYTES_MAX, HISTORY_CHANGES_MAX } from "../limits.ts";
 import type { Change } from "./view.ts";
+
+/** Evicted changes stay in memory until they are this share of the array. */
+const DEAD_SHARE_MAX = 1 / 8;
 
 export class ChangeHistory {
   readonly #max: number;
   /** Changes up to here are forgotten. */
   #since: LogIndex = logIndex(0);
   #changes: Change[] = [];
-  /** The first live index in `#changes`. The array is trimmed only when half of it is dead. */
+  /** The size of each command, at the place of its last change. */
+  #sizes: number[] = [];
+  /** The first live index in both arrays. */
   #start = 0;
+  #bytes = 0;
 
   constructor(max = HISTORY_CHANGES_MAX) {
     this.#max = max;
   }
 
   add(changes: readonly Change[]): void {
-    for (const change of changes) this.#changes.push(change);
-    this.#forget(this.#changes.length - this.#start - this.#max);
+    for (const change of changes) {
+      this.#changes.push(change);
+      this.#sizes.push(0);
+    }
+    this.#forget();
+  }
+
+  /** Notes the size of the command at `index`, after its changes were added. */
+  weigh(index: LogIndex, bytes: number): void {
+    if (this.#changes.at(-1)?.index !== index) return;
+    this.#sizes[this.#sizes.length - 1] = bytes;
+    this.#bytes += bytes;
+    this.#forget();
   }
 
   /** All changes after `index`, or undefined if some of them have been evicted. */
@@ -42,18 +60,21 @@ export class ChangeHistory {
   reset(index: LogIndex): void {
     this.#since = index;
     this.#changes = [];
+    this.#sizes = [];
     this.#start = 0;
+    this.#bytes = 0;
   }
 
   /** The cut may split a command, but `since` never returns that command's remainder (C1). */
-  #forget(count: number): void {
-    if (count <= 0) return;
-    const last = this.#changes[this.#start + count - 1];
-    if (last === undefined) return;
-    this.#since = last.index;
-    this.#start += count;
-    if (this.#start * 2 < this.#changes.length) return;
+  #forget(): void {
+    const { length } = this.#changes;
+    for (; length - this.#start > this.#max || this.#bytes > HISTORY_BYTES_MAX; this.#start += 1) {
+      this.#since = this.#changes[this.#start]?.index ?? this.#since;
+      this.#bytes -= this.#sizes[this.#start] ?? 0;
+    }
+    if (this.#start <= length * DEAD_SHARE_MAX) return;
     this.#changes = this.#changes.slice(this.#start);
+    this.#sizes = this.#sizes.slice(this.#start);
     this.#start = 0;
   }
 

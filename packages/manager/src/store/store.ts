@@ -110,7 +110,10 @@ class ReplicatedStore implements Store {
 
   applyEntry(index: LogIndex, bytes: Uint8Array): Result<Accepted, Refusal> {
     const envelope = decodeEnvelope(bytes);
-    return envelope.ok ? this.apply(index, envelope.value) : this.#applyUnreadable(index, bytes);
+    if (!envelope.ok) return this.#applyUnreadable(index, bytes);
+    const result = this.apply(index, envelope.value);
+    this.#history.weigh(index, bytes.length);
+    return result;
   }
 
   onChange(listener: (changes: readonly Change[]) => void): () => void {
