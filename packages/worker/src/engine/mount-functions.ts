@@ -117,7 +117,7 @@ turn() {
 lock() {
   [ -z "$1" ] || set -- "$(readlink -f "$1")"
   sed 's/\\/\\0/g' /proc/self/mountinfo | while read -r _ _ _ _ at how _; do
-    at=$(printf %b "$at")
+    case $at in *\\*) at=$(printf %b "$at") ;; esac
     case $at/ in "$1"/*) ;; *) continue ;; esac
     case $1:$at/ in :/proc/* | :/sys/* | :/dev/*) continue ;; esac
     case $at/ in "$stage"/*) continue ;; esac
