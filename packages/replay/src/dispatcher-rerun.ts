@@ -5,6 +5,7 @@ import type { NodeId } from "@skein/common/ids";
 import type { StoreHistory } from "@skein/common/recording/incident";
 import { outcomeOf } from "@skein/common/recording/outcome";
 import type { Instant } from "@skein/common/time";
+import { concernsDispatcher } from "@skein/manager/leader/dispatcher/affected-by-change";
 import { describeDispatcherEffect } from "@skein/manager/leader/dispatcher/describe";
 import type { Dispatcher } from "@skein/manager/leader/dispatcher/dispatcher";
 import type {
@@ -28,8 +29,10 @@ export class DispatcherRerun implements Rerun {
   readonly #checks = new StepChecks();
   /** The node of each connection. */
   readonly #nodes = new Map<number, NodeId>();
-  /** The store's changes that the dispatcher has not been told yet, by index. */
-  readonly #untold = new Map<number, readonly Change[]>();
+  /** The store's changes that the dispatcher has not been told, by index. */
+  readonly #changes = new Map<number, readonly Change[]>();
+  /** The indexes of those that it must still be told. Earlier releases told it all. */
+  readonly #untold = new Set<number>();
 
   constructor(state: unknown, draws: Draws, history: StoreHistory) {
     // A recording is trusted this far. A replay reports whatever a wrong one throws.
@@ -37,7 +40,10 @@ export class DispatcherRerun implements Rerun {
     this.#draws = draws;
     this.#cursor = new StoreCursor(history);
     const store = this.#cursor.at(saved.index);
-    store.onChange((changes) => this.#untold.set(store.view.index, changes));
+    store.onChange((changes) => {
+      this.#changes.set(store.view.index, changes);
+      if (concernsDispatcher(changes)) this.#untold.add(store.view.index);
+    });
     this.#dispatcher = restoreDispatcher(saved, store.view, draws);
     for (const { id, nodeId } of this.#dispatcher.inspect().connections)
       this.#nodes.set(id, nodeId);
@@ -78,7 +84,8 @@ export class DispatcherRerun implements Rerun {
 
   #inputOf(recorded: RecordedDispatcherInput): DispatcherInput | Wake {
     if (recorded.kind !== "changed") return recorded;
-    const changes = must(this.#untold.get(recorded.index), `the changes of ${recorded.index}`);
+    const changes = must(this.#changes.get(recorded.index), `the changes of ${recorded.index}`);
+    this.#changes.delete(recorded.index);
     this.#untold.delete(recorded.index);
     return { kind: "changed", changes };
   }

@@ -25,6 +25,7 @@ import type { OpenSecret } from "../store/open-secret.ts";
 import type { Change, ClusterView } from "../store/view.ts";
 import { ControllerRuns } from "./controller-runs.ts";
 import { controllers } from "./controllers.ts";
+import { concernsDispatcher } from "./dispatcher/affected-by-change.ts";
 import type { RecordedDispatcher } from "./dispatcher/dispatcher-recording.ts";
 import { createRecordedDispatcher } from "./dispatcher/dispatcher-recording.ts";
 import type { DispatcherEffect, DispatcherInput } from "./dispatcher/protocol.ts";
@@ -90,7 +91,7 @@ export class LeaderDuties {
 
   changed(changes: readonly Change[]): void {
     if (this.#closed || changes.length === 0) return;
-    this.#dispatcher.submit({ kind: "changed", changes });
+    if (concernsDispatcher(changes)) this.#dispatcher.submit({ kind: "changed", changes });
     this.#controllers.changed();
     this.#lessor.changed(changes);
     for (const { table, id } of changes) {

@@ -5,7 +5,7 @@ import { nodeId, serviceId } from "@skein/common/ids";
 import type { Node } from "@skein/common/model/node";
 import type { Task } from "@skein/common/model/task";
 import { withClaims } from "@skein/common/model/volume-claims";
-import type { Change, ClusterView } from "../../store/view.ts";
+import type { Change, ClusterView, TableName } from "../../store/view.ts";
 import { standingOf } from "./routes.ts";
 
 /** Callbacks that tell the dispatcher what is affected. */
@@ -20,6 +20,26 @@ export interface Concerned {
 interface Rows<Row> {
   readonly before: Row | undefined;
   readonly after: Row | undefined;
+}
+
+/** Whether a change of the table can alter anything that a worker is told. */
+const IS_DISPATCHED: Readonly<Record<TableName, boolean>> = {
+  cluster: true,
+  node: true,
+  service: true,
+  task: true,
+  secret: true,
+  slot: false,
+  config: false,
+  network: false,
+  stack: false,
+  bundle: false,
+  image: false,
+};
+
+/** False for a command that the dispatcher need not be told of. That saves it a step. */
+export function concernsDispatcher(changes: readonly Change[]): boolean {
+  return changes.some(({ table }) => IS_DISPATCHED[table]);
 }
 
 export function tellConcerned(view: ClusterView, change: Change, concerned: Concerned): void {

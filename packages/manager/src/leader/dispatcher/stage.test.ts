@@ -8,6 +8,7 @@ import { instant } from "@skein/common/time";
 import type { Assignment, FromWorker, ToWorker } from "@skein/common/wire/dispatch-messages";
 import type { Command } from "../../store/command.ts";
 import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { concernsDispatcher } from "./affected-by-change.ts";
 import { describeDispatcherEffect } from "./describe.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { createDispatcher } from "./dispatcher.ts";
@@ -53,7 +54,8 @@ export class Stage {
   change(act: (cluster: SmallCluster) => void): readonly string[] {
     this.cluster.changes = [];
     act(this.cluster);
-    return this.step({ kind: "changed", changes: this.cluster.changes });
+    const { changes } = this.cluster;
+    return concernsDispatcher(changes) ? this.step({ kind: "changed", changes }) : [];
   }
 
   advance(milliseconds: number): readonly string[] {
