@@ -30,7 +30,7 @@ const CASES: Readonly<Record<string, { readonly count: number; readonly measure:
   stacks: { count: 20, measure: costOf(deployStack) },
   replicas: { count: 50, measure: costOf(createReplicas) },
   configs: { count: 500, measure: costOf(createConfigs) },
-  nodes: { count: 2, measure: costOfNodes },
+  nodes: { count: 5, measure: costOfNodes },
   "quiet tasks": { count: 30, measure: costOf(() => pause(QUIET_MS), createReplicas) },
 };
 

@@ -11,6 +11,8 @@ export interface LoadOptions {
   readonly path: string;
   /** The body of request number `n`; absent: a GET. */
   readonly body?: (n: number) => string;
+  /** The path of what request `n` made. The connection deletes it with its next request. */
+  readonly made?: (n: number) => string;
 }
 
 export interface LoadResult {
@@ -32,12 +34,17 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   );
   const worker = async (agent: Agent, at: number): Promise<void> => {
     const target = options.targets[at % options.targets.length] ?? "";
-    while (performance.now() < end && next !== options.requests) {
-      next += 1;
+    const ask = async (method: string, path: string, body?: string): Promise<void> => {
       const since = performance.now();
-      const status = await send(agent, target, options.path, options.body?.(next));
+      const status = await send(agent, target, { method, path, body });
       if (status >= 200 && status < 300) latencies.push(performance.now() - since);
       else errors += 1;
+    };
+    while (performance.now() < end && next !== options.requests) {
+      next += 1;
+      const n = next;
+      await ask(options.body === undefined ? "GET" : "POST", options.path, options.body?.(n));
+      if (options.made !== undefined) await ask("DELETE", options.made(n));
     }
   };
   await Promise.all(agents.map(worker));
@@ -49,26 +56,21 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   return { perSecond: Math.round(latencies.length / seconds), p50: at(0.5), p99: at(0.99), errors };
 }
 
-function send(
-  agent: Agent,
-  target: string,
-  path: string,
-  body: string | undefined,
-): Promise<number> {
+interface Call {
+  readonly method: string;
+  readonly path: string;
+  readonly body: string | undefined;
+}
+
+function send(agent: Agent, target: string, { method, path, body }: Call): Promise<number> {
   const [host = "", port = ""] = target.split(":");
   const where = target.startsWith("/") ? { socketPath: target } : { host, port: Number(port) };
-  const how =
+  const headers =
     body === undefined
-      ? { method: "GET" }
-      : {
-          method: "POST",
-          headers: {
-            "content-type": "application/json",
-            "content-length": Buffer.byteLength(body),
-          },
-        };
+      ? {}
+      : { "content-type": "application/json", "content-length": Buffer.byteLength(body) };
   return new Promise((resolve) => {
-    const call = request({ ...where, agent, path, ...how }, (answer) => {
+    const call = request({ ...where, agent, path, method, headers }, (answer) => {
       answer.resume();
       answer.on("end", () => resolve(answer.statusCode ?? 0));
       answer.on("error", () => resolve(0));

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { LocalCluster, REPOSITORY } from "../../test/support/local-cluster.ts";
 import { report } from "./report.ts";
 import { processorUs } from "./write-cost.ts";
-import { ourWrites } from "./writes.ts";
+import { configName, ourWrites } from "./writes.ts";
 
 interface Load {
   readonly name: string;
@@ -19,12 +19,19 @@ interface Load {
   /** Both clusters get equally many, so they take their snapshots at the same writes. */
   readonly requests: number;
   readonly turns: number;
+  /**
+   * Each request is followed by one that removes its config. A store that grows has few and large
+   * snapshots and collections, which make single rounds differ more.
+   */
+  readonly removes: boolean;
 }
 
-const WARM_UP: Load = { name: "warm-up", connections: 64, requests: 2000, turns: 10 };
+const FULL = { connections: 64, requests: 500, removes: true };
+const WARM_UP: Load = { ...FULL, name: "warm-up", turns: 40 };
 const LOADS: readonly Load[] = [
-  { name: "a write at full load", connections: 64, requests: 1000, turns: 24 },
-  { name: "a write, 1 connection", connections: 1, requests: 200, turns: 6 },
+  { ...FULL, name: "a write at full load, steady store", turns: 50 },
+  { name: "a write, 1 connection", connections: 1, requests: 200, turns: 6, removes: false },
+  { ...FULL, name: "a write at full load", requests: 1000, turns: 24, removes: false },
 ];
 const TURN_MS_MAX = 60_000;
 
@@ -70,16 +77,19 @@ async function start(cluster: LocalCluster, SKEIN_RECORD: string): Promise<void>
 
 /** Counts the time between a cluster's turns too, because the ring is written then. */
 async function measure(pair: Pair<LocalCluster>, load: Load): Promise<Pair<number>> {
-  const { name, connections, requests, turns } = load;
+  const { name, connections, requests, turns, removes } = load;
   const before = [usedUs(pair[0]), usedUs(pair[1])] as const;
   for (let turn = 0; turn < turns; turn += 1) {
     for (const cluster of inOrder(pair, turn)) {
-      const options = { connections, requests, durationMs: TURN_MS_MAX };
-      const { errors } = await ourWrites(cluster, options, `${requests}-${turn}`);
+      const run = `${requests}-${turn}`;
+      const undo = removes ? { made: (n: number) => `/configs/${configName(run, n)}` } : {};
+      const options = { connections, requests, durationMs: TURN_MS_MAX, ...undo };
+      const { errors } = await ourWrites(cluster, options, run);
       if (errors > 0) throw new Error(`${name}: ${errors} writes failed`);
     }
   }
-  const each = (side: 0 | 1): number => (usedUs(pair[side]) - before[side]) / (requests * turns);
+  const writes = requests * turns * (removes ? 2 : 1);
+  const each = (side: 0 | 1): number => (usedUs(pair[side]) - before[side]) / writes;
   return [each(0), each(1)];
 }
 

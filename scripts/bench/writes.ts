@@ -64,7 +64,7 @@ async function compare(
 
 export async function ourWrites(
   cluster: LocalCluster,
-  load: Pick<LoadOptions, "connections" | "durationMs" | "requests">,
+  load: Pick<LoadOptions, "connections" | "durationMs" | "requests" | "made">,
   run: string,
 ): Promise<LoadResult> {
   // As with etcd: the clients are spread over all members.
@@ -75,8 +75,12 @@ export async function ourWrites(
     ...load,
     targets: load.connections === 1 ? [leader] : targets,
     path: "/configs/create",
-    body: (n) => JSON.stringify({ Name: `c-${run}-${n}`, Data: VALUE }),
+    body: (n) => JSON.stringify({ Name: configName(run, n), Data: VALUE }),
   });
+}
+
+export function configName(run: string, n: number): string {
+  return `c-${run}-${n}`;
 }
 
 function etcdWrites(
