@@ -19,7 +19,7 @@ describe("a task's mounts beside changing directories", () => {
   afterEach(() => rmSync(place, { recursive: true, force: true }));
 
   /** Runs the script. `change` runs on the node before each command that matches `moment`. */
-  function run(plan: Partial<MountPlan>, moment: string, change: string): string {
+  function run(plan: Partial<MountPlan>, moment: string, change: string, first = ""): string {
     const target = join(place, "own");
     const mounts = [{ kind: "tmpfs", target }] as const;
     const whole = { mounts, readOnly: false, hidden: [], textFile: String, asUser: [], ...plan };
@@ -27,7 +27,7 @@ describe("a task's mounts beside changing directories", () => {
     const hooks = ["mount", "find"].map(
       (name) => `${name}() { case "${name} $*" in ${moment}) ${onNode};; esac; env ${name} "$@"; }`,
     );
-    const script = [...hooks, ...mountScript(whole), `stat -f -c %T ${target}`].join("\n");
+    const script = [first, ...hooks, ...mountScript(whole), `stat -f -c %T ${target}`].join("\n");
     const { stdout, stderr } = spawnSync("unshare", ["-m", "sh", "-c", script]);
     return `${stdout}${stderr}`.trim();
   }
@@ -38,6 +38,19 @@ describe("a task's mounts beside changing directories", () => {
       expect(run({ hidden: [other] }, moment, `rmdir ${other}`)).to.equal("tmpfs");
     });
   }
+
+  it("are made when a mount goes just before it is made read-only", () => {
+    const other = join(place, "other");
+    const first = `mount -t tmpfs other ${other}`;
+    expect(run({ readOnly: true }, "*remount*/other", `rmdir ${other}`, first)).to.equal("tmpfs");
+  });
+
+  it("are refused when a mount that stays cannot be made read-only", () => {
+    const other = join(place, "other");
+    const first = `mount -t tmpfs other ${other}`;
+    const fails = "true; echo refused; return 1";
+    expect(run({ readOnly: true }, "*remount*/other", fails, first)).to.equal("refused");
+  });
 
   // The task's user cannot create the mount point, so the script mounts a copy of its parent.
   const mirrored = { asUser: ["false"] };

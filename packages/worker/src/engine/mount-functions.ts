@@ -116,13 +116,15 @@ turn() {
 # shows of itself.
 lock() {
   [ -z "$1" ] || set -- "$(readlink -f "$1")"
-  sed 's/\\/\\0/g' /proc/self/mountinfo | while read -r _ _ _ _ at how _; do
+  sed 's/\\/\\0/g' /proc/self/mountinfo | while read -r id _ _ _ at how _; do
     case $at in *\\*) at=$(printf %b "$at") ;; esac
     case $at/ in "$1"/*) ;; *) continue ;; esac
     case $1:$at/ in :/proc/* | :/sys/* | :/dev/*) continue ;; esac
     case $at/ in "$stage"/*) continue ;; esac
     case $how, in ro,*) continue ;; esac
-    try mount -n -o remount,bind,ro "$at"
+    # The node may have unmounted it meanwhile.
+    said=$(mount -n -o remount,bind,ro "$at" 2>&1) ||
+      { grep -q "^$id " /proc/self/mountinfo; [ $? = 1 ]; } || die "$said"
   done || exit 1
 }
 
