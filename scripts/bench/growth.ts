@@ -57,8 +57,10 @@ export async function benchGrowth(): Promise<void> {
 function costOf(work: Work, setUp?: Work): Measure {
   return async (cluster, count) => {
     await cluster.up(1, 3);
-    await pause(REST_MS);
-    const idle = await during(cluster, () => pause(REST_MS));
+    // Quiet tasks cost less than a new cluster's settling.
+    const [settleMs, idleMs] = setUp === undefined ? [REST_MS, REST_MS] : [SETTLE_MS, QUIET_MS];
+    await pause(settleMs);
+    const idle = await during(cluster, () => pause(idleMs));
     await setUp?.(cluster, count);
     const busy = await during(cluster, () => work(cluster, count));
     return {

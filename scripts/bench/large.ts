@@ -1,6 +1,7 @@
 /**
  * A cluster of real processes at the size that Skein promises: 50 nodes with 1,000 services and
  * 5,000 tasks. It is filled in ten steps, and then loses its leader. No task may be replaced.
+ * SKEIN_SERVICES sets the number of services, for a machine that cannot carry so many nodes.
  */
 import { numberAt } from "@skein/cli/api/read";
 import { killProcess } from "@skein/common/system/kill";
@@ -24,7 +25,7 @@ export async function benchLarge(nodes: number): Promise<void> {
     const since = performance.now();
     await cluster.up(MANAGERS, nodes - MANAGERS);
     tell(`${nodes} nodes ready`, "ms", performance.now() - since);
-    const services = nodes * SERVICES_A_NODE;
+    const services = Number(process.env["SKEIN_SERVICES"] ?? nodes * SERVICES_A_NODE);
     await fill(cluster, services);
     const rest = await during(cluster, () => pause(WATCH_MS));
     tell("at rest: processor time", "% of a core", (100 * rest.processorMs) / rest.wallMs);
