@@ -9,11 +9,8 @@ import {
 } from "@skein/manager/raft/describe";
 import type { RaftEffect, RaftInput, RaftMessage } from "@skein/manager/raft/protocol";
 import type { RaftMachine } from "@skein/manager/raft/raft";
-import {
-  RECORDED_RAFT,
-  restoreRaft,
-  restoreRaftInput,
-} from "@skein/manager/recording/raft-recording";
+import { restoreRaftInput } from "@skein/manager/recording/raft-inputs";
+import { RECORDED_RAFT, restoreRaft } from "@skein/manager/recording/raft-recording";
 import type { AskedVote } from "./raft-words.ts";
 import { describeRaftInput, explainVote } from "./raft-words.ts";
 import type { Draws, Landmark, MachineView, Rerun, RerunStep } from "./rerun.ts";

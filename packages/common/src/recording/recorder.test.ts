@@ -154,7 +154,7 @@ describe("reading a recording", () => {
   });
 
   it("names the version to use for another format", () => {
-    const head = { kind: "head", format: 2, version: "9.0.0", run: "", offsetMs: 0 } as const;
+    const head = { kind: "head", format: 9, version: "9.0.0", run: "", offsetMs: 0 } as const;
     expect(Object(decodeSegment(encodeSegmentFrame(head))).error).to.contain("with Skein 9.0.0");
     expect(Object(decodeIncident(encode(head))).error).to.contain("with Skein 9.0.0");
   });

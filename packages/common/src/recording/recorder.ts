@@ -22,8 +22,10 @@ import {
   RING_SEGMENT_MS,
 } from "./limits.ts";
 import type { Redactor } from "./redact.ts";
-import type { SegmentFrame } from "./segment.ts";
+import type { WrittenFrame } from "./segment.ts";
 import { encodeSegmentFrame, RECORDING_FORMAT } from "./segment.ts";
+import type { FlatValues } from "./step-list.ts";
+import { StepList } from "./step-list.ts";
 
 /** Where segments go. Neither call waits or throws. A ring drops what it cannot write. */
 export interface SegmentSink {
@@ -36,7 +38,9 @@ export interface Recordable<Subject, Input, Effect> {
   readonly name: string;
   /** The state as plain data, or undefined if it is too large. */
   save(machine: Subject, redactor: Redactor): unknown;
-  /** What is written for an input. It is called later, so the input must not change. */
+  /** Writes a frequent input as plain values, which are not redacted. Writes nothing for others. */
+  flatten?(input: Input | Wake, into: FlatValues): void;
+  /** What is written for any other input. It is called later, so the input must not change. */
   input(input: Input | Wake, redactor: Redactor): unknown;
   /** A few numbers that sum up a step. A replay must arrive at the same. */
   outcome(machine: Subject, effects: readonly Effect[]): readonly number[];
@@ -62,8 +66,8 @@ interface TrackOwner {
 }
 
 interface OpenTrack {
-  stateFrame(at: Instant): SegmentFrame;
-  takeSteps(): SegmentFrame | undefined;
+  stateFrame(at: Instant): WrittenFrame;
+  takeSteps(): WrittenFrame | undefined;
   mute(): void;
 }
 
@@ -162,7 +166,7 @@ export class Recorder {
     this.#segmentBytes = 0;
   }
 
-  #write(frame: SegmentFrame | undefined): void {
+  #write(frame: WrittenFrame | undefined): void {
     if (frame === undefined) return;
     const bytes = encodeSegmentFrame(frame);
     this.#segmentBytes += bytes.length;
@@ -181,7 +185,6 @@ export class Recorder {
   }
 }
 
-type PendingStep = [Instant, unknown, unknown[], readonly number[]];
 const THREW: readonly number[] = [];
 /** Most steps draw nothing, and share this list. */
 const NO_DRAWS: unknown[] = [];
@@ -195,8 +198,9 @@ export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
   /** False while the machine's state is not in the segment. Its steps would be of no use. */
   #isOn = false;
   #count = 0;
-  #pending: PendingStep[] = [];
-  #stepping: PendingStep | undefined;
+  #pending: StepList<Input | Wake> | undefined;
+  /** The draws of the step that is running. */
+  #draws: unknown[] | undefined;
 
   constructor(number: number, kind: Recordable<Subject, Input, Effect>, owner: TrackOwner) {
     this.#number = number;
@@ -206,9 +210,8 @@ export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
 
   /** Notes a value that the machine reads from outside during a step, and returns it. */
   drawn<Value>(value: Value): Value {
-    const step = this.#stepping;
-    if (step?.[2] === NO_DRAWS) step[2] = [value];
-    else step?.[2].push(value);
+    if (this.#draws === NO_DRAWS) this.#draws = [value];
+    else this.#draws?.push(value);
     return value;
   }
 
@@ -224,7 +227,7 @@ export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
       takeSteps: () => this.#takeSteps(),
       mute: () => {
         this.#isOn = false;
-        this.#pending = [];
+        this.#pending = undefined;
       },
     };
     this.#owner.opened(this.#open);
@@ -239,24 +242,27 @@ export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
   }
 
   #step(machine: Subject, now: Instant, input: Input | Wake): readonly Effect[] {
-    this.#count += 1;
-    // The step is noted first, so that one that throws is in the recording too.
-    const step: PendingStep = [now, input, NO_DRAWS, THREW];
-    if (this.#isOn) this.#pending.push(step);
+    let outcome = THREW;
     let isRoutine = !this.#isOn;
-    this.#stepping = this.#isOn ? step : undefined;
+    this.#draws = NO_DRAWS;
     try {
       const effects = machine.step(now, input);
-      step[3] = this.#kind.outcome(machine, effects);
+      outcome = this.#kind.outcome(machine, effects);
       isRoutine ||= this.#kind.isRoutine(input, effects);
       return effects;
     } finally {
-      this.#stepping = undefined;
+      // A step that throws is in the recording too.
+      if (this.#isOn) {
+        this.#pending ??= new StepList(this.#kind.flatten);
+        this.#pending.add(now, input, this.#draws, outcome);
+      }
+      this.#count += 1;
+      this.#draws = undefined;
       this.#owner.stepped(now, isRoutine);
     }
   }
 
-  #stateFrame(machine: Subject, at: Instant): SegmentFrame {
+  #stateFrame(machine: Subject, at: Instant): WrittenFrame {
     const state = this.#kind.save(machine, this.#owner.redactor);
     this.#isOn = state !== undefined;
     const lack = this.#isOn ? {} : { lack: "its state is too large" };
@@ -264,20 +270,15 @@ export class Track<Subject extends Machine<Input, Effect>, Input, Effect> {
     return { kind: "state", ...which, at, steps: this.#count, state, ...lack };
   }
 
-  #takeSteps(): SegmentFrame | undefined {
-    if (this.#pending.length === 0) return undefined;
-    const { redactor } = this.#owner;
+  #takeSteps(): WrittenFrame | undefined {
     const steps = this.#pending;
-    this.#pending = [];
-    for (const step of steps) {
-      // Until now the step has held its input as it came.
-      step[1] = this.#kind.input(step[1] as Input | Wake, redactor);
-      if (!step[2].every(isNumber)) step[2] = redactor.copy(step[2]);
-    }
-    return { kind: "steps", track: this.#number, first: this.#count - steps.length, steps };
+    if (steps === undefined) return undefined;
+    this.#pending = undefined;
+    const { redactor } = this.#owner;
+    const values = steps.finish({
+      input: (input) => this.#kind.input(input, redactor),
+      draws: (draws) => redactor.copy(draws),
+    });
+    return { kind: "flat-steps", track: this.#number, first: this.#count - steps.length, values };
   }
-}
-
-function isNumber(value: unknown): boolean {
-  return typeof value === "number";
 }

@@ -9,8 +9,10 @@ import type { Result } from "../result.ts";
 import { fail, ok } from "../result.ts";
 import type { Decoded } from "../schema.ts";
 import { count, decodeWith, shortText, variant } from "../schema.ts";
+import { splitSteps } from "./step-list.ts";
 
-export const RECORDING_FORMAT = 1;
+export const RECORDING_FORMAT = 2;
+const RECORDING_FORMAT_MIN = 1;
 const LENGTH_BYTES = 4;
 
 /** Steps repeat a few shapes. With records, a frame names each shape's keys once. */
@@ -48,7 +50,16 @@ const frameSchema = variant("kind", [
 ]);
 export type SegmentFrame = Decoded<typeof frameSchema>;
 
-export function encodeSegmentFrame(frame: SegmentFrame): Uint8Array {
+/** Steps as format 2 writes them (step-list.ts). A reader gets them as a frame of `steps`. */
+const flatFrameSchema = v.object({
+  kind: v.literal("flat-steps"),
+  track: count,
+  first: count,
+  values: v.array(v.unknown()),
+});
+export type WrittenFrame = SegmentFrame | Decoded<typeof flatFrameSchema>;
+
+export function encodeSegmentFrame(frame: WrittenFrame): Uint8Array {
   const body = packr.pack(frame);
   const framed = Buffer.allocUnsafe(LENGTH_BYTES + body.length);
   framed.writeUInt32BE(body.length);
@@ -74,15 +85,23 @@ export function decodeSegment(bytes: Uint8Array): Result<DecodedSegment, string>
   }
   const head = frames.shift();
   if (head?.kind !== "head") return fail("a segment is damaged");
-  if (head.format === RECORDING_FORMAT) return ok({ head, frames });
-  return fail(`a segment has format ${head.format}: replay it with Skein ${head.version}`);
+  const { format, version } = head;
+  if (format >= RECORDING_FORMAT_MIN && format <= RECORDING_FORMAT) return ok({ head, frames });
+  return fail(`a segment has format ${format}: replay it with Skein ${version}`);
 }
 
 function unpacked(body: Uint8Array): SegmentFrame | undefined {
   try {
-    const frame = decodeWith(frameSchema, packr.unpack(body));
+    const frame = decodeWith(frameSchema, unflattened(packr.unpack(body)));
     return frame.ok ? frame.value : undefined;
   } catch {
     return undefined;
   }
+}
+
+function unflattened(frame: unknown): unknown {
+  const flat = decodeWith(flatFrameSchema, frame);
+  if (!flat.ok) return frame;
+  const { track, first, values } = flat.value;
+  return { kind: "steps", track, first, steps: splitSteps(values) };
 }
