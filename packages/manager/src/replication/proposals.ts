@@ -90,7 +90,7 @@ export class Proposals {
     const waiting = this.#waiting.get(token);
     assert(waiting?.index === index, `proposal ${token} is filed under index ${index}`);
     if (waiting.term !== term) this.#lost(token);
-    else this.#answer(token, result.ok ? ok({ ...result.value, index }) : result);
+    else this.#answer(token, result.ok ? ok({ index, ...result.value }) : result);
   }
 
   /** Answers all pending writes with `outcome-unknown`, because the process is stopping. */

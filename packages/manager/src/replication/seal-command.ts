@@ -31,8 +31,12 @@ export function sealCommand(
   const version = view.cluster?.clusterVersion ?? COMMAND_VERSION_FIRST;
   const needed = versionToPropose(command);
   if (needed > version) return fail(newerVersion(needed, version).error);
-  const base = { version, time, wall, command: withoutLaterFacts(command, version) };
-  const data = encodeEnvelope(request === undefined ? base : { ...base, request });
+  const known = withoutLaterFacts(command, version);
+  const data = encodeEnvelope(
+    request === undefined
+      ? { version, time, wall, command: known }
+      : { version, time, wall, command: known, request },
+  );
   if (data.length <= RAFT_ENTRY_BYTES_MAX) return ok(data);
   return fail(changeTooLarge(data.length, RAFT_ENTRY_BYTES_MAX).error);
 }

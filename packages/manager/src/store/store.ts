@@ -225,7 +225,7 @@ class ReplicatedStore implements Store {
       this.#rowDigest.note(write);
     }
     this.#tables.setAddressCursor(addressCursor);
-    const changes = writes.map((write) => ({ ...changeOf(facts.index, write), at: facts.wall }));
+    const changes = writes.map((write) => changeOf(facts.index, write, facts.wall));
     this.#history.add(changes);
     return changes;
   }
