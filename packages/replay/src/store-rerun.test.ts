@@ -65,6 +65,23 @@ describe("the store's history, redacted and replayed", function () {
     expect(commands).to.have.length(15);
   });
 
+  it("keeps the earlier answers of repeated requests, also after a first save", () => {
+    const { store, tape, apply, run, save } = taped();
+    const ask = (request: string) =>
+      apply({ version: 1, time: 0, wall: 0, request, command: createConfig(request) });
+    run(initCluster());
+    for (const name of ["once", "twice"]) ask(name);
+    run({ kind: "remove-config", configId: createConfig("twice").configId });
+    tape.restart(store);
+    run(createConfig("a"));
+    expect(new StoreCursor(save()).store.requests.size).to.equal(0);
+    ask("twice");
+    expect(store.view.configByName("twice")).to.equal(undefined);
+    const history = save();
+    expect(new StoreCursor(history).store.requests.size).to.equal(1);
+    expect(rerunStore(history)).to.deep.include({ difference: undefined, history });
+  });
+
   it("goes back as well as forwards", () => {
     const { store, tape, run, save } = taped();
     tape.restart(store);

@@ -2,39 +2,24 @@
  * The store's recent history: a state, the commands after it, and the rows that each one changed.
  *
  * Redacting a command costs a fifth of a write, and a state costs as much as a snapshot. So the
- * history is not in the ring. The tape only holds on to what is in memory anyway, and the work is
- * done when somebody saves an incident. Every manager has the same history, and one that restarts
- * has it again from its snapshot and log.
+ * history is not in the ring. The tape only holds on to commands and rows, and the work is done
+ * when somebody saves an incident. Every manager has the same history, and one that restarts has it
+ * again from its snapshot and log.
  */
-import type { LogIndex } from "@skein/common/ids";
+import { logIndex } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { StoreHistory } from "@skein/common/recording/incident";
 import type { Redactor } from "@skein/common/recording/redact";
-import type { Instant } from "@skein/common/time";
 import { encode } from "@skein/common/wire/codec";
 import type { Entry } from "../raft/protocol.ts";
 import { decodeEnvelope, decodeHeader, encodeEnvelope } from "../store/envelope.ts";
+import type { Part } from "../store/snapshot.ts";
 import { concatBytes, mapSlice } from "../store/snapshot.ts";
 import type { Store } from "../store/store.ts";
 import type { Change } from "../store/view.ts";
-import { HISTORY_SLICE_ROWS, STRETCH_BYTES_MAX, STRETCH_CHANGES_MAX } from "./limits.ts";
+import { HISTORY_SLICE_ROWS } from "./limits.ts";
 import { RowsDigest } from "./rows-digest.ts";
-
-interface Stretch {
-  readonly since: Instant;
-  readonly index: LogIndex;
-  /** The store's time at `index`. */
-  readonly time: number;
-  /** The state at `index`. It is encoded on first use, slice by slice into `slices`. */
-  readonly unread: Iterator<Uint8Array>;
-  readonly slices: Uint8Array[];
-  /** Flat lists, because an object for each write would cost the garbage collector time. */
-  readonly entries: Entry[];
-  readonly changes: Change[];
-  /** For each entry, the length of `changes` after it. */
-  readonly ends: number[];
-  bytes: number;
-}
+import { Stretch } from "./stretch.ts";
 
 export interface TapeOptions {
   readonly clock: Clock;
@@ -60,7 +45,12 @@ export class StoreTape {
 
   /** Starts over from the store's present state: at first, and after a snapshot replaced it. */
   restart(store: Store): void {
-    if (this.#store === undefined) store.onChange((changes) => (this.#changes = changes));
+    if (this.#store === undefined) {
+      store.onChange((changes) => (this.#changes = changes));
+      store.requests.onRepeat((answered) => {
+        for (const stretch of this.#stretches) stretch.repeated(answered);
+      });
+    }
     this.#store = store;
     this.#stretches = [];
     this.#changes = [];
@@ -71,16 +61,11 @@ export class StoreTape {
   applied(entry: Entry): void {
     const stretch = this.#stretches.at(-1);
     if (stretch === undefined || this.#store === undefined) return;
-    stretch.entries.push(entry);
-    for (const change of this.#changes) stretch.changes.push(change);
-    stretch.ends.push(stretch.changes.length);
-    stretch.bytes += entry.data.length;
+    stretch.add(entry, this.#changes);
     this.#changes = NO_CHANGES;
-    const { bytes, changes } = stretch;
-    const isFull = bytes >= STRETCH_BYTES_MAX || changes.length >= STRETCH_CHANGES_MAX;
     // A restart applies a long past at once, which the timer does not notice.
-    const isOld = this.#store.view.time - stretch.time >= this.#options.keptMs;
-    if (isFull || isOld) this.#turn(this.#store);
+    const isOld = this.#store.view.time - stretch.rows.time >= this.#options.keptMs;
+    if (stretch.isFull || isOld) this.#turn(this.#store);
   }
 
   /** The redacted history of at least the last `lastMs`, as far as it is kept. */
@@ -90,32 +75,27 @@ export class StoreTape {
     const stretches = this.#stretches.slice(Math.max(0, covering));
     const [first] = stretches;
     if (first === undefined) return undefined;
-    const commands = stretches.flatMap(({ entries, changes, ends }) =>
-      entries.map((entry, at) => ({ entry, changes: changes.slice(ends[at - 1] ?? 0, ends[at]) })),
-    );
+    const commands = stretches.flatMap((stretch) => stretch.commands());
     const digest = new RowsDigest();
     const snapshot = yield* redactedState(first, redactor, digest);
     const entries: SavedHistory["entries"][number][] = [];
     let rows = 0;
-    for (const { entry, changes } of commands) {
+    for (const { index, term, data: command, changes } of commands) {
       for (const change of changes) {
         digest.change(redactor.copy(change));
         rows += 1;
         if (rows % HISTORY_SLICE_ROWS === 0) yield;
       }
-      const data = redactedCommand(entry.data, redactor);
-      entries.push({ index: entry.index, term: entry.term, data, digest: digest.hex() });
+      const data = redactedCommand(command, redactor);
+      entries.push({ index, term, data, digest: digest.hex() });
       if (entries.length % HISTORY_SLICE_ROWS === 0) yield;
     }
-    return { index: first.index, snapshot, entries };
+    return { index: logIndex(first.rows.index), snapshot, entries };
   }
 
   #turn(store: Store): void {
     const { clock, keptMs } = this.#options;
-    const unread = store.snapshotSlices()[Symbol.iterator]();
-    const { index, time } = store.view;
-    const start = { since: clock.now(), index, time, unread, slices: [] };
-    const next = { ...start, entries: [], changes: [], ends: [], bytes: 0 };
+    const next = new Stretch(clock.now(), store.captureRows());
     this.#stretches = [...this.#stretches.slice(-1), next];
     this.#timer?.cancel();
     this.#timer = clock.after(keptMs, () => this.#turn(store));
@@ -123,23 +103,18 @@ export class StoreTape {
 }
 
 function* redactedState(
-  { unread, slices }: Stretch,
+  stretch: Stretch,
   redactor: Redactor,
   digest: RowsDigest,
 ): Generator<undefined, Uint8Array> {
-  for (let next = unread.next(); next.done !== true; next = unread.next()) {
-    if (next.value.length > 0) slices.push(next.value);
-    yield;
-  }
   const redacted: Uint8Array[] = [];
-  for (const slice of slices) {
-    redacted.push(
-      mapSlice(slice, (part) => {
-        const hidden = redactor.copy(part);
-        digest.include(hidden);
-        return hidden;
-      }),
-    );
+  const hide = (part: Part): Part => {
+    const hidden = redactor.copy(part);
+    digest.include(hidden);
+    return hidden;
+  };
+  for (const slice of stretch.stateSlices()) {
+    if (slice.length > 0) redacted.push(mapSlice(slice, hide));
     yield;
   }
   return concatBytes(redacted);

@@ -48,6 +48,8 @@ export interface Requests {
   readonly size: number;
   /** The answer of a request that was applied, if it is still remembered. */
   answer(request: RequestId): Result<Accepted, Refusal> | undefined;
+  /** Calls the listener whenever an earlier answer keeps a command from being applied. */
+  onRepeat(listener: (answered: Answered) => void): void;
 }
 
 export class RequestLedger implements Requests {
@@ -58,6 +60,7 @@ export class RequestLedger implements Requests {
    */
   readonly #order: Answered[] = [];
   #oldest = 0;
+  readonly #listeners: ((answered: Answered) => void)[] = [];
 
   get size(): number {
     return this.#answered.size;
@@ -68,10 +71,15 @@ export class RequestLedger implements Requests {
     return answered === undefined ? undefined : resultOf(answered);
   }
 
+  onRepeat(listener: (answered: Answered) => void): void {
+    this.#listeners.push(listener);
+  }
+
   /** If the request was answered before, returns the result to use instead of applying it (Q3). */
   repeated(request: RequestId, command: Command): Result<Accepted, Refusal> | undefined {
     const answered = this.#answered.get(request);
     if (answered === undefined) return undefined;
+    for (const listener of this.#listeners) listener(answered);
     if (answered.subject !== subjectOf(command)) return requestReused(request, answered.subject);
     return resultOf(answered);
   }

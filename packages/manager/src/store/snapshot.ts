@@ -124,6 +124,37 @@ export function snapshotSlices(
   ]);
 }
 
+/** Captures the rows now, at next to no cost. The result can be encoded any number of times. */
+export function captureRows(view: SnapshotRows): SnapshotRows {
+  const { index, time, addressCursor, cluster } = view;
+  return {
+    index,
+    time,
+    addressCursor,
+    cluster,
+    nodes: captured(view.nodes),
+    services: captured(view.services),
+    slots: captured(view.slots),
+    tasks: captured(view.tasks),
+    configs: captured(view.configs),
+    networks: captured(view.networks),
+    stacks: captured(view.stacks),
+    secrets: captured(view.secrets),
+    bundles: captured(view.bundles),
+    images: captured(view.images),
+  };
+}
+
+function captured<Row>(rows: Rows<Row>): Rows<Row> {
+  const steps = rows.listInSteps();
+  let last: ReturnType<typeof steps.next> | undefined;
+  const next = () => {
+    if (last?.done !== true) last = steps.next();
+    return last;
+  };
+  return { listInSteps: () => ({ next }) };
+}
+
 export function concatBytes(slices: Iterable<Uint8Array>): Uint8Array {
   return finishSteps(joinInSteps([...slices]));
 }

@@ -36,7 +36,8 @@ import { isNews, readSnapshot } from "./restore.ts";
 import type { FinishedDigest } from "./row-digest.ts";
 import { RowDigest } from "./row-digest.ts";
 import { runSequence } from "./sequence.ts";
-import { concatBytes, snapshotSlices } from "./snapshot.ts";
+import type { SnapshotRows } from "./snapshot.ts";
+import { captureRows, concatBytes, snapshotSlices } from "./snapshot.ts";
 import { Tables } from "./tables.ts";
 import type { Change, ClusterView } from "./view.ts";
 import { changeOf } from "./write.ts";
@@ -59,6 +60,8 @@ export interface Store {
   snapshot(): Uint8Array;
   /** Returns the same bytes as `snapshot` in lazy slices, so other work can run in between. */
   snapshotSlices(): Iterable<Uint8Array>;
+  /** The rows as they are now. Later commands do not change the result. */
+  captureRows(): SnapshotRows;
   /** Replaces the state. `index` is the last entry that the snapshot covers. */
   restore(index: LogIndex, bytes: Uint8Array): Result<void, DecodeError>;
   digest(): string;
@@ -135,6 +138,10 @@ class ReplicatedStore implements Store {
 
   snapshotSlices(): Iterable<Uint8Array> {
     return snapshotSlices(this.#tables, this.#requests.list());
+  }
+
+  captureRows(): SnapshotRows {
+    return captureRows(this.#tables);
   }
 
   restore(index: LogIndex, bytes: Uint8Array): Result<void, DecodeError> {

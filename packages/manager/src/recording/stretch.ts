@@ -1,0 +1,85 @@
+/**
+ * One stretch of the store's history. It keeps few objects alive, because the garbage collector
+ * pays for each of them: commands share one buffer, and most old answers are let go.
+ */
+
+import { must } from "@skein/common/assert";
+import type { LogIndex, Term } from "@skein/common/ids";
+import type { Instant } from "@skein/common/time";
+import type { Entry } from "../raft/protocol.ts";
+import type { Answered } from "../store/requests.ts";
+import type { SnapshotRows } from "../store/snapshot.ts";
+import { snapshotSlices } from "../store/snapshot.ts";
+import type { Change } from "../store/view.ts";
+import { STRETCH_BYTES_MAX, STRETCH_CHANGES_MAX } from "./limits.ts";
+
+interface TapedCommand {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly data: Uint8Array;
+  readonly changes: readonly Change[];
+}
+
+export class Stretch {
+  readonly since: Instant;
+  /** The rows before the first command. */
+  readonly rows: SnapshotRows;
+  readonly #repeated = new Set<Answered>();
+  /** The system gives memory only to the pages that are written. */
+  readonly #data = new Uint8Array(STRETCH_BYTES_MAX);
+  /** The last command, if it did not fit. */
+  #overflow: Uint8Array | undefined;
+  readonly #changes: Change[] = [];
+  /** For each command: its index and term, and where its data and its changes end. */
+  readonly #indexes: LogIndex[] = [];
+  readonly #terms: Term[] = [];
+  readonly #dataEnds: number[] = [];
+  readonly #changeEnds: number[] = [];
+  #bytes = 0;
+
+  constructor(since: Instant, rows: SnapshotRows) {
+    this.since = since;
+    this.rows = rows;
+  }
+
+  /** A full stretch takes no further command. */
+  get isFull(): boolean {
+    return this.#bytes >= STRETCH_BYTES_MAX || this.#changes.length >= STRETCH_CHANGES_MAX;
+  }
+
+  add({ index, term, data }: Entry, changes: readonly Change[]): void {
+    if (this.#bytes + data.length > STRETCH_BYTES_MAX) this.#overflow = data;
+    else this.#data.set(data, this.#bytes);
+    this.#bytes += data.length;
+    for (const change of changes) this.#changes.push(change);
+    this.#indexes.push(index);
+    this.#terms.push(term);
+    this.#dataEnds.push(this.#bytes);
+    this.#changeEnds.push(this.#changes.length);
+  }
+
+  /** A replay needs an answer from before the stretch only if its request came again. */
+  repeated(answered: Answered): void {
+    if (answered.index <= this.rows.index) this.#repeated.add(answered);
+  }
+
+  /** The state before the first command, as slices of a snapshot. */
+  stateSlices(): Iterable<Uint8Array> {
+    const answers = [...this.#repeated].sort((one, other) => one.index - other.index);
+    return snapshotSlices(this.rows, answers);
+  }
+
+  commands(): TapedCommand[] {
+    return this.#indexes.map((index, at) => ({
+      index,
+      term: must(this.#terms[at], "a command's term"),
+      data: this.#dataOf(at),
+      changes: this.#changes.slice(this.#changeEnds[at - 1] ?? 0, this.#changeEnds[at]),
+    }));
+  }
+
+  #dataOf(at: number): Uint8Array {
+    if (this.#overflow !== undefined && at === this.#indexes.length - 1) return this.#overflow;
+    return this.#data.subarray(this.#dataEnds[at - 1] ?? 0, this.#dataEnds[at]);
+  }
+}
