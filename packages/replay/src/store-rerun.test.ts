@@ -67,8 +67,8 @@ describe("the store's history, redacted and replayed", function () {
 
   it("keeps the earlier answers of repeated requests, also after a first save", () => {
     const { store, tape, apply, run, save } = taped();
-    const ask = (request: string) =>
-      apply({ version: 1, time: 0, wall: 0, request, command: createConfig(request) });
+    const ask = (name: string) =>
+      apply({ version: 1, time: 0, wall: 0, request: name as never, command: createConfig(name) });
     run(initCluster());
     for (const name of ["once", "twice"]) ask(name);
     run({ kind: "remove-config", configId: createConfig("twice").configId });
@@ -124,6 +124,26 @@ describe("the store's history, redacted and replayed", function () {
     const history = save();
     expect(history.entries).to.have.length(8 + 4);
     expect(rerunStore(history).difference).to.equal(undefined);
+  });
+
+  it("saves the commands as they were, although stretches are dropped during the save", () => {
+    const { store, tape, run } = taped();
+    tape.restart(store);
+    run(initCluster());
+    const fill = (prefix: string) => {
+      for (let n = 0; n < 20; n += 1) {
+        const command = createConfig(`${prefix}${n}`);
+        const data = new Uint8Array(STRETCH_BYTES_MAX / 8).fill(n);
+        run({ ...command, spec: { ...command.spec, data } });
+      }
+    };
+    fill("a");
+    const saving = tape.save(Infinity);
+    saving.next();
+    fill("b");
+    const { commands, difference } = rerunStore({ ...Object(finishSteps(saving)), version: "1" });
+    expect(difference).to.equal(undefined);
+    expect(commands.at(-1)?.text).to.equal("create-config a19");
   });
 });
 

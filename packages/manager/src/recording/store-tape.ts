@@ -95,7 +95,7 @@ export class StoreTape {
 
   #turn(store: Store): void {
     const { clock, keptMs } = this.#options;
-    const next = new Stretch(clock.now(), store.captureRows());
+    const next = new Stretch(clock.now(), store.captureRows(), this.#stretches.at(-2));
     this.#stretches = [...this.#stretches.slice(-1), next];
     this.#timer?.cancel();
     this.#timer = clock.after(keptMs, () => this.#turn(store));

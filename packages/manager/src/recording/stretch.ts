@@ -26,7 +26,8 @@ export class Stretch {
   readonly rows: SnapshotRows;
   readonly #repeated = new Set<Answered>();
   /** The system gives memory only to the pages that are written. */
-  readonly #data = new Uint8Array(STRETCH_BYTES_MAX);
+  readonly #data: Uint8Array;
+  #wasRead = false;
   /** The last command, if it did not fit. */
   #overflow: Uint8Array | undefined;
   readonly #changes: Change[] = [];
@@ -37,7 +38,10 @@ export class Stretch {
   readonly #changeEnds: number[] = [];
   #bytes = 0;
 
-  constructor(since: Instant, rows: SnapshotRows) {
+  /** Takes over the buffer of a dropped stretch, unless a save may still be reading it. */
+  constructor(since: Instant, rows: SnapshotRows, dropped?: Stretch) {
+    const isFree = dropped !== undefined && !dropped.#wasRead;
+    this.#data = isFree ? dropped.#data : new Uint8Array(STRETCH_BYTES_MAX);
     this.since = since;
     this.rows = rows;
   }
@@ -70,6 +74,7 @@ export class Stretch {
   }
 
   commands(): TapedCommand[] {
+    this.#wasRead = true;
     return this.#indexes.map((index, at) => ({
       index,
       term: must(this.#terms[at], "a command's term"),
