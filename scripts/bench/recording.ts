@@ -3,7 +3,8 @@
  * The figure is the processor time of all their processes for one write.
  *
  * Two equal clusters differ by a few percent, because each process compiles and collects garbage in
- * its own way. So every round has a new pair, and the ratio of each round is printed.
+ * its own way. So every round has a new pair, and the ratios come with their standard error. The
+ * order matters too: four rounds cover who starts first and who takes the first turn.
  * `SKEIN_RECORD=off` in the environment shows that spread: then neither cluster records.
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
@@ -30,7 +31,7 @@ const FULL = { connections: 64, requests: 500, removes: true };
 const WARM_UP: Load = { ...FULL, name: "warm-up", turns: 40 };
 const LOADS: readonly Load[] = [
   { ...FULL, name: "a write at full load, steady store", turns: 50 },
-  { name: "a write, 1 connection", connections: 1, requests: 200, turns: 6, removes: false },
+  { name: "a write, 1 connection", connections: 1, requests: 200, turns: 12, removes: false },
   { ...FULL, name: "a write at full load", requests: 1000, turns: 24, removes: false },
 ];
 const TURN_MS_MAX = 60_000;
@@ -47,9 +48,18 @@ export async function benchRecording(rounds: number): Promise<void> {
       Math.round(results.reduce((sum, { costs }) => sum + (costs[at]?.[side] ?? 0), 0) / rounds);
     const peer = { name: "SKEIN_RECORD=off", value: mean(1) };
     report({ ...base, case: name, unit: "us", ours: mean(0), peer });
+    const ratios = results.map(({ costs }) => (costs[at]?.[0] ?? 0) / (costs[at]?.[1] ?? 0));
+    if (rounds > 1) console.error(`${name}: ${describeMean(ratios)}`);
   }
   const ours = Math.max(...results.map(({ ring }) => ring)) / 1e6;
   report({ ...base, case: "largest ring of a manager", unit: "MB", ours, peer: null });
+}
+
+function describeMean(values: readonly number[]): string {
+  const mean = values.reduce((sum, value) => sum + value, 0) / values.length;
+  const squares = values.reduce((sum, value) => sum + (value - mean) ** 2, 0);
+  const error = Math.sqrt(squares / (values.length - 1) / values.length);
+  return `mean ${mean.toFixed(3)}, standard error ${error.toFixed(3)}`;
 }
 
 async function measurePair(round: number) {
@@ -57,10 +67,10 @@ async function measurePair(round: number) {
   const off = new LocalCluster("unrecorded");
   try {
     const starts = [() => start(on, process.env["SKEIN_RECORD"] ?? "5m"), () => start(off, "off")];
-    for (const begin of inOrder(starts, round)) await begin();
-    await measure([on, off], WARM_UP);
+    for (const begin of inOrder(starts, round >> 1)) await begin();
+    await measure([on, off], WARM_UP, round);
     const costs: Pair<number>[] = [];
-    for (const load of LOADS) costs.push(await measure([on, off], load));
+    for (const load of LOADS) costs.push(await measure([on, off], load, round));
     const ratios = costs.map(([ours, other]) => (ours / other).toFixed(3));
     console.error(`round ${round + 1}: ${ratios.join(", ")}`);
     return { costs, ring: Math.max(...on.managers().map(({ name }) => ringBytes(on, name))) };
@@ -76,11 +86,11 @@ async function start(cluster: LocalCluster, SKEIN_RECORD: string): Promise<void>
 }
 
 /** Counts the time between a cluster's turns too, because the ring is written then. */
-async function measure(pair: Pair<LocalCluster>, load: Load): Promise<Pair<number>> {
+async function measure(pair: Pair<LocalCluster>, load: Load, round: number): Promise<Pair<number>> {
   const { name, connections, requests, turns, removes } = load;
   const before = [usedUs(pair[0]), usedUs(pair[1])] as const;
   for (let turn = 0; turn < turns; turn += 1) {
-    for (const cluster of inOrder(pair, turn)) {
+    for (const cluster of inOrder(pair, round + turn)) {
       const run = `${requests}-${turn}`;
       const undo = removes ? { made: (n: number) => `/configs/${configName(run, n)}` } : {};
       const options = { connections, requests, durationMs: TURN_MS_MAX, ...undo };
