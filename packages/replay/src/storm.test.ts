@@ -1,5 +1,8 @@
 /** Records Raft in seeded storms, damages the recordings as life does, and replays them. */
+import { readFileSync } from "node:fs";
+import { gunzipSync } from "node:zlib";
 import type { Incident } from "@skein/common/recording/incident";
+import { decodeIncident } from "@skein/common/recording/incident";
 import { RING_SEGMENT_MS } from "@skein/common/recording/limits";
 import { Recorder } from "@skein/common/recording/recorder";
 import { Redactor } from "@skein/common/recording/redact";
@@ -130,6 +133,15 @@ describe("Raft, recorded in storms and replayed", function () {
     ]);
     expect(replay.spans.map((span) => span.node)).not.to.include(node?.name);
     expect(replay.length).to.be.above(0);
+  });
+
+  it("replays segments of format 1", () => {
+    const file = new URL("../../../test/fixtures/recording/segments-1.incident", import.meta.url);
+    const incident = Object(decodeIncident(gunzipSync(readFileSync(file)))).value;
+    expect(Object(decodeSegment(incident.nodes[0].segments[0])).value.head.format).to.equal(1);
+    const replay = new Replay(incident);
+    expect(replay.differences).to.deep.equal([]);
+    expect(replay.length).to.equal(921);
   });
 
   it("says why it cannot run a state or a machine of another version", () => {
