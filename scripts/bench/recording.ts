@@ -27,12 +27,13 @@ interface Load {
   readonly removes: boolean;
 }
 
-const FULL = { connections: 64, requests: 500, removes: true };
+/** A turn does not divide the interval of snapshots, or they would always slow the same side. */
+const FULL = { connections: 64, requests: 470, removes: true };
 const WARM_UP: Load = { ...FULL, name: "warm-up", turns: 40 };
 const LOADS: readonly Load[] = [
   { ...FULL, name: "a write at full load, steady store", turns: 50 },
   { name: "a write, 1 connection", connections: 1, requests: 200, turns: 12, removes: false },
-  { ...FULL, name: "a write at full load", requests: 1000, turns: 24, removes: false },
+  { ...FULL, name: "a write at full load", requests: 940, turns: 24, removes: false },
 ];
 const TURN_MS_MAX = 60_000;
 
