@@ -39,7 +39,7 @@ export interface Recordable<Subject, Input, Effect> {
   /** The state as plain data, or undefined if it is too large. */
   save(machine: Subject, redactor: Redactor): unknown;
   /** Writes a frequent input as plain values, which are not redacted. Writes nothing for others. */
-  flatten?(input: Input | Wake, into: FlatValues): void;
+  readonly flatten?: (input: Input | Wake, into: FlatValues) => void;
   /** What is written for any other input. It is called later, so the input must not change. */
   input(input: Input | Wake, redactor: Redactor): unknown;
   /** A few numbers that sum up a step. A replay must arrive at the same. */
