@@ -232,7 +232,9 @@ class ReplicatedStore implements Store {
       this.#rowDigest.note(write);
     }
     this.#tables.setAddressCursor(addressCursor);
-    const changes = writes.map((write) => changeOf(facts.index, write, facts.wall));
+    // With a spread, Node.js 20 would make a hidden class for every change.
+    const when = { at: facts.wall };
+    const changes = writes.map((write) => Object.assign(changeOf(facts.index, write), when));
     this.#history.add(changes);
     return changes;
   }

@@ -34,15 +34,9 @@ export type Write =
   | ({ readonly table: "bundle" } & RowWrite<Bundle>)
   | ({ readonly table: "image" } & RowWrite<Image>);
 
-export function changeOf(index: LogIndex, write: Write, at?: number): Change {
+export function changeOf(index: LogIndex, write: Write): Change {
   const { table, id, before, after } = write;
-  const change: { -readonly [Key in keyof Change]: Change[Key] } =
-    before === undefined
-      ? { index, table, id, action: "create", after }
-      : after === undefined
-        ? { index, table, id, action: "remove", before }
-        : { index, table, id, action: "update", before, after };
-  // With `{ ...change, at }`, Node.js 20 would make a hidden class for every change.
-  if (at !== undefined) change.at = at;
-  return change;
+  if (before === undefined) return { index, table, id, action: "create", after };
+  if (after === undefined) return { index, table, id, action: "remove", before };
+  return { index, table, id, action: "update", before, after };
 }
