@@ -166,6 +166,31 @@ describe("single containers", function () {
     expect(answer.body).to.equal("\x01\0\0\0\0\0\0\x01x");
   });
 
+  it("shows the output of a short program in a terminal as it is", async () => {
+    const worker = fs.readFileSync(join(machine.directory, "ready"), "utf8").trim();
+    const status = fs.readFileSync(`/proc/${worker}/status`, "utf8");
+    const [, cores = "0"] = /^Cpus_allowed_list:\s*(.+)$/m.exec(status) ?? [];
+    const schedule = (policy: string, list: string) => {
+      spawnSync("chrt", [policy, "--pid", "0", worker]);
+      spawnSync("taskset", ["--cpu-list", "--pid", list, worker]);
+    };
+    // On one core and as a batch job, the program often ends before crun runs again.
+    schedule("--batch", String(Number.parseInt(cores, 10)));
+    try {
+      const lines = [...Array(4).fill("exec -t web"), ...Array(2).fill("run --rm -t box")];
+      for (let round = 0; round < 10; round += 1) {
+        const said = lines.map((line) =>
+          client.run([...words(line), "sh", "-c", "echo x; exit 3"]),
+        );
+        for (const one of await Promise.all(said)) {
+          expect(one).to.deep.equal({ code: 3, out: "x\r\n", err: "" });
+        }
+      }
+    } finally {
+      schedule("--other", cores);
+    }
+  });
+
   it("exits with 127 for a program that the container lacks", async () => {
     for (const program of ["bash", "/bin/bash", "./sh"]) {
       expect((await client.run(["exec", "web", program])).code, program).to.equal(127);

@@ -4,6 +4,7 @@
  * and the command.
  */
 import { quote } from "../engine/shell-word.ts";
+import { terminalGuard } from "../engine/terminal-guard.ts";
 
 export interface StartPlan {
   /** The file to which the script writes its pid. */
@@ -18,6 +19,8 @@ export interface StartPlan {
   }[];
   /** The container's output goes to files, not to a terminal or /dev/null. */
   readonly isLogged: boolean;
+  /** Only with a terminal: the file to which `crun` writes the program's pid. */
+  readonly programPidFile: string | undefined;
 }
 
 /** `crun` refuses hybrid cgroups. The task's limits are already set, so we hide version 2. */
@@ -51,7 +54,8 @@ const PIPES = `mkfifo -m 666 out err || exit 126
 )
 exec >out 2>err`;
 
-export function startScript({ pidFile, volumes, owners, isLogged }: StartPlan): string {
+export function startScript(plan: StartPlan): string {
+  const { pidFile, volumes, owners, isLogged, programPidFile } = plan;
   return [
     MOUNT,
     ...(volumes.length === 0 ? [] : [FILL]),
@@ -61,6 +65,7 @@ export function startScript({ pidFile, volumes, owners, isLogged }: StartPlan): 
       mode === undefined ? [] : `chmod ${mode} ${quote(path)}`,
     ),
     ...(isLogged ? [PIPES] : []),
+    ...(programPidFile === undefined ? [] : [terminalGuard(quote(programPidFile))]),
     `echo $$ >${pidFile}`,
     'exec "$@"',
   ].join("\n");

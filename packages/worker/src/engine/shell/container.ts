@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { terminalGuard } from "../terminal-guard.ts";
 import { CONTAINER } from "./files.ts";
 import type { Entrance, Launch, SpawnCommand } from "./launch.ts";
 import { otherNamespaces } from "./launch.ts";
@@ -43,6 +44,7 @@ export function entranceOf(directory: string): Entrance | undefined {
 
 /** The command is passed in a file, deleted before it runs, so that `ps` shows no variables. */
 const SCRIPT = 'exec 9<"$1" && rm "$1" && shift && exec "$@"';
+const TERMINAL_SCRIPT = `${terminalGuard('"$1.pid"')}\n${SCRIPT}`;
 
 export function commandInside(
   { program, args, env, directory, user, terminal }: Launch,
@@ -65,10 +67,11 @@ export function commandInside(
   writeFileSync(path, JSON.stringify(wanted), { mode: 0o600 });
   const run = [...CRUN, join(container, RUN_DIRECTORY), "exec", "--process", "/proc/self/fd/9"];
   const [file = "", ...options] = command;
-  const shell = ["--", "/bin/sh", "-c", SCRIPT, "sh", path];
+  const shell = ["--", "/bin/sh", "-c", terminal ? TERMINAL_SCRIPT : SCRIPT, "sh", path];
+  const guarded = terminal ? ["--pid-file", `${path}.pid`] : [];
   return {
     file,
-    args: [...options, ...shell, findTool("crun"), ...run, CONTAINER_ID],
+    args: [...options, ...shell, findTool("crun"), ...run, ...guarded, CONTAINER_ID],
     options: { cwd: "/", env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin" } },
   };
 }

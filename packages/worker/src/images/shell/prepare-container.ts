@@ -38,6 +38,7 @@ const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const INITS = ["catatonit", "tini-static", "docker-init"];
 /** Where the init program is mounted: /dev is writable even if the container's root is not. */
 const INIT = "/dev/init";
+const PROGRAM_PID_FILE = "program-pid";
 const START_SCRIPT = "start";
 
 /** On failure, returns the reason to reject the task. */
@@ -163,6 +164,7 @@ async function writeConfig(
     volumes: volumesToFill(spec, view.value.mounts),
     owners: await openSecrets(secrets.value, spec.files ?? [], isMapped ? user : undefined),
     isLogged: spec.terminal !== true && spec.dropOutput !== true,
+    programPidFile: spec.terminal === true ? PROGRAM_PID_FILE : undefined,
   });
   await fs.writeFile(join(directory, CONTAINER, START_SCRIPT), script, { mode: 0o600 });
   return input;
@@ -225,11 +227,13 @@ function boundingSet(): readonly string[] {
 function launchOf(crun: string, directory: string, spec: ImageSpec): Prepared {
   const container = join(directory, CONTAINER);
   const { userNamespace, env } = spec;
+  const guarded = spec.terminal === true ? ["--pid-file", join(container, PROGRAM_PID_FILE)] : [];
   const [program = "", ...args] = [
     ...[findTool("unshare"), "--mount", "--propagation", "slave"],
     ...(userNamespace === undefined ? userNamespaceOptions() : []),
     ...["--", "/bin/sh", join(container, START_SCRIPT), container],
-    ...[crun, ...CRUN, join(container, RUN_DIRECTORY), "run", "--bundle", ".", CONTAINER_ID],
+    ...[crun, ...CRUN, join(container, RUN_DIRECTORY), "run"],
+    ...[...guarded, "--bundle", ".", CONTAINER_ID],
   ];
   const { files: _written, mounts: _seen, ...rest } = spec;
   // These variables identify the task's processes. The other variables are in config.json.

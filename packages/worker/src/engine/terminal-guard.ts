@@ -1,0 +1,26 @@
+/**
+ * Keeps `crun` from ending before it has copied a terminal's output. If a program ends before
+ * `crun` has begun to copy, `crun` prints the output as its own error: red, in pieces, with times.
+ *
+ * `crun` waits for all its children. So the shell that becomes `crun` leaves it one more child. The
+ * child ends when the program is gone and `crun` sleeps again, or after a second.
+ */
+
+/** In seconds. They begin short, because a short program's client waits for the child too. */
+const PAUSES = `${"0.005 ".repeat(6)}${"0.02 ".repeat(4)}${"0.05 ".repeat(4)}${"0.1 ".repeat(7)}`;
+
+/** Shell lines to run before `exec crun`. `pidFile` is a shell word for crun's `--pid-file`. */
+export function terminalGuard(pidFile: string): string {
+  return `{
+  for pause in ${PAUSES}; do
+    sleep $pause
+    [ -d /proc/$$ ] || break
+    pid=
+    read -r pid <${pidFile}
+    [ -n "$pid" ] && [ ! -d "/proc/$pid" ] || continue
+    read -r _ _ state _ </proc/$$/stat
+    [ "$state" != S ] || break
+  done
+  rm -f ${pidFile}
+} </dev/null >/dev/null 2>&1 &`;
+}
