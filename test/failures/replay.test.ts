@@ -256,7 +256,9 @@ describe("incidents", function () {
       const checked = await replay(faulty, file());
       expect(checked.code).to.equal(1);
       expect(checked.out).to.contain(`${winner.name} breaks an invariant: leader completeness`);
-      const { out } = await replay(faulty, file(), "next fault", "back vote");
+      // Refused votes and pre-votes may lie between the fault and the vote that was given.
+      const back = Array<string>(5).fill("back vote");
+      const { out } = await replay(faulty, file(), "next fault", ...back);
       const vote =
         /gives (\S+) its vote .*: its own log ends at (\d+):\d+, the candidate's at (\d+)/;
       const [, candidate, own, theirs] = vote.exec(out) ?? [];
