@@ -21,6 +21,8 @@ export const taskStatusSchema = v.object({
   inRotation: v.exactOptional(flag),
   /** The sorted TCP ports that the task listens on. Reported for tasks on overlay networks. */
   listens: v.exactOptional(v.array(count)),
+  /** The task fails its health check and runs on. It gets traffic only if no better task exists. */
+  unhealthy: v.exactOptional(v.literal(true)),
   /** Set by `docker pause`: the task's processes and health checks are suspended. */
   paused: v.exactOptional(v.literal(true)),
   /** A port problem to show to the user: "web.1 listens on 0.0.0.0:8000, not on …". */

@@ -7,7 +7,7 @@ import { isSingleton } from "@skein/common/model/singleton";
 import type { Command } from "./command.ts";
 
 /** The highest command version that this binary supports. */
-export const COMMAND_VERSION = 4;
+export const COMMAND_VERSION = 5;
 /** The version that every binary supports. A new cluster starts with it. */
 export const COMMAND_VERSION_FIRST = 1;
 
@@ -34,6 +34,12 @@ export const ADDRESSES_VERSION = 4;
 
 /** The command version that added `slave` to a bind mount. Older managers would drop the field. */
 const SLAVE_MOUNT_VERSION = 4;
+
+/**
+ * The command version that lets a task outlive a suspicion: its node is down, or its health check
+ * fails. Older managers would stop it when its slot gets another task.
+ */
+export const SUSPICION_VERSION = 5;
 
 /** The minimum cluster version that a command needs. */
 export function versionOf(command: Command): number {
