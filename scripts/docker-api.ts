@@ -1,6 +1,6 @@
 /**
  * `npx tsx scripts/docker-api.ts [COMMAND…]` starts a cluster and surveys which of Docker's
- * endpoints, commands and flags work. It writes docs/reference/DOCKER-API.md,
+ * endpoints, commands and flags work. It writes docs/reference/docker-api.md,
  * docs/reference/openapi.json and the findings that the test compares with. It needs the docker CLI
  * and a build. Given commands ("service create"), it retries only their flags, which takes minutes,
  * and keeps the other findings.

@@ -1,4 +1,6 @@
-/** Checks that docs/reference/SWARM-PARITY.md matches its table, whose tests must exist and run. */
+/**
+ * Checks that docs/reference/swarm-features.md matches its table, whose tests must exist and run.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { expect } from "chai";
 import { parityPage } from "./parity/page.ts";
@@ -58,7 +60,7 @@ describe("the page of parity with Swarm", () => {
   const rows = PARITY.flatMap((section) => section.rows);
 
   it("is printed from its table", () => {
-    expect(source("docs/reference/SWARM-PARITY.md")).to.equal(parityPage());
+    expect(source("docs/reference/swarm-features.md")).to.equal(parityPage());
   });
 
   it("is compared with what passed in a run of tests", () => {

@@ -240,7 +240,7 @@ function report(): void {
   for (const { suite, failures } of outcomes) tell("failed", suite, failures);
   for (const { suite, again } of outcomes) tell("passed only when run again", suite, again);
   for (const feature of notShown(ranFiles, passes)) {
-    console.log(`docs/reference/SWARM-PARITY.md: not shown by this run: ${feature}`);
+    console.log(`docs/reference/swarm-features.md: not shown by this run: ${feature}`);
   }
   console.log(`${sum((outcome) => outcome.passed)} passed, ${failed} failed`);
   process.exitCode = failed === 0 ? 0 : 1;

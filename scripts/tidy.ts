@@ -1,6 +1,6 @@
 /**
  * `npm run tidy`: the style guide as a program. Prints one line per finding and exits 1 if there is
- * any. `--write` brings docs/reference/LIMITS.md in step with the limit files.
+ * any. `--write` brings docs/internals/constants.md in step with the limit files.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -13,7 +13,7 @@ import { printFinding } from "./tidy/finding.ts";
 const listed = spawnSync("git", ["ls-files", "-co", "--exclude-standard"], { encoding: "utf8" });
 const files = listed.stdout.split("\n").filter((path) => path !== "" && existsSync(path));
 const read = (path: string): string => readFileSync(path, "utf8");
-const LIMITS = "docs/reference/LIMITS.md";
+const LIMITS = "docs/internals/constants.md";
 const limitFiles = new Map(
   files
     .filter((path) => /^packages\/[^/]+\/src\/(?:[\w-]+\/)?(?:\w+-)?limits\.ts$/.test(path))
@@ -31,7 +31,7 @@ const findings: Finding[] = [
 ];
 const production = files.filter((path) => /^packages\/.*(?<!\.test)\.tsx?$/.test(path));
 const sources = new Map(production.map((path) => [path, read(path)]));
-findings.push(...checkMetrics(sources, read("docs/reference/METRICS.md")));
+findings.push(...checkMetrics(sources, read("docs/reference/metrics.md")));
 findings.push(...checkCircles(sources), ...checkNames(sources), ...checkLabels(sources));
 for (const finding of findings) console.log(printFinding(finding));
 console.log(`${files.length} files, ${findings.length} findings`);

@@ -1,4 +1,4 @@
-# Two web apps count their visitors in one Redis. See docs/database.md.
+# Two web apps count their visitors in one Redis. See docs/guides/database.md.
 services:
   db:
     image: host

@@ -27,7 +27,7 @@ interface Figures {
   readonly falseDeaths: number;
 }
 
-/** Targets for p50 and p99, by number of members (docs/design/gossip.md). */
+/** Targets for p50 and p99, by number of members (docs/internals/gossip.md). */
 const TARGETS: Readonly<Record<number, Readonly<Record<Timed, readonly [number, number]>>>> = {
   3: targets([15, 50], [30, 150], [400, 800], [3000, 4500], [2000, 2000]),
   25: targets([30, 100], [60, 300], [500, 900], [3200, 5000], [2000, 2000]),

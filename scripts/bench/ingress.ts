@@ -4,8 +4,9 @@
  * interleaved rounds, since the machine has other load. Then a cluster's service is updated and its
  * tasks are killed under load.
  *
- * Figures go to standard output. At the end, the tables for docs/design/ingress.md go to standard
- * error. The loads take five minutes. The changes took six more on a machine overloaded tenfold.
+ * Figures go to standard output. At the end, the tables for docs/internals/ingress.md go to
+ * standard error. The loads take five minutes. The changes took six more on a machine overloaded
+ * tenfold.
  */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";

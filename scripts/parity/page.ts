@@ -1,4 +1,4 @@
-/** docs/reference/SWARM-PARITY.md, from the table. */
+/** docs/reference/swarm-features.md, from the table. */
 import type { ParityRow } from "./table.ts";
 import { PARITY } from "./table.ts";
 

@@ -1,4 +1,4 @@
-/** Which features of docs/reference/SWARM-PARITY.md a run of tests has shown. */
+/** Which features of docs/reference/swarm-features.md a run of tests has shown. */
 import type { PassedTest } from "../test-reporter.ts";
 import type { ParityRow } from "./table.ts";
 import { PARITY } from "./table.ts";

@@ -46,6 +46,6 @@ describe("tidy of documents", () => {
     const sources = new Map([["a.ts", 'count("skein_a_total");\ngauge("skein_b", 1);']]);
     const document = "| `skein_b` | gauge | x |\n| `skein_c` | gauge | x |";
     const found = checkMetrics(sources, document).map(({ path, line }) => `${path}:${line}`);
-    expect(found).to.deep.equal(["a.ts:1", "docs/reference/METRICS.md:2"]);
+    expect(found).to.deep.equal(["a.ts:1", "docs/reference/metrics.md:2"]);
   });
 });

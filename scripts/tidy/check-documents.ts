@@ -2,7 +2,7 @@
 import type { Finding } from "./finding.ts";
 
 /**
- * Every exported limit of a package must be a row of docs/reference/LIMITS.md, and every row a
+ * Every exported limit of a package must be a row of docs/internals/constants.md, and every row a
  * limit.
  */
 export function checkLimits(
@@ -17,7 +17,7 @@ export function checkLimits(
       if (name === undefined) return;
       known.add(name);
       if (document.includes(`\`${name}\``)) return;
-      const advice = `add ${name} to docs/reference/LIMITS.md (npm run tidy -- --write)`;
+      const advice = `add ${name} to docs/internals/constants.md (npm run tidy -- --write)`;
       findings.push({ path, line: at + 1, rule: "limits", advice });
     });
   }
@@ -25,12 +25,12 @@ export function checkLimits(
     const name = /^\| `([A-Z0-9_]+)`/.exec(line)?.[1];
     if (name === undefined || known.has(name)) return;
     const advice = `${name} is no limit any more: remove the row`;
-    findings.push({ path: "docs/reference/LIMITS.md", line: at + 1, rule: "limits", advice });
+    findings.push({ path: "docs/internals/constants.md", line: at + 1, rule: "limits", advice });
   });
   return findings;
 }
 
-/** docs/reference/LIMITS.md from the limit files: name, value, the comment above it. */
+/** docs/internals/constants.md from the limit files: name, value, the comment above it. */
 export function renderLimits(limitFiles: ReadonlyMap<string, string>): string {
   const parts = [
     "# Limits",
@@ -83,7 +83,7 @@ function resolveFrom(path: string, target: string): string {
 }
 
 /**
- * Every metric that code names must be a row of docs/reference/METRICS.md, and every row a
+ * Every metric that code names must be a row of docs/reference/metrics.md, and every row a
  * metric.
  */
 export function checkMetrics(
@@ -97,7 +97,7 @@ export function checkMetrics(
       for (const [, name = ""] of line.matchAll(/"(skein_[a-z_]+)"/g)) {
         known.add(name);
         if (document.includes(`\`${name}\``)) continue;
-        const advice = `add ${name} to docs/reference/METRICS.md`;
+        const advice = `add ${name} to docs/reference/metrics.md`;
         findings.push({ path, line: at + 1, rule: "metrics", advice });
       }
     });
@@ -106,7 +106,7 @@ export function checkMetrics(
     const name = /^\| `(skein_[a-z_]+)`/.exec(line)?.[1];
     if (name === undefined || known.has(name)) return;
     const advice = `${name} is no metric any more: remove the row`;
-    findings.push({ path: "docs/reference/METRICS.md", line: at + 1, rule: "metrics", advice });
+    findings.push({ path: "docs/reference/metrics.md", line: at + 1, rule: "metrics", advice });
   });
   return findings;
 }

@@ -11,7 +11,7 @@ import { survey } from "./survey/survey.ts";
 
 const CLI = (process.env["SKEIN_DOCKER_CLIS"] ?? "docker").split(":")[0] ?? "docker";
 
-describe("docs/reference/DOCKER-API.md", function () {
+describe("docs/reference/docker-api.md", function () {
   this.timeout(240_000);
   const cluster = new LocalCluster("survey");
   before(() => cluster.up(1, 2));

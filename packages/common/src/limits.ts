@@ -1,5 +1,5 @@
 /**
- * Every limit of this package with its reason. A test checks that docs/reference/LIMITS.md lists
+ * Every limit of this package with its reason. A test checks that docs/internals/constants.md lists
  * them.
  */
 

@@ -5,7 +5,7 @@ import type { Brand } from "./ids.ts";
 export type Instant = Brand<number, "Instant">;
 /**
  * Replicated time, used in commands and deadlines. It is an integer and only moves forward
- * (docs/design/store.md).
+ * (docs/internals/store.md).
  */
 export type StoreTime = Brand<number, "StoreTime">;
 /** Milliseconds since 1970: for display, certificates and cron alone; never decides anything. */

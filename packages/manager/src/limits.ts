@@ -1,5 +1,5 @@
 /**
- * Every limit of this package, with its reason. docs/reference/LIMITS.md lists them, and a test
+ * Every limit of this package, with its reason. docs/internals/constants.md lists them, and a test
  * keeps the two in sync.
  */
 

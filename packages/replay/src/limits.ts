@@ -1,4 +1,4 @@
-/** Limits of a replay, each with its reason. docs/reference/LIMITS.md lists them. */
+/** Limits of a replay, each with its reason. docs/internals/constants.md lists them. */
 
 /** Rows that the checks of the store's invariants may read in one replay: a second or two. */
 export const STORE_CHECK_ROWS_MAX = 1_000_000;

@@ -1,6 +1,6 @@
 /**
- * An incident that one can step through (docs/design/recording.md). Steps are numbered from 1, over
- * all machines of all nodes. The state at a step is the state after it.
+ * An incident that one can step through (docs/internals/recording.md). Steps are numbered from 1,
+ * over all machines of all nodes. The state at a step is the state after it.
  */
 import { must } from "@skein/common/assert";
 import type { Incident } from "@skein/common/recording/incident";

@@ -1,5 +1,5 @@
 /**
- * Every bound of this package with its reason. docs/reference/LIMITS.md lists them; a test keeps
+ * Every bound of this package with its reason. docs/internals/constants.md lists them; a test keeps
  * both in step.
  */
 

@@ -1,4 +1,4 @@
-/** Runs the commands that docs/database.md shows. */
+/** Runs the commands that docs/guides/database.md shows. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

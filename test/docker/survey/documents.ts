@@ -1,5 +1,5 @@
 /**
- * Renders docs/reference/DOCKER-API.md and docs/reference/openapi.json from the route table, the
+ * Renders docs/reference/docker-api.md and docs/reference/openapi.json from the route table, the
  * parameters and bodies that handlers read, and the last survey.
  */
 import { readFileSync } from "node:fs";
@@ -19,7 +19,7 @@ export function renderDocuments(): readonly (readonly [string, string])[] {
   const objects = read("test/fixtures/engine-api/fields.json");
   const openApi = renderOpenApi(ROUTES, { ...facts, objects }, API_VERSION);
   return [
-    ["docs/reference/DOCKER-API.md", renderPage(facts)],
+    ["docs/reference/docker-api.md", renderPage(facts)],
     ["docs/reference/openapi.json", `${JSON.stringify(openApi, undefined, 1)}\n`],
   ];
 }

@@ -1,4 +1,4 @@
-/** Renders docs/reference/DOCKER-API.md from a survey's results. */
+/** Renders docs/reference/docker-api.md from a survey's results. */
 import { PARAMETERS } from "@skein/common/api/parameters";
 import type { Endpoint } from "@skein/common/api/routes";
 import type { Finding, Survey } from "./survey.ts";

@@ -1,6 +1,6 @@
 /**
  * Asks a running cluster which Docker endpoints, commands and flags it supports.
- * scripts/docker-api.ts turns the result into docs/reference/DOCKER-API.md, and a test rechecks it.
+ * scripts/docker-api.ts turns the result into docs/reference/docker-api.md, and a test rechecks it.
  */
 import { spawn } from "node:child_process";
 import { join } from "node:path";

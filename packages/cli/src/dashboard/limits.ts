@@ -1,4 +1,6 @@
-/** Every bound of the dashboard's server with its reason; docs/reference/LIMITS.md lists them. */
+/**
+ * Every bound of the dashboard's server with its reason; docs/internals/constants.md lists them.
+ */
 
 /** The first port that is tried: clusters side by side take the next ones. */
 export const DASHBOARD_PORT = 7070;

@@ -1,6 +1,6 @@
 /**
- * `cluster.json` describes a local cluster to other programs (docs/design/local-cluster.md). It is
- * replaced atomically whenever a process starts or exits; `pids` lists only live processes.
+ * `cluster.json` describes a local cluster to other programs (docs/internals/local-cluster.md). It
+ * is replaced atomically whenever a process starts or exits; `pids` lists only live processes.
  */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -8,7 +8,7 @@ import { fail } from "../result.ts";
 
 export interface ApiError {
   readonly status: number;
-  /** For logs, metrics and `docs/reference/ERRORS.md`; the Engine API shows the message alone. */
+  /** For logs, metrics and `docs/reference/errors.md`; the Engine API shows the message alone. */
   readonly code: string;
   readonly message: string;
 }

@@ -1,4 +1,6 @@
-/** Bounds of what a bundle may hold, each with its reason; docs/reference/LIMITS.md lists them. */
+/**
+ * Bounds of what a bundle may hold, each with its reason; docs/internals/constants.md lists them.
+ */
 
 /** Bytes of files in one bundle: a large program with its packages. */
 export const BUNDLE_BYTES_MAX = 512 * 1024 * 1024;

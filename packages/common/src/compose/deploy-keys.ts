@@ -1,6 +1,6 @@
 /**
  * The support for every key under a service's `deploy`. This table decides what is read and what is
- * refused, and generates docs/reference/COMPOSE.md.
+ * refused, and generates docs/reference/compose.md.
  */
 import type { KeySupport } from "./service-keys.ts";
 

@@ -1,6 +1,6 @@
 /**
  * The support for every service key in the Compose specification and version 3 files. This table
- * decides what is refused and what is reported as ignored, and generates docs/reference/COMPOSE.md.
+ * decides what is refused and what is reported as ignored, and generates docs/reference/compose.md.
  */
 
 export type Support =

@@ -1,4 +1,4 @@
-/** Generates docs/reference/COMPOSE.md from the tables of supported keys. */
+/** Generates docs/reference/compose.md from the tables of supported keys. */
 import { DEPLOY_KEYS } from "./deploy-keys.ts";
 import type { KeySupport } from "./service-keys.ts";
 import { SERVICE_KEYS } from "./service-keys.ts";

@@ -1,4 +1,4 @@
-/** Bounds of image builds, each with its reason; docs/reference/LIMITS.md lists them. */
+/** Bounds of image builds, each with its reason; docs/internals/constants.md lists them. */
 
 /** Bytes of a Dockerfile or a .dockerignore, and of one word with its variables filled in. */
 export const DOCKERFILE_BYTES_MAX = 1024 * 1024;

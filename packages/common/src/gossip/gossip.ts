@@ -1,8 +1,8 @@
 /**
  * The gossip state machine. It tracks the members, their liveness, and the data that each member
- * publishes (docs/design/gossip.md). It combines SWIM (DSN 2002), Lifeguard (DSN-W 2018), observers
- * on K rings as in Rapid (ATC 2018), scuttlebutt namespaces, and Plumtree above a hundred members.
- * Links may stall, but do not lose messages.
+ * publishes (docs/internals/gossip.md). It combines SWIM (DSN 2002), Lifeguard (DSN-W 2018),
+ * observers on K rings as in Rapid (ATC 2018), scuttlebutt namespaces, and Plumtree above a hundred
+ * members. Links may stall, but do not lose messages.
  *
  * Parts, each with its invariants: rings (R), members (M), detector (F), suspicion (S), verdicts
  * (V), judge (J), namespaces (N), spread (P), links (L), tree (T).

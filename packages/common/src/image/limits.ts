@@ -1,4 +1,4 @@
-/** Bounds of container images, each with its reason; docs/reference/LIMITS.md lists them. */
+/** Bounds of container images, each with its reason; docs/internals/constants.md lists them. */
 
 /** Bytes of an image's configuration, or of a registry's manifest: they are read into memory. */
 export const IMAGE_JSON_BYTES_MAX = 4 * 1024 * 1024;

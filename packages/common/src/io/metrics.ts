@@ -1,6 +1,6 @@
 /**
  * Metrics port. The names are Prometheus names with unit suffix; the list is
- * docs/reference/METRICS.md.
+ * docs/reference/metrics.md.
  */
 export interface Metrics {
   /** Adds to a counter. */

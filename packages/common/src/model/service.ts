@@ -203,7 +203,7 @@ export type UpdateStatus = Decoded<typeof updateStatusSchema>;
 
 /**
  * In a blue-green update, which of the two sets of tasks gets the traffic (see
- * docs/design/orchestration.md).
+ * docs/internals/orchestration.md).
  */
 export const trafficSchema = v.object({
   /** `Task.taskIndex` of the set that gets the traffic. */

@@ -1,5 +1,5 @@
 /**
- * A singleton service runs at most one task at a time, under a lease (docs/design/singleton.md).
+ * A singleton service runs at most one task at a time, under a lease (docs/internals/singleton.md).
  */
 import { labelDuration } from "./duration-label.ts";
 import type { TaskSpec } from "./service.ts";

@@ -1,4 +1,4 @@
-/** Limits of recordings, each with its reason. docs/reference/LIMITS.md lists them. */
+/** Limits of recordings, each with its reason. docs/internals/constants.md lists them. */
 
 /** How long a process keeps what it recorded, unless `SKEIN_RECORD` says otherwise. */
 export const RECORDING_KEPT_MS = 5 * 60_000;

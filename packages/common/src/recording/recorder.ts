@@ -1,7 +1,7 @@
 /**
  * Records what a process's machines are told, so that a replay can run them again
- * (docs/design/recording.md). A step only adds to a list. A timer encodes the list and hands it to
- * the ring, which never makes anybody wait.
+ * (docs/internals/recording.md). A step only adds to a list. A timer encodes the list and hands it
+ * to the ring, which never makes anybody wait.
  *
  * Invariants:
  *   R1. Recording changes no step: a machine gets the same inputs and draws, and its effects are

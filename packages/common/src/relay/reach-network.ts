@@ -1,6 +1,6 @@
 /**
  * A network port for clusters in which some nodes cannot be dialled. It finds routes to those nodes
- * and answers relay calls. Reachable nodes are dialled directly (docs/design/relay.md).
+ * and answers relay calls. Reachable nodes are dialled directly (docs/internals/relay.md).
  *
  * Invariants:
  *   X1. A node that was never found silent is dialled only directly.

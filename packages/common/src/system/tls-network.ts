@@ -1,6 +1,6 @@
 /**
  * The real network: WebSockets over mutual TLS 1.3. A peer's identity comes only from its
- * certificate (docs/design/transport.md).
+ * certificate (docs/internals/transport.md).
  */
 import { createSecureContext, type SecureContext } from "node:tls";
 import type { Clock, Timer } from "../io/clock.ts";

@@ -1,6 +1,6 @@
 /**
  * The header of a backup, and the plan that a manager follows to start from a backup's state
- * (docs/design/backup.md).
+ * (docs/internals/backup.md).
  */
 import * as v from "valibot";
 import type { ClusterId, NodeId, RaftId } from "../ids.ts";

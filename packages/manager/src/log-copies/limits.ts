@@ -1,4 +1,4 @@
-/** Bounds of the copies of tasks' output on managers; docs/reference/LIMITS.md lists them. */
+/** Bounds of the copies of tasks' output on managers; docs/internals/constants.md lists them. */
 
 /** Output kept per task. The older half is dropped at the limit, so the newer half stays. */
 export const LOG_COPY_TASK_BYTES_MAX = 2 * 1024 * 1024;

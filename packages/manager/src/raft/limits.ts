@@ -1,4 +1,4 @@
-/** Limits of an idle Raft leader; docs/reference/LIMITS.md lists them. */
+/** Limits of an idle Raft leader; docs/internals/constants.md lists them. */
 
 /** A leader is idle after this many rounds of heartbeats without a write, a delay or a loss. */
 export const RAFT_IDLE_AFTER_ROUNDS = 30;

@@ -1,4 +1,4 @@
-/** Limits of the store's recorded history. docs/reference/LIMITS.md lists them. */
+/** Limits of the store's recorded history. docs/internals/constants.md lists them. */
 
 /** Bytes of commands in one stretch of the store's history. A manager keeps two in memory. */
 export const STRETCH_BYTES_MAX = 8 * 1024 * 1024;

@@ -1,4 +1,4 @@
-/** Failures of a write or a linearizable read. docs/reference/ERRORS.md lists the codes. */
+/** Failures of a write or a linearizable read. docs/reference/errors.md lists the codes. */
 import type { RequestId } from "@skein/common/ids";
 import type { Refusal } from "../store/command.ts";
 

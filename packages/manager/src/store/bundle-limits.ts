@@ -1,4 +1,4 @@
-/** Limits on the bundle archives that managers keep. docs/reference/LIMITS.md lists them. */
+/** Limits on the bundle archives that managers keep. docs/internals/constants.md lists them. */
 
 /** Concurrent archive uploads to one manager. Further clients are told to retry. */
 export const BUNDLE_PUSHES_MAX = 4;

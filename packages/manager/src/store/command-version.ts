@@ -1,6 +1,6 @@
 /**
  * Command versions. The behaviour of `apply` for a released version is frozen. A cluster uses a
- * newer version only when all its managers support it (docs/design/store.md).
+ * newer version only when all its managers support it (docs/internals/store.md).
  */
 
 import { isSingleton } from "@skein/common/model/singleton";

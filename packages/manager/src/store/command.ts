@@ -342,7 +342,7 @@ export interface Accepted {
 }
 
 /**
- * Why `apply` refuses a command. Codes are listed in docs/reference/ERRORS.md; `message` is
+ * Why `apply` refuses a command. Codes are listed in docs/reference/errors.md; `message` is
  * Docker's text.
  */
 export interface Refusal {

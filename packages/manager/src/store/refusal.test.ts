@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { REFUSALS, refusalAnswer, versionConflict } from "./refusal.ts";
 
-const ERRORS = new URL("../../../../docs/reference/ERRORS.md", import.meta.url);
+const ERRORS = new URL("../../../../docs/reference/errors.md", import.meta.url);
 
 /** Code and status of each row of the section's table. */
 function documented(section: string): readonly [string, number][] {
@@ -15,7 +15,7 @@ function documented(section: string): readonly [string, number][] {
 }
 
 describe("refusals", () => {
-  it("are those of docs/reference/ERRORS.md, with the same status", () => {
+  it("are those of docs/reference/errors.md, with the same status", () => {
     const coded = Object.entries(REFUSALS).map(([code, { status }]) => [code, status]);
     expect(documented("Refusal codes")).to.deep.equal(coded);
   });

@@ -1,6 +1,6 @@
 /**
  * The refusals of commands. Each cause has a constructor, which uses Docker's text where Docker has
- * one. A table maps each code to its Engine API status. docs/reference/ERRORS.md lists the codes,
+ * one. A table maps each code to its Engine API status. docs/reference/errors.md lists the codes,
  * and a test keeps the two in sync. The texts are part of the replicated answers, so changing a
  * text changes the result of a replay.
  */

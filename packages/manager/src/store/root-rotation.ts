@@ -1,4 +1,4 @@
-/** Finds the nodes that a root CA rotation is waiting for (docs/design/trust.md). */
+/** Finds the nodes that a root CA rotation is waiting for (docs/internals/trust.md). */
 import type { Node } from "@skein/common/model/node";
 import type { ClusterView } from "./view.ts";
 

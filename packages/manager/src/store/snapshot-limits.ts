@@ -1,4 +1,4 @@
-/** Limits for making snapshots, each with its reason. docs/reference/LIMITS.md lists them. */
+/** Limits for making snapshots, each with its reason. docs/internals/constants.md lists them. */
 
 /** Entries applied between two snapshots (Swarm's SnapshotInterval). */
 export const SNAPSHOT_INTERVAL_ENTRIES = 10_000;

@@ -2,7 +2,7 @@
  * The replicated store: the state machine behind the log. One command per log entry; every replica
  * that applies the same entries holds the same state and gives the same answers. (Swarm's
  * MemoryStore, with the write as a command instead of a list of changed rows;
- * docs/design/store.md.)
+ * docs/internals/store.md.)
  *
  * Invariants:
  *   B1. Total: `apply` answers every decodable command with a result or a refusal

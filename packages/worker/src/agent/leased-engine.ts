@@ -1,5 +1,5 @@
 /**
- * An engine that runs singletons only under a lease from the leader (docs/design/singleton.md).
+ * An engine that runs singletons only under a lease from the leader (docs/internals/singleton.md).
  *
  * Invariants:
  *   H1. A lease counts from the moment it was asked for, however late the answer comes.

@@ -1,4 +1,4 @@
-/** Bounds of bundles on a node, each with its reason; docs/reference/LIMITS.md lists them. */
+/** Bounds of bundles on a node, each with its reason; docs/internals/constants.md lists them. */
 
 /** An unpacked bundle that no task has used for this long is deleted: it can be fetched again. */
 export const BUNDLE_UNUSED_KEPT_MS = 10 * 60_000;

@@ -1,4 +1,4 @@
-/** Limits of standalone containers and their networks; docs/reference/LIMITS.md lists them. */
+/** Limits of standalone containers and their networks; docs/internals/constants.md lists them. */
 
 /** Bridge networks on one node. The default address pool has a subnet for each of them. */
 export const BRIDGE_NETWORKS_MAX = 200;

@@ -1,7 +1,7 @@
 /**
  * Picks the task for the next connection or request on a published port. The service's policy
  * chooses among the tasks in rotation on all nodes. Tasks that failed recently come last
- * (docs/design/data-plane.md).
+ * (docs/internals/data-plane.md).
  *
  * Invariants:
  * B1. `pick` returns each backend at most once per round: it skips those in `tried`.

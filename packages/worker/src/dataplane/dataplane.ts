@@ -1,7 +1,7 @@
 /**
  * The data plane of one node, as a state machine. Its inputs are agent messages, socket events and
  * timers. Its effects say what to open, connect, probe and report. The shell (`shell/`) and the
- * simulator perform them (docs/design/data-plane.md).
+ * simulator perform them (docs/internals/data-plane.md).
  *
  * Parts: balancer.ts (choice of task), connections.ts (clients), published-ports.ts (listening
  * sockets), probe.ts (rotation). Each has its own invariants.

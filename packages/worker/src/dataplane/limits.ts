@@ -1,6 +1,6 @@
 /**
  * Limits of the planes that give tasks their networks, each with its reason.
- * docs/reference/LIMITS.md lists them.
+ * docs/internals/constants.md lists them.
  */
 
 // Loopback plane

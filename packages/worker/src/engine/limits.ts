@@ -1,5 +1,5 @@
 /**
- * Every bound of the engine that runs processes, with its reason. docs/reference/LIMITS.md lists
+ * Every bound of the engine that runs processes, with its reason. docs/internals/constants.md lists
  * them.
  */
 

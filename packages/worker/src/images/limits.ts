@@ -1,4 +1,4 @@
-/** Bounds of images on a node, each with its reason; docs/reference/LIMITS.md lists them. */
+/** Bounds of images on a node, each with its reason; docs/internals/constants.md lists them. */
 
 /** Size of the list of whiteouts (deleted names) in one layer. */
 export const LAYER_MARKS_BYTES_MAX = 64 * 1024 * 1024;

@@ -1,5 +1,5 @@
 /**
- * Limits on the task output that a node copies to managers; docs/reference/LIMITS.md lists them.
+ * Limits on the task output that a node copies to managers; docs/internals/constants.md lists them.
  */
 
 /** How often a node checks for new task output to copy to the managers. */

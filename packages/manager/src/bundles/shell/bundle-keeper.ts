@@ -1,7 +1,7 @@
 /**
  * Keeps a manager's archives in sync with the store and with the other managers
- * (docs/design/bundles.md). Managers call each other on `/bundles?keep=…`. A manager that lacks the
- * archive fetches it first, and replies once it is durable.
+ * (docs/internals/bundles.md). Managers call each other on `/bundles?keep=…`. A manager that lacks
+ * the archive fetches it first, and replies once it is durable.
  */
 import { createHash } from "node:crypto";
 import type { NodeId, RaftId } from "@skein/common/ids";

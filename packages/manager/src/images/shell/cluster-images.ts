@@ -1,6 +1,6 @@
 /**
  * The cluster's image store, available on every manager. Blobs are stored and replicated like
- * bundle archives: a majority has a blob before the log refers to it (docs/design/images.md).
+ * bundle archives: a majority has a blob before the log refers to it (docs/internals/images.md).
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { NO_LEADER } from "@skein/common/api/api-version";

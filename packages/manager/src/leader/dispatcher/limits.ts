@@ -1,4 +1,4 @@
-/** Every bound of the dispatcher, with its reason. docs/reference/LIMITS.md lists them. */
+/** Every bound of the dispatcher, with its reason. docs/internals/constants.md lists them. */
 
 /** Interval between a worker's heartbeats. The leader sends it in `welcome`. */
 export const DISPATCH_HEARTBEAT_MS = 1000;

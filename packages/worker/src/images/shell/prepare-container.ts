@@ -1,7 +1,7 @@
 /**
  * Prepares a container for `crun`: writes its files into the task's directory and builds the
  * command that starts it. The engine runs that command like any other program
- * (docs/design/images.md).
+ * (docs/internals/images.md).
  */
 import { promises as fs, readFileSync } from "node:fs";
 import { join } from "node:path";

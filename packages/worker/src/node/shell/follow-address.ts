@@ -1,6 +1,6 @@
 /**
  * A node takes the new address of its machine, at its start and while it runs. A manager then
- * announces the address to the leader (docs/design/membership.md).
+ * announces the address to the leader (docs/internals/membership.md).
  */
 import { createSocket } from "node:dgram";
 import { isIP } from "node:net";

@@ -1,7 +1,7 @@
 /**
  * Round robin in the kernel: nftables chains and maps that list the tasks behind each virtual
  * address and port, and behind each published port. A published port that needs more than plain
- * forwarding, or has no tasks, is left to the node's listener (docs/design/ingress.md).
+ * forwarding, or has no tasks, is left to the node's listener (docs/internals/ingress.md).
  */
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import type { Backend, ServiceRoute } from "@skein/common/model/routes";

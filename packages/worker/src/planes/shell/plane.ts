@@ -4,7 +4,7 @@
  * use the same plane (`Cluster.plane`).
  *
  * On every plane, the data plane handles DNS, probes, streams and published HTTP ports
- * (docs/design/data-plane.md). Planes differ in where a task runs and what carries its packets.
+ * (docs/internals/data-plane.md). Planes differ in where a task runs and what carries its packets.
  */
 import type { TaskId } from "@skein/common/ids";
 import type { AttachedNetwork } from "@skein/common/model/network";
