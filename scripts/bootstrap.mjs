@@ -166,7 +166,7 @@ function isBuilt() {
 /** Hashes each source's path, size and time, which detects edits, removals and reverts. */
 function buildKey() {
   const hash = createHash("sha256").update(installKey());
-  const files = ["scripts/build.ts", "scripts/build-page.ts"];
+  const files = ["package.json", "scripts/build.ts", "scripts/build-page.ts"];
   for (const name of listed("packages")) {
     files.push(join("packages", name, "package.json"), ...sources(join("packages", name, "src")));
   }

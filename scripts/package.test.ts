@@ -52,6 +52,17 @@ describe("the npm package", () => {
     expect(scripts).not.to.have.any.keys("preinstall", "install", "postinstall");
   });
 
+  it("states its version once, in the root package.json, and the command prints it", () => {
+    const read = (path: string) => JSON.parse(readFileSync(path, "utf8"));
+    const { version, workspaces } = read("package.json");
+    for (const workspace of workspaces) {
+      expect(read(join(workspace, "package.json")), workspace).not.to.have.property("version");
+    }
+    expect(read("package-lock.json").version, "run npm install").to.equal(version);
+    const printed = spawnSync(process.execPath, [join(BIN, "skein"), "--version"]);
+    expect(String(printed.stdout)).to.equal(`${version}\n`);
+  });
+
   it("loads no chunk late, since the next build removes it under running daemons", () => {
     const late = ["cli", "manager", "worker"].flatMap((name) => {
       const directory = `packages/${name}/dist`;

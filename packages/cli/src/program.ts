@@ -1,5 +1,6 @@
 /** The tree of commands with their flags and help. */
 
+import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { Command, Help, Option } from "commander";
 import { addAudit } from "./commands/audit.ts";
 import { addBackup } from "./commands/backup.ts";
@@ -41,7 +42,7 @@ export function createProgram(): Command {
     .description(
       "A cluster orchestrator with Docker Swarm's model that needs neither Docker nor root",
     )
-    .version("0.1.0")
+    .version(SKEIN_VERSION)
     .enablePositionalOptions()
     // "[options]" after every name would leave no room for the descriptions in 80 columns.
     .configureHelp({

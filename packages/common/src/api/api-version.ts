@@ -1,4 +1,5 @@
 /** The supported Docker Engine API versions, and the headers and fixed texts of responses. */
+import manifest from "../../../../package.json" with { type: "json" };
 
 /** 1.50 is what docker CLI 28.2 speaks; older clients negotiate down. */
 export const API_VERSION = "1.50";
@@ -6,7 +7,8 @@ export const API_VERSION = "1.50";
  * docker-py, Traefik and Debian's CLI speak 1.41 to 1.45; the schemas have not changed since 1.24.
  */
 export const API_VERSION_MIN = "1.24";
-export const SKEIN_VERSION = "0.1.0";
+/** The root package.json is the only place that states the version. The build inlines it. */
+export const SKEIN_VERSION: string = manifest.version;
 export const SERVER_HEADER = `Skein/${SKEIN_VERSION} (linux)`;
 
 /** Headers of every answer, errors included: clients negotiate with them. */
