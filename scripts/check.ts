@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { SUITES } from "./suites.ts";
 
 const REMEDIES: Readonly<Record<string, string>> = { format: "npm run format" };
-const MOCHA = ["--import", "tsx", "node_modules/mocha/bin/mocha.js", "--reporter", "dot", "--exit"];
+const MOCHA = ["node_modules/mocha/bin/mocha.js", "--reporter", "dot"];
 
 const since = process.argv[2] ?? "HEAD";
 const failed: string[] = [];
@@ -15,7 +15,7 @@ for (const { name, command } of SUITES) if (command !== undefined) step(name, co
 for (const directory of changedPackages()) {
   const tests = git("ls-files", "-co", "--exclude-standard", `:(glob)${directory}/**/*.test.ts`);
   if (tests.length === 0) continue;
-  step(`tests of ${directory}`, [process.execPath, ...MOCHA, "--timeout", "120000", ...tests]);
+  step(`tests of ${directory}`, [process.execPath, ...MOCHA, ...tests]);
 }
 if (failed.length > 0) console.log(`\nfailed: ${failed.join(", ")}`);
 process.exitCode = failed.length === 0 ? 0 : 1;

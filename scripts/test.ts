@@ -142,7 +142,15 @@ async function mocha(files: readonly string[], suite: Suite): Promise<MochaOutco
   const command = [process.execPath, ...node, "node_modules/mocha/bin/mocha.js"];
   // At the lowest priority a computation may take many times as long.
   const timeout = suite.beside === true ? "900000" : "120000";
-  const options = ["--reporter", reporter, "--timeout", timeout, "--forbid-only", "--exit"];
+  const options = [
+    "--no-config",
+    "--reporter",
+    reporter,
+    "--timeout",
+    timeout,
+    "--forbid-only",
+    "--exit",
+  ];
   const hasClusters = suite.realProcesses === true || suite.name === "chaos";
   if (hasClusters) options.push("--require", "./test/support/offer-incidents.ts");
   const env = { ...suite.env, SKEIN_TEST_OUTCOME: outcomeFile };

@@ -2,8 +2,7 @@
  * Tests the checks themselves. Bugs are planted in a copy of the sources, one at a time, and each
  * must be caught by the check ("hunt") that it names. Prints which check caught which bug.
  *
- * To run one bug: `SKEIN_BUG="held messages" node --import tsx node_modules/mocha/bin/mocha.js
- * test/canary/*.test.ts`
+ * To run one bug: `SKEIN_BUG="held messages" npx mocha test/canary/*.test.ts`
  */
 import { cpus } from "node:os";
 import { expect } from "chai";

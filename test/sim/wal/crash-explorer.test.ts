@@ -3,8 +3,8 @@
  * acknowledged data must be there, nothing may be invented, and recovered data must survive the
  * next crash.
  *
- * More seeds: WAL_SEEDS=100 (or WAL_FIRST_SEED=17 WAL_SEEDS=1) node --import tsx
- * node_modules/mocha/bin/mocha.js test/sim/wal/crash-explorer.test.ts
+ * More seeds: WAL_SEEDS=100 (or WAL_FIRST_SEED=17 WAL_SEEDS=1)
+ * npx mocha test/sim/wal/crash-explorer.test.ts
  */
 import { crc32 } from "node:zlib";
 import { silentLog } from "@skein/common/io/log";

@@ -66,7 +66,7 @@ function runSeed(seed: number): ChaosReport {
     }
     console.log(lines.slice(-TRANSCRIPT_LINES).join("\n"));
     const file = "packages/manager/src/raft/raft-chaos.test.ts";
-    const repeat = `SKEIN_SEED=${seed} npx mocha --import=tsx ${file}`;
+    const repeat = `SKEIN_SEED=${seed} npx mocha ${file}`;
     throw new Error(`seed ${seed} failed; repeat with: ${repeat}`, { cause: error });
   }
 }
