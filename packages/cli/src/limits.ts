@@ -21,6 +21,10 @@ export const READY_LOOK_MS = 25;
 export const UNLISTED_MS = 3000;
 /** `start` waits this long for the managers to count the node as ready, if there is a leader. */
 export const START_REGISTERED_MS = 5000;
+/** The longest delay of `slow --disk`. A starting worker syncs several times within UP_READY_MS. */
+export const SLOW_DISK_MS_MAX = 10_000;
+/** The longest delay of `slow --link`. Links end if a ping takes longer, as in a partition. */
+export const SLOW_LINK_MS_MAX = 5000;
 /** `down` kills a node process that has not exited by then. It exceeds a task's default grace. */
 export const DOWN_GRACE_MS = 15_000;
 /** `down` waits this long for the launcher: the workers' and managers' grace, plus a margin. */

@@ -30,11 +30,13 @@ import { createMetrics } from "@skein/common/system/metrics";
 import { readNodeFile } from "@skein/common/system/node-file";
 import { openRecording } from "@skein/common/system/node-recording";
 import { addProcessMetrics } from "@skein/common/system/process-metrics";
+import { setSyncDelay } from "@skein/common/system/slow-disk";
 import { dropStoreKey, readStoreKeys, writeStoreKey } from "@skein/common/system/store-key-file";
 import { systemClock, watchLoopLag } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import type { TlsNetwork } from "@skein/common/system/tls-network";
 import { createTlsNetwork } from "@skein/common/system/tls-network";
+import type { Delays } from "@skein/common/wire/local-messages";
 import { fromLauncherSchema } from "@skein/common/wire/local-messages";
 import { RaftWatch } from "./api/live/raft-watch.ts";
 import type { ApiBackend } from "./api/shell/backend.ts";
@@ -302,9 +304,15 @@ function listenToLauncher(adapters: Adapters, manager: Manager): void {
     if (message.value.kind === "cut") {
       adapters.tls.setCut(message.value.addresses, message.value.deafTo);
     }
+    if (message.value.kind === "slow") setDelays(adapters, message.value);
   });
-  // Keep running if the launcher exits.
-  process.on("disconnect", () => undefined);
+  // Keep running if the launcher exits. Its delays end, because nothing could end them later.
+  process.on("disconnect", () => setDelays(adapters, { diskMs: 0, linkMs: 0 }));
+}
+
+function setDelays({ tls }: Adapters, { diskMs, linkMs }: Delays): void {
+  setSyncDelay(diskMs);
+  tls.setDelay(linkMs);
 }
 
 /** A broken Raft, log or store invariant ends the process. Other bugs are logged and counted. */

@@ -23,6 +23,7 @@ import { forgetCluster } from "./node/shell/enter-cluster.ts";
 import { followAddress } from "./node/shell/follow-address.ts";
 import {
   announceReady,
+  applyDelays,
   hearLauncher,
   removeReadyFile,
   tellLauncher,
@@ -104,6 +105,7 @@ async function runNode(waited: Waited | undefined): Promise<PendingAnswer> {
   });
   const actions = { leave: leaveCluster, move: moveNode, bug: noteBug, stop };
   running = await assembleNode({ stateDir, entry, waitingRoom, node, ...actions }, adapters);
+  applyDelays(running);
   await startParts(running, waited);
   endLater?.();
   return whenLeft;

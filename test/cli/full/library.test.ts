@@ -63,6 +63,19 @@ describe("the library", () => {
     }
   });
 
+  it("slows a node down until it is healed", async () => {
+    await cluster.slow(["manager-1", "worker-1"], { diskMs: 200, linkMs: 10 });
+    await cluster.slow("worker-1", { diskMs: 0 });
+    expect(await cluster.skein("status"))
+      .to.include("manager-1 is slowed (disk +200ms, link +10ms)")
+      .and.include("worker-1 is slowed (link +10ms)");
+    const since = performance.now();
+    await cluster.request("POST", "/configs/create", { Name: "slow", Data: "eA==" });
+    expect(performance.now() - since).to.be.at.least(199);
+    await cluster.heal();
+    expect(await cluster.skein("status")).not.to.include("slowed");
+  });
+
   it("gives up on a check that never returns", async () => {
     const error = await failure(cluster.until(() => new Promise(() => 0), { timeoutMs: 10 }));
     expect(error.message).to.include("Not true within 10 ms (it never returned)");

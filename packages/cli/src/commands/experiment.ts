@@ -1,16 +1,17 @@
-/** `skein kill|start|pause|resume|partition|heal`: fault experiments on a local cluster. */
+/** `skein kill|start|pause|resume|partition|slow|heal`: fault experiments on a local cluster. */
 
 import { isNoManager } from "@skein/common/api/status-answer";
 import type { Result } from "@skein/common/result";
 import { fail, ok } from "@skein/common/result";
 import type { Command } from "commander";
+import { InvalidArgumentError } from "commander";
 import { ApiClient } from "../api/client.ts";
 import { tryAsk } from "../api/typed-call.ts";
-import { DOWN_ANSWER_MS, START_ANSWER_MS } from "../limits.ts";
+import { DOWN_ANSWER_MS, SLOW_DISK_MS_MAX, SLOW_LINK_MS_MAX, START_ANSWER_MS } from "../limits.ts";
 import type { ClusterFile, LocalNode } from "../local/cluster-file.ts";
 import { readClusterFile, socketPath } from "../local/cluster-file.ts";
 import type { LauncherRequest } from "../local/control.ts";
-import { askLauncher } from "../local/control.ts";
+import { askLauncher, MALFORMED_REQUEST } from "../local/control.ts";
 import { localStates } from "../local/local-state.ts";
 import type { TargetNode } from "../local/nodes.ts";
 import { killNode, pauseNode, resumeNode, startNode } from "../local/nodes.ts";
@@ -23,6 +24,7 @@ import { CommandError, localStateDirectory, orFail, print, printJson } from "./c
 import { examples } from "./help.ts";
 import { offerIncident } from "./incident.ts";
 import { describeAftermath, watchAftermath } from "./kill-aftermath.ts";
+import { duration } from "./values.ts";
 
 interface Verb {
   readonly verb: string;
@@ -83,9 +85,10 @@ export function addExperiment(program: Command): void {
     .action((words: string[], _flags: unknown, command: Command) =>
       partition(words, command.optsWithGlobals<PartitionFlags>()),
     );
+  addSlow(program);
   program
     .command("heal")
-    .description("End a partition")
+    .description("End all partitions and delays")
     .addHelpText("after", examples("skein heal"))
     .action(async (_flags: unknown, command: Command) => {
       const flags = command.optsWithGlobals<GlobalOptions>();
@@ -109,6 +112,59 @@ function addKill(program: Command): void {
     .action((names: string[], _flags: unknown, command: Command) =>
       kill(names, command.optsWithGlobals<KillFlags>()),
     );
+}
+
+interface SlowFlags extends GlobalOptions {
+  readonly disk?: number;
+  readonly link?: number;
+}
+
+function addSlow(program: Command): void {
+  program
+    .command("slow <node...>")
+    .description("Slow down the disk or the network link of nodes")
+    .option("--disk <delay>", "Add this delay to every sync (0 removes it)", (value) =>
+      parseDelay(value, SLOW_DISK_MS_MAX),
+    )
+    .option(
+      "--link <delay>",
+      "Delay what the node sends to other nodes, and so each round trip (0 removes it)",
+      (value) => parseDelay(value, SLOW_LINK_MS_MAX),
+    )
+    .addHelpText(
+      "after",
+      examples(
+        "skein slow leader --disk 500ms",
+        "skein slow worker-1 worker-2 --link 200ms",
+        "skein slow worker-1 --link 0",
+      ),
+    )
+    .action((names: string[], _flags: unknown, command: Command) =>
+      slow(names, command.optsWithGlobals<SlowFlags>()),
+    );
+}
+
+function parseDelay(value: string, maxMs: number): number {
+  const delayMs = value === "0" ? 0 : duration(value);
+  if (delayMs > maxMs) throw new InvalidArgumentError(`it must be at most ${maxMs / 1000}s.`);
+  return delayMs;
+}
+
+async function slow(names: readonly string[], flags: SlowFlags): Promise<void> {
+  const what = `slow ${names.join(", ")}`;
+  const { disk, link } = flags;
+  if (disk === undefined && link === undefined) {
+    throw new CommandError(`Cannot ${what}: no delay is given: add --disk 500ms or --link 200ms`);
+  }
+  const { stateDir, file } = cluster(flags, what);
+  const nodes = new Set<string>();
+  for (const name of names) nodes.add((await nodeCalled(name, { file, flags, verb: "slow" })).name);
+  const delays = {
+    ...(disk !== undefined && { diskMs: disk }),
+    ...(link !== undefined && { linkMs: link }),
+  };
+  const response = await tellLauncher(stateDir, { do: "slow", nodes: [...nodes], ...delays }, what);
+  report(flags, response.split("\n"));
 }
 
 async function kill(names: readonly string[], flags: KillFlags): Promise<void> {
@@ -256,7 +312,9 @@ async function tellLauncher(
   const answer = await askLauncher(path, request, DOWN_ANSWER_MS);
   if (answer?.ok === true) return answer.message;
   const none = "the launcher of this cluster does not run: skein down, then skein up";
-  throw new CommandError(`Cannot ${what}: ${answer?.message ?? none}`);
+  const older = "this cluster was started by an older version: skein down, then skein up";
+  const reason = answer?.message.startsWith(MALFORMED_REQUEST) ? older : answer?.message;
+  throw new CommandError(`Cannot ${what}: ${reason ?? none}`);
 }
 
 function report(flags: GlobalOptions, messages: readonly string[]): void {

@@ -70,6 +70,9 @@ export interface TestCluster extends SkeinClient {
   thaw(...nodes: readonly string[]): Promise<void>;
   /** Cuts Skein's links between these nodes and the rest. Tasks can still dial each other. */
   cut(...nodes: readonly string[]): Promise<void>;
+  /** Slows down the disk or the link of nodes, also across their restarts, until `heal()`. */
+  slow(nodes: string | readonly string[], options: SlowOptions): Promise<void>;
+  /** Ends all cuts and delays. */
   heal(): Promise<void>;
   /** Calls `check` until its result is truthy, for `timeoutMs` (30 s). It may throw meanwhile. */
   until<T>(check: () => T | Promise<T>, options?: WaitOptions): Promise<Truthy<T>>;
@@ -90,6 +93,14 @@ export interface ProgramOptions {
   readonly cwd?: string;
   /** More flags of `skein run`, such as `["--network", "back"]`. */
   readonly flags?: readonly string[];
+}
+
+/** Give at least one delay. 0 removes a delay, and one that is left out stays as it is. */
+export interface SlowOptions {
+  /** Added to every sync of Skein's own files. At most 10,000. */
+  readonly diskMs?: number;
+  /** Delays what the node sends to other nodes, and so each round trip. At most 5,000. */
+  readonly linkMs?: number;
 }
 
 export interface WaitOptions {

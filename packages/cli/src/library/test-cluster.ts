@@ -10,6 +10,7 @@ import { ClusterCommand } from "./cluster-command.ts";
 import type {
   ProgramOptions,
   SkeinClient,
+  SlowOptions,
   TestCluster,
   TestClusterOptions,
 } from "./declarations.ts";
@@ -48,11 +49,19 @@ export async function startTestCluster(
     freeze: (...nodes) => act("pause", ...nodes),
     thaw: (...nodes) => act("resume", ...nodes),
     cut: (...nodes) => act("partition", ...nodes, "/", "rest"),
+    slow: (nodes, options) => act("slow", ...[nodes].flat(), ...slowFlags(options)),
     heal: () => act("heal"),
     until: untilTruthy,
     skein: (...args) => command.output(args),
     stop,
   };
+}
+
+function slowFlags({ diskMs, linkMs }: SlowOptions): readonly string[] {
+  return [
+    ...(diskMs === undefined ? [] : [`--disk=${diskMs}ms`]),
+    ...(linkMs === undefined ? [] : [`--link=${linkMs}ms`]),
+  ];
 }
 
 async function leaderName(api: SkeinClient): Promise<string | undefined> {

@@ -1,6 +1,7 @@
 /** Handles the requests that arrive on the launcher's socket. */
 import { isNoManager } from "@skein/common/api/status-answer";
 import { ONE_ADDRESS } from "@skein/common/model/one-address";
+import type { Delays } from "@skein/common/wire/local-messages";
 import { ApiClient } from "../api/client.ts";
 import { tryAsk } from "../api/typed-call.ts";
 import { READY_LOOK_MS, START_REGISTERED_MS, UP_READY_MS } from "../limits.ts";
@@ -10,6 +11,7 @@ import type { LauncherAnswer, LauncherRequest } from "./control.ts";
 import type { Cut, Launcher } from "./launcher.ts";
 import { localStates } from "./local-state.ts";
 import { killNode, pauseNode, resumeNode } from "./nodes.ts";
+import { formatDelays, withDelays } from "./slow-nodes.ts";
 
 /** A client that gets this reply may retry shortly. */
 export const STOPPING = "the cluster is being taken down";
@@ -52,15 +54,21 @@ export async function answerControl(
     case "resume":
       return act(to, request.do, request.node);
     case "cut":
+      if (request.groups.length === 0) return heal(launcher);
       return cut(launcher, request.groups, request.oneWay === true);
+    case "slow": {
+      const { do: _verb, nodes, ...change } = request;
+      return slow(launcher, nodes, change);
+    }
   }
 }
 
-/** Pairs each frozen or partitioned node with the command that ends its condition. */
-function remedies({ file, cuts }: Launcher): readonly (readonly string[])[] {
+/** Pairs each frozen, partitioned or slowed node with the command that ends its condition. */
+function remedies({ file, cuts, slowNodes }: Launcher): readonly (readonly string[])[] {
   return Object.entries(localStates(file, cuts)).flatMap(([name, state]) => {
     if (state === "frozen") return [[name, `skein resume ${name}`]];
-    return state !== "killed" && cuts.size > 0 ? [[name, "skein heal"]] : [];
+    const isAffected = cuts.size > 0 || slowNodes.has(name);
+    return state !== "killed" && isAffected ? [[name, "skein heal"]] : [];
   });
 }
 
@@ -110,14 +118,38 @@ function cut(
   const { file } = launcher;
   const unknown = groups.flat().find((name) => !file.nodes.some((node) => node.name === name));
   if (unknown !== undefined) return bad(`there is no node ${unknown}`);
-  if (groups.length > 0 && file.nodes[0]?.address === ONE_ADDRESS) {
+  if (file.nodes[0]?.address === ONE_ADDRESS) {
     return bad("this machine has one loopback address for all nodes: try skein pause instead");
   }
   launcher.cut(oneWay ? mute(file, groups) : cutsBetween(file, groups));
   const [first = "", ...others] = groups.map((group) => group.join(","));
-  if (first === "") return good("healed: every node hears every other");
   if (oneWay) return good(`cut one way: nothing from ${first} reaches ${others.join(",")}`);
   return good(`cut: ${[first, ...others].join(" / ")}`);
+}
+
+function slow(
+  launcher: Launcher,
+  names: readonly string[],
+  change: Partial<Delays>,
+): LauncherAnswer {
+  const unknown = names.find((name) => !launcher.file.nodes.some((node) => node.name === name));
+  if (unknown !== undefined) return bad(`there is no node ${unknown}`);
+  launcher.slow(withDelays(launcher.slowNodes, names, change));
+  const lines = names.map((name) => {
+    const delays = launcher.slowNodes.get(name);
+    return delays === undefined
+      ? `${name} has no delay`
+      : `slowed ${name} (${formatDelays(delays)})`;
+  });
+  return good(lines.join("\n"));
+}
+
+function heal(launcher: Launcher): LauncherAnswer {
+  const slowed = [...launcher.slowNodes.keys()];
+  launcher.cut(new Map());
+  launcher.slow(new Map());
+  const ended = slowed.length === 0 ? "" : `; removed the delays of ${slowed.join(", ")}`;
+  return good(`healed: every node hears every other${ended}`);
 }
 
 /** A one-way partition: all other groups drop what the first group sends. */

@@ -3,7 +3,7 @@ import { chmodSync, rmSync } from "node:fs";
 import type { Server, Socket } from "node:net";
 import { connect, createServer } from "node:net";
 import type { Decoded } from "@skein/common/schema";
-import { decodeWith, strings, text } from "@skein/common/schema";
+import { count, decodeWith, strings, text } from "@skein/common/schema";
 import * as v from "valibot";
 import { CONTROL_REQUEST_BYTES_MAX } from "../limits.ts";
 
@@ -19,16 +19,26 @@ const requestSchema = v.variant("do", [
   v.object({ do: v.literal("nodes") }),
   v.object({ do: v.literal("down") }),
   /**
-   * Partitions the groups from each other. An empty list heals the partition. With `oneWay`, the
-   * first group's messages are dropped, but it still receives from all.
+   * Partitions the groups from each other. With `oneWay`, the first group's messages are dropped,
+   * but it still receives from all. An empty list is `skein heal`: it ends all delays, too.
    */
   v.object({
     do: v.literal("cut"),
     groups: v.array(strings),
     oneWay: v.exactOptional(v.boolean()),
   }),
+  /** Sets the delays of these nodes. A delay that is not given stays as it is. */
+  v.object({
+    do: v.literal("slow"),
+    nodes: strings,
+    diskMs: v.exactOptional(count),
+    linkMs: v.exactOptional(count),
+  }),
 ]);
 export type LauncherRequest = Decoded<typeof requestSchema>;
+
+/** Begins the response to a request that a launcher, of any version, does not know. */
+export const MALFORMED_REQUEST = "malformed request";
 
 const answerSchema = v.object({ ok: v.boolean(), message: text });
 export type LauncherAnswer = Decoded<typeof answerSchema>;
@@ -62,7 +72,8 @@ function serveOne(
   });
   socket.on("end", () => {
     const request = decodeWith(requestSchema, parse(said));
-    if (!request.ok) answer({ ok: false, message: `malformed request: ${request.error.reason}` });
+    if (!request.ok)
+      answer({ ok: false, message: `${MALFORMED_REQUEST}: ${request.error.reason}` });
     else {
       handle(request.value).then(answer, (error: unknown) => {
         answer({ ok: false, message: error instanceof Error ? error.message : String(error) });

@@ -1,8 +1,8 @@
 /**
  * The launcher of a local cluster starts the node processes, binds 127.0.0.1 for them, keeps
- * `cluster.json` and the cluster's API socket current, and serves `skein start|down|partition`. It
- * restarts nothing without `--restart-after`, so that an experiment shows its effects. The cluster
- * keeps running if the launcher dies.
+ * `cluster.json` and the cluster's API socket current, and serves the commands that act on nodes.
+ * It restarts nothing without `--restart-after`, so that an experiment shows its effects. The
+ * cluster keeps running if the launcher dies.
  */
 
 import type { ChildProcess } from "node:child_process";
@@ -17,6 +17,8 @@ import { kindsOf } from "./own-manager.ts";
 import { errorText } from "./paths.ts";
 import { sweepPlane } from "./planes.ts";
 import { endTasks, managerPid } from "./processes.ts";
+import type { SlowNodes } from "./slow-nodes.ts";
+import { describeSlowNodes, NO_DELAYS } from "./slow-nodes.ts";
 import { TopSocket } from "./top-socket.ts";
 
 interface Running {
@@ -48,6 +50,7 @@ export class Launcher {
   readonly #handover: Handover;
   readonly #top: TopSocket;
   #cuts: ReadonlyMap<string, Cut> = new Map();
+  #slowNodes: SlowNodes = new Map();
   #waiting: (() => void)[] = [];
   #stopping = false;
 
@@ -71,8 +74,12 @@ export class Launcher {
     return this.#cuts;
   }
 
+  get slowNodes(): SlowNodes {
+    return this.#slowNodes;
+  }
+
   problems(): readonly string[] {
-    return this.#handover.problems();
+    return [...this.#handover.problems(), ...describeSlowNodes(this.#slowNodes)];
   }
 
   startAll(): void {
@@ -133,12 +140,19 @@ export class Launcher {
     for (const one of this.#running.values()) this.#tellCut(one);
   }
 
+  /** Sets the delays of these nodes, and ends those of all others. */
+  slow(slowNodes: SlowNodes): void {
+    this.#slowNodes = slowNodes;
+    for (const one of this.#running.values()) this.#sendDelays(one);
+  }
+
   /** Stops every process and task. Workers go first, so that tasks get their grace period. */
   async stop(reason: string): Promise<void> {
     this.#stopping = true;
     this.#changed();
     // A paused process cannot shut down, so resume it first.
     for (const { child } of this.#running.values()) child.kill("SIGCONT");
+    this.slow(new Map());
     await this.#stopKind("worker", reason);
     await this.#stopKind("manager", reason);
     this.#killOrphans();
@@ -158,6 +172,8 @@ export class Launcher {
       if (child.pid === undefined) this.#ended(running, error.message);
     });
     child.on("exit", (code, name) => this.#ended(running, name ?? `exit ${code}`));
+    // Zeros too: a data plane process that outlived the previous worker may still have a delay.
+    this.#sendDelays(running);
   }
 
   #message(running: Running, raw: unknown): void {
@@ -217,6 +233,10 @@ export class Launcher {
 
   #tellCut({ node, child }: Running): void {
     tell(child, { kind: "cut", addresses: [], ...this.#cuts.get(node.name) });
+  }
+
+  #sendDelays({ node, child }: Running): void {
+    tell(child, { kind: "slow", ...(this.#slowNodes.get(node.name) ?? NO_DELAYS) });
   }
 
   async #stopKind(kind: ProcessKind, reason: string): Promise<void> {

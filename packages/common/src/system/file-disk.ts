@@ -6,6 +6,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import type { Disk, DiskError, DiskFile, Done, OpenMode } from "../io/disk.ts";
 import { finishFailed } from "../io/disk.ts";
+import { afterSyncDelay } from "./slow-disk.ts";
 
 /**
  * O_DSYNC is used only on Linux. Other systems lack the flag or leave the data in the drive's
@@ -39,7 +40,7 @@ class FileDisk implements Disk {
     this.#within([name], done, ([full = ""]) =>
       fs.open(full, FLAGS[mode], FILE_MODE, (error, descriptor) => {
         if (error) finishFailed(done, diskError(error));
-        else done(undefined, new OpenFile(descriptor, full, mode === "create-synced" && !SYNCED));
+        else done(undefined, new OpenFile(descriptor, full, mode === "create-synced"));
       }),
     );
   }
@@ -72,7 +73,7 @@ class FileDisk implements Disk {
       fs.open(full, "r", (error, descriptor) => {
         if (error) return done(diskError(error));
         fs.fsync(descriptor, (syncError) => {
-          fs.close(descriptor, () => completion(done)(syncError));
+          fs.close(descriptor, () => afterSyncDelay(() => completion(done)(syncError)));
         });
       }),
     );
@@ -110,12 +111,13 @@ class FileDisk implements Disk {
 class OpenFile implements DiskFile {
   readonly #descriptor: number;
   readonly #path: string;
-  readonly #syncsAfterWrite: boolean;
+  /** Each write is durable when it completes. */
+  readonly #isSynced: boolean;
 
-  constructor(descriptor: number, name: string, syncsAfterWrite: boolean) {
+  constructor(descriptor: number, name: string, isSynced: boolean) {
     this.#descriptor = descriptor;
     this.#path = name;
-    this.#syncsAfterWrite = syncsAfterWrite;
+    this.#isSynced = isSynced;
   }
 
   write(position: number, bytes: Uint8Array, done: Done): void {
@@ -145,7 +147,7 @@ class OpenFile implements DiskFile {
   }
 
   sync(done: Done): void {
-    fs.fdatasync(this.#descriptor, this.#completion(done));
+    fs.fdatasync(this.#descriptor, (error) => afterSyncDelay(() => this.#completion(done)(error)));
   }
 
   close(done: Done): void {
@@ -153,8 +155,9 @@ class OpenFile implements DiskFile {
   }
 
   #written(done: Done): void {
-    if (this.#syncsAfterWrite) this.sync(done);
-    else done(undefined);
+    if (!this.#isSynced) done(undefined);
+    else if (SYNCED) afterSyncDelay(() => done(undefined));
+    else this.sync(done);
   }
 
   #fill(part: Part, done: Done<Uint8Array>): void {

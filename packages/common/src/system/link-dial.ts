@@ -46,6 +46,8 @@ export interface DialOptions {
   readonly ownHost: string | undefined;
   /** True during a simulated partition: nothing is sent and the dial times out. */
   readonly cut: boolean;
+  /** Calls `start` at once, or later on a simulated slow link. The deadline runs meanwhile. */
+  readonly delay: (start: () => void) => void;
   readonly clock: Clock;
   readonly opened: (socket: TLSSocket, ws: WebSocket, peer: PeerIdentity) => void;
   readonly failed: (end: LinkEnd) => void;
@@ -65,7 +67,7 @@ export class LinkDial {
     this.#options = options;
     const reason = `no answer from ${options.target.address} within ${DIAL_TIMEOUT_MS} ms`;
     this.#timer = options.clock.after(DIAL_TIMEOUT_MS, () => this.#fail("timeout", reason));
-    if (!options.cut) this.#start();
+    if (!options.cut) options.delay(() => this.#start());
   }
 
   cancel(reason: string): void {
@@ -73,6 +75,7 @@ export class LinkDial {
   }
 
   #start(): void {
+    if (this.#done) return;
     const { target, protocol, ownHost } = this.#options;
     const query = target.query === undefined ? "" : `?${target.query}`;
     const headers: Record<string, string> = { [PROTOCOL_HEADER]: String(protocol) };

@@ -84,6 +84,8 @@ export interface ListenerOptions {
   readonly accept: Partial<Record<LinkPath, Accept>>;
   readonly protocol: number;
   readonly isCut: (host: string) => boolean;
+  /** Calls `upgrade` at once, or later on a simulated slow link. */
+  readonly delay: (upgrade: () => void) => void;
   readonly opened: (opening: LinkOpening) => void;
   readonly refused: (cause: RefusalCause, detail: Readonly<Record<string, unknown>>) => void;
 }
@@ -237,6 +239,12 @@ export class LinkListener {
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#deadlines.began(socket, { complete: true });
     socket.on("error", () => socket.destroy());
+    this.#options.delay(() => {
+      if (!socket.destroyed) this.#completeUpgrade(request, socket, head);
+    });
+  }
+
+  #completeUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const opening = this.#judge(request);
     if (opening.ok) {
       this.#open({ ...opening.value, request, head });

@@ -1,6 +1,7 @@
 /** Replaces files atomically and durably. A power loss leaves the old or the new content. */
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { blockForSyncDelay } from "./slow-disk.ts";
 
 /** `beside` is the temporary file. No other writer may use that path. */
 export function replaceFile(path: string, content: string, beside = `${path}.new`): void {
@@ -9,6 +10,7 @@ export function replaceFile(path: string, content: string, beside = `${path}.new
     // Unlike `writeSync`, this throws if a full disk takes only a part.
     writeFileSync(file, content);
     fsyncSync(file);
+    blockForSyncDelay();
   } finally {
     closeSync(file);
   }
@@ -21,6 +23,7 @@ export function syncDirectory(path: string): void {
   const directory = openSync(path, "r");
   try {
     fsyncSync(directory);
+    blockForSyncDelay();
   } finally {
     closeSync(directory);
   }

@@ -26,6 +26,10 @@ class Recorder implements LinkReceiver {
   link: Link | undefined;
   readonly got: Uint8Array[] = [];
   readonly ends: LinkEnd[] = [];
+  drains = 0;
+  drained(): void {
+    this.drains += 1;
+  }
   opened(link: Link): void {
     this.link = link;
   }
@@ -307,6 +311,84 @@ describe("createTlsNetwork", function () {
     serverNetwork.setCut([]);
     await until("what was held", () => server.got.length === 1);
     expect(client.ends).to.deep.equal([]);
+  });
+
+  describe("on a slow link", () => {
+    let hand: HandClock;
+    let network: TlsNetwork;
+    /** Advances the clock, and gives the sockets time to deliver whatever was released. */
+    const pass = async (milliseconds: number) => {
+      hand.advance(milliseconds);
+      await new Promise((resolve) => setTimeout(resolve, 50));
+    };
+    const received = () => server.got.map(([first]) => first);
+    beforeEach(async () => {
+      hand = new HandClock();
+      network = open(await issue(authority, "slow"), { clock: hand });
+    });
+
+    it("delays each outgoing message and the close, in order, but no incoming one", async () => {
+      const client = await dial(network);
+      network.setDelay(200);
+      client.link?.send(Uint8Array.of(1));
+      server.link?.send(Uint8Array.of(9));
+      await until("the incoming message", () => client.got.length === 1);
+      await pass(100);
+      client.link?.send(Uint8Array.of(2, 2));
+      expect(client.link?.queuedBytes()).to.equal(3);
+      client.link?.close("done");
+      await pass(99);
+      expect(received()).to.deep.equal([]);
+      await pass(1);
+      await until("the first message", () => server.got.length > 0);
+      expect([received(), server.ends]).to.deep.equal([[1], []]);
+      await pass(100);
+      await until("the close", () => server.ends.length > 0);
+      expect(received()).to.deep.equal([1, 2]);
+      expect(server.ends).to.deep.equal([{ kind: "closed", reason: "done" }]);
+    });
+
+    it("sends the waiting messages first when the delay ends, and reports the drain", async () => {
+      const client = await dial(network);
+      network.setDelay(5000);
+      client.link?.send(Uint8Array.of(1));
+      network.setDelay(0);
+      client.link?.send(Uint8Array.of(2));
+      await pass(0);
+      await until("both messages", () => server.got.length === 2);
+      expect([received(), client.drains]).to.deep.equal([[1, 2], 1]);
+    });
+
+    it("holds delayed messages during a partition", async () => {
+      const client = await dial(network);
+      network.setDelay(200);
+      client.link?.send(Uint8Array.of(1));
+      network.setCut(["127.0.0.1"]);
+      await pass(200);
+      expect(received()).to.deep.equal([]);
+      network.setCut([]);
+      await until("the message", () => server.got.length === 1);
+    });
+
+    it("adds three round trips to a handshake, whichever side dials", async () => {
+      const [outgoing, incoming] = [new Recorder(), new Recorder()];
+      let ready = false;
+      const listener = network.listen("127.0.0.1:0", { "/raft": () => new Recorder() }, () => {
+        ready = true;
+      });
+      await until("listening", () => ready);
+      network.setDelay(100);
+      network.dial({ address, path: "/raft" }, outgoing);
+      serverNetwork.dial({ address: `127.0.0.1:${listener.port()}`, path: "/raft" }, incoming);
+      await pass(299);
+      expect([outgoing.link, incoming.link]).to.deep.equal([undefined, undefined]);
+      await pass(1);
+      await until("the outgoing link", () => outgoing.link !== undefined);
+      await until("the incoming link", () => {
+        hand.advance(10);
+        return incoming.link !== undefined;
+      });
+    });
   });
 
   it("shows a renewed identity to new links", async () => {

@@ -9,6 +9,7 @@ import type { Metrics } from "../io/metrics.ts";
 import type { Accept, LinkEnd, LinkPath, LinkReceiver, Listener, Network } from "../io/network.ts";
 import { LINK_QUEUE_BYTES_MAX, TLS_SESSIONS_MAX } from "../limits.ts";
 import { untilTickMs } from "../time.ts";
+import { DelayQueue } from "./delay-queue.ts";
 import type { NodeIdentity } from "./identity.ts";
 import { type DialTarget, type KnownSession, LinkDial } from "./link-dial.ts";
 import {
@@ -60,6 +61,11 @@ export interface TlsNetwork extends Network {
    */
   setCut(addresses: Iterable<string>, deafTo?: Iterable<string>): void;
   /**
+   * Simulates a slow link, as `tc netem delay` does: what this side sends leaves `delayMs` later,
+   * in order. So each round trip takes that much longer, and a handshake has three. 0 ends it.
+   */
+  setDelay(delayMs: number): void;
+  /**
    * Applies the cluster's current node status. Links with removed nodes end at once, and new ones
    * are refused. A demoted node counts as a worker, whatever its certificate says.
    */
@@ -76,6 +82,8 @@ export function createTlsNetwork(options: TlsNetworkOptions): TlsNetwork {
   return new WsNetwork(options);
 }
 
+/** TCP, TLS 1.3 and the WebSocket upgrade take one round trip each. */
+const HANDSHAKE_ROUND_TRIPS = 3;
 const SWEEP_MS = 1000;
 /** A longer gap between the periodic checks of all links means that this process stalled. */
 const STALL_MS = 2 * SWEEP_MS;
@@ -87,6 +95,8 @@ class WsNetwork implements TlsNetwork {
   #context: SecureContext;
   #cut: ReadonlySet<string> = new Set();
   #deafTo: ReadonlySet<string> = new Set();
+  #delayMs = 0;
+  readonly #handshakes: DelayQueue;
   #standing: PeerStanding = NO_STANDING;
   readonly #listeners = new Set<LinkListener>();
   readonly #links = new Set<WsLink>();
@@ -106,6 +116,7 @@ class WsNetwork implements TlsNetwork {
 
   constructor(options: TlsNetworkOptions) {
     this.#options = options;
+    this.#handshakes = new DelayQueue(options.clock);
     this.#refusals = new RefusalLog(options.log, () => options.clock.now());
     this.#protocol = options.protocol ?? LINK_PROTOCOL;
     this.#identity = options.identity;
@@ -125,6 +136,7 @@ class WsNetwork implements TlsNetwork {
       accept,
       protocol: this.#protocol,
       isCut: (host) => this.#wireTo(host) !== "whole",
+      delay: (upgrade) => this.#handshakes.run(upgrade),
       opened: (opening) => this.#accepted(opening),
       refused: (cause, detail) => {
         this.#options.metrics.count("skein_link_refusals_total", 1, { cause });
@@ -158,6 +170,7 @@ class WsNetwork implements TlsNetwork {
       protocol: this.#protocol,
       ownHost: this.#options.host,
       cut: this.#wireTo(host) !== "whole",
+      delay: (start) => this.#handshakes.run(start),
       clock: this.#options.clock,
       opened: (socket, ws, peer) => {
         this.#dials.delete(dial);
@@ -195,6 +208,12 @@ class WsNetwork implements TlsNetwork {
     for (const link of this.#links) link.setWire(this.#wireTo(link.peerHost));
   }
 
+  setDelay(delayMs: number): void {
+    this.#delayMs = delayMs;
+    this.#handshakes.setDelay(HANDSHAKE_ROUND_TRIPS * delayMs);
+    for (const link of this.#links) link.setDelay(delayMs);
+  }
+
   setStanding(standing: PeerStanding): void {
     this.#standing = standing;
     for (const link of this.#links) {
@@ -220,6 +239,7 @@ class WsNetwork implements TlsNetwork {
     for (const dial of this.#dials) dial.cancel(reason);
     for (const link of this.#links) link.close(reason);
     this.#listeners.clear();
+    this.#handshakes.clear();
     this.#timer?.cancel();
     this.#timer = undefined;
   }
@@ -233,7 +253,7 @@ class WsNetwork implements TlsNetwork {
     const link = new WsLink({
       ...opening,
       traffic: this.#traffic,
-      now: this.#options.clock.now(),
+      clock: this.#options.clock,
       ended: (ended, end) => {
         this.#links.delete(ended);
         released();
@@ -242,6 +262,7 @@ class WsNetwork implements TlsNetwork {
     });
     this.#links.add(link);
     link.setWire(this.#wireTo(link.peerHost));
+    link.setDelay(this.#delayMs);
     this.#arm();
     opening.receiver.opened(link);
     return link;

@@ -9,6 +9,7 @@
  */
 import type { TLSSocket } from "node:tls";
 import type { RawData, WebSocket } from "ws";
+import type { Clock } from "../io/clock.ts";
 import type { Link, LinkEnd, LinkReceiver, PeerIdentity } from "../io/network.ts";
 import {
   LINK_CLOSE_TIMEOUT_MS,
@@ -18,6 +19,7 @@ import {
   MESSAGE_BYTES_MAX,
 } from "../limits.ts";
 import type { Instant } from "../time.ts";
+import { DelayQueue } from "./delay-queue.ts";
 
 export interface LinkTraffic {
   messagesSent: number;
@@ -35,7 +37,7 @@ export interface WsLinkOptions {
   readonly ws: WebSocket;
   readonly receiver: LinkReceiver;
   readonly traffic: LinkTraffic;
-  readonly now: Instant;
+  readonly clock: Clock;
   readonly ended: (link: WsLink, end: LinkEnd) => void;
 }
 
@@ -74,6 +76,9 @@ export class WsLink implements Link {
   /** Messages held during a simulated partition, as TCP would hold them for retransmission. */
   #held: Uint8Array[] | undefined;
   #heldBytes = 0;
+  /** Outgoing messages on a simulated slow link. They count as queued (W3). */
+  readonly #delayed: DelayQueue;
+  #delayedBytes = 0;
   #heard = false;
   #asked = false;
   #paused = false;
@@ -88,7 +93,8 @@ export class WsLink implements Link {
     this.#receiver = options.receiver;
     this.#traffic = options.traffic;
     this.#ended = options.ended;
-    this.#silentSince = options.now;
+    this.#silentSince = options.clock.now();
+    this.#delayed = new DelayQueue(options.clock);
     this.#socket.setNoDelay(true);
     this.#listen();
   }
@@ -102,17 +108,13 @@ export class WsLink implements Link {
     if (queued > LINK_QUEUE_BYTES_MAX) {
       return this.#refuse("overflow", `the peer does not read: ${queued} bytes queued`);
     }
-    if (this.#held === undefined) {
-      this.#write(bytes);
-    } else {
-      this.#held.push(bytes);
-      this.#heldBytes += bytes.length;
-    }
+    if (this.#delayed.isActive) this.#transmitLater(bytes);
+    else this.#transmit(bytes);
     return true;
   }
 
   queuedBytes(): number {
-    return this.#ws.bufferedAmount + this.#heldBytes;
+    return this.#ws.bufferedAmount + this.#heldBytes + this.#delayedBytes;
   }
 
   pause(): void {
@@ -130,16 +132,22 @@ export class WsLink implements Link {
 
   close(reason: string): void {
     if (this.#end !== undefined) return;
-    const isCut = this.#wire !== "whole";
+    if (this.#wire !== "whole") return this.abort({ kind: "closed", reason });
     this.#finish({ kind: "closed", reason });
-    if (isCut) this.#ws.terminate();
-    else this.#ws.close(CLOSE_NORMAL, clipBytes(reason, CLOSE_REASON_BYTES_MAX));
+    const clipped = clipBytes(reason, CLOSE_REASON_BYTES_MAX);
+    this.#delayed.run(() => this.#ws.close(CLOSE_NORMAL, clipped));
   }
 
   /** Ends the link at once and discards the queued messages. */
   abort(end: LinkEnd): void {
     this.#finish(end);
+    this.#delayed.clear();
     this.#ws.terminate();
+  }
+
+  /** Sends every message, and the close frame, this much later. */
+  setDelay(delayMs: number): void {
+    this.#delayed.setDelay(delayMs);
   }
 
   /** "cut" stops reading and writing, and "deaf" stops reading. No message is lost. */
@@ -209,6 +217,24 @@ export class WsLink implements Link {
     this.#traffic.messagesReceived += 1;
     this.#traffic.bytesReceived += data.length;
     this.#receiver.message(data);
+  }
+
+  #transmitLater(bytes: Uint8Array): void {
+    this.#delayedBytes += bytes.length;
+    this.#delayed.run(() => {
+      this.#delayedBytes -= bytes.length;
+      this.#transmit(bytes);
+      // The socket emits "drain" only if its own buffer was full.
+      const isDrained =
+        this.#delayedBytes + this.#heldBytes === 0 && !this.#socket.writableNeedDrain;
+      if (isDrained && this.#end === undefined) this.#receiver.drained?.();
+    });
+  }
+
+  #transmit(bytes: Uint8Array): void {
+    if (this.#held === undefined) return this.#write(bytes);
+    this.#held.push(bytes);
+    this.#heldBytes += bytes.length;
   }
 
   #write(bytes: Uint8Array): void {

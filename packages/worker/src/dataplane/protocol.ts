@@ -79,6 +79,8 @@ export type ToThread =
       readonly addresses: readonly string[];
       readonly deafTo?: readonly string[];
     }
+  /** Simulates a slow link: what this node sends to other nodes leaves this much later. */
+  | { readonly kind: "slow"; readonly linkMs: number }
   /**
    * The managers that relay to nodes that cannot be dialled. `isShut`: this node is such a node.
    */

@@ -19,6 +19,7 @@ import { IMAGE_BYTES_MAX, IMAGE_LEASE_MS, IMAGE_TRANSFERS_MAX } from "../../imag
 import type { Result } from "../../result.ts";
 import { fail, ok } from "../../result.ts";
 import { ImageError } from "../image/image-error.ts";
+import { afterSyncDelay } from "../slow-disk.ts";
 import type { ArchiveFacts } from "./pack.ts";
 import { checkArchive } from "./read-archive.ts";
 
@@ -186,6 +187,7 @@ export class ArchiveFiles {
         await file.writeFile(chunk);
       }
       await file.datasync();
+      await new Promise<void>(afterSyncDelay);
     } finally {
       await file.close();
     }
@@ -209,6 +211,7 @@ async function syncDirectory(path: string): Promise<void> {
   const directory = await fs.open(path, "r");
   try {
     await directory.sync();
+    await new Promise<void>(afterSyncDelay);
   } finally {
     await directory.close();
   }

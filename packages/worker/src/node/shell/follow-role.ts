@@ -30,7 +30,8 @@ export interface RoleFollowerOptions {
 export class RoleFollower {
   readonly #options: RoleFollowerOptions;
   #manager: ManagerChild | undefined;
-  #cut: FromLauncher | undefined;
+  /** The latest simulated fault of each kind. Every new manager process gets them. */
+  readonly #faults = new Map<FromLauncher["kind"], FromLauncher>();
   #turn: Promise<void> = Promise.resolve();
   #retry: NodeJS.Timeout | undefined;
   #isStopped = false;
@@ -58,10 +59,10 @@ export class RoleFollower {
       });
   }
 
-  /** Passes a simulated partition from a local cluster's launcher on to the manager process. */
-  tell(cut: FromLauncher): void {
-    this.#cut = cut;
-    this.#manager?.tell(cut);
+  /** Passes a simulated fault from a local cluster's launcher on to the manager process. */
+  tell(fault: FromLauncher): void {
+    this.#faults.set(fault.kind, fault);
+    this.#manager?.tell(fault);
   }
 
   async stop(): Promise<void> {
@@ -97,11 +98,14 @@ export class RoleFollower {
   }
 
   async #startManager(): Promise<string | undefined> {
-    const { stateDir, log, leave, restart, serves } = this.#options;
+    const { stateDir, log, leave, restart } = this.#options;
+    const serves = (): void => {
+      for (const fault of this.#faults.values()) this.#manager?.tell(fault);
+      this.#options.serves();
+    };
     this.#manager = new ManagerChild({ stateDir, log, leave, restart, serves });
     const failed = await this.#manager.start();
     if (failed !== undefined) this.#manager = undefined;
-    if (this.#cut !== undefined) this.#manager?.tell(this.#cut);
     return failed;
   }
 }

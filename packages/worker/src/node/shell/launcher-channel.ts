@@ -2,7 +2,8 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { decodeWith } from "@skein/common/schema";
 import { isNoSpace } from "@skein/common/system/no-space";
-import type { ToLauncher } from "@skein/common/wire/local-messages";
+import { setSyncDelay } from "@skein/common/system/slow-disk";
+import type { Delays, ToLauncher } from "@skein/common/wire/local-messages";
 import { fromLauncherSchema } from "@skein/common/wire/local-messages";
 import type { BareHandle } from "../../planes/shell/data-plane.ts";
 import { MACHINE_LOOK_MS } from "../limits.ts";
@@ -10,20 +11,34 @@ import type { Adapters } from "./adapters.ts";
 import { optionOr } from "./command-line.ts";
 import type { RoleFollower } from "./follow-role.ts";
 
+interface NodeParts {
+  readonly adapters: Adapters;
+  readonly manager: RoleFollower;
+}
+
 export interface LauncherListener {
-  node(): { readonly adapters: Adapters; readonly manager: RoleFollower } | undefined;
+  node(): NodeParts | undefined;
   stop(reason: string, keepTasks: boolean): void;
 }
 
+/** The delays of `skein slow`. They may arrive before the node runs. */
+let delays: Delays | undefined;
+
 export function hearLauncher(listener: LauncherListener): void {
-  // The worker keeps running when the launcher dies.
-  process.on("disconnect", () => undefined);
+  const setDelays = (next: Delays): void => {
+    delays = next;
+    const node = listener.node();
+    if (node !== undefined) applyDelays(node);
+  };
+  // The worker keeps running when the launcher dies. Its delays end: nothing could end them later.
+  process.on("disconnect", () => setDelays({ diskMs: 0, linkMs: 0 }));
   process.on("message", (raw, handle) => {
     const message = decodeWith(fromLauncherSchema, raw);
     // Handled even before the node runs, so that a starting cluster can be stopped at once.
     if (message.ok && message.value.kind === "stop") {
       return listener.stop(message.value.reason, message.value.keepTasks === true);
     }
+    if (message.ok && message.value.kind === "slow") return setDelays(message.value);
     const node = listener.node();
     if (node === undefined) return;
     const { adapters, manager } = node;
@@ -40,6 +55,16 @@ export function hearLauncher(listener: LauncherListener): void {
         return adapters.dataPlane.post(message.value);
     }
   });
+}
+
+/** Call before a node starts, so that a slowed node is slow from its first connection. */
+export function applyDelays({ adapters, manager }: NodeParts): void {
+  if (delays === undefined) return;
+  const { diskMs, linkMs } = delays;
+  setSyncDelay(diskMs);
+  adapters.network.setDelay(linkMs);
+  adapters.dataPlane.post({ kind: "slow", linkMs });
+  manager.tell({ kind: "slow", diskMs, linkMs });
 }
 
 /** Takes a port of 127.0.0.1 from the launcher: a bare handle, for which Node has no type. */

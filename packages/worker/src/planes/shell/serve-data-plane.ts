@@ -82,6 +82,7 @@ export function serveDataPlane(options: ServeOptions): Result<ServedDataPlane, s
   });
   const handle = (message: ToThread): void => {
     if (message.kind === "cut") network.setCut(message.addresses, message.deafTo);
+    else if (message.kind === "slow") network.setDelay(message.linkMs);
     else if (message.kind === "identity") renewIdentity();
     else if (message.kind === "way") extension.door?.enter(message.command);
     else if (message.kind === "placed") extension.placed?.(message);

@@ -1,0 +1,38 @@
+/** The delays that `skein slow` sets on the nodes of a local cluster. */
+import type { Delays } from "@skein/common/wire/local-messages";
+
+export const NO_DELAYS: Delays = { diskMs: 0, linkMs: 0 };
+
+/** The delays of each slowed node, by name. A node without a delay is not listed. */
+export type SlowNodes = ReadonlyMap<string, Delays>;
+
+/** Sets the given delays of the named nodes, and keeps all others. */
+export function withDelays(
+  slow: SlowNodes,
+  names: readonly string[],
+  change: Partial<Delays>,
+): SlowNodes {
+  const next = new Map(slow);
+  for (const name of names) {
+    const delays = { ...(slow.get(name) ?? NO_DELAYS), ...change };
+    if (delays.diskMs + delays.linkMs === 0) next.delete(name);
+    else next.set(name, delays);
+  }
+  return next;
+}
+
+/** Formats delays as "disk +500ms, link +2s". */
+export function formatDelays({ diskMs, linkMs }: Delays): string {
+  const format = (name: string, ms: number): readonly string[] => {
+    if (ms === 0) return [];
+    return [`${name} +${ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`}`];
+  };
+  return [...format("disk", diskMs), ...format("link", linkMs)].join(", ");
+}
+
+/** Returns one line of `skein status` for each slowed node. */
+export function describeSlowNodes(slow: SlowNodes): readonly string[] {
+  return [...slow].map(
+    ([name, delays]) => `${name} is slowed (${formatDelays(delays)}): skein heal`,
+  );
+}
