@@ -3,6 +3,7 @@
  * that commits at once, fake agents that always obey, and any number of managers. Tests inject
  * faults by setting its properties.
  */
+
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
@@ -20,8 +21,10 @@ import type { Task, TaskStatus } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { Result } from "@skein/common/result";
 import { fail, ok } from "@skein/common/result";
+import type { Authority } from "@skein/common/system/certificates";
+import { createAuthority } from "@skein/common/system/certificates";
 import { newStoreKey } from "@skein/common/system/store-key";
-import { storeTime } from "@skein/common/time";
+import { storeTime, wallTime } from "@skein/common/time";
 import type { LogPart } from "@skein/common/wire/log-copy-messages";
 import type { LogMessage, LogRequest } from "@skein/common/wire/log-messages";
 import type { ApiBackend } from "@skein/manager/api/shell/backend";
@@ -29,7 +32,7 @@ import type { ApiServer } from "@skein/manager/api/shell/server";
 import { serveApi } from "@skein/manager/api/shell/server";
 import { controllers } from "@skein/manager/leader/controllers";
 import type { RequestFailure } from "@skein/manager/replication/outcome";
-import type { Command } from "@skein/manager/store/command";
+import type { Command, Envelope } from "@skein/manager/store/command";
 import { createStore } from "@skein/manager/store/store";
 import { TrustOffice } from "@skein/manager/trust/shell/trust-office";
 import { FakeLink } from "./fake-link.ts";
@@ -78,7 +81,13 @@ export class FakeCluster {
   frozen: number | undefined;
   /** The number of connections opened to the leader. */
   dials = 0;
+  /** Gets every envelope before it is applied. Nothing has checked that it decodes. */
+  onEntry: (index: number, envelope: Envelope) => void = () => undefined;
+  /** The archives that the managers hold. */
+  bundles: ApiBackend["bundles"];
   readonly directory: string;
+  readonly #offices: TrustOffice[] = [];
+  #authority: Authority | undefined;
   readonly #streams = new Set<Duplex>();
   readonly #links = new Set<FakeLink>();
   /** All managers share one store key, so each can decrypt what another sealed. */
@@ -90,7 +99,7 @@ export class FakeCluster {
 
   private constructor(directory: string) {
     this.directory = directory;
-    this.#beats = setInterval(() => this.#beat(), 10);
+    this.#beats = setInterval(() => this.settle(), 10);
   }
 
   static async start(managers = 1, workers = 2): Promise<FakeCluster> {
@@ -129,9 +138,18 @@ export class FakeCluster {
   apply(command: Command, request?: RequestId) {
     this.#index += 1;
     const time = storeTime(Math.round(performance.now() - this.#time));
-    const envelope = { version: 1, time, wall: Date.now(), command };
+    const version = this.store.view.cluster?.clusterVersion ?? 1;
+    const envelope = { version, time, wall: Date.now(), command };
     const full = request === undefined ? envelope : { ...envelope, request };
+    this.onEntry(this.#index, full);
     return this.store.apply(logIndex(this.#index), full);
+  }
+
+  /** Gives the cluster a certificate authority. */
+  async addAuthority(): Promise<void> {
+    const id = this.store.view.cluster?.id ?? clusterId("none");
+    this.#authority = await createAuthority({ clusterId: id, now: wallTime(Date.now()) });
+    for (const office of this.#offices) office.changed();
   }
 
   async #addManager(index: number): Promise<void> {
@@ -209,10 +227,12 @@ export class FakeCluster {
       storeNow: () => store.view.time,
       watch: (onChange) => ({ cancel: store.onChange(onChange) }),
     };
-    return { ...port, trust: this.#office(port) };
+    const trust = this.#office(port);
+    this.#offices.push(trust);
+    return Object.defineProperty({ ...port, trust }, "bundles", { get: () => this.bundles });
   }
 
-  /** A certificate authority service that can seal secrets, but has no key to sign certificates. */
+  /** A certificate authority service that can seal secrets. It signs after `addAuthority`. */
   #office(port: ApiBackend): TrustOffice {
     return new TrustOffice({
       port,
@@ -225,7 +245,7 @@ export class FakeCluster {
         write: () => undefined,
         drop: () => undefined,
       },
-      seed: () => undefined,
+      seed: () => this.#authority,
       seeded: () => undefined,
       standing: () => undefined,
     });
@@ -321,7 +341,7 @@ export class FakeCluster {
   }
 
   /** Runs the controllers and fake agents until nothing changes, for at most 20 rounds. */
-  #beat(): void {
+  settle(): void {
     if (this.leader === undefined) return;
     for (let round = 0; round < 20; round += 1) {
       const before = this.#index;

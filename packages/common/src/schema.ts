@@ -62,7 +62,8 @@ const isId = (value: unknown): boolean => typeof value === "string" && ID.test(v
 /** A non-negative safe integer: the only number in replicated state. */
 export const count = quick(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), isCount);
 export const text = v.string();
-export const shortText = v.pipe(v.string(), v.maxLength(1024));
+export const SHORT_TEXT_MAX = 1024;
+export const shortText = v.pipe(v.string(), v.maxLength(SHORT_TEXT_MAX));
 export const flag = v.boolean();
 /** Bytes backed by any buffer: the result of `encode`, a slice of a frame, a file. */
 export const bytes: v.GenericSchema<Uint8Array> = v.instance(Uint8Array);

@@ -170,6 +170,10 @@ export class Manager {
     const since = clock.now();
     const time = this.storeNow();
     const data = sealCommand(this.view, command, { time, wall: clock.wall(), request });
+    if (!data.ok && data.error.code === "invalid-command") {
+      // Validation should have refused it, and a controller has no client to show the error to.
+      this.#ports.log.write("error", "invalid command", { reason: data.error.message });
+    }
     if (!data.ok) return done(data);
     const token = this.#proposals.register(request, (result) => {
       if (result.ok) metrics.observeMs("skein_commit_seconds", clock.now() - since);

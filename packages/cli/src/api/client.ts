@@ -1,10 +1,13 @@
 /** The HTTP client of all commands. It uses the API's unix socket, or TLS with a certificate. */
+
 import { randomUUID } from "node:crypto";
 import type { ClientRequest, IncomingMessage, RequestOptions } from "node:http";
 import { request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
+import { withExactForceUpdate } from "@skein/common/api/force-update";
+import { formatGoJson } from "@skein/common/api/go-json";
 import type { Result } from "@skein/common/result";
 import { fail, ok } from "@skein/common/result";
 import {
@@ -27,6 +30,8 @@ export interface ClientCall {
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: unknown;
+  /** The response is a service. A `ForceUpdate` above 2^53 is returned as a bigint. */
+  readonly isExact?: boolean;
   /** A value of 0 disables the timeout. */
   readonly timeoutMs?: number;
   /** Disables retries after a refused or broken connection. */
@@ -64,12 +69,14 @@ export class ApiClient {
   /** Returns the parsed JSON body, or undefined if the body is empty. */
   async call(request: ClientCall): Promise<Result<unknown, CallError>> {
     const key = randomUUID();
-    const answer = await read(await this.stream(request, key));
+    const answer = await read(await this.stream(request, key), request.isExact);
     if (!knowsNoLeader(answer) || this.#endpoints.length === 1) return answer;
     // A partitioned manager reports no leader, but the other managers may have one.
     const others = this.#endpoints.map((endpoint) => new ApiClient([endpoint]));
     const answers = await Promise.all(
-      others.map(async (other) => read(await other.stream({ ...request, once: true }, key))),
+      others.map(async (other) =>
+        read(await other.stream({ ...request, once: true }, key), request.isExact),
+      ),
     );
     return answers.find((one) => one.ok) ?? answers.find((one) => isRefusal(one)) ?? answer;
   }
@@ -163,13 +170,16 @@ export class ApiClient {
 
 async function read(
   response: Result<IncomingMessage, CallError>,
+  isExact = false,
 ): Promise<Result<unknown, CallError>> {
   if (!response.ok) return response;
   const body = await readAll(response.value);
   if (!body.ok) return body;
   const status = response.value.statusCode ?? 0;
   if (status >= 400) return fail({ status, message: messageOf(body.value, status) });
-  return ok(parse(body.value));
+  const value = parse(body.value);
+  const isJson = typeof value === "object";
+  return ok(isExact && isJson ? withExactForceUpdate(value, body.value) : value);
 }
 
 function knowsNoLeader(answer: Result<unknown, CallError>): boolean {
@@ -249,7 +259,7 @@ interface Attempt {
 /** Calls `working` whenever the manager reports that it is still busy, as during an image pull. */
 function ask(endpoint: ApiAddress, request: ClientCall, key: string, working: () => void): Attempt {
   const query = new URLSearchParams(request.query ?? {}).toString();
-  const body = request.body === undefined ? undefined : JSON.stringify(request.body);
+  const body = request.body === undefined ? undefined : formatGoJson(request.body);
   const call = open(endpoint, {
     method: request.method,
     path: query === "" ? request.path : `${request.path}?${query}`,

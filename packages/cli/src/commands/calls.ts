@@ -102,7 +102,7 @@ export async function change<Kind extends "services" | "nodes">(
   const { api, what } = asked;
   const kind: "services" | "nodes" = asked.kind;
   for (let attempt = 1; ; attempt += 1) {
-    const found = await ask(api, `GET /${kind}/{id}`, what, { id: asked.name });
+    const found = await ask(api, `GET /${kind}/{id}`, what, { id: asked.name, isExact: true });
     const answer = await tryAsk(api, `POST /${kind}/{id}/update`, {
       id: found.ID,
       query: { version: String(found.Version.Index), ...asked.query },

@@ -1,6 +1,8 @@
 /** `skein run` starts a program as a service, or rolls out its new code when run again. */
+
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
+import { nextForceUpdate } from "@skein/common/api/force-update";
 import type { ApiService, ApiServiceSpec } from "@skein/common/api/objects";
 import type { Command } from "commander";
 import { Option } from "commander";
@@ -147,7 +149,7 @@ async function renew(
 ): Promise<string | undefined> {
   const name = flags.name ?? "";
   const what = `update service ${name}`;
-  const former = await ask(api, "GET /services/{id}", what, { id: name });
+  const former = await ask(api, "GET /services/{id}", what, { id: name, isExact: true });
   const edit = (found: ApiService): EngineSpec => renewed(found, spec, flags);
   const query = { service: name };
   const plan = await ask(api, "POST /skein/v1/plan", what, { query, body: edit(former) });
@@ -173,7 +175,7 @@ export function renewed(found: ApiService, spec: EngineSpec, flags: RunFlags): E
   // A bundle or an image is pinned in the spec. Other code needs a forced update to be reloaded.
   const forced = found.Spec.TaskTemplate?.ForceUpdate ?? 0;
   objectAt(next, "TaskTemplate")["ForceUpdate"] =
-    forced + ((flags.build ?? flags.bundle) === undefined ? 1 : 0);
+    (flags.build ?? flags.bundle) === undefined ? nextForceUpdate(forced) : forced;
   return next;
 }
 

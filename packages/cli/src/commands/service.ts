@@ -1,4 +1,6 @@
 /** `skein service …` and `skein run`, with Docker's commands and flags. */
+import { nextForceUpdate } from "@skein/common/api/force-update";
+import { formatGoJson } from "@skein/common/api/go-json";
 import type { ApiService } from "@skein/common/api/objects";
 import { bundleOf } from "@skein/common/bundle/reference";
 import type { Command } from "commander";
@@ -199,9 +201,9 @@ function addShow(service: Command): void {
       const found: unknown[] = [];
       for (const name of names) {
         const path = `/services/${encodeURIComponent(name)}?insertDefaults=true`;
-        found.push(await call(api, { method: "GET", path }, what));
+        found.push(await call(api, { method: "GET", path, isExact: true }, what));
       }
-      print(JSON.stringify(found, null, 2));
+      print(formatGoJson(found, 2));
     });
 }
 
@@ -261,7 +263,7 @@ export function edited(service: unknown, flags: UpdateFlags): EngineSpec {
   }
   if (flags.force === true) {
     const task = objectAt(spec, "TaskTemplate");
-    task["ForceUpdate"] = (Spec.TaskTemplate?.ForceUpdate ?? 0) + 1;
+    task["ForceUpdate"] = nextForceUpdate(Spec.TaskTemplate?.ForceUpdate);
   }
   return spec;
 }

@@ -3,7 +3,17 @@
  * field, in dockerd's order.
  */
 import type { GoValue } from "./go-decode.ts";
-import { goBool, goList, goString, int64, map, raw, struct, uint32 } from "./go-decode.ts";
+import {
+  goBool,
+  goList,
+  goString,
+  int64,
+  map,
+  raw,
+  shortString,
+  struct,
+  uint32,
+} from "./go-decode.ts";
 
 export const mountShape = struct("Mount", {
   Type: [goString, "nonzero"],
@@ -52,9 +62,9 @@ export const ulimitShape = struct("Ulimit", {
 });
 
 export const dnsShape = struct("DNSConfig", {
-  Nameservers: [goList(goString), "nonzero"],
-  Search: [goList(goString), "nonzero"],
-  Options: [goList(goString), "nonzero"],
+  Nameservers: [goList(shortString), "nonzero"],
+  Search: [goList(shortString), "nonzero"],
+  Options: [goList(shortString), "nonzero"],
 });
 
 export type EngineMount = GoValue<typeof mountShape>;

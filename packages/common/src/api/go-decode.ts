@@ -23,6 +23,10 @@ export interface Numeric {
   /** Go's type, for the error text; integers unless it starts with "float". */
   readonly type: string;
 }
+/** A uint64 that is decoded to a bigint if it is not a safe integer. */
+export interface Wide extends Numeric {
+  readonly isWide: true;
+}
 /** A value that is kept as sent, such as a field that is refused unless empty. */
 export interface Raw {
   readonly kind: "raw";
@@ -56,7 +60,7 @@ export type GoValue<S extends Shape> = S extends Text
   : S extends Flag
     ? boolean
     : S extends Numeric
-      ? number
+      ? number | (S extends Wide ? bigint : never)
       : S extends List<infer Of>
         ? readonly GoValue<Of>[]
         : S extends Dictionary<infer Of>
@@ -66,10 +70,13 @@ export type GoValue<S extends Shape> = S extends Text
             : unknown;
 
 export const goString: Text = { kind: "text" };
+/** A string that the store holds as a `shortText`. `checkBounds` enforces its length. */
+export const shortString: Text = { kind: "text" };
 export const goBool: Flag = { kind: "flag" };
 export const raw: Raw = { kind: "raw" };
 export const int64: Numeric = { kind: "number", type: "int64" };
 export const uint64: Numeric = { kind: "number", type: "uint64" };
+export const wideUint64: Wide = { kind: "number", type: "uint64", isWide: true };
 export const uint32: Numeric = { kind: "number", type: "uint32" };
 export const goDuration: Numeric = { kind: "number", type: "time.Duration" };
 export const float32: Numeric = { kind: "number", type: "float32" };
@@ -124,7 +131,7 @@ function decodeValue(context: Context, shape: Shape, input: Input): unknown {
     case "raw":
       return value;
     case "text":
-      return typeof value === "string" ? value : mismatch(context, input, "string");
+      return typeof value === "string" ? wellFormed(value) : mismatch(context, input, "string");
     case "flag":
       return typeof value === "boolean" ? value : mismatch(context, input, "bool");
     case "number":
@@ -138,8 +145,19 @@ function decodeValue(context: Context, shape: Shape, input: Input): unknown {
   }
 }
 
+/** Like Go, replaces an unpaired surrogate, which UTF-8 cannot encode. */
+function wellFormed(text: string): string {
+  return text.replace(/\p{Surrogate}/gu, "\ufffd");
+}
+
 function decodeNumber(context: Context, shape: Numeric, input: Input): unknown {
   const { value } = input;
+  const isUnsafe = Number.isInteger(value) && !Number.isSafeInteger(value);
+  if ("isWide" in shape && (typeof value === "bigint" || isUnsafe)) {
+    const wide = typeof value === "bigint" ? value : BigInt(Number(value));
+    if (wide === BigInt.asUintN(64, wide)) return wide;
+    return mismatch(context, input, shape.type, `number ${value}`);
+  }
   if (typeof value !== "number") return mismatch(context, input, shape.type);
   if (shape.type.startsWith("float")) return value;
   const top = shape.type === "uint32" ? 2 ** 32 - 1 : shape.type === "uint64" ? 2 ** 64 : 2 ** 63;

@@ -16,6 +16,30 @@ export function parseGoJson(text: string): Result<unknown, string> {
   }
 }
 
+/** Like `JSON.stringify`, but also writes a bigint, as a number with all its digits. */
+export function formatGoJson(value: unknown, indent?: number): string {
+  try {
+    return JSON.stringify(value, undefined, indent);
+  } catch {
+    return formatWithBigints(value, indent);
+  }
+}
+
+/** Writes each bigint once as 0 and once as 1. The two texts differ only where a bigint belongs. */
+function formatWithBigints(value: unknown, indent: number | undefined): string {
+  const format = (replace: (found: bigint) => number): string =>
+    JSON.stringify(value, (_, item) => (typeof item === "bigint" ? replace(item) : item), indent);
+  const bigints: bigint[] = [];
+  const ones = format(() => 1);
+  const zeros = format((found) => {
+    bigints.push(found);
+    return 0;
+  });
+  return zeros.replace(/0/g, (zero, at: number) =>
+    ones[at] === zero ? zero : String(bigints.shift()),
+  );
+}
+
 /** Returns the error that Go's scanner would report. Called only on text that does not parse. */
 function describeSyntaxError(text: string): string {
   const scanner = new Scanner(text);

@@ -6,7 +6,7 @@ import { badRequest, refuseWith } from "./api-error.ts";
 import type { Filters } from "./filters.ts";
 import { allLabels, anyOf } from "./filters.ts";
 import type { GoValue } from "./go-decode.ts";
-import { goBool, goList, goString, map, struct } from "./go-decode.ts";
+import { goBool, goList, goString, map, shortString, struct } from "./go-decode.ts";
 
 export const networkCreateShape = struct("NetworkCreateRequest", {
   Name: [goString, "always"],
@@ -21,10 +21,10 @@ export const networkCreateShape = struct("NetworkCreateRequest", {
       Config: [
         goList(
           struct("IPAMConfig", {
-            Subnet: [goString, "nonzero"],
-            IPRange: [goString, "nonzero"],
-            Gateway: [goString, "nonzero"],
-            AuxiliaryAddresses: [map(goString), "nonzero"],
+            Subnet: [shortString, "nonzero"],
+            IPRange: [shortString, "nonzero"],
+            Gateway: [shortString, "nonzero"],
+            AuxiliaryAddresses: [map(shortString), "nonzero"],
           }),
         ),
         "nonzero",

@@ -142,7 +142,8 @@ export interface ApiTaskSpec {
   readonly Networks?: readonly { readonly Target?: string; readonly Aliases?: readonly string[] }[];
   readonly LogDriver?: unknown;
   /** A higher number replaces every task. */
-  readonly ForceUpdate?: number;
+  /** A bigint only if the value is above 2^53 and was read with `withExactForceUpdate`. */
+  readonly ForceUpdate?: number | bigint;
 }
 
 export interface ApiContainerSpec {

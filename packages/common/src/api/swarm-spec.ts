@@ -16,6 +16,7 @@ import {
   struct,
   uint64,
 } from "./go-decode.ts";
+import { checkBounds } from "./store-bounds.ts";
 import { toMilliseconds } from "./time.ts";
 
 export const swarmSpecShape = struct("Spec", {
@@ -83,6 +84,8 @@ export function readSwarmSpec(body: unknown, now: SwarmSettings): Checked<SwarmS
   if ((spec.Name ?? "default") !== "default") {
     return badRequest('invalid Name "default": swarm spec must be named "default"');
   }
+  const large = checkBounds(swarmSpecShape, spec, "Cannot use these swarm settings");
+  if (large !== undefined) return large;
   const ca = spec.CAConfig;
   const isForeign = [ca?.SigningCACert, ca?.SigningCAKey].some((pem) => (pem ?? "") !== "");
   if (isForeign || (Array.isArray(ca?.ExternalCAs) && ca.ExternalCAs.length > 0)) {

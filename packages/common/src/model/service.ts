@@ -120,7 +120,10 @@ export const taskSpecSchema = v.object({
   limitPids: v.exactOptional(count),
   /** The number of units requested of each kind of generic resource. */
   generic: v.exactOptional(v.record(v.string(), count)),
+  /** The low 53 bits of Docker's `ForceUpdate`. */
   forceUpdate: count,
+  /** Its high 11 bits. Absent if they are 0. */
+  forceUpdateHigh: v.exactOptional(count),
   /** Absent: the output is kept, as much as the node's limit allows. */
   log: v.exactOptional(logDriverSchema),
   /** Overlay networks, each once. Absent: the one network every task is on. */

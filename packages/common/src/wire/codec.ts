@@ -14,6 +14,8 @@ const packr = new Packr({
   mapsAsObjects: true,
   encodeUndefinedAsNil: false,
   copyBuffers: true,
+  // `toJSON` can be the key of a label.
+  useToJSON: false,
 });
 
 /** Encodes a plain value. The result is a copy: it may be kept. */

@@ -1,5 +1,6 @@
 /** Compares two specs of a service path by path, using the Engine API's field names. */
-import { parseGoJson } from "@skein/common/api/go-json";
+import { withExactForceUpdate } from "@skein/common/api/force-update";
+import { formatGoJson, parseGoJson } from "@skein/common/api/go-json";
 import type { SpecChange } from "@skein/common/api/skein-answers";
 
 /** Differences between the `engine` texts of two specs, sorted by path. */
@@ -19,14 +20,14 @@ export function diffSpecs(before: string, after: string): readonly SpecChange[] 
 function leaves(text: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   const parsed = parseGoJson(text);
-  if (parsed.ok) walk(parsed.value, "", found);
+  if (parsed.ok) walk(withExactForceUpdate(parsed.value, text), "", found);
   return found;
 }
 
 /** An array counts as one value, so an added argument shows as a change of the whole list. */
 function walk(value: unknown, path: string, found: Map<string, string>): void {
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    found.set(path, JSON.stringify(value));
+    found.set(path, formatGoJson(value));
     return;
   }
   for (const [key, item] of Object.entries(value)) {

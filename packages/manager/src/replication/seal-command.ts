@@ -1,6 +1,7 @@
 /**
  * Encodes a command as a log entry. The entry carries the cluster's agreed command version, not
- * this binary's, so that every manager applies it in the same way.
+ * this binary's, so that every manager applies it in the same way. Every proposal passes through
+ * here, so no entry that managers cannot decode reaches the log.
  */
 import type { RequestId } from "@skein/common/ids";
 import type { Result } from "@skein/common/result";
@@ -12,8 +13,8 @@ import {
   versionToPropose,
   withoutLaterFacts,
 } from "../store/command-version.ts";
-import { encodeEnvelope } from "../store/envelope.ts";
-import { changeTooLarge, newerVersion } from "../store/refusal.ts";
+import { encodeDecodable } from "../store/envelope.ts";
+import { changeTooLarge, invalidCommand, newerVersion } from "../store/refusal.ts";
 import type { ClusterView } from "../store/view.ts";
 import type { RequestFailure } from "./outcome.ts";
 
@@ -32,11 +33,13 @@ export function sealCommand(
   const needed = versionToPropose(command);
   if (needed > version) return fail(newerVersion(needed, version).error);
   const known = withoutLaterFacts(command, version);
-  const data = encodeEnvelope(
+  const encoded = encodeDecodable(
     request === undefined
       ? { version, time, wall, command: known }
       : { version, time, wall, command: known, request },
   );
+  if (!encoded.ok) return fail(invalidCommand(command.kind, encoded.error.reason).error);
+  const data = encoded.value;
   if (data.length <= RAFT_ENTRY_BYTES_MAX) return ok(data);
   return fail(changeTooLarge(data.length, RAFT_ENTRY_BYTES_MAX).error);
 }

@@ -41,9 +41,13 @@ const SLAVE_MOUNT_VERSION = 4;
  */
 export const SUSPICION_VERSION = 5;
 
+/** The command version that added `forceUpdateHigh`. Older managers would drop the field. */
+const FORCE_UPDATE_VERSION = 5;
+
 /** The minimum cluster version that a command needs. */
 export function versionOf(command: Command): number {
   const isService = command.kind === "create-service" || command.kind === "update-service";
+  if (isService && command.spec.task.forceUpdateHigh !== undefined) return FORCE_UPDATE_VERSION;
   if (isService && command.spec.task.process.mounts?.some(({ slave }) => slave === true)) {
     return SLAVE_MOUNT_VERSION;
   }

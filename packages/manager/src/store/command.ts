@@ -392,6 +392,7 @@ export interface Refusal {
     | "spec-immutable"
     | "newer-version"
     | "change-too-large"
+    | "invalid-command"
     | "request-reused"
     | "bug";
   readonly message: string;

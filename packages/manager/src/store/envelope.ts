@@ -1,5 +1,7 @@
 /** Encodes and decodes envelopes (a command with its version and times) as log entries. */
+
 import type { Result } from "@skein/common/result";
+import { fail, ok } from "@skein/common/result";
 import type { Decoded, DecodeError } from "@skein/common/schema";
 import { count } from "@skein/common/schema";
 import { decode, encode } from "@skein/common/wire/codec";
@@ -13,6 +15,21 @@ export function encodeEnvelope(envelope: Envelope): Uint8Array {
 
 export function decodeEnvelope(bytes: Uint8Array): Result<Envelope, DecodeError> {
   return decode(envelopeSchema, bytes);
+}
+
+/**
+ * Encodes an envelope, and fails if the bytes do not decode. Validating the value would not be
+ * enough, because encoding changes some strings and keys.
+ */
+export function encodeDecodable(envelope: Envelope): Result<Uint8Array, DecodeError> {
+  let bytes: Uint8Array;
+  try {
+    bytes = encodeEnvelope(envelope);
+  } catch (error) {
+    return fail({ code: "malformed", reason: String(error) });
+  }
+  const decoded = decodeEnvelope(bytes);
+  return decoded.ok ? ok(bytes) : decoded;
 }
 
 /** The part of an envelope that every version can read. */

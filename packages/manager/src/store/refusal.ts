@@ -62,6 +62,7 @@ export const REFUSALS: Readonly<Record<RefusalCode, RefusalFacts>> = {
   "version-conflict": { status: 500, grpc: "Unknown" },
   "spec-immutable": { status: 501, grpc: "Unimplemented" },
   "newer-version": { status: 501 },
+  "invalid-command": { status: 400 },
   "change-too-large": { status: 413 },
   "request-reused": { status: 422 },
   bug: { status: 500 },
@@ -315,6 +316,11 @@ export function newerVersion(version: number, supported: number) {
     `command version ${version} is not between 1 and ${supported}, ` +
       "which every manager of this cluster supports: upgrade them all first",
   );
+}
+
+export function invalidCommand(kind: string, reason: string) {
+  const problem = reason.replace(/^command\./, "").slice(0, 300);
+  return refuse("invalid-command", `Cannot store ${kind}: ${problem}: correct this value`);
 }
 
 export function changeTooLarge(bytes: number, bytesMax: number) {

@@ -93,7 +93,9 @@ function nextRun(
 ): { readonly job?: JobStatus } {
   if (job === undefined) return {};
   const schedule = scheduleOf(spec.mode);
-  const isForced = spec.task.forceUpdate !== before.task.forceUpdate;
+  const isForced =
+    spec.task.forceUpdate !== before.task.forceUpdate ||
+    spec.task.forceUpdateHigh !== before.task.forceUpdateHigh;
   const isNew = schedule !== undefined && !isSame(schedule, scheduleOf(before.mode));
   const counted = isNew ? { ...job, scheduledFor: facts.wall } : job;
   if (schedule === undefined ? !isDirty : !isForced) return { job: counted };

@@ -10,6 +10,7 @@ import {
   refuseNetworkName,
   whyNoRange,
 } from "@skein/common/api/network-request";
+import { checkBounds } from "@skein/common/api/store-bounds";
 import type { Cluster } from "@skein/common/model/cluster";
 import type { NetworkSpec } from "@skein/common/model/network";
 import { ok } from "@skein/common/result";
@@ -26,7 +27,9 @@ export function readNetworkSpec(body: unknown, plane: Cluster["plane"]): Checked
   if (!decoded.ok) return badRequest(decoded.error);
   const sent = decoded.value.value;
   const { Name: name = "", Options: options = {}, Labels: labels = {} } = sent;
-  const wrong = refuseNetworkName(name);
+  const wrong =
+    refuseNetworkName(name) ??
+    checkBounds(networkCreateShape, sent, `Cannot create network ${name}`);
   if (wrong !== undefined) return wrong;
   if (name === INGRESS) {
     return refuseWith(409, "network-name-taken", `network with name ${name} already exists`);

@@ -4,6 +4,7 @@ import type { Checked } from "@skein/common/api/api-error";
 import { badRequest } from "@skein/common/api/api-error";
 import { decodeGo } from "@skein/common/api/go-decode";
 import type { ApiManagerStatus, ApiNode, ApiTlsInfo } from "@skein/common/api/objects";
+import { checkBounds } from "@skein/common/api/store-bounds";
 import { formatWall } from "@skein/common/api/time";
 import type { Node, NodeSpec, NodeTls } from "@skein/common/model/node";
 import { ok } from "@skein/common/result";
@@ -92,6 +93,8 @@ export function readNodeSpec(body: unknown): Checked<NodeSpec> {
   if (availability === undefined) {
     return badRequest(`invalid Availability: ${JSON.stringify(Availability)}`);
   }
+  const large = checkBounds(nodeSpecShape, decoded.value.value, "Cannot update the node");
+  if (large !== undefined) return large;
   const name = Name === undefined ? {} : { name: Name };
   return ok({ ...name, labels: Labels ?? {}, role, availability });
 }

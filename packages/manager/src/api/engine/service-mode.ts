@@ -5,7 +5,7 @@ import { badRequest } from "@skein/common/api/api-error";
 import type { JobSchedule, ServiceMode } from "@skein/common/model/service";
 import { replicasOf } from "@skein/common/model/service-mode";
 import { parseCron } from "../../leader/orchestrator/cron-schedule.ts";
-import { SERVICE_REPLICAS_MAX } from "../../limits.ts";
+import { SERVICE_REPLICAS_MAX, SPEC_SHORT_TEXT_MAX } from "../../limits.ts";
 import { pick } from "./service-policies.ts";
 import type { EngineServiceSpec } from "./service-shape.ts";
 
@@ -72,6 +72,9 @@ function checkSchedule(spec: EngineServiceSpec, what: string): Checked<never> | 
   const known = [SCHEDULE_LABEL, MISSED_LABEL, OVERLAP_LABEL];
   const unknown = keys.find((key) => !known.includes(key));
   if (unknown !== undefined) return badRequest(`${what}: label ${unknown} is not known`);
+  if ((labels[SCHEDULE_LABEL] ?? "").length > SPEC_SHORT_TEXT_MAX) {
+    return badRequest(`${what}: its schedule is longer than ${SPEC_SHORT_TEXT_MAX} characters`);
+  }
   const times = parseCron(labels[SCHEDULE_LABEL] ?? "");
   if (!times.ok) return badRequest(`${what}: invalid schedule: ${times.error}`);
   for (const [key, words] of [[MISSED_LABEL, MISSED] as const, [OVERLAP_LABEL, OVERLAP] as const]) {

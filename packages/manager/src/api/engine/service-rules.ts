@@ -6,6 +6,7 @@
 import type { Checked } from "@skein/common/api/api-error";
 import { badRequest, invalidArgument, rpc, unclassified } from "@skein/common/api/api-error";
 import { checkHealth } from "@skein/common/api/container-health";
+import { checkBounds } from "@skein/common/api/store-bounds";
 import { bundleOf } from "@skein/common/bundle/reference";
 import { parseConstraint } from "@skein/common/model/constraint";
 import { SPEC_SHORT_TEXT_MAX } from "../../limits.ts";
@@ -28,6 +29,7 @@ import type {
   EngineTaskSpec,
   EngineUpdateConfig,
 } from "./service-shape.ts";
+import { serviceSpecShape } from "./service-shape.ts";
 import { checkSingleton } from "./singleton-rules.ts";
 
 type Wrong = Checked<never> | undefined;
@@ -53,7 +55,8 @@ export function checkSpec(spec: EngineServiceSpec, verb: string): Wrong {
     checkLabels(spec.Labels ?? {}, what) ??
     checkSets(spec, what) ??
     checkSingleton(spec, what) ??
-    checkHealth(task.ContainerSpec?.Healthcheck)
+    checkHealth(task.ContainerSpec?.Healthcheck) ??
+    checkBounds(serviceSpecShape, spec, what)
   );
 }
 
@@ -186,6 +189,7 @@ function checkContainer(container: EngineContainerSpec, what: string): Wrong {
   if (!isReference(image)) {
     return invalidArgument(`ContainerSpec: ${JSON.stringify(image)} is not a valid repository/tag`);
   }
+  if (grace < 0) return invalidArgument("ContainerSpec: stop-grace-period cannot be negative");
   const isBundle = bundleOf(image) !== undefined;
   if (isBundle && container.Dir !== undefined) return badRequest(`${what}: ${DIRECTORY_REASON}`);
   // Only the image `host` and bundles need a command. A container image has its own.
@@ -197,7 +201,6 @@ function checkContainer(container: EngineContainerSpec, what: string): Wrong {
         "as in docker service create --name web host node server.js",
     );
   }
-  if (grace < 0) return invalidArgument("ContainerSpec: stop-grace-period cannot be negative");
   return checkTexts(container, what);
 }
 

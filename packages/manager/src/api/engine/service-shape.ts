@@ -15,34 +15,36 @@ import {
   int64,
   map,
   raw,
+  shortString,
   struct,
   uint32,
   uint64,
+  wideUint64,
 } from "@skein/common/api/go-decode";
 import { driverShape } from "./templating.ts";
 
 const fileTarget = struct("FileTarget", {
-  Name: [goString, "always"],
-  UID: [goString, "always"],
-  GID: [goString, "always"],
+  Name: [shortString, "always"],
+  UID: [shortString, "always"],
+  GID: [shortString, "always"],
   Mode: [uint32, "always"],
 });
 
 const secretReference = struct("SecretReference", {
   File: [fileTarget, "present"],
-  SecretID: [goString, "always"],
-  SecretName: [goString, "always"],
+  SecretID: [shortString, "always"],
+  SecretName: [shortString, "always"],
 });
 
 const configReference = struct("ConfigReference", {
   File: [fileTarget, "present"],
   Runtime: [raw, "present"],
-  ConfigID: [goString, "always"],
-  ConfigName: [goString, "always"],
+  ConfigID: [shortString, "always"],
+  ConfigName: [shortString, "always"],
 });
 
 const containerSpec = struct("ContainerSpec", {
-  Image: [goString, "nonzero"],
+  Image: [shortString, "nonzero"],
   Labels: [map(goString), "nonzero"],
   Command: [goList(goString), "nonzero"],
   Args: [goList(goString), "nonzero"],
@@ -143,7 +145,7 @@ const taskSpec = struct("TaskSpec", {
   Placement: [placement, "present"],
   Networks: [goList(network), "nonzero"],
   LogDriver: [raw, "present"],
-  ForceUpdate: [uint64, "always"],
+  ForceUpdate: [wideUint64, "always"],
   Runtime: [goString, "nonzero"],
 });
 
@@ -157,7 +159,7 @@ const updateConfig = struct("UpdateConfig", {
 });
 
 const portConfig = struct("PortConfig", {
-  Name: [goString, "nonzero"],
+  Name: [shortString, "nonzero"],
   Protocol: [goString, "nonzero"],
   TargetPort: [uint32, "nonzero"],
   PublishedPort: [uint32, "nonzero"],
@@ -200,7 +202,7 @@ export type EngineUpdateConfig = GoValue<typeof updateConfig>;
 export type EnginePort = GoValue<typeof portConfig>;
 
 export const nodeSpecShape = struct("NodeSpec", {
-  Name: [goString, "nonzero"],
+  Name: [shortString, "nonzero"],
   Labels: [map(goString), "always"],
   Role: [goString, "nonzero"],
   Availability: [goString, "nonzero"],

@@ -16,6 +16,7 @@ import { readContainerOptions } from "@skein/common/api/container-options";
 import { readRights, whyNotRights } from "@skein/common/api/container-rights";
 import { readView, whyNotView } from "@skein/common/api/container-view";
 import { decodeGo } from "@skein/common/api/go-decode";
+import { formatGoJson } from "@skein/common/api/go-json";
 import { toMilliseconds } from "@skein/common/api/time";
 import type { BundleReference } from "@skein/common/bundle/reference";
 import { bundleOf, imageOf } from "@skein/common/bundle/reference";
@@ -27,6 +28,7 @@ import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
 import { ok } from "@skein/common/result";
 import { UPDATE_DEFAULTS } from "../../leader/orchestrator/update-config.ts";
 import type { ImagePin } from "../find-image.ts";
+import { readForceUpdate } from "./force-update.ts";
 import { HOST_IMAGE, isHostImage } from "./image.ts";
 import { readLogDriver } from "./log-driver.ts";
 import { normalizeSpec } from "./normalize-spec.ts";
@@ -169,7 +171,7 @@ function toServiceSpec({ engine, wishes, isOnHost }: NamedNetworks): ServiceSpec
     ...readStandby(engine.Labels ?? {}),
     endpointMode: engine.EndpointSpec?.Mode === "dnsrr" ? "dnsrr" : "vip",
     ports: (engine.EndpointSpec?.Ports ?? []).map(toPort),
-    engine: JSON.stringify(engine),
+    engine: formatGoJson(engine),
   };
 }
 
@@ -202,7 +204,7 @@ function toTaskSpec(task: EngineTaskSpec): TaskSpec {
     ...positive("limitMemoryBytes", limits?.MemoryBytes),
     ...positive("limitPids", limits?.Pids),
     ...readGeneric(reservations?.GenericResources ?? []),
-    forceUpdate: task.ForceUpdate ?? 0,
+    ...readForceUpdate(task.ForceUpdate),
     ...(log === undefined ? {} : { log }),
   };
 }

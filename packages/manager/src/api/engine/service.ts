@@ -1,5 +1,6 @@
 /** Our service -> the Engine API's Service. */
 
+import { withExactForceUpdate } from "@skein/common/api/force-update";
 import { decodeGo } from "@skein/common/api/go-decode";
 import { parseGoJson } from "@skein/common/api/go-json";
 import type {
@@ -73,7 +74,8 @@ export function serviceToEngine(service: Service, view: ServiceView): ApiService
  */
 export function engineSpec(spec: ServiceSpec, listed: boolean): EngineServiceSpec {
   const parsed = parseGoJson(spec.engine);
-  const decoded = decodeGo(serviceSpecShape, parsed.ok ? parsed.value : { Name: spec.name });
+  const sent = parsed.ok ? withExactForceUpdate(parsed.value, spec.engine) : { Name: spec.name };
+  const decoded = decodeGo(serviceSpecShape, sent);
   const engine = decoded.ok ? decoded.value.value : { Name: spec.name };
   const { TaskTemplate: task = {} } = engine;
   if (!listed && task.ContainerSpec !== undefined) return engine;

@@ -18,6 +18,7 @@ import { isTerminal } from "@skein/common/model/task-state";
 import type { ClusterView } from "../../store/view.ts";
 import type { KnownNodes } from "../unheard-tasks.ts";
 import { unheardNote } from "../unheard-tasks.ts";
+import { forceUpdateToEngine } from "./force-update.ts";
 import { addressesWithPrefix, addressPools, ingressNetworkId, withPrefix } from "./network.ts";
 import { portToEngine } from "./service.ts";
 
@@ -96,7 +97,7 @@ export function taskSpecToEngine(spec: TaskSpec): ApiTaskSpec {
             ...(aliases.length === 0 ? {} : { Aliases: aliases }),
           })),
         }),
-    ForceUpdate: spec.forceUpdate,
+    ForceUpdate: forceUpdateToEngine(spec),
   };
 }
 

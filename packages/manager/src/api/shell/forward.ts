@@ -208,7 +208,6 @@ const HOP_BY_HOP: ReadonlySet<string> = new Set([
 const OF_THE_CLIENT: ReadonlySet<string> = new Set([
   ...HOP_BY_HOP,
   "host",
-  "user-agent",
   "accept",
   "accept-encoding",
   "content-length",

@@ -1,9 +1,11 @@
 /** The reply values that handlers return, and the code that writes them to an HTTP response. */
+
 import type { ServerResponse } from "node:http";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { AnswerOf, TypedEndpoint } from "@skein/common/api/answers";
 import type { ApiError, Checked } from "@skein/common/api/api-error";
 import { COMMON_HEADERS, JSON_TYPE, NO_LEADER } from "@skein/common/api/api-version";
+import { formatGoJson } from "@skein/common/api/go-json";
 import { unreachable } from "@skein/common/assert";
 import { LIST_SLICE_CHARACTERS, LIST_SLICE_ROWS } from "../../limits.ts";
 import type { RequestFailure } from "../../replication/outcome.ts";
@@ -179,7 +181,7 @@ export async function sendReply(
 }
 
 export function plainJson(status: number, value: unknown): PlainReply {
-  return { status, headers: JSON_HEADERS, body: `${JSON.stringify(value)}\n` };
+  return { status, headers: JSON_HEADERS, body: `${formatGoJson(value)}\n` };
 }
 
 const JSON_HEADERS = { "Content-Type": JSON_TYPE };
@@ -190,7 +192,7 @@ async function sendList(response: ServerResponse, rows: Iterable<unknown>): Prom
   let slice = "[";
   let count = 0;
   for (const row of rows) {
-    slice += `${count === 0 ? "" : ","}${JSON.stringify(row)}`;
+    slice += `${count === 0 ? "" : ","}${formatGoJson(row)}`;
     count += 1;
     if (count % LIST_SLICE_ROWS !== 0 && slice.length < LIST_SLICE_CHARACTERS) continue;
     const taken = response.write(slice);

@@ -1,13 +1,16 @@
 /** A parsed HTTP request: its route, parameters and body. */
+
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Checked } from "@skein/common/api/api-error";
 import { badRequest, refuseWith } from "@skein/common/api/api-error";
 import type { Filters } from "@skein/common/api/filters";
 import { parseFilters } from "@skein/common/api/filters";
+import { withExactForceUpdate } from "@skein/common/api/force-update";
 import { parseGoJson } from "@skein/common/api/go-json";
 import type { Match } from "@skein/common/api/match-route";
 import type { RequestId } from "@skein/common/ids";
 import { requestId } from "@skein/common/ids";
+import type { Service } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";
 import { readBody } from "@skein/common/system/http-server";
 import {
@@ -16,6 +19,7 @@ import {
   DISCARD_BYTES_MAX,
   STACK_BODY_BYTES_MAX,
 } from "../../limits.ts";
+import { withoutRounding } from "../engine/force-update.ts";
 
 export const REQUEST_ID_HEADER = "x-skein-request-id";
 
@@ -67,6 +71,14 @@ export function jsonBody(request: ApiRequest): Checked<unknown> {
   if (request.body.length === 0) return badRequest("got EOF while reading request body");
   const parsed = parsedBody(request.body);
   return parsed.ok ? parsed : badRequest(parsed.error);
+}
+
+/** Restores the exact `ForceUpdate` in a parsed service spec. `current` is being updated. */
+export function exactSpec(request: ApiRequest, parsed: unknown, current?: Service): unknown {
+  const { body, headers } = request;
+  return withExactForceUpdate(parsed, body.toString("utf8"), (sent) =>
+    current === undefined ? sent : withoutRounding(sent, current.spec.task, headers["user-agent"]),
+  );
 }
 
 /** Body limits of the routes that carry file contents. */

@@ -15,7 +15,7 @@ import type { ApiBackend } from "./backend.ts";
 import { changing, reading, write } from "./handler.ts";
 import type { Reply } from "./reply.ts";
 import { empty, failure, json, listed, replyTo, typedJson } from "./reply.ts";
-import { filtersOf, jsonBody, parameter } from "./request.ts";
+import { exactSpec, filtersOf, jsonBody, parameter } from "./request.ts";
 import { usualPlace } from "./service-defaults.ts";
 
 const serviceList = reading((port, request) => {
@@ -48,7 +48,7 @@ const serviceInspect = reading((port, request) => {
 const serviceCreate = changing(createdReply, async (port, request) => {
   const body = jsonBody(request);
   if (!body.ok) return { kind: "error", error: body.error };
-  const created = createService(body.value, {
+  const created = createService(exactSpec(request, body.value), {
     newId: port.newId(),
     ...usualPlace(port.config),
     names: clusterNames(port.view),
@@ -75,7 +75,7 @@ const serviceUpdate = changing(updatedReply, async (port, request) => {
   const service = resolveService(port.view, request.subject);
   if (!service.ok) return { kind: "error", error: service.error };
   const update = updateService(service.value, {
-    body: body.value,
+    body: exactSpec(request, body.value, service.value),
     version: version.value,
     rollback: parameter(request, "rollback"),
     ...rollbackTo(parameter(request, "to")),

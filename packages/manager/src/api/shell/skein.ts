@@ -20,7 +20,7 @@ import { reading } from "./handler.ts";
 import type { Reply } from "./reply.ts";
 import { failure, json, listed, replyTo } from "./reply.ts";
 import type { ApiRequest } from "./request.ts";
-import { jsonBody, parameter } from "./request.ts";
+import { exactSpec, jsonBody, parameter } from "./request.ts";
 import { usualPlace } from "./service-defaults.ts";
 
 const explained = ours("explain", [], (port, request) =>
@@ -36,7 +36,7 @@ const planned = ours("plan", ["service"], (port, request) => {
   const name = parameter(request, "service");
   const current = name === undefined ? undefined : resolveService(port.view, name);
   if (current?.ok === false) return { kind: "error", error: current.error };
-  const read = readServiceSpec(body.value, {
+  const read = readServiceSpec(exactSpec(request, body.value, current?.value), {
     verb: "plan",
     defaultName: current?.value.spec.name ?? "planned",
     ...usualPlace(port.config),

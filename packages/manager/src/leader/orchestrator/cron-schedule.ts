@@ -53,7 +53,8 @@ const WEEKDAY: Field = { what: "day of week", from: 0, to: 7, names: WEEKDAYS, f
 
 /** The error text explains why the schedule is invalid. */
 export function parseCron(text: string): Result<CronSchedule, string> {
-  const words = (NAMED[text.trim()] ?? text).trim().split(/\s+/);
+  const named = text.trim().startsWith("@") ? NAMED[text.trim()] : undefined;
+  const words = (named ?? text).trim().split(/\s+/);
   const [minute = "", hour = "", day = "", month = "", weekday = "", ...more] = words;
   if (weekday === "" || more.length > 0) {
     return fail(`"${text}" does not have five fields (minute hour day month weekday)`);

@@ -1,0 +1,35 @@
+/**
+ * The Engine API allows larger values than the store holds: 64-bit integers, and texts of any
+ * length. A request is checked here before it becomes a command.
+ */
+import { SHORT_TEXT_MAX } from "../schema.ts";
+import type { Checked } from "./api-error.ts";
+import { badRequest } from "./api-error.ts";
+import type { GoValue, Shape, Struct } from "./go-decode.ts";
+import { int64, shortString, uint64 } from "./go-decode.ts";
+
+/** Refuses the first field that is too large. `what` is a prefix: "Cannot create service web". */
+export function checkBounds<S extends Struct>(
+  shape: S,
+  value: GoValue<S>,
+  what: string,
+): Checked<never> | undefined {
+  const reason = whyTooLarge(shape, value, "");
+  return reason === undefined ? undefined : badRequest(`${what}: ${reason}`);
+}
+
+function whyTooLarge(shape: Shape, value: unknown, path: string): string | undefined {
+  if (shape === shortString && String(value).length > SHORT_TEXT_MAX) {
+    return `${path} is longer than ${SHORT_TEXT_MAX} characters`;
+  }
+  if ((shape === int64 || shape === uint64) && Number(value) > Number.MAX_SAFE_INTEGER) {
+    return `${path} is larger than ${Number.MAX_SAFE_INTEGER}`;
+  }
+  if (shape.kind !== "struct" && shape.kind !== "list" && shape.kind !== "map") return undefined;
+  for (const [key, item] of Object.entries(Object(value))) {
+    const of = shape.kind === "struct" ? shape.fields[key]?.[0] : shape.of;
+    const reason = of && whyTooLarge(of, item, path === "" ? key : `${path}.${key}`);
+    if (reason !== undefined) return reason;
+  }
+  return undefined;
+}
