@@ -29,6 +29,7 @@ import {
   tellLauncher,
 } from "./node/shell/launcher-channel.ts";
 import { LoneEngine } from "./node/shell/lone-engine.ts";
+import { closePrivateDirectories } from "./node/shell/private-directories.ts";
 import type { RunningNode } from "./node/shell/running-node.ts";
 import { endParts, startParts } from "./node/shell/running-node.ts";
 import { WaitingRoom } from "./node/shell/socket-holder.ts";
@@ -59,6 +60,8 @@ async function main(): Promise<void> {
   const lock = lockDirectory(stateDir);
   if (!lock.ok) throw new StartError(`Cannot start worker: ${lock.error.message}`);
   containBugs();
+  const { name } = readHome(stateDir);
+  closePrivateDirectories(stateDir, jsonLog({ node: name, role: "worker", level: "info" }));
   removeReadyFile();
   process.on("exit", removeReadyFile);
   listenToLauncher();

@@ -105,6 +105,8 @@ export type RunMount = { readonly target: string; readonly readOnly?: true } & (
       readonly private?: true;
       /** They do propagate, into a container too. */
       readonly slave?: true;
+      /** The source is a volume's directory, whose files may come from any image. */
+      readonly volume?: true;
     }
   /** A directory on the node that outlives its tasks. It is created if missing. */
   | {

@@ -60,7 +60,10 @@ function placing(mount: PlannedMount, at: number): readonly string[] {
   if (mount.kind === "tmpfs") return [`temporary ${target} ${tmpfsOptions(mount)}`, ...lock];
   const isPrivate = mount.kind === "bind" && mount.private === true;
   const apart = isPrivate ? [`try mount -n --make-rprivate ${target}`] : [];
-  return [`place ${at} ${target}`, ...apart, ...lock];
+  const isVolume = mount.kind === "bind" && mount.volume === true;
+  // A container's setuid program in a shared volume would make this task root of the machine.
+  const restricted = isVolume ? [`try mount -n -o remount,bind,nosuid,nodev ${target}`] : [];
+  return [`place ${at} ${target}`, ...apart, ...restricted, ...lock];
 }
 
 /** Directories that every Linux has. One that no mount touches is used to stage the sources. */

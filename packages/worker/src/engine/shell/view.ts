@@ -74,7 +74,7 @@ async function findVolume(
   { volumes, owner }: ViewPorts,
 ): Promise<Result<PlannedMount, string>> {
   const { name, labels, target, readOnly, group } = mount;
-  const rest = { kind: "bind", target, ...(readOnly === undefined ? {} : { readOnly }) } as const;
+  const rest = { kind: "bind", volume: true, target, ...(readOnly && { readOnly }) } as const;
   if (name !== "") {
     const volume = await volumes.make(
       name,

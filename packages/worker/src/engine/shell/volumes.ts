@@ -77,6 +77,7 @@ export class Volumes {
     }
     const directory = join(this.#root, name);
     const path = join(directory, "_data");
+    await this.#makeRoot();
     await fs.mkdir(path, { recursive: true, mode: 0o755 });
     if (owner !== undefined) await give(path, owner);
     const file = { createdAt: this.#wall(), labels };
@@ -104,7 +105,7 @@ export class Volumes {
   /** The volume appears whole and durable, or not at all. It never replaces another. */
   async receive(name: string, input: Readable): Promise<void> {
     await this.#swept;
-    await fs.mkdir(this.#root, { recursive: true, mode: 0o755 });
+    await this.#makeRoot();
     const incoming = await fs.mkdtemp(join(this.#root, INCOMING));
     try {
       await unpackVolume(incoming, input);
@@ -124,6 +125,11 @@ export class Volumes {
     if (whyNotVolumeName(name) !== undefined) return;
     await fs.rm(join(this.#root, name, "volume.json"), { force: true });
     await removeTree(join(this.#root, name));
+  }
+
+  /** Closed to other users, because a container may leave setuid programs in a volume. */
+  async #makeRoot(): Promise<void> {
+    await fs.mkdir(this.#root, { recursive: true, mode: 0o700 });
   }
 }
 

@@ -5,6 +5,7 @@
  * Invariants:
  *   L1. A directory is complete, and its blob verified, before it is renamed to its digest.
  *   L2. Opening and sweeping never overlap, so no layer is deleted between its check and its use.
+ *   L3. No other user can reach a layer, whose files have the image's owners and setuid bits.
  */
 import { existsSync, promises as fs } from "node:fs";
 import { dirname, join } from "node:path";
@@ -36,6 +37,8 @@ const MAPPED = "-mapped";
 /** The configuration of each image that is unpacked here, under the digest that tasks pin. */
 const CONFIGS = "configs";
 const BLOBS = "blobs";
+/** The parts of a node's cache that only its worker may enter (L3). */
+export const PRIVATE_CACHE_DIRECTORIES = [LAYERS, CONFIGS, BLOBS];
 
 export class ImageLayers {
   readonly blobs: LayerBlobs;
@@ -128,8 +131,10 @@ export class ImageLayers {
     const { config, layers } = await fetchManifest(digest, fetch);
     const bytes = await readDocument(fetch(config.digest), config.digest);
     const { rootfs } = decodeDocument(imageConfigSchema, bytes, "its configuration");
+    // Tasks of other users pass through the cache's own directory to their bundles.
+    await fs.mkdir(this.#place, { recursive: true, mode: 0o711 });
     for (const name of [CONFIGS, LAYERS])
-      await fs.mkdir(join(this.#place, name), { recursive: true, mode: 0o711 });
+      await fs.mkdir(join(this.#place, name), { recursive: true, mode: 0o700 }); // L3
     // Write the configuration first, so that the sweep keeps the layers of a failed fetch.
     replaceFile(configPath(this.#place, digest), bytes.toString("utf8"));
     await mapLayers(layers, (blob, at) => {
