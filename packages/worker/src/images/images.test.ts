@@ -1,7 +1,9 @@
 /** Users and rights of containers. */
 import { expect } from "chai";
+import fc from "fast-check";
 import { findUser } from "./passwd.ts";
 import { capabilitiesOf } from "./runtime-config.ts";
+import { patternsExcept } from "./seccomp.ts";
 
 const FILES = {
   passwd: "root:x:0:0:root:/root:/bin/sh\nweb:x:33:44::/srv:/bin/false\n",
@@ -40,5 +42,20 @@ describe("a container's capabilities", () => {
     expect(capabilitiesOf({ drop: ["ALL"], add: ["CAP_KILL"] }, all)).to.deep.equal(["CAP_KILL"]);
     const most = capabilitiesOf({ add: ["ALL"], drop: ["CAP_NET_RAW"] }, all);
     expect(most).to.deep.equal(["CAP_CHOWN", "CAP_SYS_ADMIN"]);
+  });
+});
+
+describe("the seccomp patterns for device numbers", () => {
+  it("match every number except the allowed ones", () => {
+    const number = fc.oneof(fc.nat(40), fc.nat(2 ** 32 - 1));
+    fc.assert(
+      fc.property(fc.array(number), number, (allowed, other) => {
+        const patterns = patternsExcept(allowed);
+        for (const one of [...allowed, other]) {
+          const isDenied = patterns.some(([mask, equals]) => (one & mask) >>> 0 === equals);
+          expect(isDenied).to.equal(!allowed.includes(one));
+        }
+      }),
+    );
   });
 });

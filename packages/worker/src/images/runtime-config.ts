@@ -4,6 +4,7 @@
  */
 import type { Rights } from "@skein/common/model/rights";
 import type { PlannedMount } from "../engine/mount-plan.ts";
+import { holds } from "../engine/mount-plan.ts";
 import { seccompOf } from "./seccomp.ts";
 
 export interface ContainerUser {
@@ -27,6 +28,7 @@ export interface ContainerPlan {
   readonly hostname: string;
   readonly mounts: readonly PlannedMount[];
   readonly textFile: (at: number) => string;
+  readonly isDirectory: (source: string) => boolean;
   readonly sysctls: Readonly<Record<string, string>>;
   /** Path of the network namespace. Undefined: the namespace in which `crun` starts. */
   readonly network: string | undefined;
@@ -137,7 +139,7 @@ function outermostFirst(plan: ContainerPlan): readonly object[] {
     .map(([at, mount]) => toMount(mount, at, plan));
 }
 
-function toMount(mount: PlannedMount, at: number, { textFile }: ContainerPlan): object {
+function toMount(mount: PlannedMount, at: number, plan: ContainerPlan): object {
   const { target: destination } = mount;
   const lock = mount.readOnly === true ? ["ro"] : [];
   if (mount.kind === "tmpfs") {
@@ -146,10 +148,17 @@ function toMount(mount: PlannedMount, at: number, { textFile }: ContainerPlan): 
     const options = [...SAFE, `mode=${mode.toString(8)}`, ...size, ...lock];
     return { destination, type: "tmpfs", source: "tmpfs", options };
   }
-  const source = mount.kind === "text" ? textFile(at) : mount.source;
+  const source = mount.kind === "text" ? plan.textFile(at) : mount.source;
   const isAlone = mount.kind === "text" || mount.alone === true;
   const options = [isAlone ? "bind" : "rbind", isSlave(mount) ? "rslave" : "rprivate", ...lock];
-  return { destination, type: "none", source, options };
+  return { destination, type: "none", source, options: [...options, ...noDevices(source, plan)] };
+}
+
+/** A container opens the node's devices only through a bind mount of /dev or of a path in it. */
+function noDevices(source: string, { isDirectory }: ContainerPlan): readonly string[] {
+  if (holds("/dev", source) && !holds("/dev/shm", source)) return [];
+  // "rnodev" covers the mounts below, as in a bind of /. crun 1.8 refuses it for a file.
+  return isDirectory(source) ? ["nodev", "rnodev"] : ["nodev"];
 }
 
 function isSlave(mount: PlannedMount): boolean {

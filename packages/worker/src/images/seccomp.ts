@@ -41,6 +41,15 @@ const ENOSYS = 38;
 const CLONE_NEWUSER = 0x10_00_00_00;
 const AF_ALG = 38;
 const AF_VSOCK = 40;
+const S_IFMT = 0o17_0000;
+const S_IFBLK = 0o06_0000;
+const S_IFCHR = 0o02_0000;
+
+/**
+ * The character devices that a container with MKNOD may create, as 256 * major + minor: a whiteout,
+ * null, zero, full, random, urandom, tty, ptmx and tun. None gives access to data of the machine.
+ */
+const HARMLESS_DEVICES = [0, 0x103, 0x105, 0x107, 0x108, 0x109, 0x500, 0x502, 0xac8];
 
 export function seccompOf(hasManyIds: boolean, capabilities: readonly string[]): object {
   const has = (name: string): boolean => capabilities.includes(`CAP_${name}`);
@@ -61,9 +70,41 @@ export function seccompOf(hasManyIds: boolean, capabilities: readonly string[]):
       ...guarded.map(([calls]) => answer(calls, EPERM)),
       ...sockets,
       ...(has("SYS_ADMIN") ? [] : userNamespaces),
+      ...(hasManyIds && has("MKNOD")
+        ? [...deviceRules("mknod", 1), ...deviceRules("mknodat", 2)]
+        : []),
       ...(hasManyIds ? [] : [answer(PRETENDED, 0)]),
     ],
   };
+}
+
+/** No device cgroup limits what a container opens, so this limits the nodes that it can create. */
+function deviceRules(call: string, modeIndex: number): readonly object[] {
+  const deny = (type: number, ...more: readonly object[]): object => ({
+    ...answer(call, EPERM),
+    args: [masked(modeIndex, S_IFMT, type), ...more],
+  });
+  const others = patternsExcept(HARMLESS_DEVICES);
+  return [
+    deny(S_IFBLK),
+    ...others.map(([mask, equals]) => deny(S_IFCHR, masked(modeIndex + 1, mask, equals))),
+  ];
+}
+
+/**
+ * Returns masks and values that together match every 32-bit number except `allowed`. A rule can
+ * compare each argument only once, so a range cannot be written with two bounds.
+ */
+export function patternsExcept(
+  allowed: readonly number[],
+  prefix = 0,
+  bitsLeft = 32,
+): readonly (readonly [mask: number, equals: number])[] {
+  const size = 2 ** bitsLeft;
+  if (!allowed.some((one) => prefix <= one && one < prefix + size))
+    return [[2 ** 32 - size, prefix]];
+  if (bitsLeft === 0) return [];
+  return [prefix, prefix + size / 2].flatMap((half) => patternsExcept(allowed, half, bitsLeft - 1));
 }
 
 function answer(calls: string, errnoRet: number): object {
@@ -71,5 +112,9 @@ function answer(calls: string, errnoRet: number): object {
 }
 
 function firstArgument(mask: number, equals: number): readonly object[] {
-  return [{ index: 0, op: "SCMP_CMP_MASKED_EQ", value: mask, valueTwo: equals }];
+  return [masked(0, mask, equals)];
+}
+
+function masked(index: number, mask: number, equals: number): object {
+  return { index, op: "SCMP_CMP_MASKED_EQ", value: mask, valueTwo: equals };
 }

@@ -11,6 +11,7 @@ import { readDockerfile } from "@skein/common/dockerfile/dockerfile";
 import { readDockerignore } from "@skein/common/dockerfile/dockerignore";
 import { SENT_DOCKERFILE } from "@skein/common/dockerfile/request";
 import type { Result } from "@skein/common/result";
+import { removeDeviceNodesOnce } from "../../images/shell/device-nodes.ts";
 import { extractTar, saveBounded } from "./archives.ts";
 import type { BuilderJob, BuiltImage, FromBuilder, PrunedCache } from "./protocol.ts";
 import { readTextInRoot, resolveInRoot } from "./rooted.ts";
@@ -44,6 +45,7 @@ async function ask<T>(question: FromBuilder): Promise<T> {
 async function perform(job: BuilderJob): Promise<BuiltImage | PrunedCache> {
   const cache = new StepCache(job.directory);
   if (job.kind === "prune") return cache.prune(job.keepBytes, job.keepSinceMs);
+  await removeDeviceNodesOnce(join(job.directory, "layers"), join(job.directory, ".no-devices"));
   const workspace = new Workspace(join(job.directory, "work"));
   try {
     const context = await receiveContext(workspace);

@@ -184,6 +184,7 @@ export class RunStep implements FileStep {
       readOnly: false,
       hostname: HOSTNAME,
       textFile: () => "",
+      isDirectory: (source: string) => fs.statSync(source).isDirectory(),
       sysctls: {},
       network: undefined,
     };

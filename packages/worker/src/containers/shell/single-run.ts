@@ -15,6 +15,7 @@ import type { Cgroups } from "../../engine/shell/cgroup.ts";
 import type { ProcessEngine } from "../../engine/shell/engine.ts";
 import { CONTAINER } from "../../engine/shell/files.ts";
 import type { Volumes } from "../../engine/shell/volumes.ts";
+import { removeDeviceNodes } from "../../images/shell/device-nodes.ts";
 import type { NodeImages } from "../../images/shell/node-images.ts";
 import type { NetworkRecords } from "./network-records.ts";
 import type { SingleRecord } from "./single-record.ts";
@@ -123,6 +124,7 @@ async function clearLastRun(directory: string): Promise<void> {
   for (const name of ["status", "task.json"]) await fs.rm(join(directory, name), { force: true });
   const container = join(directory, CONTAINER);
   for (const name of await fs.readdir(container).catch(() => [])) {
-    if (name !== "upper") await removeTree(join(container, name));
+    // Under an earlier release, the container may have created a device node.
+    await (name === "upper" ? removeDeviceNodes : removeTree)(join(container, name));
   }
 }

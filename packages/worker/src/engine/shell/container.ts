@@ -24,9 +24,23 @@ export function isContainer(directory: string): boolean {
 
 /** Waits for the container. A task counts as running shortly before `crun` has created it. */
 export async function containerMade(directory: string, limitMs: number): Promise<void> {
-  const status = join(directory, CONTAINER, RUN_DIRECTORY, CONTAINER_ID, "status");
+  const status = statusFile(directory);
   const end = performance.now() + limitMs;
   while (!existsSync(status) && isContainer(directory) && performance.now() < end) await sleep(20);
+}
+
+/** The pid of the container's first process. Undefined until `crun` has created it. */
+export function containerPid(directory: string): number | undefined {
+  try {
+    const { pid } = JSON.parse(readFileSync(statusFile(directory), "utf8"));
+    return Number.isInteger(pid) && pid > 1 ? pid : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function statusFile(directory: string): string {
+  return join(directory, CONTAINER, RUN_DIRECTORY, CONTAINER_ID, "status");
 }
 
 /** `directory` is the task's directory. Returns undefined if the container has not started. */

@@ -17,6 +17,7 @@ import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { CheckSpec, Engine, EngineEvent, FoundTask, RunSpec } from "../engine.ts";
 import { ADOPTED_POLL_MS } from "../limits.ts";
+import { restrictAdoptedMounts } from "./adopted-mounts.ts";
 import { containerMade, entranceOf, isContainer } from "./container.ts";
 import type { ProcessRecord } from "./files.ts";
 import type { Entrance } from "./launch.ts";
@@ -285,6 +286,9 @@ export class ProcessEngine implements Engine {
       const running = this.#watch(taskId, record, true);
       running.paused = await this.#needs.files.isPaused(taskId, pid);
       this.#pollAdopted();
+      this.#background("restrict the mounts of", taskId, () =>
+        restrictAdoptedMounts(this.directory(taskId), pid),
+      );
       return {
         taskId,
         state: "running",

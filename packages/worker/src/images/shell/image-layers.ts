@@ -6,6 +6,7 @@
  *   L1. A directory is complete, and its blob verified, before it is renamed to its digest.
  *   L2. Opening and sweeping never overlap, so no layer is deleted between its check and its use.
  *   L3. No other user can reach a layer, whose files have the image's owners and setuid bits.
+ *   L4. A layer that `open` returns holds no device node (device-nodes.ts).
  */
 import { existsSync, promises as fs } from "node:fs";
 import { dirname, join } from "node:path";
@@ -27,6 +28,7 @@ import { ImageError } from "@skein/common/system/image/image-error";
 import { mapLayers } from "@skein/common/system/image/transfer";
 import { replaceFile } from "@skein/common/system/replace-file";
 import { LAYER_ROOM_FACTOR, LAYER_TRIES_MAX, LAYER_UNUSED_KEPT_MS } from "../limits.ts";
+import { removeDeviceNodesOnce } from "./device-nodes.ts";
 import { unpackLayer } from "./layer.ts";
 import type { FetchBlob } from "./layer-blobs.ts";
 import { LayerBlobs } from "./layer-blobs.ts";
@@ -37,6 +39,8 @@ const MAPPED = "-mapped";
 /** The configuration of each image that is unpacked here, under the digest that tasks pin. */
 const CONFIGS = "configs";
 const BLOBS = "blobs";
+/** Marks a cache that keeps L4. It is in `CONFIGS`, where an older release deletes it. */
+const NO_DEVICES = ".no-devices";
 /** The parts of a node's cache that only its worker may enter (L3). */
 export const PRIVATE_CACHE_DIRECTORIES = [LAYERS, CONFIGS, BLOBS];
 
@@ -51,6 +55,7 @@ export class ImageLayers {
   readonly #holders: (() => Iterable<string>)[] = [];
   #opening = 0;
   #sweeping: Promise<unknown> = Promise.resolve();
+  #checked: Promise<void> | undefined;
 
   constructor(place: string, clock: Pick<Clock, "now">) {
     this.#place = place;
@@ -75,6 +80,7 @@ export class ImageLayers {
     this.#opening += 1;
     try {
       await this.#sweeping; // L2
+      await this.#checkOldLayers(); // L4
       const known = await paths().catch(() => undefined);
       if (known?.every(existsSync)) return known;
       fetching?.();
@@ -95,11 +101,21 @@ export class ImageLayers {
     for (const path of await setAside) await removeTree(path);
   }
 
+  #checkOldLayers(): Promise<void> {
+    const marker = join(this.#place, CONFIGS, NO_DEVICES);
+    this.#checked ??= removeDeviceNodesOnce(join(this.#place, LAYERS), marker).catch((error) => {
+      this.#checked = undefined;
+      throw error;
+    });
+    return this.#checked;
+  }
+
   async #setAside(): Promise<readonly string[]> {
     const now = this.#clock.now();
     for (const digest of this.held()) this.#usedAt.set(hexOf(digest), now);
     const needed = new Set<string>();
     for (const name of await namesIn(join(this.#place, CONFIGS))) {
+      if (name === NO_DEVICES) continue;
       const usedAt = this.#usedAt.get(name) ?? now;
       this.#usedAt.set(name, usedAt);
       if (now - usedAt < LAYER_UNUSED_KEPT_MS && !name.includes(".")) {

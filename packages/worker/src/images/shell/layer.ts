@@ -16,6 +16,7 @@ import type { Pack } from "@skein/common/system/tar";
 import { tar } from "@skein/common/system/tar";
 import { findTool } from "../../engine/shell/tool.ts";
 import { LAYER_MARKS_BYTES_MAX, LAYER_SPACE_LOOK_MS } from "../limits.ts";
+import { removeDeviceNodes } from "./device-nodes.ts";
 
 /** Runs a program with access to the files of all of an image's users. Returns its output. */
 async function run(program: string, args: readonly string[], input: string | Buffer = "") {
@@ -47,6 +48,7 @@ export async function unpackLayer(archive: string, directory: string): Promise<v
   const options = tarOptions(directory);
   const source = [...(await decompression(archive)), "--file", archive];
   await extract([...options, ...NO_DEVICES, ...source], directory);
+  await removeDeviceNodes(directory);
   await markDeleted(directory);
   // The rename that follows marks the layer as complete, which must hold after a power loss.
   await run("sync", ["-f", directory]);

@@ -141,6 +141,7 @@ async function writeConfig(
     return [name, value.join("=")] as const;
   });
   const base = { PATH, HOME: user.home, ...Object.fromEntries(own) };
+  const directories = await directoriesAmong(view.value.mounts);
   const isMapped = hasSubordinates(spec);
   const plan = {
     argv,
@@ -154,6 +155,7 @@ async function writeConfig(
     readOnly: spec.readOnly === true,
     mounts: view.value.mounts,
     textFile: view.value.textFile,
+    isDirectory: (source: string) => directories.has(source),
     sysctls: spec.sysctls ?? {},
     network: spec.networkNamespace,
   };
@@ -168,6 +170,17 @@ async function writeConfig(
   });
   await fs.writeFile(join(directory, CONTAINER, START_SCRIPT), script, { mode: 0o600 });
   return input;
+}
+
+/** Asynchronous, because a source may be on a file server that hangs. */
+async function directoriesAmong(mounts: readonly PlannedMount[]): Promise<ReadonlySet<string>> {
+  const found = new Set<string>();
+  for (const mount of mounts) {
+    if (mount.kind !== "bind") continue;
+    if ((await fs.stat(mount.source).catch(() => undefined))?.isDirectory())
+      found.add(mount.source);
+  }
+  return found;
 }
 
 /** A network created before the user got subordinate ids still maps only one id. */
