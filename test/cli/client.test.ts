@@ -3,7 +3,9 @@ import type { Server } from "node:http";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { ApiClient, messageOf, plainReason } from "@skein/cli/api/client";
+import { retryDelayMs } from "@skein/cli/api/retry-after";
 import { expect } from "chai";
 
 describe("the API client", () => {
@@ -81,6 +83,50 @@ describe("the API client", () => {
     expect(ids).to.have.length(2);
     expect(ids[0]).to.match(/^[0-9a-f-]{36}$/);
     expect(ids[1]).to.equal(ids[0]);
+  });
+
+  /** Starts a mock manager that rejects its first requests, one for each `Retry-After` value. */
+  async function overloaded(name: string, ...delays: string[]): Promise<ApiClient> {
+    keys = [];
+    const server = createServer((request, response) => {
+      keys.push(String(request.headers["idempotency-key"]));
+      const delay = delays.shift();
+      if (delay !== undefined) response.writeHead(503, { "Retry-After": delay });
+      request.resume().on("end", () => response.end('{"message":"text"}'));
+    });
+    servers.push(server);
+    await new Promise<void>((resolve) => {
+      server.listen(join(directory, name), resolve);
+    });
+    return new ApiClient([join(directory, name)]);
+  }
+
+  it("repeats a write after Retry-After, with the same idempotency key", async () => {
+    const client = await overloaded("busy", "0", "0");
+    expect((await client.call({ method: "POST", path: "/" })).ok).to.equal(true);
+    expect([keys.length, new Set(keys).size]).to.deep.equal([3, 1]);
+  });
+
+  it("returns the 503 if Retry-After is beyond the bound, or with `once`", async () => {
+    const client = await overloaded("busier", "3600", "0");
+    const rejected = { ok: false, error: { status: 503, message: "text" } };
+    expect(await client.call({ method: "GET", path: "/" })).to.deep.equal(rejected);
+    expect(await client.call({ method: "GET", path: "/", once: true })).to.deep.equal(rejected);
+    expect(keys).to.have.length(2);
+  });
+
+  it("repeats an upload only if its content can be read again", async () => {
+    const client = await overloaded("busy-upload", "0", "0");
+    const body = { type: "text/plain", content: () => Readable.from([Buffer.from("x")]) };
+    expect((await client.upload("/", body)).ok).to.equal(false);
+    expect((await client.upload("/", { ...body, isRepeatable: true })).ok).to.equal(true);
+  });
+
+  it("waits between once and twice as long as Retry-After says", () => {
+    expect([retryDelayMs("2", 0), retryDelayMs("2", 1)]).to.deep.equal([2000, 4000]);
+    for (const header of [undefined, "", "-1", "soon"]) {
+      expect(retryDelayMs(header, 0)).to.equal(undefined);
+    }
   });
 
   it("gives a readable reason when all managers fail", async function () {

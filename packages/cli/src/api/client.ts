@@ -18,6 +18,8 @@ import {
   RESPONSE_BYTES_MAX,
 } from "../limits.ts";
 import type { TcpEndpoint } from "./contexts.ts";
+import { OVERLOAD_RETRY_MS } from "./limits.ts";
+import { retryWhileOverloaded } from "./retry-after.ts";
 
 export interface CallError {
   /** The HTTP status, or 0 if the API could not be reached. */
@@ -34,7 +36,7 @@ export interface ClientCall {
   readonly isExact?: boolean;
   /** A value of 0 disables the timeout. */
   readonly timeoutMs?: number;
-  /** Disables retries after a refused or broken connection. */
+  /** Disables retries after a refused or broken connection, and after `Retry-After`. */
   readonly once?: boolean;
   /** Aborts the request, and also a response that is still being read. */
   readonly signal?: AbortSignal;
@@ -83,12 +85,19 @@ export class ApiClient {
 
   /**
    * Returns the unread response, whatever its status, for logs and other streams. Retries if a
-   * manager dies during the request. The idempotency key keeps a retry from repeating a change.
+   * manager dies during the request or is overloaded. The idempotency key keeps a retry from
+   * repeating a change.
    */
-  async stream(
+  stream(
     request: ClientCall,
     key: string = randomUUID(),
   ): Promise<Result<IncomingMessage, CallError>> {
+    const { once, timeoutMs, signal } = request;
+    const withinMs = once === true ? 0 : Math.min(timeoutMs || REQUEST_MS, OVERLOAD_RETRY_MS);
+    return retryWhileOverloaded(() => this.#reach(request, key), { withinMs, signal });
+  }
+
+  async #reach(request: ClientCall, key: string): Promise<Result<IncomingMessage, CallError>> {
     const deadline = Date.now() + Math.min(request.timeoutMs || REQUEST_MS, REQUEST_RETRY_MS);
     for (;;) {
       const answer = await this.#askAll(request, key);
@@ -108,7 +117,12 @@ export class ApiClient {
   }
 
   /** Like `upload`, but returns the unread response, whatever its status. */
-  async uploadStream(path: string, body: Upload): Promise<Result<IncomingMessage, CallError>> {
+  uploadStream(path: string, body: Upload): Promise<Result<IncomingMessage, CallError>> {
+    const withinMs = body.isRepeatable === true ? OVERLOAD_RETRY_MS : 0;
+    return retryWhileOverloaded(() => this.#sendToAny(path, body), { withinMs });
+  }
+
+  async #sendToAny(path: string, body: Upload): Promise<Result<IncomingMessage, CallError>> {
     let answer: Result<IncomingMessage, CallError> = fail({
       status: 0,
       message: "there is nobody",
@@ -198,6 +212,8 @@ export interface Upload {
   readonly headers?: Readonly<Record<string, string>>;
   /** Called again for each attempt. */
   readonly content: () => AsyncIterable<Uint8Array>;
+  /** `content` starts over even after it was read, so `Retry-After` can be honoured. */
+  readonly isRepeatable?: boolean;
 }
 
 function send(

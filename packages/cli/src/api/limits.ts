@@ -1,4 +1,9 @@
-/** Limits of the commands that follow the live stream, each with its reason. */
+/** Limits of the API client and of the commands that follow the live stream, with reasons. */
+
+/** How long a request is repeated while managers reject it with 503 and `Retry-After`. */
+export const OVERLOAD_RETRY_MS = 30_000;
+/** The shortest pause before such a repetition, even if `Retry-After` is 0. */
+export const RETRY_AFTER_MS_MIN = 100;
 
 /** A manager's stream sends a line every second. After this silence, the client reconnects. */
 export const MANAGER_SILENCE_MS = 2500;

@@ -61,7 +61,7 @@ export async function pushDirectory(
     if (!answer.ok && answer.error.status === 404) {
       const size = `${plural(listing.entries.length, "entry", "entries")}, ${megabytes(bytes)}`;
       progress.update(`sending ${root} (${size})`);
-      const content = { type: "application/x-tar", bytes, content: pack };
+      const content = { type: "application/x-tar", bytes, content: pack, isRepeatable: true };
       const sent = await api.upload("/skein/v1/bundles", content);
       // The directory may have changed since it was first packed, so use the upload's digest.
       answer = await put(orRefuse(checkAnswer("POST /skein/v1/bundles", sent), what).Digest);

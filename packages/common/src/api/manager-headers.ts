@@ -4,3 +4,5 @@
 export const FORWARDED_HEADER = "x-skein-forwarded-by";
 /** Marks a non-leader's refusal of a forwarded request. The sender should retry elsewhere. */
 export const NOT_LEADER_HEADER = "x-skein-not-leader";
+/** Marks a write that an earlier attempt may have carried out. The budget never rejects it. */
+export const RESENT_HEADER = "x-skein-resent";

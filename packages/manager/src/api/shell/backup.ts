@@ -4,7 +4,6 @@
  * process only in encrypted form.
  */
 import type { ServerResponse } from "node:http";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Cluster } from "@skein/common/model/cluster";
 import { decodeWith } from "@skein/common/schema";
 import type { SealKey } from "@skein/common/system/sealed-file";
@@ -16,7 +15,7 @@ import { encodeHead } from "@skein/common/wire/headed";
 import { nodeName } from "../../store/node-name.ts";
 import type { ApiBackend } from "./backend.ts";
 import type { Reply } from "./reply.ts";
-import { drained, failure } from "./reply.ts";
+import { failure } from "./reply.ts";
 import type { ApiRequest } from "./request.ts";
 import { jsonBody } from "./request.ts";
 import { ours } from "./skein.ts";
@@ -39,7 +38,7 @@ export const backupHandler = ours("back up the cluster", [], (port, request) => 
   }
   // The backup's header and snapshot are consistent, because nothing is awaited between them.
   const parts = partsOf(port, head, port.snapshot());
-  return sealed(key, parts);
+  return sealed(request, key, parts);
 });
 
 function keyIn(request: ApiRequest): SealKey | undefined {
@@ -93,17 +92,18 @@ async function* partsOf(
   yield* state;
 }
 
-function sealed(key: SealKey, parts: AsyncIterable<Uint8Array>): Reply {
+function sealed(request: ApiRequest, key: SealKey, parts: AsyncIterable<Uint8Array>): Reply {
   const run = (response: ServerResponse): void => {
     response.on("error", () => undefined);
     // A truncated file fails to decrypt, so the client notices any failure here.
-    void send(response, key, parts).catch(() => response.destroy());
+    void send(request, response, key, parts).catch(() => response.destroy());
   };
   return { kind: "stream", contentType: CONTENT_TYPE, run };
 }
 
-/** Sends one slice per turn of the event loop, and no faster than the client reads. */
+/** Sends one slice per step of the budget, and no faster than the client reads. */
 async function send(
+  { budget, route }: ApiRequest,
   response: ServerResponse,
   key: SealKey,
   parts: AsyncIterable<Uint8Array>,
@@ -111,10 +111,8 @@ async function send(
   const sealer = new Sealer(key);
   response.write(key.header);
   for await (const part of parts) {
-    let taken = true;
-    for (const piece of sealer.push(part)) taken = response.write(piece);
-    await (taken ? nextTurn() : drained(response));
-    if (response.destroyed) return;
+    for (const piece of sealer.push(part)) response.write(piece);
+    if (!(await budget.writable(route.name, response))) return;
   }
   response.end(sealer.end());
 }

@@ -3,6 +3,7 @@
 import type { Result } from "@skein/common/result";
 import { ok } from "@skein/common/result";
 import type { Accepted, Command } from "../../store/command.ts";
+import { admitRequest } from "./admission.ts";
 import type { ApiBackend } from "./backend.ts";
 import type { Reply } from "./reply.ts";
 import { outcomeReply } from "./reply.ts";
@@ -16,7 +17,8 @@ export function reading(handler: ApiHandler): ApiHandler {
   return async (port, request) => {
     const fresh = await port.linearize();
     if (!fresh.ok) return outcomeReply(fresh.error, request, `${request.method} ${request.url}`);
-    return handler(port, request);
+    // One round confirms many reads, whose handlers would otherwise all run in the same turn.
+    return (await admitRequest(port, request, "work")) ?? handler(port, request);
   };
 }
 

@@ -1,12 +1,11 @@
 /** The reply values that handlers return, and the code that writes them to an HTTP response. */
 
 import type { ServerResponse } from "node:http";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { AnswerOf, TypedEndpoint } from "@skein/common/api/answers";
 import type { ApiError, Checked } from "@skein/common/api/api-error";
 import { COMMON_HEADERS, JSON_TYPE, NO_LEADER } from "@skein/common/api/api-version";
 import { formatGoJson } from "@skein/common/api/go-json";
-import { unreachable } from "@skein/common/assert";
+import { assert, unreachable } from "@skein/common/assert";
 import { LIST_SLICE_CHARACTERS, LIST_SLICE_ROWS } from "../../limits.ts";
 import type { RequestFailure } from "../../replication/outcome.ts";
 import { refusalAnswer } from "../../store/refusal.ts";
@@ -15,7 +14,7 @@ import { REQUEST_ID_HEADER } from "./request.ts";
 
 export type Reply =
   | { readonly kind: "json"; readonly status: number; readonly body: unknown }
-  /** Written in slices, so that a long list does not hold up elections. */
+  /** Written in slices, each a step of the budget. */
   | { readonly kind: "list"; readonly rows: Iterable<unknown> }
   | { readonly kind: "empty"; readonly status: number }
   | {
@@ -108,6 +107,12 @@ export function unknownReply(request: ApiRequest, operation: string, why: string
   );
 }
 
+/** The request had no effect. `plainReply` adds `Retry-After`. */
+export function overloadedReply(reason: string): Reply {
+  const message = `Cannot serve the request now: ${reason}: try again, or send fewer at a time`;
+  return failure(503, "overloaded", `rpc error: code = ResourceExhausted desc = ${message}`);
+}
+
 export const NO_LEADER_REPLY: Reply = failure(500, "no-leader", NO_LEADER);
 
 /** A short, complete response that fits in one message. */
@@ -169,10 +174,12 @@ export async function sendReply(
     sendPlain(response, plain, request);
     return;
   }
-  const id = request?.requestId;
-  if (id !== undefined) response.setHeader(REQUEST_ID_HEADER, id);
+  // The client may have left while the request waited. A stream would never see it close.
+  if (response.destroyed) return;
+  assert(request !== undefined, "a list or a stream needs its request");
+  response.setHeader(REQUEST_ID_HEADER, request.requestId);
   for (const [name, value] of Object.entries(COMMON_HEADERS)) response.setHeader(name, value);
-  if (reply.kind === "list") return sendList(response, reply.rows);
+  if (reply.kind === "list") return sendList(response, reply.rows, request);
   if (reply.kind !== "stream") return;
   response.writeHead(200, { "Content-Type": reply.contentType });
   // The client waits for the headers before it shows anything.
@@ -187,7 +194,11 @@ export function plainJson(status: number, value: unknown): PlainReply {
 const JSON_HEADERS = { "Content-Type": JSON_TYPE };
 const COMMON_PAIRS = Object.entries(COMMON_HEADERS).flat();
 
-async function sendList(response: ServerResponse, rows: Iterable<unknown>): Promise<void> {
+async function sendList(
+  response: ServerResponse,
+  rows: Iterable<unknown>,
+  { budget, route }: ApiRequest,
+): Promise<void> {
   response.writeHead(200, { "Content-Type": JSON_TYPE });
   let slice = "[";
   let count = 0;
@@ -195,21 +206,9 @@ async function sendList(response: ServerResponse, rows: Iterable<unknown>): Prom
     slice += `${count === 0 ? "" : ","}${formatGoJson(row)}`;
     count += 1;
     if (count % LIST_SLICE_ROWS !== 0 && slice.length < LIST_SLICE_CHARACTERS) continue;
-    const taken = response.write(slice);
+    response.write(slice);
     slice = "";
-    await (taken ? nextTurn() : drained(response));
-    if (response.destroyed) return;
+    if (!(await budget.writable(route.name, response))) return;
   }
   response.end(`${slice}]\n`);
-}
-
-/** Resolves when the write buffer has drained or the client has disconnected. */
-export function drained(response: ServerResponse): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      response.off("drain", done).off("close", done);
-      resolve();
-    };
-    response.on("drain", done).on("close", done);
-  });
 }

@@ -20,6 +20,7 @@ import {
   STACK_BODY_BYTES_MAX,
 } from "../../limits.ts";
 import { withoutRounding } from "../engine/force-update.ts";
+import type { ApiBudget } from "./budget.ts";
 
 export const REQUEST_ID_HEADER = "x-skein-request-id";
 
@@ -31,6 +32,12 @@ export interface ApiRequest extends Match {
   readonly query: URLSearchParams;
   readonly body: Buffer;
   readonly requestId: RequestId;
+  /** The budget that all requests to this manager share. */
+  readonly budget: ApiBudget;
+}
+
+export function isRead({ method }: { readonly method?: string | undefined }): boolean {
+  return method === "GET" || method === "HEAD";
 }
 
 /** Returns the parameter's first value, like Go's `r.FormValue`. An empty value stays "". */

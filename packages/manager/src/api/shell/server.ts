@@ -7,7 +7,6 @@
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Checked } from "@skein/common/api/api-error";
 import { refuseWith, unsupported } from "@skein/common/api/api-error";
 import { FORWARDED_HEADER, NOT_LEADER_HEADER } from "@skein/common/api/manager-headers";
@@ -24,29 +23,21 @@ import type { ListenError, UnixServer } from "@skein/common/system/http-server";
 import { serveUnix } from "@skein/common/system/http-server";
 import { serveImages } from "@skein/common/system/image/image-api";
 import { serveAsRegistry } from "@skein/common/system/image/registry-server";
-import { FORWARD_ANSWER_MS, LEADER_LOOK_MS, LEADER_WAIT_MS } from "../../limits.ts";
+import { admitRequest, admitUnread } from "./admission.ts";
 import type { ApiBackend } from "./backend.ts";
+import { ApiBudget } from "./budget.ts";
 import { BundleUploads } from "./bundle-uploads.ts";
 import type { CallAnswer, LeaderCall } from "./call-messages.ts";
 import { callReceiver } from "./call-server.ts";
 import { EventHub } from "./events.ts";
-import { LeaderProxy } from "./forward.ts";
 import type { ApiHandler } from "./handler.ts";
 import type { ApiHandlers } from "./handlers.ts";
 import { createHandlers } from "./handlers.ts";
+import { LeaderRoute } from "./leader-route.ts";
 import { answerForBridge, withAskedNode } from "./own-node.ts";
 import { imagesNamedBy, prepareImages } from "./prepare-images.ts";
 import type { PlainReply, Reply } from "./reply.ts";
-import {
-  empty,
-  failure,
-  NO_LEADER_REPLY,
-  plainJson,
-  plainReply,
-  sendPlain,
-  sendReply,
-  unknownReply,
-} from "./reply.ts";
+import { empty, failure, plainJson, plainReply, sendPlain, sendReply } from "./reply.ts";
 import type { ApiRequest } from "./request.ts";
 import { discardBody, nameIn, readApiBody, requestIdOf } from "./request.ts";
 import { responseOn, TaskProxy } from "./task-proxy.ts";
@@ -82,7 +73,8 @@ export async function serveApi(options: ServeApiOptions): Promise<Result<ApiServ
 export class Api {
   readonly #port: ApiBackend;
   readonly #events: EventHub;
-  readonly #proxy: LeaderProxy;
+  readonly #budget: ApiBudget;
+  readonly #leader: LeaderRoute;
   readonly #tasks: TaskProxy;
   readonly #uploads: BundleUploads;
   readonly #handlers: ApiHandlers;
@@ -90,7 +82,8 @@ export class Api {
   constructor(port: ApiBackend) {
     this.#port = port;
     this.#events = new EventHub(port);
-    this.#proxy = new LeaderProxy(port);
+    this.#budget = new ApiBudget(port.metrics);
+    this.#leader = new LeaderRoute(port);
     this.#tasks = new TaskProxy(port);
     this.#uploads = new BundleUploads(port);
     this.#handlers = createHandlers(this.#events);
@@ -109,7 +102,11 @@ export class Api {
       return;
     }
     if (head.length > 0) socket.unshift(head);
-    this.#tasks.upgrade(match.value, incoming, socket).then(
+    const upgrade = async (): Promise<number> => {
+      await this.#budget.turn(match.value.route.name, false);
+      return socket.destroyed ? 0 : this.#tasks.upgrade(match.value, incoming, socket);
+    };
+    upgrade().then(
       (status) => this.#port.audit?.upgraded(incoming, status),
       (error: unknown) => {
         this.#contain(error, { response: responseOn(socket, incoming), request: undefined });
@@ -129,7 +126,7 @@ export class Api {
 
   close(): void {
     this.#events.close();
-    this.#proxy.close();
+    this.#leader.close();
     this.#tasks.close();
   }
 
@@ -146,6 +143,7 @@ export class Api {
       if (request === undefined) return;
       if (audited !== undefined) audited.name = nameIn(request);
       const reply =
+        (await admitRequest(this.#port, request, "arrival")) ??
         (await answerForBridge(this.#port, request)) ??
         (await this.#answer(withAskedNode(this.#port, request), response));
       if (reply === undefined) return;
@@ -168,8 +166,11 @@ export class Api {
     const { method, url, headers, request: requestId } = call;
     const body = Buffer.from(call.body.buffer, call.body.byteOffset, call.body.byteLength);
     const query = readParameters(match.value.route, search);
-    const request = requestOf(match.value, { method, url, headers, query, body, requestId });
-    const reply = await handlerOf(this.#handlers, request.route.name)(this.#port, request);
+    const said = { method, url, headers, query, body, requestId, budget: this.#budget };
+    const request = requestOf(match.value, said);
+    const reply =
+      (await admitRequest(this.#port, request, "arrival")) ??
+      (await handlerOf(this.#handlers, request.route.name)(this.#port, request));
     if (reply.kind === "no-leader") return undefined;
     this.#count(request, reply);
     return plainReply(reply) ?? plainReply(failure(500, "bug", `Cannot answer ${path} in a call`));
@@ -188,7 +189,8 @@ export class Api {
     const [path = "/", search = ""] = splitOnce(url, "?");
     const { images } = this.#port;
     if (images !== undefined && path.startsWith("/v2/")) {
-      return serveAsRegistry(images, incoming, response).then(() => ok(undefined));
+      const serve = () => serveAsRegistry(images, incoming, response);
+      return this.#passOn("registry", incoming, response, serve);
     }
     const match = matchRoute(method, path);
     if (!match.ok) return { ok: false, error: { code: "no-route", ...match.error } };
@@ -199,24 +201,23 @@ export class Api {
         "Cannot issue a certificate: only managers ask for one",
       );
     }
+    const { scope, name } = match.value.route;
+    const passOn = (serve: () => Promise<unknown>) => this.#passOn(name, incoming, response, serve);
     if (isCarried(match.value)) {
-      await this.#tasks.serve(match.value, incoming, response);
-      return { ok: true, value: undefined };
+      return passOn(() => this.#tasks.serve(match.value, incoming, response));
     }
-    if (match.value.route.scope === "upload") {
-      await this.#uploads.serve(incoming, response);
-      return { ok: true, value: undefined };
-    }
-    if (match.value.route.scope === "images") {
-      if (images !== undefined)
-        return serveImages(images, match.value, incoming, response).then(() => ok(undefined));
-      if (!(match.value.route.name in this.#handlers))
+    if (scope === "upload") return passOn(() => this.#uploads.serve(incoming, response));
+    if (scope === "images") {
+      if (images !== undefined) {
+        return passOn(() => serveImages(images, match.value, incoming, response));
+      }
+      if (!(name in this.#handlers)) {
         return unsupported("Cannot use images: this manager keeps none");
+      }
     }
     const id = requestIdOf(headers, () => this.#port.newId());
     if (!id.ok) return id;
     // Node-local routes need no body. Do not buffer a build context only to refuse it.
-    const { scope, name } = match.value.route;
     const isRead = scope === "cluster" || name === "swarm-init";
     const body = isRead
       ? await readApiBody(incoming, match.value)
@@ -224,8 +225,22 @@ export class Api {
     if (!isRead) discardBody(incoming);
     if (!body.ok) return body;
     const query = readParameters(match.value.route, search);
-    const said = { method, url, headers, query, body: body.value, requestId: id.value };
+    const budget = this.#budget;
+    const said = { method, url, headers, query, body: body.value, requestId: id.value, budget };
     return { ok: true, value: requestOf(match.value, said) };
+  }
+
+  /** Admits a request whose body `serve` reads itself. */
+  async #passOn(
+    route: string,
+    incoming: IncomingMessage,
+    response: ServerResponse,
+    serve: () => Promise<unknown>,
+  ): Promise<Checked<undefined>> {
+    const rejection = await admitUnread(this.#port, this.#budget, route, incoming);
+    if (rejection !== undefined) await sendReply(rejection, response, undefined);
+    else if (!response.destroyed) await serve();
+    return ok(undefined);
   }
 
   /** The reply to send; undefined when the leader's answer has gone to the client already. */
@@ -238,7 +253,7 @@ export class Api {
     const uses = imagesNamedBy(request);
     const refusal =
       uses.length === 0 ? undefined : await prepareImages(this.#port, uses, request, response);
-    return refusal ?? this.#answerByLeader(handler, request, response);
+    return refusal ?? this.#leader.serve(handler, request, response);
   }
 
   /** Guards against loops: if this manager does not lead, it tells the forwarder to retry. */
@@ -252,47 +267,6 @@ export class Api {
       : { kind: "no-leader" };
     if (reply.kind === "no-leader") response.setHeader(NOT_LEADER_HEADER, "1");
     return reply;
-  }
-
-  /**
-   * Runs the request here or on the leader, and retries until one of them answers. It is resent
-   * only if the first attempt certainly did nothing, or if the store can deduplicate it by request
-   * id.
-   */
-  async #answerByLeader(
-    handler: ApiHandler,
-    request: ApiRequest,
-    response: ServerResponse,
-  ): Promise<Reply | undefined> {
-    const start = performance.now();
-    let broken: string | undefined;
-    for (;;) {
-      const reply = this.#port.isLeader()
-        ? await handler(this.#port, request)
-        : await this.#forward(request, response);
-      if (reply === undefined) return undefined;
-      if (reply.kind === "broken") broken = reply.reason;
-      else if (reply.kind !== "no-leader") return settle(reply, request, broken);
-      if (response.destroyed) return undefined;
-      const patience = broken === undefined ? LEADER_WAIT_MS : FORWARD_ANSWER_MS;
-      if (performance.now() - start >= patience) break;
-      await sleep(LEADER_LOOK_MS);
-    }
-    if (broken === undefined || isRead(request)) return NO_LEADER_REPLY;
-    return unknownReply(request, describe(request), broken);
-  }
-
-  async #forward(request: ApiRequest, response: ServerResponse): Promise<Attempt | undefined> {
-    const forwarded = await this.#proxy.forward(request, response);
-    switch (forwarded.kind) {
-      case "answered":
-        this.#port.metrics.count("skein_api_forwarded_total");
-        return undefined;
-      case "not-delivered":
-        return { kind: "no-leader" };
-      case "broken":
-        return { kind: "broken", reason: forwarded.reason };
-    }
   }
 
   #count(request: ApiRequest, reply: Reply): void {
@@ -333,6 +307,7 @@ function requestOf(match: Match, said: Omit<ApiRequest, keyof Match>): ApiReques
     query: said.query,
     body: said.body,
     requestId: said.requestId,
+    budget: said.budget,
   };
 }
 
@@ -351,26 +326,6 @@ function handlerOf(handlers: ApiHandlers, name: RouteName): ApiHandler {
     ? handlers[name as keyof ApiHandlers]
     : undefined;
   return must(found, `handler of ${name}`);
-}
-
-type Attempt = Reply | { readonly kind: "broken"; readonly reason: string };
-
-/**
- * A removal that is retried after a broken connection may find nothing, because the first attempt
- * succeeded and the new leader has no record of it. Reports an unknown outcome instead of 404.
- */
-function settle(reply: Reply, request: ApiRequest, broken: string | undefined): Reply {
-  if (broken === undefined || request.method !== "DELETE") return reply;
-  if (reply.kind !== "error" || reply.error.status !== 404) return reply;
-  return unknownReply(request, describe(request), `${broken}; now: ${reply.error.message}`);
-}
-
-function isRead(request: ApiRequest): boolean {
-  return request.method === "GET" || request.method === "HEAD";
-}
-
-function describe(request: ApiRequest): string {
-  return `${request.method} ${request.route.path.replace(/\{\w+\}/, request.subject)}`;
 }
 
 function statusOf(reply: Extract<Reply, { kind: "error" | "json" }>): number {

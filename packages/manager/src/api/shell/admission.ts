@@ -1,0 +1,47 @@
+/**
+ * Where a request waits for the budget, and may be rejected. Each route has two flows. One is for
+ * arrivals. The other is for the work after a read was confirmed, and for writing the response. So
+ * a request that only passes through on arrival does not wait in the same queue twice.
+ */
+import type { IncomingMessage } from "node:http";
+import { RESENT_HEADER } from "@skein/common/api/manager-headers";
+import type { ApiBackend } from "./backend.ts";
+import type { ApiBudget } from "./budget.ts";
+import type { Reply } from "./reply.ts";
+import { overloadedReply } from "./reply.ts";
+import type { ApiRequest } from "./request.ts";
+import { isRead } from "./request.ts";
+
+/** Resolves to the rejection, or to undefined when the request may go on. */
+export async function admitRequest(
+  port: ApiBackend,
+  { budget, route, headers }: ApiRequest,
+  stage: "arrival" | "work",
+): Promise<Reply | undefined> {
+  const flow = stage === "work" ? route.name : arrivalFlow(route.name);
+  const isAdmitted = await budget.turn(flow, headers[RESENT_HEADER] === undefined);
+  return isAdmitted ? undefined : rejection(port, route.name);
+}
+
+/**
+ * Like `admitRequest`, for a request whose body is passed on unread. Only a read is rejected, because a
+ * client cannot send a streamed body again.
+ */
+export async function admitUnread(
+  port: ApiBackend,
+  budget: ApiBudget,
+  route: string,
+  incoming: IncomingMessage,
+): Promise<Reply | undefined> {
+  const isAdmitted = await budget.turn(arrivalFlow(route), isRead(incoming));
+  return isAdmitted ? undefined : rejection(port, route);
+}
+
+function arrivalFlow(route: string): string {
+  return `${route} arrival`;
+}
+
+function rejection(port: ApiBackend, route: string): Reply {
+  port.metrics.count("skein_api_rejected_total", 1, { route });
+  return overloadedReply(`too many ${route} requests are waiting at ${port.config.name}`);
+}
