@@ -16,7 +16,7 @@ export interface Suite {
   readonly beside?: true;
   /** Mostly waits. As root it runs at the same time as the others, in a network of its own. */
   readonly apart?: true;
-  /** Uses real processes and real time, so a test file that fails is retried once. */
+  /** Uses real processes and real time, so a file that only timed out is retried once. */
   readonly realProcesses?: true;
 }
 
@@ -120,7 +120,7 @@ export const SUITES: readonly Suite[] = [
     tier: "full",
     mocha: ["test/ingress/*.test.ts"],
   },
-  // Never retried: a wrong answer to a client is a bug even if it happens only once.
+  // Never retried: a timeout would hide the history, which is checked at the end.
   { name: "chaos", tier: "full", mocha: ["test/chaos/*.test.ts"] },
   { name: "failures", realProcesses: true, tier: "full", mocha: ["test/failures/*.test.ts"] },
   {

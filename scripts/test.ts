@@ -1,9 +1,9 @@
 /**
  * `npm test` (quick) and `npm run test:full`: runs the suites, prints the time of each, what was
- * skipped and why, every failure once more, and ends with `N passed, N failed`.
+ * skipped and why, every failure once more, and ends with `N passed, N failed`. With names as
+ * arguments it runs those suites, from either tier.
  *
- * Suites of real processes share a noisy machine with their own load: their files with failures are
- * run again once, and what passes only then is named at the end. Everything else runs once.
+ * In suites of real processes, a file that only timed out runs once more: see `test/retry.ts`.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -13,36 +13,32 @@ import { bundle } from "../test/support/bundle.ts";
 import { notShown } from "./parity/shown.ts";
 import type { Capability, Suite } from "./suites.ts";
 import { SUITES } from "./suites.ts";
-import type { FailedTest, MochaOutcome, PassedTest } from "./test-reporter.ts";
+import type { FailedTest, SuiteResult, TestId, TestRun } from "./test/retry.ts";
+import { filesToRetry, mergeRuns } from "./test/retry.ts";
+import { selectSuites } from "./test/select.ts";
+import type { MochaOutcome } from "./test-reporter.ts";
 
-interface Outcome {
+interface Outcome extends SuiteResult {
   readonly suite: Suite;
   readonly seconds: number;
-  readonly passed: number;
-  readonly failed: number;
-  readonly pending: number;
-  readonly failures: readonly FailedTest[];
-  /** Tests that failed at first, but passed when their file was run again. */
-  readonly again: readonly FailedTest[];
   readonly skipped?: string;
 }
 
-type Counts = Omit<Outcome, "suite" | "seconds" | "skipped">;
-
 // Declared before the top-level code that uses it, because constants are not hoisted.
-const NOTHING: Counts = { passed: 0, failed: 0, pending: 0, failures: [], again: [] };
+const NOTHING: SuiteResult = { passes: [], pending: [], failures: [], passedOnRetry: [] };
 
 const tier = process.argv[2] === "full" ? "full" : "quick";
-const only = process.argv[3];
+const selection = selectSuites(SUITES, tier, process.argv.slice(3));
+if ("error" in selection) {
+  console.error(selection.error);
+  process.exit(2);
+}
+const chosen = selection.suites;
 const capabilities = probe();
 const outcomes: Outcome[] = [];
 const ranFiles: string[] = [];
-const passes: PassedTest[] = [];
 
 console.log(`capabilities: ${describeCapabilities()}; ${availableParallelism()} cores`);
-const chosen = SUITES.filter(
-  (suite) => suite.tier === tier && (only === undefined || suite.name === only),
-);
 await Promise.all([
   inTurn(chosen.filter((suite) => suite.beside !== true && !isApart(suite))),
   inTurn(chosen.filter(isApart)),
@@ -91,45 +87,38 @@ async function run(suite: Suite): Promise<Outcome> {
   }
   if (suite.beside !== true && !isApart(suite)) console.log(`\n== ${suite.name}`);
   const startedAt = Date.now();
-  const counts = suite.mocha === undefined ? await runCommand(suite) : await runMocha(suite);
+  const result = suite.mocha === undefined ? await runCommand(suite) : await runMocha(suite);
   const seconds = (Date.now() - startedAt) / 1000;
-  return { suite, seconds, ...counts };
+  return { suite, seconds, ...result };
 }
 
-async function runCommand(suite: Suite): Promise<Counts> {
+async function runCommand(suite: Suite): Promise<SuiteResult> {
   const command = suite.command ?? [];
-  if ((await execute(command, suite)) === 0) return { ...NOTHING, passed: 1 };
-  return crashed({ title: command.join(" "), file: "", message: "see its output above" });
+  const title = command.join(" ");
+  if ((await execute(command, suite)) !== 0) return failedRun(title, "see its output above");
+  return { ...NOTHING, passes: [{ title, fullTitle: title, file: "" }] };
 }
 
-function crashed(failure: FailedTest): Counts {
-  return { ...NOTHING, failed: 1, failures: [failure] };
+function failedRun(fullTitle: string, message: string): SuiteResult {
+  const failure = { fullTitle, file: "", message, timedOut: false, isHook: false };
+  return { ...NOTHING, failures: [failure] };
 }
 
-async function runMocha(suite: Suite): Promise<Counts> {
+async function runMocha(suite: Suite): Promise<SuiteResult> {
   const patterns = suite.mocha ?? [];
-  const files = patterns.flatMap((pattern) => findFiles(pattern)).sort();
-  if (files.length === 0) {
-    return crashed({ title: patterns.join(" "), file: "", message: "no file matches" });
-  }
+  const matches = patterns.map((pattern) => findFiles(pattern));
+  const unmatched = patterns.find((_, index) => matches[index]?.length === 0);
+  if (unmatched !== undefined) return failedRun(unmatched, "no file matches");
+  const files = matches.flat().sort();
+  ranFiles.push(...files);
   const first = await mocha(files, suite);
-  const { passed, pending, failures } = first;
-  const broken = [...new Set(failures.map(({ file }) => file))]
-    .filter((file) => file !== "")
-    .sort();
-  if (suite.realProcesses !== true || broken.length === 0) {
-    return { passed, failed: failures.length, pending, failures, again: [] };
-  }
-  console.log(`\n== ${suite.name}: again, ${broken.join(", ")}`);
-  const second = await mocha(broken, suite);
-  const titles = new Set(second.failures.map(({ title }) => title));
-  const again = failures.filter(({ title }) => !titles.has(title));
-  const failed = second.failures.length;
-  // A test that passed in both runs counts once.
-  return { passed: passed + again.length, failed, pending, failures: second.failures, again };
+  const retried = suite.realProcesses === true ? filesToRetry(first) : [];
+  if (retried.length === 0) return { ...first, passedOnRetry: [] };
+  console.log(`\n== ${suite.name}: timed out, running again: ${retried.join(", ")}`);
+  return mergeRuns(first, await mocha(retried, suite));
 }
 
-async function mocha(files: readonly string[], suite: Suite): Promise<MochaOutcome> {
+async function mocha(files: readonly string[], suite: Suite): Promise<TestRun> {
   mkdirSync("dist", { recursive: true });
   const directory = mkdtempSync(join("dist", "test-"));
   const outcomeFile = join(directory, "outcome.json");
@@ -142,46 +131,37 @@ async function mocha(files: readonly string[], suite: Suite): Promise<MochaOutco
   const command = [process.execPath, ...node, "node_modules/mocha/bin/mocha.js"];
   // At the lowest priority a computation may take many times as long.
   const timeout = suite.beside === true ? "900000" : "120000";
-  const options = [
-    "--no-config",
-    "--reporter",
-    reporter,
-    "--timeout",
-    timeout,
-    "--forbid-only",
-    "--exit",
-  ];
+  const options = ["--no-config", "--reporter", reporter, "--timeout", timeout];
+  options.push("--exit", "--forbid-only", "--fail-zero");
   const hasClusters = suite.realProcesses === true || suite.name === "chaos";
   if (hasClusters) options.push("--require", "./test/support/offer-incidents.ts");
   const env = { ...suite.env, SKEIN_TEST_OUTCOME: outcomeFile };
   const code = await execute([...command, ...options, ...tests], { ...suite, env });
   try {
     const outcome = readOutcome(outcomeFile, computes ? directory : ".");
-    ranFiles.push(...files);
-    passes.push(...outcome.passes);
     if (code === 0 || outcome.failures.length > 0) return outcome;
-    throw new Error("no test failed, and yet");
+    const count = outcome.passes.length + outcome.pending.length;
+    return failedRun(suite.name, count === 0 ? "its files have no test" : `exit code ${code}`);
   } catch {
     // A crash before the end is a failure, whatever was counted.
-    const message = `ended with ${code} before its last test`;
-    const failures = [{ title: suite.name, file: "", message }];
-    return { passed: 0, pending: 0, failures, passes: [], slowest: [] };
+    return failedRun(suite.name, `ended with ${code} before its last test`);
   } finally {
     rmSync(directory, { recursive: true });
   }
 }
 
 /** `root` is the directory of the tests that ran. Each has the path of its source below it. */
-function readOutcome(file: string, root: string): MochaOutcome {
+function readOutcome(file: string, root: string): TestRun {
   const outcome = JSON.parse(readFileSync(file, "utf8")) as MochaOutcome;
-  const local = <Test extends PassedTest>(test: Test): Test => ({
+  const local = <Test extends TestId>(test: Test): Test => ({
     ...test,
     file: relative(root, test.file || root).replace(/\.mjs$/, ".ts"),
   });
   if (process.env["SKEIN_TEST_SLOWEST"] !== undefined) {
     for (const { title, ms } of outcome.slowest) console.log(`  slow: ${ms} ms: ${title}`);
   }
-  return { ...outcome, failures: outcome.failures.map(local), passes: outcome.passes.map(local) };
+  const { passes, pending, failures } = outcome;
+  return { passes: passes.map(local), pending: pending.map(local), failures: failures.map(local) };
 }
 
 /** Node 20 has no `globSync`; git knows the files, tracked and new. */
@@ -231,31 +211,34 @@ function execute(command: readonly string[], suite: Suite): Promise<number> {
 }
 
 function report(): void {
-  console.log("\nsuite                     seconds  passed  failed  pending");
-  for (const { suite, seconds, passed, failed, pending, skipped } of outcomes) {
-    const numbers = [seconds.toFixed(1), passed, failed, pending].map((n) => String(n).padStart(8));
-    const line = skipped === undefined ? numbers.join("") : `  skipped: ${skipped}`;
-    console.log(`${suite.name.padEnd(25)}${line}`);
+  console.log("\nsuite                     seconds  passed  failed pending");
+  for (const { suite, seconds, passes, failures, pending, skipped } of outcomes) {
+    const numbers = [seconds.toFixed(1), passes.length, failures.length, pending.length];
+    const columns = numbers.map((number) => String(number).padStart(8)).join("");
+    console.log(
+      suite.name.padEnd(25) + (skipped === undefined ? columns : `  skipped: ${skipped}`),
+    );
   }
-  const sum = (of: (outcome: Outcome) => number): number =>
-    outcomes.reduce((total, outcome) => total + of(outcome), 0);
-  const failed = sum((outcome) => outcome.failed);
-  console.log(
-    `${"total".padEnd(25)}${sum((outcome) => outcome.seconds)
-      .toFixed(1)
-      .padStart(8)}`,
-  );
-  for (const { suite, failures } of outcomes) tell("failed", suite, failures);
-  for (const { suite, again } of outcomes) tell("passed only when run again", suite, again);
+  console.log("elapsed".padEnd(25) + process.uptime().toFixed(1).padStart(8));
+  for (const { suite, failures } of outcomes) printTests("failed", suite, failures);
+  for (const { suite, passedOnRetry } of outcomes) {
+    printTests("passed only when run again", suite, passedOnRetry);
+  }
+  const passes = outcomes.flatMap((outcome) => outcome.passes);
   for (const feature of notShown(ranFiles, passes)) {
     console.log(`docs/reference/swarm-features.md: not shown by this run: ${feature}`);
   }
-  console.log(`${sum((outcome) => outcome.passed)} passed, ${failed} failed`);
+  let failed = outcomes.flatMap(({ failures }) => failures).length;
+  if (passes.length + failed === 0) {
+    console.log("failed: no test ran: every selected test was skipped on this machine");
+    failed = 1;
+  }
+  console.log(`${passes.length} passed, ${failed} failed`);
   process.exitCode = failed === 0 ? 0 : 1;
 }
 
-function tell(how: string, suite: Suite, tests: readonly FailedTest[]): void {
-  for (const { title, file, message } of tests) {
-    console.log(`${how}: ${suite.name}: ${title} (${file}): ${message.slice(0, 500)}`);
+function printTests(label: string, suite: Suite, tests: readonly FailedTest[]): void {
+  for (const { fullTitle, file, message } of tests) {
+    console.log(`${label}: ${suite.name}: ${fullTitle} (${file}): ${message.slice(0, 500)}`);
   }
 }

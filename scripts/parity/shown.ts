@@ -1,7 +1,11 @@
 /** Which features of docs/reference/swarm-features.md a run of tests has shown. */
-import type { PassedTest } from "../test-reporter.ts";
 import type { ParityRow } from "./table.ts";
 import { PARITY } from "./table.ts";
+
+interface PassedTest {
+  readonly title: string;
+  readonly file: string;
+}
 
 /** Features whose test is in one of the files that ran, and did not pass there. */
 export function notShown(

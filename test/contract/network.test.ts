@@ -20,6 +20,7 @@ import { expect } from "chai";
 import { SimClock, type SimProcessClock } from "../sim/sim-clock.ts";
 import { type SimEndpoint, SimNetwork } from "../sim/sim-network.ts";
 import { SimRandom } from "../sim/sim-random.ts";
+import { WaitTimeoutError } from "../support/wait.ts";
 
 interface Party {
   readonly network: TlsNetwork | SimEndpoint;
@@ -70,7 +71,7 @@ function realWorld(): World {
     until: async (what, done) => {
       const deadline = clock.now() + 20_000;
       while (!done()) {
-        if (clock.now() > deadline) throw new Error(`not within 20 s: ${what}`);
+        if (clock.now() > deadline) throw new WaitTimeoutError(`not within 20 s: ${what}`);
         await new Promise((resolve) => clock.after(1, () => resolve(undefined)));
       }
     },

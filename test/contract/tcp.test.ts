@@ -8,6 +8,7 @@ import { socketTcp } from "@skein/worker/dataplane/shell/socket-tcp";
 import { splice } from "@skein/worker/dataplane/shell/splice";
 import { tcpBinding } from "@skein/worker/dataplane/shell/tcp-binding";
 import { expect } from "chai";
+import { until } from "../support/wait.ts";
 import { Heard } from "./support/heard.ts";
 
 const HOST = `127.${100 + (process.pid % 20)}.${(process.pid >> 8) % 256}.9`;
@@ -147,9 +148,7 @@ describe("tcp", () => {
         await once(client, "end");
         expect(text).to.equal("SHOUT!");
         client.destroy();
-        for (let i = 0; i < 100 && !over; i += 1)
-          await new Promise((resolve) => setTimeout(resolve, 5));
-        expect(over).to.equal(true);
+        await until(20_000, "the connection ends", () => over);
         backend.close();
       });
     });

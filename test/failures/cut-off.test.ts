@@ -56,10 +56,14 @@ describe("cut off", function cutOff() {
   it("after healing, the old leader follows and has the writes that it missed", async () => {
     await cluster().skein("heal");
     for (const node of cluster().managers()) {
-      await until(10_000, `${node.name} holds both writes`, async () => {
-        const { body } = await cluster().ask("GET /configs", { node });
+      await until(10_000, `${node.name} serves reads`, async () => {
+        const { status, body } = await cluster().ask("GET /configs", { node });
+        if (status !== 200) return false;
         const names = Array.isArray(body) ? body.map((one) => textAt(one, "Spec", "Name")) : [];
-        return names.includes("before") && names.includes("during") && !names.includes("in-vain");
+        expect(names, node.name)
+          .to.include.members(["before", "during"])
+          .and.not.include("in-vain");
+        return true;
       });
       const { body } = await cluster().ask("GET /skein/v1/status", { node });
       expect(numberAt(body, "quorum", "voters")).to.equal(3);

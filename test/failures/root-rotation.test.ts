@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { at, listAt, numberAt, textAt } from "@skein/cli/api/read";
 import { expect } from "chai";
 import type { LocalNode } from "../support/local-cluster.ts";
-import { pause, timeUntil, until } from "../support/wait.ts";
+import { eventually, pause, timeUntil, until } from "../support/wait.ts";
 import { failures, Load, withoutCaughtBy } from "./support/load.ts";
 import { figure, useCluster } from "./support/suite.ts";
 import { loadOn, runWeb } from "./support/web.ts";
@@ -85,9 +85,8 @@ describe("the root is replaced", function rootReplaced() {
 
   /** Waits until every node trusts only `pem`. Nodes drop the old root once no node needs it. */
   async function expectEverywhere(pem: string): Promise<void> {
-    await until(LIMIT_MS, "every node has it alone", () => {
+    await eventually(LIMIT_MS, "every node has it alone", () => {
       for (const node of cluster().nodes()) expectOnly(pem, node);
-      return true;
     });
   }
 

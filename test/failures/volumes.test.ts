@@ -44,11 +44,8 @@ describe("a service with a local volume", function volumes() {
     await shows("may only be cut off, and still run cache.1, db.1\n  skein heal\n", "status");
     await shows("may still run", "service", "ps", "cache");
     await cluster().skein("heal");
-    await until(
-      30_000,
-      "db has its files",
-      async () => (await inside(LOOK).catch(String)) === files,
-    );
+    const found = await until(30_000, "db runs a command", () => inside(LOOK));
+    expect(found, "the files of db").to.equal(files);
   });
 
   it("is not moved while it is in use, on either side", async () => {

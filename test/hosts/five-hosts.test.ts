@@ -9,7 +9,7 @@ import { at, listAt, numberAt, textAt } from "@skein/cli/api/read";
 import { expect } from "chai";
 import { failures, Load, send, withoutCaughtBy } from "../failures/support/load.ts";
 import { Machine } from "../support/machine.ts";
-import { pause, timeUntil, until } from "../support/wait.ts";
+import { eventually, pause, timeUntil, until } from "../support/wait.ts";
 import { BridgedHosts } from "./network.ts";
 
 const DEADLINE_MS = 60_000;
@@ -155,8 +155,8 @@ describe("five hosts", function fiveHosts() {
     const removal = { from: performance.now(), to: 0 };
     const query = { force: "1" };
     expect((await second.ask(`DELETE /nodes/${id}`, { query })).status).to.equal(200);
-    await until(DEADLINE_MS, "it serves no more", async () => {
-      return (await send(fifth.address, PORT)).error !== undefined;
+    await eventually(DEADLINE_MS, "it serves no more", async () => {
+      expect((await send(fifth.address, PORT)).error).not.to.equal(undefined);
     });
     await until(DEADLINE_MS, "five tasks elsewhere", async () => (await running(second)) === 5);
     removal.to = performance.now();

@@ -33,6 +33,7 @@ import { expect } from "chai";
 import { tinyImage, tinyLayer } from "../images/support/tiny-image.ts";
 import { freePort } from "../support/free-port.ts";
 import { asRegistry } from "../support/image.ts";
+import { until } from "../support/wait.ts";
 
 const CLUSTER = clusterId("c1");
 const clock = systemClock();
@@ -148,14 +149,6 @@ describe("archive transfer", function () {
     return received.value;
   }
 
-  async function until(what: string, done: () => boolean): Promise<void> {
-    const deadline = performance.now() + 10_000;
-    while (!done()) {
-      if (performance.now() > deadline) throw new Error(`not within 10 s: ${what}`);
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
-  }
-
   it("a push is safe with two of three managers; the third catches up", async () => {
     const [first, second] = [await start(0), await start(1)];
     const { digest, bytes } = await push(first);
@@ -164,7 +157,7 @@ describe("archive transfer", function () {
     const third = await start(2);
     third.commit(digest, bytes);
     expect(third.keeper.lacking()).to.deep.equal([{ name: "web", digest, bytes }]);
-    await until("the third manager has it", () => third.files.held.has(digest));
+    await until(10_000, "the third manager has it", () => third.files.held.has(digest));
     expect(third.keeper.lacking()).to.deep.equal([]);
   });
 
@@ -225,7 +218,7 @@ describe("archive transfer", function () {
     await cache.clear();
     expect(await open()).to.equal(undefined);
     expect((await factsOf(await pack(path))).digest).to.equal(digest);
-    await until("the damaged archive was replaced", () => second.files.held.has(digest));
+    await until(10_000, "the damaged archive was replaced", () => second.files.held.has(digest));
     expect((await factsOf(second.files.read(digest))).digest).to.equal(digest);
   });
 
@@ -262,7 +255,7 @@ describe("archive transfer", function () {
     expect([...first.files.held.keys()]).to.have.members([kept.digest, left.digest]);
     aheadMs += 2 * MINUTE_MS;
     first.commit(kept.digest, kept.bytes);
-    await until("the archive is deleted", () => !first.files.held.has(left.digest));
+    await until(10_000, "the archive is deleted", () => !first.files.held.has(left.digest));
     expect(await fs.readdir(first.directory)).to.deep.equal([kept.digest.slice(7)]);
   });
 

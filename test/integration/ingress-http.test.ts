@@ -9,6 +9,7 @@ import { join } from "node:path";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import { expect } from "chai";
+import { eventually } from "../support/wait.ts";
 import type { TestNode } from "./support/dataplane.ts";
 import { BASE_PORT, inTurn, routeTo, TestTask, useNodes } from "./support/dataplane.ts";
 import { raw } from "./support/http.ts";
@@ -124,7 +125,7 @@ describe("ingress with HTTP", function () {
     });
     for (const text of texts) expect(text).to.include('"url":"/x"');
     agent.destroy();
-    await eventually(() => {
+    await eventually(20_000, "the access log", () => {
       const lines = accessLines(node(0), at.port);
       expect(lines).to.have.lengthOf(6);
       expect(lines[0]).to.match(LINE);
@@ -154,7 +155,9 @@ describe("ingress with HTTP", function () {
     const ended = Date.now();
     await raw(at, GET.replace("GET", "HEAD"));
     const { text } = await raw(at, GET.replace("GET /", "GET /never"));
-    await eventually(() => expect(accessLines(node(0), at.port)).to.have.lengthOf(3));
+    await eventually(20_000, "the access log", () =>
+      expect(accessLines(node(0), at.port)).to.have.lengthOf(3),
+    );
     const lines = accessLines(node(0), at.port).map((line) => JSON.parse(line));
     const own = text.split("\r\n\r\n")[1] ?? "";
     expect(lines.map(({ bytes }) => bytes)).to.deep.equal([5, 0, own.length]);
@@ -249,9 +252,11 @@ describe("ingress with HTTP", function () {
     socket.on("data", (chunk: Buffer) => {
       text += chunk.toString();
     });
-    await eventually(() => expect(text).to.match(/^HTTP\/1\.1 101 [^]*\r\n\r\nearly$/));
+    await eventually(20_000, "the upgrade", () =>
+      expect(text).to.match(/^HTTP\/1\.1 101 [^]*\r\n\r\nearly$/),
+    );
     socket.write("ping");
-    await eventually(() => expect(text).to.match(/earlyping$/));
+    await eventually(20_000, "the echo", () => expect(text).to.match(/earlyping$/));
     socket.destroy();
   });
 
@@ -263,7 +268,7 @@ describe("ingress with HTTP", function () {
     const cookie = set.exec(first.text);
     const mine = GET.replace("Connection", `Cookie: a=b; ${cookie?.[1]}\r\nConnection`);
     for (let i = 0; i < 5; i += 1) expect((await raw(at, mine)).text).to.not.include("Set-Cookie");
-    await eventually(() => {
+    await eventually(20_000, "the access log", () => {
       const its = accessLines(node(0), at.port).map((line) => /task\d+/.exec(line)?.[0]);
       expect(its).to.have.lengthOf(6);
       expect(new Set(its).size).to.equal(1);
@@ -321,7 +326,9 @@ describe("ingress with HTTP", function () {
     await new Promise((resolve) => setTimeout(resolve, 100));
     slow.write("TP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
     expect(String((await once(slow, "data"))[0])).to.match(/^HTTP\/1\.1 200 OK/);
-    await eventually(() => expect(accessLines(node(0), lastPort)).to.have.length(1));
+    await eventually(20_000, "the access log", () =>
+      expect(accessLines(node(0), lastPort)).to.have.length(1),
+    );
   });
 
   it("chooses the service by host and path, and answers 404 where none fits", async () => {
@@ -370,16 +377,4 @@ function fetchText(at: { host: string; port: number }, agent: Agent): Promise<st
 function accessLines(node: TestNode, port: number): readonly string[] {
   const path = join(node.accessDirectory, `web${port}.log`);
   return readFileSync(path, "utf8").split("\n").slice(0, -1);
-}
-
-/** Retries `check` for up to five seconds until it stops throwing. */
-async function eventually(check: () => void): Promise<void> {
-  for (let i = 0; ; i += 1) {
-    try {
-      return check();
-    } catch (error) {
-      if (i === 100) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
-  }
 }

@@ -15,7 +15,7 @@ import { systemClock } from "@skein/common/system/system-clock";
 import { createTlsNetwork } from "@skein/common/system/tls-network";
 import { expect } from "chai";
 import { Machine } from "../support/machine.ts";
-import { until } from "../support/wait.ts";
+import { eventually, until } from "../support/wait.ts";
 
 const DEADLINE_MS = 20_000;
 
@@ -82,7 +82,9 @@ describe("joining by token", function () {
 
   it("takes the authority's key off the disk once the store has it", async () => {
     const identity = join(first.directory, "identity");
-    await until(DEADLINE_MS, "no ca.key", () => !existsSync(join(identity, "ca.key")));
+    await eventually(DEADLINE_MS, "no ca.key", () => {
+      expect(existsSync(join(identity, "ca.key"))).to.equal(false);
+    });
     for (const name of readdirSync(identity)) {
       expect(statSync(join(identity, name)).mode & 0o077, name).to.equal(0);
     }

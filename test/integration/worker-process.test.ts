@@ -26,6 +26,7 @@ import { assignment } from "@skein/worker/agent/fixtures";
 import { expect } from "chai";
 import { taskDirectory } from "../support/task-directory.ts";
 import { askUdp } from "../support/udp.ts";
+import { until, WaitTimeoutError } from "../support/wait.ts";
 
 const ENTRY = fileURLToPath(
   new URL("../../packages/worker/dist/skein-worker.mjs", import.meta.url),
@@ -172,7 +173,7 @@ class Bench {
   async until(isTrue: () => boolean, what: string): Promise<void> {
     const end = Date.now() + DEADLINE_MS;
     while (!isTrue()) {
-      if (Date.now() > end) throw new Error(`no ${what}\n${this.output.join("")}`);
+      if (Date.now() > end) throw new WaitTimeoutError(`no ${what}\n${this.output.join("")}`);
       await new Promise((done) => setTimeout(done, 10));
     }
   }
@@ -347,9 +348,9 @@ describe("a worker process", function () {
       ["127.0.0.1", 5353],
       [`${CORNER}.2`, 5354],
     ] as const) {
-      const end = Date.now() + DEADLINE_MS;
-      let answer = "";
-      while (answer === "" && Date.now() < end) answer = await askUdp(host, number, "it");
+      const answer = await until(DEADLINE_MS, `a response from ${host}:${number}`, async () => {
+        return (await askUdp(host, number, "it")) || undefined;
+      });
       expect(answer, `${host}:${number}`).to.equal("heard it");
     }
     bench.assign([]);

@@ -7,7 +7,7 @@ import { readNodeFile } from "@skein/common/system/node-file";
 import { expect } from "chai";
 import { DockerCli, versionOf } from "../support/docker-cli.ts";
 import { Machine } from "../support/machine.ts";
-import { until } from "../support/wait.ts";
+import { eventually, until } from "../support/wait.ts";
 
 const DEADLINE_MS = 30_000;
 
@@ -31,7 +31,11 @@ describe("autolock", function () {
     const said = await docker.ok("swarm", "update", "--autolock=true");
     key = /SWMKEY-1-[\w+/]{43}/.exec(said)?.[0] ?? "";
     expect(await docker.ok("swarm", "unlock-key", "-q")).to.equal(`${key}\n`);
-    await until(DEADLINE_MS, "no key on the disk", () => privateKeys(machine).length === 0);
+    await eventually(
+      DEADLINE_MS,
+      "no key on the disk",
+      () => expect(privateKeys(machine)).to.be.empty,
+    );
     expect((await machine.ask("GET /nodes")).status).to.equal(200);
   });
 
@@ -84,7 +88,11 @@ describe("autolock", function () {
     // An ordinary user's layers lie in the state directory.
     if (process.getuid?.() !== 0) this.skip();
     await DockerCli.at(machine.socket).ok("swarm", "update", "--autolock=true");
-    await until(DEADLINE_MS, "no key on the disk", () => privateKeys(machine).length === 0);
+    await eventually(
+      DEADLINE_MS,
+      "no key on the disk",
+      () => expect(privateKeys(machine)).to.be.empty,
+    );
     await machine.stop();
     // A power cut leaves a locked node with its cache.
     const cache = bundleDirectory(

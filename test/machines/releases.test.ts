@@ -13,7 +13,7 @@ import { freePort } from "../support/free-port.ts";
 import { buildLastRelease, hasLastRelease } from "../support/last-release.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
-import { until } from "../support/wait.ts";
+import { eventually, until } from "../support/wait.ts";
 
 const DEADLINE_MS = 90_000;
 const REPLICAS = 6;
@@ -66,7 +66,7 @@ describe("nodes of two releases", function releases() {
 
       /** Waits until `count` tasks run and both nodes answer. Returns the pids of the tasks. */
       async function serving(count: number): Promise<readonly number[]> {
-        return until(DEADLINE_MS, `${count} tasks serve`, async () => {
+        return eventually(DEADLINE_MS, `${count} tasks serve`, async () => {
           const tasks = (await leader.ask("GET /tasks")).body as readonly ApiTask[];
           const running = tasks.filter(({ Status }) => Status.State === "running");
           expect(running).to.have.length(count);

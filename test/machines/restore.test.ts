@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { StatusOfManager } from "@skein/cli/commands/machine-status";
 import { expect } from "chai";
 import { Machine } from "../support/machine.ts";
-import { until } from "../support/wait.ts";
+import { eventually, until } from "../support/wait.ts";
 
 const DEADLINE_MS = 60_000;
 
@@ -58,9 +58,9 @@ describe("a backup of machines", function () {
     for (const command of remedy.split(/(?::| &&) skein /).slice(1)) {
       await skein(command.replaceAll("'", ""));
     }
-    await until(DEADLINE_MS, "the task's output", async () => {
+    await eventually(DEADLINE_MS, "the task prints the restored secret", async () => {
       const { bytes } = await first.ask("GET /services/app/logs", { query: { stdout: "1" } });
-      return bytes.includes("a long passphrase");
+      expect(String(bytes)).to.include("a long passphrase");
     });
     expect((await first.ask("GET /nodes")).body).to.have.length(2);
   });

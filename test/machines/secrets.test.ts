@@ -5,7 +5,7 @@ import { chmodSync, existsSync, readdirSync, readFileSync, statSync } from "node
 import { join } from "node:path";
 import { expect } from "chai";
 import { asUser, Machine } from "../support/machine.ts";
-import { until } from "../support/wait.ts";
+import { eventually, until } from "../support/wait.ts";
 
 const DEADLINE_MS = 30_000;
 const VALUE = "kestrel-Vq7ZpLr2-first";
@@ -106,7 +106,9 @@ describe("a secret", function () {
       const now = await running(machine);
       return now.length === 1 && now[0] !== task;
     });
-    await until(DEADLINE_MS, "its files gone", () => !existsSync(join(directory, "..")));
+    await eventually(DEADLINE_MS, "its files gone", () => {
+      expect(existsSync(join(directory, ".."))).to.equal(false);
+    });
   });
 
   it("is sealed with another store key when that is replaced, and found by new tasks", async () => {
@@ -116,7 +118,9 @@ describe("a secret", function () {
     const replaced = await machine.ask("POST /skein/v1/store-key");
     expect(replaced.status, String(replaced.message)).to.equal(200);
     const { id } = replaced.body as { readonly id: string };
-    await until(DEADLINE_MS, "the new key alone", () => keys().join() === `store-${id}.key`);
+    await eventually(DEADLINE_MS, "the new key alone", () => {
+      expect(keys()).to.deep.equal([`store-${id}.key`]);
+    });
     expect(former).not.to.include(id);
     await update(machine, secret, THIRD);
     await output(machine, `len=${THIRD.length}`);

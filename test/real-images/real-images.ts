@@ -17,7 +17,7 @@ import { CLIS, DockerCli } from "../support/docker-cli.ts";
 import { freePort } from "../support/free-port.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
-import { pause, until } from "../support/wait.ts";
+import { eventually, pause, until } from "../support/wait.ts";
 import { HERE, makeContexts, NPM_PACKAGES, servePackages } from "./materials.ts";
 
 const WAIT_MS = 300_000;
@@ -32,8 +32,8 @@ function clientOf(stateDir: string, program?: string) {
 }
 
 /** Polls slowly, because each attempt may start a program. */
-function eventually(expected: string, look: () => Promise<string>): Promise<unknown> {
-  return until(WAIT_MS, `the answer is ${JSON.stringify(expected)}`, async () => {
+function expectOutput(expected: string, look: () => Promise<string>): Promise<unknown> {
+  return eventually(WAIT_MS, `the answer is ${JSON.stringify(expected)}`, async () => {
     await pause(500);
     return expect(await look()).to.equal(expected);
   });
@@ -50,7 +50,7 @@ async function composeWorks(stateDir: string): Promise<void> {
   const compose = (line: string, ...rest: string[]) =>
     clientOf(stateDir, "docker-compose")(`-f ${HERE}compose.yml ${line}`, ...rest);
   await compose("up --detach --wait");
-  await eventually("composed\n", () => page(port));
+  await expectOutput("composed\n", () => page(port));
   expect(await compose("ps")).to.match(/shop-db-1.*\(healthy\)[^]*shop-web-1/);
   expect(await compose("logs")).to.include("ready to accept connections");
   expect(await compose("exec -T db psql -U postgres -Atc", "select 6 * 7")).to.equal("42\n");
@@ -184,30 +184,30 @@ for (const uid of [undefined, NOBODY]) {
         await docker(
           `service create -d --name db -e POSTGRES_PASSWORD=x --mount ${volume} postgres`,
         );
-        await eventually("", () => sql("create table kept as select 42"));
+        await expectOutput("", () => sql("create table kept as select 42"));
         const killed = (await docker("ps -q --filter name=db.1")).trim();
         await docker(`kill ${killed}`);
-        await eventually("42\n", () => sql("table kept"));
+        await expectOutput("42\n", () => sql("table kept"));
         for (const change of ["update -q --env-add TZ=UTC", "rollback -q"]) {
           await docker(`service ${change} db`);
-          await eventually("42\n", () => sql("table kept"));
+          await expectOutput("42\n", () => sql("table kept"));
         }
       });
 
       it("move when their node is killed or drained", async () => {
         const [lost = ""] = await nodesOf("app");
         await cluster.skein("kill", cluster.node(lost).name);
-        await eventually("3", async () => String((await cluster.running("web", lost)).length));
-        await eventually("one\n", () => page(webPort));
-        await eventually("built\n", () => page(appPort));
+        await expectOutput("3", async () => String((await cluster.running("web", lost)).length));
+        await expectOutput("one\n", () => page(webPort));
+        await expectOutput("built\n", () => page(appPort));
         await cluster.skein("start", cluster.node(lost).name);
 
         const drained = await until(WAIT_MS, "db runs", async () => (await nodesOf("db"))[0]);
         await docker(`node update --availability drain ${drained}`);
         // A task waits for its volume's node, so remove the mount to let the database move.
         await docker("service update -d --mount-rm /var/lib/postgresql/data db");
-        await eventually("1", async () => String((await cluster.running("db", drained)).length));
-        await eventually("1\n", () => sql("select 1"));
+        await expectOutput("1", async () => String((await cluster.running("db", drained)).length));
+        await expectOutput("1\n", () => sql("select 1"));
         await docker(`node update --availability active ${drained}`);
         await docker("service rm web app db");
       });
@@ -217,12 +217,12 @@ for (const uid of [undefined, NOBODY]) {
         Object.assign(process.env, { VOTE_PORT: String(vote), RESULT_PORT: String(result) });
         await docker(`stack deploy -c ${HERE}voting.yml voting`);
         const replicas = () => docker("stack services --format {{.Replicas}} voting");
-        await eventually("1/1\n1/1\n1/1\n2/2\n2/2\n", replicas);
+        await expectOutput("1/1\n1/1\n1/1\n2/2\n2/2\n", replicas);
         for (const choice of ["cats", "dogs", "cats"]) {
           const { status } = await fetch(`http://127.0.0.1:${vote}/${choice}`, { method: "POST" });
           expect(status).to.equal(204);
         }
-        await eventually("cats|2\ndogs|1\n", () => page(result));
+        await expectOutput("cats|2\ndogs|1\n", () => page(result));
         await docker("stack rm voting");
       });
 

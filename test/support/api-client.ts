@@ -1,6 +1,7 @@
 /** A minimal HTTP client for an API socket. It sends exactly what the test specifies. */
 import type { IncomingHttpHeaders } from "node:http";
 import http from "node:http";
+import { WaitTimeoutError } from "./wait.ts";
 
 export interface Answer {
   readonly status: number;
@@ -55,7 +56,7 @@ export function ask(socketPath: string, what: string, options: Ask = {}): Promis
     request.on("error", reject);
     const { timeoutMs } = options;
     if (timeoutMs !== undefined) {
-      const late = new Error(`${what}: no answer in ${timeoutMs} ms`);
+      const late = new WaitTimeoutError(`${what}: no answer in ${timeoutMs} ms`);
       request.setTimeout(timeoutMs, () => request.destroy(late));
     }
     request.end(text);

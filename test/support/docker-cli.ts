@@ -1,7 +1,6 @@
 /** Runs one or more versions of the unmodified docker CLI against a real cluster. */
 import { spawn, spawnSync } from "node:child_process";
 import { dirname, join } from "node:path";
-import { expect } from "chai";
 import type { LocalCluster } from "./local-cluster.ts";
 import { until } from "./wait.ts";
 
@@ -79,8 +78,8 @@ export class DockerCli {
   /** Runs a command that must succeed, and returns its stdout. */
   async ok(...args: readonly string[]): Promise<string> {
     const ran = await this.run(args);
-    expect(ran.code, `docker ${args.join(" ")}: ${ran.err}${ran.out}`).to.equal(0);
-    return ran.out;
+    if (ran.code === 0) return ran.out;
+    throw new Error(`docker ${args.join(" ")}: exit ${ran.code}: ${ran.err}${ran.out}`);
   }
 
   /**

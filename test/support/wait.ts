@@ -1,32 +1,48 @@
-/** Helpers for tests of real processes, which should wait for a condition with a timeout. */
+/**
+ * Bounded waits for tests of real processes. The test runner retries a test that failed with a
+ * `WaitTimeoutError`, and no other, so a wait must never report a wrong result as a timeout.
+ */
+import { AssertionError } from "chai";
+
+const POLL_MS = 10;
+
+/** A wait ran out of time, and no wrong result was seen. */
+export class WaitTimeoutError extends Error {
+  static readonly code = "ERR_WAIT_TIMEOUT";
+  readonly code = WaitTimeoutError.code;
+}
 
 export function pause(milliseconds: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, milliseconds));
 }
 
-/** Polls until `look` returns neither undefined nor false. A timeout reports its last error. */
+/**
+ * Waits for progress: polls until `check` returns neither undefined nor false. A failed assertion
+ * in `check` fails the test at once. Any other error means "not yet", and a timeout reports it.
+ */
 export async function until<T>(
   limitMs: number,
   what: string,
-  look: () => Promise<T | undefined | false> | T | undefined | false,
+  check: () => Promise<T | undefined | false> | T | undefined | false,
 ): Promise<T> {
   const since = performance.now();
   let last = "";
   for (;;) {
     try {
-      const found = await look();
+      const found = await check();
       if (found !== undefined && found !== false) return found;
     } catch (error) {
+      if (isAssertion(error)) throw error;
       last = `: ${error instanceof Error ? error.message : String(error)}`;
     }
     if (performance.now() - since > limitMs) {
-      throw new Error(`not within ${limitMs} ms: ${what}${last}`);
+      throw new WaitTimeoutError(`not within ${limitMs} ms: ${what}${last}`);
     }
-    await pause(10);
+    await pause(POLL_MS);
   }
 }
 
-/** Polls `done` every 10 ms and returns the milliseconds it took. Throws after `limitMs`. */
+/** Like `until`, but returns the milliseconds it took. */
 export async function timeUntil(
   limitMs: number,
   what: string,
@@ -35,4 +51,46 @@ export async function timeUntil(
   const since = performance.now();
   await until(limitMs, what, done);
   return Math.round(performance.now() - since);
+}
+
+/**
+ * Waits for a guarantee that may take a moment to hold, such as a key's removal from the disk:
+ * polls until `check` stops throwing. If it never does, that is a wrong result and not a timeout.
+ */
+export async function eventually<T>(
+  limitMs: number,
+  what: string,
+  check: () => Promise<T> | T,
+): Promise<T> {
+  const since = performance.now();
+  for (;;) {
+    try {
+      return await check();
+    } catch (cause) {
+      if (performance.now() - since > limitMs) {
+        const reason = cause instanceof Error ? cause.message : String(cause);
+        throw new AssertionError(`still wrong after ${limitMs} ms: ${what}: ${reason}`);
+      }
+    }
+    await pause(POLL_MS);
+  }
+}
+
+/** Waits for `work` for at most `limitMs`. The work is not cancelled. */
+export async function within<T>(limitMs: number, what: string, work: Promise<T>): Promise<T> {
+  let timer: NodeJS.Timeout | undefined;
+  const expired = new Promise<never>((_, reject) => {
+    const error = new WaitTimeoutError(`not within ${limitMs} ms: ${what}`);
+    timer = setTimeout(() => reject(error), limitMs);
+  });
+  try {
+    return await Promise.race([work, expired]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Chai and `node:assert` have different classes of the same name. */
+function isAssertion(error: unknown): boolean {
+  return error instanceof Error && error.name === "AssertionError";
 }

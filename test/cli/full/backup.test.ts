@@ -126,8 +126,9 @@ describe("a backup of a running cluster", function () {
         signal: AbortSignal.timeout(10_000),
       });
       const text = await answer.text();
-      if (text === "sesame!") return true;
-      throw new Error(text);
+      if (!answer.ok) throw new Error(text);
+      expect(text).to.equal("sesame!");
+      return true;
     });
   }
 });

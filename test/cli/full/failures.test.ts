@@ -5,6 +5,7 @@ import { at, listAt, numberAt, textAt } from "@skein/cli/api/read";
 import { expect } from "chai";
 import { withoutRemark } from "../../support/closed-clone.ts";
 import { freePort } from "../../support/free-port.ts";
+import { until } from "../../support/wait.ts";
 import type { Said } from "../support/shell.ts";
 import { lines, listener, ROOT, Shell } from "../support/shell.ts";
 
@@ -104,9 +105,17 @@ describe("a cluster of three managers that loses nodes", function () {
     expect(await done("partition", "manager-1", "/", "rest")).to.match(
       /^cut: manager-1 \/ manager-2,/,
     );
-    await until(async () => numberAt(await status(), "quorum", "contact") === 2);
+    await until(
+      30_000,
+      "two managers in contact",
+      async () => numberAt(await status(), "quorum", "contact") === 2,
+    );
     expect(await done("heal")).to.match(/^healed/);
-    await until(async () => numberAt(await status(), "quorum", "contact") === 3);
+    await until(
+      30_000,
+      "three managers in contact",
+      async () => numberAt(await status(), "quorum", "contact") === 3,
+    );
   });
 
   it("runs the demo twice, even with a node killed beforehand", async () => {
@@ -137,17 +146,25 @@ describe("a cluster of three managers that loses nodes", function () {
     await shows(problem, "status");
     const file: unknown = JSON.parse(readFileSync(join(stateDir, "cluster.json"), "utf8"));
     const address = textAt(listAt(file, "nodes")[0], "address");
-    await until(async () => (await curl(`${address}:${port}`)).startsWith("Hello from web"));
+    await until(30_000, "the node's address serves", async () =>
+      (await curl(`${address}:${port}`)).startsWith("Hello from web"),
+    );
     foreign.close();
-    await until(async () => (await curl(`127.0.0.1:${port}`)).startsWith("Hello from web"));
-    await until(async () => !problem.test((await skein("status")).out));
+    await until(30_000, "127.0.0.1 serves", async () =>
+      (await curl(`127.0.0.1:${port}`)).startsWith("Hello from web"),
+    );
+    await until(
+      30_000,
+      "status reports no problem",
+      async () => !problem.test((await skein("status")).out),
+    );
   });
 
   it("restarts a killed node with --restart-after", async () => {
     await done("down");
     await done("up", "--detach", "--restart-after", "1s");
     await done("kill", "worker-1");
-    await until(async () => {
+    await until(30_000, "worker-1 is ready", async () => {
       const nodes = listAt(await status(), "nodes");
       return (
         at(
@@ -162,11 +179,3 @@ describe("a cluster of three managers that loses nodes", function () {
     return (await shell.run(["curl", "-s", "-m", "5", `http://${where}/`])).out;
   }
 });
-
-async function until(holds: () => Promise<boolean>): Promise<void> {
-  const deadline = Date.now() + 30_000;
-  while (!(await holds())) {
-    if (Date.now() > deadline) throw new Error("it has not come about in 30 s");
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-}

@@ -17,6 +17,7 @@ import { SecretFiles } from "@skein/worker/engine/shell/secrets";
 import { Volumes } from "@skein/worker/engine/shell/volumes";
 import { prepareContainer } from "@skein/worker/images/shell/prepare-container";
 import { expect } from "chai";
+import { WaitTimeoutError } from "../../support/wait.ts";
 
 /** A busy machine takes seconds for what takes milliseconds on a quiet one. */
 const DEADLINE_MS = 15_000;
@@ -74,7 +75,8 @@ export class EngineBench {
     for (;;) {
       const value = look();
       if (value !== undefined && value !== false) return value;
-      if (Date.now() > end) throw new Error(`no ${what}: ${JSON.stringify(this.events)}`);
+      if (Date.now() > end)
+        throw new WaitTimeoutError(`no ${what}: ${JSON.stringify(this.events)}`);
       await new Promise<void>((done) => {
         const timer = setTimeout(wake, 10);
         const { waiting } = this;

@@ -1,0 +1,27 @@
+/** Which suites a command line selects. */
+import { expect } from "chai";
+import type { Suite } from "../suites.ts";
+import { selectSuites } from "./select.ts";
+
+const unit: Suite = { name: "unit", tier: "quick" };
+const images: Suite = { name: "images", tier: "full" };
+const hosts: Suite = { name: "five hosts", tier: "full" };
+const ALL = [unit, images, hosts];
+
+describe("the selection of suites", () => {
+  it("is the tier if no suite is named", () => {
+    expect(selectSuites(ALL, "quick", [])).to.deep.equal({ suites: [unit] });
+    expect(selectSuites(ALL, "full", [])).to.deep.equal({ suites: [images, hosts] });
+  });
+
+  it("finds named suites in either tier", () => {
+    expect(selectSuites(ALL, "quick", ["images"])).to.deep.equal({ suites: [images] });
+    expect(selectSuites(ALL, "full", ["images", "unit"])).to.deep.equal({ suites: [unit, images] });
+  });
+
+  it("lists all suites if one name is unknown", () => {
+    expect(selectSuites(ALL, "quick", ["unit", "imags"]))
+      .to.have.property("error")
+      .that.includes('no suite "imags".\nQuick tier: unit\nFull tier: images, "five hosts"\n');
+  });
+});
