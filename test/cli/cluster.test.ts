@@ -21,7 +21,7 @@ import { expect } from "chai";
 import { withoutRemark } from "../support/closed-clone.ts";
 import { freePort } from "../support/free-port.ts";
 import { serveRegistry } from "../support/image-registry.ts";
-import { until } from "../support/wait.ts";
+import { until, within } from "../support/wait.ts";
 import type { Said, Surroundings } from "./support/shell.ts";
 import { ended, lines, listener, makeDirectory, ROOT, Shell, SKEIN } from "./support/shell.ts";
 
@@ -194,11 +194,10 @@ describe("a local cluster", function () {
   });
 
   it("says at once why a command that does not exist cannot run", async () => {
-    const since = performance.now();
     const reason =
       /bad\.1 was rejected \(no-such-program is not on worker-\d: no such program in PATH; check /;
-    await refused(["run", "--name", "bad", "--", "no-such-program"], reason);
-    expect(performance.now() - since).to.be.below(15_000);
+    const run = refused(["run", "--name", "bad", "--", "no-such-program"], reason);
+    await within(15_000, "the command fails", run);
     expect(await done(["service", "ps", "bad"])).to.match(
       /Rejected .* no-such-program|no-such-program/,
     );

@@ -7,6 +7,7 @@ import { NO_LEADER } from "@skein/common/api/api-version";
 import { expect } from "chai";
 import { ask } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
+import { within } from "../support/wait.ts";
 
 const CONFIG = { Name: "cf", Data: "eA==" };
 
@@ -70,11 +71,10 @@ describe("engine-api: leadership", () => {
   it("switches from a frozen leader to its successor as soon as there is one", async () => {
     cluster.frozen = 0;
     setTimeout(() => (cluster.leader = 2), 300);
-    const since = performance.now();
-    const answer = await ask(socket(1), "POST /configs/create", { body: CONFIG });
-    expect(answer.status).to.equal(201);
+    const request = ask(socket(1), "POST /configs/create", { body: CONFIG });
     // Without a new leader, the request to the frozen one would time out after 5 s.
-    expect(performance.now() - since, "milliseconds").to.be.below(4500);
+    const answer = await within(4500, "the successor responds", request);
+    expect(answer.status).to.equal(201);
   });
 
   it("returns Docker's no-leader error, but answers what needs no quorum", async () => {

@@ -14,8 +14,8 @@ const SEED = Number(process.env["SKEIN_FUZZ_SEED"] ?? 20_261_123);
 const SECONDS = Number(process.env["SKEIN_FUZZ_SECONDS"] ?? 0);
 /** The number of frames per target in a short run. */
 const FRAMES = 500;
-/** Decoding one frame for longer than this is a finding. The margin allows for slow machines. */
-const SLOW_MS = 2000;
+/** More CPU time for one frame is an algorithmic blow-up. Other load does not add to it. */
+const FRAME_CPU_MS_MAX = 2000;
 const MEMORY_BYTES_MAX = 300 * 1024 * 1024;
 
 interface Course {
@@ -32,14 +32,16 @@ function run(target: Target, until: { readonly frames: number; readonly ms: numb
   let taken = 0;
   for (let count = 0; ; count += 1) {
     const bytes = seeds[count] ?? frame(random, seeds);
-    const since = performance.now();
+    const before = process.cpuUsage();
     try {
       if (target.read(bytes)) taken += 1;
     } catch (error) {
       return { frames: count, taken, finding: shown(bytes, String(error)) };
     }
-    const tookMs = performance.now() - since;
-    if (tookMs > SLOW_MS) return { frames: count, taken, finding: shown(bytes, `${tookMs} ms`) };
+    const cpuMs = process.cpuUsage(before).user / 1000;
+    if (cpuMs > FRAME_CPU_MS_MAX) {
+      return { frames: count, taken, finding: shown(bytes, `${cpuMs} ms of CPU time`) };
+    }
     // The valid frames come first. If a target rejects most of them, fuzzing it proves nothing.
     if (count === seeds.length - 1 && taken <= seeds.length / 2) {
       return { frames: count, taken, finding: `takes ${taken} of ${seeds.length} right frames` };

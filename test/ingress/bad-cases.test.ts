@@ -17,7 +17,7 @@ import {
   TestTask,
 } from "../integration/support/dataplane.ts";
 import { raw } from "../integration/support/http.ts";
-import { until } from "../support/wait.ts";
+import { until, within } from "../support/wait.ts";
 
 const GET = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
 const IDLE_CLIENTS = 5000;
@@ -73,14 +73,12 @@ describe("ingress, bad cases", function () {
     expect((await raw(http, GET)).text).to.match(
       /^HTTP\/1\.1 503 [^]*no task of web\d+ answers\n$/,
     );
-    const began = performance.now();
-    expect((await raw(http, GET)).text).to.match(/^HTTP\/1\.1 503 [^]*Retry-After: 1/);
-    expect(performance.now() - began).to.be.below(2000);
+    const second = await within(2000, "a 503 without a wait for a task", raw(http, GET));
+    expect(second.text).to.match(/^HTTP\/1\.1 503 [^]*Retry-After: 1/);
     const tcp = await publish([], { protocol: "tcp" });
     expect(await raw(tcp, "x")).to.deep.equal({ text: "", reset: true });
-    const again = performance.now();
-    expect(await raw(tcp, "x")).to.deep.equal({ text: "", reset: true });
-    expect(performance.now() - again).to.be.below(2000);
+    const again = await within(2000, "a reset without a wait for a task", raw(tcp, "x"));
+    expect(again).to.deep.equal({ text: "", reset: true });
   });
 
   it("a port taken on one node: that node says so, the other serves", async () => {
@@ -178,9 +176,7 @@ describe("ingress, bad cases", function () {
     expect([...first].toSorted()).to.deep.equal(["far", "near"]);
     node(0).cut([node(1).address]);
     for (let i = 0; i < 20; i += 1) {
-      const began = performance.now();
-      expect(await readAll(host, port)).to.equal("near");
-      expect(performance.now() - began, `request ${i}`).to.be.below(1500);
+      expect(await within(1500, `request ${i}`, readAll(host, port))).to.equal("near");
     }
     node(0).cut([]);
     let answered = "";

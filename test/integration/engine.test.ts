@@ -9,6 +9,7 @@ import { killGroup, killProcess } from "@skein/common/system/kill";
 import type { RunSpec } from "@skein/worker/engine/engine";
 import { readStat } from "@skein/worker/engine/shell/stat";
 import { expect } from "chai";
+import { within } from "../support/wait.ts";
 import {
   EngineBench,
   inSession,
@@ -228,12 +229,10 @@ describe("the process engine", function () {
       const began = Date.now();
       bench.engine.stop(task.taskId);
       bench.engine.stop(task.taskId);
-      expect(await bench.event("exited", task.taskId)).to.deep.include({
-        exitCode: 137,
-        stopped: true,
-      });
-      // The upper bound rules out the default grace period, which is ten times as long.
-      expect(Date.now() - began).to.be.within(290, 2990);
+      // The limit rules out the default grace period, which is ten times as long.
+      const exited = await within(2990, "the task is killed", bench.event("exited", task.taskId));
+      expect(exited).to.deep.include({ exitCode: 137, stopped: true });
+      expect(Date.now() - began).to.be.at.least(290);
     });
 
     it("the whole tree, a grandchild in a session of its own included", async () => {

@@ -2,6 +2,7 @@
 import type { Socket } from "node:net";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import { expect } from "chai";
+import { within } from "../support/wait.ts";
 import { BASE_PORT, routeTo, TestTask, useNodes } from "./support/dataplane.ts";
 import { raw } from "./support/http.ts";
 
@@ -44,10 +45,8 @@ describe("connections kept to tasks of another node", function () {
     return { host: node(0).address, port };
   }
 
-  async function ask(at: { host: string; port: number }, request = GET): Promise<number> {
-    const since = performance.now();
+  async function ask(at: { host: string; port: number }, request = GET): Promise<void> {
     expect((await raw(at, request)).text).to.match(/^HTTP\/1\.1 200 OK[^]*ok$/);
-    return performance.now() - since;
   }
 
   it("reuses one connection for consecutive requests", async () => {
@@ -85,7 +84,7 @@ describe("connections kept to tasks of another node", function () {
     while (there.length < 2 || here.length < 2) await ask(at);
     const before = { there: there.length, here: here.length };
     node(0).cut([node(1).address]);
-    for (let count = 0; count < 4; count += 1) expect(await ask(at)).to.be.below(SOON_MS);
+    for (let count = 0; count < 4; count += 1) await within(SOON_MS, "a response", ask(at));
     expect([there.length, here.length]).to.deep.equal([before.there, before.here + 4]);
   });
 

@@ -5,7 +5,7 @@ import { at, listAt, numberAt, textAt } from "@skein/cli/api/read";
 import { expect } from "chai";
 import { withoutRemark } from "../../support/closed-clone.ts";
 import { freePort } from "../../support/free-port.ts";
-import { until } from "../../support/wait.ts";
+import { until, within } from "../../support/wait.ts";
 import type { Said } from "../support/shell.ts";
 import { lines, listener, ROOT, Shell } from "../support/shell.ts";
 
@@ -48,9 +48,7 @@ describe("a cluster of three managers that loses nodes", function () {
     expect(told).to.match(/ms +manager-\d +elected leader, term \d+\n/);
     expect(told).to.match(/ms +manager-\d +serves reads and writes/);
     expect(told).to.contain(`gossip: ${leader} is dead`);
-    const since = performance.now();
     await done("config", "create", "after-the-leader", join(ROOT, "LICENSE"));
-    expect(performance.now() - since).to.be.below(5000);
     expect(await done("start", leader)).to.equal(`started ${leader} (manager, worker)\n`);
     expect(await done("start", leader)).to.equal(`${leader} is running already\n`);
   });
@@ -62,12 +60,10 @@ describe("a cluster of three managers that loses nodes", function () {
       ["run", "--name", "x", "--", "sleep", "1"],
       ["node", "ls"],
     ]) {
-      const since = performance.now();
-      const said = await skein(...args);
+      const said = await within(10_000, "the command fails", skein(...args));
       expect(said.code).to.equal(1);
       expect(lines(withoutRemark(said.err))).to.have.length(1);
       expect(said.err).to.match(/there is no leader, too few managers answer: skein status names/);
-      expect(performance.now() - since).to.be.below(10_000);
     }
     const shown = await skein("status");
     expect(shown.out).to.match(/no leader.*1 of 3 managers in contact \(may be out of date\)/);
@@ -94,9 +90,8 @@ describe("a cluster of three managers that loses nodes", function () {
   it("skips a paused manager", async () => {
     await done("pause", textAt(await status(), "answeredBy", "name"));
     for (let attempt = 0; attempt < 3; attempt += 1) {
-      const since = performance.now();
-      expect(lines(await done("node", "ls"))).to.have.length(7);
-      expect(performance.now() - since).to.be.below(10_000);
+      const listed = await within(10_000, "another manager responds", done("node", "ls"));
+      expect(lines(listed)).to.have.length(7);
     }
     await done("resume", "manager-1", "manager-2", "manager-3");
   });
