@@ -21,6 +21,8 @@ export const RACES_MAX = 128;
  * failover should take. Later clients are refused at once.
  */
 export const HOLD_MS = 5000;
+/** How long clients wait for a busy task whose accept queue is full, if there is no better task. */
+export const HOLD_BUSY_MS = 60_000;
 /** Retry budget: how many of every ten requests may be retried after their task failed. */
 export const RETRY_BUDGET_TENTHS = 2;
 /** Retries that the budget can save up: a task that dies fails many requests at once. */

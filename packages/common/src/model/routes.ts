@@ -9,6 +9,14 @@ import { count, flag, id, shortText, strings } from "../schema.ts";
 import { ingressOptionsSchema } from "./ingress-options.ts";
 import { networkAddressSchema } from "./network.ts";
 
+/**
+ * Why a backend is used only when there is no better one, least serious reason first.
+ * `node`: the leader marked its node down, or gossip declared it dead. `unhealthy`: it fails its
+ * health check. `busy`: it is stopped, or does not accept its queued connections.
+ */
+export const SUSPICIONS = ["node", "unhealthy", "busy"] as const;
+export type BackendSuspicion = (typeof SUSPICIONS)[number];
+
 export const backendSchema = v.object({
   taskId: id<TaskId>(),
   nodeId: id<NodeId>(),
@@ -21,6 +29,9 @@ export const backendSchema = v.object({
   networks: v.exactOptional(v.array(networkAddressSchema)),
   /** The TCP ports that the task listens on. A virtual address forwards these. */
   listens: v.exactOptional(v.array(count)),
+  suspect: v.exactOptional(v.picklist(SUSPICIONS)),
+  /** TCP target ports that the task does not listen on. Each node adds this from gossip. */
+  closedPorts: v.exactOptional(v.array(count)),
 });
 
 /** A service's attachment to an overlay network, which decides what its names resolve to. */
@@ -72,6 +83,37 @@ export const serviceRouteSchema = v.object({
    * its own node reports it ready, even while all managers are down.
    */
   expected: v.exactOptional(v.array(backendSchema)),
+  /**
+   * Tasks that the leader suspects, sorted by task id. They have a list of their own, because a
+   * worker of an earlier release would treat them as sound. A node merges them into `backends`.
+   */
+  suspects: v.exactOptional(v.array(backendSchema)),
+  /** The host-mode ports of one task. Only the task's own node has such a route. */
+  hostMode: v.exactOptional(v.literal(true)),
 });
 export type ServiceRoute = Decoded<typeof serviceRouteSchema>;
 export type Backend = Decoded<typeof backendSchema>;
+
+/** 0 for no suspicion. A higher rank is a worse backend. */
+export function suspicionRank(suspicion: BackendSuspicion | undefined): number {
+  return suspicion === undefined ? 0 : SUSPICIONS.indexOf(suspicion) + 1;
+}
+
+/** The least suspect of `backends`, in their order. Empty only if `backends` is empty. */
+export function preferredBackends(backends: readonly Backend[]): readonly Backend[] {
+  const best = backends.reduce(
+    (rank, { suspect }) => Math.min(rank, suspicionRank(suspect)),
+    SUSPICIONS.length as number,
+  );
+  return backends.filter(({ suspect }) => suspicionRank(suspect) === best);
+}
+
+/** The backends that get the clients of a published port with this target port. */
+export function backendsForPort(
+  backends: readonly Backend[],
+  transport: Transport,
+  targetPort: number,
+): readonly Backend[] {
+  const isOpen = ({ closedPorts }: Backend): boolean => closedPorts?.includes(targetPort) !== true;
+  return preferredBackends(transport === "tcp" ? backends.filter(isOpen) : backends);
+}

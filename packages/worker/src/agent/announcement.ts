@@ -1,4 +1,6 @@
 /** What the data plane must know of a running task. */
+import { serviceId } from "@skein/common/ids";
+import type { TaskStatus } from "@skein/common/model/task";
 import { taskName } from "@skein/common/model/task";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import type { LocalTask } from "../dataplane/protocol.ts";
@@ -11,7 +13,7 @@ import { defaultsFor } from "./task-network.ts";
 export function announcementOf(
   assignment: Assignment,
   defaults: TaskDefaults,
-  now: { readonly pid: number | undefined; readonly draining: boolean },
+  now: Pick<TaskStatus, "pid" | "unhealthy"> & { readonly draining: boolean },
 ): LocalTask | undefined {
   const { taskId, address, networks } = assignment;
   const { plane } = defaultsFor(assignment, defaults);
@@ -20,12 +22,14 @@ export function announcementOf(
   const udpPorts = targetPorts(assignment, "udp");
   return {
     taskId,
+    serviceId: serviceId(assignment.serviceId),
     name: taskName(assignment),
     hostAddress: hostAddress.value,
     targetPorts: targetPorts(assignment),
     ...(udpPorts.length === 0 ? {} : { udpPorts }),
     pid: now.pid,
     draining: now.draining,
+    ...(now.unhealthy && { unhealthy: true }),
     ...(networks === undefined ? {} : { networks }),
   };
 }

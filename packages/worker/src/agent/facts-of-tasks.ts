@@ -18,8 +18,10 @@ export function heard(
   task: AgentTask,
   message: Extract<FromDataPlane, { readonly taskId: TaskId }>,
 ): void {
-  if (message.kind === "in-rotation") task.rotation({ inRotation: true });
-  else if (message.kind === "warning") task.rotation({ warning: message.message });
+  if (message.kind === "in-rotation") {
+    const { warning } = message;
+    task.rotation(warning === undefined ? { inRotation: true } : { inRotation: true, warning });
+  } else if (message.kind === "warning") task.rotation({ warning: message.message });
   else if (message.kind === "listens") task.rotation({ listens: message.ports });
   else task.rotation({ inRotation: false, warning: message.reason });
 }

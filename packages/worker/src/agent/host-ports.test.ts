@@ -27,7 +27,8 @@ describe("host-mode ports", () => {
     task.found({ taskId: taskId("t1"), state: "running", pid: 7 }, turn);
     const self = { nodeId: NODE, dataAddress: "127.0.1.4:4789" };
     expect(hasHostPorts(task)).to.equal(true);
-    expect(hostRoutes([task], self)).to.deep.equal([]);
+    const own = [{ taskId: "t1", ...self, address: "10.65.0.5" }];
+    expect(hostRoutes([task], self)[0]).to.deep.include({ backends: [], expected: own });
     task.rotation({ inRotation: true });
     expect(hostRoutes([task], self)).to.deep.equal([
       {
@@ -35,7 +36,8 @@ describe("host-mode ports", () => {
         name: "web",
         ports: [{ publishedPort: 8080, targetPort: 80 }],
         udpPorts: [{ publishedPort: 8080, targetPort: 53 }],
-        backends: [{ taskId: "t1", ...self, address: "10.65.0.5" }],
+        backends: own,
+        hostMode: true,
       },
     ]);
     task.leave();

@@ -7,7 +7,10 @@ import type { ServiceRoute, Transport } from "@skein/common/model/routes";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import type { AgentTask } from "./task.ts";
 
-/** Routes to host-mode ports of this node's tasks in rotation, in the order given. */
+/**
+ * Routes to host-mode ports of this node's running tasks, in the order given. A task that is not in
+ * rotation is expected, so the serving table still uses it while it is only busy.
+ */
 export function hostRoutes(
   tasks: readonly AgentTask[],
   self: { readonly nodeId: NodeId; readonly dataAddress: string },
@@ -15,11 +18,14 @@ export function hostRoutes(
   return tasks.flatMap((task): readonly ServiceRoute[] => {
     const assignment = task.assignment();
     const { state, inRotation } = task.status();
-    if (assignment?.address === undefined || state !== "running" || inRotation !== true) return [];
+    const { draining, stopAsked } = task.facts();
+    if (assignment?.address === undefined || state !== "running" || draining || stopAsked)
+      return [];
     const ports = portsOf(assignment, "tcp");
     const udpPorts = portsOf(assignment, "udp");
     if (ports.length + udpPorts.length === 0) return [];
     const { taskId, serviceId, serviceName: name, slot, address } = assignment;
+    const own = [{ taskId, ...self, address }];
     return [
       {
         // One route per task: another task of the service may hold another port of this node.
@@ -27,7 +33,8 @@ export function hostRoutes(
         name,
         ports,
         ...(udpPorts.length === 0 ? {} : { udpPorts }),
-        backends: [{ taskId, ...self, address }],
+        ...(inRotation === true ? { backends: own } : { backends: [], expected: own }),
+        hostMode: true,
       },
     ];
   });

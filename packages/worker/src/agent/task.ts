@@ -64,6 +64,7 @@ export class AgentTask {
   /** The task is no longer assigned here. Once it has ended, the agent forgets it. */
   private discarded = false;
   private announced = false;
+  private announcedUnhealthy: true | undefined;
   /** The task was already running when this agent started. */
   private isAdopted = false;
   private health: Health | undefined;
@@ -349,21 +350,22 @@ export class AgentTask {
   private serves(): boolean {
     const { ports = [], networks } = this.assigned ?? {};
     const isReached = ports.length > 0 || networks !== undefined;
-    // After adoption, other nodes may still route here because of what the former agent announced.
-    return (this.latest.inRotation ?? this.isAdopted) && isReached;
+    // A task that left rotation may serve as a suspect, and an adopted one as announced before.
+    return (this.latest.inRotation !== undefined || this.isAdopted) && isReached;
   }
 
-  /** Tells the data plane about a running task: once, and again when it drains. */
+  /** Tells the data plane about a running task: once, and when it drains or its health changes. */
   private announce(turn: TaskTurn): void {
     const draining = this.drainUntil !== undefined;
-    if ((this.announced && !draining) || this.assigned === undefined) return;
+    const isKnown = this.announced && this.announcedUnhealthy === this.latest.unhealthy;
+    if ((isKnown && !draining) || this.assigned === undefined) return;
     this.announced = true;
+    this.announcedUnhealthy = this.latest.unhealthy;
     // Only TCP ports are probed, so a task without any enters the rotation at once.
     const isProbed = targetPorts(this.assigned).length > 0;
     const unserved = !isProbed || this.assigned.address === undefined;
     if (unserved && !draining) this.rotation({ inRotation: true });
-    const { pid } = this.latest;
-    const task = announcementOf(this.assigned, turn.defaults, { pid, draining });
+    const task = announcementOf(this.assigned, turn.defaults, { ...this.latest, draining });
     if (task !== undefined) turn.emit({ kind: "data-plane", message: { kind: "task", task } });
   }
 

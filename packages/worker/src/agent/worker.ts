@@ -149,7 +149,7 @@ class WorkerHost implements Worker, Host<AgentEffect, AgentInput> {
     this.#links = new LeaderLinks(ports, (input) => this.#driver.submit(input), this.#engine);
     this.#gossip = new GossipHost(ports, {
       verdict: (nodeId, evidence) => this.#driver.submit({ kind: "verdict", nodeId, evidence }),
-      routes: (routes) => ports.dataPlane.post({ kind: "routes", routes }),
+      routes: (table) => ports.dataPlane.post({ kind: "routes", ...table }),
       hosts: (hosts) => ports.dataPlane.post({ kind: "hosts", hosts }),
       isConnected: () => this.#agent.facts().connected,
     });

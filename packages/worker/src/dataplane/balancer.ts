@@ -1,6 +1,6 @@
 /**
  * Picks the task for the next connection or request on a published port. The service's policy
- * chooses among the tasks in rotation on all nodes. Tasks that failed recently come last
+ * chooses among the port's least suspect tasks on all nodes. Tasks that failed recently come last
  * (docs/internals/data-plane.md).
  *
  * Invariants:
@@ -18,6 +18,7 @@ import { compareIds } from "@skein/common/ids";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import type { Backend, ServiceRoute, Transport } from "@skein/common/model/routes";
+import { backendsForPort } from "@skein/common/model/routes";
 import type { Instant } from "@skein/common/time";
 import { PUBLISHED_PORTS_MAX } from "../limits.ts";
 import { type BackendHealth, EndpointHealth } from "./endpoint-health.ts";
@@ -50,7 +51,7 @@ export interface PortRoute {
   readonly serviceName: string;
   readonly targetPort: number;
   readonly options: IngressOptions;
-  /** Sorted by task id. */
+  /** The least suspect tasks that listen on the target port, sorted by task id. */
   readonly backends: readonly Backend[];
   /** The join time of each task that is still in slow start. */
   readonly joined: Map<TaskId, Instant>;
@@ -276,11 +277,12 @@ function portRoutes(
 ): Map<number, readonly PortRoute[]> {
   const found = new Map<number, PortRoute[]>();
   for (const route of [...routes].toSorted((a, b) => compareIds(a.serviceId, b.serviceId))) {
-    const backends = [...route.backends].toSorted((a, b) => compareIds(a.taskId, b.taskId));
+    const sorted = [...route.backends].toSorted((a, b) => compareIds(a.taskId, b.taskId));
     const { serviceId, name: serviceName, ingress: options = DEFAULT_INGRESS } = route;
     const ports = transport === "tcp" ? route.ports : (route.udpPorts ?? []);
     for (const { publishedPort: port, targetPort } of ports) {
       const key = transport === "tcp" ? `${port}/${serviceId}` : `${port}/udp/${serviceId}`;
+      const backends = backendsForPort(sorted, transport, targetPort);
       const before = found.get(port) ?? [];
       const service = { transport, serviceId, serviceName, options };
       const made = { key, port, ...service, targetPort, backends, joined: new Map(), next: 0 };

@@ -5,6 +5,7 @@ import { expect } from "chai";
 import * as fc from "fast-check";
 import {
   CONNECT_TIMEOUT_MS,
+  HOLD_BUSY_MS,
   HOLD_MS,
   HOLD_RETRY_MS,
   PORT_CONNECTIONS_MAX,
@@ -18,6 +19,34 @@ import { ServiceMeters } from "./service-meters.ts";
 
 /** Deadlines are rounded up to a multiple of this many milliseconds. */
 const GRID = 25;
+
+describe("client connections and suspect backends", () => {
+  it("uses only the least suspect backends", () => {
+    const port = new Port("a", "busy", "down");
+    expect([...port.accept(1), ...port.accept(2)]).to.deep.equal([
+      "connect 1.1 a",
+      "connect 2.1 a",
+    ]);
+    port.table("busy", "down");
+    expect(port.accept(3)).to.deep.equal(["connect 3.1 down"]);
+    port.table("busy");
+    expect(port.accept(4)).to.deep.equal(["connect 4.1 busy"]);
+  });
+
+  it("keeps the client of a busy task whose accept queue is full, within a bound", () => {
+    const port = new Port("busy");
+    port.accept(1);
+    expect(port.after(HOLD_BUSY_MS).join()).to.not.include("reject");
+    expect(port.after(3 * CONNECT_TIMEOUT_MS).join()).to.include("reject 1");
+  });
+
+  it("tries a new backend at once while the attempt on a down node hangs", () => {
+    const port = new Port("down");
+    port.accept(1);
+    expect(port.after(2 * RACE_AFTER_MS)).to.deep.equal([]);
+    expect(port.table("a", "down")).to.deep.equal(["connect 1.2 a"]);
+  });
+});
 
 describe("client connections", () => {
   it("offers a connection to a backend and joins it when that answers", () => {
@@ -216,6 +245,8 @@ class Port {
   table(...tasks: readonly string[]): readonly string[] {
     const backends = tasks.map((task) => ({
       taskId: taskId(task),
+      ...(task === "busy" && { suspect: "busy" as const }),
+      ...(task === "down" && { suspect: "node" as const }),
       nodeId: nodeId("n1"),
       dataAddress: "127.0.1.1:4789",
       address: "10.65.0.1",

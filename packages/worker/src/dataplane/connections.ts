@@ -10,7 +10,8 @@
  * C1. No client data is consumed before a backend answers, so every attempt can be retried.
  * C2. A round tries each backend once. After RACE_AFTER_MS without an answer, the next is tried in
  *     parallel. Rounds repeat until HOLD_MS after the port's last task failed; only then is the
- *     client rejected. A change of the table starts a round at once.
+ *     client rejected (HOLD_BUSY_MS if the tasks are busy). A change of the table starts a round at
+ *     once, and a client whose attempts are all slow tries a new backend in parallel.
  * C3. An answer to an aborted attempt is ignored.
  * C4. A port's units, and its waiting units, are limited in number. Any excess is rejected.
  * C5. An active unit is retried (`lost`) only within a budget, so that a service that fails every
@@ -22,6 +23,7 @@ import type { Instant } from "@skein/common/time";
 import { earliest, instant, later } from "@skein/common/time";
 import {
   CONNECT_TIMEOUT_MS,
+  HOLD_BUSY_MS,
   HOLD_MS,
   HOLD_RETRY_MS,
   PORT_CONNECTIONS_MAX,
@@ -32,6 +34,7 @@ import {
 import type { Asker, Balancer, PortRoute, RouteKey } from "./balancer.ts";
 import type { ConnectionEffect, ConnectTarget, Rejection } from "./connection-effect.ts";
 import { DueTimes } from "./due-times.ts";
+import { isTrying, type Pending, pendingOf } from "./pending.ts";
 import type { RequestTarget } from "./request-rules.ts";
 import { RetryBudget } from "./retry-budget.ts";
 import { RouteUses } from "./route-uses.ts";
@@ -51,21 +54,6 @@ export interface Asked extends Asker {
   readonly transport?: Transport;
   /** The host and path of an HTTP request. Absent for a plain connection. */
   readonly request?: RequestTarget;
-}
-
-interface Pending {
-  readonly id: number;
-  readonly route: RouteKey;
-  readonly asker: Asker;
-  /** Tasks tried in this round. The latest, `last`, is added only if a retry is needed. */
-  tried: Set<TaskId> | undefined;
-  last: TaskId | undefined;
-  /** The number of the latest attempt. `task` is set while that attempt is in progress. */
-  attempt: number;
-  task: TaskId | undefined;
-  /** Earlier attempts that are still in progress. */
-  slow: Map<number, TaskId> | undefined;
-  waits: boolean;
 }
 
 interface Active {
@@ -189,6 +177,10 @@ export class Connections {
     this.#uses.endOutages((key) => (this.#balancer.route(key)?.backends.length ?? 0) > 0);
     this.#budget.retain((key) => this.#balancer.route(key) !== undefined);
     const effects: ConnectionEffect[] = [];
+    for (const pending of this.#racing > 0 ? this.#pending.values() : []) {
+      const isSlow = pending.task === undefined && isTrying(pending);
+      if (isSlow) effects.push(...this.#next(now, pending));
+    }
     // Iterates over a copy, because a client that must keep waiting is appended again.
     for (const id of this.#waiting.all()) effects.push(...this.#newRound(now, id));
     this.#uses.forgetAllUnused();
@@ -312,7 +304,9 @@ export class Connections {
   #wait(now: Instant, pending: Pending): readonly ConnectionEffect[] {
     const use = this.#uses.of(pending.route);
     use.downSince ??= now;
-    const over = now >= later(use.downSince, HOLD_MS) || use.waiting >= PORT_WAITING_MAX;
+    const isBusy = this.#balancer.route(pending.route)?.backends[0]?.suspect === "busy";
+    const until = later(use.downSince, isBusy ? HOLD_BUSY_MS : HOLD_MS);
+    const over = now >= until || use.waiting >= PORT_WAITING_MAX;
     if (over) return this.#giveUp(pending);
     pending.tried = undefined;
     pending.last = undefined;
@@ -371,25 +365,6 @@ export class Connections {
     const route: PortRoute | undefined = this.#balancer.route(key);
     if (route !== undefined) this.#meters.add(route.serviceName, what);
   }
-}
-
-/** Lists each field, because an object spread would double the cost. Runs for every request. */
-function pendingOf(id: number, route: RouteKey, asker: Asker): Pending {
-  return {
-    id,
-    route,
-    asker,
-    tried: undefined,
-    last: undefined,
-    attempt: 0,
-    task: undefined,
-    slow: undefined,
-    waits: false,
-  };
-}
-
-function isTrying(pending: Pending): boolean {
-  return pending.task !== undefined || (pending.slow?.size ?? 0) > 0;
 }
 
 function rejected(id: number, code: Rejection, reason: string): ConnectionEffect {

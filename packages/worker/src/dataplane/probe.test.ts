@@ -58,7 +58,7 @@ describe("prober", () => {
     {
       name: "five silences are not",
       outcomes: Array(5).fill("silent"),
-      out: "out-of-rotation 127.65.0.5:3000 does not answer",
+      out: "out-of-rotation 127.65.0.5:3000 does not answer true",
     },
   ];
   for (const { name, outcomes, out } of outs) {
@@ -162,7 +162,7 @@ describe("prober: where a late task listens", () => {
       told.push(...probes.result("accepted", 3000, waiting));
     }
     expect(told).to.deep.equal([
-      "out-of-rotation 4 connections wait at 127.65.0.5:3000 and none is taken",
+      "out-of-rotation 4 connections wait at 127.65.0.5:3000 and none is taken true",
     ]);
     // From here on, probes only read the accept queue and do not connect.
     expect(probes.until(probes.now + 1000)).to.have.lengthOf(1);

@@ -277,9 +277,9 @@ function failed(probed: Probed, target: Target): readonly ProbeEffect[] {
   const stalled = `${target.waiting} connections wait at ${where} and none is taken`;
   const answer = gone ? `${where} refuses connections` : `${where} does not answer`;
   const reason = isStalled(target) ? stalled : answer;
-  return [
-    { kind: "post", message: { kind: "out-of-rotation", taskId: probed.task.taskId, reason } },
-  ];
+  const { taskId } = probed.task;
+  const busy = gone ? {} : { busy: true as const };
+  return [{ kind: "post", message: { kind: "out-of-rotation", taskId, reason, ...busy } }];
 }
 
 function isStalled(target: Target): boolean {

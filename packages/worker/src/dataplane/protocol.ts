@@ -3,7 +3,7 @@
  * plain values. The data plane owns published ports, streams between nodes and the probing of
  * target ports.
  */
-import type { NetworkId, TaskId } from "@skein/common/ids";
+import type { NetworkId, NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { ServiceRoute, Transport } from "@skein/common/model/routes";
 import type { RelayCall } from "@skein/common/wire/relay-messages";
@@ -14,9 +14,22 @@ export interface PortName {
   readonly transport?: Transport;
 }
 
+/** Another node's data plane. */
+export interface NodeTarget {
+  readonly dataAddress: string;
+  readonly nodeId: NodeId;
+}
+
+export interface ServedTable {
+  readonly routes: readonly ServiceRoute[];
+  /** Nodes with backends that are said to be down. The data plane reports those it cannot reach. */
+  readonly suspectNodes?: readonly NodeTarget[];
+}
+
 /** A task of this node, as the data plane must know it. */
 export interface LocalTask {
   readonly taskId: TaskId;
+  readonly serviceId?: ServiceId;
   /** "web.1" */
   readonly name: string;
   /** "127.65.0.5" */
@@ -34,13 +47,15 @@ export interface LocalTask {
   readonly pid: number;
   /** True: refuse new relayed streams with `draining`, so that ingress takes the next task. */
   readonly draining: boolean;
+  /** The task fails its health check and runs on. */
+  readonly unhealthy?: true;
   /** The task's overlay networks. Absent if it is only on the default network. */
   readonly networks?: readonly AttachedNetwork[];
 }
 
 export type ToDataPlane =
   /** The whole serving table; sent at every change (small: published services only). */
-  | { readonly kind: "routes"; readonly routes: readonly ServiceRoute[] }
+  | ({ readonly kind: "routes" } & ServedTable)
   /** A certificate of published ports with its key, as PEM; routes name it. */
   | { readonly kind: "certificate"; readonly name: string; readonly data: Uint8Array }
   /** Addresses of all nodes of the cluster; sent at every change. */
@@ -97,10 +112,23 @@ export type ToThread =
 export type FromDataPlane =
   | { readonly kind: "ready" }
   | { readonly kind: "failed"; readonly error: string }
-  /** The task's target ports accept connections: it may enter rotation. */
-  | { readonly kind: "in-rotation"; readonly taskId: TaskId }
-  /** The task stopped answering or accepting connections. */
-  | { readonly kind: "out-of-rotation"; readonly taskId: TaskId; readonly reason: string }
+  /** The task serves its target ports, except `closedPorts`, which `warning` names. */
+  | {
+      readonly kind: "in-rotation";
+      readonly taskId: TaskId;
+      readonly closedPorts?: readonly number[];
+      readonly warning?: string;
+    }
+  /** The task closed all its ports. With `busy` it still listens, but accepts no connection. */
+  | {
+      readonly kind: "out-of-rotation";
+      readonly taskId: TaskId;
+      readonly reason: string;
+      readonly busy?: true;
+      readonly closedPorts?: readonly number[];
+    }
+  /** All `suspectNodes` that do not respond to this node. */
+  | { readonly kind: "unreachable"; readonly nodes: readonly NodeId[] }
   | { readonly kind: "warning"; readonly taskId: TaskId; readonly message: string }
   /** The TCP ports a task of an overlay network listens on, at every change. */
   | { readonly kind: "listens"; readonly taskId: TaskId; readonly ports: readonly number[] }

@@ -56,7 +56,8 @@ export class FoundRecall {
   #isNewTable = false;
 
   found(message: FromDataPlane): void {
-    if (message.kind === "metrics") return;
+    // `unreachable` is reported again for each table.
+    if (message.kind === "metrics" || message.kind === "unreachable") return;
     if (message.kind === "ready" || message.kind === "failed") {
       this.#begun = message;
     } else if ("publishedPort" in message) {

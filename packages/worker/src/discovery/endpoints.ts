@@ -1,7 +1,8 @@
 /**
- * The keys that a node gossips about its own tasks and ports. `task/<id>` holds `[in rotation,
- * draining]`, followed by the ports that the task was found listening on. `port/<n>` and
- * `port/<n>/udp` say that this node serves that published port.
+ * The keys that a node gossips about its own tasks and ports. `task/<id>` holds `[state,
+ * draining]`, followed by the ports that the task was found listening on. `closed/<id>` lists the
+ * target ports that it does not listen on: earlier releases reject a longer `task/<id>`. `port/<n>`
+ * and `port/<n>/udp` say that this node serves that published port.
  *
  * Invariant W1. An ended task is gossiped as out of rotation while the newest table lists it. Its
  * key is deleted only after that, because other nodes serve a listed task that has no key.
@@ -13,11 +14,15 @@ import * as v from "valibot";
 import type { FromDataPlane, PortName, ToDataPlane } from "../dataplane/protocol.ts";
 import { ENDPOINT_PORTS_MAX } from "../limits.ts";
 
+/** A state is gossiped as its index. Earlier releases read every index but 1 as `out`. */
+const STATES = ["out", "in", "unhealthy", "busy"] as const;
+
 export interface TaskEndpoint {
-  readonly inRotation: boolean;
+  readonly state: (typeof STATES)[number];
   readonly draining: boolean;
   /** Absent if the ports were not examined, because the task is on no overlay network. */
   readonly listens?: readonly number[];
+  readonly closedPorts?: readonly number[];
 }
 
 export interface EndpointWrite {
@@ -29,24 +34,40 @@ export interface EndpointWrite {
 const ports = v.pipe(v.array(count), v.maxLength(ENDPOINT_PORTS_MAX));
 const schema = v.union([v.strictTuple([count, count]), v.strictTuple([count, count, ports])]);
 
-export function taskKey(taskId: TaskId): string {
+function taskKey(taskId: TaskId): string {
   return `task/${taskId}`;
 }
 
-export function endpointOf(value: string): TaskEndpoint | undefined {
-  const decoded = decodeJson(schema, value);
-  if (decoded === undefined) return undefined;
-  const [inRotation, draining, listens] = decoded;
-  const state = { inRotation: inRotation === 1, draining: draining === 1 };
-  return listens === undefined ? state : { ...state, listens };
+function closedKey(taskId: TaskId): string {
+  return `closed/${taskId}`;
 }
 
-const OUT: TaskEndpoint = { inRotation: false, draining: false };
+/** Decodes what a node gossips about a task. `read` reads that node's keys. */
+export function endpointIn(
+  read: (key: string) => string | undefined,
+  taskId: TaskId,
+): TaskEndpoint | undefined {
+  const value = read(taskKey(taskId));
+  const decoded = value === undefined ? undefined : decodeJson(schema, value);
+  if (decoded === undefined) return undefined;
+  const [state, draining, listens] = decoded;
+  const closed = read(closedKey(taskId));
+  const closedPorts = closed === undefined ? undefined : decodeJson(ports, closed);
+  return {
+    state: STATES[state] ?? "out",
+    draining: draining === 1,
+    ...(listens && { listens }),
+    ...(closedPorts && { closedPorts }),
+  };
+}
+
+const OUT: TaskEndpoint = { state: "out", draining: false };
 
 /** Turns messages between the agent and the data plane into writes of this node's gossip keys. */
 export class OwnEndpoints {
   readonly #tasks = new Map<TaskId, TaskEndpoint>();
   readonly #listens = new Map<TaskId, readonly number[]>();
+  readonly #unhealthy = new Set<TaskId>();
   readonly #gone = new Set<TaskId>();
   /** Tasks without ports or networks. They get no key, because nothing connects to them. */
   readonly #unreached = new Set<TaskId>();
@@ -63,10 +84,12 @@ export class OwnEndpoints {
       this.#unreached.add(taskId);
       return [];
     }
+    if (message.task.unhealthy === true) this.#unhealthy.add(taskId);
+    else this.#unhealthy.delete(taskId);
     // A task without ports has nothing to probe, so it is in rotation at once.
     const known =
       this.#tasks.get(taskId) ??
-      (targetPorts.length === 0 ? { inRotation: true, draining: false } : undefined);
+      (targetPorts.length === 0 ? ({ state: "in", draining: false } as const) : undefined);
     // No node routes to a task that was never in rotation, so there is nothing to withdraw.
     return known === undefined ? [] : this.#put(taskId, { ...known, draining });
   }
@@ -80,21 +103,24 @@ export class OwnEndpoints {
     const { taskId } = message;
     if (this.#unreached.has(taskId)) return [];
     const draining = this.#tasks.get(taskId)?.draining ?? false;
-    return this.#put(taskId, { inRotation: message.kind === "in-rotation", draining });
+    const { closedPorts } = message;
+    const state = message.kind === "in-rotation" ? "in" : message.busy ? "busy" : "out";
+    return this.#put(taskId, { state, draining, ...(closedPorts && { closedPorts }) });
   }
 
   /** Takes this node's tasks in the newest table, and deletes the keys of ended ones not in it. */
   named(tasks: ReadonlySet<TaskId>): readonly EndpointWrite[] {
     this.#named = tasks;
     const forgotten = [...this.#gone].filter((taskId) => !tasks.has(taskId));
-    return forgotten.map((taskId) => this.#forget(taskId));
+    return forgotten.flatMap((taskId) => this.#forget(taskId));
   }
 
   #ended(taskId: TaskId): readonly EndpointWrite[] {
+    this.#unhealthy.delete(taskId);
     if (this.#unreached.delete(taskId)) return [];
     const isNamed = this.#named?.has(taskId) ?? true;
     if (!isNamed && !this.#tasks.has(taskId)) return [];
-    if (!isNamed) return [this.#forget(taskId)];
+    if (!isNamed) return this.#forget(taskId);
     this.#gone.add(taskId); // W1
     this.#listens.delete(taskId);
     return this.#put(taskId, OUT);
@@ -106,20 +132,31 @@ export class OwnEndpoints {
     return known === undefined ? [] : this.#put(taskId, known);
   }
 
-  #forget(taskId: TaskId): EndpointWrite {
+  #forget(taskId: TaskId): readonly EndpointWrite[] {
+    const closed = this.#closedWrites(taskId, undefined);
     this.#gone.delete(taskId);
     this.#tasks.delete(taskId);
     this.#listens.delete(taskId);
-    return { key: taskKey(taskId) };
+    return [{ key: taskKey(taskId) }, ...closed];
   }
 
   #put(taskId: TaskId, endpoint: TaskEndpoint): readonly EndpointWrite[] {
+    const closed = this.#closedWrites(taskId, endpoint.closedPorts);
     this.#tasks.set(taskId, endpoint);
-    const { inRotation, draining } = endpoint;
+    const isUnhealthy = endpoint.state === "in" && this.#unhealthy.has(taskId);
     const listens = this.#listens.get(taskId);
-    const state = [inRotation ? 1 : 0, draining ? 1 : 0];
+    const state = [
+      STATES.indexOf(isUnhealthy ? "unhealthy" : endpoint.state),
+      endpoint.draining ? 1 : 0,
+    ];
     const value = JSON.stringify(listens === undefined ? state : [...state, listens]);
-    return [{ key: taskKey(taskId), value }];
+    return [...closed, { key: taskKey(taskId), value }];
+  }
+
+  #closedWrites(taskId: TaskId, closed: readonly number[] | undefined): readonly EndpointWrite[] {
+    if (closed?.join() === this.#tasks.get(taskId)?.closedPorts?.join()) return [];
+    const key = closedKey(taskId);
+    return [closed === undefined ? { key } : { key, value: JSON.stringify(closed) }];
   }
 }
 

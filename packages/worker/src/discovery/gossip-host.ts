@@ -26,10 +26,9 @@ import type { Metrics } from "@skein/common/io/metrics";
 import type { Accept, Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
 import type { NodeConfig } from "@skein/common/model/node-config";
-import type { ServiceRoute } from "@skein/common/model/routes";
 import type { Recorder } from "@skein/common/recording/recorder";
 import type { Instant } from "@skein/common/time";
-import type { FromDataPlane, ToDataPlane } from "../dataplane/protocol.ts";
+import type { FromDataPlane, ServedTable, ToDataPlane } from "../dataplane/protocol.ts";
 import type { EndpointWrite } from "./endpoints.ts";
 import { OwnEndpoints } from "./endpoints.ts";
 import { GossipLinks } from "./gossip-links.ts";
@@ -59,7 +58,7 @@ export interface GossipListener {
   /** This node has declared another member dead. */
   verdict(nodeId: NodeId, evidence: Evidence): void;
   /** The table to serve from now on. */
-  routes(routes: readonly ServiceRoute[]): void;
+  routes(table: ServedTable): void;
   /** The host addresses of the cluster's nodes. */
   hosts(hosts: readonly string[]): void;
   /** True while the agent has a live session with the leader. */
@@ -72,7 +71,7 @@ export class GossipHost {
   readonly #links: GossipLinks;
   readonly #guard: TableGuard;
   readonly #notes: GossipNotesFile;
-  readonly #table = new ServingTable();
+  readonly #table: ServingTable;
   readonly #pace: TablePace;
   readonly #endpoints = new OwnEndpoints();
   readonly gossip: Gossip;
@@ -85,6 +84,7 @@ export class GossipHost {
     this.#ports = ports;
     this.#listener = listener;
     const { config, clock, random } = ports;
+    this.#table = new ServingTable(config.nodeId);
     this.#pace = new TablePace(clock, () => this.#serve());
     this.#links = new GossipLinks(ports, (input) =>
       ports.isSigned === undefined ? this.#driver.submit(input) : this.#guard.incoming(input),
@@ -154,6 +154,8 @@ export class GossipHost {
 
   heard(message: FromDataPlane): void {
     for (const write of this.#endpoints.heard(message)) this.#write(write);
+    if (message.kind !== "unreachable") return;
+    if (this.#table.setUnreachable(message.nodes)) this.#pace.changed();
   }
 
   /** Announces a planned shutdown, so the other members need not detect it. */
@@ -218,10 +220,10 @@ export class GossipHost {
 
   #serve(): void {
     const isConnected = this.#listener.isConnected();
-    const routes = this.#table.next(this.gossip, isConnected);
-    if (routes !== undefined) {
-      this.#pace.rows = routes.reduce((sum, { backends }) => sum + 1 + backends.length, 0);
-      this.#listener.routes(routes);
+    const table = this.#table.next(this.gossip, isConnected);
+    if (table !== undefined) {
+      this.#pace.rows = table.routes.reduce((sum, { backends }) => sum + 1 + backends.length, 0);
+      this.#listener.routes(table);
     }
     const named = this.#table.named(this.gossip, isConnected, this.#ports.config.nodeId);
     if (named === undefined) return;

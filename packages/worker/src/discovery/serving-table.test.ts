@@ -6,6 +6,7 @@ import { networkId, nodeId, serviceId, taskId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
+import type { ServedTable } from "../dataplane/protocol.ts";
 import { OwnEndpoints } from "./endpoints.ts";
 import { ServingTable } from "./serving-table.ts";
 
@@ -52,14 +53,16 @@ function learn(gossip: ReturnType<typeof member>, index: number, routes: readonl
   gossip.step(NOW, { ...told, owner: ROUTES_OWNER, put: routes.map(routeFact) });
 }
 
-function tasksOf(routes: readonly ServiceRoute[] | undefined): readonly string[] | undefined {
-  return routes?.flatMap(({ backends }) => backends.map((one) => one.taskId));
+/** Each backend's id, followed by its suspicion. */
+function tasksOf(table: ServedTable | undefined): readonly string[] | undefined {
+  const backends = table?.routes.flatMap((one) => one.backends);
+  return backends?.map((one) => `${one.taskId} ${one.suspect ?? ""}`.trim());
 }
 
 describe("the serving table", () => {
   it("is the leader's while there is a session, and gossip's newer one without", () => {
     const gossip = member();
-    const table = new ServingTable();
+    const table = new ServingTable(SELF);
     table.told([route("t1")], 5);
     learn(gossip, 8, [route("t1", "t2")]);
     expect(tasksOf(table.next(gossip, true))).to.deep.equal(["t1"]);
@@ -70,18 +73,18 @@ describe("the serving table", () => {
   it("comes from gossip alone on a worker that has not heard from a leader", () => {
     const gossip = member();
     learn(gossip, 8, [route("t1")]);
-    expect(tasksOf(new ServingTable().next(gossip, false))).to.deep.equal(["t1"]);
+    expect(tasksOf(new ServingTable(SELF).next(gossip, false))).to.deep.equal(["t1"]);
   });
 
   it("leaves out a task that its own node reports as draining or not answering", () => {
     const written = { "task/t1": "[1,1]", "task/t2": "[0,0]", "task/t3": "[1,0]" };
-    const table = new ServingTable();
+    const table = new ServingTable(SELF);
     table.told([route("t1", "t2", "t3", "t4")], 5);
     expect(tasksOf(table.next(member(written), true))).to.deep.equal(["t3", "t4"]);
   });
 
   it("serves an expected task once its own node says that it is in rotation (V3)", () => {
-    const silent = new ServingTable();
+    const silent = new ServingTable(SELF);
     silent.told([expecting("t1", "t2")], 5);
     expect(tasksOf(silent.next(member(), true))).to.deep.equal(["t1"]);
     for (const [said, served] of [
@@ -89,28 +92,28 @@ describe("the serving table", () => {
       ["[1,1]", ["t1"]],
       ["[1,0]", ["t1", "t2"]],
     ] as const) {
-      const table = new ServingTable();
+      const table = new ServingTable(SELF);
       table.told([expecting("t1", "t2")], 5);
       expect(tasksOf(table.next(member({ "task/t2": said }), true)), said).to.deep.equal(served);
     }
   });
 
   it("never serves a task that the store's newest routes do not list (V1)", () => {
-    const table = new ServingTable();
+    const table = new ServingTable(SELF);
     table.told([route("t1")], 5);
     expect(tasksOf(table.next(member({ "task/t2": "[1,0]" }), true))).to.deep.equal(["t1"]);
   });
 
   it("takes from a task's own node which ports it listens on", () => {
-    const table = new ServingTable();
+    const table = new ServingTable(SELF);
     table.told([route("t1")], 5);
-    const [served] = table.next(member({ "task/t1": "[1,0,[3000,9000]]" }), true) ?? [];
+    const [served] = table.next(member({ "task/t1": "[1,0,[3000,9000]]" }), true)?.routes ?? [];
     expect(served?.backends[0]?.listens).to.deep.equal([3000, 9000]);
   });
 
-  it("leaves out the tasks of a dead node until it is alive again", () => {
+  it("suspects the tasks of a dead node, and leaves them out while it is unreachable (V4)", () => {
     const gossip = member();
-    const table = new ServingTable();
+    const table = new ServingTable(SELF);
     table.told([route("t1")], 5);
     expect(tasksOf(table.next(gossip, true))).to.deep.equal(["t1"]);
     const say = (state: "alive" | "dead", round: number): void => {
@@ -119,9 +122,56 @@ describe("the serving table", () => {
       gossip.step(NOW, { kind: "received", link: 2, message });
     };
     say("dead", 0);
-    expect(tasksOf(table.next(gossip, true))).to.deep.equal([]);
+    expect(tasksOf(table.next(gossip, true))).to.deep.equal(["t1 node"]);
+    table.setUnreachable([OTHER]);
+    const without = table.next(gossip, true);
+    expect(tasksOf(without)).to.deep.equal([]);
+    expect(without?.suspectNodes).to.deep.equal([{ nodeId: OTHER, dataAddress: "127.0.1.5:4789" }]);
     say("alive", 1);
     expect(tasksOf(table.next(gossip, true))).to.deep.equal(["t1"]);
+    say("dead", 1);
+    expect(tasksOf(table.next(gossip, true)), "a new outage").to.deep.equal(["t1 node"]);
+  });
+});
+
+describe("suspects in the serving table", () => {
+  const down = route("t1", "t2", "t3").backends.map((one) => {
+    return { ...one, suspect: "node" as const };
+  });
+
+  it("include busy and unhealthy tasks, whether the leader lists or only expects them", () => {
+    const table = new ServingTable(SELF);
+    table.told([expecting("t1", "t2")], 5);
+    const gossip = member({ "task/t1": "[2,0]", "task/t2": "[3,0]", "closed/t2": "[443]" });
+    const served = table.next(gossip, true);
+    expect(tasksOf(served)).to.deep.equal(["t1 unhealthy", "t2 busy"]);
+    expect(served?.routes[0]?.backends[1]?.closedPorts).to.deep.equal([443]);
+    expect(served?.suspectNodes).to.equal(undefined);
+  });
+
+  it("include the tasks of a node that is marked down, unless they drain", () => {
+    const table = new ServingTable(SELF);
+    table.told([{ ...route(), suspects: down }], 5);
+    const gossip = member({ "task/t2": "[3,0]", "task/t3": "[1,1]" });
+    expect(tasksOf(table.next(gossip, true))).to.deep.equal(["t1 node", "t2 busy"]);
+    expect(table.named(gossip, true, OTHER)?.size).to.equal(3);
+  });
+
+  it("include this node's own tasks and host ports when it is marked down (V5)", () => {
+    const gossip = member();
+    const table = new ServingTable(SELF);
+    table.told([{ ...route("t9"), serviceId: serviceId("s2.1"), hostMode: true }], 5);
+    learn(gossip, 8, [{ ...route(), suspects: down.map((one) => ({ ...one, nodeId: SELF })) }]);
+    const served = table.next(gossip, false);
+    expect(tasksOf(served)).to.deep.equal(["t1 node", "t2 node", "t3 node", "t9"]);
+    expect(served?.suspectNodes).to.equal(undefined);
+  });
+
+  it("keep a host port open while its task is busy, but not while it refuses", () => {
+    const table = new ServingTable(SELF);
+    table.told([{ ...route(), expected: route("t1").backends, hostMode: true }], 5);
+    expect(tasksOf(table.next(member({ "task/t1": "[3,0]" }), true))).to.deep.equal(["t1 busy"]);
+    expect(table.next(member({ "task/t1": "[0,0]" }), true)?.routes).to.deep.equal([]);
   });
 });
 
@@ -171,6 +221,30 @@ describe("the endpoints of a node", () => {
     expect(own.told({ kind: "task", task: unreached })).to.deep.equal([]);
     expect(own.heard({ kind: "in-rotation", taskId: t1 })).to.deep.equal([]);
     expect(own.told({ kind: "task-gone", taskId: t1 })).to.deep.equal([]);
+  });
+
+  it("mark an unhealthy or busy task with a state that earlier releases read as out", () => {
+    const own = new OwnEndpoints();
+    const running = { ...task, draining: false };
+    const values = [
+      own.heard({ kind: "in-rotation", taskId: t1 }),
+      own.told({ kind: "task", task: { ...running, unhealthy: true } }),
+      own.heard({ kind: "out-of-rotation", taskId: t1, reason: "", busy: true }),
+      own.heard({ kind: "in-rotation", taskId: t1 }),
+      own.told({ kind: "task", task: running }),
+    ].flatMap((writes) => writes.map(({ value }) => value));
+    expect(values).to.deep.equal(["[1,0]", "[2,0]", "[3,0]", "[2,0]", "[1,0]"]);
+  });
+
+  it("list a task's closed ports, and delete the list with the task", () => {
+    const own = new OwnEndpoints();
+    own.named(new Set());
+    expect(own.heard({ kind: "in-rotation", taskId: t1, closedPorts: [443] })).to.deep.equal([
+      { key: "closed/t1", value: "[443]" },
+      { key: "task/t1", value: "[1,0]" },
+    ]);
+    const deleted = [{ key: "task/t1" }, { key: "closed/t1" }];
+    expect(own.told({ kind: "task-gone", taskId: t1 })).to.deep.equal(deleted);
   });
 
   it("tell the ports a task was found listening on", () => {

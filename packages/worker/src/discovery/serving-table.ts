@@ -1,9 +1,8 @@
 /**
  * The routes that this node serves: those from the leader or, without a leader, the newest that
- * gossip knows. Gossip then adjusts the backends. It removes tasks on dead nodes, and tasks that
- * their own node reports as draining or not answering. It adds expected tasks that their own node
- * reports in rotation. So tables keep converging while all managers are down, and a worker that
- * starts then can serve too.
+ * gossip knows. Gossip then adjusts the backends. It removes tasks that their own node reports as
+ * draining or not listening, adds expected tasks that listen, and marks suspects. So tables keep
+ * converging while all managers are down, and a worker that starts then can serve too.
  *
  * Invariants:
  *   V1. A task is served only if the newest known routes list it. Older routes never come back.
@@ -11,23 +10,39 @@
  *       table wins.
  *   V3. If a task's node has gossiped nothing about it, a backend is served and an expected task is
  *       not.
+ *   V4. Suspicion alone removes no backend. The tasks of a node that is down or dead are removed
+ *       only while this node's own data plane cannot reach that node.
+ *   V5. This node's host-mode routes are served whichever table wins.
  */
 import type { Gossip } from "@skein/common/gossip/gossip";
 import { decodeJson } from "@skein/common/gossip/member-facts";
 import { ROUTES_OWNER } from "@skein/common/gossip/protocol";
 import type { NodeId, TaskId } from "@skein/common/ids";
 import { compareIds } from "@skein/common/ids";
-import type { Backend, ServiceRoute } from "@skein/common/model/routes";
-import { serviceRouteSchema } from "@skein/common/model/routes";
-import type { TaskEndpoint } from "./endpoints.ts";
-import { endpointOf, taskKey } from "./endpoints.ts";
+import type { Backend, BackendSuspicion, ServiceRoute } from "@skein/common/model/routes";
+import { serviceRouteSchema, suspicionRank } from "@skein/common/model/routes";
+import type { NodeTarget, ServedTable } from "../dataplane/protocol.ts";
+import { endpointIn } from "./endpoints.ts";
 
 export class ServingTable {
+  readonly #self: NodeId;
+  #unreachable: readonly NodeId[] = [];
   #told: { readonly routes: readonly ServiceRoute[]; readonly index: number } | undefined;
   /** The JSON of the table that was last returned by `next`. */
   #posted: string | undefined;
   /** Caches decoded routes by their text, since most do not change between rebuilds. */
   #decoded = new Map<string, ServiceRoute | undefined>();
+
+  constructor(self: NodeId) {
+    this.#self = self;
+  }
+
+  /** Takes the suspect nodes that the data plane cannot reach. Returns true if they changed. */
+  setUnreachable(nodes: readonly NodeId[]): boolean {
+    const isChanged = nodes.join() !== this.#unreachable.join();
+    this.#unreachable = nodes;
+    return isChanged;
+  }
 
   /** Takes the leader's whole table and its store index. */
   told(routes: readonly ServiceRoute[], index: number): void {
@@ -35,14 +50,24 @@ export class ServingTable {
   }
 
   /** The table to serve now, or undefined if it has not changed. */
-  next(gossip: Gossip, isConnected: boolean): readonly ServiceRoute[] | undefined {
-    const routes = this.#newest(gossip, isConnected).map((route) => servedOf(gossip, route));
-    const text = JSON.stringify(routes);
+  next(gossip: Gossip, isConnected: boolean): ServedTable | undefined {
+    const suspects = new Map<NodeId, NodeTarget>();
+    const isReachable = ({ nodeId, dataAddress }: Backend): boolean => {
+      if (nodeId !== this.#self) suspects.set(nodeId, { nodeId, dataAddress });
+      return !this.#unreachable.includes(nodeId);
+    };
+    const routes = this.#newest(gossip, isConnected)
+      .map((route) => servedOf(gossip, route, isReachable))
+      .filter(({ hostMode, backends }) => hostMode !== true || backends.length > 0);
+    this.#unreachable = this.#unreachable.filter((node) => suspects.has(node));
+    const table =
+      suspects.size === 0 ? { routes } : { routes, suspectNodes: [...suspects.values()] };
+    const text = JSON.stringify(table);
     if (text === this.#posted || (this.#posted === undefined && routes.length === 0)) {
       return undefined;
     }
     this.#posted = text;
-    return routes;
+    return table;
   }
 
   /** The tasks of `node` in the newest table. Undefined until there is a table. */
@@ -50,9 +75,10 @@ export class ServingTable {
     const [, , index] = gossip.inspect().spaces.version(ROUTES_OWNER);
     if (this.#told === undefined && index === 0) return undefined;
     const named = new Set<TaskId>();
-    for (const { backends, expected = [] } of this.#newest(gossip, isConnected)) {
-      for (const { nodeId, taskId } of backends) if (nodeId === node) named.add(taskId);
-      for (const { nodeId, taskId } of expected) if (nodeId === node) named.add(taskId);
+    for (const { backends, expected = [], suspects = [] } of this.#newest(gossip, isConnected)) {
+      for (const { nodeId, taskId } of [...backends, ...expected, ...suspects]) {
+        if (nodeId === node) named.add(taskId);
+      }
     }
     return named;
   }
@@ -68,31 +94,54 @@ export class ServingTable {
       decoded.set(value, known ?? decodeJson(serviceRouteSchema, value));
     }
     this.#decoded = decoded;
-    return [...decoded.values()]
+    const own = this.#told?.routes.filter(({ hostMode }) => hostMode) ?? []; // V5
+    return [...decoded.values(), ...own]
       .filter((route) => route !== undefined)
       .toSorted((a, b) => compareIds(a.serviceId, b.serviceId));
   }
 }
 
-function servedOf(gossip: Gossip, { expected = [], ...route }: ServiceRoute): ServiceRoute {
-  const serving = route.backends.flatMap((one) => serve(gossip, one, true));
-  const entering = expected.flatMap((one) => serve(gossip, one, false));
-  if (entering.length === 0) return { ...route, backends: serving };
-  const backends = [...serving, ...entering].toSorted((a, b) => compareIds(a.taskId, b.taskId));
+/** `isReachable` is called for each backend on a node that is down or dead (V4). */
+function servedOf(
+  gossip: Gossip,
+  { expected = [], suspects = [], ...route }: ServiceRoute,
+  isReachable: (backend: Backend) => boolean,
+): ServiceRoute {
+  const { members } = gossip.inspect();
+  const serve = (listed: Backend, unheard: boolean): readonly Backend[] => {
+    const backend = asGossiped(gossip, listed, unheard);
+    if (backend === undefined) return [];
+    const isDown = listed.suspect === "node" || members.get(listed.nodeId)?.state === "dead";
+    if (!isDown) return [backend];
+    return isReachable(backend) ? [suspected(backend, "node")] : [];
+  };
+  const serving = route.backends.flatMap((one) => serve(one, true));
+  const others = [
+    ...suspects.flatMap((one) => serve(one, true)),
+    ...expected.flatMap((one) => serve(one, false)),
+  ];
+  if (others.length === 0) return { ...route, backends: serving };
+  const backends = [...serving, ...others].toSorted((a, b) => compareIds(a.taskId, b.taskId));
   return { ...route, backends };
 }
 
-/** Keeps or drops a backend by its node's gossip. `unheard` decides if there is none (V3). */
-function serve(gossip: Gossip, backend: Backend, unheard: boolean): readonly Backend[] {
-  const { nodeId, taskId } = backend;
-  const { members, spaces } = gossip.inspect();
-  if (members.get(nodeId)?.state === "dead") return [];
-  const value = spaces.value(nodeId, taskKey(taskId));
-  const endpoint = value === undefined ? undefined : endpointOf(value);
-  if (endpoint === undefined) return unheard ? [backend] : [];
-  return endpoint.inRotation && !endpoint.draining ? [withPorts(backend, endpoint)] : [];
+/** Updates or drops a backend by its node's gossip. `unheard` decides if there is none (V3). */
+function asGossiped(gossip: Gossip, backend: Backend, unheard: boolean): Backend | undefined {
+  const { spaces } = gossip.inspect();
+  const endpoint = endpointIn((key) => spaces.value(backend.nodeId, key), backend.taskId);
+  if (endpoint === undefined) return unheard ? backend : undefined;
+  const { state, draining, listens, closedPorts } = endpoint;
+  if (state === "out" || draining) return undefined;
+  const known = {
+    ...backend,
+    ...(listens && { listens: [...listens] }),
+    ...(closedPorts && { closedPorts: [...closedPorts] }),
+  };
+  return state === "in" ? known : suspected(known, state);
 }
 
-function withPorts(backend: Backend, { listens }: TaskEndpoint): Backend {
-  return listens === undefined ? backend : { ...backend, listens: [...listens] };
+/** Keeps the more serious suspicion. */
+function suspected(backend: Backend, suspect: BackendSuspicion): Backend {
+  const isWorse = suspicionRank(suspect) > suspicionRank(backend.suspect);
+  return isWorse ? { ...backend, suspect } : backend;
 }

@@ -226,3 +226,25 @@ describe("names", () => {
     expect(said(ask(reverse("8.8.8.8"), ["front"], "PTR"))).to.equal("forward");
   });
 });
+
+describe("names of suspect tasks (R4)", () => {
+  function addresses(name: string, busySlots: readonly number[]): readonly string[] {
+    const route = service("db", 3, { on: { back: undefined }, dnsrr: true });
+    const backends = route.backends.map((one) =>
+      busySlots.includes(one.slot ?? 0) ? { ...one, suspect: "busy" as const } : one,
+    );
+    const names = new NameTable([{ ...route, backends }], {
+      vip: (address) => address,
+      task: ({ address }) => address,
+    });
+    const question = { name, type: TYPES.A, class: 1 };
+    const answers = resolve(names, { networks: undefined, turn: 0 }, question)?.answers ?? [];
+    return answers.flatMap((one) => (one.type === "A" ? [one.address] : []));
+  }
+
+  it("resolve only when the name has no better task", () => {
+    expect(addresses("db", [1])).to.deep.equal(["10.65.3.2"]);
+    expect(addresses("1.db", [1])).to.deep.equal(["10.65.3.1"]);
+    expect(addresses("tasks.db", [1, 2])).to.deep.equal(["10.65.3.1", "10.65.3.2"]);
+  });
+});

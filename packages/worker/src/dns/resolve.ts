@@ -8,11 +8,13 @@
  *     a name after NXDOMAIN. An unknown name gets NXDOMAIN. Both carry the zone's SOA, without
  *     which caches keep neither (RFC 2308, 5).
  * R3. Names in the cluster's zone, names without a dot and cluster addresses are never forwarded.
+ * R4. A name resolves to suspect tasks only if it has no better ones.
  */
 import type { NetworkId } from "@skein/common/ids";
 import { compareIds } from "@skein/common/ids";
 import { formatIpv6 } from "@skein/common/ipv6";
 import type { Backend } from "@skein/common/model/routes";
+import { preferredBackends } from "@skein/common/model/routes";
 import { DNS_NEGATIVE_TTL_S, DNS_TASKS_TTL_S, DNS_VIP_TTL_S } from "../limits.ts";
 import type { AddressData, DnsAnswer, DnsQuestion, DnsRecord } from "./message.ts";
 import { TYPES } from "./message.ts";
@@ -188,9 +190,10 @@ function ownReverse(table: NameTable, name: string): string | undefined {
 }
 
 function tasksOf(service: NamedService, slot?: number): readonly Backend[] {
-  return service.tasks
-    .filter((task) => slot === undefined || task.slot === slot)
-    .toSorted((x, y) => (x.slot ?? 0) - (y.slot ?? 0) || compareIds(x.taskId, y.taskId));
+  const tasks = service.tasks.filter((task) => slot === undefined || task.slot === slot);
+  return preferredBackends(tasks).toSorted(
+    (x, y) => (x.slot ?? 0) - (y.slot ?? 0) || compareIds(x.taskId, y.taskId),
+  );
 }
 
 function isAskedFor(type: number, { type: has }: AddressData): boolean {

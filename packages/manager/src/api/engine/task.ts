@@ -168,7 +168,7 @@ function statusToEngine(task: Task, view: TaskContext): ApiTaskStatus {
   const held = status.state === "running" ? ports.filter(({ mode }) => mode === "host") : [];
   const paused = status.paused && "paused: docker unpause goes on; its health is not checked";
   // A warning is shown as the error, because `service ps` has no other column for it.
-  const shown = status.error ?? unheardNote(view, task) ?? status.warning ?? paused;
+  const shown = status.error ?? unheardNote(view, task) ?? paused ?? status.warning;
   const known = status.pid !== undefined || status.exitCode !== undefined;
   return {
     Timestamp: formatWall(status.at),

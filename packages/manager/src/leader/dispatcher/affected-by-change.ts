@@ -101,7 +101,8 @@ function nodeChanged(
 }
 
 function routesThrough(node: Node | undefined): string {
-  return node?.status.state === "ready" ? node.description.dataAddress : "";
+  if (node === undefined) return "";
+  return `${node.status.state === "ready"} ${node.description.dataAddress}`;
 }
 
 function labelsOf(node: Node | undefined): string {

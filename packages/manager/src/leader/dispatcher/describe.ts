@@ -29,9 +29,9 @@ export function describeToWorker(message: ToWorker): string {
       return `assignments ${describeIncrement(message, put)}`;
     }
     case "routes": {
-      const put = message.put.map(({ name, backends, expected = [] }) => {
+      const put = message.put.map(({ name, backends, expected = [], suspects = [] }) => {
         const names = [...backends.map((one) => one.taskId), ...expected.map(describeExpected)];
-        return `${name}:[${names.join(" ")}]`;
+        return `${name}:[${[...names, ...suspects.map((one) => `${one.taskId}?`)].join(" ")}]`;
       });
       return `routes ${describeIncrement(message, put)}`;
     }

@@ -521,7 +521,8 @@ describe("routes", () => {
       `#2 <- routes 3>4 web:[${first} ${second}]`,
     ]);
     const on = stage.cluster.task("web", 1).nodeId === "w1" ? second : first;
-    expect(after((it) => it.down("w1"))).to.deep.equal([`#2 <- routes 4>5 web:[${on}]`]);
+    const off = on === first ? second : first;
+    expect(after((it) => it.down("w1"))).to.deep.equal([`#2 <- routes 4>5 web:[${on} ${off}?]`]);
     expect(stage.join(5, "w1").find((line) => line.startsWith("#5 <- routes ="))).to.match(
       /=5 web/,
     );

@@ -155,6 +155,7 @@ function isKnown(told: TaskStatus, stored: TaskStatus): boolean {
     told.exitCode === stored.exitCode &&
     told.pid === stored.pid &&
     told.inRotation === stored.inRotation &&
+    told.unhealthy === stored.unhealthy &&
     told.paused === stored.paused &&
     told.listens?.join() === stored.listens?.join() &&
     told.warning === stored.warning

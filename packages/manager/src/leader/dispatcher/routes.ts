@@ -5,7 +5,8 @@
  *   D4. A task is a backend while it should run, is running and is in rotation, on a ready node. A
  *       task that must stop leaves the table in the same flush that tells its agent, and the table
  *       is sent first. A task that should run but is not in rotation is "expected": it gets traffic
- *       as soon as its own node announces it by gossip.
+ *       as soon as its own node announces it by gossip. A task that fails its health check, or
+ *       has served on a node that is now down, is a "suspect": it gets traffic if no backend does.
  *   D12. A blue-green service has two sets of tasks, and one set gets the traffic. A single message
  *        switches between them.
  */
@@ -46,14 +47,20 @@ function routeOf(view: ClusterView, service: Service): ServiceRoute | undefined 
   if (ports.length + udpPorts.length === 0 && names === undefined) return undefined;
   const { serving, entitled } = setsOf(view, service);
   const as = (tasks: readonly Task[], standing: Standing): readonly Backend[] =>
-    tasks.flatMap((task) => (standingOf(task) === standing ? backendOf(view, task) : []));
+    tasks.flatMap((task) => (standingIn(view, task) === standing ? backendOf(view, task) : []));
   const expected = as(entitled, "expected");
+  const suspects = as(serving, "suspect");
   const named = names === undefined ? {} : { names };
   const udp = udpPorts.length === 0 ? {} : { udpPorts };
   const { name } = service.spec;
   const base = { serviceId: service.id, name, ports, ...udp, ...ingressOf(service), ...named };
-  const backends = as(serving, "backend");
-  return expected.length === 0 ? { ...base, backends } : { ...base, backends, expected };
+  // The keys are in the schema's order, because the leader signs the route's JSON text.
+  return {
+    ...base,
+    backends: as(serving, "backend"),
+    ...(expected.length === 0 ? {} : { expected }),
+    ...(suspects.length === 0 ? {} : { suspects }),
+  };
 }
 
 function portsOf(service: Service, transport: Transport): ServiceRoute["ports"] {
@@ -65,12 +72,28 @@ function portsOf(service: Service, transport: Transport): ServiceRoute["ports"] 
 }
 
 /** A task's role in the serving table (D4). */
-export type Standing = "backend" | "expected" | "none";
+export type Standing = "backend" | "expected" | "suspect" | "none";
 
+/** The task's role while its node is ready. */
 export function standingOf({ desired, nodeId, address, status }: Task): Standing {
   if (desired !== "running" || nodeId === undefined || address === undefined) return "none";
   if (isTerminal(status.state)) return "none";
-  return status.state === "running" && status.inRotation === true ? "backend" : "expected";
+  if (status.state !== "running") return "expected";
+  if (status.unhealthy === true) return "suspect";
+  return status.inRotation === true ? "backend" : "expected";
+}
+
+function standingIn(view: ClusterView, task: Task): Standing {
+  const standing = standingOf(task);
+  if (standing === "none" || isOnReadyNode(view, task)) return standing;
+  // `inRotation: false` counts too: the task may only have been busy at its last report.
+  const { state, inRotation } = task.status;
+  const hasServed = state === "running" && inRotation !== undefined;
+  return hasServed || standing === "suspect" ? "suspect" : "none";
+}
+
+function isOnReadyNode(view: ClusterView, { nodeId }: Task): boolean {
+  return nodeId !== undefined && view.nodes.get(nodeId)?.status.state === "ready";
 }
 
 /** Omits the options if they are the defaults, as they are for most services. */
@@ -92,8 +115,7 @@ function setsOf(
   const { traffic } = service;
   if (traffic === undefined) return { serving: tasks, entitled: tasks };
   const entitled = tasks.filter(({ taskIndex }) => taskIndex === traffic.taskIndex);
-  const serves = (task: Task): boolean =>
-    standingOf(task) === "backend" && backendOf(view, task).length > 0;
+  const serves = (task: Task): boolean => standingIn(view, task) === "backend";
   return { serving: entitled.some(serves) ? entitled : tasks, entitled };
 }
 
@@ -101,13 +123,21 @@ function backendOf(view: ClusterView, task: Task): readonly Backend[] {
   const { id: taskId, nodeId, address, status } = task;
   if (nodeId === undefined || address === undefined) return [];
   const node = view.nodes.get(nodeId);
-  if (node?.status.state !== "ready") return [];
+  if (node === undefined) return [];
   const { dataAddress } = node.description;
   const { slot, networks } = task;
   const { listens } = status;
   const overlay = networks === undefined ? {} : { slot, networks };
   const heard = listens === undefined ? {} : { listens };
-  return [{ taskId, nodeId, dataAddress, address, ...overlay, ...heard }];
+  return [
+    { taskId, nodeId, dataAddress, address, ...overlay, ...heard, ...suspicionOf(view, task) },
+  ];
+}
+
+/** `node` takes precedence, so that workers check whether they reach the node. */
+function suspicionOf(view: ClusterView, task: Task): Pick<Backend, "suspect"> {
+  if (!isOnReadyNode(view, task)) return { suspect: "node" };
+  return task.status.unhealthy === true ? { suspect: "unhealthy" } : {};
 }
 
 function isSame(a: object, b: object): boolean {

@@ -65,6 +65,7 @@ class Plane implements DataPlaneHandle {
   readonly #overlay: OverlayPart | undefined;
   readonly #connect: Tcp["connect"];
   #lastId = 0;
+  #hasSuspectNodes = false;
 
   constructor(options: DataPlaneOptions) {
     this.#options = options;
@@ -76,9 +77,10 @@ class Plane implements DataPlaneHandle {
       },
       submit: (input: DataPlaneInput): void => this.#driver.submit(input),
     };
-    this.#dialer = new StreamDialer(network, clock, (nodeId, answers) =>
-      this.#driver.submit({ kind: answers ? "node-answers" : "node-silent", nodeId }),
-    );
+    this.#dialer = new StreamDialer(network, clock, (nodeId, answers) => {
+      this.#driver.submit({ kind: answers ? "node-answers" : "node-silent", nodeId });
+      this.#reportUnreachable();
+    });
     const { address } = config;
     this.#extension = options.extension ?? {};
     const { door } = this.#extension;
@@ -106,8 +108,17 @@ class Plane implements DataPlaneHandle {
     if (message.kind === "scrape") this.#ingress.reportBytes();
     if (message.kind === "certificate") return this.#ingress.certificate(message);
     this.#overlay?.handle(message);
-    if (message.kind === "routes") this.#extension.frames?.routes(message.routes);
+    if (message.kind !== "routes") return this.#driver.submit(message);
+    this.#extension.frames?.routes(message.routes);
+    this.#hasSuspectNodes = message.suspectNodes !== undefined;
+    this.#dialer.watch(message.suspectNodes ?? []);
     this.#driver.submit(message);
+    this.#reportUnreachable();
+  }
+
+  #reportUnreachable(): void {
+    if (!this.#hasSuspectNodes) return;
+    this.#options.post({ kind: "unreachable", nodes: this.#dialer.unreachable() });
   }
 
   retire(): void {

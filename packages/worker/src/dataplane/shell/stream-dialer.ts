@@ -7,22 +7,19 @@ import type { NodeId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Link, LinkReceiver, Network } from "@skein/common/io/network";
 import {
+  CONNECT_TIMEOUT_MS,
   STREAM_LINK_IDLE_MS,
   STREAM_LINKS_PER_NODE,
   STREAM_PING_MS,
   STREAM_SILENT_MS,
 } from "../../limits.ts";
+import type { NodeTarget } from "../protocol.ts";
 import { MuxLink } from "./mux-link.ts";
 
 /** A request for a link. Exactly one of the two callbacks runs, unless it is cancelled. */
 export interface LinkClaim {
   ready(mux: MuxLink, stream: number): void;
   failed(reason: string): void;
-}
-
-export interface NodeTarget {
-  readonly dataAddress: string;
-  readonly nodeId: NodeId;
 }
 
 export class StreamDialer {
@@ -35,6 +32,7 @@ export class StreamDialer {
 
   readonly #told: (node: NodeId, answers: boolean) => void;
   readonly #silent = new Set<NodeId>();
+  #watched: ReadonlySet<NodeId> = new Set();
 
   /** `told` is called when a linked node stops answering, or answers again. */
   constructor(network: Network, clock: Clock, told: (node: NodeId, answers: boolean) => void) {
@@ -45,7 +43,7 @@ export class StreamDialer {
 
   /** Requests a link to the node, dialling if necessary. Returns a function that cancels. */
   claim(target: NodeTarget, claim: LinkClaim): () => void {
-    const key = `${target.dataAddress} ${target.nodeId}`;
+    const key = keyOf(target);
     const links = [...(this.#links.get(key) ?? [])];
     if (links.length < STREAM_LINKS_PER_NODE) links.push(this.#dial(key, target));
     // Prefer an open link to one that is still being dialled.
@@ -63,7 +61,32 @@ export class StreamDialer {
 
   /** Takes the nodes of the serving table, and stops redialling silent nodes outside it. */
   retain(nodes: ReadonlySet<NodeId>): void {
-    for (const node of this.#silent) if (!nodes.has(node)) this.#silent.delete(node);
+    for (const node of this.#silent) {
+      if (!nodes.has(node) && !this.#watched.has(node)) this.#silent.delete(node);
+    }
+  }
+
+  /** Keeps a link to each of these nodes without traffic, to find out whether it responds. */
+  watch(targets: readonly NodeTarget[]): void {
+    const former = this.#watched;
+    this.#watched = new Set(targets.map(({ nodeId }) => nodeId));
+    for (const target of targets.filter(({ nodeId }) => !former.has(nodeId))) {
+      const key = keyOf(target);
+      if (!this.#links.has(key)) this.#dial(key, target);
+      // A dial to a dead machine takes longer to fail than a client should wait.
+      this.#clock.after(CONNECT_TIMEOUT_MS, () => this.#checkWatched(key, target));
+    }
+  }
+
+  /** The watched nodes that do not respond. */
+  unreachable(): readonly NodeId[] {
+    return [...this.#watched].filter((node) => this.#silent.has(node));
+  }
+
+  /** A watched node without an open link counts as silent. */
+  #checkWatched(key: string, target: NodeTarget): void {
+    if (this.#shut || !this.#watched.has(target.nodeId)) return;
+    if (this.#links.get(key)?.some((link) => link.isOpen()) !== true) this.#answers(target, false);
   }
 
   #answers(target: NodeTarget, answers: boolean): void {
@@ -74,19 +97,24 @@ export class StreamDialer {
     this.#told(nodeId, answers);
   }
 
-  /** Redials a silent node. It gets no traffic, so nothing else would notice its recovery. */
+  /** Redials a silent or watched node. It may get no traffic that would show its state. */
   #lookAgain(key: string, target: NodeTarget): void {
     this.#clock.after(STREAM_PING_MS, () => {
-      if (this.#shut || !this.#silent.has(target.nodeId) || this.#links.has(key)) return;
+      if (this.#shut || !this.#needsLink(target) || this.#links.has(key)) return;
       this.#dial(key, target);
     });
+  }
+
+  #needsLink({ nodeId }: NodeTarget): boolean {
+    return this.#silent.has(nodeId) || this.#watched.has(nodeId);
   }
 
   #dial(key: string, target: NodeTarget): DialledLink {
     const link: DialledLink = new DialledLink(this.#clock, {
       forget: () => {
         this.#forget(key, link);
-        if (this.#silent.has(target.nodeId)) this.#lookAgain(key, target);
+        if (!link.isOpen()) this.#checkWatched(key, target);
+        if (this.#needsLink(target)) this.#lookAgain(key, target);
       },
       answers: (answers) => this.#answers(target, answers),
     });
@@ -100,6 +128,10 @@ export class StreamDialer {
     if (links.length > 0) this.#links.set(key, links);
     else this.#links.delete(key);
   }
+}
+
+function keyOf({ dataAddress, nodeId }: NodeTarget): string {
+  return `${dataAddress} ${nodeId}`;
 }
 
 interface LinkNews {

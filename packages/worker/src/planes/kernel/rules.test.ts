@@ -1,6 +1,6 @@
 import { networkId, nodeId, serviceId, taskId } from "@skein/common/ids";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
-import type { ServiceRoute } from "@skein/common/model/routes";
+import type { Backend, ServiceRoute } from "@skein/common/model/routes";
 import { expect } from "chai";
 import type { KernelTask } from "./plan.ts";
 import type { RulesInput } from "./rules.ts";
@@ -64,6 +64,31 @@ function elements(name: string, change: Partial<RulesInput> = {}, write = writeR
       }),
     );
 }
+
+describe("rules of the kernel plane for suspect tasks", () => {
+  const changed = (...changes: readonly Partial<Backend>[]): Partial<RulesInput> => {
+    const backends = API.backends.map((one, at) => ({ ...one, ...changes[at] }));
+    return { routes: [{ ...API, backends }] };
+  };
+
+  it("choose the least suspect task, and keep the route to the others", () => {
+    const input = changed({ suspect: "node" }, { suspect: "busy" });
+    expect(elements("virtual", input)).to.deep.equal(["10.65.130.200 . tcp . 80 : 10.65.130.2"]);
+    expect(elements("datagrams", input)).to.deep.equal(["10.65.130.200 : 10.65.130.2"]);
+    expect(elements("published", input)).to.deep.equal([
+      "192.168.77.1 . tcp . 8000 : 10.65.0.2 . 80",
+    ]);
+    expect(elements("away", input)).to.deep.equal(elements("away"));
+  });
+
+  it("prefer a suspect task to one whose port is closed", () => {
+    const closed = { closedPorts: [80] };
+    expect(elements("published", changed(closed, { suspect: "busy" }))).to.deep.equal([
+      "192.168.77.1 . tcp . 8000 : 10.65.0.3 . 80",
+    ]);
+    expect(elements("published", changed(closed, closed))).to.deep.equal([]);
+  });
+});
 
 describe("rules of the kernel plane", () => {
   it("give each task that listens its turn behind a virtual address", () => {

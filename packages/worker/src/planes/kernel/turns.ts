@@ -5,6 +5,7 @@
  */
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import type { Backend, ServiceRoute } from "@skein/common/model/routes";
+import { backendsForPort, preferredBackends } from "@skein/common/model/routes";
 import type { KernelNode } from "./plan.ts";
 import type { RulesInput } from "./rules.ts";
 import { collection } from "./sets.ts";
@@ -58,7 +59,7 @@ export class Turns {
       if (vip === undefined || !isAsked) continue;
       this.#vips.push(vip);
       const at = (answering: readonly Backend[]): readonly string[] =>
-        answering.flatMap(({ networks = [] }) =>
+        preferredBackends(answering).flatMap(({ networks = [] }) =>
           networks.filter((one) => one.networkId === networkId).map(({ address }) => address),
         );
       const ports = new Set(backends.flatMap(({ listens = [] }) => listens));
@@ -72,11 +73,12 @@ export class Turns {
   }
 
   #addPublished(route: ServiceRoute, backends: readonly Backend[]): void {
-    if (backends.length === 0) return;
-    const { ports: tcp, udpPorts: udp = [] } = route;
-    for (const [transport, ports] of Object.entries({ tcp, udp })) {
+    for (const transport of ["tcp", "udp"] as const) {
+      const ports = transport === "tcp" ? route.ports : (route.udpPorts ?? []);
       for (const { publishedPort, targetPort } of ports) {
-        const targets = backends.map(({ address }) => `${address} . ${targetPort}`);
+        const chosen = backendsForPort(backends, transport, targetPort);
+        if (chosen.length === 0) continue;
+        const targets = chosen.map(({ address }) => `${address} . ${targetPort}`);
         const chain = this.#chain(transport, targets);
         const where = `${this.#input.node.address} . ${transport} . ${publishedPort}`;
         this.#published.push(`${where} : goto ${chain}`);

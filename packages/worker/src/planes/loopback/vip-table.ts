@@ -4,10 +4,12 @@
  *
  * Invariants:
  * V1. A socket is wanted exactly as long as some task answers on its port.
- * V2. Round robin: `next` returns each task once per round, and skips those already tried.
+ * V2. Round robin: `next` returns each of the port's least suspect tasks once per round, and skips
+ *     those already tried.
  */
 import type { TaskId } from "@skein/common/ids";
 import type { Backend, ServiceRoute } from "@skein/common/model/routes";
+import { preferredBackends } from "@skein/common/model/routes";
 
 export interface VipPort {
   /** "127.65.128.2:3000" */
@@ -72,7 +74,9 @@ export class VipTable {
     for (const port of ports.toSorted((a, b) => a - b)) {
       if (this.#ports.size >= this.#options.portsMax) return;
       const key = `${address}:${port}`;
-      const answering = backends.filter(({ listens = [] }) => listens.includes(port));
+      const answering = preferredBackends(
+        backends.filter(({ listens }) => listens?.includes(port)),
+      );
       this.#ports.set(key, { key, address, port, backends: answering, turn: 0 });
     }
   }

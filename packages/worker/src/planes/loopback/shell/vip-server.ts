@@ -12,7 +12,12 @@ import { DEAF } from "../../../dataplane/shell/conn.ts";
 import { splice } from "../../../dataplane/shell/splice.ts";
 import type { StreamDialer } from "../../../dataplane/shell/stream-dialer.ts";
 import { dialUpstream } from "../../../dataplane/shell/upstream.ts";
-import { CONNECT_TIMEOUT_MS, OVERLAY_RETRY_MS, VIP_TRIES_MAX } from "../../../limits.ts";
+import {
+  CONNECT_TIMEOUT_MS,
+  HOLD_BUSY_MS,
+  OVERLAY_RETRY_MS,
+  VIP_TRIES_MAX,
+} from "../../../limits.ts";
 import type { VipPort } from "../vip-table.ts";
 
 export interface VipServerOptions {
@@ -142,7 +147,9 @@ class VipClient {
     this.#tried.add(backend.taskId);
     const target = this.#targetOf(backend);
     if (target === undefined) return this.#attempt();
-    this.#timer = clock.after(CONNECT_TIMEOUT_MS, () => {
+    // A busy task is chosen only if there is no better one, so wait for room in its accept queue.
+    const timeoutMs = backend.suspect === "busy" ? HOLD_BUSY_MS : CONNECT_TIMEOUT_MS;
+    this.#timer = clock.after(timeoutMs, () => {
       this.#dial?.cancel();
       this.#attempt();
     });

@@ -1,0 +1,49 @@
+import { serviceRouteSchema } from "@skein/common/model/routes";
+import { expect } from "chai";
+import * as v from "valibot";
+import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { routesOf } from "./routes.ts";
+
+const PORT = { protocol: "tcp", targetPort: 3000, publishedPort: 8080, mode: "ingress" } as const;
+
+/** Three running tasks on w1, of which the first two are in rotation. */
+function running(): SmallCluster {
+  const cluster = new SmallCluster();
+  cluster.join("w1");
+  cluster.create("web", { replicas: 3, ports: [PORT] });
+  cluster.settle();
+  for (const slot of [1, 2, 3]) {
+    const rotation = slot < 3 ? { inRotation: true } : {};
+    cluster.report(cluster.task("web", slot).id, { state: "running", ...rotation });
+  }
+  return cluster;
+}
+
+function suspectsOf(cluster: SmallCluster): readonly string[] {
+  const suspects = routesOf(cluster.view)[0]?.suspects ?? [];
+  return suspects.map((one) => `${cluster.view.tasks.get(one.taskId)?.slot} ${one.suspect}`).sort();
+}
+
+describe("suspects in a route", () => {
+  it("are the unhealthy tasks, in rotation or not", () => {
+    const cluster = running();
+    for (const slot of [1, 3]) {
+      const status = { state: "running", inRotation: slot === 1, unhealthy: true } as const;
+      cluster.report(cluster.task("web", slot).id, status);
+    }
+    expect(suspectsOf(cluster)).to.deep.equal(["1 unhealthy", "3 unhealthy"]);
+    expect(routesOf(cluster.view)[0]?.backends).to.have.lengthOf(1);
+  });
+
+  it("are the tasks of a down node that have served", () => {
+    const cluster = running();
+    cluster.report(cluster.task("web", 2).id, { state: "running", inRotation: false });
+    cluster.down("w1");
+    expect(suspectsOf(cluster)).to.deep.equal(["1 node", "2 node"]);
+    const [route] = routesOf(cluster.view);
+    expect(route?.backends).to.deep.equal([]);
+    expect(route?.expected).to.equal(undefined);
+    // Workers check the leader's signature against the text of the decoded route.
+    expect(JSON.stringify(v.parse(serviceRouteSchema, route))).to.equal(JSON.stringify(route));
+  });
+});

@@ -1,0 +1,37 @@
+/** A client's connection or request that has no backend yet, with its attempts. */
+import type { TaskId } from "@skein/common/ids";
+import type { Asker, RouteKey } from "./balancer.ts";
+
+export interface Pending {
+  readonly id: number;
+  readonly route: RouteKey;
+  readonly asker: Asker;
+  /** Tasks tried in this round. The latest, `last`, is added only if a retry is needed. */
+  tried: Set<TaskId> | undefined;
+  last: TaskId | undefined;
+  /** The number of the latest attempt. `task` is set while that attempt is in progress. */
+  attempt: number;
+  task: TaskId | undefined;
+  /** Earlier attempts that are still in progress. */
+  slow: Map<number, TaskId> | undefined;
+  waits: boolean;
+}
+
+/** Lists each field, because an object spread would double the cost. Runs for every request. */
+export function pendingOf(id: number, route: RouteKey, asker: Asker): Pending {
+  return {
+    id,
+    route,
+    asker,
+    tried: undefined,
+    last: undefined,
+    attempt: 0,
+    task: undefined,
+    slow: undefined,
+    waits: false,
+  };
+}
+
+export function isTrying(pending: Pending): boolean {
+  return pending.task !== undefined || (pending.slow?.size ?? 0) > 0;
+}
