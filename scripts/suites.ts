@@ -1,4 +1,4 @@
-/** The suites of both tiers, fast to slow: what runs, and what it needs. */
+/** The suites of both tiers: what runs, where it runs, and what it needs. */
 
 export type Capability = "root" | "docker" | "namespaces" | "nftables" | "python" | "chromium";
 
@@ -14,29 +14,20 @@ export interface Suite {
   readonly computes?: true;
   /** Runs at the lowest priority alongside the other suites, which leave the CPU mostly idle. */
   readonly beside?: true;
-  /** Mostly waits. As root it runs at the same time as the others, in a network of its own. */
+  /** As root it runs in its own network namespace, at the same time as one other suite. */
   readonly apart?: true;
   /** Uses real processes and real time, so a file that only timed out is retried once. */
   readonly realProcesses?: true;
 }
 
-export const SUITES: readonly Suite[] = [
-  { name: "format", tier: "quick", command: ["npx", "biome", "check", "."] },
-  { name: "lint", tier: "quick", command: ["npx", "oxlint", "--quiet", "."] },
-  {
-    name: "types",
-    tier: "quick",
-    // Not `npx tsc`: that may be the older TypeScript version, which tidy uses as its parser.
-    command: [process.execPath, "node_modules/typescript/bin/tsc", "-b"],
-  },
-  {
-    name: "tidy",
-    tier: "quick",
-    command: [process.execPath, "--import", "tsx", "scripts/tidy.ts"],
-  },
+const QUICK: readonly Omit<Suite, "tier">[] = [
+  { name: "format", beside: true, command: ["npx", "biome", "check", "."] },
+  { name: "lint", beside: true, command: ["npx", "oxlint", "--quiet", "."] },
+  // Not `npx tsc`: that may be the older TypeScript version, which tidy uses as its parser.
+  { name: "types", beside: true, command: ["npm", "run", "--silent", "typecheck"] },
+  { name: "tidy", beside: true, command: [process.execPath, "--import", "tsx", "scripts/tidy.ts"] },
   {
     name: "unit",
-    tier: "quick",
     mocha: [
       "packages/*/src/**/*.test.ts",
       "test/worker/*.test.ts",
@@ -44,88 +35,68 @@ export const SUITES: readonly Suite[] = [
       "scripts/**/*.test.ts",
     ],
   },
-  { name: "linearizability", tier: "quick", mocha: ["test/linearizability/*.test.ts"] },
-  { name: "paper", tier: "quick", mocha: ["test/paper/**/*.test.ts"] },
-  { name: "scenarios", tier: "quick", mocha: ["test/scenarios/*.test.ts"] },
-  { name: "contract", tier: "quick", mocha: ["test/contract/**/*.test.ts"] },
-  { name: "fuzz", tier: "quick", mocha: ["test/fuzz/*.test.ts"] },
-  {
-    name: "simulator",
-    tier: "quick",
-    computes: true,
-    beside: true,
-    mocha: ["test/sim/**/*.test.ts"],
-  },
-  {
-    name: "integration",
-    realProcesses: true,
-    tier: "quick",
-    mocha: ["test/integration/*.test.ts"],
-  },
-  { name: "cli", realProcesses: true, tier: "quick", apart: true, mocha: ["test/cli/*.test.ts"] },
-  { name: "machines", realProcesses: true, tier: "full", mocha: ["test/machines/*.test.ts"] },
+  { name: "linearizability", beside: true, mocha: ["test/linearizability/*.test.ts"] },
+  { name: "paper", beside: true, mocha: ["test/paper/**/*.test.ts"] },
+  { name: "scenarios", beside: true, mocha: ["test/scenarios/*.test.ts"] },
+  { name: "contract", mocha: ["test/contract/**/*.test.ts"] },
+  { name: "fuzz", beside: true, mocha: ["test/fuzz/*.test.ts"] },
+];
+
+const FULL: readonly Omit<Suite, "tier">[] = [
+  // In the machine's own network, one at a time.
+  { name: "integration", realProcesses: true, mocha: ["test/integration/*.test.ts"] },
   {
     name: "five hosts",
     realProcesses: true,
-    tier: "full",
     mocha: ["test/hosts/*.test.ts"],
     needs: ["root", "namespaces"],
   },
+  { name: "gossip of real processes", realProcesses: true, mocha: ["test/gossip/*.test.ts"] },
+  {
+    name: "page",
+    realProcesses: true,
+    mocha: ["test/dashboard/full/*.test.ts"],
+    needs: ["chromium"],
+  },
+  {
+    name: "kernel plane",
+    realProcesses: true,
+    mocha: ["test/kernel/*.test.ts"],
+    needs: ["root", "namespaces", "nftables"],
+  },
+  { name: "ingress, bad cases", realProcesses: true, mocha: ["test/ingress/*.test.ts"] },
+  // Never retried: a timeout would hide the history, which is checked at the end.
+  { name: "chaos", mocha: ["test/chaos/*.test.ts"] },
+
+  // Longest first, so that both lanes end together. `failures` mostly waits, so it leaves the CPU
+  // to the suites above.
+  { name: "failures", realProcesses: true, apart: true, mocha: ["test/failures/*.test.ts"] },
   {
     name: "docker CLI",
     realProcesses: true,
-    tier: "full",
     apart: true,
     mocha: ["test/docker/*.test.ts"],
     needs: ["docker"],
   },
-  {
-    name: "images",
-    realProcesses: true,
-    tier: "full",
-    apart: true,
-    mocha: ["test/images/*.test.ts"],
-  },
+  { name: "images", realProcesses: true, apart: true, mocha: ["test/images/*.test.ts"] },
+  { name: "machines", realProcesses: true, apart: true, mocha: ["test/machines/*.test.ts"] },
   {
     name: "cli, life and failures",
     realProcesses: true,
-    tier: "full",
     apart: true,
     mocha: ["test/cli/full/*.test.ts"],
   },
+  { name: "cli", realProcesses: true, apart: true, mocha: ["test/cli/*.test.ts"] },
+
   {
-    name: "gossip of real processes",
-    realProcesses: true,
-    tier: "full",
-    mocha: ["test/gossip/*.test.ts"],
+    name: "simulator",
+    computes: true,
+    beside: true,
+    mocha: ["test/sim/*.test.ts", "test/sim/wal/*.test.ts"],
   },
-  {
-    name: "page",
-    realProcesses: true,
-    tier: "full",
-    mocha: ["test/dashboard/full/*.test.ts"],
-    needs: ["chromium"],
-  },
-  { name: "planted bugs", tier: "full", beside: true, mocha: ["test/canary/*.test.ts"] },
-  {
-    name: "kernel plane",
-    realProcesses: true,
-    tier: "full",
-    mocha: ["test/kernel/*.test.ts"],
-    needs: ["root", "namespaces", "nftables"],
-  },
-  {
-    name: "ingress, bad cases",
-    realProcesses: true,
-    tier: "full",
-    mocha: ["test/ingress/*.test.ts"],
-  },
-  // Never retried: a timeout would hide the history, which is checked at the end.
-  { name: "chaos", tier: "full", mocha: ["test/chaos/*.test.ts"] },
-  { name: "failures", realProcesses: true, tier: "full", mocha: ["test/failures/*.test.ts"] },
+  { name: "planted bugs", beside: true, mocha: ["test/canary/*.test.ts"] },
   {
     name: "simulators, more seeds",
-    tier: "full",
     computes: true,
     beside: true,
     mocha: ["test/sim/cluster.test.ts", "test/sim/raft/*.test.ts"],
@@ -133,10 +104,14 @@ export const SUITES: readonly Suite[] = [
   },
   {
     name: "gossip, more seeds",
-    tier: "full",
     computes: true,
     beside: true,
     mocha: ["test/sim/gossip/*.test.ts"],
     env: { SKEIN_SIM_SEEDS: "50" },
   },
+];
+
+export const SUITES: readonly Suite[] = [
+  ...QUICK.map((suite) => ({ ...suite, tier: "quick" as const })),
+  ...FULL.map((suite) => ({ ...suite, tier: "full" as const })),
 ];

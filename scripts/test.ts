@@ -13,6 +13,7 @@ import { bundle } from "../test/support/bundle.ts";
 import { notShown } from "./parity/shown.ts";
 import type { Capability, Suite } from "./suites.ts";
 import { SUITES } from "./suites.ts";
+import { findFiles } from "./test/find-files.ts";
 import type { FailedTest, SuiteResult, TestId, TestRun } from "./test/retry.ts";
 import { filesToRetry, mergeRuns } from "./test/retry.ts";
 import { selectSuites } from "./test/select.ts";
@@ -39,10 +40,13 @@ const outcomes: Outcome[] = [];
 const ranFiles: string[] = [];
 
 console.log(`capabilities: ${describeCapabilities()}; ${availableParallelism()} cores`);
+const shared = chosen.filter((suite) => suite.beside !== true && !isApart(suite));
+const apart = chosen.filter(isApart);
+// Two lanes run at normal priority. The first helps the second when its own suites are done.
 await Promise.all([
-  inTurn(chosen.filter((suite) => suite.beside !== true && !isApart(suite))),
-  inTurn(chosen.filter(isApart)),
-  inTurn(chosen.filter(({ beside }) => beside === true)),
+  drain(shared).then(() => drain(apart)),
+  drain(apart),
+  drain(chosen.filter(({ beside }) => beside === true)),
 ]);
 report();
 
@@ -50,8 +54,10 @@ function isApart(suite: Suite): boolean {
   return suite.apart === true && capabilities.get("namespaces") === undefined;
 }
 
-async function inTurn(suites: readonly Suite[]): Promise<void> {
-  for (const suite of suites) outcomes.push(await run(suite));
+async function drain(queue: Suite[]): Promise<void> {
+  for (let suite = queue.shift(); suite !== undefined; suite = queue.shift()) {
+    outcomes.push(await run(suite));
+  }
 }
 
 function probe(): ReadonlyMap<Capability, string | undefined> {
@@ -164,21 +170,6 @@ function readOutcome(file: string, root: string): TestRun {
   return { passes: passes.map(local), pending: pending.map(local), failures: failures.map(local) };
 }
 
-/** Node 20 has no `globSync`; git knows the files, tracked and new. */
-function findFiles(pattern: string): string[] {
-  const listed = spawnSync("git", [
-    "ls-files",
-    "-co",
-    "--exclude-standard",
-    "--",
-    `:(glob)${pattern}`,
-  ]);
-  return listed.stdout
-    .toString()
-    .split("\n")
-    .filter((line) => line !== "");
-}
-
 /** A suite that runs beside others prints its output when it has ended. */
 function execute(command: readonly string[], suite: Suite): Promise<number> {
   // 192.0.2.7 stands in for an outside host, which tasks must be able to reach.
@@ -211,6 +202,7 @@ function execute(command: readonly string[], suite: Suite): Promise<number> {
 }
 
 function report(): void {
+  outcomes.sort((a, b) => chosen.indexOf(a.suite) - chosen.indexOf(b.suite));
   console.log("\nsuite                     seconds  passed  failed pending");
   for (const { suite, seconds, passes, failures, pending, skipped } of outcomes) {
     const numbers = [seconds.toFixed(1), passes.length, failures.length, pending.length];

@@ -1,6 +1,8 @@
 /** Which suites a command line selects. */
 import { expect } from "chai";
 import type { Suite } from "../suites.ts";
+import { SUITES } from "../suites.ts";
+import { findFiles } from "./find-files.ts";
 import { selectSuites } from "./select.ts";
 
 const unit: Suite = { name: "unit", tier: "quick" };
@@ -12,6 +14,14 @@ describe("the selection of suites", () => {
   it("is the tier if no suite is named", () => {
     expect(selectSuites(ALL, "quick", [])).to.deep.equal({ suites: [unit] });
     expect(selectSuites(ALL, "full", [])).to.deep.equal({ suites: [images, hosts] });
+  });
+
+  it("leaves no test file out of both tiers", () => {
+    const covered = new Set(SUITES.flatMap(({ mocha = [] }) => mocha.flatMap(findFiles)));
+    const files = findFiles("**/*.test.ts");
+    expect(files).to.include("scripts/test/select.test.ts");
+    const missed = files.filter((file) => !covered.has(file));
+    expect(missed, "add them to scripts/suites.ts").to.deep.equal([]);
   });
 
   it("finds named suites in either tier", () => {
