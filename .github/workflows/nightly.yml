@@ -1,0 +1,50 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+    inputs:
+      seed:
+        description: The seed of an earlier run, to repeat it
+        required: false
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    name: ${{ matrix.job }}
+    strategy:
+      fail-fast: false
+      matrix:
+        job: [seeds, systemd, real-images]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --volume /tmp --volume /var/cache
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Give the checkout to root, or git refuses to read it
+        run: chown -R root:root .
+      - name: Install Docker Compose
+        if: matrix.job == 'real-images'
+        run: |
+          releases=https://github.com/docker/compose/releases/download/v2.29.7
+          cd "$(mktemp -d)"
+          curl -fsSL --remote-name-all "$releases/docker-compose-linux-x86_64"{,.sha256}
+          sha256sum --check docker-compose-linux-x86_64.sha256
+          install docker-compose-linux-x86_64 /usr/local/bin/docker-compose
+        shell: bash
+      - run: .ci/nightly ${{ matrix.job }}
+        env:
+          SEED: ${{ inputs.seed }}
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: incidents-${{ matrix.job }}
+          path: /tmp/*.incident
+          if-no-files-found: ignore
