@@ -4,8 +4,9 @@
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { checkDocument, checkLimits, checkMetrics, renderLimits } from "./tidy/check-documents.ts";
+import { checkLimits, checkMetrics, renderLimits } from "./tidy/check-documents.ts";
 import { checkFile } from "./tidy/check-file.ts";
+import { checkPages } from "./tidy/check-pages.ts";
 import { checkCircles, checkLabels, checkNames } from "./tidy/check-tree.ts";
 import type { Finding } from "./tidy/finding.ts";
 import { printFinding } from "./tidy/finding.ts";
@@ -22,11 +23,12 @@ const limitFiles = new Map(
 
 if (process.argv.includes("--write")) writeFileSync(LIMITS, renderLimits(limitFiles));
 
+const pages = new Map(
+  files.filter((path) => path.endsWith(".md")).map((path) => [path, read(path)]),
+);
 const findings: Finding[] = [
   ...files.filter((path) => /\.tsx?$/.test(path)).flatMap((path) => checkFile(path, read(path))),
-  ...files
-    .filter((path) => path.endsWith(".md"))
-    .flatMap((path) => checkDocument(path, read(path), existsSync)),
+  ...checkPages({ pages, exists: existsSync, packaged: JSON.parse(read("package.json")).files }),
   ...checkLimits(limitFiles, existsSync(LIMITS) ? read(LIMITS) : ""),
 ];
 const production = files.filter((path) => /^packages\/.*(?<!\.test)\.tsx?$/.test(path));

@@ -15,8 +15,10 @@ export async function install(stranger: Stranger, origin: Origin): Promise<void>
   }
   mkdirSync(folder);
   stranger.own();
-  if (origin === "checkout") await stranger.ok("git", ["clone", "--quiet", repository, "."]);
-  if (origin === "readme" || origin === "checkout") return;
+  if (origin === "readme" || origin === "checkout") {
+    await stranger.ok("git", ["clone", "--quiet", repository, "."]);
+    return;
+  }
   const source = origin === "git" ? `git+${pathToFileURL(repository).href}` : tarballIn(home);
   await stranger.ok("npm", ["install", "--no-audit", "--no-fund", source]);
 }

@@ -1,18 +1,11 @@
 /** The README's commands as steps, typed one after the other into one shell. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Shown } from "../../test/support/transcript.ts";
+import { commandsOf, isShownBy, SESSION_SCRIPT } from "../../test/support/transcript.ts";
 import type { Stranger } from "./stranger.ts";
-import { commandsOf, isShownBy, type Shown } from "./transcript.ts";
 
 type Step = readonly [name: string, run: () => Promise<string>];
-
-/** Each command runs in a new shell that restores the last one's variables and directory. */
-const SCRIPT = `. "$HOME/shell"
-eval "$COMMAND"
-code=$?
-unset COMMAND
-{ export -p; echo "cd '$PWD'"; } > "$HOME/shell"
-exit $code`;
 
 export class Readme {
   readonly #stranger: Stranger;
@@ -33,8 +26,8 @@ export class Readme {
   }
 
   async #type(shown: Shown): Promise<string> {
-    const COMMAND = shown.command.replace("REPOSITORY", this.#stranger.repository);
-    const { code, out, err } = await this.#stranger.run("sh", ["-c", SCRIPT], { COMMAND });
+    const env = { COMMAND: shown.command, SESSION: join(this.#stranger.home, "shell") };
+    const { code, out, err } = await this.#stranger.run("sh", ["-c", SESSION_SCRIPT], env);
     if (code !== 0) throw new Error(`exit ${code}: ${err}${out}`);
     if (!isShownBy(shown, out)) throw new Error(`the README shows something else than: ${out}`);
     return "";

@@ -15,7 +15,7 @@ export interface Said {
 /** The location of Skein's files, relative to the stranger's folder. */
 const PROGRAM = {
   checkout: ".",
-  readme: "skein",
+  readme: ".",
   tarball: "node_modules/skein",
   git: "node_modules/skein",
 } as const;

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { commandsOf, isShownBy } from "./transcript.ts";
+import { commandsOf, isShownBy } from "../../test/support/transcript.ts";
 
 const PAGE = `Text.
 

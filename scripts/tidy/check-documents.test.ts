@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { checkDocument, checkLimits, checkMetrics, renderLimits } from "./check-documents.ts";
+import { checkLimits, checkMetrics, renderLimits } from "./check-documents.ts";
 
 const LIMITS = new Map([
   [
@@ -27,20 +27,6 @@ describe("tidy of documents", () => {
     expect(found[0]).to.contain("B_MS");
     expect(found[1]).to.contain("OLD_MAX");
   });
-
-  const rows = [
-    { name: "one title and a good link", text: "# A\n[b](b.md)", rules: [] },
-    { name: "two titles", text: "# A\n# B", rules: ["one-title"] },
-    { name: "a title in a code block", text: "# A\n```\n# not\n```", rules: [] },
-    { name: "a dead link", text: "# A\n[b](c.md#d)", rules: ["dead-link"] },
-    { name: "a link to elsewhere", text: "# A\n[b](https://x.org)", rules: [] },
-  ];
-  for (const { name, text, rules } of rows) {
-    it(`checks ${name}`, () => {
-      const found = checkDocument("docs/a.md", text, (path) => path === "docs/b.md");
-      expect(found.map(({ rule }) => rule)).to.deep.equal(rules);
-    });
-  }
 
   it("finds a metric without a row, and a row without a metric", () => {
     const sources = new Map([["a.ts", 'count("skein_a_total");\ngauge("skein_b", 1);']]);

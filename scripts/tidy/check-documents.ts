@@ -1,4 +1,4 @@
-/** Checks documents: limits and metrics match the code, there is one H1, and links resolve. */
+/** Checks documents: limits and metrics match the code. */
 import type { Finding } from "./finding.ts";
 
 /**
@@ -55,31 +55,6 @@ function limitRows(text: string): string[] {
       cellText.replace(/\s+/g, " ").trim().replaceAll("|", "\\|");
     return `| \`${name}\` | \`${cell(value)}\` | ${cell(why)} |`;
   });
-}
-
-/** One H1, and relative links that exist. */
-export function checkDocument(
-  path: string,
-  text: string,
-  exists: (path: string) => boolean,
-): readonly Finding[] {
-  const findings: Finding[] = [];
-  const prose = text.replace(/```[\s\S]*?```/g, (block) => block.replace(/[^\n]/g, " "));
-  const headings = [...prose.matchAll(/^# /gm)].length;
-  if (headings !== 1) {
-    findings.push({ path, line: 1, rule: "one-title", advice: `${headings} H1 titles, not one` });
-  }
-  prose.split("\n").forEach((line, at) => {
-    for (const [, target = ""] of line.matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)) {
-      if (/^[a-z]+:/.test(target) || exists(resolveFrom(path, target))) continue;
-      findings.push({ path, line: at + 1, rule: "dead-link", advice: `${target} does not exist` });
-    }
-  });
-  return findings;
-}
-
-function resolveFrom(path: string, target: string): string {
-  return new URL(target, `file:///${path}`).pathname.slice(1);
 }
 
 /**

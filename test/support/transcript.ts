@@ -8,11 +8,23 @@ export interface Shown {
   readonly output: readonly string[];
 }
 
+/**
+ * A script for `sh -c` that runs $COMMAND as the next command of a session. The file $SESSION
+ * stores the exported variables and the working directory between commands.
+ */
+export const SESSION_SCRIPT = `. "$SESSION"
+eval "$COMMAND"
+code=$?
+unset COMMAND
+{ export -p; echo "cd '$PWD'"; } > "$SESSION"
+exit $code`;
+
+/** A backslash at the end of a line continues the command. */
 export function commandsOf(markdown: string): readonly Shown[] {
   const blocks = [...markdown.matchAll(/^```console\n(.*?)^```/gms)].map(([, text = ""]) => text);
   const parts = blocks.flatMap((text) => text.split(/^\$ /m).slice(1));
   return parts.map((part) => {
-    const [command = "", ...output] = part.split("\n");
+    const [command = "", ...output] = part.replace(/\\\n\s*/g, "").split("\n");
     return { command, output: output.filter((line) => line.trim() !== "") };
   });
 }

@@ -1,0 +1,92 @@
+/** Checks the manual against the code. test/cli/full/manual.test.ts runs its examples. */
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { createProgram } from "@skein/cli/program";
+import { expect } from "chai";
+import { findCommandLines, findUsageError } from "./manual/command-lines.ts";
+
+const UNITS: Readonly<Record<string, number>> = {
+  "": 1,
+  KiB: 2 ** 10,
+  MiB: 2 ** 20,
+  GiB: 2 ** 30,
+  s: 1000,
+  min: 60_000,
+  h: 3_600_000,
+  days: 86_400_000,
+};
+
+const read = (path: string): string => readFileSync(path, "utf8");
+
+function listFiles(...patterns: readonly string[]): readonly string[] {
+  const args = ["ls-files", "-co", "--exclude-standard", "--", ...patterns];
+  return execFileSync("git", args, { encoding: "utf8" }).trim().split("\n");
+}
+
+describe("the manual", () => {
+  const program = createProgram();
+  const usageErrors = (markdown: string): readonly string[] =>
+    findCommandLines(markdown).flatMap((args) => findUsageError(program, args) ?? []);
+  const userPages = listFiles(
+    "README.md",
+    "CONTRIBUTING.md",
+    "examples/*.md",
+    "docs/tutorial.md",
+    "docs/guides",
+    "docs/operations",
+    "docs/reference/swarm-differences.md",
+  );
+
+  it("detects unknown commands and options in blocks and inline code", () => {
+    const page = [
+      "Run `skein node eject x` or `skein COMMAND --help`, not `docker skein --x`.",
+      "```sh",
+      "cat a | A=1 skein secret create \\\n  --lable a=b x -   # skein --comment",
+      "skein run --name --odd -p 1:2 -- node --inspect; skein exec web.1 ls -l",
+      "```",
+      "```console\n$ skein ls -z\nskein prints this\n```",
+    ];
+    expect(usageErrors(page.join("\n"))).to.deep.equal([
+      "create has no option --lable",
+      "ls has no option -z",
+      "node has no command eject",
+    ]);
+  });
+
+  it("uses only commands and options that exist", () => {
+    const errors = userPages.flatMap((path) =>
+      usageErrors(read(path)).map((error) => `${path}: ${error}`),
+    );
+    expect(errors).to.deep.equal([]);
+  });
+
+  it("names only test files that exist", () => {
+    const paths = userPages.flatMap(
+      (path) => read(path).match(/(?<![\w/])(?:packages|scripts|test)\/[\w/.-]+\.ts/g) ?? [],
+    );
+    expect(paths).not.to.deep.equal([]);
+    expect(paths.filter((path) => !existsSync(path))).to.deep.equal([]);
+  });
+
+  it("lists every page in its index", () => {
+    const index = read("docs/README.md");
+    const pages = listFiles("docs/*.md").map((path) => path.slice("docs/".length));
+    expect(pages.filter((page) => !index.includes(`](${page})`))).to.deep.equal(["README.md"]);
+  });
+
+  it("gives the limits that the code has", async () => {
+    const files = listFiles("packages/*limits.ts");
+    const modules: Record<string, unknown>[] = await Promise.all(
+      files.map((path) => import(resolve(path))),
+    );
+    const rows = read("docs/reference/limits.md").match(/^\| (?!Limit \|).*/gm) ?? [];
+    expect(rows).not.to.deep.equal([]);
+    for (const row of rows) {
+      const [, count = "", unit = "", name = ""] = /([\d,]+) ?(\w*) <!-- (\w+) -->/.exec(row) ?? [];
+      const values = new Set(modules.flatMap((limits) => limits[name] ?? []));
+      const documented = Number(count.replaceAll(",", "")) * (UNITS[unit] ?? Number.NaN);
+      expect([...values], row).to.deep.equal([documented]);
+    }
+  });
+});

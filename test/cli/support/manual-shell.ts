@@ -1,0 +1,87 @@
+/** Runs the commands of a manual page as a reader would, with a temporary home directory. */
+import { execFile } from "node:child_process";
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { promisify } from "node:util";
+import { freePort } from "../../support/free-port.ts";
+import { commandsOf, isShownBy, SESSION_SCRIPT } from "../../support/transcript.ts";
+import { until } from "../../support/wait.ts";
+
+/** Commands that only read. They are repeated until the cluster has reached the state shown. */
+const READ_ONLY = /^(curl|skein (status|ps|logs|explain|exec|node ls|volume ls))\b/;
+const CONVERGE_MS = 60_000;
+const COMMAND_MS = 120_000;
+/** The published ports of the examples. They are replaced, since they may be in use here. */
+const EXAMPLE_PORT = /\b8\d{3}\b/g;
+
+export class ManualShell {
+  readonly #home = mkdtempSync(join(tmpdir(), "skein-manual-"));
+  #sessions = 0;
+
+  constructor() {
+    // Under root, tasks run as other users.
+    chmodSync(this.#home, 0o755);
+    cpSync("examples", join(this.#home, "examples"), { recursive: true });
+  }
+
+  /** Fails if a command fails, or prints something other than the page shows for it. */
+  async runPage(path: string): Promise<void> {
+    const commands = commandsOf(await withFreePorts(readFileSync(path, "utf8")));
+    if (commands.length === 0) throw new Error(`${path} has no console block`);
+    const session = this.#newSession();
+    for (const shown of commands) {
+      const attempt = async (): Promise<true> => {
+        const output = await this.run(shown.command, session);
+        if (shown.output.length === 0 || isShownBy(shown, output)) return true;
+        throw new Error(`${path} shows other output for ${shown.command}:\n${output}`);
+      };
+      await (READ_ONLY.test(shown.command) ? until(CONVERGE_MS, path, attempt) : attempt());
+    }
+  }
+
+  /** Returns the command's standard output, or throws if it fails. */
+  async run(command: string, session: string = this.#newSession()): Promise<string> {
+    const PATH = `${resolve("packages/cli/bin")}:${process.env["PATH"]}`;
+    const env = { PATH, HOME: this.#home, LANG: "C.UTF-8", COMMAND: command, SESSION: session };
+    const options = { cwd: this.#home, env, timeout: COMMAND_MS };
+    const running = promisify(execFile)("sh", ["-c", SESSION_SCRIPT], options);
+    running.child.stdin?.end();
+    const { stdout } = await running.catch((error) => {
+      throw new Error(`${command}: exit ${error.code}: ${error.stderr}${error.stdout}`);
+    });
+    return stdout;
+  }
+
+  /** Also removes the clusters that a failed page left running. */
+  async close(): Promise<void> {
+    const clusters = join(this.#home, ".local/state/skein");
+    for (const name of existsSync(clusters) ? readdirSync(clusters) : []) {
+      if (!existsSync(join(clusters, name, "cluster.json"))) continue;
+      await this.run(`skein down --purge --cluster ${name}`);
+    }
+    rmSync(this.#home, { recursive: true, force: true, maxRetries: 20 });
+  }
+
+  #newSession(): string {
+    this.#sessions += 1;
+    const path = join(this.#home, `.session-${this.#sessions}`);
+    writeFileSync(path, "");
+    return path;
+  }
+}
+
+async function withFreePorts(page: string): Promise<string> {
+  const ports = new Map<string, number>();
+  for (const port of new Set(page.match(EXAMPLE_PORT))) ports.set(port, await freePort());
+  return page.replace(EXAMPLE_PORT, (port) => String(ports.get(port)));
+}
