@@ -20,7 +20,11 @@ import { decode, encode } from "@skein/common/wire/codec";
 import { fromNodeSchema, toNodeSchema } from "@skein/common/wire/dispatch-messages";
 import { gossipMessageSchema } from "@skein/common/wire/gossip-messages";
 import { logCopyAnswerSchema, logCopySchema } from "@skein/common/wire/log-copy-messages";
-import { logMessageSchema, logRequestSchema } from "@skein/common/wire/log-messages";
+import {
+  logCreditSchema,
+  logMessageSchema,
+  logRequestSchema,
+} from "@skein/common/wire/log-messages";
 import {
   fromAttendeeSchema,
   joinedSchema,
@@ -132,6 +136,7 @@ export const TARGETS: readonly Target[] = [
   message("/dispatch, to the worker", toNodeSchema),
   message("/gossip", gossipMessageSchema),
   message("/logs, request", logRequestSchema),
+  message("/logs, credit", logCreditSchema),
   message("/logs, answer", logMessageSchema),
   message("/log-copies", logCopySchema),
   message("/log-copies, answer", logCopyAnswerSchema),

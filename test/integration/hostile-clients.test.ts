@@ -4,12 +4,14 @@
  */
 import http from "node:http";
 import net from "node:net";
+import { buffer } from "node:stream/consumers";
 import { API_CONNECTIONS_MAX } from "@skein/common/limits";
+import { SLOW_READERS_MAX, SLOW_READERS_POLL_MS } from "@skein/manager/api/limits";
 import { expect } from "chai";
 import type { Answer } from "../support/api-client.ts";
 import { ask } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
-import { until } from "../support/wait.ts";
+import { pause, until } from "../support/wait.ts";
 
 const SPEC = { Name: "web", TaskTemplate: { ContainerSpec: { Image: "host", Args: ["x"] } } };
 
@@ -140,16 +142,29 @@ describe("hostile clients", function () {
     });
   });
 
-  it("a reader of logs that does not read is cut off, not kept in memory", async () => {
+  it("of too many paused readers, those that paused first are cut off", async () => {
+    // Far more than a socket's buffers hold.
     const line = `${"x".repeat(60_000)}\n`;
-    cluster.lines = () => Array.from({ length: 1600 }, () => ["stdout", line] as const);
-    const client = await connect(cluster.managers[0]?.socket ?? "");
-    client.pause();
-    client.write("GET /services/web/logs?stdout=1 HTTP/1.1\r\nHost: d\r\n\r\n");
-    await until(20_000, "the log's end", () =>
-      cluster.log.some(({ message }) => message.includes("log stream cut: its reader is too slow")),
+    cluster.lines = () => Array.from({ length: 16 }, () => ["stdout", line] as const);
+    const [leader] = cluster.managers;
+    const cuts = (): number => leader?.counts.get("skein_api_streams_cut_total") ?? 0;
+    const open = (): Promise<http.IncomingMessage> =>
+      new Promise((resolve) => {
+        const path = "/services/web/logs?stdout=1";
+        http.get({ socketPath: leader?.socket, path, agent: false }, resolve);
+      });
+    const first = await open();
+    await pause(2 * SLOW_READERS_POLL_MS);
+    const others = await Promise.all(Array.from({ length: SLOW_READERS_MAX }, open));
+    await until(30_000, "a reader is cut off", () => cuts() > 0);
+    const sizes = [first, ...others].map((response) =>
+      buffer(response).then(
+        ({ length }) => length,
+        () => "cut",
+      ),
     );
-    client.destroy();
+    const whole = 16 * (8 + line.length);
+    expect(await Promise.all(sizes)).to.deep.equal(["cut", ...others.map(() => whole)]);
     cluster.lines = () => [];
   });
 

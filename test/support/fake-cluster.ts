@@ -14,7 +14,7 @@ import { duplexPair } from "node:stream";
 import type { RequestId } from "@skein/common/ids";
 import { clusterId, logIndex, nodeId, sessionId } from "@skein/common/ids";
 import type { Metrics } from "@skein/common/io/metrics";
-import type { LinkReceiver } from "@skein/common/io/network";
+import type { Link, LinkReceiver } from "@skein/common/io/network";
 import type { NodeDescription } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Task, TaskStatus } from "@skein/common/model/task";
@@ -25,8 +25,10 @@ import type { Authority } from "@skein/common/system/certificates";
 import { createAuthority } from "@skein/common/system/certificates";
 import { newStoreKey } from "@skein/common/system/store-key";
 import { storeTime, wallTime } from "@skein/common/time";
+import { decode, encode } from "@skein/common/wire/codec";
 import type { LogPart } from "@skein/common/wire/log-copy-messages";
 import type { LogMessage, LogRequest } from "@skein/common/wire/log-messages";
+import { logRequestSchema } from "@skein/common/wire/log-messages";
 import type { ApiBackend } from "@skein/manager/api/shell/backend";
 import type { ApiServer } from "@skein/manager/api/shell/server";
 import { serveApi } from "@skein/manager/api/shell/server";
@@ -215,8 +217,7 @@ export class FakeCluster {
       dialNode: (node) => Promise.resolve(this.dialNode(node)),
       logCopies: { read: (_node, task) => Promise.resolve(this.logCopies.get(task) ?? []) },
       dialCalls: (receiver) => this.#dialCalls(receiver),
-      workerLogs: (node, request, onMessage, onEnd) =>
-        this.#workerLogs(node, request, { onMessage, onEnd }),
+      dialLogs: (node, receiver) => this.#dialLogs(node, receiver),
       newId: fakeId,
       wall: () => Date.now(),
       metricsText: () => "skein_term 1\n",
@@ -311,15 +312,29 @@ export class FakeCluster {
     return { cancel: () => link.close("cancelled") };
   }
 
-  #workerLogs(
-    node: string,
-    request: LogRequest,
-    on: { onMessage: (message: LogMessage) => void; onEnd: (reason: string) => void },
-  ): { cancel(): void } {
-    if (this.silentNodes.has(node)) {
-      const refused = setTimeout(() => on.onEnd("connection refused"), 5);
-      return { cancel: () => clearTimeout(refused) };
-    }
+  #dialLogs(node: string, near: LinkReceiver): { cancel(): void } {
+    let far: Link | undefined;
+    const link = new FakeLink(
+      near,
+      {
+        opened: (opened) => {
+          far = opened;
+        },
+        message: (bytes) => {
+          const request = decode(logRequestSchema, bytes);
+          if (!request.ok) return;
+          for (const message of this.#logMessages(request.value)) far?.send(encode(message));
+        },
+        closed: () => undefined,
+      },
+      false,
+    );
+    if (this.silentNodes.has(node)) link.close("connection refused");
+    else setImmediate(() => link.open());
+    return { cancel: () => link.close("cancelled") };
+  }
+
+  #logMessages(request: LogRequest): readonly LogMessage[] {
     const messages = request.taskIds.flatMap((id): LogMessage[] => {
       const task = this.store.view.tasks.get(id);
       if (task === undefined) return [];
@@ -333,11 +348,7 @@ export class FakeCluster {
         line: Buffer.from(text),
       }));
     });
-    const send = setTimeout(() => {
-      for (const message of messages) on.onMessage(message);
-      if (!request.follow) on.onMessage({ kind: "end" });
-    }, 5);
-    return { cancel: () => clearTimeout(send) };
+    return request.follow ? messages : [...messages, { kind: "end" }];
   }
 
   /** Runs the controllers and fake agents until nothing changes, for at most 20 rounds. */

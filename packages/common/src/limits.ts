@@ -149,6 +149,12 @@ export const AUDIT_BYTES_MAX = 4 * 1024 * 1024;
 export const AUDIT_OPEN_MS = 1000;
 /** Past events kept for `since`, for the whole cluster. Docker keeps 256 per node. */
 export const EVENTS_KEPT_MAX = 1024;
+/** Memory counted for each kept event in addition to its attributes. */
+export const EVENT_OVERHEAD_BYTES = 256;
+/** Events that are filtered and written to one reader in one step: about a hundred. */
+export const EVENT_BATCH_BYTES = 64 * 1024;
+/** Memory counted for each message of a log stream in addition to its bytes. */
+export const LOG_MESSAGE_OVERHEAD_BYTES = 128;
 
 // Gossip: links between members
 /** Hash rings. On each ring a node is observed by its predecessor. 4 tolerate 20 % dead nodes. */

@@ -250,8 +250,6 @@ export const CALLS_FRAME_BYTES = 256 * 1024;
 export const LIST_SLICE_ROWS = 64;
 /** Characters of a list response written in one step: one row can be a megabyte long. */
 export const LIST_SLICE_CHARACTERS = 512 * 1024;
-/** Unread bytes per streaming client. Beyond this it is disconnected, so no data is skipped. */
-export const STREAM_QUEUE_BYTES_MAX = 64 * 1024 * 1024;
 /** Problems listed on one status page. A list of 10,000 broken tasks would not help. */
 export const STATUS_PROBLEMS_MAX = 100;
 /** How often a followed service is checked for new tasks. */

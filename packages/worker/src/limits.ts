@@ -251,6 +251,8 @@ export const LOG_LINE_BYTES_MAX = 64 * 1024;
 export const LOG_READ_BYTES = 64 * 1024;
 /** Bytes queued on a log link before reading pauses: a slow reader costs no memory. */
 export const LOG_QUEUE_BYTES_MAX = 512 * 1024;
+/** Container events kept for slow readers, all together. A reader further behind is cut off. */
+export const LOCAL_EVENT_BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
 /** How long a log request with `follow` waits for a task that this node has not heard of yet. */
 export const LOG_APPEAR_MS = 5000;
 /** Pause before checking whether a slow reader's link has drained. */

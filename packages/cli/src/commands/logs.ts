@@ -1,4 +1,5 @@
 /** `skein logs` and `skein service logs`: what tasks print, each line with its task and node. */
+import { once } from "node:events";
 import type { Command } from "commander";
 import type { ApiClient } from "../api/client.ts";
 import { messageOf } from "../api/client.ts";
@@ -67,7 +68,9 @@ export async function printLogs(name: string, flags: LogFlags): Promise<void> {
     }
     const to = line.stream === "stderr" ? process.stderr : process.stdout;
     const when = flags.timestamps === true ? `${line.time} ` : "";
-    to.write(`${when}${show === undefined ? "" : await show(line)}${line.text}\n`);
+    const text = `${when}${show === undefined ? "" : await show(line)}${line.text}\n`;
+    // A paused pager must slow the stream down, and not fill this process.
+    if (!to.write(text)) await once(to, "drain");
   }
 }
 

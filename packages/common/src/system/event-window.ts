@@ -1,10 +1,19 @@
-/** Holds the recent events and the subscribers of `/events`. */
+/**
+ * Holds the recent events and the subscribers of `/events`. The source of events cannot wait. So
+ * all readers share one backlog, and a slow reader is only a position in it.
+ *
+ * Invariants:
+ *   E1. A reader gets every matching event in order, or is disconnected. It never sees a gap.
+ *   E2. Events older than the last EVENTS_KEPT_MAX are kept only for a reader that needs them, and
+ *       only while all events together take at most `backlogBytesMax`.
+ */
 
 import type { ServerResponse } from "node:http";
 import type { ApiEvent } from "../api/engine-event.ts";
 import { eventLine, matchesEvent } from "../api/engine-event.ts";
 import type { Filters } from "../api/filters.ts";
-import { EVENTS_KEPT_MAX } from "../limits.ts";
+import { EVENT_BATCH_BYTES, EVENT_OVERHEAD_BYTES, EVENTS_KEPT_MAX } from "../limits.ts";
+import { drained } from "./drained.ts";
 import { systemClock } from "./system-clock.ts";
 
 /** Times are in wall-clock milliseconds. */
@@ -15,54 +24,124 @@ export interface EventSpan {
 }
 
 export interface EventWindowOptions {
-  /** The bytes a reader may leave unread before it is disconnected. */
-  readonly queueBytesMax: number;
+  /** The size of the shared backlog. A reader that falls further behind is disconnected. */
+  readonly backlogBytesMax: number;
   readonly cut: () => void;
+  /** Awaited before each batch, so that other work can come first. */
+  readonly turn?: () => Promise<unknown>;
+}
+
+interface Reader {
+  readonly response: ServerResponse;
+  readonly isWanted: (event: ApiEvent, position: number) => boolean;
+  /** The position of the next event to send. */
+  next: number;
+  /** The position at which the response ends. */
+  end: number;
+  isSending: boolean;
 }
 
 export class EventWindow {
   readonly #options: EventWindowOptions;
-  readonly #kept: ApiEvent[] = [];
-  readonly #listeners = new Set<(event: ApiEvent) => void>();
+  /** The events from position `#first` to before `#end`. */
+  readonly #events = new Map<number, { readonly event: ApiEvent; readonly bytes: number }>();
+  readonly #readers = new Set<Reader>();
+  #first = 0;
+  #end = 0;
+  #bytes = 0;
 
   constructor(options: EventWindowOptions) {
     this.#options = options;
   }
 
   take(event: ApiEvent): void {
-    this.#kept.push(event);
-    if (this.#kept.length > EVENTS_KEPT_MAX) this.#kept.shift();
-    for (const listener of this.#listeners) listener(event);
+    const bytes = sizeOf(event);
+    this.#events.set(this.#end, { event, bytes });
+    this.#end += 1;
+    this.#bytes += bytes;
+    this.#trim();
+    for (const reader of this.#readers) if (!reader.isSending) void this.#send(reader);
   }
 
   /** Streams past events from `since`, then new events until `until` or a disconnect. */
   stream(response: ServerResponse, filters: Filters, { since, until, now }: EventSpan): void {
-    const send = (event: ApiEvent): void => {
-      if (!matchesEvent(event, filters) || response.writableEnded) return;
-      response.write(eventLine(event));
-      if (response.writableLength <= this.#options.queueBytesMax) return;
-      this.#options.cut();
-      response.destroy();
+    if (response.destroyed) return;
+    const present = this.#end;
+    const isInSpan = ({ at }: ApiEvent): boolean => at >= (since ?? at) && at <= (until ?? at);
+    const reader: Reader = {
+      response,
+      isWanted: (event, at) => (at >= present || isInSpan(event)) && matchesEvent(event, filters),
+      next: since === undefined ? present : Math.max(this.#first, present - EVENTS_KEPT_MAX),
+      end: until !== undefined && until <= now ? present : Number.POSITIVE_INFINITY,
+      isSending: false,
     };
-    if (since !== undefined) {
-      for (const event of this.#kept) {
-        if (event.at >= since && (until === undefined || event.at <= until)) send(event);
-      }
-    }
-    if (until !== undefined && until <= now) {
-      response.end();
-      return;
-    }
-    const end =
-      until === undefined ? undefined : systemClock().after(until - now, () => response.end());
-    this.#listeners.add(send);
+    const finish = (): void => {
+      reader.end = this.#end;
+      if (!reader.isSending) void this.#send(reader);
+    };
+    const timer =
+      until !== undefined && until > now ? systemClock().after(until - now, finish) : undefined;
+    this.#readers.add(reader);
     response.on("close", () => {
-      end?.cancel();
-      this.#listeners.delete(send);
+      timer?.cancel();
+      this.#readers.delete(reader);
+      this.#trim();
     });
+    void this.#send(reader);
   }
 
   close(): void {
-    this.#listeners.clear();
+    this.#readers.clear();
   }
+
+  async #send(reader: Reader): Promise<void> {
+    const { response } = reader;
+    reader.isSending = true;
+    while (reader.next < Math.min(reader.end, this.#end)) {
+      if (response.writableNeedDrain) await drained(response);
+      await this.#options.turn?.();
+      if (response.destroyed || !this.#readers.has(reader)) return;
+      const lines = this.#batch(reader);
+      if (lines !== "") response.write(lines);
+    }
+    reader.isSending = false;
+    if (reader.next < reader.end) return;
+    this.#readers.delete(reader);
+    response.end();
+  }
+
+  #batch(reader: Reader): string {
+    let lines = "";
+    for (let bytes = 0; bytes < EVENT_BATCH_BYTES && reader.next < reader.end; reader.next += 1) {
+      const kept = this.#events.get(reader.next);
+      if (kept === undefined) break;
+      bytes += kept.bytes;
+      if (reader.isWanted(kept.event, reader.next)) lines += eventLine(kept.event);
+    }
+    return lines;
+  }
+
+  #trim(): void {
+    let needed = this.#end;
+    for (const { next } of this.#readers) needed = Math.min(needed, next);
+    while (this.#events.size > EVENTS_KEPT_MAX) {
+      if (this.#first >= needed && this.#bytes <= this.#options.backlogBytesMax) break; // E2
+      this.#bytes -= this.#events.get(this.#first)?.bytes ?? 0;
+      this.#events.delete(this.#first);
+      this.#first += 1;
+    }
+    if (needed >= this.#first) return;
+    for (const reader of this.#readers) {
+      if (reader.next >= this.#first) continue;
+      this.#readers.delete(reader);
+      this.#options.cut();
+      reader.response.destroy(); // E1
+    }
+  }
+}
+
+function sizeOf({ attributes }: ApiEvent): number {
+  let bytes = EVENT_OVERHEAD_BYTES;
+  for (const name in attributes) bytes += name.length + (attributes[name]?.length ?? 0);
+  return bytes;
 }

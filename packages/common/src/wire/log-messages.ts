@@ -1,9 +1,11 @@
 /**
  * `/logs`: a manager dials a worker and asks for the output of tasks; one message is one whole
- * line. The worker ends with `end`, or with a close when it goes away.
+ * line. The worker ends with `end`, or with a close when it goes away. The manager returns
+ * credit for the lines that its client has read, so a slow client slows the worker down.
  */
 import * as v from "valibot";
 import type { TaskId } from "../ids.ts";
+import { LOG_MESSAGE_OVERHEAD_BYTES } from "../limits.ts";
 import type { Decoded } from "../schema.ts";
 import { bytes, count, flag, id, shortText } from "../schema.ts";
 
@@ -19,8 +21,18 @@ export const logRequestSchema = v.object({
   until: v.exactOptional(count),
   /** Name of a service: the access log of this node for it, instead of the output of tasks. */
   access: v.exactOptional(shortText),
+  /** The worker pauses while this much (`logMessageCost`) has no credit. Absent: no limit. */
+  window: v.exactOptional(count),
 });
 export type LogRequest = Decoded<typeof logRequestSchema>;
+
+/** Every later message of the manager: the cost of the messages that it has passed on. */
+export const logCreditSchema = v.object({ credit: count });
+
+/** What an encoded message takes of the window. */
+export function logMessageCost(message: Uint8Array): number {
+  return message.length + LOG_MESSAGE_OVERHEAD_BYTES;
+}
 
 export const logMessageSchema = v.variant("kind", [
   v.object({

@@ -31,6 +31,7 @@ export class AccessSession {
   #at = 0;
   #timer: Timer | undefined;
   #closed = false;
+  #isBlocked = false;
 
   constructor(ports: LogSessionPorts, request: LogRequest, reader: LogReader) {
     this.#ports = ports;
@@ -57,6 +58,13 @@ export class AccessSession {
     this.#file?.close(() => undefined);
   }
 
+  /** Continues at once if the session was waiting for its reader. */
+  resume(): void {
+    if (!this.#isBlocked) return;
+    this.#timer?.cancel();
+    this.#pump();
+  }
+
   /** The file is missing until this node has served a request for the service. */
   #open(then: (file: DiskFile) => void): void {
     this.#ports.disk.open(accessPath(this.#request.access ?? ""), "read", (error, file) => {
@@ -71,9 +79,8 @@ export class AccessSession {
   #pump(): void {
     const file = this.#file;
     if (this.#closed || file === undefined) return;
-    if (this.#reader.queuedBytes() > LOG_QUEUE_BYTES_MAX) {
-      return this.#wait(LOG_PAUSE_MS, () => this.#pump());
-    }
+    this.#isBlocked = this.#reader.queuedBytes() > LOG_QUEUE_BYTES_MAX;
+    if (this.#isBlocked) return this.#wait(LOG_PAUSE_MS, () => this.#pump());
     file.read(this.#at, LOG_READ_BYTES, (error, bytes) => {
       if (this.#closed) return;
       const whole = error === undefined ? bytes.lastIndexOf(NEWLINE) + 1 : 0;

@@ -3,7 +3,7 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Accept, Link, LinkReceiver } from "@skein/common/io/network";
 import { decode, encode } from "@skein/common/wire/codec";
-import { logRequestSchema } from "@skein/common/wire/log-messages";
+import { logCreditSchema, logMessageCost, logRequestSchema } from "@skein/common/wire/log-messages";
 import { LOG_REQUESTS_MAX, LOG_TASKS_MAX } from "../limits.ts";
 import { AccessSession } from "./access-session.ts";
 import type { LogSessionPorts } from "./log-session.ts";
@@ -47,6 +47,8 @@ class Reader implements LinkReceiver {
   readonly #gone: () => void;
   #link: Link | undefined;
   #session: LogSession | AccessSession | undefined;
+  /** What is left of the manager's window. The last lines sent may take it below zero. */
+  #credit = Number.POSITIVE_INFINITY;
 
   constructor(ports: LogServerPorts, gone: () => void) {
     this.#ports = ports;
@@ -58,23 +60,28 @@ class Reader implements LinkReceiver {
   }
 
   message(bytes: Uint8Array): void {
-    const request = decode(logRequestSchema, bytes);
     const link = this.#link;
-    if (link === undefined || this.#session !== undefined) return;
+    if (link === undefined) return;
+    if (this.#session !== undefined) return this.#addCredit(bytes);
+    const request = decode(logRequestSchema, bytes);
     if (!request.ok || request.value.taskIds.length > LOG_TASKS_MAX) {
       this.#ports.metrics.count("skein_frames_refused_total", 1, { path: "/logs" });
       const reason = request.ok ? `more than ${LOG_TASKS_MAX} tasks` : request.error.reason;
       return link.close(`not a log request: ${reason}`);
     }
+    this.#credit = request.value.window ?? Number.POSITIVE_INFINITY;
     const Session = request.value.access === undefined ? LogSession : AccessSession;
     this.#session = new Session(this.#ports, request.value, {
       send: (message) => {
-        const isSent = link.send(encode(message));
+        const encoded = encode(message);
+        this.#credit -= logMessageCost(encoded);
+        const isSent = link.send(encoded);
         // The request is complete. The link sends what is queued before it closes.
         if (message.kind === "end") link.close("end of the logs");
         return isSent;
       },
-      queuedBytes: () => link.queuedBytes(),
+      // Without credit the reader counts as full.
+      queuedBytes: () => (this.#credit > 0 ? link.queuedBytes() : Number.POSITIVE_INFINITY),
     });
     this.#session.start();
   }
@@ -86,5 +93,12 @@ class Reader implements LinkReceiver {
 
   stop(reason: string): void {
     this.#link?.close(reason);
+  }
+
+  #addCredit(bytes: Uint8Array): void {
+    const message = decode(logCreditSchema, bytes);
+    if (!message.ok) return;
+    this.#credit += message.value.credit;
+    this.#session?.resume();
   }
 }

@@ -100,6 +100,13 @@ export class LogSession {
     if (!this.#busy) this.#release();
   }
 
+  /** Continues at once if the session was waiting for its reader. */
+  resume(): void {
+    if (this.#timer === undefined || this.#closed) return;
+    this.#timer.cancel();
+    this.#wake();
+  }
+
   /** Call only while no read is in progress. */
   #release(): void {
     for (const cursor of this.#cursors) cursor.close();
@@ -220,11 +227,13 @@ export class LogSession {
   }
 
   #wait(pauseMs: number): void {
-    this.#timer = this.#ports.clock.after(pauseMs, () => {
-      this.#timer = undefined;
-      if (this.#grown) this.#pump();
-      else this.#drain();
-    });
+    this.#timer = this.#ports.clock.after(pauseMs, () => this.#wake());
+  }
+
+  #wake(): void {
+    this.#timer = undefined;
+    if (this.#grown) this.#pump();
+    else this.#drain();
   }
 
   #endIfComplete(): void {

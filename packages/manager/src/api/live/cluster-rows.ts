@@ -33,6 +33,10 @@ export class Touched {
   readonly #services = new Set<ServiceId>();
   readonly #slots = new Set<string>();
 
+  get size(): number {
+    return this.#nodes.size + this.#services.size + this.#slots.size;
+  }
+
   add(changes: readonly Change[]): void {
     for (const { table, id, before, after } of changes) {
       if (table === "node") this.#nodes.add(nodeId(id));

@@ -31,3 +31,5 @@ export const LIVE_READING_MS_MIN = 250;
  * often, use plain requests.
  */
 export const LIVE_READING_MS_MAX = 3_600_000;
+/** Changed rows remembered for a paused live client. With more, it must connect again. */
+export const LIVE_PAUSED_ROWS_MAX = 20_000;

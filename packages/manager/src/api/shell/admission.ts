@@ -24,8 +24,8 @@ export async function admitRequest(
 }
 
 /**
- * Like `admitRequest`, for a request whose body is passed on unread. Only a read is rejected, because a
- * client cannot send a streamed body again.
+ * Like `admitRequest`, for a request whose body is passed on unread. Only a read is rejected,
+ * because a client cannot send a streamed body again.
  */
 export async function admitUnread(
   port: ApiBackend,
@@ -35,6 +35,12 @@ export async function admitUnread(
 ): Promise<Reply | undefined> {
   const isAdmitted = await budget.turn(arrivalFlow(route), isRead(incoming));
   return isAdmitted ? undefined : rejection(port, route);
+}
+
+/** The response to a new stream while too many readers are behind (slow-readers.ts). */
+export function streamRejection(port: ApiBackend, route: string): Reply {
+  port.metrics.count("skein_api_rejected_total", 1, { route });
+  return overloadedReply(`too many clients of ${port.config.name} do not read their streams`);
 }
 
 function arrivalFlow(route: string): string {

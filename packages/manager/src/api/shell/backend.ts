@@ -8,7 +8,6 @@ import type { AuditTrail } from "@skein/common/system/audit-trail";
 import type { ImageStore } from "@skein/common/system/image/image-store";
 import type { ProcessRecording } from "@skein/common/system/node-recording";
 import type { StoreTime } from "@skein/common/time";
-import type { LogMessage, LogRequest } from "@skein/common/wire/log-messages";
 import type { BundleOffice } from "../../bundles/shell/bundle-keeper.ts";
 import type { LogCopies } from "../../log-copies/shell/log-copies.ts";
 import type { StoreTape } from "../../recording/store-tape.ts";
@@ -29,12 +28,8 @@ export interface ApiBackend extends ReplicationAccess {
   dialCalls(receiver: LinkReceiver): { cancel(): void } | undefined;
   /** The leader's node id, if known. Cheaper than `status().leader`. */
   leaderId(): string | undefined;
-  workerLogs(
-    nodeId: string,
-    request: LogRequest,
-    onMessage: (message: LogMessage) => void,
-    onEnd: (reason: string) => void,
-  ): { cancel(): void };
+  /** A link to a node's `/logs`; undefined if the node is not in the cluster. */
+  dialLogs(nodeId: string, receiver: LinkReceiver): { cancel(): void } | undefined;
   /** The copies of task output that nodes have sent to the managers. Absent in a simulation. */
   readonly logCopies?: Pick<LogCopies, "read">;
   /** The certificate authority. Absent in a simulation. */

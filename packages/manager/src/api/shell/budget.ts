@@ -4,6 +4,7 @@
  */
 import type { ServerResponse } from "node:http";
 import type { Metrics } from "@skein/common/io/metrics";
+import { drained } from "@skein/common/system/drained";
 import { API_ROUTE_WAITING_MAX, API_STALL_MS, API_TURN_MS, API_WAIT_MS_MAX } from "../limits.ts";
 import { WorkQueue } from "../work-queue.ts";
 
@@ -68,22 +69,3 @@ export class ApiBudget {
 }
 
 const RESOLVED = Promise.resolve();
-
-/** All writers of one response share one pair of listeners. */
-const DRAINING = new WeakMap<ServerResponse, Promise<void>>();
-
-/** Resolves when the write buffer has drained or the client has disconnected. */
-export function drained(response: ServerResponse): Promise<void> {
-  const draining =
-    DRAINING.get(response) ??
-    new Promise<void>((resolve) => {
-      const done = (): void => {
-        DRAINING.delete(response);
-        response.off("drain", done).off("close", done);
-        resolve();
-      };
-      response.on("drain", done).on("close", done);
-    });
-  DRAINING.set(response, draining);
-  return draining;
-}

@@ -10,22 +10,26 @@ import { parseTime } from "@skein/common/api/log-frame";
 import { nodeId, taskId } from "@skein/common/ids";
 import { slotKey } from "@skein/common/model/task";
 import { EventWindow } from "@skein/common/system/event-window";
-import { SINGLES_ANSWER_MS, STREAM_QUEUE_BYTES_MAX } from "../../limits.ts";
+import { SINGLES_ANSWER_MS } from "../../limits.ts";
 import { eventsOf } from "../engine/event.ts";
 import type { EventNames } from "../engine/task-event.ts";
+import { EVENT_BACKLOG_BYTES_MAX } from "../limits.ts";
 import type { ApiBackend } from "./backend.ts";
+import type { ApiBudget } from "./budget.ts";
 import type { ApiHandler } from "./handler.ts";
 import { relaySingleEvents } from "./own-node.ts";
 import { filtersOf, parameter } from "./request.ts";
+import { reportCut } from "./slow-readers.ts";
 
 export class EventHub {
   readonly #window: EventWindow;
   readonly #watch: { cancel(): void };
 
-  constructor(port: ApiBackend) {
+  constructor(port: ApiBackend, budget: ApiBudget) {
     this.#window = new EventWindow({
-      queueBytesMax: STREAM_QUEUE_BYTES_MAX,
-      cut: () => port.log.write("warn", "event stream cut: its reader is too slow"),
+      backlogBytesMax: EVENT_BACKLOG_BYTES_MAX,
+      cut: () => reportCut(port, "events", "it is further behind than events are kept"),
+      turn: () => budget.turn("events", false),
     });
     this.#watch = port.watch((changes) => {
       for (const change of changes) {

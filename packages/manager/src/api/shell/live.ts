@@ -10,6 +10,7 @@ import type { LiveEvent, LiveLine } from "@skein/common/api/live";
 import { allRows, Touched } from "../live/cluster-rows.ts";
 import {
   LIVE_LOOK_MS,
+  LIVE_PAUSED_ROWS_MAX,
   LIVE_READING_MS_MAX,
   LIVE_READING_MS_MIN,
   LIVE_SILENCE_MS,
@@ -19,9 +20,11 @@ import { LogFollower } from "../live/log-follower.ts";
 import { raftRow } from "../live/raft-row.ts";
 import type { RaftWatch } from "../live/raft-watch.ts";
 import type { ApiBackend } from "./backend.ts";
+import type { ApiBudget } from "./budget.ts";
 import { readOwnVerdicts } from "./gossip.ts";
 import type { ApiHandler } from "./handler.ts";
 import { failure } from "./reply.ts";
+import { reportCut } from "./slow-readers.ts";
 import { readAllTraffic } from "./traffic.ts";
 
 let watchers = 0;
@@ -48,7 +51,7 @@ export const live: ApiHandler = (port, request) => {
     kind: "stream",
     contentType: "application/json",
     run: (response) => {
-      const stream = new LiveStream(port, raft, response);
+      const stream = new LiveStream(port, request.budget, raft, response);
       stream.run(from, only === undefined);
       if (traffic !== undefined) {
         void stream.repeat(Number(traffic), async () => ({ traffic: await readAllTraffic(port) }));
@@ -78,6 +81,7 @@ function verdictChanges(port: ApiBackend): Reading {
 
 class LiveStream {
   readonly #port: ApiBackend;
+  readonly #budget: ApiBudget;
   readonly #raft: RaftWatch;
   readonly #response: ServerResponse;
   readonly #follower = new LogFollower();
@@ -90,9 +94,12 @@ class LiveStream {
   #timer: NodeJS.Timeout | undefined;
   /** Something has changed since the state was last checked for the client. */
   #isNews = false;
+  /** An update waits for the client to read, or for the budget. */
+  #isWaiting = false;
 
-  constructor(port: ApiBackend, raft: RaftWatch, response: ServerResponse) {
+  constructor(port: ApiBackend, budget: ApiBudget, raft: RaftWatch, response: ServerResponse) {
     this.#port = port;
+    this.#budget = budget;
     this.#raft = raft;
     this.#response = response;
     this.#seen = raft.count;
@@ -106,6 +113,10 @@ class LiveStream {
       withRows &&
       this.#port.watch((all) => {
         this.#touched.add(all);
+        if (this.#response.writableNeedDrain && this.#touched.size > LIVE_PAUSED_ROWS_MAX) {
+          reportCut(this.#port, "skein-live", "too many rows changed while it was paused");
+          this.#response.destroy();
+        }
         this.#changed();
       });
     const raft = this.#raft.watch(() => this.#changed());
@@ -138,11 +149,14 @@ class LiveStream {
 
   #wait(milliseconds: number): void {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#look(), milliseconds);
+    this.#timer = setTimeout(() => void this.#look(), milliseconds);
   }
 
-  #look(): void {
-    if (this.#response.writableNeedDrain) return this.#wait(LIVE_LOOK_MS);
+  async #look(): Promise<void> {
+    if (this.#isWaiting) return;
+    this.#isWaiting = true;
+    if (!(await this.#budget.writable("skein-live", this.#response))) return;
+    this.#isWaiting = false;
     const events = this.#raft.eventsAfter(this.#seen);
     this.#seen = this.#raft.count;
     const line = { ...this.#news(events), ...this.#touched.take(this.#port.view) };

@@ -20,13 +20,16 @@ import { isSet } from "@skein/common/api/query";
 import { nodeId as asNodeId } from "@skein/common/ids";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
-import { FOLLOW_LOOK_MS, LOG_OPEN_MS, STREAM_QUEUE_BYTES_MAX } from "../../limits.ts";
+import { FOLLOW_LOOK_MS } from "../../limits.ts";
+import { LOG_PAUSED_LINKS_MAX } from "../limits.ts";
 import { resolveService, resolveTask } from "../resolve.ts";
-import { AccessStream } from "./access-stream.ts";
+import { streamAccessLog } from "./access-stream.ts";
 import type { ApiBackend } from "./backend.ts";
+import type { ApiBudget } from "./budget.ts";
 import type { ApiHandler } from "./handler.ts";
 import { reading } from "./handler.ts";
 import { writeKept } from "./kept-output.ts";
+import { LogWriter } from "./log-writer.ts";
 import type { Reply } from "./reply.ts";
 import type { ApiRequest } from "./request.ts";
 
@@ -38,7 +41,8 @@ const serviceLogs: ApiHandler = reading((port, request) => {
   if (isSet(request.query.get("access") ?? undefined)) {
     const { id, spec } = service.value;
     const wanted = { query: query.value, service: { id, name: spec.name } };
-    const run = (response: ServerResponse) => new AccessStream(port, response, wanted).start();
+    const run = (response: ServerResponse) =>
+      void streamAccessLog(port, request.budget, response, wanted);
     return { kind: "stream", contentType: MULTIPLEXED, run };
   }
   const { tty = false } = service.value.spec.task.process;
@@ -83,13 +87,8 @@ function streamLogs(port: ApiBackend, request: ApiRequest, wanted: Wanted): Repl
   return {
     kind: "stream",
     contentType: tty ? RAW_STREAM : framedType(request.apiVersion),
-    run: (response) => new LogStream(port, response, { ...wanted, tty }).start(),
+    run: (response) => new LogStream(port, request.budget, response, { ...wanted, tty }).start(),
   };
-}
-
-interface Source {
-  cancel(): void;
-  readonly silence: NodeJS.Timeout | undefined;
 }
 
 class LogStream {
@@ -97,31 +96,33 @@ class LogStream {
   readonly #response: ServerResponse;
   readonly #wanted: Wanted;
   readonly #tasks = new Map<string, Task>();
-  readonly #sources = new Set<Source>();
+  readonly #writer: LogWriter;
   /** Tasks whose node has sent log lines. The managers' copies of those logs are skipped. */
   readonly #heard = new Set<string>();
   /** Why lines are missing. */
   readonly #reasons: string[] = [];
-  #look: NodeJS.Timeout | undefined;
+  /** The number of nodes whose lines are still being copied. */
+  #sources = 0;
 
-  constructor(port: ApiBackend, response: ServerResponse, wanted: Wanted) {
+  constructor(port: ApiBackend, budget: ApiBudget, response: ServerResponse, wanted: Wanted) {
     this.#port = port;
     this.#response = response;
     this.#wanted = wanted;
+    this.#writer = new LogWriter(port, budget, response);
   }
 
   start(): void {
-    this.#response.on("close", () => this.#stop());
-    this.#response.on("error", () => this.#stop());
     this.#openNew(this.#wanted.query);
     if (this.#wanted.query.follow) {
       const { tail: _tail, since: _since, ...rest } = this.#wanted.query;
       // A task that appears later is shown from its first line.
       const fromStart = { ...rest, tail: undefined, since: undefined };
-      this.#look = setInterval(() => {
+      const poll = setInterval(() => {
+        if (this.#response.writableNeedDrain && this.#sources >= LOG_PAUSED_LINKS_MAX) return;
         this.#openNew(fromStart);
         this.#endWhenDone();
       }, FOLLOW_LOOK_MS);
+      this.#response.once("close", () => clearInterval(poll));
     } else {
       this.#endWhenDone();
     }
@@ -135,48 +136,29 @@ class LogStream {
       this.#tasks.set(task.id, task);
       byNode.set(task.nodeId, [...(byNode.get(task.nodeId) ?? []), task]);
     }
-    for (const [nodeId, tasks] of byNode) this.#open(nodeId, tasks, query);
+    this.#sources += byNode.size;
+    for (const [nodeId, tasks] of byNode) void this.#copy(nodeId, tasks, query);
   }
 
-  #open(nodeId: string, tasks: readonly Task[], query: LogQuery): void {
+  async #copy(nodeId: string, tasks: readonly Task[], query: LogQuery): Promise<void> {
     const { follow, stdout, stderr, tail, since, until } = query;
-    let isClosed = false;
-    const close = (reason: string | undefined): void => {
-      if (isClosed) return;
-      isClosed = true;
-      source.silence?.close();
-      const kept = reason === undefined ? undefined : this.#kept(nodeId, tasks, { query, reason });
-      void Promise.resolve(kept).then(() => {
-        this.#sources.delete(source);
-        this.#endWhenDone();
-      });
+    const request = {
+      taskIds: tasks.map((task) => task.id),
+      follow,
+      stdout,
+      stderr,
+      ...(tail === undefined ? {} : { tail }),
+      ...(since === undefined ? {} : { since }),
+      ...(until === undefined ? {} : { until }),
     };
-    const stream = this.#port.workerLogs(
-      nodeId,
-      {
-        taskIds: tasks.map((task) => task.id),
-        follow,
-        stdout,
-        stderr,
-        ...(tail === undefined ? {} : { tail }),
-        ...(since === undefined ? {} : { since }),
-        ...(until === undefined ? {} : { until }),
-      },
-      (message) => {
-        source.silence?.refresh();
-        if (message.kind === "end") return close(undefined);
-        this.#heard.add(message.taskId);
-        this.#line(nodeId, message);
-      },
-      (reason) => close(reason),
-    );
-    const giveUp = (): void => {
-      stream.cancel();
-      close(`no answer in ${LOG_OPEN_MS} ms`);
+    const format = (line: LogLine): Uint8Array => {
+      this.#heard.add(line.taskId);
+      return this.#format(nodeId, line);
     };
-    const silence = follow ? undefined : setTimeout(giveUp, LOG_OPEN_MS);
-    const source: Source = { cancel: () => stream.cancel(), silence };
-    this.#sources.add(source);
+    const reason = await this.#writer.copy({ nodeId, request, nodes: this.#sources, format });
+    if (reason !== undefined) await this.#kept(nodeId, tasks, { query, reason });
+    this.#sources -= 1;
+    this.#endWhenDone();
   }
 
   /** Falls back to the managers' copies of the logs when a node does not answer. */
@@ -186,35 +168,19 @@ class LogStream {
     { query, reason }: { readonly query: LogQuery; readonly reason: string },
   ): Promise<void> {
     const unheard = tasks.filter(({ id }) => !this.#heard.has(id));
-    const write = async (lines: readonly LogLine[]): Promise<boolean> => {
-      for (const line of lines) this.#line(nodeId, line);
-      if (this.#response.writableNeedDrain) await this.#drained();
-      return !this.#response.destroyed;
-    };
+    const write = (lines: readonly LogLine[]): Promise<boolean> =>
+      this.#writer.write(lines, (line) => this.#format(nodeId, line));
     const gaps = await writeKept(this.#port, { nodeId, tasks: unheard, query, write });
     if (this.#response.destroyed) return;
     if (gaps !== undefined) this.#missing(nodeId, `${reason}; missing is ${gaps}`);
     else if (unheard.length < tasks.length) this.#missing(nodeId, reason);
   }
 
-  #drained(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#response.once("drain", resolve);
-      this.#response.once("close", resolve);
-    });
-  }
-
-  #line(nodeId: string, line: LogLine): void {
+  /** A line of a task that was not requested is dropped. */
+  #format(nodeId: string, line: LogLine): Uint8Array {
     const serviceId = this.#tasks.get(line.taskId)?.serviceId;
-    if (serviceId === undefined) return;
-    const origin = { nodeId, serviceId, taskId: line.taskId };
-    this.#response.write(this.#shape(line, origin));
-    if (this.#response.writableLength <= STREAM_QUEUE_BYTES_MAX) return;
-    // Abort the stream. After a clean end the client would think the log complete.
-    const fields = { queuedBytes: this.#response.writableLength };
-    this.#port.log.write("warn", "log stream cut: its reader is too slow", fields);
-    this.#response.destroy();
-    this.#stop();
+    if (serviceId === undefined) return new Uint8Array();
+    return this.#shape(line, { nodeId, serviceId, taskId: line.taskId });
   }
 
   #shape(line: LogLine, origin: LogOrigin): Uint8Array {
@@ -242,8 +208,8 @@ class LogStream {
 
   #endWhenDone(): void {
     const { query, isOver } = this.#wanted;
-    if (this.#sources.size > 0 || (query.follow && !isOver())) return;
-    if (this.#response.writableEnded) return;
+    if (this.#sources > 0 || (query.follow && !isOver())) return;
+    if (this.#response.writableEnded || this.#response.destroyed) return;
     if (this.#reasons.length > 0) {
       const message =
         "Error grabbing logs: rpc error: code = Unknown desc = warning: incomplete log stream. " +
@@ -253,14 +219,5 @@ class LogStream {
       this.#response.write(this.#wanted.tty ? said : frameOf("system-error", said));
     }
     this.#response.end();
-  }
-
-  #stop(): void {
-    clearInterval(this.#look);
-    for (const source of this.#sources) {
-      clearTimeout(source.silence);
-      source.cancel();
-    }
-    this.#sources.clear();
   }
 }

@@ -86,9 +86,11 @@ async function sendLogs(
   };
   const write = (lines: readonly LogLine[]): Promise<boolean> => {
     const shape = isRaw ? logLine : logFrame;
-    for (const line of lines) {
+    if (lines.length > 0) {
       begin();
-      response.write(shape(line, { nodeId, serviceId, taskId }, query));
+      // One task's copy has a bounded size. As a single write it costs no more than that.
+      const origin = { nodeId, serviceId, taskId };
+      response.write(Buffer.concat(lines.map((line) => shape(line, origin, query))));
     }
     return Promise.resolve(!response.destroyed);
   };

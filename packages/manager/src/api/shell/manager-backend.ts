@@ -16,7 +16,6 @@ import type { Manager } from "../../manager.ts";
 import { checkPort } from "../../replication/shell/port-check.ts";
 import type { RaftMemberFacts, ReplicationStatus } from "../../replication/status.ts";
 import type { ApiBackend } from "./backend.ts";
-import { dialLogs } from "./worker-logs.ts";
 
 export interface ManagerPortOptions {
   readonly config: NodeConfig;
@@ -51,11 +50,12 @@ export function createManagerPort(options: ManagerPortOptions): ApiBackend {
       const expect = nodeId(leader.nodeId);
       return network.dial({ address, path: "/calls", expect }, receiver);
     },
-    workerLogs: (node, request, onMessage, onEnd) =>
-      dialLogs(
-        { nodes: manager.view.nodes, network, metrics },
-        { node, request, onMessage, onEnd },
-      ),
+    dialLogs: (id, receiver) => {
+      const node = manager.view.nodes.get(nodeId(id));
+      if (node === undefined) return undefined;
+      const address = node.description.controlAddress;
+      return network.dial({ address, path: "/logs", expect: node.id }, receiver);
+    },
     newId: () => random.id(),
     wall: () => clock.wall(),
     metricsText: () => {

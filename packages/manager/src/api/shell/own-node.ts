@@ -4,19 +4,13 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import http from "node:http";
-import { createInterface } from "node:readline";
 import { json as readJson } from "node:stream/consumers";
 import { decodeGo } from "@skein/common/api/go-decode";
 import { FORWARDED_HEADER } from "@skein/common/api/manager-headers";
 import { networkCreateShape } from "@skein/common/api/network-request";
 import { decodeWith } from "@skein/common/schema";
 import * as v from "valibot";
-import {
-  FORWARD_ANSWER_MS,
-  SINGLES_ANSWER_BYTES_MAX,
-  SINGLES_ANSWER_MS,
-  STREAM_QUEUE_BYTES_MAX,
-} from "../../limits.ts";
+import { FORWARD_ANSWER_MS, SINGLES_ANSWER_BYTES_MAX, SINGLES_ANSWER_MS } from "../../limits.ts";
 import { StreamAgent } from "../../replication/shell/stream-agent.ts";
 import { resolveNetwork } from "../list-networks.ts";
 import { askNode } from "./ask-node.ts";
@@ -118,11 +112,17 @@ export async function relaySingleEvents(
   response.once("close", () => gone.abort());
   try {
     const input = await send(port, { host, path: `/events?${query}`, signal: gone.signal });
-    input.on("error", () => undefined);
+    // A worker cuts off a reader that is too far behind. The client must notice that gap.
+    input.on("error", () => response.writableNeedDrain && response.destroy());
     if (input.statusCode !== 200) return void input.resume();
-    for await (const line of createInterface({ input })) {
-      if (!response.writableEnded) response.write(`${line}\n`);
-      if (response.writableLength > STREAM_QUEUE_BYTES_MAX) response.destroy();
+    let rest = "";
+    for await (const chunk of input.setEncoding("utf8")) {
+      // Write whole lines only, because the cluster's events go to the same response.
+      const text = `${rest}${chunk}`;
+      const whole = text.lastIndexOf("\n") + 1;
+      rest = text.slice(whole);
+      if (whole > 0 && !response.writableEnded) response.write(text.slice(0, whole));
+      if (!(await request.budget.writable("events", response))) return;
     }
   } catch {
     // If the worker is unreachable, the cluster's events continue without it.

@@ -23,7 +23,7 @@ import type { ListenError, UnixServer } from "@skein/common/system/http-server";
 import { serveUnix } from "@skein/common/system/http-server";
 import { serveImages } from "@skein/common/system/image/image-api";
 import { serveAsRegistry } from "@skein/common/system/image/registry-server";
-import { admitRequest, admitUnread } from "./admission.ts";
+import { admitRequest, admitUnread, streamRejection } from "./admission.ts";
 import type { ApiBackend } from "./backend.ts";
 import { ApiBudget } from "./budget.ts";
 import { BundleUploads } from "./bundle-uploads.ts";
@@ -40,6 +40,7 @@ import type { PlainReply, Reply } from "./reply.ts";
 import { empty, failure, plainJson, plainReply, sendPlain, sendReply } from "./reply.ts";
 import type { ApiRequest } from "./request.ts";
 import { discardBody, nameIn, readApiBody, requestIdOf } from "./request.ts";
+import { SlowReaders, STREAM_ROUTES } from "./slow-readers.ts";
 import { responseOn, TaskProxy } from "./task-proxy.ts";
 
 export interface ServeApiOptions {
@@ -74,6 +75,7 @@ export class Api {
   readonly #port: ApiBackend;
   readonly #events: EventHub;
   readonly #budget: ApiBudget;
+  readonly #readers: SlowReaders;
   readonly #leader: LeaderRoute;
   readonly #tasks: TaskProxy;
   readonly #uploads: BundleUploads;
@@ -81,8 +83,9 @@ export class Api {
 
   constructor(port: ApiBackend) {
     this.#port = port;
-    this.#events = new EventHub(port);
     this.#budget = new ApiBudget(port.metrics);
+    this.#readers = new SlowReaders(port);
+    this.#events = new EventHub(port, this.#budget);
     this.#leader = new LeaderRoute(port);
     this.#tasks = new TaskProxy(port);
     this.#uploads = new BundleUploads(port);
@@ -126,6 +129,7 @@ export class Api {
 
   close(): void {
     this.#events.close();
+    this.#readers.close();
     this.#leader.close();
     this.#tasks.close();
   }
@@ -202,6 +206,10 @@ export class Api {
       );
     }
     const { scope, name } = match.value.route;
+    if (STREAM_ROUTES.has(name) && !this.#readers.add(name, response)) {
+      await sendReply(streamRejection(this.#port, name), response, undefined);
+      return ok(undefined);
+    }
     const passOn = (serve: () => Promise<unknown>) => this.#passOn(name, incoming, response, serve);
     if (isCarried(match.value)) {
       return passOn(() => this.#tasks.serve(match.value, incoming, response));

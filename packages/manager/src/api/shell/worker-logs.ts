@@ -1,59 +1,111 @@
 /**
- * Asks a node for log lines: the output of its tasks, or its access log.
+ * One request to a node for log lines: the output of its tasks, or its access log. Messages wait
+ * here undecoded until they are taken.
  *
  * Invariants:
- *   W1. `onEnd` is never called before `dialLogs` returns, so the caller is ready for it.
+ *   W1. The node gets credit only for what was taken, so it sends at most its window ahead. An
+ *       older node ignores the window: its link is paused instead.
+ *   W2. The end is reported after every line that arrived before it.
  */
-import { nodeId } from "@skein/common/ids";
-import type { Metrics } from "@skein/common/io/metrics";
-import type { Link, Network } from "@skein/common/io/network";
+import type { LogLine } from "@skein/common/api/log-frame";
+import type { Link } from "@skein/common/io/network";
 import { decode, encode } from "@skein/common/wire/codec";
-import type { LogMessage, LogRequest } from "@skein/common/wire/log-messages";
-import { logMessageSchema } from "@skein/common/wire/log-messages";
-import type { ClusterView } from "../../store/view.ts";
+import type { LogRequest } from "@skein/common/wire/log-messages";
+import { logMessageCost, logMessageSchema } from "@skein/common/wire/log-messages";
+import { LOG_OPEN_MS } from "../../limits.ts";
+import { LOG_BATCH_BYTES, LOG_INBOX_BYTES_MAX } from "../limits.ts";
+import type { ApiBackend } from "./backend.ts";
 
-export interface LogDial {
-  readonly node: string;
-  readonly request: LogRequest;
-  readonly onMessage: (message: LogMessage) => void;
-  readonly onEnd: (reason: string) => void;
+export interface TakenLines {
+  readonly lines: readonly LogLine[];
+  /** Present after the last line. `failure` says why the log is incomplete. */
+  readonly end: { readonly failure: string | undefined } | undefined;
 }
 
-interface LogPorts {
-  readonly nodes: Pick<ClusterView["nodes"], "get">;
-  readonly network: Pick<Network, "dial">;
-  readonly metrics: Pick<Metrics, "count">;
-}
+type LogPorts = Pick<ApiBackend, "dialLogs" | "metrics">;
 
-export function dialLogs(
-  { nodes, network, metrics }: LogPorts,
-  { node: id, request, onMessage, onEnd }: LogDial,
-): { cancel(): void } {
-  const node = nodes.get(nodeId(id));
-  if (node === undefined) {
-    const told = setImmediate(() => onEnd("it was removed from the cluster")); // W1
-    return { cancel: () => clearImmediate(told) };
-  }
-  let open: Link | undefined;
-  const attempt = network.dial(
-    { address: node.description.controlAddress, path: "/logs", expect: node.id },
-    {
+export class WorkerLogs {
+  readonly #ports: LogPorts;
+  readonly #request: LogRequest & { readonly window: number };
+  readonly #dial: { cancel(): void } | undefined;
+  readonly #inbox: Uint8Array[] = [];
+  #inboxBytes = 0;
+  /** What was taken since the last credit. */
+  #takenBytes = 0;
+  #link: Link | undefined;
+  #failure: string | undefined;
+  #wake: (() => void) | undefined;
+
+  constructor(ports: LogPorts, node: string, request: LogRequest & { readonly window: number }) {
+    this.#ports = ports;
+    this.#request = request;
+    this.#dial = ports.dialLogs(node, {
       opened: (link) => {
-        open = link;
+        this.#link = link;
         link.send(encode(request));
       },
       message: (bytes) => {
-        const message = decode(logMessageSchema, bytes);
-        if (message.ok) onMessage(message.value);
-        else metrics.count("skein_frames_refused_total", 1, { path: "/logs" });
+        this.#inbox.push(bytes);
+        this.#inboxBytes += logMessageCost(bytes);
+        if (this.#inboxBytes > LOG_INBOX_BYTES_MAX) this.#link?.pause(); // W1
+        this.#wake?.();
       },
-      closed: (end) => onEnd(end.reason),
-    },
-  );
-  return {
-    cancel: () => {
-      attempt.cancel();
-      open?.close("no longer wanted");
-    },
-  };
+      closed: ({ reason }) => this.#fail(reason),
+    });
+    if (this.#dial === undefined) this.#fail("it was removed from the cluster");
+  }
+
+  /** Resolves when `take` has lines or the end. Without `follow`, a silent node is given up. */
+  async filled(): Promise<void> {
+    if (this.#inbox.length > 0 || this.#failure !== undefined) return;
+    const giveUp = (): void => this.close(`no answer in ${LOG_OPEN_MS} ms`);
+    const silence = this.#request.follow ? undefined : setTimeout(giveUp, LOG_OPEN_MS);
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+    });
+    clearTimeout(silence);
+  }
+
+  take(): TakenLines {
+    const lines: LogLine[] = [];
+    let bytes = 0;
+    while (bytes < LOG_BATCH_BYTES) {
+      const next = this.#inbox.shift();
+      if (next === undefined) break;
+      bytes += logMessageCost(next);
+      const message = decode(logMessageSchema, next);
+      if (!message.ok) this.#refuseFrame();
+      else if (message.value.kind === "end") return { lines, end: { failure: undefined } };
+      else lines.push(message.value);
+    }
+    this.#release(bytes);
+    const failure = this.#inbox.length === 0 ? this.#failure : undefined; // W2
+    return { lines, end: failure === undefined ? undefined : { failure } };
+  }
+
+  close(reason: string): void {
+    this.#fail(reason);
+    // A paused link would not read the node's close frame.
+    this.#link?.resume();
+    this.#link?.close(reason);
+    this.#dial?.cancel();
+  }
+
+  #release(bytes: number): void {
+    this.#inboxBytes -= bytes;
+    this.#takenBytes += bytes;
+    if (this.#inboxBytes <= LOG_INBOX_BYTES_MAX / 2) this.#link?.resume();
+    if (this.#takenBytes < this.#request.window / 4) return;
+    this.#link?.send(encode({ credit: this.#takenBytes })); // W1
+    this.#takenBytes = 0;
+  }
+
+  #refuseFrame(): void {
+    this.#ports.metrics.count("skein_frames_refused_total", 1, { path: "/logs" });
+  }
+
+  #fail(reason: string): void {
+    this.#failure ??= reason;
+    this.#wake?.();
+  }
 }

@@ -5,7 +5,7 @@ import { parseFilters } from "@skein/common/api/filters";
 import { parseTime } from "@skein/common/api/log-frame";
 import type { TaskId } from "@skein/common/ids";
 import { EventWindow } from "@skein/common/system/event-window";
-import { LOG_QUEUE_BYTES_MAX } from "../../limits.ts";
+import { LOCAL_EVENT_BACKLOG_BYTES_MAX } from "../../limits.ts";
 import { beginStream, sendRefusal } from "./answers.ts";
 import type { ContainerCall, ContainerPorts, LocalContainer } from "./container-ports.ts";
 import { localContainers, lookAgain } from "./local-containers.ts";
@@ -20,7 +20,7 @@ export class LocalEvents {
   constructor(ports: ContainerPorts) {
     this.#ports = ports;
     const options = {
-      queueBytesMax: LOG_QUEUE_BYTES_MAX,
+      backlogBytesMax: LOCAL_EVENT_BACKLOG_BYTES_MAX,
       cut: () => ports.log.write("warn", "event stream cut: its reader is too slow"),
     };
     this.#window = new EventWindow(options);

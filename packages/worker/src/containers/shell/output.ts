@@ -77,15 +77,29 @@ export function streamLines(
     ...(since === undefined ? {} : { since }),
     ...(until === undefined ? {} : { until }),
   };
+  // Lines are written together: each queued write costs far more memory than a short line.
+  let frames: Uint8Array[] = [];
+  let frameBytes = 0;
+  const flush = (): void => {
+    if (frames.length > 0 && !out.writableEnded) out.write(Buffer.concat(frames));
+    frames = [];
+    frameBytes = 0;
+  };
   const session = ports.worker.readLogs(request, {
     send: (message) => {
       if (out.destroyed || out.writableEnded) return false;
-      const write = spec.process.tty === true ? logLine : logFrame;
-      if (message.kind === "line") out.write(write(message, { nodeId, serviceId, taskId }, query));
-      else out.end();
+      if (message.kind === "end") {
+        flush();
+        out.end();
+        return true;
+      }
+      const format = spec.process.tty === true ? logLine : logFrame;
+      const frame = format(message, { nodeId, serviceId, taskId }, query);
+      if (frames.push(frame) === 1) process.nextTick(flush);
+      frameBytes += frame.length;
       return true;
     },
-    queuedBytes: () => out.writableLength,
+    queuedBytes: () => out.writableLength + frameBytes,
     begins,
   });
   out.once("close", () => session.close());

@@ -1,0 +1,68 @@
+import type { ServerResponse } from "node:http";
+import { PassThrough } from "node:stream";
+import { text } from "node:stream/consumers";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect } from "chai";
+import { parseFilters } from "../api/filters.ts";
+import { EVENT_BATCH_BYTES, EVENT_OVERHEAD_BYTES, EVENTS_KEPT_MAX } from "../limits.ts";
+import type { EventSpan } from "./event-window.ts";
+import { EventWindow } from "./event-window.ts";
+
+const BACKLOG_EVENTS = 10 * EVENTS_KEPT_MAX;
+
+describe("the window of events", () => {
+  let window: EventWindow;
+  let [taken, cuts] = [0, 0];
+  beforeEach(() => {
+    [taken, cuts] = [0, 0];
+    const cut = (): void => {
+      cuts += 1;
+    };
+    window = new EventWindow({ backlogBytesMax: BACKLOG_EVENTS * EVENT_OVERHEAD_BYTES, cut });
+  });
+
+  async function take(count: number): Promise<void> {
+    for (const end = taken + count; taken < end; taken += 1) {
+      window.take({ type: "task", action: "update", id: `${taken}`, attributes: {}, at: 1 });
+    }
+    await nextTurn();
+  }
+
+  /** Nothing reads the stream until the test does. */
+  function open(span: Partial<EventSpan> = {}): PassThrough {
+    const [stream, filters] = [new PassThrough(), parseFilters(undefined, [])];
+    if (!filters.ok) throw new Error(filters.error.message);
+    const whole = { since: undefined, until: undefined, now: 2, ...span };
+    window.stream(stream as unknown as ServerResponse, filters.value, whole);
+    return stream;
+  }
+
+  async function ids(stream: PassThrough): Promise<readonly number[]> {
+    const lines = (await text(stream)).trimEnd().split("\n");
+    return lines.map((line) => Number(JSON.parse(line).Actor.ID));
+  }
+
+  it("queues one batch for a paused reader, and then sends it everything (E1)", async () => {
+    const stream = open({ until: 3 });
+    await take(BACKLOG_EVENTS);
+    expect(stream.writableLength).to.be.below(2 * EVENT_BATCH_BYTES);
+    expect(await ids(stream)).to.deep.equal([...Array(BACKLOG_EVENTS).keys()]);
+    expect(cuts).to.equal(0);
+  });
+
+  it("disconnects only the reader that the backlog no longer covers (E1, E2)", async () => {
+    const early = open();
+    await take(BACKLOG_EVENTS / 2);
+    const late = open();
+    await take(BACKLOG_EVENTS / 2);
+    await take(BACKLOG_EVENTS / 4);
+    expect([early.destroyed, late.destroyed, cuts]).to.deep.equal([true, false, 1]);
+  });
+
+  it("replays the same past whether or not a slow reader holds more", async () => {
+    open();
+    await take(3 * EVENTS_KEPT_MAX);
+    const past = await ids(open({ since: 0, until: 2 }));
+    expect([past.length, past.at(-1)]).to.deep.equal([EVENTS_KEPT_MAX, taken - 1]);
+  });
+});

@@ -1,0 +1,73 @@
+/**
+ * The bound for all streaming clients of a manager together. Back-pressure limits what one slow
+ * reader holds. This limits how many there are.
+ */
+import type { ServerResponse } from "node:http";
+import type { RouteName } from "@skein/common/api/routes";
+import { SLOW_READERS_MAX, SLOW_READERS_POLL_MS } from "../limits.ts";
+import type { ApiBackend } from "./backend.ts";
+
+/** Routes whose responses have no bounded length. */
+export const STREAM_ROUTES: ReadonlySet<RouteName> = new Set([
+  "service-logs",
+  "task-logs",
+  "container-logs",
+  "container-stats",
+  "events",
+  "skein-live",
+]);
+
+type Ports = Pick<ApiBackend, "log" | "metrics">;
+
+export class SlowReaders {
+  readonly #ports: Ports;
+  readonly #open = new Map<ServerResponse, RouteName>();
+  /** Readers that have not caught up since a poll found them behind, longest first. */
+  readonly #paused = new Set<ServerResponse>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(ports: Ports) {
+    this.#ports = ports;
+  }
+
+  /** Watches a response until it closes. False if there is no room for another stream. */
+  add(route: RouteName, response: ServerResponse): boolean {
+    if (this.#behind().length > SLOW_READERS_MAX) return false;
+    this.#open.set(response, route);
+    response.on("drain", () => this.#paused.delete(response));
+    response.once("close", () => {
+      this.#open.delete(response);
+      this.#paused.delete(response);
+    });
+    this.#timer ??= setInterval(() => this.#poll(), SLOW_READERS_POLL_MS).unref();
+    return true;
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #behind(): readonly ServerResponse[] {
+    return [...this.#open.keys()].filter((response) => response.writableNeedDrain);
+  }
+
+  #poll(): void {
+    const excess = Math.max(0, this.#behind().length - SLOW_READERS_MAX);
+    for (const response of [...this.#paused].slice(0, excess)) {
+      reportCut(this.#ports, this.#open.get(response) ?? "", "too many readers are paused");
+      // Abort the stream. After a clean end the client would think it complete.
+      response.destroy();
+    }
+    const behind = this.#behind();
+    for (const response of behind) this.#paused.add(response);
+    this.#ports.metrics.gauge("skein_api_slow_readers", behind.length);
+    if (this.#open.size === 0) this.close();
+  }
+}
+
+/** Logs and counts a stream that is ended because of its slow reader. */
+export function reportCut({ log, metrics }: Ports, route: string, reason: string): void {
+  metrics.count("skein_api_streams_cut_total", 1, { route });
+  log.write("warn", "stream cut: its reader is too slow", { route, reason });
+}
