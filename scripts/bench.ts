@@ -18,6 +18,7 @@ import { benchLife } from "./bench/life.ts";
 import { benchLogs } from "./bench/logs.ts";
 import { benchMany } from "./bench/many.ts";
 import { benchOverlay } from "./bench/overlay.ts";
+import { benchOverload, OVERLOADS } from "./bench/overload.ts";
 import { benchPartition } from "./bench/partition.ts";
 import { benchPlanes } from "./bench/planes.ts";
 import { benchLeaderKills, benchRaft } from "./bench/raft.ts";
@@ -46,6 +47,10 @@ const BENCHES: Readonly<Record<string, (rounds: number) => Promise<void>>> = {
   logs: () => benchLogs(),
   many: () => benchMany(),
   overlay: (rounds) => benchOverlay(Math.min(rounds, 10)),
+  overload: () => benchOverload(Object.values(OVERLOADS)),
+  "overload-lists": () => benchOverload([OVERLOADS.lists]),
+  "overload-services": () => benchOverload([OVERLOADS.services]),
+  "overload-writes": () => benchOverload([OVERLOADS.writes]),
   partition: (rounds) => benchPartition(Math.min(rounds, 10)),
   planes: (rounds) => benchPlanes(Math.min(rounds, 5)),
   raft: (rounds) => benchRaft(rounds),
