@@ -19,6 +19,18 @@ export const ORCHESTRATOR_BUGS: readonly PlantedBug[] = [
     hunt: SIMULATOR,
   },
   {
+    name: "marking a node down stops its tasks",
+    edits: [
+      {
+        file: `${ORCHESTRATOR}/restart.ts`,
+        from: "const isKept = suspicion !== undefined && supportsFallbacks(view);",
+        to: "const isKept = false;",
+      },
+    ],
+    why: "a node that was only slow or cut off loses its healthy tasks",
+    hunt: SIMULATOR,
+  },
+  {
     name: "a task that is held until a time is held for longer",
     edits: [
       {

@@ -170,6 +170,17 @@ export const UPDATE_HEALTH_MARGIN_MS = 10_000;
  * must become empty even if no other node has room.
  */
 export const DRAIN_SERVES_MS_MAX = 600_000;
+/** Nodes that go silent within this time of each other count as one outage. */
+export const OUTAGE_GAP_MS = 30_000;
+/** Longest time for which tasks are not replaced while most nodes are silent. */
+export const OUTAGE_HOLD_MS = 5 * 60_000;
+/**
+ * How long replacements wait for the other nodes once one has returned from an outage or a cold
+ * start. It covers a worker's longest pause between two connection attempts.
+ */
+export const NODE_RETURN_WAIT_MS = 10_000;
+/** How long a returning node has to report its ended tasks, before they get their slots back. */
+export const FALLBACK_REPORT_MS = 500;
 /** Longest time the old task of a start-first update keeps serving beside the new task. */
 export const UPDATE_PROVEN_MS_MAX = 5000;
 /** Update monitoring period of a service that sets none (Swarm's default). */

@@ -59,6 +59,7 @@ export class Manager {
   #duties: LeaderDuties | undefined;
   readonly storeNow = () => this.#duties?.time.now() ?? this.view.time;
   #ready = false;
+  #isColdStart = true;
   #leader: RaftId | undefined;
   #addresses: Configuration["addresses"] = {};
   #closed = false;
@@ -294,6 +295,7 @@ export class Manager {
       this.#membership.leaveOffice();
     }
     if (leads) this.#takeOffice();
+    if (leads || (role !== "leader" && effect.leader !== undefined)) this.#isColdStart = false;
     roleChanged?.(this.status());
   }
 
@@ -311,6 +313,7 @@ export class Manager {
       metrics,
       openSecret,
       managers: managerAddresses(this.status()),
+      isColdStart: this.#isColdStart,
       signTables: this.#ports.signTables,
       recorder: this.#ports.recorder,
       propose,

@@ -1,15 +1,17 @@
 /**
- * Builds a manager of a pretend next version of Skein. It adds one command of version 5, which
- * labels the configs that it creates. The rest of the code is unchanged.
+ * Builds a manager of a pretend next version of Skein. It adds one command of the next version,
+ * which labels the configs that it creates. The rest of the code is unchanged.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import type { Plugin } from "esbuild";
 import { build } from "esbuild";
 import { REPOSITORY } from "../../support/local-cluster.ts";
 
 /** The label on a config that the new command created. */
-export const NEWER_LABEL = "made-by-version-5";
+export const NEWER_LABEL = "made-by-next-version";
+const NEXT = COMMAND_VERSION + 1;
 
 interface Edit {
   readonly from: string;
@@ -20,10 +22,10 @@ const SOURCES = join(REPOSITORY, "packages/manager/src");
 
 const EDITS: Readonly<Record<string, readonly Edit[]>> = {
   "store/command-version.ts": [
-    { from: "export const COMMAND_VERSION = 4;", to: "export const COMMAND_VERSION = 5;" },
+    { from: `const COMMAND_VERSION = ${COMMAND_VERSION};`, to: `const COMMAND_VERSION = ${NEXT};` },
     {
       from: 'const LATER_KINDS: Partial<Record<Command["kind"], number>> = {',
-      to: 'const LATER_KINDS = { "make-config": 5,',
+      to: `const LATER_KINDS = { "make-config": ${NEXT},`,
     },
   ],
   "store/command.ts": [
@@ -50,7 +52,7 @@ const EDITS: Readonly<Record<string, readonly Edit[]>> = {
     {
       from: "  const operation = `creation of config ${command.value.spec.name}`;",
       to: `  const operation = "creation of a config";
-        if (port.view.cluster.clusterVersion >= 5) command.value.kind = "make-config";`,
+        if (port.view.cluster.clusterVersion >= ${NEXT}) command.value.kind = "make-config";`,
     },
   ],
 };

@@ -2,9 +2,9 @@
  * The invariants of services under any fault. They are polled every `LOOK_MS`:
  *
  * - A slot has one wanted task. The exceptions are an update that keeps the old task until the new
- *   task serves, a drained node, and old tasks on standby after a blue-green cutover. A working
- *   leader must repair any other state within `ORDER_MS`, including one that an earlier leader left
- *   half done.
+ *   task serves, a drained node, fallbacks, and old tasks on standby after a blue-green cutover. A
+ *   working leader must repair any other state within `ORDER_MS`, including one that an earlier
+ *   leader left half done.
  * - A working leader acts on every deadline within `LATE_MS`. A leader change does not restart a
  *   deadline: apart from time without a leader, it expires as scheduled when it was first seen.
  *
@@ -121,7 +121,7 @@ export class ServiceChecks {
 
 /** Describes the violation if the slot has more wanted tasks than allowed. */
 function disorderIn(view: ClusterView, service: Service, slot: Slot): readonly string[] {
-  const wanted = tasksOf(view, slot).filter(isWanted);
+  const wanted = tasksOf(view, slot).filter((task) => isWanted(task) && !task.fallback);
   if (wanted.length <= 1 || slot.servesUntil !== undefined) return [];
   const versions = new Set(wanted.map(({ taskIndex }) => taskIndex));
   const name = `slot ${slot.slot} of ${service.spec.name}`;
@@ -139,7 +139,9 @@ function deadlinesOf(view: ClusterView, service: Service): readonly (readonly [s
   const isUnswitched = service.traffic?.taskIndex !== service.taskIndex;
   return view.slotsOfService(service.id).flatMap((slot): (readonly [string, number])[] => {
     const { taskId, startAt, servesUntil, generation } = slot;
-    const others = tasksOf(view, slot).filter((task) => task.id !== taskId && isWanted(task));
+    const others = tasksOf(view, slot).filter(
+      (task) => task.id !== taskId && isWanted(task) && !task.fallback,
+    );
     const current = taskId === undefined ? undefined : view.tasks.get(taskId);
     const name = `${service.spec.name}.${slot.slot} of generation ${generation}`;
     const stands = others.some(

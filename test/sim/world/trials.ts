@@ -2,7 +2,7 @@
  * Recovery-time trials after the random faults. Each causes one failure in a healthy cluster, and
  * all services must be served again within a time limit.
  */
-import { must } from "@skein/common/assert";
+import { assert, must } from "@skein/common/assert";
 import { routesAgree, served } from "./checks.ts";
 import type { World } from "./world.ts";
 
@@ -10,10 +10,38 @@ import type { World } from "./world.ts";
 const DEAF_LEADER_MS = 4000;
 /** The time to detect a lost machine and run its tasks elsewhere. */
 const LOST_MACHINE_MS = 20_000;
+/** The time to notice a cut, or its end. Timeouts may still be long from the earlier faults. */
+const CUT_MS = 60_000;
 
 export function tryLosses(world: World): void {
   if (world.managers.length > 1) tryDeafLeader(world);
+  tryCutWorkers(world);
   tryLostMachines(world);
+}
+
+/** All workers lose the managers until they are marked down. That must cost no process. */
+function tryCutWorkers(world: World): void {
+  const listProcesses = (): string =>
+    world.workers.flatMap(({ machine }) => machine.running().map(({ spec }) => spec.taskId)).join();
+  const count = (state: string): number =>
+    world.workers.filter(
+      ({ config }) =>
+        world.leader()?.manager?.view.nodes.get(config.nodeId)?.status.state === state,
+    ).length;
+  const before = listProcesses();
+  for (const { config: worker } of world.workers) {
+    for (const { config: manager } of world.managers) {
+      world.network.cut(worker.address, manager.address);
+      world.network.cut(manager.address, worker.address);
+    }
+  }
+  world.until("all workers are down", CUT_MS, () => count("down") === world.workers.length);
+  world.run(1000);
+  world.network.heal();
+  world.until("all workers are back", CUT_MS, () => count("ready") === world.workers.length);
+  world.until("all runs after the cut", LOST_MACHINE_MS, () => served(world));
+  const after = listProcesses();
+  assert(after === before, () => `a cut replaced processes: ${before} became ${after}`);
 }
 
 /** The followers still hear the leader, so none of them campaigns until the leader steps down. */

@@ -16,6 +16,7 @@ import { SimClock } from "../sim-clock.ts";
 import { SimNetwork } from "../sim-network.ts";
 import { SimRandom } from "../sim-random.ts";
 import { configNode } from "./config-server.ts";
+import { NoHarmChecks } from "./no-harm-checks.ts";
 import { RaftChecks } from "./raft-checks.ts";
 import type { ExtraPorts } from "./sim-node.ts";
 import { SimNode } from "./sim-node.ts";
@@ -37,6 +38,7 @@ export class World implements ClientWorld {
   readonly trace: string[] = [];
   readonly raft = new RaftChecks();
   readonly watches = new WatchChecks();
+  readonly noHarm = new NoHarmChecks();
   /** The managers' counter metrics, summed by name. */
   readonly counted = new Map<string, number>();
   #requests = 0;
@@ -56,7 +58,10 @@ export class World implements ClientWorld {
           random: this.random.fork(config.name),
           note: (line) => this.note(line),
           createRaft: this.raft.create,
-          managerMade: (name, manager) => this.watches.follow(name, manager),
+          managerMade: (name, manager) => {
+            this.watches.follow(name, manager);
+            this.noHarm.follow(manager);
+          },
           count: (name, by) => this.counted.set(name, (this.counted.get(name) ?? 0) + by),
         }),
     );

@@ -55,8 +55,17 @@ export type NodeDescription = Decoded<typeof nodeDescriptionSchema>;
 export const nodeStateSchema = v.picklist(["unknown", "ready", "down"]);
 export type NodeState = v.InferOutput<typeof nodeStateSchema>;
 
+/**
+ * Why a node is down. `silent`: it does not respond, and may only be slow or cut off. `ended`: its
+ * worker process is gone, and its tasks may still run. `stopped`: its worker stops its tasks.
+ */
+export const downCauseSchema = v.picklist(["silent", "ended", "stopped"]);
+export type DownCause = v.InferOutput<typeof downCauseSchema>;
+
 export const nodeStatusSchema = v.object({
   state: nodeStateSchema,
+  /** Set while the node is down, since command version 5. */
+  cause: v.exactOptional(downCauseSchema),
   /** Why, in words a user reads: "worker process ended: connection refused". Empty when ready. */
   message: shortText,
   /**
@@ -70,6 +79,15 @@ export const nodeStatusSchema = v.object({
    */
   since: v.exactOptional(count),
 });
+
+/** The messages of silent nodes in rows of earlier releases, which have no `cause`. */
+const SILENT_MESSAGE = /^silent for |: no answer$/;
+
+/** True if the node was marked down only because it stopped responding. */
+export function isSilent({ state, cause, message }: Node["status"]): boolean {
+  if (state !== "down") return false;
+  return cause === undefined ? SILENT_MESSAGE.test(message) : cause === "silent";
+}
 
 /** Present on managers only; the Raft member's address. */
 export const managerStatusSchema = v.object({ raftId: shortText, address: shortText });

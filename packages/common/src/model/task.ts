@@ -21,7 +21,9 @@ export const taskStatusSchema = v.object({
   inRotation: v.exactOptional(flag),
   /** The sorted TCP ports that the task listens on. Reported for tasks on overlay networks. */
   listens: v.exactOptional(v.array(count)),
-  /** The task fails its health check and runs on. It gets traffic only if no better task exists. */
+  /**
+   * The task fails its health check. While it runs, it gets traffic only if no better task exists.
+   */
   unhealthy: v.exactOptional(v.literal(true)),
   /** Set by `docker pause`: the task's processes and health checks are suspended. */
   paused: v.exactOptional(v.literal(true)),
@@ -59,6 +61,11 @@ export const taskSchema = v.object({
   spec: taskSpecSchema,
   ports: v.array(portSpecSchema),
   desired: desiredStateSchema,
+  /**
+   * The task was replaced on a suspicion: its node was down, or its health check failed. It stays
+   * wanted until its replacement serves, and gets its slot back if it recovers first.
+   */
+  fallback: v.exactOptional(v.literal(true)),
   nodeId: v.exactOptional(id<NodeId>()),
   /** Generic resources it was given: a number, or the names. */
   generic: v.exactOptional(stringMap),

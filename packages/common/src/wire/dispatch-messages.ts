@@ -32,6 +32,10 @@ export const assignmentSchema = v.object({
   spec: taskSpecSchema,
   ports: v.array(portSpecSchema),
   desired: desiredStateSchema,
+  /** The agent reports a running task that fails its health check, and the leader may stop it. */
+  reportsUnhealthy: v.exactOptional(v.literal(true)),
+  /** Replaces the spec's stop grace period, when the service has been given a longer one since. */
+  stopGraceMs: v.exactOptional(count),
   address: v.exactOptional(shortText),
   generic: v.exactOptional(stringMap),
   /** Its addresses on overlay networks. */

@@ -5,14 +5,18 @@ import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
 import { isServing, type SlotState } from "../leader/orchestrator/slot-state.ts";
 import { judgeSlot, waitOfRejected } from "../leader/orchestrator/slot-verdict.ts";
+import { findOutageHold } from "../store/outage.ts";
 import type { ClusterView } from "../store/view.ts";
 import { ago } from "./explain-traffic.ts";
 
 /** Returns undefined if nothing is wrong. */
 export function troubleOf(view: ClusterView, at: SlotState, now: StoreTime): string | undefined {
   const { slot, task } = at;
-  if (task === undefined || isServing(task)) return undefined;
+  if (task === undefined) return undefined;
   const name = taskName(task);
+  const held = describeOutageHold(view, task, now);
+  if (held !== undefined) return `${name} ${held}`;
+  if (isServing(task)) return undefined;
   const { state, error, message } = task.status;
   const again = triedAgain(view, at, now);
   if (again !== undefined) return `${name} ${again}: ${error ?? message}`;
@@ -29,6 +33,17 @@ export function troubleOf(view: ClusterView, at: SlotState, now: StoreTime): str
   return `${name} is ${state}: ${error ?? message}`;
 }
 
+/** Says why a task on a silent node has no replacement yet. */
+export function describeOutageHold(
+  view: ClusterView,
+  { nodeId, status }: Task,
+  now: StoreTime,
+): string | undefined {
+  const until = isTerminal(status.state) ? undefined : findOutageHold(view, nodeId, now);
+  if (until === undefined) return undefined;
+  return `is not replaced for another ${ago(until - now)}: most nodes stopped responding at once`;
+}
+
 /** Says when a rejected task will be replaced. That happens only after the restart delay. */
 export function triedAgain(view: ClusterView, at: SlotState, now: StoreTime): string | undefined {
   const wait = waitOfRejected(at, judgeSlot(view, at));
@@ -40,6 +55,7 @@ export function triedAgain(view: ClusterView, at: SlotState, now: StoreTime): st
 /** Says why a task that runs gets no requests. */
 export function whyUnserved({ ports, status }: Task): string {
   const numbers = [...new Set(ports.map(({ targetPort }) => targetPort))].join(" or ");
+  if (status.unhealthy) return `gets requests only if no replica is healthy: ${status.error}`;
   if (status.warning !== undefined) return `gets no requests: ${status.warning}`;
   return numbers === "" ? "is not in rotation yet" : `accepts no connection on port ${numbers} yet`;
 }

@@ -9,7 +9,7 @@ import { notFound } from "@skein/common/api/api-error";
 import type { Explanation } from "@skein/common/api/skein-answers";
 import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
-import type { Task } from "@skein/common/model/task";
+import type { Slot, Task } from "@skein/common/model/task";
 import { slotKey, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { ok } from "@skein/common/result";
@@ -17,12 +17,20 @@ import type { StoreTime } from "@skein/common/time";
 import type { SlotState } from "../leader/orchestrator/slot-state.ts";
 import { isServing, slotStates } from "../leader/orchestrator/slot-state.ts";
 import { phaseOf } from "../leader/orchestrator/update-phase.ts";
+import { isFallback } from "../store/fallback.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
 import { nodeAnswers } from "./explain-place.ts";
 import { explainSchedule } from "./explain-schedule.ts";
 import { ago, explainTraffic } from "./explain-traffic.ts";
-import { counted, times, triedAgain, troubleOf, whyUnserved } from "./explain-trouble.ts";
+import {
+  counted,
+  describeOutageHold,
+  times,
+  triedAgain,
+  troubleOf,
+  whyUnserved,
+} from "./explain-trouble.ts";
 import { resolveNode, resolveService, resolveTask } from "./resolve.ts";
 import { serviceProblems } from "./service-problems.ts";
 import { updateText } from "./update-text.ts";
@@ -81,10 +89,7 @@ function explainTask(context: ExplainContext, task: Task): Explanation {
     name: taskName(task),
     lines: [
       `${state} ${on} since ${since} ago (${message})${told.map((text) => `: ${text}`).join("")}`,
-      ...(isCurrent ? [] : ["it is history: its slot has another task by now"]),
-      ...(slot?.reason === undefined || !isCurrent
-        ? []
-        : [`it is here because the task before it was replaced: ${slot.reason}`]),
+      ...describeRole(view, task, slot),
       ...(isCurrent
         ? waits(context, { task, failures: slot.failures, startAt: slot.startAt })
         : []),
@@ -92,6 +97,20 @@ function explainTask(context: ExplainContext, task: Task): Explanation {
     ],
     ...(isWaiting ? { nodes: nodeAnswers(view, task, now) } : {}),
   };
+}
+
+/** Says why the task has its slot, or what it is to the slot's current task. */
+function describeRole(view: ClusterView, task: Task, slot: Slot | undefined): readonly string[] {
+  if (isFallback(task)) {
+    return [`it runs until its replacement serves, and keeps its slot if it recovers first`];
+  }
+  if (slot?.taskId !== task.id) return ["it is history: its slot has another task by now"];
+  if (slot.reason === undefined) return [];
+  const isReinstated = view
+    .tasksOfService(task.serviceId)
+    .some((other) => other.slot === task.slot && other.createdAt > task.createdAt);
+  if (isReinstated) return [`it got its slot back: ${slot.reason}`];
+  return [`it is here because the task before it was replaced: ${slot.reason}`];
 }
 
 function placed(view: ClusterView, task: Task, node: Node): string {
@@ -125,6 +144,8 @@ function waits({ view, now }: ExplainContext, held: Held): readonly string[] {
     if (again !== undefined) return [`it ${again}`];
     return task.desired === "running" ? ["it has ended and is not tried again"] : [];
   }
+  const outageHold = describeOutageHold(view, task, now);
+  if (outageHold !== undefined) return [`it ${outageHold}`];
   if (task.desired === "ready") {
     const until = ago(Math.max(0, startAt - now));
     return failures > 0
@@ -221,6 +242,7 @@ function explainNode({ view, now }: ExplainContext, node: Node): Explanation {
 function leaving(view: ClusterView, task: Task, now: StoreTime): string {
   const name = taskName(task);
   if (task.desired === "shutdown" || task.desired === "remove") return `${name} is being stopped`;
+  if (isFallback(task)) return `${name} is stopped when its replacement serves`;
   const slot = view.slots.get(slotKey(task.serviceId, task.slot));
   const next = slot?.taskId === undefined ? undefined : view.tasks.get(slot.taskId);
   if (next === undefined || next.id === task.id) return `${name} is about to be replaced`;

@@ -6,6 +6,7 @@ import type { RaftMemberFacts } from "../replication/status.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
 import type { RaftFacts } from "./cluster-status.ts";
+import { findOutageProblems } from "./outage-problems.ts";
 import { rotationProblems } from "./root-rotation.ts";
 import { serviceProblems } from "./service-problems.ts";
 import { unheardTasks } from "./unheard-tasks.ts";
@@ -26,6 +27,7 @@ export function findProblems(facts: ProblemFacts): readonly Problem[] {
   const services = view.services.list().filter((service) => service.removed !== true);
   return [
     ...quorumProblems(nodes, facts),
+    ...findOutageProblems(view, now),
     ...rotationProblems(view),
     ...nodes.flatMap((node) => nodeProblems(node, facts)),
     ...services.flatMap((service) => serviceProblems(view, service, now)),

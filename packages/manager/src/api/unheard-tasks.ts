@@ -1,18 +1,16 @@
 /** A silent node may only be partitioned. Its tasks then keep running beside their successors. */
 import type { Node } from "@skein/common/model/node";
+import { isSilent } from "@skein/common/model/node";
 import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
 import { taskName } from "@skein/common/model/task";
 import type { ClusterView } from "../store/view.ts";
 
-/** Matches the messages of nodes that were marked `down` only because they stopped answering. */
-const SILENCE = /^silent for |: no answer$/;
 /** The most tasks to name in one line. */
 const NAMED = 3;
 
 function isUnheard(task: Task, node: Node | undefined): boolean {
-  const isSilent = node?.status.state === "down" && SILENCE.test(node.status.message);
-  return isSilent && task.status.state === "running";
+  return node !== undefined && isSilent(node.status) && task.status.state === "running";
 }
 
 /** The current nodes, or those of an earlier time. */

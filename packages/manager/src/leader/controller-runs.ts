@@ -11,6 +11,7 @@ import { CONTROLLERS_PAUSE_MS, CONTROLLERS_SLICE_MS } from "../limits.ts";
 import type { ProposalDone } from "../replication/proposals.ts";
 import type { StoreClock } from "../replication/store-clock.ts";
 import type { Command } from "../store/command.ts";
+import type { ColdStart } from "../store/decision.ts";
 import type { ClusterView } from "../store/view.ts";
 import type { Controller } from "./controllers.ts";
 
@@ -21,6 +22,7 @@ export interface ControllerRunsOptions {
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
+  readonly coldStart?: ColdStart | undefined;
   propose(command: Command, done: ProposalDone): void;
 }
 
@@ -98,8 +100,9 @@ export class ControllerRuns {
   }
 
   #run({ name, decide }: Controller): void {
-    const { view, clock, time, random, metrics } = this.#options;
-    const context = { view, now: time.now(), wall: clock.wall(), newId: () => random.id() };
+    const { view, clock, time, random, metrics, coldStart } = this.#options;
+    const newId = (): string => random.id();
+    const context = { view, now: time.now(), wall: clock.wall(), newId, coldStart };
     const { commands, again } = decide(context);
     metrics.count("skein_controller_runs_total", 1, { controller: name });
     if (commands.length > 0) this.#propose(name, commands);

@@ -8,9 +8,12 @@ import type { TaskStatus } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { expect } from "chai";
 import fc from "fast-check";
+import { hasRecovered } from "../store/fallback.ts";
+import { storeFaults } from "../store/invariants.ts";
 import { controllers } from "./controllers.ts";
 import { routesOf } from "./dispatcher/routes.ts";
 import type { RestartCondition } from "./orchestrator/restart-policy.ts";
+import { canTakeOver } from "./orchestrator/slot-state.ts";
 import { SmallCluster } from "./orchestrator/small-cluster.test.ts";
 
 const PORT = { protocol: "tcp", targetPort: 80, publishedPort: 80, mode: "host" } as const;
@@ -25,6 +28,7 @@ type Act =
       readonly node: number;
     }
   | { readonly kind: "report"; readonly task: number; readonly state: TaskStatus["state"] }
+  | { readonly kind: "check"; readonly task: number; readonly passes: boolean }
   | { readonly kind: "pass"; readonly milliseconds: number }
   | { readonly kind: "settle" | "oblige" };
 
@@ -43,6 +47,7 @@ const acts: fc.Arbitrary<Act> = fc.oneof(
     task: fc.nat(9),
     state: fc.constantFrom("ready", "running", "complete", "failed", "rejected", "shutdown"),
   }),
+  fc.record({ kind: fc.constant("check" as const), task: fc.nat(9), passes: fc.boolean() }),
   fc.record({
     kind: fc.constant("pass" as const),
     milliseconds: fc.constantFrom(1, 250, 5000, 60_000, 600_000),
@@ -76,6 +81,7 @@ function perform(cluster: SmallCluster, act: Act): void {
   else if (act.kind === "settle") cluster.settle();
   else if (act.kind === "oblige") cluster.oblige();
   else if (act.kind === "report") reportOne(cluster, act.task, act.state);
+  else if (act.kind === "check") checkOne(cluster, act.task, act.passes);
   else if ("service" in act) changeService(cluster, act);
   else if ("node" in act) changeNode(cluster, act.kind, `n${act.node}`);
 }
@@ -86,6 +92,13 @@ function reportOne(cluster: SmallCluster, index: number, state: TaskStatus["stat
   });
   const task = there[index % Math.max(1, there.length)];
   if (task !== undefined) cluster.report(task.id, { state, inRotation: state === "running" });
+}
+
+function checkOne(cluster: SmallCluster, index: number, passes: boolean): void {
+  const running = cluster.view.tasks.list().filter(({ status }) => status.state === "running");
+  const task = running[index % Math.max(1, running.length)];
+  const status = { state: "running", inRotation: true } as const;
+  if (task !== undefined) cluster.report(task.id, passes ? status : { ...status, unhealthy: true });
 }
 
 function changeService(
@@ -120,6 +133,7 @@ function changeNode(cluster: SmallCluster, kind: NodeAct, name: string): void {
 
 /** Checks that every slot has a task, and normally only one that should run (O7 in retire.ts). */
 function checkSlots(cluster: SmallCluster): void {
+  expect(storeFaults(cluster.view)).to.deep.equal([]);
   for (const service of cluster.view.services.list()) {
     const slots = cluster.view.slotsOfService(service.id);
     const expected = service.removed === true ? 0 : replicasOf(service.spec.mode);
@@ -129,6 +143,13 @@ function checkSlots(cluster: SmallCluster): void {
     for (const task of cluster.tasks(service.spec.name)) {
       if (current.has(task.id) || task.desired === "shutdown" || task.desired === "remove")
         continue;
+      if (task.fallback) {
+        const replacement = cluster.task(service.spec.name, task.slot);
+        const isSettled =
+          canTakeOver(cluster.view, replacement) && !hasRecovered(cluster.view, task);
+        expect(isSettled, `${task.id} outlives its replacement's start`).to.equal(false);
+        continue;
+      }
       // The old task's node is drained, and the new task does not serve yet.
       const { servesUntil = 0 } = slots.find(({ slot }) => slot === task.slot) ?? {};
       if (servesUntil > cluster.now) continue;
@@ -257,7 +278,7 @@ describe("controllers (every small model)", () => {
             cluster.run(one.decide);
             expect(cluster.decide(one.decide).commands, one.name).to.deep.equal([]);
           });
-          cluster.converge();
+          passAllDeadlines(cluster);
           checkAtRest(cluster, tasks, condition);
         }
       }

@@ -9,6 +9,7 @@ import { allocator } from "./orchestrator/allocator.ts";
 import { claimVolumes } from "./orchestrator/claim-volumes.ts";
 import { cron } from "./orchestrator/cron.ts";
 import { enforce } from "./orchestrator/enforce.ts";
+import { settleFallbacks } from "./orchestrator/fallback.ts";
 import { global } from "./orchestrator/global.ts";
 import { jobs } from "./orchestrator/job.ts";
 import { promote } from "./orchestrator/promote.ts";
@@ -31,6 +32,7 @@ export const controllers: readonly Controller[] = [
   { name: "global", decide: global },
   { name: "jobs", decide: jobs },
   { name: "cron", decide: cron },
+  { name: "fallback", decide: settleFallbacks },
   { name: "restart", decide: restart },
   { name: "update", decide: update },
   { name: "promote", decide: promote },

@@ -31,6 +31,7 @@ import { createRecordedDispatcher } from "./dispatcher/dispatcher-recording.ts";
 import type { DispatcherEffect, DispatcherInput } from "./dispatcher/protocol.ts";
 import { Lessor } from "./lessor.ts";
 import { LinkFaults } from "./link-faults.ts";
+import { describeColdStart } from "./scheduler/awaited-nodes.ts";
 
 export interface LeaderDutiesOptions {
   readonly view: ClusterView;
@@ -41,6 +42,8 @@ export interface LeaderDutiesOptions {
   readonly log: Log;
   readonly metrics: Metrics;
   readonly managers: readonly string[];
+  /** True if this manager has known no leader since its process started. */
+  readonly isColdStart?: boolean;
   readonly openSecret?: OpenSecret | undefined;
   readonly recorder?: Recorder | undefined;
   linearize(done: ReadDone): void;
@@ -82,7 +85,8 @@ export class LeaderDuties {
       clock,
     );
     this.#dispatcher.submit({ kind: "wake" });
-    this.#controllers = new ControllerRuns(options, controllers);
+    const coldStart = options.isColdStart ? describeColdStart(view, time.now()) : undefined;
+    this.#controllers = new ControllerRuns({ ...options, coldStart }, controllers);
   }
 
   managersChanged(managers: readonly string[]): void {

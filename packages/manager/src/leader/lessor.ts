@@ -17,10 +17,11 @@ import type { Clock, Timer } from "@skein/common/io/clock";
 import { leaseMsOf } from "@skein/common/model/singleton";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { LeaseAnswer, LeaseRequest } from "@skein/common/wire/dispatch-messages";
-import { STOP_GRACE_MS_DEFAULT, STOP_REPORT_MS_MAX } from "../limits.ts";
+import { STOP_REPORT_MS_MAX } from "../limits.ts";
 import type { ProposalDone } from "../replication/proposals.ts";
 import type { ReadDone } from "../replication/reads.ts";
 import type { Command } from "../store/command.ts";
+import { resolveStopGraceMs } from "../store/task-version.ts";
 import { isWantedRow } from "../store/task-writes.ts";
 import type { Change, ClusterView } from "../store/view.ts";
 import { DISPATCH_RETRY_MS, LEASE_CLOCK_RATIO_MAX, LEASE_KILL_MS } from "./dispatcher/limits.ts";
@@ -110,7 +111,7 @@ export class Lessor {
     };
     this.#leases.set(taskId, lease);
     if (isWantedRow(task)) return;
-    const graceMs = task.spec.process.stopGraceMs ?? STOP_GRACE_MS_DEFAULT;
+    const graceMs = resolveStopGraceMs(this.#ports.view, task);
     lease.stopBy ??= this.#ports.clock.now() + graceMs + STOP_REPORT_MS_MAX;
   }
 

@@ -15,10 +15,19 @@ export const COMMAND_VERSION_FIRST = 1;
 export const IMAGES_VERSION = 3;
 
 /**
+ * The command version that lets a task outlive a suspicion: its node is down, or its health check
+ * fails. Older managers would stop it when its slot gets another task.
+ */
+export const SUSPICION_VERSION = 5;
+
+/**
  * Command kinds added after the first version, with the version that added each. Older managers
  * cannot decode them, so they are neither proposed nor applied under an earlier version.
  */
-const LATER_KINDS: Partial<Record<Command["kind"], number>> = { "change-images": IMAGES_VERSION };
+const LATER_KINDS: Partial<Record<Command["kind"], number>> = {
+  "change-images": IMAGES_VERSION,
+  "reinstate-tasks": SUSPICION_VERSION,
+};
 
 /** The command version that added IPv6 networks. Older managers would ignore the new fields. */
 const IPV6_VERSION = 2;
@@ -35,17 +44,14 @@ export const ADDRESSES_VERSION = 4;
 /** The command version that added `slave` to a bind mount. Older managers would drop the field. */
 const SLAVE_MOUNT_VERSION = 4;
 
-/**
- * The command version that lets a task outlive a suspicion: its node is down, or its health check
- * fails. Older managers would stop it when its slot gets another task.
- */
-export const SUSPICION_VERSION = 5;
-
 /** The command version that added `forceUpdateHigh`. Older managers would drop the field. */
 const FORCE_UPDATE_VERSION = 5;
 
 /** The minimum cluster version that a command needs. */
 export function versionOf(command: Command): number {
+  if (command.kind === "fill-slots" && command.items.some((item) => item.keepsFallback)) {
+    return SUSPICION_VERSION;
+  }
   const isService = command.kind === "create-service" || command.kind === "update-service";
   if (isService && command.spec.task.forceUpdateHigh !== undefined) return FORCE_UPDATE_VERSION;
   if (isService && command.spec.task.process.mounts?.some(({ slave }) => slave === true)) {
@@ -63,8 +69,12 @@ export function versionOf(command: Command): number {
 /** The command version that added `diskFull` to a node's description. */
 export const FULL_DISK_VERSION = 3;
 
-/** Strips `diskFull` under older versions. Refusing it instead would keep the node from joining. */
+/** Strips what older versions do not know about a node. Refusing it would lose the whole change. */
 export function withoutLaterFacts(command: Command, version: number): Command {
+  if (command.kind === "set-node-state" && version < SUSPICION_VERSION) {
+    const { cause: _cause, ...known } = command;
+    return known;
+  }
   if (command.kind !== "join-node" && command.kind !== "describe-node") return command;
   if (version >= FULL_DISK_VERSION) return command;
   const { diskFull: _diskFull, ...description } = command.description;

@@ -23,6 +23,7 @@ import { imageChangeSchema } from "@skein/common/model/image";
 import { networkSpecSchema } from "@skein/common/model/network";
 import {
   availabilitySchema,
+  downCauseSchema,
   managerStatusSchema,
   nodeDescriptionSchema,
   nodeSpecSchema,
@@ -38,6 +39,7 @@ import { trustSchema } from "@skein/common/model/trust";
 import type { Decoded } from "@skein/common/schema";
 import { count, flag, id, shortText, stringMap, variant } from "@skein/common/schema";
 import * as v from "valibot";
+import type { RefusalCode } from "./refusal-code.ts";
 
 const simpleCommandSchema = variant("kind", [
   /** First command of a cluster; refused when there is a cluster row. */
@@ -77,6 +79,7 @@ const simpleCommandSchema = variant("kind", [
     session: v.exactOptional(id<SessionId>()),
     state: nodeStateSchema,
     message: shortText,
+    cause: v.exactOptional(downCauseSchema),
   }),
   v.object({
     kind: v.literal("update-node"),
@@ -198,10 +201,21 @@ const simpleCommandSchema = variant("kind", [
         reason: v.exactOptional(shortText),
         /** If set, the slot's previous task keeps serving, at most until this time. */
         servesUntil: v.exactOptional(count),
+        /** The slot's previous task becomes a fallback and is not stopped (`Task.fallback`). */
+        keepsFallback: v.exactOptional(v.literal(true)),
         /** The node of a new slot of a global service. An existing slot keeps its node. */
         pinnedTo: v.exactOptional(id<NodeId>()),
       }),
     ),
+  }),
+  /**
+   * Makes fallback tasks current again, and stops the tasks that were to replace them. An item is
+   * skipped if its slot no longer has this `generation`.
+   */
+  v.object({
+    kind: v.literal("reinstate-tasks"),
+    serviceId: id<ServiceId>(),
+    items: v.array(v.object({ taskId: id<TaskId>(), generation: count, reason: shortText })),
   }),
   /** Scales down: deletes the slot's row and sets its task's desired state to `remove`. */
   v.object({
@@ -346,54 +360,6 @@ export interface Accepted {
  * Docker's text.
  */
 export interface Refusal {
-  readonly code:
-    | "cluster-exists"
-    | "no-cluster"
-    | "node-not-found"
-    | "node-not-down"
-    | "node-is-manager"
-    | "node-removed"
-    | "node-not-manager"
-    | "last-manager"
-    | "raft-id-taken"
-    | "client-not-found"
-    | "client-name-taken"
-    | "clients-exhausted"
-    | "service-not-found"
-    | "service-name-taken"
-    | "service-no-previous-spec"
-    | "port-taken"
-    | "ports-exhausted"
-    | "config-not-found"
-    | "config-name-taken"
-    | "config-in-use"
-    | "config-immutable"
-    | "stack-name-taken"
-    | "stack-not-found"
-    | "stack-step-refused"
-    | "secret-not-found"
-    | "secret-name-taken"
-    | "secret-in-use"
-    | "secret-immutable"
-    | "store-key-replaced"
-    | "bundle-not-found"
-    | "bundle-in-use"
-    | "bundles-full"
-    | "image-not-found"
-    | "image-in-use"
-    | "images-full"
-    | "network-not-found"
-    | "network-name-taken"
-    | "network-in-use"
-    | "network-refused"
-    | "networks-exhausted"
-    | "addresses-exhausted"
-    | "version-conflict"
-    | "spec-immutable"
-    | "newer-version"
-    | "change-too-large"
-    | "invalid-command"
-    | "request-reused"
-    | "bug";
+  readonly code: RefusalCode;
   readonly message: string;
 }

@@ -3,6 +3,7 @@
  * Run again on the resulting state, it returns no commands. A property test checks this for each
  * decider.
  */
+import type { NodeId, SessionId } from "@skein/common/ids";
 import type { StoreTime } from "@skein/common/time";
 import type { Command } from "./command.ts";
 import type { ClusterView } from "./view.ts";
@@ -13,6 +14,13 @@ export interface Decided {
   readonly again?: StoreTime;
 }
 
+/** The state in which the first leader found the cluster after all managers had been stopped. */
+export interface ColdStart {
+  readonly at: StoreTime;
+  /** The last session of each node that was in use. A node has returned once it has another. */
+  readonly sessions: ReadonlyMap<NodeId, SessionId | undefined>;
+}
+
 export interface DecideContext {
   readonly view: ClusterView;
   /** The cluster's clock: the last committed command's time plus the time elapsed since. */
@@ -21,6 +29,7 @@ export interface DecideContext {
   readonly wall: number;
   /** Fresh ids for new tasks. */
   readonly newId: () => string;
+  readonly coldStart?: ColdStart | undefined;
 }
 
 export type Decider = (context: DecideContext) => Decided;

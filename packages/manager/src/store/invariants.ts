@@ -78,7 +78,7 @@ function indexFaults(view: ClusterView): readonly string[] {
   ];
 }
 
-/** A slot's current task exists, and a slot has at most one wanted task per version. */
+/** A slot's current task exists. Fallbacks aside, a slot has one wanted task per version. */
 function slotFaults(view: ClusterView): readonly string[] {
   const faults: string[] = [];
   for (const slot of view.slots.list()) {
@@ -87,6 +87,7 @@ function slotFaults(view: ClusterView): readonly string[] {
     const service = view.services.get(slot.serviceId);
     if (service === undefined || service.removed === true) faults.push(`slot ${key}: no service`);
     if (task === undefined) faults.push(`slot ${key}: its task is missing`);
+    else if (task.fallback === true) faults.push(`slot ${key}: its task is a fallback`);
     else if (task.generation !== slot.generation) faults.push(`slot ${key}: generation of task`);
   }
   // During a drain, the old task serves next to the new task (`servesUntil`).
@@ -98,6 +99,7 @@ function slotFaults(view: ClusterView): readonly string[] {
   );
   const wanted = view.tasks
     .list()
+    .filter((task) => task.fallback !== true)
     .filter((task) => isWantedRow(task) && !drained.has(slotKey(task.serviceId, task.slot)));
   const names = wanted.map((task) => `${slotKey(task.serviceId, task.slot)} v${task.taskIndex}`);
   for (const name of repeated(names)) faults.push(`slot ${name}: two wanted tasks`);

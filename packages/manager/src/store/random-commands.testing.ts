@@ -19,6 +19,7 @@ import fc from "fast-check";
 import type { Command, CommandOf, Envelope } from "./command.ts";
 import { versionOf } from "./command-version.ts";
 import { MORE_MAKERS } from "./random-bundles.testing.ts";
+import { FALLBACK_MAKERS } from "./random-fallbacks.testing.ts";
 import { NETWORK_MAKERS, network } from "./random-networks.testing.ts";
 import { certified, trust } from "./random-trust.testing.ts";
 import { initCluster, port, serviceSpec } from "./testing.ts";
@@ -229,6 +230,7 @@ const MAKERS: readonly Maker[] = [
   (_view, { a }) => ({ kind: "remove-config", configId: config(a) }),
   ...MORE_MAKERS,
   ...NETWORK_MAKERS,
+  ...FALLBACK_MAKERS,
   writeStack,
   writeStack,
   (view, { items }) => ({

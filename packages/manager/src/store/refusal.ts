@@ -7,8 +7,7 @@
 import type { PortSpec, Service } from "@skein/common/model/service";
 import { fail } from "@skein/common/result";
 import type { Refusal } from "./command.ts";
-
-export type RefusalCode = Refusal["code"];
+import type { RefusalCode } from "./refusal-code.ts";
 
 export interface RefusalFacts {
   /** Status on the Engine API. */

@@ -18,8 +18,8 @@ import { count, id, text } from "@skein/common/schema";
 import * as v from "valibot";
 import { REQUESTS_ANSWERED_MAX } from "../limits.ts";
 import type { Accepted, Command, CommandOf, Refusal } from "./command.ts";
-import type { RefusalCode } from "./refusal.ts";
 import { REFUSALS, requestReused } from "./refusal.ts";
+import type { RefusalCode } from "./refusal-code.ts";
 
 export const answeredSchema = v.object({
   request: id<RequestId>(),
@@ -166,6 +166,7 @@ function subjectOf(command: Command): string {
     case "forget-service":
     case "set-update-status":
     case "fill-slots":
+    case "reinstate-tasks":
     case "remove-slots":
       return `${kind} ${command.serviceId}`;
     case "update-config":

@@ -2,19 +2,22 @@
 
 import type { JobStatus, Service, ServiceSpec, UpdateStatus } from "@skein/common/model/service";
 import { scheduleOf } from "@skein/common/model/service-mode";
+import { slotKey } from "@skein/common/model/task";
 import type { Result } from "@skein/common/result";
 import { ok } from "@skein/common/result";
 import { SERVICE_HISTORY_MAX } from "../limits.ts";
 import { checkBundle } from "./bundle-uses.ts";
 import type { Refusal } from "./command.ts";
+import { SUSPICION_VERSION } from "./command-version.ts";
 import { isSame } from "./compare.ts";
 import type { Draft } from "./draft.ts";
 import { checkImage } from "./image-uses.ts";
 import { withIngressAddress } from "./ingress-address.ts";
 import { assignPorts } from "./ports.ts";
 import { noPreviousSpec } from "./refusal.ts";
-import { whatTasksAre } from "./task-version.ts";
-import { nextTraffic, takeBack } from "./traffic.ts";
+import { isUpToDate, whatTasksAre } from "./task-version.ts";
+import { makeCurrent } from "./task-writes.ts";
+import { isBlueGreen, nextTraffic, takeBack } from "./traffic.ts";
 import { assignVips } from "./vips.ts";
 
 export interface ServiceChange {
@@ -58,9 +61,27 @@ export function changeSpec(
     ...nextRun(draft, service, { spec: change.spec, isDirty }),
     ...nextHistory(service, change.historyMax),
   };
+  if (isDirty) keepUnchangedTasks(draft, service, next);
   const taken = takeBack(draft, service, next);
   draft.services.put(withIngressAddress(draft, { ...next, ...nextTraffic(service, next, taken) }));
   return ok(undefined);
+}
+
+/**
+ * When a start-first update is rolled back, slots may still run their task of the earlier version.
+ * That task gets its slot back instead of being replaced. `takeBack` does the same for blue-green.
+ */
+function keepUnchangedTasks(draft: Draft, before: Service, next: Service): void {
+  if (draft.facts.commandVersion < SUSPICION_VERSION || next.job !== undefined) return;
+  if (before.traffic !== undefined || isBlueGreen(next.spec)) return;
+  for (const task of draft.view.tasksOfService(before.id)) {
+    if (task.desired !== "running" || task.status.state !== "running" || task.fallback) continue;
+    const currentId = draft.slots.get(slotKey(before.id, task.slot))?.taskId;
+    const current = currentId === undefined ? undefined : draft.tasks.get(currentId);
+    if (current === undefined || isUpToDate(draft.view, next, current)) continue;
+    if (!isUpToDate(draft.view, next, task)) continue;
+    makeCurrent(draft, { ...task, taskIndex: next.taskIndex }, "kept by the rollback");
+  }
 }
 
 /** Swaps spec and previous spec, so that a second rollback undoes the first (as in Swarm). */

@@ -13,6 +13,7 @@
  */
 
 import type { Task, TaskStatus } from "@skein/common/model/task";
+import { slotKey } from "@skein/common/model/task";
 import type { DesiredState, TransitionOwner } from "@skein/common/model/task-state";
 import { DESIRED_STATES, isTerminal, transitionOwner } from "@skein/common/model/task-state";
 import type { Draft } from "./draft.ts";
@@ -41,6 +42,17 @@ export function moveTask(
   const running = step.status.state === "running" ? { runningSince: stateSince } : {};
   writeTask(draft, { ...task, status: step.status, stateSince, ...running });
   return true;
+}
+
+/** Makes an earlier task of a slot its current task again, with the slot's next generation. */
+export function makeCurrent(draft: Draft, task: Task, reason: string): void {
+  const slot = draft.slots.get(slotKey(task.serviceId, task.slot));
+  if (slot === undefined) return;
+  const { startAt: _held, servesUntil: _drained, ...kept } = slot;
+  const { fallback: _fallback, ...current } = task;
+  const generation = slot.generation + 1;
+  draft.slots.put({ ...kept, taskId: task.id, generation, failures: 0, reason });
+  draft.tasks.put({ ...current, generation });
 }
 
 /** Deletes the row and gives its address to a waiting task (W4). */

@@ -14,12 +14,11 @@
 import type { Service, ServiceSpec, Traffic } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
-import { slotKey } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import { storeLater, storeTime } from "@skein/common/time";
-import { isSame } from "./compare.ts";
 import type { Draft } from "./draft.ts";
-import { whatTasksAre } from "./task-version.ts";
+import { matchesSpec } from "./task-version.ts";
+import { makeCurrent } from "./task-writes.ts";
 
 /** Host ports rule out blue-green, because only one task at a time can hold such a port. */
 export function isBlueGreen({ update, mode, ports }: ServiceSpec): boolean {
@@ -54,6 +53,7 @@ export interface Taken {
   readonly at: StoreTime;
 }
 
+const TAKEN_BACK = "taken back";
 const NOTHING: Taken = { slots: 0, ofSlots: 0, served: false, at: storeTime(0) };
 
 /**
@@ -67,10 +67,10 @@ export function takeBack(draft: Draft, before: Service, next: Service): Taken {
   const served = isUnswitched(before);
   const isGivenUp = served && !isBlueGreen(next.spec);
   const left = leftBehind(draft, before);
-  const asked = left.filter((task) => isAsked(task, next));
-  for (const task of asked) nameAgain(draft, task, next.taskIndex);
+  const asked = left.filter((task) => matchesSpec(task, next));
+  for (const task of asked) makeCurrent(draft, { ...task, taskIndex: next.taskIndex }, TAKEN_BACK);
   if (asked.length === 0 && isGivenUp)
-    for (const task of left) nameAgain(draft, task, task.taskIndex);
+    for (const task of left) makeCurrent(draft, task, TAKEN_BACK);
   const ofSlots = draft.view.slotsOfService(before.id).length;
   return { slots: asked.length, ofSlots, served, at: draft.facts.time };
 }
@@ -103,19 +103,4 @@ function leftBehind(draft: Draft, { id, taskIndex }: Service): readonly Task[] {
     if (known === undefined || known.generation < task.generation) newest.set(task.slot, task);
   }
   return draft.view.slotsOfService(id).flatMap(({ slot }) => newest.get(slot) ?? []);
-}
-
-function isAsked(task: Task, { spec, ports }: Service): boolean {
-  return isSame(whatTasksAre(task.spec), whatTasksAre(spec.task)) && isSame(task.ports, ports);
-}
-
-/** Makes the task its slot's current task again (F3). */
-function nameAgain(draft: Draft, task: Task, taskIndex: number): void {
-  const slot = draft.slots.get(slotKey(task.serviceId, task.slot));
-  if (slot === undefined) return;
-  const { startAt: _held, servesUntil: _drained, ...kept } = slot;
-  const generation = slot.generation + 1;
-  const named = { taskId: task.id, generation, failures: 0, reason: "taken back" };
-  draft.slots.put({ ...kept, ...named, version: draft.facts.index });
-  draft.tasks.put({ ...task, generation, taskIndex });
 }

@@ -23,9 +23,14 @@ function sourcesOf({ process }: TaskSpec): readonly string[] {
     .map(({ source }) => source);
 }
 
+/** True if the tasks mount a volume that outlives them. */
+export function hasNamedVolume(task: TaskSpec): boolean {
+  return sourcesOf(task).length > 0;
+}
+
 /** True for a replicated service with named volumes. Global tasks cannot move, and jobs end. */
 export function keepsData({ mode, task }: ServiceSpec): boolean {
-  return mode.kind === "replicated" && sourcesOf(task).length > 0;
+  return mode.kind === "replicated" && hasNamedVolume(task);
 }
 
 export function staysWithData(spec: ServiceSpec): boolean {

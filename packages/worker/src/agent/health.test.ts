@@ -49,7 +49,7 @@ describe("the health check of a task", () => {
     expect(health.state).to.equal("unhealthy");
   });
 
-  it("forgets failures at the next success, and never leaves unhealthy (C3)", () => {
+  it("forgets failures at the next success, and stays unhealthy only once stopped (C3)", () => {
     const health = new Health(CHECK, instant(0), true);
     play(health, false, 1000);
     play(health, true, 2000, 1050);
@@ -57,7 +57,11 @@ describe("the health check of a task", () => {
     expect(health.state).to.equal("healthy");
     play(health, false, 5000, 4050);
     expect(health.state).to.equal("unhealthy");
-    health.checked(instant(6000), { healthy: true, output: "" });
+    play(health, true, 6000, 5050);
+    expect(health.state).to.equal("healthy");
+    play(health, false, 9000, 6050);
+    health.stop();
+    health.checked(instant(9500), { healthy: true, output: "" });
     expect(health.state).to.equal("unhealthy");
     expect(health.wakeAt()).to.equal(undefined);
   });

@@ -7,7 +7,8 @@
  *   C1. At most one check of a task is under way.
  *   C2. At most one failure counts per interval, and none during the start period. A slow starter
  *       gets all the time that its service allows, however often it is checked.
- *   C3. Unhealthy is final.
+ *   C3. An unhealthy task is checked on, and is healthy again after one success. Once it is asked
+ *       to stop, it stays unhealthy.
  *   C4. While the task is paused, no check starts and the result of a running check is ignored, as
  *       in Docker.
  */
@@ -67,8 +68,8 @@ export class Health {
 
   checked(now: Instant, result: { readonly healthy: boolean; readonly output: string }): void {
     this.isUnderWay = false;
-    if (this.current === "unhealthy") return;
-    if (!this.isStale) this.judge(now, result);
+    const isFinal = this.current === "unhealthy" && this.rests;
+    if (!this.isStale && !isFinal) this.judge(now, result);
     this.isStale = false;
     this.schedule(now);
   }
@@ -99,7 +100,7 @@ export class Health {
       this.failures = 0;
       return;
     }
-    if (this.current !== "healthy" && now < this.countsFrom) return;
+    if (this.current === "starting" && now < this.countsFrom) return;
     this.failures += 1;
     this.countsFrom = later(now, this.spec.intervalMs);
     this.error = `unhealthy: ${this.failures} checks failed in a row: ${result.output}`;
@@ -107,8 +108,7 @@ export class Health {
   }
 
   private schedule(now: Instant): void {
-    const isOver = this.rests || this.current === "unhealthy";
-    this.nextAt = isOver ? undefined : later(now, this.pauseMs());
+    this.nextAt = this.rests ? undefined : later(now, this.pauseMs());
   }
 
   private pauseMs(): number {

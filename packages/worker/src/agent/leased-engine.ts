@@ -89,8 +89,8 @@ export class LeasedEngine implements Engine {
     this.#ports.engine.check(spec);
   }
 
-  stop(taskId: TaskId): void {
-    this.#ports.engine.stop(taskId);
+  stop(taskId: TaskId, graceMs?: number): void {
+    this.#ports.engine.stop(taskId, graceMs);
   }
 
   remove(taskId: TaskId): void {

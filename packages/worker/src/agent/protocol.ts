@@ -42,7 +42,7 @@ export type AgentEffect =
   | { readonly kind: "prepare"; readonly spec: RunSpec }
   | { readonly kind: "start"; readonly taskId: TaskId }
   | { readonly kind: "check"; readonly spec: CheckSpec }
-  | { readonly kind: "stop"; readonly taskId: TaskId }
+  | { readonly kind: "stop"; readonly taskId: TaskId; readonly graceMs?: number }
   | { readonly kind: "remove"; readonly taskId: TaskId }
   | { readonly kind: "data-plane"; readonly message: ToDataPlane }
   /** An update from the store for gossip to spread. Precedes the `data-plane` effect it causes. */

@@ -89,6 +89,40 @@ describe("a task with a health check", () => {
     expect(play.task.wakeAt()).to.equal(undefined);
   });
 
+  describe("under a leader that decides about unhealthy tasks", () => {
+    function unhealthy() {
+      const play = new Play();
+      play.task.assign({ ...assignment("t1"), reportsUnhealthy: true });
+      play.check(true);
+      play.task.rotation({ inRotation: true });
+      expect(play.check(false)).to.not.include("stop");
+      return play;
+    }
+
+    it("runs on, is reported, and is healthy again after one success", () => {
+      const play = unhealthy();
+      const error = "unhealthy: 1 checks failed in a row: no answer";
+      expect(play.task.status()).to.include({ state: "running", unhealthy: true, error });
+      play.task.takeChanges();
+      play.check(false);
+      expect(play.task.takeChanges().status, "a repeated failure is reported").to.equal(false);
+      play.check(true);
+      expect(play.task.status()).to.include({ state: "running", inRotation: true });
+      expect(play.task.status()).to.not.have.any.keys("unhealthy", "error");
+    });
+
+    it("has failed once the leader stops it, with the grace period that the leader names", () => {
+      const play = unhealthy();
+      play.task.assign({ ...assignment("t1"), desired: "shutdown", stopGraceMs: 20_000 });
+      play.advance();
+      play.now = play.task.wakeAt() ?? 0;
+      play.advance();
+      expect(play.effects).to.deep.equal([{ kind: "stop", taskId: T1, graceMs: 20_000 }]);
+      play.task.engine({ kind: "exited", taskId: T1, exitCode: 0, stopped: true }, play.turn());
+      expect(play.task.status()).to.include({ state: "failed", unhealthy: true });
+    });
+  });
+
   it("is checked at once when an agent adopts it, and goes on running meanwhile", () => {
     const play = new Play();
     const record = {

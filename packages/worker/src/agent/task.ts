@@ -17,7 +17,6 @@
 import { assert } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import type { TaskStatus } from "@skein/common/model/task";
-import { OUT_OF_MEMORY } from "@skein/common/model/task";
 import type { DesiredState, TaskState } from "@skein/common/model/task-state";
 import { DESIRED_STATES, isTerminal, transitionOwner } from "@skein/common/model/task-state";
 import type { Noted } from "@skein/common/recording/draws";
@@ -34,6 +33,7 @@ import type { AgentTurn } from "./protocol.ts";
 import type { TaskDefaults } from "./run-spec.ts";
 import { buildRunSpec, targetPorts } from "./run-spec.ts";
 import type { StartGate } from "./start-gate.ts";
+import { describeEnd, mergeStopRules, withHealth } from "./task-end.ts";
 
 /** What a task needs from the step it is advanced in. */
 export interface TaskTurn extends AgentTurn {
@@ -131,13 +131,12 @@ export class AgentTask {
     return changes;
   }
 
-  /** Takes the leader's assignment. For a known task only the desired state can change. */
+  /** Takes the leader's assignment. For a known task, the spec stays as it was first received. */
   assign(assignment: Assignment): void {
     this.discarded = false;
-    if (this.assigned === undefined) {
-      this.assigned = assignment;
-      this.recordChanged = true;
-    }
+    const known = this.assigned;
+    this.assigned = known === undefined ? assignment : mergeStopRules(known, assignment);
+    if (this.assigned !== known) this.recordChanged = true;
     this.want(assignment.desired);
   }
 
@@ -253,7 +252,7 @@ export class AgentTask {
   }
 
   private wantsStop(): boolean {
-    if (this.leaving || this.health?.state === "unhealthy") return true;
+    if (this.leaving || (this.health?.state === "unhealthy" && !this.latest.unhealthy)) return true;
     return this.wanted === "shutdown" || this.wanted === "remove";
   }
 
@@ -290,9 +289,15 @@ export class AgentTask {
   /** Applies a health check's result. As in Swarm, a task is `running` only once healthy. */
   private checked(event: Extract<EngineEvent, { readonly kind: "checked" }>, turn: TaskTurn): void {
     this.health?.checked(turn.now, event);
-    if (this.health?.state !== "healthy" || this.latest.state !== "starting") return;
-    const { pid } = this.latest;
-    this.move("running", turn, { message: "healthy", ...(pid === undefined ? {} : { pid }) });
+    const { state, pid, unhealthy = false } = this.latest;
+    if (state === "starting" && this.health?.state === "healthy") {
+      this.move("running", turn, { message: "healthy", ...(pid === undefined ? {} : { pid }) });
+    }
+    // The leader knows whether the other replicas fail too, so it decides whether the task stops.
+    if (state !== "running" || !this.assigned?.reportsUnhealthy) return;
+    if (this.health === undefined || unhealthy === (this.health.state === "unhealthy")) return;
+    this.latest = withHealth(this.latest, unhealthy ? undefined : this.health.reason);
+    this.statusChanged = true;
   }
 
   /** A paused task stays running and in rotation, as in Docker. Only its health checks stop. */
@@ -315,15 +320,10 @@ export class AgentTask {
     stopped: boolean,
     turn: TaskTurn,
   ): void {
-    const { exitCode = 137, outOfMemory } = end;
-    if (this.health?.state === "unhealthy") {
-      const error = this.health.reason;
-      return this.move("failed", turn, { message: "unhealthy", error, exitCode });
-    }
-    if (stopped) return this.move("shutdown", turn, { message: "shutdown", exitCode });
-    if (exitCode === 0) return this.move("complete", turn, { message: "finished", exitCode });
-    const error = `task: non-zero exit (${exitCode})${outOfMemory ? `: ${OUT_OF_MEMORY}` : ""}`;
-    this.move("failed", turn, { message: this.latest.message, error, exitCode });
+    const unhealthy = this.health?.state === "unhealthy" ? this.health.reason : undefined;
+    const context = { stopped, unhealthy, assignment: this.assigned, message: this.latest.message };
+    const { state, ...details } = describeEnd(end, context);
+    this.move(state, turn, details);
   }
 
   private stop(turn: TaskTurn): void {
@@ -344,7 +344,8 @@ export class AgentTask {
     this.drainUntil = undefined;
     this.stopAsked = true;
     this.amend({ inRotation: false, message: "stopping" });
-    turn.emit({ kind: "stop", taskId: this.taskId });
+    const graceMs = this.assigned?.stopGraceMs;
+    turn.emit({ kind: "stop", taskId: this.taskId, ...(graceMs === undefined ? {} : { graceMs }) });
   }
 
   private serves(): boolean {

@@ -296,7 +296,7 @@ class WorkerHost implements Worker, Host<AgentEffect, AgentInput> {
       case "check":
         return this.#engine.check(effect.spec);
       case "stop":
-        return this.#engine.stop(effect.taskId);
+        return this.#engine.stop(effect.taskId, effect.graceMs);
       case "remove":
         this.tailer.finish(effect.taskId);
         this.#taskChanged(effect.taskId);

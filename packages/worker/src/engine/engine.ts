@@ -207,8 +207,11 @@ export interface Engine {
   start(taskId: TaskId): void;
   /** Always answered by `checked`, unless the task ends first. */
   check(spec: CheckSpec): void;
-  /** Stop signal, then SIGKILL after the grace period, to the whole tree. Idempotent. */
-  stop(taskId: TaskId): void;
+  /**
+   * Stop signal, then SIGKILL after the grace period, to the whole tree. Idempotent. `graceMs`
+   * replaces the period in the task's spec.
+   */
+  stop(taskId: TaskId, graceMs?: number): void;
   /** Deletes files and output of an ended task. */
   remove(taskId: TaskId): void;
 }

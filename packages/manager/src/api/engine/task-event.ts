@@ -43,6 +43,8 @@ function differences(before: Task | undefined, after: Task): Readonly<Record<str
     ["state", before?.status.state, after.status.state],
     ["desired", before?.desired, after.desired],
     ["rotation", rotation(before), rotation(after)],
+    ["health", health(before, after), health(after, before)],
+    ["role", role(before, after), role(after, before)],
     ["waiting", before?.status.error, after.status.state === "pending" ? after.status.error : ""],
   ] as const;
   const moved: Record<string, string> = {};
@@ -59,6 +61,17 @@ function rotation(task: Task | undefined): string | undefined {
   return inRotation === undefined ? undefined : inRotation ? "in" : "out";
 }
 
+/** Named only for a task that is or was unhealthy, since most tasks have no health check. */
+function health(task: Task | undefined, other: Task | undefined): string | undefined {
+  if (task?.status.unhealthy) return "unhealthy";
+  return other?.status.unhealthy && task?.status.state === "running" ? "healthy" : undefined;
+}
+
+function role(task: Task | undefined, other: Task | undefined): string | undefined {
+  if (task?.fallback) return "fallback";
+  return other?.fallback ? "current" : undefined;
+}
+
 interface Rows {
   readonly before: Task | undefined;
   readonly after: Task | undefined;
@@ -69,6 +82,9 @@ function reasonFor({ action }: Change, { before, after, names }: Rows): string |
   if (action === "create") return names.reasonOf(after?.id ?? "");
   if (after === undefined) return undefined;
   if (before?.status.state !== after.status.state) return after.status.error;
-  if (before.desired !== after.desired) return names.reasonOf(after.id);
+  if (before.desired !== after.desired || before.fallback !== after.fallback) {
+    return names.reasonOf(after.id);
+  }
+  if (before.status.unhealthy !== after.status.unhealthy) return after.status.error;
   return after.status.warning;
 }

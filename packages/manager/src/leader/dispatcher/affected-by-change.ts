@@ -2,6 +2,7 @@
 import { unreachable } from "@skein/common/assert";
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import { nodeId, serviceId } from "@skein/common/ids";
+import type { Cluster } from "@skein/common/model/cluster";
 import type { Node } from "@skein/common/model/node";
 import type { Task } from "@skein/common/model/task";
 import { withClaims } from "@skein/common/model/volume-claims";
@@ -55,7 +56,13 @@ export function tellConcerned(view: ClusterView, change: Change, concerned: Conc
     case "service":
       concerned.route(serviceId(change.id));
       return;
-    case "cluster":
+    case "cluster": {
+      const { before, after } = change as Rows<Cluster>;
+      if (before?.clusterVersion === after?.clusterVersion) return;
+      // Assignments depend on the cluster's command version (`reportsUnhealthy`).
+      for (const { id } of view.nodes.list()) concerned.assignments(id);
+      return;
+    }
     case "slot":
     case "config":
     case "network":

@@ -29,7 +29,10 @@ import type { Instant } from "@skein/common/time";
 import { later } from "@skein/common/time";
 import { encode } from "@skein/common/wire/codec";
 import type { Assignment, TaskReport, ToWorker } from "@skein/common/wire/dispatch-messages";
+import { STOP_GRACE_MS_DEFAULT } from "../../limits.ts";
+import { supportsFallbacks } from "../../store/fallback.ts";
 import type { OpenSecret } from "../../store/open-secret.ts";
+import { resolveStopGraceMs } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import {
   DISPATCH_BATCH_BYTES,
@@ -208,7 +211,10 @@ function desiredOf({ desired, status }: Task): DesiredState {
 function assignmentOf(view: ClusterView, task: Task, node: Node): Assignment {
   const assignment = wholeAssignmentOf(view, task, node);
   const isWanted = assignment.desired === "ready" || assignment.desired === "running";
-  return isWanted ? assignment : withoutSpec(assignment);
+  if (isWanted) return assignment;
+  const stopGraceMs = resolveStopGraceMs(view, task);
+  const isLonger = stopGraceMs > (task.spec.process.stopGraceMs ?? STOP_GRACE_MS_DEFAULT);
+  return { ...withoutSpec(assignment), ...(isLonger ? { stopGraceMs } : {}) };
 }
 
 /**
@@ -225,7 +231,8 @@ const NO_SPEC: TaskSpec = {
 function withoutSpec(assignment: Assignment): Assignment {
   const { taskId, serviceId, serviceName, slot, desired, nodeId, nodeHostname } = assignment;
   const task = { taskId, serviceId, serviceName, slot, desired, nodeId, nodeHostname };
-  return { ...task, spec: NO_SPEC, ports: [], nodeLabels: {} };
+  const rule = assignment.reportsUnhealthy && { reportsUnhealthy: assignment.reportsUnhealthy };
+  return { ...task, spec: NO_SPEC, ports: [], nodeLabels: {}, ...rule };
 }
 
 /** Caches the encoded size of each spec, since the tasks of a service share one. */
@@ -249,6 +256,7 @@ function wholeAssignmentOf(view: ClusterView, task: Task, node: Node): Assignmen
     spec,
     ports,
     desired: desiredOf(task),
+    ...(supportsFallbacks(view) ? { reportsUnhealthy: true } : {}),
     ...(address === undefined ? {} : { address }),
     ...(task.generic === undefined ? {} : { generic: task.generic }),
     ...(task.networks === undefined ? {} : { networks: task.networks.map(attachedTo(view)) }),
@@ -276,7 +284,8 @@ function attachedTo({ networks }: ClusterView) {
 }
 
 /** A fingerprint of the fields that can change. The assignment is resent when it differs. */
-function stampOf({ desired, address, nodeHostname, nodeLabels }: Assignment): string {
+function stampOf(assignment: Assignment): string {
+  const { desired, address, nodeHostname, nodeLabels, reportsUnhealthy } = assignment;
   const labels = Object.entries(nodeLabels).sort(([a], [b]) => compareIds(a, b));
-  return JSON.stringify([desired, address ?? "", nodeHostname, labels]);
+  return JSON.stringify([desired, address ?? "", nodeHostname, labels, reportsUnhealthy]);
 }

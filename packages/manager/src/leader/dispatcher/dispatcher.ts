@@ -275,7 +275,7 @@ export class DispatcherMachine implements Dispatcher {
       return;
     }
     connection.isLeaving = true;
-    this.watch.judge(turn, connection.nodeId, "worker was stopped");
+    this.watch.judge(turn, connection.nodeId, "worker was stopped", "stopped");
   }
 
   private closed(turn: Turn, id: number): void {

@@ -4,6 +4,7 @@
  */
 import type { NodeId, SessionId } from "@skein/common/ids";
 import { compareIds } from "@skein/common/ids";
+import type { DownCause } from "@skein/common/model/node";
 import type { Instant } from "@skein/common/time";
 import { earliest, later } from "@skein/common/time";
 import type { CommandOf } from "../../store/command.ts";
@@ -13,6 +14,7 @@ import { DISPATCH_RETRY_MS } from "./limits.ts";
 export interface Verdict {
   readonly session: SessionId | undefined;
   readonly reason: string;
+  readonly cause: DownCause;
   /** When to retry. Set only after a failed proposal. */
   readonly retryAt: Instant | undefined;
 }
@@ -34,11 +36,11 @@ export class Verdicts {
   judge(
     view: ClusterView,
     nodeId: NodeId,
-    reason: string,
+    { reason, cause }: Pick<Verdict, "reason" | "cause">,
   ): CommandOf<"set-node-state"> | undefined {
     const status = view.nodes.get(nodeId)?.status;
     if (status?.state !== "ready" || this.verdicts.has(nodeId)) return undefined;
-    const verdict: Verdict = { session: status.session, reason, retryAt: undefined };
+    const verdict: Verdict = { session: status.session, reason, cause, retryAt: undefined };
     this.verdicts.set(nodeId, verdict);
     return commandOf(nodeId, verdict);
   }
@@ -76,7 +78,10 @@ export class Verdicts {
   }
 }
 
-function commandOf(nodeId: NodeId, { session, reason }: Verdict): CommandOf<"set-node-state"> {
-  const base = { kind: "set-node-state", nodeId, state: "down", message: reason } as const;
+function commandOf(
+  nodeId: NodeId,
+  { session, reason, cause }: Verdict,
+): CommandOf<"set-node-state"> {
+  const base = { kind: "set-node-state", nodeId, state: "down", message: reason, cause } as const;
   return session === undefined ? base : { ...base, session };
 }

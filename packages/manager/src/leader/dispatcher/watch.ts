@@ -5,7 +5,7 @@
 
 import type { Evidence } from "@skein/common/gossip/protocol";
 import type { NodeId, SessionId } from "@skein/common/ids";
-import type { Node } from "@skein/common/model/node";
+import type { DownCause, Node } from "@skein/common/model/node";
 import type { Instant } from "@skein/common/time";
 import { earliest } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
@@ -77,9 +77,9 @@ export class Watch {
     this.absent.lost(now, nodeId, { session: after.status.session, heardAt: now });
   }
 
-  judge(turn: Turn, nodeId: NodeId, reason: string): void {
+  judge(turn: Turn, nodeId: NodeId, reason: string, cause: DownCause = "silent"): void {
     this.absent.end(nodeId);
-    const command = this.pending.judge(this.view, nodeId, reason);
+    const command = this.pending.judge(this.view, nodeId, { reason, cause });
     if (command !== undefined) this.ledger.propose(turn, command, { kind: "judge", nodeId });
   }
 
@@ -91,7 +91,7 @@ export class Watch {
 
   probed(turn: Turn, answer: ProbeAnswer): void {
     const reason = this.absent.probed(turn.now, answer);
-    if (reason !== undefined) this.judge(turn, answer.nodeId, reason);
+    if (reason !== undefined) this.judge(turn, answer.nodeId, reason, "ended");
   }
 
   /**
@@ -101,8 +101,10 @@ export class Watch {
     const absence = this.absent.get(verdict.nodeId);
     if (absence === undefined || absence.kind === "restarting") return;
     if (verdict.evidence === "refused") return this.absent.reported(turn.now, verdict.nodeId);
-    const reason = verdict.evidence === "left" ? "it was stopped" : "no answer";
-    this.judge(turn, verdict.nodeId, `cannot be reached by other nodes: ${reason}`);
+    // A worker that left may be restarting with its tasks, so its cause is not `stopped`.
+    const hasLeft = verdict.evidence === "left";
+    const reason = `cannot be reached by other nodes: ${hasLeft ? "it was stopped" : "no answer"}`;
+    this.judge(turn, verdict.nodeId, reason, hasLeft ? "ended" : "silent");
   }
 
   flush(turn: Turn): void {

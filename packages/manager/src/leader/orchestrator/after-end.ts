@@ -6,8 +6,10 @@ import type { Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import { storeLater } from "@skein/common/time";
-import { STOP_GRACE_MS_DEFAULT, STOP_REPORT_MS_MAX } from "../../limits.ts";
+import { STOP_REPORT_MS_MAX } from "../../limits.ts";
 import type { DecideContext } from "../../store/decision.ts";
+import { isFallback } from "../../store/fallback.ts";
+import { resolveStopGraceMs } from "../../store/task-version.ts";
 import { isLive } from "./slot-state.ts";
 import { updateConfigOf } from "./update-config.ts";
 
@@ -23,8 +25,8 @@ export function afterEnd(
 ): { readonly startAt?: StoreTime } {
   if (updateConfigOf(service).order !== "stop-first") return {};
   const graces = before.flatMap((task) =>
-    task !== undefined && isLive(view, task)
-      ? [task.spec.process.stopGraceMs ?? STOP_GRACE_MS_DEFAULT]
+    task !== undefined && isLive(view, task) && !isFallback(task)
+      ? [resolveStopGraceMs(view, task)]
       : [],
   );
   if (graces.length === 0) return {};

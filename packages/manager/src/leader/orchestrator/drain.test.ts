@@ -81,7 +81,7 @@ describe("a drained node", () => {
     expect(cluster.task("web", 1).desired).to.equal("running");
   });
 
-  it("has its task replaced at once if the task does not serve or the node goes down", () => {
+  it("has its task stopped at once if it does not serve, but not if the node goes down", () => {
     const cluster = served();
     cluster.report(cluster.task("web", 1).id, { state: "running", inRotation: false });
     cluster.setNode("w1", { availability: "drain" });
@@ -94,6 +94,9 @@ describe("a drained node", () => {
     other.setNode("w1", { availability: "drain" });
     other.settle();
     other.down("w1");
+    other.settle();
+    expect(other.describe("web")[0]).to.equal("web.1 w1 running");
+    other.advance(DRAIN_SERVES_MS_MAX);
     other.settle();
     expect(other.describe("web")[0]).to.equal("web.1 w1 running wanted=shutdown");
   });

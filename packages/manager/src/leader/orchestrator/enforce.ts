@@ -40,7 +40,8 @@ function decideOne({ view, now, newId }: DecideContext, service: Service): reado
   const { id: serviceId } = service;
   for (const item of misplaced(view, service)) {
     const task = view.tasks.get(item.taskId);
-    if (task === undefined) continue;
+    // A fallback that recovers gets its slot back first (fallback.ts).
+    if (task === undefined || task.fallback === true) continue;
     const slot = view.slots.get(slotKey(serviceId, task.slot));
     if (slot?.taskId !== task.id) {
       // `retire` stops tasks that are still serving until their replacement is ready.

@@ -16,6 +16,8 @@ export interface Successor {
   readonly startAt?: StoreTime;
   /** If set, the old task keeps serving until the new task serves, but not past this time. */
   readonly servesUntil?: StoreTime;
+  /** The old task becomes a fallback (fallback.ts). */
+  readonly keepsFallback?: true;
   readonly reason: string;
 }
 

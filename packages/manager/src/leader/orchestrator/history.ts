@@ -7,7 +7,7 @@ import type { Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { ClusterView } from "../../store/view.ts";
-import { attemptsMaxOf, endedByItself } from "./restart-policy.ts";
+import { attemptsMaxOf, endedByItself, hasRun } from "./restart-policy.ts";
 import { tasksLeftBehind } from "./slot-state.ts";
 
 /** Dead tasks beyond the limit, oldest first in each slot. */
@@ -18,10 +18,10 @@ export function surplusHistory(view: ClusterView, service: Service): readonly Ta
   return [...tasksLeftBehind(view, service).values()].flatMap((left) => {
     const dead = left.filter((task) => isTerminal(task.status.state) && task.desired !== "remove");
     if (dead.length <= keepMax) return [];
-    const evidence = updateEvidence(service, dead);
+    const evidence = [updateEvidence(service, dead), healthEvidence(service, dead)];
     return dead
       .slice(0, dead.length - keepMax)
-      .filter((task) => task !== evidence)
+      .filter((task) => !evidence.includes(task))
       .map(({ id }) => id);
   });
 }
@@ -43,4 +43,12 @@ function updateEvidence(service: Service, dead: readonly Task[]): Task | undefin
   return dead.findLast(
     (task) => task.taskIndex === service.taskIndex && endedByItself(task.status.state),
   );
+}
+
+/** Returns the task that shows that this version has been healthy, if `mayRestart` needs it. */
+function healthEvidence({ spec, taskIndex }: Service, dead: readonly Task[]): Task | undefined {
+  if (attemptsMaxOf(spec.task) === 0 || !dead.some(({ status }) => status.unhealthy)) {
+    return undefined;
+  }
+  return dead.findLast((task) => hasRun(task, taskIndex));
 }

@@ -13,6 +13,7 @@ import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
 import { storeTime } from "@skein/common/time";
 import type { DecideContext, Decided } from "../../store/decision.ts";
+import { isFallback } from "../../store/fallback.ts";
 import { inBatches } from "../../store/in-batches.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { sooner } from "./deadline.ts";
@@ -45,5 +46,5 @@ function decideOne({ view, now }: DecideContext, service: Service): Decided {
 function heldUntil(view: ClusterView, { slot, others }: SlotState): StoreTime {
   const startAt = storeTime(slot.startAt ?? 0);
   if (slot.failures > 0) return startAt;
-  return others().some((task) => isLive(view, task)) ? startAt : storeTime(0);
+  return others().some((task) => isLive(view, task) && !isFallback(task)) ? startAt : storeTime(0);
 }

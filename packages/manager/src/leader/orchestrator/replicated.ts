@@ -12,9 +12,10 @@ import type { Service } from "@skein/common/model/service";
 import type { Command, CommandOf } from "../../store/command.ts";
 import type { DecideContext, Decided } from "../../store/decision.ts";
 import { inBatches } from "../../store/in-batches.ts";
+import type { ClusterView } from "../../store/view.ts";
 import { afterEnd } from "./after-end.ts";
 import type { SlotState } from "./slot-state.ts";
-import { isServing, slotStates, tasksLeftBehind } from "./slot-state.ts";
+import { canTakeOver, slotStates, tasksLeftBehind } from "./slot-state.ts";
 import { eachService, nothingSeen } from "./unchanged-services.ts";
 
 type FillItem = CommandOf<"fill-slots">["items"][number];
@@ -39,7 +40,7 @@ function decideOne(context: DecideContext, service: Service): readonly Command[]
     }));
   }
   if (missing === 0) return [];
-  return inBatches(surplus(slotStates(view, service), -missing), (items) => ({
+  return inBatches(surplus(view, slotStates(view, service), -missing), (items) => ({
     kind: "remove-slots",
     serviceId,
     items,
@@ -63,15 +64,19 @@ function newSlots(context: DecideContext, service: Service, missing: number): re
   return items;
 }
 
-function surplus(states: readonly SlotState[], count: number): readonly RemoveItem[] {
+function surplus(
+  view: ClusterView,
+  states: readonly SlotState[],
+  count: number,
+): readonly RemoveItem[] {
   return states
-    .toSorted((a, b) => usefulness(a) - usefulness(b) || b.slot.slot - a.slot.slot)
+    .toSorted((a, b) => usefulness(view, a) - usefulness(view, b) || b.slot.slot - a.slot.slot)
     .slice(0, count)
     .map(({ slot }) => ({ slot: slot.slot, generation: slot.generation }));
 }
 
 /** Ranks a slot for scaling down: serving tasks are kept longest, then running tasks. */
-function usefulness({ task }: SlotState): number {
+function usefulness(view: ClusterView, { task }: SlotState): number {
   if (task === undefined || task.status.state !== "running") return 0;
-  return isServing(task) ? 2 : 1;
+  return canTakeOver(view, task) ? 2 : 1;
 }

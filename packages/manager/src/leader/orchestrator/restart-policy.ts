@@ -38,7 +38,17 @@ export function mayRestart(task: Task, others: readonly Task[]): boolean {
   if (condition === "none") return false;
   if (condition === "on-failure" && task.status.state === "complete") return false;
   const attemptsMax = attemptsMaxOf(task.spec);
-  return attemptsMax === 0 || attemptsBefore(task, others) < attemptsMax;
+  if (attemptsMax === 0) return true;
+  // Once this version has passed its health check, a failing check may only mean that a dependency
+  // is down. The service must still come back when the dependency does.
+  const isProven = [task, ...others].some((one) => hasRun(one, task.taskIndex));
+  const counts = (one: Task): boolean => !isProven || one.status.unhealthy !== true;
+  return !counts(task) || attemptsBefore(task, others.filter(counts)) < attemptsMax;
+}
+
+/** True if the task has this version and became `running`, which takes a passed health check. */
+export function hasRun(task: Task, taskIndex: number): boolean {
+  return task.taskIndex === taskIndex && task.runningSince !== undefined;
 }
 
 /** The most restart attempts that the spec allows. 0 means no limit. */

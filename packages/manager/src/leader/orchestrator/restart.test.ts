@@ -72,10 +72,7 @@ describe("restart", () => {
     const cluster = running();
     cluster.down("w1");
     cluster.run(restart);
-    expect(cluster.describe("web")).to.deep.equal([
-      "web.1 w1 running wanted=shutdown",
-      "web.1 - pending",
-    ]);
+    expect(cluster.describe("web")).to.deep.equal(["web.1 w1 running", "web.1 - pending"]);
     const reason = "node w1 is down: silent for 3 s";
     expect(cluster.slot("web", 1)).to.include({ failures: 0, reason });
     expect(cluster.decide(restart)).to.deep.equal({ commands: [] });

@@ -1,6 +1,6 @@
 /**
- * The restart supervisor. It gives a slot a new task when its task ended, or when its node is lost
- * or drained.
+ * The restart supervisor. It gives a slot a new task when its task ended or is unhealthy, or when
+ * its node is down or drained.
  *
  * Invariants:
  *   O3. Losing or draining a node does not count as a failure, so the replacement starts at once.
@@ -10,8 +10,8 @@
  *       exactly as long as the user configured. The wait is a stored deadline (`Slot.startAt`), not
  *       a timer. For a rejected task, the replacement is created only after the wait. A task
  *       prepares even while it waits, so it would otherwise be rejected again during the wait.
- *   O5. Except on such a drain, the old task is asked to stop in the same step, so that a node that
- *       was only partitioned stops it.
+ *   O5. A suspicion stops nothing. A task that is unhealthy, or whose node is down, becomes a
+ *       fallback (fallback.ts). suspicion-limits.ts bounds how many are replaced at once.
  */
 import { taskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
@@ -19,13 +19,18 @@ import type { StoreTime } from "@skein/common/time";
 import { storeLater } from "@skein/common/time";
 import { DRAIN_SERVES_MS_MAX } from "../../limits.ts";
 import type { DecideContext, Decided } from "../../store/decision.ts";
+import { supportsFallbacks } from "../../store/fallback.ts";
 import { inBatches } from "../../store/in-batches.ts";
+import { findOutageHold } from "../../store/outage.ts";
 import { afterEnd } from "./after-end.ts";
 import { sooner } from "./deadline.ts";
 import type { DesiredItem, FillItem } from "./fill-item.ts";
 import { fillItem, shutdownItems } from "./fill-item.ts";
+import type { SlotState } from "./slot-state.ts";
 import { isWanted, slotStates } from "./slot-state.ts";
+import type { SlotVerdict } from "./slot-verdict.ts";
 import { judgeSlot, waitForNode, waitOfRejected } from "./slot-verdict.ts";
+import { SuspicionLimits } from "./suspicion-limits.ts";
 import { eachService, nothingSeen } from "./unchanged-services.ts";
 
 const atRest = nothingSeen();
@@ -35,10 +40,11 @@ export function restart(context: DecideContext): Decided {
 }
 
 function decideOne(context: DecideContext, service: Service): Decided {
-  const { view, now, newId } = context;
+  const { view, now } = context;
   if (service.removed === true) return { commands: [] };
   const ends: DesiredItem[] = [];
   const items: FillItem[] = [];
+  const limits = new SuspicionLimits(context, service);
   let again: StoreTime | undefined;
   for (const state of slotStates(view, service)) {
     const verdict = judgeSlot(view, state);
@@ -48,16 +54,15 @@ function decideOne(context: DecideContext, service: Service): Decided {
       again = sooner(again, wait);
       continue;
     }
-    const isGentle = verdict.kind === "replace" && verdict.gently === true;
-    if (!isGentle) ends.push(...shutdownItems(state.task, verdict.reason));
-    if (verdict.kind === "stop") continue;
-    const { reason, retry } = verdict;
-    const successor = { taskId: taskId(newId()), failures: retry?.failures ?? 0, reason };
-    const stopping = [state.task, ...state.others().filter((task) => !isWanted(task))];
-    const { startAt } = retry ?? (isGentle ? {} : afterEnd(context, service, stopping));
-    const held = startAt !== undefined && startAt > now ? { startAt } : {};
-    const serves = isGentle ? { servesUntil: storeLater(now, DRAIN_SERVES_MS_MAX) } : {};
-    items.push(fillItem(service, state.slot, { ...successor, ...held, ...serves }));
+    if (!limits.admit(state, verdict)) {
+      again = sooner(again, findOutageHold(view, state.task?.nodeId, now));
+      continue;
+    }
+    const item =
+      verdict.kind === "stop" ? undefined : planSuccessor(context, service, state, verdict);
+    const keepsTask = item?.keepsFallback === true || item?.servesUntil !== undefined;
+    if (!keepsTask) ends.push(...shutdownItems(state.task, verdict.reason));
+    if (item !== undefined) items.push(item);
   }
   const { id: serviceId } = service;
   const commands = [
@@ -65,4 +70,26 @@ function decideOne(context: DecideContext, service: Service): Decided {
     ...inBatches(items, (batch) => ({ kind: "fill-slots", serviceId, items: batch }) as const),
   ];
   return again === undefined ? { commands } : { commands, again };
+}
+
+function planSuccessor(
+  context: DecideContext,
+  service: Service,
+  { slot, task, others }: SlotState,
+  { reason, retry, gently, suspicion }: Extract<SlotVerdict, { readonly kind: "replace" }>,
+): FillItem {
+  const { view, now, newId } = context;
+  const successor = { taskId: taskId(newId()), failures: retry?.failures ?? 0, reason };
+  if (gently) {
+    const servesUntil = storeLater(now, DRAIN_SERVES_MS_MAX);
+    return fillItem(service, slot, { ...successor, servesUntil });
+  }
+  const isKept = suspicion !== undefined && supportsFallbacks(view);
+  const stopping = [isKept ? undefined : task, ...others().filter((one) => !isWanted(one))];
+  const { startAt } = retry ?? afterEnd(context, service, stopping);
+  return fillItem(service, slot, {
+    ...successor,
+    ...(startAt !== undefined && startAt > now ? { startAt } : {}),
+    ...(isKept ? { keepsFallback: true } : {}),
+  });
 }

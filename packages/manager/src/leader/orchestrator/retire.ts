@@ -5,7 +5,8 @@
  *
  * Invariant O7: a slot has at most one wanted task, except during a start-first update or a drain.
  * In those cases the old task serves until the new task is in rotation. On a drain it serves until
- * `Slot.servesUntil` at the latest.
+ * `Slot.servesUntil` at the latest. Its node being down changes none of this. Fallbacks are left to
+ * fallback.ts.
  */
 import type { Service } from "@skein/common/model/service";
 import type { Slot, Task } from "@skein/common/model/task";
@@ -19,7 +20,7 @@ import type { ClusterView } from "../../store/view.ts";
 import { sooner } from "./deadline.ts";
 import type { DesiredItem } from "./fill-item.ts";
 import { shutdownItems } from "./fill-item.ts";
-import { isLive, isServing, isWanted, slotStates } from "./slot-state.ts";
+import { canTakeOver, isWanted, slotStates } from "./slot-state.ts";
 import { eachService, nothingSeen } from "./unchanged-services.ts";
 import { updateConfigOf } from "./update-config.ts";
 
@@ -37,10 +38,10 @@ function decideOne({ view, now }: DecideContext, service: Service): Decided {
   if (!hasWantedLeftBehind(view, service)) return { commands: [] };
   for (const { slot, task, others } of slotStates(view, service)) {
     for (const other of others()) {
-      if (!isWanted(other)) continue;
-      const serves = other.status.state === "running" && isLive(view, other);
+      if (!isWanted(other) || other.fallback === true) continue;
+      const serves = other.status.state === "running";
       const isGentle = isReplacedGently(service, other, task);
-      if (serves && isGentle && !isServing(task)) continue;
+      if (serves && isGentle && !canTakeOver(view, task)) continue;
       if (serves && hasTraffic(view, service, other)) continue;
       const until = serves ? staysUntil(view, service, { slot, task, other }) : undefined;
       if (until !== undefined && until > now) again = sooner(again, until);
@@ -65,18 +66,15 @@ function staysUntil(
   { slot, task, other }: Left,
 ): StoreTime | undefined {
   if (isReplacedGently(service, other, task)) return provenAt(service, task);
-  return standsBy(service, other) ? standsByUntil(view, service, other) : servesUntil(slot, task);
+  if (standsBy(service, other)) return standsByUntil(view, service, other);
+  // A task that is being moved serves until its replacement does, but not past the deadline.
+  if (slot.servesUntil === undefined || task === undefined) return undefined;
+  return canTakeOver(view, task) ? undefined : storeTime(slot.servesUntil);
 }
 
 /** True for a blue-green task on standby: it had the traffic before, and is kept for a rollback. */
 function standsBy({ traffic }: Service, { taskIndex }: Task): boolean {
   return traffic?.standby === taskIndex;
-}
-
-/** When a task that is being moved must stop. Undefined once its replacement (`task`) serves. */
-function servesUntil(slot: Slot, task: Task | undefined): StoreTime | undefined {
-  if (slot.servesUntil === undefined || task === undefined || isServing(task)) return undefined;
-  return storeTime(slot.servesUntil);
 }
 
 /**

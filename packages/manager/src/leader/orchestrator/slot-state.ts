@@ -92,9 +92,19 @@ export function isLive(view: ClusterView, task: Task): boolean {
   return node !== undefined && node.status.state !== "down";
 }
 
-/** True if the task receives traffic. A start-first update waits for this to stop the old task. */
-export function isServing(task: Task): boolean {
-  return task.status.state === "running" && task.status.inRotation === true;
+/** True if the task's last report says that it receives traffic and is not unhealthy. */
+export function isServing({ status }: Task): boolean {
+  return status.state === "running" && status.inRotation === true && status.unhealthy !== true;
+}
+
+/** True if the task runs and fails its health check. */
+export function isUnhealthy({ status }: Task): boolean {
+  return status.state === "running" && status.unhealthy === true;
+}
+
+/** True if the task serves and its node is not down, so the task before it may be stopped. */
+export function canTakeOver(view: ClusterView, task: Task): boolean {
+  return isServing(task) && isLive(view, task);
 }
 
 /** Services that are not removed, sorted by id. */

@@ -14,24 +14,27 @@ import { homesOf, nodeWaitMs, staysWithData } from "../../store/volume-homes.ts"
 import type { Retry } from "./restart-policy.ts";
 import { conditionOf, endedByItself, mayRestart, retryAfter } from "./restart-policy.ts";
 import type { SlotState } from "./slot-state.ts";
-import { isServing, isWanted } from "./slot-state.ts";
+import { isLive, isServing, isUnhealthy, isWanted } from "./slot-state.ts";
+import { stopsWhenUnhealthy } from "./unhealthy.ts";
 
 export type SlotVerdict =
   | { readonly kind: "keep" }
   /**
-   * The task is stopped without a replacement: its node is drained, and its restart condition is
-   * `none`.
+   * The task is stopped, and its restart policy then decides on a replacement. With `suspicion`,
+   * there will be none, and the number of such stops is limited (unhealthy.ts).
    */
-  | { readonly kind: "stop"; readonly reason: string }
+  | { readonly kind: "stop"; readonly reason: string; readonly suspicion?: "unhealthy" }
   /**
    * `retry` is absent if nothing failed, and the replacement then starts at once. With `gently`,
-   * the task serves until its replacement does.
+   * the task serves until its replacement does, within a deadline. With `suspicion`, it may be fine
+   * after all and becomes a fallback (fallback.ts).
    */
   | {
       readonly kind: "replace";
       readonly reason: string;
       readonly retry?: Retry;
       readonly gently?: true;
+      readonly suspicion?: "node-down" | "unhealthy";
     };
 
 const KEEP: SlotVerdict = { kind: "keep" };
@@ -48,22 +51,53 @@ export function judgeSlot(view: ClusterView, { slot, task, others }: SlotState):
   }
   const restarts = conditionOf(task) !== "none";
   if (isTerminal(state)) return restarts ? { kind: "replace", reason: `task ${state}` } : KEEP;
+  const isFailing = isUnhealthy(task) && isLive(view, task);
   if (!isWanted(task)) {
-    return restarts ? { kind: "replace", reason: slot.reason ?? "task was stopped" } : KEEP;
+    // An unhealthy task ends as `failed`, and is then replaced by its restart policy.
+    if (!restarts || isFailing) return KEEP;
+    return { kind: "replace", reason: slot.reason ?? "task was stopped" };
   }
   // A slot of a global service has no other node to go to (global.ts).
-  const loss = slot.pinnedTo === undefined ? nodeLoss(view, task) : undefined;
-  if (loss === undefined) return KEEP;
-  if (restarts) {
-    // A job's task must not overlap with its replacement, or the work would be done twice. Nor may
-    // a stop-first service, a singleton or a task tied to its volume: they could compete for a
-    // lock.
-    const spec = view.services.get(task.serviceId)?.spec;
-    const mayOverlap = task.iteration === undefined && spec !== undefined && movesGently(spec);
-    const gently = loss.mustStop && isServing(task) && mayOverlap;
-    return { kind: "replace", reason: loss.reason, ...(gently ? { gently } : {}) };
+  const loss = slot.pinnedTo === undefined ? judgeNode(view, task) : undefined;
+  return loss ?? (isFailing ? judgeUnhealthy(view, task) : KEEP);
+}
+
+/** Returns undefined if the task can stay on its node. */
+function judgeNode(view: ClusterView, task: Task): SlotVerdict | undefined {
+  if (task.nodeId === undefined) return undefined;
+  const restarts = conditionOf(task) !== "none";
+  const node = view.nodes.get(task.nodeId);
+  if (node === undefined) return restarts ? { kind: "replace", reason: "node was removed" } : KEEP;
+  const name = node.description.hostname;
+  const { state, message, cause } = node.status;
+  if (state === "down") {
+    if (!restarts) return KEEP;
+    const reason = `node ${name} is down${message === "" ? "" : `: ${message}`}`;
+    // A worker that announced its shutdown stops its tasks itself.
+    return { kind: "replace", reason, ...(cause === "stopped" ? {} : { suspicion: "node-down" }) };
   }
-  return loss.mustStop ? { kind: "stop", reason: loss.reason } : KEEP;
+  if (node.spec.availability !== "drain") return undefined;
+  const reason = `node ${name} is drained`;
+  if (!restarts) return { kind: "stop", reason };
+  // A job's task must not overlap with its replacement, or the work would be done twice. Nor may a
+  // stop-first service, a singleton or a task tied to its volume: they could compete for a lock.
+  const spec = view.services.get(task.serviceId)?.spec;
+  const mayOverlap = task.iteration === undefined && spec !== undefined && movesGently(spec);
+  const gently = mayOverlap && (isServing(task) || isUnhealthy(task));
+  return { kind: "replace", reason, ...(gently ? { gently } : {}) };
+}
+
+function judgeUnhealthy(view: ClusterView, task: Task): SlotVerdict {
+  const reason = task.status.error ?? "unhealthy";
+  const service = view.services.get(task.serviceId);
+  if (service === undefined || stopsWhenUnhealthy(view, service, task)) {
+    return { kind: "stop", reason };
+  }
+  return {
+    kind: conditionOf(task) === "none" ? "stop" : "replace",
+    reason,
+    suspicion: "unhealthy",
+  };
 }
 
 /** The earliest time at which the replacement of a rejected task is created (O4). */
@@ -88,27 +122,6 @@ export function waitForNode(view: ClusterView, task: Task | undefined): StoreTim
   // gave the data up.
   if (staysWithData(spec) && homesOf(view, task).length === 0) return undefined;
   return storeTime((status.since ?? 0) + nodeWaitMs(spec));
-}
-
-interface Loss {
-  readonly reason: string;
-  /** True if the node still works and would keep running the task. */
-  readonly mustStop: boolean;
-}
-
-function nodeLoss(view: ClusterView, task: Task): Loss | undefined {
-  if (task.nodeId === undefined) return undefined;
-  const node = view.nodes.get(task.nodeId);
-  if (node === undefined) return { reason: "node was removed", mustStop: false };
-  const name = node.description.hostname;
-  if (node.status.state === "down") {
-    const why = node.status.message === "" ? "" : `: ${node.status.message}`;
-    return { reason: `node ${name} is down${why}`, mustStop: false };
-  }
-  if (node.spec.availability === "drain") {
-    return { reason: `node ${name} is drained`, mustStop: true };
-  }
-  return undefined;
 }
 
 function endText(task: Task): string {

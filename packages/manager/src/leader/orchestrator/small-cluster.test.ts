@@ -2,7 +2,7 @@
 import { assert, must } from "@skein/common/assert";
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import { clusterId, logIndex, nodeId, serviceId, sessionId } from "@skein/common/ids";
-import type { Node, NodeSpec } from "@skein/common/model/node";
+import type { DownCause, Node, NodeSpec } from "@skein/common/model/node";
 import type { Service, ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import type { Slot, Task, TaskStatus } from "@skein/common/model/task";
 import { slotKey } from "@skein/common/model/task";
@@ -11,7 +11,8 @@ import type { Result } from "@skein/common/result";
 import type { StoreTime } from "@skein/common/time";
 import { storeTime } from "@skein/common/time";
 import type { Accepted, Command, Refusal } from "../../store/command.ts";
-import type { DecideContext, Decided, Decider } from "../../store/decision.ts";
+import { COMMAND_VERSION } from "../../store/command-version.ts";
+import type { ColdStart, DecideContext, Decided, Decider } from "../../store/decision.ts";
 import { createStore } from "../../store/store.ts";
 import type { Change, ClusterView } from "../../store/view.ts";
 import { controllers } from "../controllers.ts";
@@ -33,8 +34,9 @@ export class SmallCluster {
   /** How far the leader's wall clock is ahead of the store's replicated clock, in ms. */
   wallAhead = 5_000_000;
   changes: Change[] = [];
+  coldStart: ColdStart | undefined;
 
-  constructor(taskHistoryLimit = 5, commandVersion = 1) {
+  constructor(taskHistoryLimit = 5, commandVersion = COMMAND_VERSION) {
     this.#version = commandVersion;
     this.#store.onChange((changes) => this.changes.push(...changes));
     const cluster = {
@@ -51,7 +53,8 @@ export class SmallCluster {
     return this.#store.view;
   }
   get context(): DecideContext {
-    return { view: this.view, now: this.now, wall: this.wallAhead + this.now, newId: this.newId };
+    const { view, now, newId, coldStart } = this;
+    return { view, now, wall: this.wallAhead + now, newId, coldStart };
   }
   readonly newId = (): string => {
     this.#ids += 1;
@@ -115,8 +118,9 @@ export class SmallCluster {
     const { id, version, spec } = this.node(name);
     this.apply({ kind: "update-node", nodeId: id, version, spec: { ...spec, ...change } });
   }
-  down(name: string, message = "silent for 3 s"): void {
-    this.apply({ kind: "set-node-state", nodeId: nodeId(name), state: "down", message });
+  down(name: string, message = "silent for 3 s", cause?: DownCause): void {
+    const status = { state: "down", message, ...(cause === undefined ? {} : { cause }) } as const;
+    this.apply({ kind: "set-node-state", nodeId: nodeId(name), ...status });
   }
 
   create(name: string, shape: ServiceShape = {}): ServiceId {

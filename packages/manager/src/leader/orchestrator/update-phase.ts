@@ -7,7 +7,6 @@
  */
 
 import type { TaskId } from "@skein/common/ids";
-import { configId, secretId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import type { Task, TaskStatus } from "@skein/common/model/task";
 import { NOT_YET } from "@skein/common/model/task";
@@ -21,14 +20,12 @@ import {
   UPDATE_ROTATION_MS_MAX,
   UPDATE_START_MS_MAX,
 } from "../../limits.ts";
-import { isSame } from "../../store/compare.ts";
 import type { DecideContext } from "../../store/decision.ts";
-import { whatTasksAre } from "../../store/task-version.ts";
+import { isUpToDate } from "../../store/task-version.ts";
 import { isUnswitched } from "../../store/traffic.ts";
-import type { ClusterView } from "../../store/view.ts";
 import { conditionOf, endedByItself } from "./restart-policy.ts";
 import type { SlotState } from "./slot-state.ts";
-import { isServing } from "./slot-state.ts";
+import { isServing, isUnhealthy } from "./slot-state.ts";
 import { judgeSlot } from "./slot-verdict.ts";
 import { updateConfigOf } from "./update-config.ts";
 
@@ -52,8 +49,9 @@ export function phaseOf(
   const isMoving = judgeSlot(view, state).kind === "replace";
   if (task === undefined) return { kind: "moving" };
   const isOld = task.taskIndex < service.taskIndex;
-  if (isOld && isMoving) return { kind: "moving" };
-  if (isOld && !(isServing(task) && isAsked(view, service, task))) return { kind: "stale" };
+  // The replacement of an unhealthy task may be held back, and the update may be what fixes it.
+  if (isOld && isMoving && !isUnhealthy(task)) return { kind: "moving" };
+  if (isOld && !(isServing(task) && isUpToDate(view, service, task))) return { kind: "stale" };
   const failed = earlyFailure(service, state);
   if (failed !== undefined) return { kind: "failed", taskId: failed.id };
   if (isMoving) return { kind: "moving" };
@@ -65,28 +63,14 @@ export function phaseOf(
   return isOfThisTry(service, task) ? { kind: "failed", taskId: task.id } : { kind: "stale" };
 }
 
-/** True if an older task is identical to a task created now, so a rollback can keep it. */
-function isAsked(view: ClusterView, { spec, ports }: Service, task: Task): boolean {
-  const isSameSpec = isSame(whatTasksAre(task.spec), whatTasksAre(spec.task));
-  return isSameSpec && isSame(task.ports, ports) && hasPresentFiles(view, task);
-}
-
-/** True if no secret or config of the task has changed. The spec holds only their ids. */
-function hasPresentFiles(view: ClusterView, { spec, taskIndex }: Task): boolean {
-  return (spec.process.files ?? []).every(({ kind, id }) => {
-    const row = kind === "config" ? view.configs.get(configId(id)) : view.secrets.get(secretId(id));
-    return row !== undefined && row.version <= taskIndex;
-  });
-}
-
 /** True if the task's row was last written after the spec (`specIndex`). */
 function isOfThisTry({ specIndex }: Service, { version }: Task): boolean {
   return version > specIndex;
 }
 
 /**
- * Finds a task of this version that ended before its monitor period was over. Failures from an
- * earlier attempt at the same update do not count again.
+ * Finds a task of this version that is unhealthy, or that ended before its monitor period was over.
+ * Failures from an earlier attempt at the same update do not count again.
  */
 function earlyFailure(service: Service, { task, others }: SlotState): Task | undefined {
   const tasks = task === undefined ? others() : [...others(), task];
@@ -94,10 +78,13 @@ function earlyFailure(service: Service, { task, others }: SlotState): Task | und
     (one) =>
       one.taskIndex === service.taskIndex &&
       isOfThisTry(service, one) &&
-      endedByItself(one.status.state) &&
-      (one.status.state !== "complete" || conditionOf(one) === "any") &&
-      isWatched(service, one),
+      (isUnhealthy(one) || (hasFailed(one) && isWatched(service, one))),
   );
+}
+
+function hasFailed(task: Task): boolean {
+  const { state } = task.status;
+  return endedByItself(state) && (state !== "complete" || conditionOf(task) === "any");
 }
 
 /**

@@ -150,8 +150,30 @@ describe("update", () => {
     cluster.settle();
     cluster.report(id, { state: "failed" });
     cluster.settle();
-    expect(status(cluster)).to.match(/^rollback_started/);
-    expect(cluster.tasks("web").find((task) => task.id === old?.id)?.desired).to.equal("running");
+    expect(status(cluster)).to.match(/^rollback_/);
+    expect(cluster.task("web", 1)).to.include({ id: old?.id, desired: "running" });
+  });
+
+  it("replaces no healthy task when a start-first update is rolled back", () => {
+    const cluster = deployed({ order: "start-first", failureAction: "rollback" }, 2);
+    const before = cluster.tasks("web").map(({ id }) => id);
+    force(cluster);
+    cluster.settle();
+    cluster.report(cluster.task("web", 1).id, { state: "failed" });
+    cluster.converge();
+    cluster.advance(60_000);
+    cluster.converge();
+    expect(status(cluster)).to.match(/^rollback_completed/);
+    const wanted = cluster.tasks("web").filter(({ desired }) => desired === "running");
+    expect(wanted.map(({ id }) => id)).to.deep.equal(before);
+  });
+
+  it("waits for the old task as long as the grace period that the update raised", () => {
+    const cluster = deployed({}, 1);
+    const { process } = cluster.service("web").spec.task;
+    cluster.change("web", { task: { process: { ...process, stopGraceMs: 90_000 } } });
+    cluster.settle();
+    expect(cluster.slot("web", 1).startAt).to.be.above(cluster.now + 90_000);
   });
 
   it("waits for every task that is still stopping in the slot, also in a second update", () => {

@@ -15,9 +15,11 @@
 import type { ServiceId } from "@skein/common/ids";
 import { compareIds } from "@skein/common/ids";
 import type { Task } from "@skein/common/model/task";
+import type { StoreTime } from "@skein/common/time";
 import { SCHEDULE_CHUNK_TASKS, SCHEDULE_TASKS_MAX } from "../../limits.ts";
 import type { DecideContext, Decided } from "../../store/decision.ts";
 import { inBatches } from "../../store/in-batches.ts";
+import { AwaitedNodes } from "./awaited-nodes.ts";
 import { waitsFor } from "./dependencies.ts";
 import { keptNodes } from "./node-cache.ts";
 import { isActive } from "./node-info.ts";
@@ -30,12 +32,11 @@ import { Tally } from "./tally.ts";
 import { placeWithData, whyNotWithData } from "./with-data.ts";
 
 export function schedule(context: DecideContext): Decided {
-  const pending = context.view.pendingTasks();
-  if (!pending.some(isSchedulable)) return { commands: [] };
+  if (!context.view.pendingTasks().some(isSchedulable)) return { commands: [] };
+  const { pending, waiting, again } = holdForNodes(context);
   const tally = new Tally(context, keptNodes(context.view));
   const placements: Placement[] = [];
   const leftOver = new Map<string, Group>();
-  const waiting: PlacementExplanation[] = [];
   const bound: Task[] = [];
   for (let from = 0; from < pending.length; from += SCHEDULE_CHUNK_TASKS) {
     const chunk = pending.slice(from, from + SCHEDULE_CHUNK_TASKS);
@@ -64,6 +65,7 @@ export function schedule(context: DecideContext): Decided {
   );
   const explanations = [...waiting, ...away, ...full];
   return {
+    ...(again === undefined ? {} : { again }),
     commands: [
       ...inBatches(placements, (items) => ({ kind: "assign-tasks", items })),
       ...inBatches(explanations.slice(0, SCHEDULE_TASKS_MAX), (items) => ({
@@ -72,6 +74,29 @@ export function schedule(context: DecideContext): Decided {
       })),
     ],
   };
+}
+
+interface Held {
+  /** The tasks to place. */
+  readonly pending: readonly Task[];
+  readonly waiting: PlacementExplanation[];
+  readonly again: StoreTime | undefined;
+}
+
+/** Sets aside the replacements that wait for a node to return (awaited-nodes.ts). */
+function holdForNodes(context: DecideContext): Held {
+  const awaited = new AwaitedNodes(context);
+  const pending: Task[] = [];
+  const waiting: PlacementExplanation[] = [];
+  let again: StoreTime | undefined;
+  for (const task of context.view.pendingTasks()) {
+    const wait = isSchedulable(task) ? awaited.findWait(task) : undefined;
+    if (wait === undefined) pending.push(task);
+    if (wait?.reason !== undefined) waiting.push(...explained([task], wait.reason));
+    if (wait?.until !== undefined && (again === undefined || wait.until < again))
+      again = wait.until;
+  }
+  return { pending, waiting, again };
 }
 
 /** Nodes only fill up during a run, so a group that already found no node is not tried again. */

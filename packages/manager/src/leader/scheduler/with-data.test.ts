@@ -1,6 +1,6 @@
 import { claimsIn } from "@skein/common/model/volume-claims";
 import { expect } from "chai";
-import { VOLUME_WAIT_MS_DEFAULT } from "../../limits.ts";
+import { FALLBACK_REPORT_MS, VOLUME_WAIT_MS_DEFAULT } from "../../limits.ts";
 import { staysWithData, VOLUMES_LABEL, withVolumePolicy } from "../../store/volume-homes.ts";
 import type { ServiceShape } from "../orchestrator/small-cluster.test.ts";
 import { SmallCluster, serviceSpec, taskSpec } from "../orchestrator/small-cluster.test.ts";
@@ -22,8 +22,9 @@ function running(shape: ServiceShape = mounting("data")): SmallCluster {
 }
 
 describe("a service with a local volume", () => {
-  it("waits for its node, then stays pending, and starts there after the old task", () => {
+  it("waits for its node, then gets a pending replacement, and keeps its task on return", () => {
     const cluster = running();
+    const original = cluster.task("db", 1).id;
     cluster.down("w1");
     cluster.advance(VOLUME_WAIT_MS_DEFAULT - 1);
     cluster.changeLeader();
@@ -34,8 +35,21 @@ describe("a service with a local volume", () => {
     const error = () => cluster.task("db", 1).status.error;
     expect(error()).to.equal("waits for volume data on w1 (is down: silent for 3 s)");
     cluster.join("w1", { session: "s2" });
+    cluster.converge();
+    expect(cluster.describe("db")).to.deep.equal(["db.1 w1 running", "db.1 - pending"]);
+    cluster.advance(FALLBACK_REPORT_MS);
+    cluster.converge();
+    expect(cluster.tasks("db").map(({ id }) => id)).to.deep.equal([original]);
+  });
+
+  it("starts on its node only after a task that was being stopped there has ended", () => {
+    const cluster = running();
+    cluster.down("w1", "worker was stopped", "stopped");
+    cluster.advance(VOLUME_WAIT_MS_DEFAULT);
+    cluster.converge();
+    cluster.join("w1", { session: "s2" });
     cluster.settle();
-    expect(error()).to.contain("still stopping");
+    expect(cluster.task("db", 1).status.error).to.contain("still stopping");
     cluster.converge();
     expect(cluster.describe("db")).to.deep.equal(["db.1 w1 running"]);
   });

@@ -45,8 +45,10 @@ function fillSlot(draft: Draft, service: Service, item: Item): void {
   const old = draft.slots.get(slotKey(service.id, slot));
   const previous = old?.taskId === undefined ? undefined : draft.tasks.get(old.taskId);
   const { servesUntil = old?.servesUntil } = item;
-  if (previous !== undefined && !mayServeOn(service, previous) && item.servesUntil === undefined) {
-    moveDesired(draft, previous, "shutdown");
+  if (previous !== undefined && item.keepsFallback && isWantedRow(previous)) {
+    draft.tasks.put({ ...previous, fallback: true });
+  } else if (previous !== undefined && !mayServeOn(service, previous)) {
+    if (item.servesUntil === undefined) moveDesired(draft, previous, "shutdown");
   }
   const next: Slot = {
     serviceId: service.id,

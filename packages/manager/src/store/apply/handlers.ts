@@ -40,6 +40,7 @@ import { applyJoinNode } from "./join-node.ts";
 import { applyPutBundle } from "./put-bundle.ts";
 import { applyRaiseVersion } from "./raise-version.ts";
 import { applyRegisterManager, applyUnregisterManager } from "./register-manager.ts";
+import { applyReinstateTasks } from "./reinstate-tasks.ts";
 import { applyRemoveBundle } from "./remove-bundle.ts";
 import { applyRemoveConfig } from "./remove-config.ts";
 import { applyRemoveNetwork } from "./remove-network.ts";
@@ -90,6 +91,7 @@ export const HANDLERS: CommandHandlers = {
   "put-bundle": applyPutBundle,
   "raise-version": applyRaiseVersion,
   "register-manager": applyRegisterManager,
+  "reinstate-tasks": applyReinstateTasks,
   "remove-bundle": applyRemoveBundle,
   "remove-client": applyRemoveClient,
   "remove-config": applyRemoveConfig,

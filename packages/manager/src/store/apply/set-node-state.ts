@@ -20,9 +20,10 @@ export function applySetNodeState(
   } else if (session !== undefined && session !== node.status.session) {
     draft.skip(command.nodeId, "node has another session");
   } else {
-    const { state, message } = command;
+    const { state, message, cause } = command;
     const since = sinceOf(node.status, state, facts);
-    const status = { ...node.status, state, message, since };
+    const { cause: _previous, ...kept } = node.status;
+    const status = { ...kept, state, message, since, ...(cause === undefined ? {} : { cause }) };
     if (isSame(status, node.status)) draft.skip(command.nodeId, "unchanged");
     else draft.nodes.put({ ...node, status });
   }

@@ -134,11 +134,11 @@ export class ProcessEngine implements Engine {
     });
   }
 
-  stop(taskId: TaskId): void {
+  stop(taskId: TaskId, graceMs?: number): void {
     const process = this.#processes.get(taskId);
     if (process === undefined || process.kind === "prepared" || process.stopped) return;
     process.stopped = true;
-    if (process.kind === "running" && !process.ending) this.#stopRunning(process);
+    if (process.kind === "running" && !process.ending) this.#stopRunning(process, graceMs);
   }
 
   /** Sends a signal as `docker kill` does. Returns false if the task is not running. */
@@ -318,9 +318,9 @@ export class ProcessEngine implements Engine {
     });
   }
 
-  #stopRunning(running: Running): void {
+  #stopRunning(running: Running, graceMs = running.stopGraceMs): void {
     const { taskId } = running.tree;
-    running.graceTimer = this.#clock.after(running.stopGraceMs, () => {
+    running.graceTimer = this.#clock.after(graceMs, () => {
       running.graceTimer = undefined;
       this.#log.write("info", "task did not stop in time", { task: taskId });
       this.#background("kill", taskId, () => this.#destroy(running.tree));

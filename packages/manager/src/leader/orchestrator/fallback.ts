@@ -1,0 +1,123 @@
+/**
+ * Settles slots that have a fallback (store/fallback.ts). The restart supervisor creates fallbacks,
+ * and only this controller stops them.
+ *
+ * Invariants:
+ *   O17. A fallback is stopped only after its replacement serves. The one exception is an unhealthy
+ *        fallback whose replacement finds no node, within the limit of unhealthy.ts.
+ *   O18. A fallback that recovers first gets its slot back, and its replacements are stopped.
+ */
+import type { Service } from "@skein/common/model/service";
+import type { Task } from "@skein/common/model/task";
+import { isTerminal } from "@skein/common/model/task-state";
+import type { StoreTime } from "@skein/common/time";
+import { storeTime } from "@skein/common/time";
+import { FALLBACK_REPORT_MS } from "../../limits.ts";
+import type { CommandOf } from "../../store/command.ts";
+import type { DecideContext, Decided } from "../../store/decision.ts";
+import { hasRecovered, isFallback } from "../../store/fallback.ts";
+import { inBatches } from "../../store/in-batches.ts";
+import { nodeName } from "../../store/node-name.ts";
+import { findOutageHold } from "../../store/outage.ts";
+import type { ClusterView } from "../../store/view.ts";
+import { sooner } from "./deadline.ts";
+import type { DesiredItem } from "./fill-item.ts";
+import { shutdownItems } from "./fill-item.ts";
+import type { SlotState } from "./slot-state.ts";
+import { canTakeOver, isLive, isServing, slotStates } from "./slot-state.ts";
+import { eachService, nothingSeen } from "./unchanged-services.ts";
+import { countUnhealthyStops } from "./unhealthy.ts";
+
+type ReinstateItem = CommandOf<"reinstate-tasks">["items"][number];
+
+const atRest = nothingSeen();
+
+export function settleFallbacks(context: DecideContext): Decided {
+  return eachService(atRest, context, (service) => decideOne(context, service));
+}
+
+function decideOne(context: DecideContext, service: Service): Decided {
+  const { view, now } = context;
+  const { id: serviceId, removed } = service;
+  if (removed === true || !view.tasksOfService(serviceId).some(isFallback)) return { commands: [] };
+  const states = slotStates(view, service);
+  const reinstated: ReinstateItem[] = [];
+  const stops: DesiredItem[] = [];
+  const blocking: DesiredItem[] = [];
+  let again: StoreTime | undefined;
+  for (const state of states) {
+    const plan = planSlot(context, state);
+    if (plan.kind === "reinstate") reinstated.push(plan.item);
+    else if (plan.kind === "wait") again = sooner(again, plan.until);
+    else {
+      stops.push(...plan.stops);
+      blocking.push(...plan.blocking);
+    }
+  }
+  if (blocking.length > 0) stops.push(...blocking.slice(0, countUnhealthyStops(view, states)));
+  const commands = [
+    ...inBatches(reinstated, (items) => ({ kind: "reinstate-tasks", serviceId, items }) as const),
+    ...inBatches(stops, (items) => ({ kind: "set-desired", items }) as const),
+  ];
+  return again === undefined || again <= now ? { commands } : { commands, again };
+}
+
+type SlotPlan =
+  | { readonly kind: "reinstate"; readonly item: ReinstateItem }
+  | { readonly kind: "wait"; readonly until: StoreTime }
+  /** `blocking` names unhealthy fallbacks that may hold the resources their replacement needs. */
+  | {
+      readonly kind: "stop";
+      readonly stops: readonly DesiredItem[];
+      readonly blocking: readonly DesiredItem[];
+    };
+
+function planSlot(context: DecideContext, state: SlotState): SlotPlan {
+  const { view, now } = context;
+  const { slot, task } = state;
+  const fallbacks = state.others().filter(isFallback);
+  const isReplaced = task !== undefined && canTakeOver(view, task);
+  const reinstate = ({ id: taskId }: Task, reason: string): SlotPlan => ({
+    kind: "reinstate",
+    item: { taskId, generation: slot.generation, reason },
+  });
+  const recovered = fallbacks.find((one) => hasRecovered(view, one));
+  if (recovered !== undefined) {
+    const node = recovered.nodeId === undefined ? undefined : view.nodes.get(recovered.nodeId);
+    // A node is ready a moment before its reports are stored. The task may have died meanwhile.
+    const until = storeTime((node?.status.since ?? 0) + FALLBACK_REPORT_MS);
+    if (until > now) return { kind: "wait", until };
+    const where = node === undefined ? "" : ` on ${nodeName(node)}`;
+    if (!isReplaced || isServing(recovered)) {
+      return reinstate(recovered, `the task${where} recovered before it was replaced`);
+    }
+  }
+  const original = findOriginalInOutage(context, state);
+  if (original !== undefined) return reinstate(original, "most nodes stopped responding");
+  const done = fallbacks.filter((one) => isReplaced || isTerminal(one.status.state));
+  const stops = done.flatMap((one) => shutdownItems(one, `replaced by task ${slot.taskId}`));
+  const blocking = fallbacks
+    .filter((one) => !done.includes(one) && isBlocking(view, one, task))
+    .flatMap((one) => shutdownItems(one, "it is unhealthy, and its replacement finds no node"));
+  return { kind: "stop", stops, blocking };
+}
+
+/**
+ * Nodes are marked down one by one, so a replacement may have gone to a node that is part of the
+ * same outage. When the outage ends, it would start and displace a task that never stopped. Returns
+ * that task, which takes its slot back now.
+ */
+export function findOriginalInOutage(
+  { view, now }: DecideContext,
+  { task, others }: SlotState,
+): Task | undefined {
+  const isHeld = ({ nodeId, status }: Task): boolean =>
+    !isTerminal(status.state) && findOutageHold(view, nodeId, now) !== undefined;
+  if (task === undefined || !isHeld(task)) return undefined;
+  return others().find((one) => isFallback(one) && isHeld(one));
+}
+
+function isBlocking(view: ClusterView, fallback: Task, replacement: Task | undefined): boolean {
+  const isUnplaced = replacement?.nodeId === undefined && replacement?.status.error !== undefined;
+  return isUnplaced && fallback.status.unhealthy === true && isLive(view, fallback);
+}
