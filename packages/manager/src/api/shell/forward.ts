@@ -1,8 +1,9 @@
 /**
  * Forwards a request to the leader and relays the response. Short requests go as calls on a shared
- * link (leader-calls.ts). Streams, lists and long bodies go as HTTP on their own connection. The
+ * link (leader-calls.ts). All other requests go as HTTP on their own connection. The
  * request id is sent along, so that the store can deduplicate a retry after a lost connection.
  */
+import type { RouteName } from "@skein/common/api/routes";
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import http from "node:http";
 import { FORWARDED_HEADER, NOT_LEADER_HEADER } from "@skein/common/api/manager-headers";
@@ -128,11 +129,21 @@ export class LeaderProxy {
   }
 }
 
-/** Whether the response fits one short message: true for writes and for inspecting one object. */
-function isShort(request: ApiRequest): boolean {
-  const { method, route, body } = request;
-  if (body.length > CALL_BODY_BYTES_MAX) return false;
-  return method !== "GET" ? method !== "HEAD" : route.name.endsWith("-inspect");
+/**
+ * The routes whose response is known to fit one short message. Every other route goes as HTTP,
+ * which can carry any response, so a new route works at a follower without being listed here.
+ */
+const SHORT_ROUTES: ReadonlySet<RouteName> = new Set([
+  ...(["service", "config", "secret"] as const).flatMap(
+    (kind) => [`${kind}-create`, `${kind}-inspect`, `${kind}-update`, `${kind}-remove`] as const,
+  ),
+  ...(["node-inspect", "node-update", "node-remove", "task-inspect"] as const),
+  ...(["network-create", "network-inspect", "network-remove"] as const),
+  ...(["swarm-inspect", "swarm-update"] as const),
+]);
+
+function isShort({ route, body }: ApiRequest): boolean {
+  return body.length <= CALL_BODY_BYTES_MAX && SHORT_ROUTES.has(route.name);
 }
 
 function relay(incoming: IncomingMessage, response: ServerResponse): Promise<Forwarded> {
