@@ -65,7 +65,7 @@ export interface ManagerDependencies {
 }
 
 export interface Compaction {
-  /** The minimum number of entries applied between two snapshots. */
+  /** Entries applied between two snapshots, unless they are large (snapshot-policy.ts). */
   readonly everyEntries: number;
   /**
    * A snapshot also waits until the new entries are as large as the last snapshot, or reach this

@@ -16,25 +16,14 @@ import type { StoreTape } from "../recording/store-tape.ts";
 import type { Accepted, Refusal } from "../store/command.ts";
 import { COMMAND_VERSION } from "../store/command-version.ts";
 import { encodeInSteps } from "../store/snapshot.ts";
-import {
-  ENTRIES_KEPT_FOR_FOLLOWERS,
-  ENTRY_OVERHEAD_BYTES,
-  SNAPSHOT_INTERVAL_ENTRIES,
-  SNAPSHOT_LOG_BYTES_MAX,
-} from "../store/snapshot-limits.ts";
 import type { Steps } from "../store/sort-in-steps.ts";
 import type { Store } from "../store/store.ts";
 import { createStore } from "../store/store.ts";
 import type { RaftStorage } from "../wal/raft-storage.ts";
 import type { Compaction } from "./dependencies.ts";
 import { EXPULSIONS } from "./member-messages.ts";
+import { SnapshotPolicy } from "./snapshot-policy.ts";
 import { StoreClock } from "./store-clock.ts";
-
-const COMPACTION: Compaction = {
-  everyEntries: SNAPSHOT_INTERVAL_ENTRIES,
-  logBytesMax: SNAPSHOT_LOG_BYTES_MAX,
-  keepEntries: ENTRIES_KEPT_FOR_FOLLOWERS,
-};
 
 export interface StateMachineOptions {
   readonly storage: RaftStorage;
@@ -65,10 +54,7 @@ export class StateMachine {
   #appliedTerm: Term;
   /** The configuration as of `applied`, which a snapshot taken now must contain. */
   #configuration: Configuration;
-  #snapshotIndex: LogIndex;
-  #snapshotBytes = 0;
-  /** Memory of the entries applied since the last snapshot was begun. */
-  #logBytes = 0;
+  readonly #policy: SnapshotPolicy;
   #saving = false;
 
   constructor({ state, ...options }: StateMachineOptions) {
@@ -77,7 +63,7 @@ export class StateMachine {
     this.#applied = options.snapshot.index;
     this.#appliedTerm = options.snapshot.term;
     this.#configuration = options.snapshot.configuration;
-    this.#snapshotIndex = options.snapshot.index;
+    this.#policy = new SnapshotPolicy(options.compaction);
     if (state === undefined) options.tape?.restart(this.store);
     else this.replace(options.snapshot, state);
   }
@@ -100,11 +86,11 @@ export class StateMachine {
       }
       this.#applied = entry.index;
       this.#appliedTerm = entry.term;
-      this.#logBytes += entry.data.length + ENTRY_OVERHEAD_BYTES;
+      this.#policy.applied(entry.data.length);
       this.#options.entryApplied(entry.index);
     }
     this.time.applied(this.store.view.time);
-    if (this.#isSnapshotDue()) this.#takeSnapshot();
+    if (this.#policy.isDue) this.#takeSnapshot();
   }
 
   /** Replaces the store by a snapshot's state. */
@@ -118,9 +104,7 @@ export class StateMachine {
     this.#applied = meta.index;
     this.#appliedTerm = meta.term;
     this.#configuration = meta.configuration;
-    this.#snapshotIndex = meta.index;
-    this.#snapshotBytes = state.length;
-    this.#logBytes = 0;
+    this.#policy.restored(state.length);
     this.#options.tape?.restart(this.store);
     this.#options.replaced();
     this.#options.littered?.(state.length);
@@ -143,32 +127,27 @@ export class StateMachine {
     this.#options.answered(entry.index, entry.term, result);
   }
 
-  #isSnapshotDue(): boolean {
-    const { everyEntries, logBytesMax = 0 } = this.#options.compaction ?? COMPACTION;
-    if (this.#applied - this.#snapshotIndex < everyEntries) return false;
-    return this.#logBytes >= Math.min(this.#snapshotBytes, logBytesMax);
-  }
-
   #takeSnapshot(): void {
     if (this.#saving) return;
     this.#saving = true;
-    this.#logBytes = 0;
+    const keepFrom = logIndex(Math.max(1, this.#applied - this.#policy.begin()));
     const meta: SnapshotMeta = {
       index: this.#applied,
       term: this.#appliedTerm,
       configuration: this.#configuration,
     };
     // Capture the state now but encode it in slices, so a large state does not delay a heartbeat.
-    this.#encode(meta, encodeInSteps(this.store.snapshotSlices()));
+    this.#encode(meta, keepFrom, encodeInSteps(this.store.snapshotSlices()));
   }
 
-  #encode(meta: SnapshotMeta, steps: Steps<Uint8Array>): void {
+  #encode(meta: SnapshotMeta, keepFrom: LogIndex, steps: Steps<Uint8Array>): void {
     const step = steps.next();
-    if (step.done === true) this.#save(meta, step.value);
-    else this.#options.clock.after(0, () => this.#encode(meta, steps));
+    if (step.done === true) this.#save(meta, keepFrom, step.value);
+    else this.#options.clock.after(0, () => this.#encode(meta, keepFrom, steps));
   }
 
-  #save(meta: SnapshotMeta, state: Uint8Array): void {
+  #save(meta: SnapshotMeta, keepFrom: LogIndex, state: Uint8Array): void {
+    this.#policy.encoded(state.length);
     this.#options.storage.saveSnapshot(meta, state, (error) => {
       this.#saving = false;
       this.#options.littered?.(state.length);
@@ -176,10 +155,6 @@ export class StateMachine {
         this.#options.log.write("error", "snapshot not saved", { reason: error });
         return;
       }
-      this.#snapshotIndex = meta.index;
-      this.#snapshotBytes = state.length;
-      const { keepEntries } = this.#options.compaction ?? COMPACTION;
-      const keepFrom = logIndex(Math.max(1, meta.index - keepEntries));
       this.#options.storage.compact(keepFrom);
       this.#options.snapshotTaken(meta, keepFrom);
     });

@@ -5,13 +5,15 @@ export const SNAPSHOT_INTERVAL_ENTRIES = 10_000;
 /**
  * Log growth after which a snapshot is no longer deferred, which bounds memory and restart time.
  * Below this, a snapshot waits until the new log is as large as the last snapshot, so the cost per
- * write does not grow with the state.
+ * write does not grow with the state. Above both sizes, the number of entries is ignored.
  */
 export const SNAPSHOT_LOG_BYTES_MAX = 64 * 1024 * 1024;
 /** Roughly the memory that a log entry takes besides its data. It counts as log growth. */
 export const ENTRY_OVERHEAD_BYTES = 400;
 /** Entries kept before a snapshot for followers that lag (Swarm keeps 500). */
 export const ENTRIES_KEPT_FOR_FOLLOWERS = 500;
+/** Bytes of those entries: twice what a leader may have uncommitted. */
+export const BYTES_KEPT_FOR_FOLLOWERS = 32 * 1024 * 1024;
 /** Rows sorted or merged in one step of making a snapshot: about a millisecond. */
 export const SORT_STEP_ROWS = 1000;
 /** Bytes of a snapshot concatenated in one step. */

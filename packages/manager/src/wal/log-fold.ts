@@ -12,6 +12,8 @@ import { factOf } from "./record.ts";
 import { Retention } from "./retention.ts";
 import type { SegmentHeader } from "./segment.ts";
 
+const NO_DATA = new Uint8Array(0);
+
 export class LogFold {
   /**
    * The position before the first entry. Its term is unknown if an entry at or below the previous
@@ -23,6 +25,12 @@ export class LogFold {
   #restart: SnapshotMeta | undefined;
   #markIndex = logIndex(0);
   readonly retention = new Retention();
+  readonly #snapshotIndex: number;
+
+  /** A snapshot covers the entries up to `snapshotIndex`, so only their terms are kept. */
+  constructor(snapshotIndex: number) {
+    this.#snapshotIndex = snapshotIndex;
+  }
 
   get base(): LogIndex {
     return this.#base?.index ?? logIndex(0);
@@ -116,7 +124,9 @@ export class LogFold {
     } else if (entry.index <= this.last) {
       this.#entries.length = entry.index - base.index - 1;
     }
-    this.#entries.push(entry);
+    // Copy the data: a view would keep the whole segment in memory.
+    const data = entry.index > this.#snapshotIndex ? entry.data.slice() : NO_DATA;
+    this.#entries.push({ index: entry.index, term: entry.term, kind: entry.kind, data });
     this.retention.appended(entry.index);
     return undefined;
   }

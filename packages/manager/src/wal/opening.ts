@@ -21,7 +21,7 @@ import type { FilePart } from "./log-files.ts";
 import type { LogFold } from "./log-fold.ts";
 import type { LogPosition } from "./record.ts";
 import { hardStateRecord, restartRecord } from "./record.ts";
-import type { ReplayedLog, SegmentBody } from "./replay.ts";
+import type { ReplayedLog } from "./replay.ts";
 import { Retention } from "./retention.ts";
 import type { LogBatch, SegmentTail } from "./segment-log.ts";
 import type { StorageError } from "./storage-error.ts";
@@ -86,16 +86,10 @@ export function openingOf(
     recovered: { hardState, snapshot, entries },
     first: { records, before: fold.end },
     end: entries.at(-1) ?? snapshot,
-    tail: { sequence: file.sequence, salt: content.header.salt, nextBatch: lastBatch.batch + 1 },
+    tail: { sequence: file.sequence, salt: content.header.salt, nextBatch: lastBatch + 1 },
     retention: fold.retention,
-    rewrite: lastPartOf(tail),
+    rewrite: log.lastPart,
   });
-}
-
-/** The bytes of the last batch, including the segment header if it is the segment's only batch. */
-function lastPartOf({ file, content, lastBatch }: SegmentBody): FilePart {
-  const position = content.batches.length === 1 ? 0 : lastBatch.start;
-  return { name: file.name, position, bytes: file.bytes.subarray(position, lastBatch.end) };
 }
 
 /** The empty snapshot at index 0 with the initial configuration, if the log still has it. */

@@ -95,7 +95,10 @@ export function restartRecord(meta: SnapshotMeta): LogRecord {
   return metaRecord(TYPE_RESTART, meta);
 }
 
-/** Decodes a record whose checksums are valid. A failure means that another program wrote it. */
+/**
+ * Decodes a record whose checksums are valid. A failure means that another program wrote it. An
+ * entry's data is a view into the segment.
+ */
 export function factOf(record: LogRecord): Result<LogFact, string> {
   switch (record.type) {
     case TYPE_HARD_STATE:
@@ -221,8 +224,7 @@ function hardStateOf(record: LogRecord): Result<LogFact, string> {
 function entryOf(record: LogRecord): Result<LogFact, string> {
   const kind = ENTRY_KINDS[record.entryKind];
   if (kind === undefined) return fail(`entry kind ${record.entryKind} is unknown`);
-  // Copy the payload: a view would keep the whole segment in memory.
-  const data = record.payload.slice();
+  const data = record.payload;
   const entry = { index: logIndex(record.index), term: term(record.term), kind, data };
   return ok({ kind: "entry", entry });
 }

@@ -10,8 +10,8 @@ import type { Configuration } from "../raft/protocol.ts";
 import type { LogFiles } from "./log-files.ts";
 import type { Opening } from "./opening.ts";
 import { openingOf, openingOfNew } from "./opening.ts";
-import type { ReplayedLog, SegmentFile } from "./replay.ts";
-import { replay } from "./replay.ts";
+import type { ReplayedLog } from "./replay.ts";
+import { LogReplay } from "./replay.ts";
 import { readSegment, segmentSequence } from "./segment.ts";
 import type { Snapshot } from "./snapshot-file.ts";
 import { readSnapshotFile, TEMPORARY_SUFFIX } from "./snapshot-file.ts";
@@ -35,6 +35,13 @@ export interface Recovery {
   readonly previousSnapshot: number;
 }
 
+interface Reading {
+  readonly names: readonly string[];
+  readonly snapshot: Snapshot | undefined;
+  readonly previousSnapshot: number;
+  readonly replay: LogReplay;
+}
+
 type Recovered = (result: Result<Recovery, StorageError>) => void;
 
 /** Validates the log before changing any file, then repairs what a crash left half done. */
@@ -46,7 +53,6 @@ class Recoverer {
   readonly #options: RecoveryOptions;
   readonly #files: LogFiles;
   readonly #done: Recovered;
-  readonly #segments: SegmentFile[] = [];
 
   constructor(options: RecoveryOptions, done: Recovered) {
     this.#options = options;
@@ -59,33 +65,55 @@ class Recoverer {
       if (error !== undefined) return this.#failed("make the log directory", error);
       this.#files.list((unlisted, names) => {
         if (unlisted !== undefined) return this.#failed("list the log directory", unlisted);
-        this.#readSegments(names, 0);
+        this.#readSnapshots(names, snapshotsIn(names).toReversed());
       });
     });
   }
 
-  #readSegments(names: readonly string[], from: number): void {
+  /**
+   * Tries the snapshots, newest first, until one is intact. The snapshot is read before the log, so
+   * that the entries it covers need not be kept.
+   */
+  #readSnapshots(names: readonly string[], candidates: readonly SnapshotName[]): void {
+    const [candidate, ...older] = candidates;
+    const readLog = (snapshot: Snapshot | undefined): void => {
+      const replay = new LogReplay(snapshot?.meta.index ?? 0);
+      this.#readSegments({ names, snapshot, previousSnapshot: older[0]?.index ?? 0, replay }, 0);
+    };
+    if (candidate === undefined) return readLog(undefined);
+    readSnapshotFile(this.#files, candidate.name, (result) => {
+      if (result.ok) return readLog(result.value);
+      if (result.error.code !== "corrupt") return this.#done(result);
+      this.#options.log.write("error", "a snapshot is damaged, the one before is tried", {
+        reason: result.error.message,
+      });
+      this.#options.metrics.count("skein_snapshots_damaged_total");
+      this.#readSnapshots(names, older);
+    });
+  }
+
+  #readSegments(reading: Reading, from: number): void {
+    const { names, replay } = reading;
     // The names are sorted and their numbers have a fixed width, so segments are read in order.
     const place = names.findIndex((name, at) => at >= from && segmentSequence(name) !== undefined);
     const name = names[place];
-    if (name === undefined) return this.#replay(names);
+    if (name === undefined) return this.#replayed(reading);
     this.#readFile(name, (bytes) => {
       const { owner, crc32 } = this.#files;
       const path = this.#files.pathOf(name);
       const content = readSegment({ file: path, bytes, owner, crc32 });
       if (!content.ok) return this.#done(content);
       const sequence = segmentSequence(name) ?? 0;
-      this.#segments.push({ name, path, sequence, bytes, content: content.value });
-      this.#readSegments(names, place + 1);
+      replay.add({ name, path, sequence, bytes, content: content.value });
+      this.#readSegments(reading, place + 1);
     });
   }
 
-  #replay(names: readonly string[]): void {
-    const replayed = replay(this.#segments, this.#options.isOnly);
+  #replayed(reading: Reading): void {
+    const replayed = reading.replay.end(this.#options.isOnly);
     if (!replayed.ok) return this.#done(replayed);
-    const snapshots = names.map(parseSnapshotName).filter((name) => name !== undefined);
     const log = replayed.value;
-    if (log === undefined) return this.#begin(names, snapshots);
+    if (log === undefined) return this.#begin(reading.names);
     if (log.torn !== undefined) {
       // The batch was never acknowledged, or this is the only manager and the disk damaged it.
       this.#options.log.write("warn", "the log's last batch is incomplete and is dropped", {
@@ -94,12 +122,12 @@ class Recoverer {
       });
       this.#options.metrics.count("skein_wal_torn_tails_total");
     }
-    this.#readSnapshots(log, names, snapshots.toReversed());
+    this.#open(log, reading);
   }
 
-  #begin(names: readonly string[], snapshots: readonly SnapshotName[]): void {
+  #begin(names: readonly string[]): void {
     const { bootstrap } = this.#options;
-    const [snapshot] = snapshots;
+    const [snapshot] = snapshotsIn(names);
     if (snapshot !== undefined) {
       return this.#done(fail(corrupt(this.#files.pathOf(snapshot.name), "its log is missing")));
     }
@@ -112,31 +140,7 @@ class Recoverer {
     this.#clean(names, { opening, state: undefined, previousSnapshot: 0 });
   }
 
-  /** Tries the snapshots, newest first, until one is intact. */
-  #readSnapshots(
-    log: ReplayedLog,
-    names: readonly string[],
-    candidates: readonly SnapshotName[],
-  ): void {
-    const [candidate, ...older] = candidates;
-    if (candidate === undefined) return this.#open(log, names, undefined, 0);
-    readSnapshotFile(this.#files, candidate.name, (result) => {
-      if (result.ok) return this.#open(log, names, result.value, older[0]?.index ?? 0);
-      if (result.error.code !== "corrupt") return this.#done(result);
-      this.#options.log.write("error", "a snapshot is damaged, the one before is tried", {
-        reason: result.error.message,
-      });
-      this.#options.metrics.count("skein_snapshots_damaged_total");
-      this.#readSnapshots(log, names, older);
-    });
-  }
-
-  #open(
-    log: ReplayedLog,
-    names: readonly string[],
-    snapshot: Snapshot | undefined,
-    previousSnapshot: number,
-  ): void {
+  #open(log: ReplayedLog, { names, snapshot, previousSnapshot }: Reading): void {
     const opening = openingOf(log, snapshot?.meta);
     if (!opening.ok) return this.#done(opening);
     this.#clean(names, { opening: opening.value, state: snapshot?.state, previousSnapshot });
@@ -182,6 +186,10 @@ class Recoverer {
   #failed(what: string, error: DiskError): void {
     this.#done(fail(diskFailure(what, error)));
   }
+}
+
+function snapshotsIn(names: readonly string[]): readonly SnapshotName[] {
+  return names.map(parseSnapshotName).filter((name) => name !== undefined);
 }
 
 function readAll(

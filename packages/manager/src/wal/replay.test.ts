@@ -8,7 +8,7 @@ import { openingOf } from "./opening.ts";
 import type { LogRecord } from "./record.ts";
 import { entryRecord, hardStateRecord, markRecord, restartRecord } from "./record.ts";
 import type { SegmentFile } from "./replay.ts";
-import { replay } from "./replay.ts";
+import { LogReplay } from "./replay.ts";
 import type { SegmentHeader } from "./segment.ts";
 import { encodeSegmentHeader, readSegment, segmentName } from "./segment.ts";
 
@@ -102,7 +102,9 @@ describe("replay", () => {
 });
 
 function open(files: readonly SegmentFile[], snapshot?: SnapshotMeta): string {
-  const log = replay(files);
+  const replay = new LogReplay(snapshot?.index ?? 0);
+  for (const file of files) replay.add(file);
+  const log = replay.end();
   if (!log.ok) return log.error.code;
   if (log.value === undefined) return "new";
   const opening = openingOf(log.value, snapshot);

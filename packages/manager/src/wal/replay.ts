@@ -13,9 +13,10 @@
  *   W3. Only the last segment may be unreadable. A segment is prepared only after its predecessor's
  *       first batch is durable.
  */
+import { must } from "@skein/common/assert";
 import type { Result } from "@skein/common/result";
 import { fail, ok } from "@skein/common/result";
-import type { FoundBatch } from "./batch.ts";
+import type { FilePart } from "./log-files.ts";
 import { LogFold } from "./log-fold.ts";
 import type { SegmentContent } from "./segment.ts";
 import type { StorageError } from "./storage-error.ts";
@@ -35,26 +36,72 @@ export interface ReplayedLog {
   readonly fold: LogFold;
   /** The last readable segment. The new segment follows it. */
   readonly tail: SegmentBody;
+  /** The tail's last batch, with the segment header if it is the segment's only batch. */
+  readonly lastPart: FilePart;
   /** Why the last batch was dropped, or undefined if no batch was dropped. */
   readonly torn: string | undefined;
 }
 
-/** A segment with a header and at least its first batch. */
-export interface SegmentBody {
-  readonly file: SegmentFile;
-  readonly content: Extract<SegmentContent, { readonly kind: "segment" }>;
-  readonly lastBatch: FoundBatch;
+/** What is kept of a segment after it was folded: neither its bytes nor its records. */
+interface SegmentSummary extends Omit<SegmentFile, "bytes"> {
+  readonly lastBatch: number | undefined;
 }
 
-/**
- * Replays the segments, which must be ordered by sequence. The value is undefined if nothing was
- * ever acknowledged. With `isOnly`, no other manager has a copy, so a last batch damaged by bit rot
- * is dropped like a torn batch.
- */
-export function replay(
-  files: readonly SegmentFile[],
-  isOnly = false,
-): Result<ReplayedLog | undefined, StorageError> {
+/** A segment with a header and at least its first batch. */
+export interface SegmentBody {
+  readonly file: SegmentSummary;
+  readonly content: Extract<SegmentContent, { readonly kind: "segment" }>;
+  readonly lastBatch: number;
+}
+
+/** Folds one segment at a time, so that memory holds only the entries that Raft will get. */
+export class LogReplay {
+  readonly #files: SegmentSummary[] = [];
+  readonly #fold: LogFold;
+  #foldFault: StorageError | undefined;
+  #lastPart: FilePart | undefined;
+
+  /** The data of entries up to `snapshotIndex` is not kept. */
+  constructor(snapshotIndex: number) {
+    this.#fold = new LogFold(snapshotIndex);
+  }
+
+  /** Segments must be added in the order of their sequence. */
+  add({ bytes, ...file }: SegmentFile): void {
+    const { name, path, content } = file;
+    const last = content.kind === "segment" ? content.batches.at(-1) : undefined;
+    if (content.kind !== "segment" || last === undefined) {
+      this.#files.push({ ...file, lastBatch: undefined });
+      return;
+    }
+    this.#files.push({ ...file, content: { ...content, batches: [] }, lastBatch: last.batch });
+    const position = content.batches.length === 1 ? 0 : last.start;
+    this.#lastPart = { name, position, bytes: bytes.subarray(position, last.end) };
+    if (this.#foldFault !== undefined) return;
+    let wrong = this.#fold.beginSegment(content.header);
+    for (const batch of content.batches) wrong ??= this.#fold.addBatch(batch);
+    if (wrong !== undefined) this.#foldFault = corrupt(path, wrong);
+  }
+
+  /**
+   * The value is undefined if nothing was ever acknowledged. With `isOnly`, no other manager has a
+   * copy, so a last batch damaged by bit rot is dropped like a torn batch.
+   */
+  end(isOnly = false): Result<ReplayedLog | undefined, StorageError> {
+    const chain = checkChain(this.#files, isOnly);
+    if (!chain.ok) return chain;
+    if (chain.value === undefined) return ok(undefined);
+    if (this.#foldFault !== undefined) return fail(this.#foldFault);
+    const lastPart = must(this.#lastPart, "the last batch of the tail");
+    return ok({ ...chain.value, fold: this.#fold, lastPart });
+  }
+}
+
+/** Checks W1 to W3, and finds the tail. */
+function checkChain(
+  files: readonly SegmentSummary[],
+  isOnly: boolean,
+): Result<Pick<ReplayedLog, "tail" | "torn"> | undefined, StorageError> {
   const rotten = files.find(({ content }) => isRotten(content));
   if (rotten !== undefined && !isOnly) {
     return fail(corrupt(rotten.path, "a batch that had been written whole is damaged"));
@@ -72,22 +119,17 @@ export function replay(
     return fail(corrupt(more.path, "two segments before it are not readable"));
   const wrong = chainFault(readable) ?? tailFault(tail) ?? leftoverFault(leftover, tail);
   if (wrong !== undefined) return fail(wrong);
-  const folded = fold(readable);
-  if (!folded.ok) return folded;
-  const { file, content, lastBatch } = tail;
-  const torn = content.damage?.what ?? tornLeftover(leftover);
-  return ok({ fold: folded.value, tail: { file, content, lastBatch }, torn });
+  return ok({ tail, torn: tail.content.damage?.what ?? tornLeftover(leftover) });
 }
 
-function bodyOf(file: SegmentFile): SegmentBody | undefined {
-  const { content } = file;
-  if (content.kind !== "segment") return undefined;
-  const lastBatch = content.batches.at(-1);
-  return lastBatch && { file, content, lastBatch };
+function bodyOf(file: SegmentSummary): SegmentBody | undefined {
+  const { content, lastBatch } = file;
+  if (content.kind !== "segment" || lastBatch === undefined) return undefined;
+  return { file, content, lastBatch };
 }
 
 /** No segment has a batch. That is valid only if the log's first batch was never acknowledged. */
-function withoutLog(files: readonly SegmentFile[]): Result<undefined, StorageError> {
+function withoutLog(files: readonly SegmentSummary[]): Result<undefined, StorageError> {
   for (const { path, sequence, content } of files) {
     if (sequence !== 1) return fail(corrupt(path, "no segment of the log is readable"));
     if (newestIn(content) > 1) return fail(corrupt(path, "its first batch is damaged"));
@@ -115,11 +157,11 @@ function linkFault(before: SegmentBody, next: SegmentBody): string | undefined {
   const { salt, sequence } = before.content.header;
   if (header.sequence !== sequence + 1) return `segment ${header.sequence - 1} is missing`;
   if (header.previousSalt !== salt) return "it continues another segment than the one before it";
-  if (before.lastBatch.batch === header.firstBatch - 1) return undefined;
+  if (before.lastBatch === header.firstBatch - 1) return undefined;
   const { damage } = before.content;
   const why = damage === undefined ? "" : ` (${damage.what})`;
   const must = `must end with batch ${header.firstBatch - 1}`;
-  return `${before.file.name} ${must} and ends with ${before.lastBatch.batch}${why}`;
+  return `${before.file.name} ${must} and ends with ${before.lastBatch}${why}`;
 }
 
 function tailFault({ file, content }: SegmentBody): StorageError | undefined {
@@ -129,12 +171,12 @@ function tailFault({ file, content }: SegmentBody): StorageError | undefined {
 }
 
 function leftoverFault(
-  leftover: SegmentFile | undefined,
+  leftover: SegmentSummary | undefined,
   tail: SegmentBody,
 ): StorageError | undefined {
   if (leftover === undefined) return undefined;
   const { path, sequence, content } = leftover;
-  const last = tail.lastBatch.batch;
+  const last = tail.lastBatch;
   if (sequence !== tail.file.sequence + 1) {
     return corrupt(path, `segment ${sequence - 1} is missing`);
   }
@@ -161,17 +203,7 @@ function isRotten(content: SegmentContent): boolean {
   return content.kind === "segment" && content.damage?.wasWhole === true;
 }
 
-function tornLeftover(leftover: SegmentFile | undefined): string | undefined {
+function tornLeftover(leftover: SegmentSummary | undefined): string | undefined {
   if (leftover === undefined || leftover.content.kind === "blank") return undefined;
   return `the first batch of ${leftover.name} is not complete`;
-}
-
-function fold(bodies: readonly SegmentBody[]): Result<LogFold, StorageError> {
-  const result = new LogFold();
-  for (const { file, content } of bodies) {
-    let wrong = result.beginSegment(content.header);
-    for (const batch of content.batches) wrong ??= result.addBatch(batch);
-    if (wrong !== undefined) return fail(corrupt(file.path, wrong));
-  }
-  return ok(result);
 }
