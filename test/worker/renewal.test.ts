@@ -1,6 +1,9 @@
 /** When a node asks for its next certificate. */
+import { setImmediate } from "node:timers/promises";
 import { silentLog } from "@skein/common/io/log";
 import { createMetrics } from "@skein/common/system/metrics";
+import { wallTime } from "@skein/common/time";
+import { RENEW_RETRY_MS_MIN } from "@skein/worker/limits";
 import { IdentityKeeper } from "@skein/worker/node/shell/identity-keeper";
 import { expect } from "chai";
 import { seededRandom } from "../sim/seeded-random.ts";
@@ -35,5 +38,32 @@ describe("the renewal of a node's certificate", () => {
     const shares = Array.from({ length: 200 }, (_, seed) => shareOfLifeAtRenewal(seed));
     expect(Math.min(...shares)).to.be.within(0.5, 0.52);
     expect(Math.max(...shares)).to.be.within(0.78, 0.8);
+  });
+
+  it("is retried after its pause, although the wall clock was set back", async () => {
+    const clock = new VirtualClock();
+    const attempts: number[] = [];
+    const wall = () => wallTime(clock.wall() + LIFE_MS - back);
+    let back = 0;
+    const keeper = new IdentityKeeper({
+      directory: "",
+      identity: { notBefore: 0, notAfter: LIFE_MS } as never,
+      address: "",
+      clock: { now: () => clock.now(), wall, after: (delayMs, what) => clock.after(delayMs, what) },
+      random: seededRandom(1),
+      log: silentLog,
+      metrics: createMetrics({ labels: {} }),
+      managers: () => {
+        attempts.push(clock.now());
+        return [];
+      },
+      changed: () => undefined,
+    });
+    clock.run(() => attempts.length === 1);
+    await setImmediate();
+    back = 2 * 3600 * 1000;
+    clock.run(() => attempts.length === 2);
+    keeper.close();
+    expect(attempts).to.deep.equal([0, RENEW_RETRY_MS_MIN]);
   });
 });

@@ -287,9 +287,9 @@ function listenToLauncher(adapters: Adapters, manager: Manager): void {
     if (!manager.status().ready) finish();
     else {
       manager.resign();
-      const since = Date.now();
+      const since = performance.now();
       const poll = setInterval(() => {
-        if (manager.status().ready && Date.now() - since < RESIGN_MS) return;
+        if (manager.status().ready && performance.now() - since < RESIGN_MS) return;
         clearInterval(poll);
         finish();
       }, 10);

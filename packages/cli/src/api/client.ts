@@ -98,12 +98,13 @@ export class ApiClient {
   }
 
   async #reach(request: ClientCall, key: string): Promise<Result<IncomingMessage, CallError>> {
-    const deadline = Date.now() + Math.min(request.timeoutMs || REQUEST_MS, REQUEST_RETRY_MS);
+    const deadline =
+      performance.now() + Math.min(request.timeoutMs || REQUEST_MS, REQUEST_RETRY_MS);
     for (;;) {
       const answer = await this.#askAll(request, key);
       if (answer.ok) return answer;
       const again = answer.error.refused || answer.error.broken;
-      if (!again || request.once === true || Date.now() > deadline) return answer;
+      if (!again || request.once === true || performance.now() > deadline) return answer;
       await new Promise((resolve) => setTimeout(resolve, REQUEST_RETRY_PAUSE_MS));
     }
   }

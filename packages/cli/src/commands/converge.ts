@@ -45,7 +45,7 @@ export async function converge(options: ConvergeOptions): Promise<Converged> {
   const { api, id, name } = options;
   const what = `watch service ${name}`;
   const timeoutMs = options.timeoutMs ?? CONVERGE_MS;
-  const deadline = Date.now() + timeoutMs;
+  const deadline = performance.now() + timeoutMs;
   const progress = options.progress ?? createProgressLine(process.stderr, !options.quiet);
   const born = new Map<string, number>();
   let elsewhereSince: number | undefined;
@@ -54,24 +54,25 @@ export async function converge(options: ConvergeOptions): Promise<Converged> {
       const service = await ask(api, "GET /services/{id}", what, { id });
       const tasks = await tasksOf(api, [`service=${id}`], what);
       for (const task of tasks.filter(isAlive)) {
-        if (!born.has(task.ID)) born.set(task.ID, Date.now());
+        if (!born.has(task.ID)) born.set(task.ID, performance.now());
       }
       const judged = judgeConvergence(service, tasks);
       const explained =
         judged.runs && (await ask(api, "GET /skein/v1/explain/{name}", what, { id }));
       const now = explained === undefined ? judged : inRotation(judged, explained);
       const steadyMs = urls(service, "") === "" ? STEADY_MS : STEADY_WITH_PORT_MS;
-      const lived = (taskId: string) => Date.now() - (born.get(taskId) ?? 0) >= steadyMs;
+      const lived = (taskId: string) => performance.now() - (born.get(taskId) ?? 0) >= steadyMs;
       if (now.done && (now.runs ?? []).every(lived)) {
         const where = urls(service, await publishedHost(api));
         return { text: `${now.state ?? "running"}: ${now.line}${where}` };
       }
-      elsewhereSince = now.elsewhere === undefined ? undefined : (elsewhereSince ?? Date.now());
-      const isElsewhere = Date.now() - (elsewhereSince ?? Date.now()) >= ELSEWHERE_MS;
+      elsewhereSince =
+        now.elsewhere === undefined ? undefined : (elsewhereSince ?? performance.now());
+      const isElsewhere = performance.now() - (elsewhereSince ?? performance.now()) >= ELSEWHERE_MS;
       const failure = now.failure ?? (isElsewhere ? now.elsewhere : undefined);
       if (failure !== undefined) return await giveUp(options, failure, now.remedy);
       progress.update(`${name}: ${now.line}${now.doing}`);
-      if (Date.now() > deadline) {
+      if (performance.now() > deadline) {
         throw new CommandError(
           `Cannot confirm service ${name}: ${now.line}${now.doing} after ${timeoutMs / 1000} s; ` +
             `it goes on trying: skein service ps ${name}`,

@@ -194,9 +194,9 @@ function settle(): Promise<void> {
 }
 
 async function until(what: string, done: () => Promise<boolean>): Promise<void> {
-  const deadline = Date.now() + DEMO_STEP_MS;
+  const deadline = performance.now() + DEMO_STEP_MS;
   while (!(await done())) {
-    if (Date.now() > deadline) {
+    if (performance.now() > deadline) {
       const seconds = DEMO_STEP_MS / 1000;
       throw new CommandError(`Cannot ${WHAT}: not in ${seconds} s: ${what}: skein status`);
     }

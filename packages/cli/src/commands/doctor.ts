@@ -115,19 +115,19 @@ async function forceNewCluster(name: string | undefined, flags: GlobalOptions): 
 
 /** Retries, because the launcher starts nothing until it has seen the killed process end. */
 async function startWith(marker: string, target: TargetNode, what: string): Promise<void> {
-  const deadline = Date.now() + 10 * DOCTOR_ANSWER_MS;
+  const deadline = performance.now() + 10 * DOCTOR_ANSWER_MS;
   do {
     orFail(await startNode(target), what);
     if (!existsSync(marker)) return;
     await new Promise((resolve) => setTimeout(resolve, READY_LOOK_MS));
-  } while (Date.now() < deadline);
+  } while (performance.now() < deadline);
   throw new CommandError(`Cannot ${what}: ${target.node.name} did not take it: see its log`);
 }
 
 async function gone(local: Local, node: LocalNode): Promise<void> {
-  const deadline = Date.now() + DOCTOR_ANSWER_MS;
+  const deadline = performance.now() + DOCTOR_ANSWER_MS;
   const { manager } = node.pids;
-  while (Date.now() < deadline) {
+  while (performance.now() < deadline) {
     if (manager === undefined || !livingPids(local.stateDir, node).includes(manager)) return;
     await new Promise((resolve) => setTimeout(resolve, 20));
   }

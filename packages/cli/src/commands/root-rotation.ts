@@ -15,7 +15,7 @@ const REMARK_AFTER_MS = 5000;
 export async function waitForRoot(api: ApiClient, quiet: boolean): Promise<void> {
   const what = "watch the root's replacement";
   const progress = createProgressLine(process.stderr, !quiet);
-  const since = Date.now();
+  const since = performance.now();
   let told = quiet;
   try {
     for (;;) {
@@ -24,7 +24,7 @@ export async function waitForRoot(api: ApiClient, quiet: boolean): Promise<void>
       const now = judgeRotation(swarm, nodes);
       if (now.done) return;
       progress.update(now.line);
-      if (!told && now.remedy !== undefined && Date.now() - since > REMARK_AFTER_MS) {
+      if (!told && now.remedy !== undefined && performance.now() - since > REMARK_AFTER_MS) {
         told = true;
         remark(now.remedy);
       }

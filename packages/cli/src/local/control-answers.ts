@@ -98,8 +98,8 @@ async function start(launcher: Launcher, node: LocalNode): Promise<LauncherAnswe
 /** Waits until the managers report the node as ready, if they are able to. */
 async function registered(file: ClusterFile, id: string): Promise<void> {
   const client = new ApiClient([socketPath(file.api)]);
-  const deadline = Date.now() + START_REGISTERED_MS;
-  while (Date.now() < deadline) {
+  const deadline = performance.now() + START_REGISTERED_MS;
+  while (performance.now() < deadline) {
     const answer = await tryAsk(client, "GET /skein/v1/status", { timeoutMs: 1000, once: true });
     if (!answer.ok) return;
     if (!isNoManager(answer.value)) {

@@ -55,14 +55,14 @@ type Asked =
 
 /** Asks the launcher to take the cluster down. If there is no launcher, takes the state's lock. */
 async function askOrLock(stateDir: string, sockets: string): Promise<Asked> {
-  const deadline = Date.now() + DOWN_ANSWER_MS;
+  const deadline = performance.now() + DOWN_ANSWER_MS;
   for (;;) {
     const answer = await askLauncher(launcherSocket(sockets), { do: "down" }, DOWN_ANSWER_MS);
     if (answer !== undefined) return answer.ok ? { answer } : { refusal: answer.message };
     const lock = lockDirectory(stateDir);
     if (lock.ok) return { lock: lock.value };
     // A launcher that is just starting has no socket yet.
-    if (lock.error.code !== "locked" || Date.now() > deadline) {
+    if (lock.error.code !== "locked" || performance.now() > deadline) {
       return { refusal: lock.error.message };
     }
     await pause(READY_LOOK_MS);
@@ -71,8 +71,9 @@ async function askOrLock(stateDir: string, sockets: string): Promise<Asked> {
 
 /** The launcher replies before it exits. Wait, so that no process is left when `down` returns. */
 async function launcherEnds(pid: number | undefined): Promise<void> {
-  const deadline = Date.now() + LAUNCHER_END_MS;
-  while (pid !== undefined && isPidAlive(pid) && Date.now() < deadline) await pause(READY_LOOK_MS);
+  const deadline = performance.now() + LAUNCHER_END_MS;
+  while (pid !== undefined && isPidAlive(pid) && performance.now() < deadline)
+    await pause(READY_LOOK_MS);
 }
 
 /** Stops the nodes and tasks without a launcher. Returns how many processes there were. */
@@ -83,8 +84,8 @@ async function endByHand(stateDir: string, file: ClusterFile): Promise<number> {
   for (const pid of alive()) killProcess(pid, "SIGCONT");
   for (const name of ["SIGTERM", "SIGKILL"] as const) {
     for (const pid of alive()) killProcess(pid, name);
-    const deadline = Date.now() + DOWN_GRACE_MS;
-    while (alive().length > 0 && Date.now() < deadline) await pause(READY_LOOK_MS);
+    const deadline = performance.now() + DOWN_GRACE_MS;
+    while (alive().length > 0 && performance.now() < deadline) await pause(READY_LOOK_MS);
   }
   const tasks = await endTasks(file.nodes);
   sweepPlane(stateDir, file);

@@ -101,7 +101,7 @@ export class Launcher {
 
   /** Resolves to undefined when all processes of these nodes are ready, or else to the failure. */
   async ready(nodes: readonly LocalNode[], timeoutMs: number): Promise<string | undefined> {
-    const deadline = Date.now() + timeoutMs;
+    const deadline = performance.now() + timeoutMs;
     const { stateDir } = this.#options;
     const keys = nodes.flatMap((node) =>
       kindsOf(stateDir, node).map((kind) => `${node.name}/${kind}`),
@@ -116,11 +116,11 @@ export class Launcher {
       const pending = all.filter((one) => one?.ready === false);
       this.#options.progress(keys.length - pending.length, keys.length);
       if (pending.length === 0) return undefined;
-      if (Date.now() > deadline) {
+      if (performance.now() > deadline) {
         const names = pending.map((one) => `${one?.node.name} (${one?.kind})`).join(", ");
         return `not ready after ${timeoutMs / 1000} s: ${names}; see ${pending[0]?.node.log}`;
       }
-      await this.#change(deadline - Date.now());
+      await this.#change(deadline - performance.now());
     }
   }
 
@@ -246,8 +246,9 @@ export class Launcher {
       if (child.connected) tell(child, { kind: "stop", reason });
       else if (child.pid !== undefined) killProcess(child.pid, "SIGTERM");
     }
-    const deadline = Date.now() + DOWN_GRACE_MS;
-    while (of().length > 0 && Date.now() < deadline) await this.#change(deadline - Date.now());
+    const deadline = performance.now() + DOWN_GRACE_MS;
+    while (of().length > 0 && performance.now() < deadline)
+      await this.#change(deadline - performance.now());
     for (const { child } of of()) child.kill("SIGKILL");
     while (of().length > 0) await this.#change(1000);
   }

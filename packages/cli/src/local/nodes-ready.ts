@@ -63,16 +63,16 @@ export async function nodesReady(
 ): Promise<string | undefined> {
   const { api, nodes } = launcher.file;
   const client = new ApiClient([socketPath(api)]);
-  const deadline = Date.now() + readyWithinMs(nodes.length);
+  const deadline = performance.now() + readyWithinMs(nodes.length);
   let missing = "no answer from the API";
   let answeredAt: number | undefined;
-  while (Date.now() < deadline) {
+  while (performance.now() < deadline) {
     if (launcher.stopping) return "it was taken down meanwhile";
     const answer = await tryAsk(client, "GET /nodes", { timeoutMs: 5000 });
     if (!answer.ok) missing = plainReason(answer.error.message);
     else {
-      answeredAt ??= Date.now();
-      const isSettled = isResumed && Date.now() - answeredAt >= UNLISTED_MS;
+      answeredAt ??= performance.now();
+      const isSettled = isResumed && performance.now() - answeredAt >= UNLISTED_MS;
       const judged = judgeNodes(answer.value, nodes, isSettled);
       if (judged.missing === undefined) {
         for (const name of judged.removed) remark(`${name} was removed from the cluster`);

@@ -51,8 +51,8 @@ export function isPidAlive(pid: number): boolean {
 
 /** Waits for killed processes to exit. Only then are their ports and locks free. */
 export async function awaitEnd(pids: readonly number[]): Promise<void> {
-  const deadline = Date.now() + KILLED_END_MS;
-  while (pids.some(isPidAlive) && Date.now() < deadline) await sleep(KILLED_LOOK_MS);
+  const deadline = performance.now() + KILLED_END_MS;
+  while (pids.some(isPidAlive) && performance.now() < deadline) await sleep(KILLED_LOOK_MS);
 }
 
 /** Returns the processes that carry the id of these nodes or their tasks, and all descendants. */

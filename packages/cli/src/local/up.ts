@@ -85,7 +85,7 @@ type Held = Extract<Up, { kind: "attached" }> | { readonly kind: "locked"; lock:
 
 async function lockOrAttach(options: UpOptions): Promise<Result<Held, string>> {
   const { stateDir } = options;
-  const deadline = Date.now() + UP_READY_MS;
+  const deadline = performance.now() + UP_READY_MS;
   for (;;) {
     const lock = lockDirectory(stateDir);
     if (lock.ok) {
@@ -106,7 +106,8 @@ async function lockOrAttach(options: UpOptions): Promise<Result<Held, string>> {
     }
     // A launcher that is just starting has no socket yet; one that is stopping will free the lock.
     if (answer !== undefined && answer.message !== STOPPING) return fail(answer.message);
-    if (Date.now() > deadline) return fail(`${lock.error.message}, and does not answer: end it`);
+    if (performance.now() > deadline)
+      return fail(`${lock.error.message}, and does not answer: end it`);
     await pause(READY_LOOK_MS);
   }
 }

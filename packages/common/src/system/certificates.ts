@@ -44,8 +44,12 @@ const ROOT_LIFE_MS = 20 * 365 * DAY_MS;
 export const NODE_CERTIFICATE_LIFE_MS = 90 * DAY_MS;
 /** Longer than any node may take to renew its certificate. */
 const CROSS_LIFE_MS = 2 * 365 * DAY_MS;
-/** Certificates are backdated to allow for clock skew between machines. */
-const BACKDATE_MS = 60 * 60 * 1000;
+/**
+ * Certificates are backdated, because the issuer's clock may be ahead of another machine's, or may
+ * be set back later. A day covers a clock that is wrong by any time zone.
+ */
+const BACKDATE_MS_MAX = DAY_MS;
+const BACKDATE_MS_MIN = 60 * 60 * 1000;
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
 export async function createAuthority(request: AuthorityRequest): Promise<Authority> {
@@ -196,7 +200,9 @@ async function loadX509(): Promise<typeof X509> {
 }
 
 function validity(now: WallTime, lifeMs: number): { notBefore: Date; notAfter: Date } {
-  return { notBefore: new Date(now - BACKDATE_MS), notAfter: new Date(now + lifeMs) };
+  // A node renews from the middle of the validity on, which must not be in the past.
+  const backdateMs = Math.max(BACKDATE_MS_MIN, Math.min(BACKDATE_MS_MAX, lifeMs / 4));
+  return { notBefore: new Date(now - backdateMs), notAfter: new Date(now + lifeMs) };
 }
 
 function alternativeNames(request: NodeCertificateRequest): X509.JsonGeneralNames {

@@ -155,13 +155,18 @@ describe("the listener refuses", function () {
   it("a certificate that is not valid yet", async () => {
     const before = refusals("certificate");
     const { ends } = await dial(
-      await issue("early", { now: wallTime(clock.wall() + 2 * HOUR_MS) }),
+      await issue("early", { now: wallTime(clock.wall() + 25 * HOUR_MS) }),
     );
     expect(ends).to.deep.equal([
       { kind: "forbidden", reason: "Cannot trust the client certificate: CERT_NOT_YET_VALID." },
     ]);
     expect(refusals("certificate")).to.equal(before + 1);
     expect(logged).to.deep.equal(["warn: link refused: certificate"]);
+  });
+
+  it("no certificate from an issuer whose clock is two hours ahead", async () => {
+    const ahead = await issue("ahead", { now: wallTime(clock.wall() + 2 * HOUR_MS) });
+    expect((await dial(ahead)).link).not.to.equal(undefined);
   });
 
   it("an API client's certificate, although our root signed it", async () => {
@@ -178,7 +183,7 @@ describe("the listener refuses", function () {
 
   it("repeated attempts, counting each and logging one line", async () => {
     const before = refusals("certificate");
-    const early = await issue("early", { now: wallTime(clock.wall() + 2 * HOUR_MS) });
+    const early = await issue("early", { now: wallTime(clock.wall() + 25 * HOUR_MS) });
     for (let turn = 0; turn < 5; turn += 1) await dial(early);
     expect(refusals("certificate")).to.equal(before + 5);
     expect(logged).to.deep.equal(["warn: link refused: certificate"]);

@@ -3,10 +3,11 @@
  * link (leader-calls.ts). All other requests go as HTTP on their own connection. The
  * request id is sent along, so that the store can deduplicate a retry after a lost connection.
  */
-import type { RouteName } from "@skein/common/api/routes";
+
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import http from "node:http";
 import { FORWARDED_HEADER, NOT_LEADER_HEADER } from "@skein/common/api/manager-headers";
+import type { RouteName } from "@skein/common/api/routes";
 import type { RequestId } from "@skein/common/ids";
 import { fail, ok } from "@skein/common/result";
 import {

@@ -65,7 +65,8 @@ const past = ours("show the past", ["time"], (port, request) => {
       "Cannot show the past: time must be milliseconds since 1970",
     );
   }
-  if (wall > port.wall()) {
+  // If the clock was set back since this process started, later times than now have passed.
+  if (wall > Math.max(port.wall(), performance.timeOrigin + performance.now())) {
     return failure(400, "bad-request", "Cannot show the past: that time has not come yet");
   }
   const rows = rowsAt(port.view, port.changes(), wall);

@@ -3,6 +3,7 @@
  * and 80 % of the lifetime, when the role changes, and when the signing root changes. Only this
  * process writes the files. The data plane and the manager process reread them.
  */
+
 import { X509Certificate } from "node:crypto";
 import type { SignedTable } from "@skein/common/gossip/protocol";
 import type { Clock, Timer } from "@skein/common/io/clock";
@@ -18,6 +19,8 @@ import { nodeTls } from "@skein/common/system/node-tls";
 import { storeKeyFromJson } from "@skein/common/system/store-key";
 import { removeStoreKeys, writeStoreKey } from "@skein/common/system/store-key-file";
 import { isSignedByManager } from "@skein/common/system/table-signature";
+import type { Instant } from "@skein/common/time";
+import { later } from "@skein/common/time";
 import type { Issued } from "@skein/common/wire/ca-messages";
 import type { TrustNotice } from "@skein/common/wire/dispatch-messages";
 import {
@@ -43,7 +46,10 @@ export interface IdentityKeeperOptions {
 export class IdentityKeeper {
   readonly #options: IdentityKeeperOptions;
   #identity: NodeIdentity;
+  /** When the certificate's dates call for a renewal, on the wall clock. */
   #renewAt: number;
+  /** A renewal that is due regardless of those dates. A jump of the wall clock does not move it. */
+  #dueAt: Instant | undefined;
   #timer: Timer | undefined;
   #isRenewing = false;
   #failures = 0;
@@ -62,9 +68,7 @@ export class IdentityKeeper {
     if (notice.roots !== this.#identity.caPem) this.#trust(notice.roots);
     const isOtherRole = notice.role !== this.#identity.role;
     if (!isOtherRole && isSignedBy(this.#identity.certificatePem, notice.signer)) return;
-    const { clock, random } = this.#options;
-    this.#renewAt = clock.wall() + (isOtherRole ? 0 : random.below(RENEW_SPREAD_MS));
-    this.#arm();
+    this.#renewIn(isOtherRole ? 0 : this.#options.random.below(RENEW_SPREAD_MS));
   }
 
   readonly isSigned = (table: SignedTable): boolean => isSignedByManager(table, this.#identity);
@@ -80,7 +84,7 @@ export class IdentityKeeper {
   }
 
   #lock(unlockKey: string | undefined): void {
-    const { directory, log, clock } = this.#options;
+    const { directory, log } = this.#options;
     const locked = setLock(directory, unlockKey);
     if (!locked.ok) {
       return log.write("error", "this node's keys are not locked", { reason: locked.error });
@@ -89,8 +93,7 @@ export class IdentityKeeper {
     log.write("info", "keys written anew", { locked: unlockKey !== undefined });
     if (unlockKey === undefined) return;
     // Replace the current key: it was on disk unencrypted, or under an old unlock key.
-    this.#renewAt = clock.wall();
-    this.#arm();
+    this.#renewIn(0);
   }
 
   #trust(roots: string): void {
@@ -105,13 +108,23 @@ export class IdentityKeeper {
     return notBefore + life / 2 + this.#options.random.below(Math.max(1, Math.floor(life * 0.3)));
   }
 
+  #renewIn(delayMs: number): void {
+    this.#dueAt = later(this.#options.clock.now(), delayMs);
+    this.#arm();
+  }
+
+  #remainingMs(): number {
+    const { clock } = this.#options;
+    return this.#dueAt === undefined ? this.#renewAt - clock.wall() : this.#dueAt - clock.now();
+  }
+
   #arm(): void {
     if (this.#closed || this.#isRenewing) return;
     this.#timer?.cancel();
     const { clock } = this.#options;
-    const wait = Math.min(RENEW_LOOK_MS, Math.max(0, this.#renewAt - clock.wall()));
+    const wait = Math.min(RENEW_LOOK_MS, Math.max(0, this.#remainingMs()));
     this.#timer = clock.after(wait, () => {
-      if (clock.wall() < this.#renewAt) this.#arm();
+      if (this.#remainingMs() > 0) this.#arm();
       else void this.#renew();
     });
   }
@@ -128,10 +141,13 @@ export class IdentityKeeper {
     if (reason === undefined) {
       this.#failures = 0;
       this.#renewAt = this.#drawn();
+      // If the issuer's clock is far behind, the new certificate is due already. Do not loop.
+      const isDue = this.#renewAt <= clock.wall();
+      this.#dueAt = isDue ? later(clock.now(), RENEW_RETRY_MS_MAX) : undefined;
     } else {
       const pause = Math.min(RENEW_RETRY_MS_MAX, RENEW_RETRY_MS_MIN * 2 ** this.#failures);
       this.#failures += 1;
-      this.#renewAt = clock.wall() + pause;
+      this.#dueAt = later(clock.now(), pause);
       log.write("warn", "certificate not renewed", { reason, againInMs: pause });
     }
     this.#arm();
