@@ -47,7 +47,9 @@ Delegate=yes
 TasksMax=infinity
 TimeoutStopSec=60
 LimitNOFILE=65536
-
+# Skein's own processes come before tasks. Tasks do not inherit the score.
+CPUWeight=400
+${isSystem ? "OOMScoreAdjust=-900\n" : ""}
 [Install]
 WantedBy=${isSystem ? "multi-user.target" : "default.target"}
 `;

@@ -182,6 +182,8 @@ export interface CheckSpec {
   readonly user?: string;
   readonly rights?: Rights;
   readonly timeoutMs: number;
+  /** The task's OOM score. The engine adds it. */
+  readonly oomScoreAdj?: number;
 }
 
 /** A task found on disk after the agent restarted. */

@@ -45,3 +45,10 @@ export const LEASE_LOOK_MS = 100;
 export const LEASE_SEARCH_MS = 800;
 /** A task whose preparation takes longer, on a slow file server say, no longer delays others. */
 export const PREPARE_PLACE_MS = 2000;
+
+/** A task's OOM score above its agent's. The kernel adds half of all memory to what the task uses. */
+export const TASK_OOM_SCORE_OFFSET = 500;
+/** The CPU weight of all tasks of a node, in percent of the weight of one of Skein's processes. */
+export const TASKS_CPU_WEIGHT = 25;
+/** A task's nice value above its agent's, on a node without a CPU cgroup: about the same weight. */
+export const TASK_NICE_OFFSET = 6;

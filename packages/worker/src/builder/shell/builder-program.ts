@@ -3,7 +3,7 @@
  * and the programs of its steps go away however it ends. It exits when its worker does.
  */
 import { once } from "node:events";
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import type { Dockerfile } from "@skein/common/dockerfile/dockerfile";
@@ -11,6 +11,7 @@ import { readDockerfile } from "@skein/common/dockerfile/dockerfile";
 import { readDockerignore } from "@skein/common/dockerfile/dockerignore";
 import { SENT_DOCKERFILE } from "@skein/common/dockerfile/request";
 import type { Result } from "@skein/common/result";
+import { defaultOomScore, lowerCpuPriority, OOM_SCORE_FILE } from "../../engine/shell/priority.ts";
 import { removeDeviceNodesOnce } from "../../images/shell/device-nodes.ts";
 import { extractTar, saveBounded } from "./archives.ts";
 import type { BuilderJob, BuiltImage, FromBuilder, PrunedCache } from "./protocol.ts";
@@ -46,6 +47,7 @@ async function perform(job: BuilderJob): Promise<BuiltImage | PrunedCache> {
   const cache = new StepCache(job.directory);
   if (job.kind === "prune") return cache.prune(job.keepBytes, job.keepSinceMs);
   await removeDeviceNodesOnce(join(job.directory, "layers"), join(job.directory, ".no-devices"));
+  rankAsTask(job.cpuGroup);
   const workspace = new Workspace(join(job.directory, "work"));
   try {
     const context = await receiveContext(workspace);
@@ -58,6 +60,17 @@ async function perform(job: BuilderJob): Promise<BuiltImage | PrunedCache> {
   } finally {
     workspace.remove();
   }
+}
+
+/** A build competes for memory and CPU as a task does, not as the worker that started it. */
+function rankAsTask(cpuGroup: string | undefined): void {
+  writeFileSync(OOM_SCORE_FILE, String(defaultOomScore()));
+  try {
+    if (cpuGroup !== undefined) return writeFileSync(cpuGroup, "0");
+  } catch {
+    // A lower priority does nearly as well.
+  }
+  lowerCpuPriority(0);
 }
 
 async function receiveContext(workspace: Workspace): Promise<string> {

@@ -12,6 +12,7 @@ import { platformOf } from "@skein/common/image/config";
 import type { Log } from "@skein/common/io/log";
 import { sendError, sendJson } from "@skein/common/system/http-server";
 import { hasManyIds } from "@skein/common/system/id-map";
+import type { Cgroups } from "../../engine/shell/cgroup.ts";
 import type { NodeImage, NodeImages } from "../../images/shell/node-images.ts";
 import type { BuildRequest } from "./build-request.ts";
 import { readBuildRequest, readPruneRequest } from "./build-request.ts";
@@ -22,6 +23,7 @@ import type { BuiltImage, PrunedCache } from "./protocol.ts";
 
 export interface BuilderPorts {
   readonly images: NodeImages;
+  readonly cgroups: Pick<Cgroups, "cpuGroup">;
   readonly stateDir: string;
   /** The URL of the worker's program. The builder's program is in the same directory. */
   readonly entry: string;
@@ -119,6 +121,7 @@ export class Builder {
       directory: this.#directory,
       options,
       hasManyIds: hasManyIds(),
+      cpuGroup: this.#ports.cgroups.cpuGroup("build"),
     } as const;
     const watch = setInterval(() => void this.#checkDisk(build), DISK_CHECK_MS);
     this.#builds.add(build);

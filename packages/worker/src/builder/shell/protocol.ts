@@ -19,7 +19,13 @@ export interface BuildOptions {
 
 /** The first message. A build's context comes on stdin, and its progress leaves on stdout. */
 export type BuilderJob = { readonly directory: string } & (
-  | { readonly kind: "build"; readonly options: BuildOptions; readonly hasManyIds: boolean }
+  | {
+      readonly kind: "build";
+      readonly options: BuildOptions;
+      readonly hasManyIds: boolean;
+      /** The `cgroup.procs` of a group with the tasks' CPU weight, if the node has one. */
+      readonly cpuGroup: string | undefined;
+    }
   | { readonly kind: "prune"; readonly keepBytes: number; readonly keepSinceMs?: number }
 );
 

@@ -10,6 +10,7 @@ import { fail, ok } from "@skein/common/result";
 import { buildRunSpec } from "../../agent/run-spec.ts";
 import type { Entrance, Launch } from "../../engine/shell/launch.ts";
 import { findInside } from "../../engine/shell/launch.ts";
+import { defaultOomScore } from "../../engine/shell/priority.ts";
 import { resolveProgram } from "../../engine/shell/resolve.ts";
 import { resolveRights } from "../../engine/shell/rights.ts";
 import { findTool } from "../../engine/shell/tool.ts";
@@ -122,6 +123,16 @@ export async function resolveTool(
 
 /** The client sees the error after "exec failed: ". */
 export async function resolveExec(
+  ports: ContainerPorts,
+  container: LocalContainer,
+  spec: Wanted,
+): Promise<Result<ExecProgram, string>> {
+  const found = await resolveLaunch(ports, container, spec);
+  const oomScoreAdj = container.spec.process.oomScoreAdj ?? defaultOomScore();
+  return found.ok ? ok({ ...found.value, oomScoreAdj }) : found;
+}
+
+async function resolveLaunch(
   ports: ContainerPorts,
   container: LocalContainer,
   spec: Wanted,

@@ -155,7 +155,7 @@ function endedBeforeStart(exec: Exec, resolved: Result<ExecProgram, string>): st
 type Sized = ExecProgram & { readonly size: ExecSpec["size"] };
 
 function run(exec: Exec, program: Sized): ChildProcess {
-  const child = exec.spec.tty ? runInTerminal(exec, program) : runPlain(exec, program);
+  const child = exec.spec.tty ? runInTerminal(exec, program) : runPlain(program);
   exec.pid = child.pid ?? 0;
   child.on("error", (error) => {
     if (child.pid === undefined) endedBeforeStart(exec, fail(systemWords(error)));
@@ -180,11 +180,10 @@ function runInTerminal(exec: Exec, program: Sized): ChildProcess {
   return terminal.child;
 }
 
-function runPlain(exec: Exec, program: Sized): ChildProcess {
+function runPlain(program: Sized): ChildProcess {
   const { file, args, options } = commandOf(program, program.entrance);
   return spawn(file, args, {
     ...options,
-    ...(program.entrance === undefined ? { argv0: exec.spec.command[0] ?? file } : {}),
     detached: true,
     stdio: ["pipe", "pipe", "pipe"],
   });

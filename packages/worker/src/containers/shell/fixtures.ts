@@ -18,6 +18,7 @@ export const NO_SINGLES: ContainerPorts["singles"] = {
     entrance: () => undefined,
     directory: (task) => `/nowhere/${task}`,
   },
+  cgroups: { cpuGroup: () => undefined },
   open: () => Promise.resolve(),
   has: () => false,
   tasks: () => [],

@@ -36,6 +36,7 @@ import { applyLimits } from "./single-run.ts";
 
 export class SingleContainers {
   readonly engine: ContainerPorts["engine"];
+  readonly cgroups: Pick<SingleOptions["cgroups"], "cpuGroup">;
   readonly networks: SingleOptions["networks"];
   readonly output: Pick<SingleOutput, "hold" | "readLogs">;
   readonly #ports: SingleLifePorts;
@@ -61,6 +62,7 @@ export class SingleContainers {
       knownSize: () => undefined,
     });
     this.engine = options.engine;
+    this.cgroups = options.cgroups;
     this.networks = options.networks;
     this.output = this.#ports.output;
     // Keeps the images unpacked even after `close`: containers keep running across `swarm init`.

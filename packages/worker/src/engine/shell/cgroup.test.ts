@@ -110,6 +110,23 @@ describe("cgroups", () => {
     expect(read("tree", "own", NODE, "t1", "cgroup.procs")).to.equal(String(MILLION));
   });
 
+  it("of version 2 give all tasks together a lower CPU weight, except in the root group", () => {
+    second("cpu");
+    expect(existsSync(path("tree", "own", NODE, "cpu.weight"))).to.equal(false);
+    file("domain", "tree", "own", "cgroup.type");
+    file("", "tree", "own", "cgroup.procs");
+    second("cpu");
+    expect(read("tree", "own", NODE, "cpu.weight")).to.equal("25");
+  });
+
+  it("of version 1 put a task without limits below the lower CPU weight too", async () => {
+    file("2:cpu:/\n", "proc", "cgroup");
+    file(`cgroup ${path("cpu")} cgroup rw,cpu 0 0\n`, "proc", "mounts");
+    await new Cgroups(NODE, path("proc")).enter(asked({}), MILLION);
+    expect(read("cpu", NODE, "cpu.shares")).to.equal("256");
+    expect(read("cpu", NODE, "t1", "cgroup.procs")).to.equal(String(MILLION));
+  });
+
   it("enforce no limit when no cgroup file system is mounted", () => {
     file("", "proc", "cgroup");
     file("", "proc", "mounts");

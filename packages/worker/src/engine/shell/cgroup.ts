@@ -7,6 +7,8 @@
  * Invariants:
  *   C1. A task's processes are in its group before its command begins: the wrapper waits.
  *   C2. Groups of other nodes of this machine are never touched: each node has a folder of its own.
+ *   C3. Every task is in a group of the `cpu` controller, if the node has one, so that all tasks
+ *       together compete with the agent as one.
  */
 import {
   existsSync,
@@ -22,6 +24,7 @@ import type { Result } from "@skein/common/result";
 import { fail, ok } from "@skein/common/result";
 import { groupFolder } from "@skein/common/system/control-groups";
 import type { RunSpec } from "../engine.ts";
+import { TASKS_CPU_WEIGHT } from "../limits.ts";
 import { handDown, OWN_PROC, parentGroup } from "./cgroup-parent.ts";
 import { systemWords } from "./resolve.ts";
 
@@ -56,6 +59,16 @@ export class Cgroups {
     this.#plain = unified.ok
       ? unified.value.directory
       : (makePlain({ name, proc }) ?? this.#places.get("pids")?.directory);
+    const cpu = this.#places.get("cpu");
+    if (cpu !== undefined) lowerCpuWeight(cpu);
+  }
+
+  /** Creates a group that shares the tasks' CPU weight, and returns its `cgroup.procs`. */
+  cpuGroup(name: string): string | undefined {
+    const place = this.#places.get("cpu");
+    if (place === undefined) return undefined;
+    mkdirSync(join(place.directory, name), { recursive: true });
+    return join(place.directory, name, "cgroup.procs");
   }
 
   /** Whether every task has a group. */
@@ -111,7 +124,8 @@ export class Cgroups {
     }
     // Asynchronous, because the kernel takes 10 ms to move a process.
     for (const directory of groups) await writeFile(join(directory, "cgroup.procs"), String(pid));
-    if (this.#plain !== undefined) await this.#mark(join(this.#plain, spec.taskId), groups, pid);
+    const folders = new Set([this.#plain ?? [], this.#places.get("cpu")?.directory ?? []].flat()); // C3
+    await Promise.all([...folders].map((one) => this.#mark(join(one, spec.taskId), groups, pid)));
   }
 
   /** Best effort: without this group the task still runs, and task-marks.ts can find it. */
@@ -210,6 +224,21 @@ function makePlain({ name, proc }: Here): string | undefined {
     return join(own, name);
   } catch {
     return undefined; // The group belongs to another user and is not delegated to this worker.
+  }
+}
+
+/**
+ * A weight counts only against the group's siblings, and only while they compete for a CPU. In the
+ * root group those are all programs of the machine, so the folder keeps the default weight there.
+ */
+function lowerCpuWeight({ version, directory }: Place): void {
+  const has = (file: string): boolean => existsSync(join(dirname(directory), file));
+  if (version === 1 ? has("release_agent") : !has("cgroup.type")) return;
+  const [file, standard] = version === 1 ? ["cpu.shares", 1024] : ["cpu.weight", 100];
+  try {
+    writeFileSync(join(directory, file), String((standard * TASKS_CPU_WEIGHT) / 100));
+  } catch {
+    // The kernel has no group scheduling. Limits work without it.
   }
 }
 

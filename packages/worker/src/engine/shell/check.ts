@@ -35,7 +35,7 @@ export async function runCheck(
     const { directory = isInside ? "" : "/" } = spec;
     const env = { ...homeOf(user?.value), ...spec.env };
     const launch = { program, args, env, directory, user: user?.value, rights: rights.value };
-    const command = commandOf(launch, entrance);
+    const command = commandOf({ ...launch, oomScoreAdj: spec.oomScoreAdj }, entrance);
     const child = spawn(command.file, command.args, {
       ...command.options,
       detached: true,

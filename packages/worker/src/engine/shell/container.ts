@@ -7,6 +7,7 @@ import { terminalGuard } from "../terminal-guard.ts";
 import { CONTAINER } from "./files.ts";
 import type { Entrance, Launch, SpawnCommand } from "./launch.ts";
 import { otherNamespaces } from "./launch.ts";
+import { oomScoreCommands } from "./priority.ts";
 import { findTool } from "./tool.ts";
 
 /** All containers use this id, since each has its own `crun` state directory. */
@@ -61,7 +62,7 @@ const SCRIPT = 'exec 9<"$1" && rm "$1" && shift && exec "$@"';
 const TERMINAL_SCRIPT = `${terminalGuard('"$1.pid"')}\n${SCRIPT}`;
 
 export function commandInside(
-  { program, args, env, directory, user, terminal }: Launch,
+  { program, args, env, directory, user, terminal, oomScoreAdj }: Launch,
   { command, container }: Entrance & { readonly container: string },
 ): SpawnCommand {
   const config: unknown = JSON.parse(readFileSync(join(container, "config.json"), "utf8"));
@@ -81,7 +82,8 @@ export function commandInside(
   writeFileSync(path, JSON.stringify(wanted), { mode: 0o600 });
   const run = [...CRUN, join(container, RUN_DIRECTORY), "exec", "--process", "/proc/self/fd/9"];
   const [file = "", ...options] = command;
-  const shell = ["--", "/bin/sh", "-c", terminal ? TERMINAL_SCRIPT : SCRIPT, "sh", path];
+  const script = [...oomScoreCommands(oomScoreAdj), terminal ? TERMINAL_SCRIPT : SCRIPT];
+  const shell = ["--", "/bin/sh", "-c", script.join("\n"), "sh", path];
   const guarded = terminal ? ["--pid-file", `${path}.pid`] : [];
   return {
     file,

@@ -125,11 +125,13 @@ export class ProcessEngine implements Engine {
       const isInside = isContainer(directory);
       if (isInside) await containerMade(directory, spec.timeoutMs);
       const entrance = this.entrance(spec.taskId);
+      const running = this.#processes.get(spec.taskId);
+      const score = running?.kind === "running" && { oomScoreAdj: running.oomScoreAdj };
       // A container's check may come from its image, so it must never run outside the container.
       const result =
         isInside && entrance === undefined
           ? { healthy: false, output: "the container does not run" }
-          : await this.#spawner.check(spec, entrance);
+          : await this.#spawner.check({ ...spec, ...score }, entrance);
       if (!this.#closed) this.#tell({ kind: "checked", taskId: spec.taskId, ...result });
     });
   }

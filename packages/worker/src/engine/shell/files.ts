@@ -39,6 +39,7 @@ export const processRecordSchema = v.object({
   terminal: v.exactOptional(v.literal(true)),
   container: v.exactOptional(v.literal(true)),
   imageHealth: v.exactOptional(healthCheckSchema),
+  oomScoreAdj: v.exactOptional(v.number()),
 });
 export type ProcessRecord = Decoded<typeof processRecordSchema>;
 

@@ -15,6 +15,7 @@ import { findScript } from "../find-program.ts";
 import { quote } from "../shell-word.ts";
 import { carry } from "./carry.ts";
 import { commandInside } from "./container.ts";
+import { oomScoreCommands } from "./priority.ts";
 import type { ResolvedProgram } from "./resolve.ts";
 import { searchPath, systemWords } from "./resolve.ts";
 
@@ -29,6 +30,8 @@ export interface Launch {
   readonly rights?: readonly string[] | undefined;
   /** Standard input is a terminal. A program in a container gets a terminal of its own. */
   readonly terminal?: true;
+  /** Set before the program starts. Undefined: it inherits the agent's. */
+  readonly oomScoreAdj?: number | undefined;
 }
 
 /** Describes how to enter namespaces other than this process's. */
@@ -58,9 +61,13 @@ export function commandOf(launch: Launch, entrance: Entrance | undefined): Spawn
     return commandInside(launch, { ...entrance, container: entrance.container });
   }
   const { program, args, directory, env, user, rights = [] } = launch;
+  const score = oomScoreCommands(launch.oomScoreAdj);
   if (entrance === undefined && rights.length === 0) {
     const owner = user === undefined ? {} : { uid: user.uid, gid: user.gid };
-    return { file: program, args, options: { cwd: directory, env, ...owner } };
+    if (score.length === 0) return { file: program, args, options: { cwd: directory, env, ...owner } };
+    const { env: kept, words } = carry(env);
+    const shell = ["-c", [...score, 'exec "$@"'].join("; "), "sh", ...words, program, ...args];
+    return { file: "/bin/sh", args: shell, options: { cwd: directory, env: kept, ...owner } };
   }
   const { command = [], become = [] } = entrance ?? {};
   const isOwner = user !== undefined && rights.length === 0;
@@ -71,6 +78,7 @@ export function commandOf(launch: Launch, entrance: Entrance | undefined): Spawn
   const late = Object.entries(carried.env).filter(([name]) => isLoaders(name));
   const early = Object.entries(carried.env).filter(([name]) => !isLoaders(name));
   const script = [
+    ...score,
     ...late.map(([name, value]) => `export ${name}=${quote(value)}`),
     // Close the namespace descriptors, which the task must not inherit.
     "exec 5<&- 6<&- 7<&- 8<&-",

@@ -4,6 +4,7 @@
  */
 import { UNLIMITED } from "@skein/common/model/ulimit";
 import type { RunSpec } from "../engine.ts";
+import { defaultOomScore, OOM_SCORE_FILE, oomScoreCommands } from "./priority.ts";
 
 interface Ulimit {
   /** The letter of the shell's `ulimit`, the same in dash and in bash. */
@@ -26,13 +27,16 @@ export const ULIMIT_FLAGS: Readonly<Record<string, Ulimit>> = {
 /** Exits the wrapper shell, and writes the exit code to the status file as wrapper.ts does. */
 const GIVE_UP = "echo 125 >&4; exit 125";
 
-/** Shell commands, each of which ends the wrapper with a reason when it fails. */
+/** Shell commands. One that sets what the spec asks for ends the wrapper if it fails. */
 export function preludeOf({ ulimits = [], oomScoreAdj, ownUser }: RunSpec): readonly string[] {
-  const score = oomScoreAdj === undefined ? [] : [`echo ${oomScoreAdj} >/proc/self/oom_score_adj`];
+  const score = oomScoreAdj === undefined ? [] : [`echo ${oomScoreAdj} >${OOM_SCORE_FILE}`];
   // Allow group writes: the user's group is private to the service, and volumes share by group.
   const mask = ownUser === undefined ? [] : ["umask 002"];
   const commands = [...ulimits.flatMap(ulimitCommands), ...score, ...mask];
-  return commands.map((command) => `${command} || { ${GIVE_UP}; }`);
+  return [
+    ...oomScoreCommands(oomScoreAdj === undefined ? defaultOomScore() : undefined),
+    ...commands.map((command) => `${command} || { ${GIVE_UP}; }`),
+  ];
 }
 
 /** Only a privileged task can exceed the node's hard limit. For others, -1 gives that limit. */

@@ -3,6 +3,7 @@ import type { TaskId } from "@skein/common/ids";
 import type { Timer } from "@skein/common/io/clock";
 import type { ProcessRecord } from "./files.ts";
 import type { Prepared } from "./prepare.ts";
+import { defaultOomScore } from "./priority.ts";
 import type { ProcessIdentity } from "./stat.ts";
 import type { TaskTree } from "./tree.ts";
 
@@ -17,6 +18,7 @@ export interface Running {
   readonly tree: TaskTree;
   readonly stopSignal: NodeJS.Signals;
   readonly stopGraceMs: number;
+  readonly oomScoreAdj: number;
   /** True if the spawner will not report this process's exit, so the engine polls for it. */
   adopted: boolean;
   stopped: boolean;
@@ -31,7 +33,7 @@ export type Process = Prepared | Starting | Running;
 
 /** Builds the record that the next agent needs to adopt the process. */
 export function recordOf(
-  { name, stopSignal, stopGraceMs, terminal, image, imageHealth }: Prepared["spec"],
+  { name, stopSignal, stopGraceMs, terminal, image, imageHealth, oomScoreAdj }: Prepared["spec"],
   { pid, startTime, bootId }: ProcessIdentity,
 ): ProcessRecord {
   return {
@@ -45,6 +47,7 @@ export function recordOf(
     ...(terminal && { terminal }),
     ...(image === undefined ? {} : { container: true }),
     ...(imageHealth && { imageHealth }),
+    ...(oomScoreAdj === undefined ? {} : { oomScoreAdj }),
   };
 }
 
@@ -67,6 +70,7 @@ export function runningOf(taskId: TaskId, record: ProcessRecord, adopted: boolea
     // The agent has validated the signal's name. An unknown name would only make `kill` throw.
     stopSignal: record.stopSignal as NodeJS.Signals,
     stopGraceMs,
+    oomScoreAdj: record.oomScoreAdj ?? defaultOomScore(),
     adopted,
     stopped: false,
     ending: false,

@@ -9,6 +9,7 @@ export function spawnRequestOf({ files, cgroups }: PreparePorts, prepared: Prepa
   return {
     spec,
     root: files.root,
+    hasCpuGroup: cgroups.kinds().includes("cpu"),
     wrapper: {
       program: program.program,
       args: spec.argv.slice(1),

@@ -14,6 +14,7 @@ import { systemClock } from "@skein/common/system/system-clock";
 import { START_LOOK_MS_MAX, START_LOOK_MS_MIN, START_SETTLED_MS_MAX } from "../limits.ts";
 import { runCheck } from "./check.ts";
 import { TaskFiles } from "./files.ts";
+import { lowerCpuPriority } from "./priority.ts";
 import { systemWords } from "./resolve.ts";
 import type { FromSpawner, SpawnRequest, ToSpawner } from "./spawner-protocol.ts";
 import { isStarting, readStat } from "./stat.ts";
@@ -40,7 +41,7 @@ process.on("disconnect", () => process.exit());
 // These signals are meant for the agent, which may still need health checks while it shuts down.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => undefined);
 
-function spawn({ spec, root, wrapper, inherits }: SpawnRequest): void {
+function spawn({ spec, root, wrapper, inherits, hasCpuGroup }: SpawnRequest): void {
   const { taskId } = spec;
   const open: number[] = [];
   try {
@@ -51,7 +52,9 @@ function spawn({ spec, root, wrapper, inherits }: SpawnRequest): void {
       open.push(descriptor);
       return descriptor;
     });
-    watch(taskId, spawnWrapper({ ...wrapper, descriptors, inherited }));
+    const child = spawnWrapper({ ...wrapper, descriptors, inherited });
+    if (!hasCpuGroup && child.pid !== undefined) lowerCpuPriority(child.pid);
+    watch(taskId, child);
   } catch (error) {
     tell({ kind: "refused", taskId, error: systemWords(error) });
   } finally {

@@ -18,6 +18,8 @@ export interface SpawnRequest {
   readonly wrapper: Omit<WrapperOptions, "descriptors" | "inherited">;
   /** Paths of further files that the wrapper inherits, in descriptor order. */
   readonly inherits: readonly string[];
+  /** False if no control group gives the task a CPU weight. */
+  readonly hasCpuGroup: boolean;
 }
 
 export type ToSpawner =

@@ -125,7 +125,7 @@ export function makeAdapters(options: AdapterOptions): Adapters {
     metrics,
     recording: openRecording(directory, "worker", journal),
     ...{ network, bundles, images },
-    builder: new Builder({ images, stateDir: directory, entry, log: journal }),
+    builder: new Builder({ images, cgroups, stateDir: directory, entry, log: journal }),
     engine: createProcessEngine({
       directory: join(directory, TASKS_DIRECTORY),
       clock,

@@ -116,7 +116,7 @@ async function openParts({ home, entry, log, bug }: Options): Promise<Parts> {
   const singles = await openSingles(adapters, stateDir, defaults);
   const containers = new ContainerApi({
     ...adapters,
-    builder: new Builder({ images: adapters.images, stateDir, entry, log }),
+    builder: new Builder({ images: adapters.images, cgroups: singles.cgroups, stateDir, entry, log }),
     worker: NO_TASKS,
     engine: singles.engine,
     singles,
