@@ -47,7 +47,13 @@ describe("the priority of tasks", function () {
   it("needs neither root nor a cgroup", async () => {
     const machine = await new Machine(2, { address: "", inside: [], uid: NOBODY }).start();
     try {
-      const ran = await DockerCli.at(machine.socket).ok("run", "host", "sh", "-c", `${SCORE}; nice`);
+      const ran = await DockerCli.at(machine.socket).ok(
+        "run",
+        "host",
+        "sh",
+        "-c",
+        `${SCORE}; nice`,
+      );
       expect(ran).to.equal(`${DEFAULT}${Math.min(19, getPriority() + 6)}\n`);
     } finally {
       await machine.remove();

@@ -7,6 +7,7 @@ import { taskId } from "@skein/common/ids";
 import { readUlimit } from "@skein/common/model/ulimit";
 import { killGroup, killProcess } from "@skein/common/system/kill";
 import type { RunSpec } from "@skein/worker/engine/engine";
+import { START_CPU_MS_MAX } from "@skein/worker/engine/limits";
 import { readStat } from "@skein/worker/engine/shell/stat";
 import { expect } from "chai";
 import { within } from "../support/wait.ts";
@@ -510,6 +511,21 @@ describe("the process engine", function () {
     await bench.started(task);
     await bench.event("settled", task.taskId);
     expect(bench.output(task.taskId)).to.equal("done\n");
+    bench.engine.stop(task.taskId);
+    await bench.event("exited", task.taskId);
+  });
+
+  it("reports that a program has settled only when all its threads wait", async () => {
+    const work = "let sum = 0; for (let n = 0; n < 2e7; n += 1) sum += n; fs.writeSync(1, 'done')";
+    const thread = JSON.stringify(`const fs = require('fs'); ${work}`);
+    const script = `new worker_threads.Worker(${thread}, { eval: true }); setInterval(Date, 1e6)`;
+    const task = spec([process.execPath, "-e", script]);
+    const pid = await bench.started(task);
+    await bench.event("settled", task.taskId);
+    const printed = bench.output(task.taskId);
+    // A slow machine may reach the bound on CPU time first.
+    const spentMs = inSession(pid).reduce((sum, one) => sum + (readStat(one.pid)?.cpuMs ?? 0), 0);
+    if (spentMs < START_CPU_MS_MAX) expect(printed).to.equal("done");
     bench.engine.stop(task.taskId);
     await bench.event("exited", task.taskId);
   });

@@ -45,6 +45,7 @@ export class EngineBench {
       hidden: () => [join(this.directory, "tasks"), ...this.secrets.everyRoot()],
       prepareContainer,
       spawner: SPAWNER,
+      startsMax: () => 2,
     });
     engine.onEvent((event) => {
       this.events.push(event);

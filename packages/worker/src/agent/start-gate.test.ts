@@ -28,6 +28,16 @@ describe("starts", () => {
     expect(gate.admits(taskId("d")), "the place is still free").to.equal(true);
   });
 
+  it("follow the limit that the engine reports", () => {
+    const gate = new StartGate(2);
+    const limit = (startsMax: number) =>
+      gate.next({ kind: "prepared", taskId: taskId("z"), startsMax });
+    for (const name of ["a", "b", "c"]) gate.admits(taskId(name));
+    expect([...limit(1)]).to.deep.equal([]);
+    expect([...gate.next({ kind: "settled", taskId: taskId("a") })]).to.deep.equal([]);
+    expect([...limit(2)]).to.deep.equal(["c"]);
+  });
+
   it("are never more than allowed, and never wait while there is room (G1)", () => {
     const moves = fc.array(fc.tuple(fc.nat(9), fc.constantFrom("ask", ...KINDS)), {
       maxLength: 200,

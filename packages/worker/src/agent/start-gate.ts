@@ -4,15 +4,15 @@
  * agent's heartbeats. So the next task starts only when an earlier one has settled.
  *
  * Invariants:
- *   G1. At most `max` starts are under way. A start lasts from the call to the engine until the
- *       program has settled, exited or been rejected.
+ *   G1. No start begins while `max` are under way. A start lasts from the call to the engine until
+ *       the program has settled, exited or been rejected. The engine reports changes of `max`.
  *   G2. Tasks start in the order in which they asked.
  */
 import type { TaskId } from "@skein/common/ids";
 import type { EngineEvent } from "../engine/engine.ts";
 
 export class StartGate {
-  private readonly max: number;
+  private max: number;
   private readonly underWay = new Set<TaskId>();
   private readonly waiting = new Set<TaskId>();
 
@@ -32,7 +32,9 @@ export class StartGate {
   }
 
   /** Yields waiting tasks while there is room. Each must call `admits` again to start. */
-  *next({ kind, taskId }: EngineEvent): Iterable<TaskId> {
+  *next(event: EngineEvent): Iterable<TaskId> {
+    const { kind, taskId } = event;
+    if (event.kind === "prepared") this.max = event.startsMax ?? this.max;
     const isOver = kind === "settled" || kind === "exited" || kind === "rejected";
     if (isOver) this.underWay.delete(taskId);
     for (const first of this.waiting) {

@@ -137,8 +137,8 @@ export interface RunFile {
 export type EngineEvent =
   /** The task's bundle or image is being downloaded. */
   | { readonly kind: "fetching"; readonly taskId: TaskId; readonly message: string }
-  /** Everything is in place, the process has not started. */
-  | { readonly kind: "prepared"; readonly taskId: TaskId }
+  /** Everything is in place, the process has not started. `startsMax` is the node's limit now. */
+  | { readonly kind: "prepared"; readonly taskId: TaskId; readonly startsMax?: number }
   /** The task cannot start. `error` is the system's message. */
   | { readonly kind: "rejected"; readonly taskId: TaskId; readonly error: string }
   | {

@@ -21,8 +21,12 @@ export const START_CPU_MS_MAX = 500;
 export const START_LOOK_MS_MIN = 3;
 /** Longest pause between checks that a program has finished starting. */
 export const START_LOOK_MS_MAX = 25;
+/** A program that waits this long for a disk, or for its own CPU limit, counts as started. */
+export const START_BLOCKED_MS_MAX = 5000;
 /** A program counts as started after this long in any case: a busy machine may starve it. */
-export const START_SETTLED_MS_MAX = 5000;
+export const START_SETTLED_MS_MAX = 30_000;
+/** Starts at a time for each CPU, over all nodes that share it. A node always gets one. */
+export const STARTS_PER_CPU_MAX = 4;
 /** A scan of /proc yields to the event loop after this long, so that heartbeats are not delayed. */
 export const PROC_SLICE_MS = 5;
 
@@ -45,8 +49,10 @@ export const LEASE_LOOK_MS = 100;
 export const LEASE_SEARCH_MS = 800;
 /** A task whose preparation takes longer, on a slow file server say, no longer delays others. */
 export const PREPARE_PLACE_MS = 2000;
+/** That time doubles up to this with each preparation that is late: the machine may be too busy. */
+export const PREPARE_PLACE_MS_MAX = 16_000;
 
-/** A task's OOM score above its agent's. The kernel adds half of all memory to what the task uses. */
+/** A task's OOM score above its agent's. The kernel counts it as half of all memory in use. */
 export const TASK_OOM_SCORE_OFFSET = 500;
 /** The CPU weight of all tasks of a node, in percent of the weight of one of Skein's processes. */
 export const TASKS_CPU_WEIGHT = 25;

@@ -20,6 +20,7 @@ import { taskId as asTaskId } from "@skein/common/ids";
 import { keptBytes } from "@skein/common/model/log-options";
 import { ok } from "@skein/common/result";
 import { systemRandom } from "@skein/common/system/system-random";
+import { StartGate } from "../../agent/start-gate.ts";
 import type { EngineEvent, FoundTask } from "../../engine/engine.ts";
 import { SINGLES_END_MS, SINGLES_KILLED_MS, SINGLES_MAX } from "../../limits.ts";
 import { TASKS_DIRECTORY } from "../../logs/log-files.ts";
@@ -44,6 +45,8 @@ export class SingleContainers {
   readonly #keeper: LogKeeper;
   readonly #singles = new Map<TaskId, SingleLife>();
   readonly #watchers = new Set<(taskId: TaskId) => void>();
+  /** The engine reports the real limit with each prepared container. */
+  readonly #starts = new StartGate(1);
   #isClosed = false;
 
   constructor(options: SingleOptions) {
@@ -87,7 +90,7 @@ export class SingleContainers {
       records.filter(({ taskId }) => found.get(taskId)?.state === "running"),
     );
     for (const record of records) this.#add(record).restore(found.get(record.taskId));
-    hear = (event) => this.#singles.get(event.taskId)?.heard(event);
+    hear = (event) => this.#handle(event);
     for (const event of early) hear(event);
     this.#keeper.start();
     for (const task of lost) {
@@ -217,6 +220,16 @@ export class SingleContainers {
     output.tailer.close();
     engine.close();
     await wiring.close(this.#running().length > 0);
+  }
+
+  /** Starts prepared containers a few at a time: after a reboot, all restart at once. */
+  #handle(event: EngineEvent): void {
+    const start = (taskId: TaskId): void => {
+      if (this.#starts.admits(taskId)) this.#ports.engine.start(taskId);
+    };
+    for (const waiting of this.#starts.next(event)) start(waiting);
+    if (event.kind === "prepared") start(event.taskId);
+    this.#singles.get(event.taskId)?.heard(event);
   }
 
   /** Waits with a timeout: a `docker cp` whose client stalls must not block the shutdown. */

@@ -109,10 +109,8 @@ export class SingleLife implements ContainerTask {
   }
 
   heard(event: EngineEvent): void {
-    const { engine, clock, output, changed } = this.#ports;
+    const { clock, output, changed } = this.#ports;
     switch (event.kind) {
-      case "prepared":
-        return engine.start(this.taskId);
       case "started":
         output.tailer.track(this.taskId, false);
         this.#watchHealth();

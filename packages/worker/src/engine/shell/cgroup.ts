@@ -124,7 +124,8 @@ export class Cgroups {
     }
     // Asynchronous, because the kernel takes 10 ms to move a process.
     for (const directory of groups) await writeFile(join(directory, "cgroup.procs"), String(pid));
-    const folders = new Set([this.#plain ?? [], this.#places.get("cpu")?.directory ?? []].flat()); // C3
+    const cpu = this.#places.get("cpu")?.directory; // C3
+    const folders = new Set([this.#plain, cpu].filter((one) => one !== undefined));
     await Promise.all([...folders].map((one) => this.#mark(join(one, spec.taskId), groups, pid)));
   }
 

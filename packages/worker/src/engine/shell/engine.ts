@@ -10,7 +10,6 @@
  *   E3. No signal is sent on a pid alone (tree.ts).
  *   E4. Dropping the engine (agent's death, `close`) does nothing to any task.
  */
-import { availableParallelism } from "node:os";
 import { assert, must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
@@ -53,6 +52,7 @@ export class ProcessEngine implements Engine {
   readonly #processes = new Map<TaskId, Process>();
   readonly #spawner: Spawner;
   readonly #preparations: Preparations;
+  readonly #startsMax: () => number;
   #listener: ((event: EngineEvent) => void) | undefined;
   #poll: Timer | undefined;
   #closed = false;
@@ -64,7 +64,8 @@ export class ProcessEngine implements Engine {
     this.#clock = options.clock;
     this.#log = options.log;
     this.#trees = new ProcessTrees(this.#bootId, options.clock);
-    this.#preparations = new Preparations(options.clock, Math.max(2, availableParallelism()));
+    this.#preparations = new Preparations(options.clock, options.startsMax);
+    this.#startsMax = options.startsMax;
     this.#spawner = new Spawner(options.spawner, {
       settled: (taskId) => this.#settled(taskId),
       ended: (taskId) => this.#ended(taskId),
@@ -100,7 +101,7 @@ export class ProcessEngine implements Engine {
         const prepared = await prepareTask(this.#needs, spec);
         if (prepared.ok) this.#processes.set(taskId, prepared.value);
         if (dropped.aborted) return;
-        if (prepared.ok) this.#tell({ kind: "prepared", taskId });
+        if (prepared.ok) this.#tell({ kind: "prepared", taskId, startsMax: this.#startsMax() });
         else this.#reject(taskId, prepared.error);
       }),
     );

@@ -64,7 +64,8 @@ export function commandOf(launch: Launch, entrance: Entrance | undefined): Spawn
   const score = oomScoreCommands(launch.oomScoreAdj);
   if (entrance === undefined && rights.length === 0) {
     const owner = user === undefined ? {} : { uid: user.uid, gid: user.gid };
-    if (score.length === 0) return { file: program, args, options: { cwd: directory, env, ...owner } };
+    if (score.length === 0)
+      return { file: program, args, options: { cwd: directory, env, ...owner } };
     const { env: kept, words } = carry(env);
     const shell = ["-c", [...score, 'exec "$@"'].join("; "), "sh", ...words, program, ...args];
     return { file: "/bin/sh", args: shell, options: { cwd: directory, env: kept, ...owner } };

@@ -23,6 +23,8 @@ export interface ProcessEngineOptions {
   readonly prepareContainer?: PrepareContainer;
   /** The program of `spawner-program.ts`. */
   readonly spawner: URL;
+  /** How many tasks may be prepared, and started, at a time. It follows the node's CPU quota. */
+  readonly startsMax: () => number;
 }
 
 export function needsOf(options: ProcessEngineOptions): PreparePorts {

@@ -6,12 +6,14 @@ import { Preparations } from "./preparations.ts";
 
 function twoPlaces(...names: string[]) {
   const timers = new Set<() => void>();
-  const after = (_delayMs: number, what: () => void) => {
+  const delays: number[] = [];
+  const after = (delayMs: number, what: () => void) => {
+    delays.push(delayMs);
     timers.add(what);
     return { cancel: () => void timers.delete(what) };
   };
   const clock = { now: () => instant(0), wall: () => wallTime(0), after };
-  const preparations = new Preparations(clock, 2);
+  const preparations = new Preparations(clock, () => 2);
   const begun = new Map<string, { dropped: AbortSignal; end(): void }>();
   for (const name of names) {
     preparations.add(
@@ -23,7 +25,7 @@ function twoPlaces(...names: string[]) {
     begun.get(name)?.end();
     await nextTurn();
   };
-  return { preparations, timers, begun, end, order: () => [...begun.keys()].join("") };
+  return { preparations, timers, delays, begun, end, order: () => [...begun.keys()].join("") };
 }
 
 describe("preparations", () => {
@@ -41,6 +43,14 @@ describe("preparations", () => {
     expect(order()).to.equal("abc");
     await end("a");
     expect(order()).to.equal("abc");
+  });
+
+  it("wait longer for each one while earlier ones are late", async () => {
+    const { end, delays, timers } = twoPlaces(..."abcdefgh");
+    for (let late = 0; late < 4; late += 1) [...timers][0]?.();
+    expect(delays).to.deep.equal([2000, 2000, 4000, 8000, 16_000, 16_000]);
+    for (const name of "abcde") await end(name);
+    expect(delays.at(-1)).to.equal(2000);
   });
 
   it("skip a task that was dropped while it waited", async () => {

@@ -4,12 +4,13 @@
  *
  * Invariants:
  *   P1. At most `max` preparations hold a place. One that hangs, on a file server for example,
- *       gives up its place after `PREPARE_PLACE_MS` and goes on without.
+ *       gives up its place after `PREPARE_PLACE_MS` and goes on without. That time doubles
+ *       with each one that goes on, so that a slow machine is not given ever more work.
  *   P2. Preparations begin in the order in which they were asked for.
  */
 import type { TaskId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
-import { PREPARE_PLACE_MS } from "../limits.ts";
+import { PREPARE_PLACE_MS, PREPARE_PLACE_MS_MAX } from "../limits.ts";
 
 /** The signal aborts if the task is dropped meanwhile. The promise must not reject. */
 type Work = (dropped: AbortSignal) => Promise<void>;
@@ -23,11 +24,12 @@ export class Preparations {
   readonly #clock: Clock;
   readonly #waiting = new Map<TaskId, Work>();
   readonly #underWay = new Map<TaskId, UnderWay>();
-  #free: number;
+  readonly #max: () => number;
+  #places = 0;
 
-  constructor(clock: Clock, max: number) {
+  constructor(clock: Clock, max: () => number) {
     this.#clock = clock;
-    this.#free = max;
+    this.#max = max;
   }
 
   add(taskId: TaskId, work: Work): void {
@@ -49,23 +51,27 @@ export class Preparations {
 
   #next(): void {
     for (const [taskId, work] of this.#waiting) {
-      if (this.#free === 0) return;
+      if (this.#places >= this.#max()) return;
       this.#waiting.delete(taskId);
       this.#begin(taskId, work);
     }
   }
 
   #begin(taskId: TaskId, work: Work): void {
-    this.#free -= 1;
+    const late = Math.max(0, this.#underWay.size - this.#places);
+    this.#places += 1;
     let hasPlace = true;
     const leave = (): void => {
       if (!hasPlace) return;
       hasPlace = false;
       timer.cancel();
-      this.#free += 1;
+      this.#places -= 1;
       this.#next();
     };
-    const timer = this.#clock.after(PREPARE_PLACE_MS, leave);
+    const timer = this.#clock.after(
+      Math.min(PREPARE_PLACE_MS * 2 ** late, PREPARE_PLACE_MS_MAX),
+      leave,
+    );
     const drop = new AbortController();
     const ended = work(drop.signal).then(() => {
       if (this.#underWay.get(taskId)?.drop === drop) this.#underWay.delete(taskId);

@@ -10,6 +10,7 @@ export function spawnRequestOf({ files, cgroups }: PreparePorts, prepared: Prepa
     spec,
     root: files.root,
     hasCpuGroup: cgroups.kinds().includes("cpu"),
+    isCpuLimited: spec.limitNanoCpus !== undefined,
     wrapper: {
       program: program.program,
       args: spec.argv.slice(1),

@@ -8,21 +8,27 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import { systemClock } from "@skein/common/system/system-clock";
-import { START_LOOK_MS_MAX, START_LOOK_MS_MIN, START_SETTLED_MS_MAX } from "../limits.ts";
+import {
+  START_BLOCKED_MS_MAX,
+  START_LOOK_MS_MAX,
+  START_LOOK_MS_MIN,
+  START_SETTLED_MS_MAX,
+} from "../limits.ts";
 import { runCheck } from "./check.ts";
 import { TaskFiles } from "./files.ts";
 import { lowerCpuPriority } from "./priority.ts";
 import { systemWords } from "./resolve.ts";
 import type { FromSpawner, SpawnRequest, ToSpawner } from "./spawner-protocol.ts";
-import { isStarting, readStat } from "./stat.ts";
+import { readStat, startPhase } from "./stat.ts";
 import { release, spawnWrapper } from "./wrapper.ts";
 
 const clock = systemClock();
 /** Wrappers that wait to be released. */
-const waiting = new Map<TaskId, ChildProcess>();
+const waiting = new Map<TaskId, { readonly child: ChildProcess; readonly isCpuLimited: boolean }>();
 
 process.on("message", (message: ToSpawner) => {
   switch (message.kind) {
@@ -41,7 +47,7 @@ process.on("disconnect", () => process.exit());
 // These signals are meant for the agent, which may still need health checks while it shuts down.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => undefined);
 
-function spawn({ spec, root, wrapper, inherits, hasCpuGroup }: SpawnRequest): void {
+function spawn({ spec, root, wrapper, inherits, hasCpuGroup, isCpuLimited }: SpawnRequest): void {
   const { taskId } = spec;
   const open: number[] = [];
   try {
@@ -54,7 +60,7 @@ function spawn({ spec, root, wrapper, inherits, hasCpuGroup }: SpawnRequest): vo
     });
     const child = spawnWrapper({ ...wrapper, descriptors, inherited });
     if (!hasCpuGroup && child.pid !== undefined) lowerCpuPriority(child.pid);
-    watch(taskId, child);
+    watch(taskId, child, isCpuLimited);
   } catch (error) {
     tell({ kind: "refused", taskId, error: systemWords(error) });
   } finally {
@@ -62,11 +68,11 @@ function spawn({ spec, root, wrapper, inherits, hasCpuGroup }: SpawnRequest): vo
   }
 }
 
-function watch(taskId: TaskId, child: ChildProcess): void {
+function watch(taskId: TaskId, child: ChildProcess, isCpuLimited: boolean): void {
   child.once("error", (error) => tell({ kind: "refused", taskId, error: systemWords(error) }));
   const { pid } = child;
   if (pid === undefined) return; // The `error` event follows.
-  waiting.set(taskId, child);
+  waiting.set(taskId, { child, isCpuLimited });
   // Even if our child has exited, it is not reaped before this event loop turn ends.
   const { startTime } = must(readStat(pid), `/proc/${pid}/stat of our child`);
   child.once("exit", () => {
@@ -77,23 +83,29 @@ function watch(taskId: TaskId, child: ChildProcess): void {
 }
 
 function letGo(taskId: TaskId, go: boolean): void {
-  const child = waiting.get(taskId);
+  const { child, isCpuLimited = false } = waiting.get(taskId) ?? {};
   if (child === undefined) return;
   waiting.delete(taskId);
   release(child, go);
   const { pid } = child;
-  if (go && pid !== undefined) lookUntilSettled(taskId, pid, clock.now());
+  if (!go || pid === undefined) return;
+  void awaitSettled(pid, isCpuLimited).then(() => tell({ kind: "settled", taskId }));
 }
 
-/** Polls with backoff and gives up eventually, since a program may be busy from the start. */
-function lookUntilSettled(taskId: TaskId, pid: number, since: number): void {
-  const elapsed = clock.now() - since;
-  const pauseMs = Math.min(Math.max(elapsed / 2, START_LOOK_MS_MIN), START_LOOK_MS_MAX);
-  setTimeout(() => {
-    const isOver = clock.now() - since >= START_SETTLED_MS_MAX;
-    if (isOver || !isStarting(pid)) return tell({ kind: "settled", taskId });
-    lookUntilSettled(taskId, pid, since);
-  }, pauseMs);
+/**
+ * Polls with backoff. A program that waits for a CPU gets much longer than one that waits for a
+ * disk: the next start would only slow it further. Under its own CPU limit, it proves no overload.
+ */
+async function awaitSettled(pid: number, isCpuLimited: boolean): Promise<void> {
+  const since = clock.now();
+  for (let blockedMs = 0; blockedMs < START_BLOCKED_MS_MAX; ) {
+    const before = clock.now();
+    if (before - since >= START_SETTLED_MS_MAX) return;
+    await sleep(Math.min(Math.max((before - since) / 2, START_LOOK_MS_MIN), START_LOOK_MS_MAX));
+    const phase = startPhase(pid);
+    if (phase === "settled") return;
+    if (phase === "blocked" || isCpuLimited) blockedMs += clock.now() - before;
+  }
 }
 
 /** Send errors are ignored: they mean that the agent is gone, and `disconnect` follows. */

@@ -20,6 +20,7 @@ export interface SpawnRequest {
   readonly inherits: readonly string[];
   /** False if no control group gives the task a CPU weight. */
   readonly hasCpuGroup: boolean;
+  readonly isCpuLimited: boolean;
 }
 
 export type ToSpawner =

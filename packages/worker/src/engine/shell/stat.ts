@@ -3,7 +3,7 @@
  * id, because a pid may have been reused by the time it is needed.
  */
 
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { killProcess } from "@skein/common/system/kill";
 import { readProcText } from "@skein/common/system/proc-file";
@@ -28,7 +28,7 @@ export interface ProcessStat {
   readonly group: number;
   readonly session: number;
   readonly startTime: number;
-  /** Processor time used so far. */
+  /** CPU time used so far, including that of the children that it has reaped. */
   readonly cpuMs: number;
   /** All its threads have ended: it is a zombie that its parent has yet to reap. */
   readonly isOver: boolean;
@@ -59,21 +59,37 @@ function statOf(pid: number, fields: readonly string[]): ProcessStat | undefined
   const startTime = Number(fields[19]);
   if (!Number.isSafeInteger(startTime)) return undefined;
   const numbers = { parent: Number(parent), group: Number(group), session: Number(session) };
-  const cpuMs = (Number(fields[11]) + Number(fields[12])) * TICK_MS;
+  const cpuMs = fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * TICK_MS;
   return { pid, state, ...numbers, startTime, cpuMs, isOver: hasEnded(fields) };
 }
 
+/** "runnable": it uses a CPU or waits for one. "blocked": it waits for a disk. */
+export type StartPhase = "runnable" | "blocked" | "settled";
+
 /**
- * Whether the wrapper's program is still starting: one of its processes is running or waiting for a
- * disk, and they have used little processor time so far. Always false if the kernel does not list
- * children.
+ * The wrapper's program has settled when all its threads sleep, or when it has used enough CPU time
+ * to count as working. Always "settled" if the kernel does not list children.
  */
-export function isStarting(wrapper: number): boolean {
+export function startPhase(wrapper: number): StartPhase {
   const children = childrenOf(wrapper);
-  if (children?.length === 0) return true; // The shell is about to start the program.
+  if (children?.length === 0) return "runnable"; // The shell is about to start the program.
   const all = (children ?? []).flatMap(withDescendants);
-  const spentMs = all.reduce((sum, { cpuMs }) => sum + cpuMs, 0);
-  return spentMs < START_CPU_MS_MAX && all.some(({ state }) => state === "R" || state === "D");
+  if (all.reduce((sum, { cpuMs }) => sum + cpuMs, 0) >= START_CPU_MS_MAX) return "settled";
+  if (all.some(({ state }) => state === "R")) return "runnable";
+  // The first thread of Node.js or Java sleeps while others load the program.
+  const states = all.flatMap(({ pid }) => threadStates(pid));
+  if (states.includes("R")) return "runnable";
+  return states.includes("D") ? "blocked" : "settled";
+}
+
+function threadStates(pid: number): readonly (string | undefined)[] {
+  try {
+    const threads = readdirSync(`/proc/${pid}/task`);
+    const stats = threads.map((thread) => readProcText(`/proc/${pid}/task/${thread}/stat`));
+    return stats.map((text) => text[text.lastIndexOf(")") + 2]);
+  } catch {
+    return ["R"]; // A thread has just ended, so the program is not idle.
+  }
 }
 
 function withDescendants(pid: number): readonly ProcessStat[] {

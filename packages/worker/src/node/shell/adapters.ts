@@ -1,6 +1,5 @@
 /** The real adapters a worker is composed of, made from its state directory. */
 import { readFileSync } from "node:fs";
-import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { NodeConfig } from "@skein/common/model/node-config";
@@ -43,6 +42,7 @@ import { startDataPlane } from "../../planes/shell/data-plane.ts";
 import { openPlane } from "../../planes/shell/open-plane.ts";
 import type { Plane } from "../../planes/shell/plane.ts";
 import { openDirectory, openProgram } from "./open-to-tasks.ts";
+import { nodeStartLimit } from "./start-limit.ts";
 
 /** An error that ends the process with a one-line message for the user. */
 export class StartError extends Error {
@@ -61,8 +61,9 @@ export interface Adapters {
   /** The program that starts the tasks of an engine (engine/shell/spawner-program.ts). */
   readonly spawner: URL;
   readonly watchdog: Guards;
-  /** How many programs may start at once: one for each processor, and at least two. */
+  /** How many programs may start at once: when the worker started, and now. */
   readonly startsMax: number;
+  readonly startLimit: () => number;
   readonly cgroups: Cgroups;
   readonly namespaces: Namespaces;
   readonly volumes: Volumes;
@@ -103,6 +104,7 @@ export function makeAdapters(options: AdapterOptions): Adapters {
   addProcessMetrics(metrics);
   watchLoopLag(metrics);
   const cgroups = new Cgroups(`skein-${config.nodeId}`);
+  const startLimit = nodeStartLimit(directory, config.local);
   const namespaces = new Namespaces();
   const volumes = new Volumes(join(directory, "volumes"), () => clock.wall());
   const secrets = new SecretFiles({
@@ -137,12 +139,12 @@ export function makeAdapters(options: AdapterOptions): Adapters {
       hidden,
       prepareContainer,
       spawner,
+      startsMax: startLimit,
     }),
     spawner,
     watchdog: new Guards(join(directory, TASKS_DIRECTORY), new URL("./guard.mjs", entry), journal),
-    startsMax: Math.max(2, availableParallelism()),
-    cgroups,
-    ...{ namespaces, volumes, hidden },
+    startsMax: startLimit(),
+    ...{ cgroups, namespaces, volumes, hidden, startLimit },
     ...openPlanes(options, { config, log: journal, metrics }),
   };
 }

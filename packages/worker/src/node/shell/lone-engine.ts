@@ -25,6 +25,7 @@ import type { Adapters } from "./adapters.ts";
 import { programDefaults } from "./adapters.ts";
 import type { Home } from "./enter-cluster.ts";
 import { loneId, openSingles } from "./open-singles.ts";
+import { nodeStartLimit } from "./start-limit.ts";
 
 export const NOT_IN_SWARM: ApiError = {
   status: 503,
@@ -110,13 +111,20 @@ async function openParts({ home, entry, log, bug }: Options): Promise<Parts> {
     volumes: new Volumes(join(stateDir, "volumes"), () => clock.wall()),
     hidden: () => [stateDir, apiSocket, ...secrets.everyRoot()],
     spawner: new URL("./spawner.mjs", entry),
+    startLimit: nodeStartLimit(stateDir, false),
     images: openNodeImages({ stateDir, place, clock, log }),
   };
   const defaults = programDefaults(place, home.defaultDirectory);
   const singles = await openSingles(adapters, stateDir, defaults);
   const containers = new ContainerApi({
     ...adapters,
-    builder: new Builder({ images: adapters.images, cgroups: singles.cgroups, stateDir, entry, log }),
+    builder: new Builder({
+      images: adapters.images,
+      cgroups: singles.cgroups,
+      stateDir,
+      entry,
+      log,
+    }),
     worker: NO_TASKS,
     engine: singles.engine,
     singles,

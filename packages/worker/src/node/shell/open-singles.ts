@@ -18,7 +18,7 @@ import type { Adapters } from "./adapters.ts";
 
 type Needs = Pick<
   Adapters,
-  "clock" | "log" | "namespaces" | "volumes" | "hidden" | "spawner" | "images"
+  "clock" | "log" | "namespaces" | "volumes" | "hidden" | "spawner" | "images" | "startLimit"
 > & {
   readonly config: { readonly nodeId: NodeId; readonly name: string; readonly clusterId: string };
   readonly metrics: Metrics;
@@ -54,6 +54,7 @@ export async function openSingles(
     hidden,
     secrets: new SecretFiles({ node: name, disk: undefined }),
     spawner,
+    startsMax: needs.startLimit,
   });
   const networks = new NetworkRecords(join(stateDir, "networks.json"), config.clusterId);
   const bridges = new Bridges({
