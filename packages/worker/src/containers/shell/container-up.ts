@@ -15,7 +15,8 @@ export async function containerUp(
 ): Promise<void> {
   const status = join(engine.directory(taskId), CONTAINER, RUN_DIRECTORY, CONTAINER_ID, "status");
   const until = performance.now() + PROGRAM_ANSWER_MS;
-  while (worker.task(taskId)?.status().state === "running" && performance.now() < until) {
+  const isAlive = () => ["starting", "running"].includes(worker.task(taskId)?.status().state ?? "");
+  while (isAlive() && performance.now() < until) {
     if (existsSync(status)) return;
     await sleep(10);
   }

@@ -11,11 +11,14 @@ import type { TaskId } from "@skein/common/ids";
 import { signalName } from "@skein/common/model/signals";
 import { ok } from "@skein/common/result";
 import { systemClock } from "@skein/common/system/system-clock";
+import { isContainer } from "../../engine/shell/container.ts";
 import { KILL_AGAIN_MS, REAP_WAIT_MS, STOP_GRACE_DEFAULT_MS } from "../../limits.ts";
 import { beginStream, sendDone, sendEmpty, sendRefusal } from "./answers.ts";
 import type { Attachments } from "./attachments.ts";
 import type { ContainerCall, ContainerPorts, LocalContainer } from "./container-ports.ts";
-import { findLocal, isRunning, lookAgain, whenTasks } from "./local-containers.ts";
+import { findAfterStart, hasProcess } from "./container-start.ts";
+import { containerUp } from "./container-up.ts";
+import { findLocal, lookAgain, whenTasks } from "./local-containers.ts";
 
 /** Sends the headers at once, because the CLI blocks until it has them. */
 export async function wait(
@@ -43,6 +46,7 @@ export async function wait(
     const isNext = condition === "next-exit" && single !== undefined;
     return (isNext ? single.ends !== endsBefore : isMet(condition, now)) ? exitCode : undefined;
   };
+  if (["", "not-running"].includes(condition)) await findAfterStart(ports, call.match.subject);
   const code = await whenTasks(ports, ended, gone.signal);
   if (code !== undefined) {
     await attached.drained(found.value.taskId);
@@ -53,22 +57,23 @@ export async function wait(
 function isMet(condition: string, now: LocalContainer): boolean {
   if (condition === "removed") return false;
   // A container that has not started is not running, but its next exit is still to come.
-  return condition === "next-exit" ? containerState(now.status) === "exited" : !isRunning(now);
+  return condition === "next-exit" ? containerState(now.status) === "exited" : !hasProcess(now);
 }
 
 export async function kill(ports: ContainerPorts, call: ContainerCall): Promise<void> {
   const { subject } = call.match;
   const signal = signalOf(call, "SIGKILL");
-  const found = findLocal(ports, subject);
+  const found = await findAfterStart(ports, subject);
   if (!found.ok) return sendRefusal(call.response, found.error);
   if (!signal.ok) return sendRefusal(call.response, signal.error);
   const { taskId } = found.value;
   const stopSignal = signalName(found.value.spec.process.stopSignal ?? "SIGTERM");
-  if (["SIGKILL", stopSignal].includes(signal.value)) await restPolicy(ports, taskId);
-  if (isRunning(found.value)) {
+  if (["SIGKILL", stopSignal].includes(signal.value)) await keepStopped(ports, taskId);
+  const now = lookAgain(ports, taskId);
+  if (now !== undefined && hasProcess(now)) {
     if (signal.value === "SIGKILL")
       return sendDone(call.response, 204, await end(ports, call, taskId));
-    if (await ports.engine.signal(taskId, signal.value)) return sendEmpty(call.response, 204);
+    if (await signalProgram(ports, taskId, signal.value)) return sendEmpty(call.response, 204);
   }
   const reason = `container ${containerId(taskId)} is not running`;
   const message = `cannot kill container: ${subject}: ${reason}`;
@@ -76,15 +81,33 @@ export async function kill(ports: ContainerPorts, call: ContainerCall): Promise<
 }
 
 export async function stop(ports: ContainerPorts, call: ContainerCall): Promise<void> {
-  const found = findLocal(ports, call.match.subject);
+  const found = await findAfterStart(ports, call.match.subject);
   if (!found.ok) return sendRefusal(call.response, found.error);
-  const wasUp = isRunning(found.value) || found.value.single?.isRestarting === true;
+  const wasUp = hasProcess(found.value) || found.value.single?.isRestarting === true;
+  cancelRestart(ports, found.value.taskId);
   sendDone(call.response, wasUp ? 204 : 304, await stopContainer(ports, call, found.value));
 }
 
 /** Suspends the restart policy of a standalone container that a client stops. */
 async function restPolicy({ singles }: ContainerPorts, taskId: TaskId): Promise<void> {
   if (singles.has(taskId)) await singles.change(taskId, { stopped: true });
+}
+
+/** A `docker restart` that is still stopping the container will not start it again. */
+function cancelRestart({ singles }: ContainerPorts, taskId: TaskId): void {
+  const single = singles.task(taskId);
+  if (single !== undefined) single.stopRequests += 1;
+}
+
+function keepStopped(ports: ContainerPorts, taskId: TaskId): Promise<void> {
+  cancelRestart(ports, taskId);
+  return restPolicy(ports, taskId);
+}
+
+/** Until `crun` has created a container, a signal would reach the script that sets it up. */
+async function signalProgram(ports: ContainerPorts, taskId: TaskId, signal: NodeJS.Signals) {
+  if (isContainer(ports.engine.directory(taskId))) await containerUp(ports, taskId);
+  return ports.engine.signal(taskId, signal);
 }
 
 export async function stopContainer(
@@ -98,7 +121,7 @@ export async function stopContainer(
   const asked = call.query.get("t");
   const graceMs = spec.process.stopGraceMs ?? STOP_GRACE_DEFAULT_MS;
   const seconds = Number(asked ?? "");
-  await ports.engine.signal(taskId, signal.value);
+  await signalProgram(ports, taskId, signal.value);
   // Docker: a negative time waits for ever.
   const limitMs = asked === null ? graceMs : seconds < 0 ? undefined : seconds * 1000;
   return (await hasEnded(ports, taskId, limitMs)) ? ok(undefined) : end(ports, call, taskId);
@@ -123,7 +146,7 @@ async function end(
 export function start(ports: ContainerPorts, call: ContainerCall): void {
   const found = findLocal(ports, call.match.subject);
   if (!found.ok) return sendRefusal(call.response, found.error);
-  if (isRunning(found.value)) return sendEmpty(call.response, 304);
+  if (hasProcess(found.value)) return sendEmpty(call.response, 304);
   const name = containerName(found.value);
   return sendRefusal(call.response, {
     status: 409,
@@ -136,7 +159,7 @@ export function start(ports: ContainerPorts, call: ContainerCall): void {
 }
 
 export async function remove(ports: ContainerPorts, call: ContainerCall): Promise<void> {
-  const found = findLocal(ports, call.match.subject);
+  const found = await findAfterStart(ports, call.match.subject);
   if (!found.ok) return sendRefusal(call.response, found.error);
   if (isSet(call.query.get("link") ?? undefined)) {
     const message = "Cannot remove a link: create the container anew without it";
@@ -144,19 +167,19 @@ export async function remove(ports: ContainerPorts, call: ContainerCall): Promis
   }
   const { taskId, serviceName } = found.value;
   const name = `/${containerName(found.value)}`;
-  if (!isRunning(found.value) && !isSingle(found.value)) {
+  if (!hasProcess(found.value) && !isSingle(found.value)) {
     const message =
       `Cannot remove container ${name}: the history of service ${serviceName} keeps it: ` +
       "remove the service, or lower the limit with docker swarm update --task-history-limit";
     return sendRefusal(call.response, { status: 409, code: "task-in-history", message });
   }
-  const isUp = isRunning(found.value) || found.value.single?.isRestarting === true;
+  const isUp = hasProcess(found.value) || found.value.single?.isRestarting === true;
   if (isUp && !isSet(call.query.get("force") ?? undefined)) {
     const remedy = "stop the container before removing or force remove";
     const message = `cannot remove container "${name}": container is running: ${remedy}`;
     return sendRefusal(call.response, { status: 409, code: "running", message });
   }
-  await restPolicy(ports, taskId);
+  await keepStopped(ports, taskId);
   const ended = await end(ports, call, taskId);
   if (!ended.ok) return sendRefusal(call.response, ended.error);
   const removed = await ports.singles.remove(taskId, isSet(call.query.get("v") ?? undefined));
@@ -202,7 +225,7 @@ async function hasEnded(
     ports,
     () => {
       const now = lookAgain(ports, taskId);
-      return now === undefined || !isRunning(now) ? true : undefined;
+      return now === undefined || !hasProcess(now) ? true : undefined;
     },
     timeout.signal,
   );

@@ -2,14 +2,14 @@
 import { containerId } from "@skein/common/api/container";
 import { sendEmpty, sendRefusal } from "./answers.ts";
 import type { ContainerCall, ContainerPorts } from "./container-ports.ts";
-import { findLocal, isRunning } from "./local-containers.ts";
+import { findAfterStart, hasProcess } from "./container-start.ts";
 
 export async function pause(
   ports: ContainerPorts,
   call: ContainerCall,
   isPaused: boolean,
 ): Promise<void> {
-  const found = findLocal(ports, call.match.subject);
+  const found = await findAfterStart(ports, call.match.subject);
   if (!found.ok) return sendRefusal(call.response, found.error);
   const { taskId, status } = found.value;
   const id = containerId(taskId);
@@ -19,7 +19,7 @@ export async function pause(
   if (!isPaused && status.paused !== true) {
     return refuse(500, "not-paused", `Container ${id} is not paused`);
   }
-  if (!isRunning(found.value)) return refuse(409, "not-running", `container ${id} is not running`);
+  if (!hasProcess(found.value)) return refuse(409, "not-running", `container ${id} is not running`);
   if (isPaused && status.paused === true) {
     return refuse(409, "paused", `Container ${id} is already paused`);
   }

@@ -37,6 +37,8 @@ export class SingleLife implements ContainerTask {
   input: Socket | undefined;
   /** Counts the runs that ended or failed to start. */
   ends = 0;
+  /** Counts the requests to stop, kill or remove it. */
+  stopRequests = 0;
   readonly #ports: SingleLifePorts;
   #turn: Promise<unknown> = Promise.resolve();
   /** Completes a pending start, with the engine's error if the start failed. */

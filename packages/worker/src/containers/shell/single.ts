@@ -34,8 +34,15 @@ export async function restartSingle(
 ) {
   // Keep `--rm` from removing the container between the stop and the start.
   const release = ports.singles.output.hold(found.taskId);
+  const stopRequests = () => ports.singles.task(found.taskId)?.stopRequests;
+  const before = stopRequests();
   try {
     const stopped = await stopContainer(ports, call, found);
+    if (stopped.ok && stopRequests() !== before) {
+      const reason = "another client stopped it: use docker start";
+      const message = `Cannot restart ${call.match.subject}: ${reason}`;
+      return sendRefusal(call.response, { status: 409, code: "not-running", message });
+    }
     sendDone(call.response, 204, stopped.ok ? await startUp(ports, found) : stopped);
   } finally {
     release();

@@ -108,7 +108,11 @@ export class ProcessTrees {
   async ended(tree: TaskTree, isOver: () => boolean): Promise<void> {
     // A container's last output may still be on its way from the pipes to the files.
     for (let round = 0; tree.container === true && round < REAP_ROUNDS_MAX; round += 1) {
-      if ((await this.members(tree)).length === 0) return;
+      const members = await this.members(tree);
+      if (members.length === 0) return;
+      // A container outlives a killed `crun`. Only the copiers share the wrapper's session.
+      const orphans = members.filter(({ session }) => session !== tree.identity.pid);
+      if (isOver()) for (const orphan of orphans) signalProcess(orphan, "SIGKILL");
       await this.#pause(REAP_PAUSE_MS);
     }
     while (!isOver()) {
