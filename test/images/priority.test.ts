@@ -47,13 +47,8 @@ describe("the priority of tasks", function () {
   it("needs neither root nor a cgroup", async () => {
     const machine = await new Machine(2, { address: "", inside: [], uid: NOBODY }).start();
     try {
-      const ran = await DockerCli.at(machine.socket).ok(
-        "run",
-        "host",
-        "sh",
-        "-c",
-        `${SCORE}; nice`,
-      );
+      const run = ["run", "-v", "data:/data", "host", "sh", "-c", `${SCORE}; nice`];
+      const ran = await DockerCli.at(machine.socket).ok(...run);
       expect(ran).to.equal(`${DEFAULT}${Math.min(19, getPriority() + 6)}\n`);
     } finally {
       await machine.remove();
@@ -61,35 +56,71 @@ describe("the priority of tasks", function () {
   });
 
   it("makes the kernel kill a task's small processes before the larger agent", async function () {
-    const parent = groupFolder("memory");
-    if (parent === undefined) {
-      process.stdout.write("skipped: it needs the memory controller of cgroup v1\n");
-      return this.skip();
-    }
-    const group = fs.mkdtempSync(join(parent, "skein-test-"));
-    fs.writeFileSync(join(group, "memory.limit_in_bytes"), "300M");
-    fs.writeFileSync(join(group, "memory.swappiness"), "0");
-    const inside = ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', group];
-    const machine = await new Machine(3, { address: "", inside }).start();
-    try {
-      const hold = "dd if=/dev/zero bs=20M count=1 2>/dev/null | sleep 3";
+    const settings = { "memory.limit_in_bytes": "300M", "memory.swappiness": "0" };
+    await inGroup(this, "memory", async (machine, group) => {
+      for (const [file, value] of Object.entries(settings))
+        fs.writeFileSync(join(group, file), value);
+      const hold = "dd if=/dev/zero bs=20M count=1 2>/dev/null | sleep 600";
       const script = `for n in $(seq 20); do ${hold} & done; wait`;
-      await DockerCli.at(machine.socket).run(["run", "host", "sh", "-c", script]);
-      const counters = fs.readFileSync(join(group, "memory.oom_control"), "utf8");
-      expect(counters).to.match(/^oom_kill [1-9]/m);
+      await DockerCli.at(machine.socket).run(["run", "-d", "host", "sh", "-c", script]);
+      await until(60_000, "the kernel kills three processes", () => {
+        const counters = fs.readFileSync(join(group, "memory.oom_control"), "utf8");
+        return Number(/^oom_kill (\d+)/m.exec(counters)?.[1]) >= 3;
+      });
       expect((await machine.ask("GET /_ping")).status).to.equal(200);
-    } finally {
-      await machine.remove();
-      await removeGroup(group);
-    }
+    });
+  });
+
+  it("starts one program at a time under a small CPU quota", async function () {
+    await inGroup(this, "cpu", async (machine, group) => {
+      const docker = DockerCli.at(machine.socket);
+      await machine.init();
+      fs.writeFileSync(join(group, "cpu.cfs_quota_us"), "45000");
+      const file = join(box.scratch, "starts");
+      const work = "n=0; while [ $n -lt 20000 ]; do n=$((n + 1)); done";
+      const script = `printf '(' >>${file}; ${work}; printf ')' >>${file}; exec sleep 600`;
+      const program = ["--user=0", "host", "sh", "-c", script];
+      const printed = (length: number) =>
+        until(60_000, "all have started", () => {
+          const text = fs.readFileSync(file, "utf8");
+          return text.length === length && text;
+        });
+      await Promise.all([1, 2, 3].map(() => docker.ok("run", "-d", ...program)));
+      expect(await printed(6)).to.equal("()()()");
+      await docker.ok("service", "create", "-d", "--no-resolve-image", "--replicas=3", ...program);
+      expect(await printed(12)).to.equal("()()()()()()");
+      fs.writeFileSync(join(group, "cpu.cfs_quota_us"), "-1");
+    });
   });
 });
 
+/** Runs `test` with a worker in a new cgroup of version 1. */
+async function inGroup(
+  context: Mocha.Context,
+  controller: "cpu" | "memory",
+  test: (machine: Machine, group: string) => Promise<void>,
+): Promise<void> {
+  const parent = groupFolder(controller);
+  if (parent === undefined) {
+    process.stdout.write(`skipped: it needs the ${controller} controller of cgroup v1\n`);
+    context.skip();
+  }
+  const group = fs.mkdtempSync(join(parent, "skein-test-"));
+  const inside = ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', group];
+  const machine = new Machine(3, { address: `127.99.${process.pid % 250}.3`, inside });
+  try {
+    await test(await machine.start(), group);
+  } finally {
+    await machine.remove();
+    await removeGroup(group);
+  }
+}
+
 /** The worker's helpers may take a moment to exit. */
 function removeGroup(group: string): Promise<unknown> {
-  return until(30_000, "the cgroup is removed", () => {
+  return until(30_000, "the cgroup is removed", async () => {
     const inner = fs.readdirSync(group, { withFileTypes: true }).filter((one) => one.isDirectory());
-    for (const { name } of inner) fs.rmdirSync(join(group, name));
+    await Promise.all(inner.map(({ name }) => removeGroup(join(group, name))));
     fs.rmdirSync(group);
     return true;
   });
