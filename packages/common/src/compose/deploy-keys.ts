@@ -10,7 +10,7 @@ const no = (note: string): KeySupport => ({ support: "no", note });
 
 const WHERE_GROUPS = "where the node may make control groups";
 const UPDATE = {
-  parallelism: yes("0 is all at once; 1 unless told otherwise"),
+  parallelism: yes("0 is all at once; 1 by default"),
   delay: yes(),
   failure_action: yes("pause, continue, rollback"),
   monitor: yes(),
