@@ -37,7 +37,7 @@ export function withBundles(engine: Engine, cache: BundleCache, images: NodeImag
     prepare: (spec) => void prepare(spec),
     start: (taskId) => engine.start(taskId),
     check: (spec) => engine.check(spec),
-    stop: (taskId) => engine.stop(taskId),
+    stop: (taskId, graceMs) => engine.stop(taskId, graceMs),
     remove: (taskId) => {
       waiting.delete(taskId);
       engine.remove(taskId);

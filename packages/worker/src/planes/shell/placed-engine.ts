@@ -83,8 +83,8 @@ export class PlacedEngine implements Engine {
     this.#engine.check(spec);
   }
 
-  stop(taskId: TaskId): void {
-    this.#engine.stop(taskId);
+  stop(taskId: TaskId, graceMs?: number): void {
+    this.#engine.stop(taskId, graceMs);
   }
 
   remove(taskId: TaskId): void {
