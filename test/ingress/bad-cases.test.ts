@@ -134,7 +134,8 @@ describe("ingress, bad cases", function () {
   it("a stopped task leaves rotation, and returns when it continues", async function () {
     const made = new TestTask(node(0), BASE_PORT + 951);
     tasks.push(made);
-    const server = 'require("net").createServer((s) => s.end("x"))';
+    // A probe may reset its connection, and an unhandled reset would end the program.
+    const server = 'require("net").createServer((s) => s.on("error", () => {}).end("x"))';
     const where = `${made.port}, "${made.hostAddress}"`;
     const script = `${server}.listen(${where}, () => console.log("up"))`;
     const program = spawn(process.execPath, ["-e", script], {

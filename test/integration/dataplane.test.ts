@@ -377,7 +377,7 @@ async function standsStill(read: () => number): Promise<number> {
 }
 
 function spawnListener(port: number, host: string) {
-  const server = 'require("net").createServer((s) => s.end())';
+  const server = 'require("net").createServer((s) => s.on("error", () => {}).end())';
   const script = `${server}.listen(${port}, "${host}", () => console.log("up"))`;
   return spawn(process.execPath, ["-e", script], { stdio: ["ignore", "pipe", "ignore"] });
 }
