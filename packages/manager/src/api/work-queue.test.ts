@@ -3,6 +3,7 @@ import * as fc from "fast-check";
 import { WorkQueue } from "./work-queue.ts";
 
 const LIMITS = { turnMs: 5, waitMsMax: 1000, flowStepsMax: 500, stallMs: 100 };
+const NEVER = Number.POSITIVE_INFINITY;
 
 interface Job {
   readonly name: string;
@@ -16,8 +17,8 @@ class Loop {
   readonly rejected: string[] = [];
   now = 0;
 
-  add(flow: string, costMs: number, { name = flow, canReject = true } = {}): boolean {
-    return this.queue.add(this.now, { flow, canReject, job: { name, costMs } });
+  add(flow: string, costMs: number, { name = flow, burst = 0 } = {}): boolean {
+    return this.queue.add(this.now, { flow, burst, job: { name, costMs } });
   }
 
   /** Runs one turn and returns the cost of each of its steps. */
@@ -25,7 +26,8 @@ class Loop {
     const costs: number[] = [];
     for (let step = this.queue.begin(this.now); step; step = this.queue.begin(this.now)) {
       (step.isRejected ? this.rejected : this.ran).push(step.job.name);
-      const costMs = step.isRejected ? 0.1 : step.job.costMs;
+      // A power of two, so that sums of times are exact.
+      const costMs = step.isRejected ? 0.125 : step.job.costMs;
       costs.push(costMs);
       this.now += costMs;
       this.queue.end(this.now);
@@ -63,7 +65,7 @@ describe("the queue of API work", () => {
           expect(beforeLast.reduce((sum, one) => sum + one, 0)).to.be.below(LIMITS.turnMs);
         };
         for (const [at, { flow, costMs, canReject, endsTurn }] of steps.entries()) {
-          loop.add(flow, costMs, { name: String(at), canReject });
+          loop.add(flow, costMs, { name: String(at), burst: canReject ? 0 : NEVER });
           if (endsTurn) turn();
         }
         while (loop.queue.length > 0) turn();
@@ -90,7 +92,7 @@ describe("the queue of API work", () => {
 
   it("shares time, not steps, and gives an idle flow no credit (Q2)", () => {
     const loop = new Loop();
-    for (let count = 0; count < 200; count += 1) loop.add("slow", 4, { canReject: false });
+    for (let count = 0; count < 200; count += 1) loop.add("slow", 4, { burst: NEVER });
     for (let count = 0; count < 25; count += 1) loop.turn();
     for (let count = 0; count < 400; count += 1) loop.add("quick", 1);
     const [before, start] = [loop.ran.length, loop.now];
@@ -108,11 +110,18 @@ describe("the queue of API work", () => {
     expect(loop.now).to.be.within(LIMITS.waitMsMax, LIMITS.waitMsMax + 50);
   });
 
+  it("serves a burst however long it takes, and rejects only what is beyond it (Q4)", () => {
+    const loop = new Loop();
+    for (let count = 0; count < 300; count += 1) loop.add("write", 50, { burst: 256 });
+    loop.finish();
+    expect([loop.ran.length, loop.rejected.length]).to.deep.equal([256, 44]);
+  });
+
   it("rejects a new request of a full flow at once, but never one that has begun (Q4)", () => {
     const loop = new Loop();
     for (let count = 0; count < LIMITS.flowStepsMax; count += 1) loop.add("list", 1);
     expect(loop.add("list", 1)).to.equal(false);
-    expect(loop.add("list", 1, { canReject: false })).to.equal(true);
+    expect(loop.add("list", 1, { burst: NEVER })).to.equal(true);
     expect(loop.add("write", 1)).to.equal(true);
   });
 

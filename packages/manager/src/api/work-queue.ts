@@ -7,7 +7,8 @@
  *   Q1. One step runs at a time. None begins once the steps of this turn have taken `turnMs`.
  *   Q2. The waiting flow that has used the least time is next. An idle flow saves up no time.
  *   Q3. The steps of one flow run in the order of their arrival.
- *   Q4. Only a step marked `canReject` is rejected: after `waitMsMax`, or if its flow is full.
+ *   Q4. A step is rejected after `waitMsMax`, or at once if its flow is full, and only if it found
+ *       at least `burst` steps of its flow waiting.
  *   Q5. A stall of the process counts as `stallMs` at most, so a stall alone rejects nothing.
  */
 import { assert } from "@skein/common/assert";
@@ -22,7 +23,8 @@ export interface WorkLimits {
 export interface WorkStep<Job> {
   /** One of a fixed set of names: a flow is never forgotten. */
   readonly flow: string;
-  readonly canReject: boolean;
+  /** With fewer steps of its flow ahead, it waits as long as it takes. May be infinite. */
+  readonly burst: number;
   readonly job: Job;
 }
 
@@ -34,7 +36,7 @@ export interface BegunStep<Job> {
 }
 
 interface Flow<Job> {
-  readonly waiting: { readonly step: WorkStep<Job>; readonly since: number }[];
+  readonly waiting: { readonly job: Job; readonly since: number; readonly canReject: boolean }[];
   /** The virtual time at which the flow's next step starts. */
   tagMs: number;
 }
@@ -66,9 +68,10 @@ export class WorkQueue<Job> {
   /** Queues a step. False if it is rejected at once. */
   add(now: number, step: WorkStep<Job>): boolean {
     const flow = this.#flows.get(step.flow) ?? this.#newFlow(step.flow);
-    if (step.canReject && flow.waiting.length >= this.#limits.flowStepsMax) return false; // Q4
+    const canReject = flow.waiting.length >= step.burst;
+    if (canReject && flow.waiting.length >= this.#limits.flowStepsMax) return false; // Q4
     flow.tagMs = Math.max(flow.tagMs, this.#virtualMs); // Q2
-    flow.waiting.push({ step, since: this.#advance(now) });
+    flow.waiting.push({ job: step.job, since: this.#advance(now), canReject });
     this.#backlogged.add(flow);
     this.#length += 1;
     return true;
@@ -85,8 +88,8 @@ export class WorkQueue<Job> {
     this.#virtualMs = flow.tagMs;
     this.#running = { flow, since: this.#advance(now) };
     const waitedMs = this.#time - first.since;
-    const isRejected = first.step.canReject && waitedMs > this.#limits.waitMsMax; // Q4
-    return { job: first.step.job, waitedMs, isRejected };
+    const isRejected = first.canReject && waitedMs > this.#limits.waitMsMax; // Q4
+    return { job: first.job, waitedMs, isRejected };
   }
 
   /** Charges the running step's time to its flow and to this turn. */

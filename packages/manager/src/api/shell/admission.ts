@@ -5,6 +5,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import { RESENT_HEADER } from "@skein/common/api/manager-headers";
+import { API_WRITE_BURST } from "../limits.ts";
 import type { ApiBackend } from "./backend.ts";
 import type { ApiBudget } from "./budget.ts";
 import type { Reply } from "./reply.ts";
@@ -15,11 +16,12 @@ import { isRead } from "./request.ts";
 /** Resolves to the rejection, or to undefined when the request may go on. */
 export async function admitRequest(
   port: ApiBackend,
-  { budget, route, headers }: ApiRequest,
+  request: ApiRequest,
   stage: "arrival" | "work",
 ): Promise<Reply | undefined> {
+  const { budget, route } = request;
   const flow = stage === "work" ? route.name : arrivalFlow(route.name);
-  const isAdmitted = await budget.turn(flow, headers[RESENT_HEADER] === undefined);
+  const isAdmitted = await budget.turn(flow, burstOf(request));
   return isAdmitted ? undefined : rejection(port, route.name);
 }
 
@@ -33,7 +35,7 @@ export async function admitUnread(
   route: string,
   incoming: IncomingMessage,
 ): Promise<Reply | undefined> {
-  const isAdmitted = await budget.turn(arrivalFlow(route), isRead(incoming));
+  const isAdmitted = await budget.turn(arrivalFlow(route), isRead(incoming) ? 0 : undefined);
   return isAdmitted ? undefined : rejection(port, route);
 }
 
@@ -41,6 +43,11 @@ export async function admitUnread(
 export function streamRejection(port: ApiBackend, route: string): Reply {
   port.metrics.count("skein_api_rejected_total", 1, { route });
   return overloadedReply(`too many clients of ${port.config.name} do not read their streams`);
+}
+
+function burstOf(request: ApiRequest): number {
+  if (isRead(request)) return 0;
+  return request.headers[RESENT_HEADER] === undefined ? API_WRITE_BURST : Number.POSITIVE_INFINITY;
 }
 
 function arrivalFlow(route: string): string {

@@ -23,10 +23,10 @@ export class ApiBudget {
     this.#metrics = metrics;
   }
 
-  /** Resolves when the caller may work. Resolves to false only if `canReject` is set. */
-  turn(flow: string, canReject: boolean): Promise<boolean> {
+  /** Resolves when the caller may work. Resolves to false only with a `burst` (Q4). */
+  turn(flow: string, burst = Number.POSITIVE_INFINITY): Promise<boolean> {
     return new Promise((job) => {
-      if (this.#queue.add(performance.now(), { flow, canReject, job })) this.#begin();
+      if (this.#queue.add(performance.now(), { flow, burst, job })) this.#begin();
       else job(false);
     });
   }
@@ -34,7 +34,7 @@ export class ApiBudget {
   /** Resolves when more may be written to the response, or to false if the client is gone. */
   async writable(flow: string, response: ServerResponse): Promise<boolean> {
     if (response.writableNeedDrain) await drained(response);
-    await this.turn(flow, false);
+    await this.turn(flow);
     return !response.destroyed;
   }
 

@@ -29,7 +29,7 @@ export class EventHub {
     this.#window = new EventWindow({
       backlogBytesMax: EVENT_BACKLOG_BYTES_MAX,
       cut: () => reportCut(port, "events", "it is further behind than events are kept"),
-      turn: () => budget.turn("events", false),
+      turn: () => budget.turn("events"),
     });
     this.#watch = port.watch((changes) => {
       for (const change of changes) {

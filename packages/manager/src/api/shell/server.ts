@@ -106,7 +106,7 @@ export class Api {
     }
     if (head.length > 0) socket.unshift(head);
     const upgrade = async (): Promise<number> => {
-      await this.#budget.turn(match.value.route.name, false);
+      await this.#budget.turn(match.value.route.name);
       return socket.destroyed ? 0 : this.#tasks.upgrade(match.value, incoming, socket);
     };
     upgrade().then(
