@@ -314,6 +314,7 @@ export class Manager {
       openSecret,
       managers: managerAddresses(this.status()),
       isColdStart: this.#isColdStart,
+      transferredBy: this.#peers.transferredBy(this.#raft.status().term),
       signTables: this.#ports.signTables,
       recorder: this.#ports.recorder,
       propose,

@@ -5,7 +5,7 @@
  */
 import { unreachable } from "@skein/common/assert";
 import { Driver } from "@skein/common/host/driver";
-import type { NodeId } from "@skein/common/ids";
+import type { NodeId, RaftId } from "@skein/common/ids";
 import { nodeId as asNodeId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
@@ -44,6 +44,7 @@ export interface LeaderDutiesOptions {
   readonly managers: readonly string[];
   /** True if this manager has known no leader since its process started. */
   readonly isColdStart?: boolean;
+  readonly transferredBy?: RaftId | undefined;
   readonly openSecret?: OpenSecret | undefined;
   readonly recorder?: Recorder | undefined;
   linearize(done: ReadDone): void;
@@ -76,7 +77,7 @@ export class LeaderDuties {
     const newId = (): string => random.id();
     const opens = options.openSecret === undefined ? {} : { openSecret: options.openSecret };
     this.#recorded = createRecordedDispatcher(
-      { view, newId, now: clock.now(), managers, ...opens },
+      { view, newId, now: clock.now(), managers, transferredBy: options.transferredBy, ...opens },
       options.recorder,
     );
     this.#dispatcher = new Driver(

@@ -76,6 +76,8 @@ export class Peers {
   readonly #versions = new Map<RaftId, number>();
   /** Members whose log is out of space, including this member. */
   readonly #full = new Set<RaftId>();
+  /** The last leadership transfer to this member. */
+  #transfer: { readonly from: RaftId; readonly term: number } | undefined;
   #closed = false;
 
   constructor(options: PeersOptions) {
@@ -90,6 +92,11 @@ export class Peers {
 
   get versions(): ReadonlyMap<RaftId, number> {
     return new Map(this.#versions).set(this.#options.self, COMMAND_VERSION);
+  }
+
+  /** The leader that transferred its leadership to this member for `term`, if one did. */
+  transferredBy(term: number): RaftId | undefined {
+    return this.#transfer?.term === term - 1 ? this.#transfer.from : undefined;
   }
 
   /** Connects to every other member, and drops the links to former members. */
@@ -249,6 +256,7 @@ export class Peers {
     if (this.#closed) return;
     const message = decode(raftMessageSchema, bytes);
     if (message.ok) {
+      if (message.value.kind === "timeout-now") this.#transfer = { from, term: message.value.term };
       this.#options.received(from, message.value);
       return;
     }

@@ -1,4 +1,5 @@
 /** The options that a dispatcher is created with. */
+import type { RaftId } from "@skein/common/ids";
 import type { Noted } from "@skein/common/recording/draws";
 import type { Instant } from "@skein/common/time";
 import type { OpenSecret } from "../../store/open-secret.ts";
@@ -9,6 +10,8 @@ export interface DispatcherOptions {
   readonly view: ClusterView;
   readonly newId: () => string;
   readonly now: Instant;
+  /** The previous leader, if it transferred its leadership to this one. */
+  readonly transferredBy?: RaftId | undefined;
   /** Addresses workers may dial: "127.0.1.1:2377". */
   readonly managers: readonly string[];
   readonly heartbeatMs?: number;

@@ -1,4 +1,4 @@
-import { nodeId, taskId } from "@skein/common/ids";
+import { nodeId, raftId, taskId } from "@skein/common/ids";
 import { instant } from "@skein/common/time";
 import type { FromWorker } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
@@ -372,6 +372,20 @@ describe("a new leader", () => {
     beat(stage, [3], 1);
     expect(stage.state("w1")).to.equal("ready");
     expect(stage.state("w2")).to.equal("down: silent for 5 s after a change of leader");
+  });
+
+  it("waits for the restart of the node that transferred its leadership, and of no other", () => {
+    const stage = staged();
+    stage.change((cluster) => cluster.join("m2", { role: "manager" }));
+    const manager = { raftId: "r2", address: "m2:2377" };
+    stage.change((cluster) => cluster.apply({ kind: "register-manager", nodeId: nodeId("m2"), manager }));
+    stage.changeLeader(raftId("r2"));
+    expect(stage.advance(1000)).to.deep.equal(["probe w1 at w1:7946", "probe w2 at w2:7946"]);
+    beat(stage, [], 58);
+    expect(stage.state("w1")).to.match(/^down/);
+    expect(stage.state("m2")).to.equal("ready");
+    beat(stage, [], 1);
+    expect(stage.state("m2")).to.equal("down: did not come back from its restart");
   });
 
   it("marks a node down when two dials are refused", () => {

@@ -100,7 +100,7 @@ export class DispatcherMachine implements Dispatcher {
     this.delivery = new Delivery(view, this.roster, this.open);
     this.reporting = new Reporting(view, this.roster, this.ledger, this.noted);
     this.watch = new Watch(view, this.roster, this.ledger);
-    this.watch.begin(now);
+    this.watch.begin(now, options.transferredBy);
     this.promisedAt = this.wakeAt();
   }
 

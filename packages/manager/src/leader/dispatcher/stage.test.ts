@@ -1,5 +1,6 @@
 /** The dispatcher's test harness: a store, virtual time and simulated workers. */
 import { assert } from "@skein/common/assert";
+import type { RaftId } from "@skein/common/ids";
 import { nodeId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import type { TaskStatus } from "@skein/common/model/task";
@@ -34,9 +35,9 @@ export class Stage {
   }
 
   /** Simulates a leader change: sessions and timers are lost, and the store is kept. */
-  changeLeader(): void {
+  changeLeader(transferredBy?: RaftId): void {
     this.open.length = 0;
-    this.dispatcher = this.#create();
+    this.dispatcher = this.#create(transferredBy);
   }
 
   /** Runs one step and the steps that it triggers. Returns their effects as text. */
@@ -109,9 +110,9 @@ export class Stage {
     return this.step({ kind: "committed", token: proposal.token, ok: false });
   }
 
-  #create(): Dispatcher {
+  #create(transferredBy?: RaftId): Dispatcher {
     const { view, newId } = this.cluster;
-    return createDispatcher({ view, newId, now: this.now, managers: ["m1:2377"] });
+    return createDispatcher({ view, newId, now: this.now, managers: ["m1:2377"], transferredBy });
   }
 
   #perform(effect: DispatcherEffect): readonly string[] {

@@ -4,15 +4,16 @@
  */
 
 import type { Evidence } from "@skein/common/gossip/protocol";
-import type { NodeId, SessionId } from "@skein/common/ids";
+import type { NodeId, RaftId, SessionId } from "@skein/common/ids";
 import type { DownCause, Node } from "@skein/common/model/node";
 import type { Instant } from "@skein/common/time";
-import { earliest } from "@skein/common/time";
+import { earliest, later } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
 import type { Absence, ProbeAnswer } from "./absence.ts";
 import { Absences } from "./absence.ts";
 import type { Connection } from "./connection.ts";
 import type { Ledger } from "./ledger.ts";
+import { DISPATCH_RESTART_MS_MAX } from "./limits.ts";
 import type { Turn } from "./protocol.ts";
 import type { Roster } from "./roster.ts";
 import type { Verdict } from "./verdicts.ts";
@@ -31,10 +32,17 @@ export class Watch {
     this.ledger = ledger;
   }
 
-  /** Called on a new leader. Gives every ready node some time to reconnect. */
-  begin(now: Instant): void {
-    for (const { id, status } of this.view.nodes.list()) {
-      if (status.state === "ready") this.absent.returning(now, id, status.session);
+  /**
+   * Called on a new leader. Gives every ready node some time to reconnect. A leader transfers its
+   * leadership before its node restarts, and only that leader knew of the restart. So its node is
+   * treated as restarting. A node that stops for good is marked down before the transfer.
+   */
+  begin(now: Instant, transferredBy: RaftId | undefined): void {
+    for (const { id, status, manager } of this.view.nodes.list()) {
+      if (status.state !== "ready") continue;
+      if (transferredBy !== undefined && manager?.raftId === transferredBy) {
+        this.absent.restarting(id, status.session, later(now, DISPATCH_RESTART_MS_MAX));
+      } else this.absent.returning(now, id, status.session);
     }
   }
 
