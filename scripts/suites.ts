@@ -87,6 +87,7 @@ const FULL: readonly Omit<Suite, "tier">[] = [
     mocha: ["test/cli/full/*.test.ts"],
   },
   { name: "cli", realProcesses: true, apart: true, mocha: ["test/cli/*.test.ts"] },
+  { name: "upgrades", realProcesses: true, apart: true, mocha: ["test/released/*.test.ts"] },
 
   {
     name: "simulator",

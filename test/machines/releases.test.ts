@@ -1,5 +1,5 @@
 /**
- * Nodes of the last release and of this checkout in one cluster, both ways round. The release is
+ * Nodes of the first release and of this checkout in one cluster, both ways round. The release is
  * built from the repository's history.
  */
 
@@ -10,7 +10,8 @@ import { lockHolder } from "@skein/common/system/lock-file";
 import { expect } from "chai";
 import { send } from "../failures/support/load.ts";
 import { freePort } from "../support/free-port.ts";
-import { buildLastRelease, hasLastRelease } from "../support/last-release.ts";
+import type { BuiltRelease } from "../support/last-release.ts";
+import { buildRelease, FIRST_RELEASE, hasRelease } from "../support/last-release.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
 import { eventually, until } from "../support/wait.ts";
@@ -27,11 +28,11 @@ const PAIRS = [
 
 describe("nodes of two releases", function releases() {
   this.timeout(300_000);
-  let release: ReturnType<typeof buildLastRelease> | undefined;
+  let release: BuiltRelease | undefined;
 
-  before("the last release (needs the repository's history)", function build() {
-    if (!hasLastRelease()) this.skip();
-    release = buildLastRelease();
+  before("the first release (needs the repository's history)", function build() {
+    if (!hasRelease(FIRST_RELEASE)) this.skip();
+    release = buildRelease(FIRST_RELEASE);
   });
   after(() => release?.remove());
 
@@ -44,7 +45,8 @@ describe("nodes of two releases", function releases() {
 
       before("a service runs on the worker", async () => {
         const fresh = new Machine(1);
-        const old = oldMachineBeside(fresh, release?.worker ?? expect.fail("no release"));
+        const old = new Machine(2);
+        old.root = release?.root ?? expect.fail("no release");
         [leader, worker] = isLeaderOld ? [old, fresh] : [fresh, old];
         await Promise.all([leader.start(), worker.start()]);
         expect((await leader.init()).status).to.equal(200);
@@ -112,12 +114,6 @@ describe("nodes of two releases", function releases() {
     });
   }
 });
-
-/** A machine that runs the old `program`. A shell swaps it for the worker that `Machine` starts. */
-function oldMachineBeside({ address }: Machine, program: string): Machine {
-  const inside = ["sh", "-c", 'node=$1; shift 2; exec "$node" "$0" "$@"', program];
-  return new Machine(2, { address: address.replace(/1$/, "2"), inside });
-}
 
 function webSpec(port: number, Env: readonly string[]): object {
   const Command = [process.execPath, join(REPOSITORY, "examples/hello/server.js")];

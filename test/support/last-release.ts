@@ -1,26 +1,51 @@
-/** The programs of the last release, built from the repository's history with today's tools. */
+/** The programs of earlier releases, built from the repository's history with today's tools. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { REPOSITORY } from "./local-cluster.ts";
 
-/** Version 0.1.0. */
-const COMMIT = "a78643f15f2130ecdc713a281eaf92d96b325f51";
-const PACKAGES = ["cli", "common", "manager", "worker"];
-
-/** Whether git has the release's commit. A shallow clone or a tarball lacks it. */
-export function hasLastRelease(): boolean {
-  return spawnSync("git", ["cat-file", "-e", COMMIT], { cwd: REPOSITORY }).status === 0;
+export interface Release {
+  readonly commit: string;
+  /** The highest command version that its managers support. */
+  readonly commandVersion: number;
 }
 
-export function buildLastRelease(): { readonly worker: string; remove(): void } {
+export const FIRST_RELEASE: Release = {
+  commit: "a78643f15f2130ecdc713a281eaf92d96b325f51",
+  commandVersion: 2,
+};
+export const LAST_RELEASE: Release = {
+  commit: "1810f6bf3773e4255cf2052d0b7596d6aaddb708",
+  commandVersion: 4,
+};
+
+export interface BuiltRelease {
+  /** A built checkout. */
+  readonly root: string;
+  remove(): void;
+}
+
+/** Whether git has the release's commit. A shallow clone or a tarball lacks it. */
+export function hasRelease({ commit }: Release): boolean {
+  return spawnSync("git", ["cat-file", "-e", commit], { cwd: REPOSITORY }).status === 0;
+}
+
+export function buildRelease({ commit }: Release): BuiltRelease {
   const root = mkdtempSync(join(tmpdir(), "skein-release-"));
   const remove = (): void => rmSync(root, { recursive: true, force: true });
   try {
     chmodSync(root, 0o755);
     const archive = join(root, "source.tar");
-    execFileSync("git", ["archive", "--output", archive, COMMIT], { cwd: REPOSITORY });
+    execFileSync("git", ["archive", "--output", archive, commit], { cwd: REPOSITORY });
     execFileSync("tar", ["-xf", archive], { cwd: root });
     linkDependencies(root);
     execFileSync(process.execPath, ["--import", "tsx", "scripts/build.ts"], { cwd: root });
@@ -28,15 +53,16 @@ export function buildLastRelease(): { readonly worker: string; remove(): void } 
     remove();
     throw error;
   }
-  return { worker: join(root, "packages/worker/dist/skein-worker.mjs"), remove };
+  return { root, remove };
 }
 
 /** Links the release's own packages nearer to its sources, so they shadow this checkout's. */
 function linkDependencies(root: string): void {
+  const packages = readdirSync(join(root, "packages"));
   const own = join(root, "packages/node_modules/@skein");
   mkdirSync(own, { recursive: true });
-  for (const name of PACKAGES) symlinkSync(join(root, "packages", name), join(own, name));
-  for (const place of [".", ...PACKAGES.map((name) => `packages/${name}`)]) {
+  for (const name of packages) symlinkSync(join(root, "packages", name), join(own, name));
+  for (const place of [".", ...packages.map((name) => `packages/${name}`)]) {
     const installed = join(REPOSITORY, place, "node_modules");
     if (existsSync(installed)) symlinkSync(installed, join(root, place, "node_modules"));
   }

@@ -378,7 +378,9 @@ describe("a new leader", () => {
     const stage = staged();
     stage.change((cluster) => cluster.join("m2", { role: "manager" }));
     const manager = { raftId: "r2", address: "m2:2377" };
-    stage.change((cluster) => cluster.apply({ kind: "register-manager", nodeId: nodeId("m2"), manager }));
+    stage.change((cluster) =>
+      cluster.apply({ kind: "register-manager", nodeId: nodeId("m2"), manager }),
+    );
     stage.changeLeader(raftId("r2"));
     expect(stage.advance(1000)).to.deep.equal(["probe w1 at w1:7946", "probe w2 at w2:7946"]);
     beat(stage, [], 58);
