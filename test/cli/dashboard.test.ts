@@ -3,6 +3,7 @@
 import type { ChildProcess } from "node:child_process";
 import { ApiClient } from "@skein/cli/api/client";
 import { liveLines } from "@skein/cli/api/follower";
+import { numberAt } from "@skein/cli/api/read";
 import { localPlace } from "@skein/cli/dashboard/place";
 import { serve } from "@skein/cli/dashboard/serve";
 import { socketPath } from "@skein/cli/local/cluster-file";
@@ -211,6 +212,14 @@ describe("the dashboard of a local cluster", function () {
     expect(await page.ask({ do: "read", node })).to.deep.equal({ answered: true, message: "" });
   });
 
+  it("shows a slowed node until it is healed", async () => {
+    const node = idOf("worker-1");
+    await cluster.skein("slow", "worker-1", "--link", "5ms");
+    await page.shows("its delay", ({ nodes }) => nodes[node]?.slow === "link +5ms");
+    await page.ask({ do: "heal" });
+    await page.shows("no delay", ({ nodes }) => nodes[node]?.slow === undefined);
+  });
+
   it("rolls back, explains and updates a service", async () => {
     await page.ask({ do: "rollback", service: "web" });
     await page.shows("two tasks again", ({ tasks }) => Object.keys(tasks).length === 2);
@@ -247,6 +256,21 @@ describe("the dashboard of a local cluster", function () {
     page.send({ to: page.asked, text: " apples; exit\n" });
     const terminal = await opening;
     await until(20_000, "its answer", () => page.output.get(terminal)?.includes("42 apples"));
+  });
+
+  it("skein learn network-heals reports that the same processes run on, and they do", async () => {
+    const pids = async (): Promise<readonly number[]> => {
+      const tasks = await cluster.running("web");
+      return tasks.map((task) => numberAt(task, "Status", "ContainerStatus", "PID"));
+    };
+    const before = await pids();
+    expect(before).to.have.length(2);
+    expect(await cluster.skein("learn", "--yes", "network-heals"))
+      .to.include("skein partition worker-1,worker-2 / rest")
+      .and.include("2 of 2 nodes stopped responding")
+      .and.include("Still the same process: 2 of 2 tasks. Replaced: 0.");
+    expect(await pids()).to.have.members([...before]);
+    expect(cluster.taskPids()).to.include.members([...before]);
   });
 
   // SKEIN_LEARN=all plays every experiment, which takes about a minute.

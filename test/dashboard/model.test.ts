@@ -201,6 +201,26 @@ describe("dashboard: experiments", () => {
     expect(states.map((state) => watch(lesson, state, NOW).at)).to.deep.equal([1, 1, 2]);
   });
 
+  it("report how many tasks were replaced since the fault, whatever the lesson expects", () => {
+    const steps = [
+      { act: "cut", on: "workers", text: "" },
+      { act: "restore", text: "" },
+      { until: "all tasks run", text: "" },
+    ] as const;
+    const begun = begin({ ...find("network-heals"), steps }, calm);
+    expect(deedsOfStep(begun, calm)[0]?.command).to.equal(
+      "skein partition worker-1,worker-2,worker-3 / rest",
+    );
+    const web = { ...must(calm.tasks["web.1"], "web.1"), id: "replacement" };
+    const replaced = { ...calm, tasks: { ...calm.tasks, "web.1": web } };
+    const healed = acted(acted(begun, calm, NOW), replaced, NOW);
+    const count = Object.keys(calm.tasks).length;
+    expect([calm, replaced].map((state) => watch(healed, state, NOW).findings[2])).to.deep.equal([
+      `Still the same process: ${count} of ${count} tasks. Replaced: 0.`,
+      `Still the same process: ${count - 1} of ${count} tasks. Replaced: 1.`,
+    ]);
+  });
+
   it("say why they cannot run on a cluster", () => {
     expect(obstacle(find("majority"), calm)).to.equal(undefined);
     const one = { ...calm, nodes: { m1: must(calm.nodes["m1"], "m1") } };

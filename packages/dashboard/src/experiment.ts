@@ -43,8 +43,8 @@ export const SERVICE_ACTS = [
   "load",
   "unload",
 ] as const;
-/** `subject`: the node acted on last. */
-export const ACT_TARGETS = ["leader", "follower", "worker", "subject"] as const;
+/** `subject`: the node acted on last. `workers`: all of them as one group, only for `cut`. */
+export const ACT_TARGETS = ["leader", "follower", "worker", "subject", "workers"] as const;
 export type Target = (typeof ACT_TARGETS)[number];
 
 /** A button. */
@@ -83,4 +83,9 @@ export const CHECKS = [
   /** All tasks of the service acted on run, and not all on one node. */
   "its tasks are spread",
   "requests are answered",
+  "all workers are down",
+  /** `skein status` lists a problem of the whole cluster. Reports its text. */
+  "status warns",
+  /** Every service runs all its tasks. Reports how many were replaced since the last fault. */
+  "all tasks run",
 ] as const;

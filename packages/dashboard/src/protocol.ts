@@ -155,6 +155,8 @@ export interface PageNode {
    * the other nodes are blocked.
    */
   readonly local?: "running" | "killed" | "frozen" | "cut";
+  /** The delays that `skein slow` has set: "disk +500ms, link +200ms". */
+  readonly slow?: string;
   /** When `state` or `local` last changed. */
   readonly since: Time;
 }
@@ -339,6 +341,8 @@ export interface Calls {
   readonly thaw: Call<OfNode, PageDone>;
   /** Cuts it off from all others. */
   readonly cut: Call<OfNode, PageDone>;
+  /** Cuts all workers off from all managers. Each side stays connected in itself. */
+  readonly cutWorkers: Call<unknown, PageDone>;
   readonly heal: Call<unknown, PageDone>;
   /** `object`: "web", "web.3" or a node's name. */
   readonly explain: Call<{ readonly object: string }, { readonly lines: readonly string[] }>;
@@ -376,6 +380,7 @@ export const CHANGES: readonly (keyof Calls)[] = [
   "freeze",
   "thaw",
   "cut",
+  "cutWorkers",
   "heal",
   "terminal",
 ];

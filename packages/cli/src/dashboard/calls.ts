@@ -3,7 +3,7 @@
 import type { ApiNode, ApiService } from "@skein/common/api/objects";
 import type { SpecChange } from "@skein/common/api/skein-answers";
 import type { Ask } from "@skein/dashboard/model/deeds";
-import { renewing, spreading } from "@skein/dashboard/model/deeds";
+import { cuttingWorkers, renewing, spreading } from "@skein/dashboard/model/deeds";
 import type { Calls, PageDone, PageRights, State } from "@skein/dashboard/protocol";
 import { ask, call, change } from "../commands/calls.ts";
 import { CommandError, orFail } from "../commands/context.ts";
@@ -62,6 +62,7 @@ const CALLS: Handlers = {
   freeze: ({ node }, site) => toNode(site, node, "pause"),
   thaw: ({ node }, site) => toNode(site, node, "resume"),
   cut: ({ node }, site) => cut(site, node),
+  cutWorkers: (_ask, site) => cutWorkers(site),
   heal: async (_ask, site) => {
     await askOurLauncher(site, { do: "cut", groups: [] }, "heal the network");
     return { command: "skein heal" };
@@ -186,6 +187,17 @@ async function cut(site: Site, id: string): Promise<PageDone> {
   site.watch.expectLoss(id);
   await askOurLauncher(site, { do: "cut", groups: [...alone, rest] }, `cut off ${name}`);
   return { command: `skein partition ${[...alone, "rest"].join(" / ")}` };
+}
+
+async function cutWorkers(site: Site): Promise<PageDone> {
+  const state = site.watch.state();
+  const namesOf = (role: string): readonly string[] =>
+    Object.values(state.nodes).flatMap((node) => (node.role === role ? [node.name] : []));
+  const groups = [namesOf("worker"), namesOf("manager")];
+  const [deed] = cuttingWorkers(state);
+  if (deed === undefined) throw new CommandError("Cannot cut off the workers: there are none");
+  await askOurLauncher(site, { do: "cut", groups }, "cut off the workers");
+  return { command: deed.command };
 }
 
 function nameOf({ nodes }: State, id: string): string {

@@ -29,6 +29,7 @@ describe("a teacher's experiment file", () => {
     [withStep("{ act: burn, text: T }"), /^step 1, act: "burn" is none of: kill, /],
     [withStep("{ act: kill, text: T, at: leader }"), /^step 1, at: is unknown/],
     [withStep("{ until: nobody leads }"), /^step 1, text: is missing/],
+    [withStep("{ act: kill, on: workers, text: T }"), /^step 1: only cut can act on workers/],
     [withStep("hello"), /^step 1: needs one of predict, act and until/],
     [withStep("{ predict: P, choices: [a, b], right: c, because: B }"), /one of the choices/],
   ];

@@ -43,11 +43,14 @@ const prediction = v.pipe(
   v.transform((step) => ({ ...step, right: step.choices.indexOf(step.right) })),
   v.check(({ right }) => right >= 0, "right must repeat one of the choices"),
 );
-const action = fields({
-  act: oneOf([...NODE_ACTS, ...SERVICE_ACTS]),
-  on: v.exactOptional(oneOf(ACT_TARGETS)),
-  text: words,
-});
+const action = v.pipe(
+  fields({
+    act: oneOf([...NODE_ACTS, ...SERVICE_ACTS]),
+    on: v.exactOptional(oneOf(ACT_TARGETS)),
+    text: words,
+  }),
+  v.check(({ act, on }) => on !== "workers" || act === "cut", "only cut can act on workers"),
+);
 const check = fields({ until: oneOf(CHECKS), text: words });
 
 const step = v.lazy((given) => {

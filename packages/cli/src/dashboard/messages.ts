@@ -26,7 +26,7 @@ const ofNode = [
 ] as const;
 const requestSchema = v.variant("do", [
   v.object({ id: count, do: v.picklist(ofNode), ...node }),
-  v.object({ id: count, do: v.picklist(["heal", "unload", "gossip"]) }),
+  v.object({ id: count, do: v.picklist(["cutWorkers", "heal", "unload", "gossip"]) }),
   v.object({ id: count, do: v.literal("experiment"), text: v.string() }),
   v.object({ id: count, do: v.literal("renew"), ...service, blueGreen: yes }),
   v.object({ id: count, do: v.literal("scale"), ...service, replicas: count }),

@@ -173,6 +173,25 @@ describe("the dashboard's model", () => {
     ]);
   });
 
+  it("reports no move when a task gets its slot back from its replacement", () => {
+    const model = started();
+    const replacement = task(1, { id: "new", node: "w2", state: "starting" });
+    model.hear("m2", { at: T, tasks: { "s1.1": replacement } }, T);
+    model.hear("m2", { at: T, tasks: { "s1.1": task(1) } }, T);
+    const { tasks, events } = model.journal.state();
+    expect(tasks["web.1"]).to.include({ id: "t1" }).and.not.have.property("from");
+    expect(events).to.deep.equal([]);
+  });
+
+  it("shows a node's delays until they end, also after its row has changed", () => {
+    const model = started();
+    model.setSlowNodes({ "worker-1": "disk +1s" });
+    model.hear("m2", { at: T, nodes: { w1: { ...node("worker-1", "worker"), state: "down" } } }, T);
+    expect(model.journal.state().nodes["w1"]).to.include({ state: "down", slow: "disk +1s" });
+    model.setSlowNodes({});
+    expect(model.journal.state().nodes["w1"]).not.to.have.property("slow");
+  });
+
   it("does not believe a leader that is cut off", () => {
     const model = started();
     model.setLocals(locals({ m1: "cut" }), T);

@@ -75,6 +75,14 @@ export class Model {
     this.#settle(now);
   }
 
+  /** Sets the delays of `skein slow`, as text by node name. */
+  setSlowNodes(slowed: Readonly<Record<string, string>>): void {
+    for (const [id, { slow: before, ...node }] of this.journal.rows("nodes")) {
+      const slow = Object.hasOwn(slowed, node.name) ? slowed[node.name] : undefined;
+      if (slow !== before) this.journal.setRow("nodes", id, { ...node, ...(slow && { slow }) });
+    }
+  }
+
   /** A page is about to kill, freeze or cut off this node. Its loss is counted from here. */
   expectLoss(id: string, now: number): void {
     this.#harmed = { id, at: now };

@@ -6,7 +6,7 @@ import type { ClusterFile } from "../local/cluster-file.ts";
 import { readClusterFile, socketPath } from "../local/cluster-file.ts";
 import { askLauncher } from "../local/control.ts";
 import type { LocalState } from "../local/local-state.ts";
-import { LOCAL_STATES, localStates } from "../local/local-state.ts";
+import { isManager, LOCAL_STATES, localStates } from "../local/local-state.ts";
 import { launcherSocket } from "../local/paths.ts";
 import { livingPids } from "../local/processes.ts";
 import { runtimeDirectory } from "../local/state.ts";
@@ -37,8 +37,14 @@ export function localPlace(stateDir: string, { name }: Pick<ClusterFile, "name">
   return { name, stateDir, endpoints, socketOf };
 }
 
-function isManager({ role, pids }: ClusterFile["nodes"][number]): boolean {
-  return role === "manager" || pids.manager !== undefined;
+const slowedSchema = v.pipe(v.string(), v.parseJson(), v.record(v.string(), v.string()));
+
+/** Returns the delays of each slowed node as text, by node name. */
+export async function readSlowNodes(stateDir: string): Promise<Readonly<Record<string, string>>> {
+  const path = launcherSocket(runtimeDirectory(stateDir));
+  const response = await askLauncher(path, { do: "slowed" }, LOCAL_LOOK_MS);
+  const slowed = decodeWith(slowedSchema, response?.message);
+  return slowed.ok ? slowed.value : {};
 }
 
 const statesSchema = v.record(v.string(), v.picklist(LOCAL_STATES));

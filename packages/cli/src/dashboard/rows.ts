@@ -27,6 +27,7 @@ export function nodeRow(
     state,
     availability,
     ...(local !== undefined && { local }),
+    ...(before?.slow !== undefined && { slow: before.slow }),
     since: isSame ? before.since : since,
   };
 }
@@ -49,7 +50,10 @@ export function serviceRow(id: string, live: LiveService): PageService {
 export function taskRow(live: LiveTask, before: PageTask | undefined): PageTask {
   const { name: key, id, service, slot, node, state, version, at, error } = live;
   const isSame = before?.id === id;
-  const from = isSame ? before.from : (before?.node ?? before?.from);
+  // The original task got its slot back before its replacement served, so nothing moved.
+  const isOriginal = !isSame && state === "running" && before?.from === node;
+  const previous = isOriginal && before?.state !== "running" ? node : before?.node;
+  const from = isSame ? before.from : (previous ?? before?.from);
   return {
     key,
     id,

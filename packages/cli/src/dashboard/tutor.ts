@@ -85,6 +85,8 @@ export class Tutor {
     const state = await this.#until(until, (now) => watch(lesson, now, 0) !== lesson);
     const next = watch(lesson, state, Date.now());
     this.#room.say(`  ${colours.green(durationText(next.results[lesson.at] ?? 0))}  ${text}`);
+    const finding = next.findings[lesson.at];
+    if (finding !== undefined) this.#room.say(`  ${finding}`);
     return next;
   }
 

@@ -27,7 +27,7 @@ import {
 } from "./limits.ts";
 import { Model } from "./model.ts";
 import type { WatchedCluster } from "./place.ts";
-import { lookAtNodes } from "./place.ts";
+import { lookAtNodes, readSlowNodes } from "./place.ts";
 import { Round } from "./round.ts";
 import { Sender } from "./sender.ts";
 
@@ -146,11 +146,15 @@ export class ClusterWatch {
     const { stateDir } = this.#place;
     this.#looks += 1;
     const look = this.#looks;
-    const locals = stateDir === undefined ? undefined : await lookAtNodes(stateDir);
+    const [locals, slowed = {}] =
+      stateDir === undefined
+        ? []
+        : await Promise.all([lookAtNodes(stateDir), readSlowNodes(stateDir)]);
     // Checks of the nodes can overlap. An older result must not overwrite a newer one.
     if (locals !== undefined && look > this.#newestLook) {
       this.#newestLook = look;
       this.#model.setLocals(locals, Date.now());
+      this.#model.setSlowNodes(slowed);
     }
     this.#listenToGossip();
     this.#chooseTeller();

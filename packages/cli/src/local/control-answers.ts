@@ -48,6 +48,10 @@ export async function answerControl(
       return good(JSON.stringify(remedies(launcher)));
     case "nodes":
       return good(JSON.stringify(localStates(launcher.file, launcher.cuts)));
+    case "slowed": {
+      const slowed = [...launcher.slowNodes].map(([name, delays]) => [name, formatDelays(delays)]);
+      return good(JSON.stringify(Object.fromEntries(slowed)));
+    }
     case "start":
     case "kill":
     case "pause":

@@ -17,6 +17,8 @@ const requestSchema = v.variant("do", [
   v.object({ do: v.picklist(["start", "kill", "pause", "resume"]), node: text }),
   /** Returns a JSON object with each node's `LocalState`, by name. */
   v.object({ do: v.literal("nodes") }),
+  /** Returns a JSON object with the delays of each slowed node as text, by name. */
+  v.object({ do: v.literal("slowed") }),
   v.object({ do: v.literal("down") }),
   /**
    * Partitions the groups from each other. With `oneWay`, the first group's messages are dropped,

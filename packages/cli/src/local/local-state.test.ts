@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
+import { cutsBetween } from "./control-answers.ts";
 import { localStates } from "./local-state.ts";
 
 describe("what was done to local nodes", () => {
@@ -19,4 +20,22 @@ describe("what was done to local nodes", () => {
       child.kill("SIGKILL");
     }
   });
+
+  const names = ["m1", "m2", "m3", "w1", "w2", "w3"];
+  const nodes = names.map((name) => {
+    const role = name.startsWith("m") ? "manager" : "worker";
+    return { name, role, address: name, pids: { [role]: process.pid } } as never;
+  });
+  const partitions = [
+    { groups: "m1 m2 m3 / w1 w2 w3", cut: "w1 w2 w3" },
+    { groups: "m1 w1 w2 w3 / m2 m3", cut: "m1 w1 w2 w3" },
+    { groups: "m1 / m2 / m3 w1 w2 w3", cut: "m1 m2" },
+  ];
+  for (const { groups, cut } of partitions) {
+    it(`shows ${cut} as cut off in the partition ${groups}`, () => {
+      const sides = groups.split(" / ").map((side) => side.split(" "));
+      const states = localStates({ nodes }, cutsBetween({ nodes }, sides));
+      expect(names.filter((name) => states[name] === "cut").join(" ")).to.equal(cut);
+    });
+  }
 });

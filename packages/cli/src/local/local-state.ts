@@ -1,6 +1,6 @@
-/** The state of each local node: running, killed, frozen, or cut off from most others. */
+/** The state of each local node: running, killed, frozen, or cut off from the cluster. */
 import { statFields } from "@skein/common/system/process-stat";
-import type { ClusterFile } from "./cluster-file.ts";
+import type { ClusterFile, LocalNode } from "./cluster-file.ts";
 import type { Cut } from "./launcher.ts";
 
 export const LOCAL_STATES = ["running", "killed", "frozen", "cut"] as const;
@@ -11,12 +11,24 @@ export function localStates(
   { nodes }: Pick<ClusterFile, "nodes">,
   cuts: ReadonlyMap<string, Cut>,
 ): Readonly<Record<string, LocalState>> {
-  const stateOf = ({ name, role, pids }: ClusterFile["nodes"][number]): LocalState => {
-    const pid = pids[role];
+  const blockedAt = ({ name }: LocalNode): readonly string[] => cuts.get(name)?.addresses ?? [];
+  const managers = nodes.filter(isManager);
+  const reachesQuorum = (node: LocalNode): boolean =>
+    managers.filter(({ address }) => !blockedAt(node).includes(address)).length * 2 >
+    managers.length;
+  // The side with a majority of the managers is the cluster. Without one, the larger side is.
+  const hasQuorum = managers.some(reachesQuorum);
+  const stateOf = (node: LocalNode): LocalState => {
+    const pid = node.pids[node.role];
     if (pid === undefined) return "killed";
     if (statFields(pid)?.[0] === "T") return "frozen";
-    const unheard = cuts.get(name)?.addresses.length ?? 0;
-    return unheard * 2 >= nodes.length ? "cut" : "running";
+    const isCut = hasQuorum ? !reachesQuorum(node) : blockedAt(node).length * 2 >= nodes.length;
+    return isCut ? "cut" : "running";
   };
   return Object.fromEntries(nodes.map((node) => [node.name, stateOf(node)]));
+}
+
+/** A promoted worker keeps its role in `cluster.json`, but has a manager process. */
+export function isManager({ role, pids }: LocalNode): boolean {
+  return role === "manager" || pids.manager !== undefined;
 }

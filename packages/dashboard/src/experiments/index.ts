@@ -2,6 +2,7 @@
 import type { Experiment } from "../experiment.ts";
 import { deadOrSlow } from "./dead-or-slow.ts";
 import { majority } from "./majority.ts";
+import { networkHeals } from "./network-heals.ts";
 import { oddManagers } from "./odd-managers.ts";
 import { partition } from "./partition.ts";
 import { rollingUpdate } from "./rolling-update.ts";
@@ -13,6 +14,7 @@ export const EXPERIMENTS: readonly Experiment[] = [
   oddManagers,
   partition,
   deadOrSlow,
+  networkHeals,
   roundRobin,
   rollingUpdate,
   staleRead,

@@ -60,9 +60,19 @@ function cutting({ id, name }: PageNode): Deed {
   };
 }
 
+/** The action that cuts all workers off from the managers. Empty if there is no worker. */
+export function cuttingWorkers({ nodes }: State): readonly Deed[] {
+  const workers = Object.values(nodes).filter(({ role }) => role === "worker");
+  if (workers.length === 0) return [];
+  const names = workers.sort(inNameOrder).map(({ name }) => word(name));
+  const command = `skein partition ${names.join(",")} / rest`;
+  const hint = "they keep running, but reach no manager";
+  return [{ label: "Cut off the workers", hint, command, ask: { do: "cutWorkers" }, harms: true }];
+}
+
 export const HEALING: Deed = {
   label: "Heal the network",
-  hint: "all nodes reach each other again",
+  hint: "ends all partitions and delays",
   command: "skein heal",
   ask: { do: "heal" },
 };
@@ -183,7 +193,7 @@ export function loadInWords({ ok, retried, failed, slowestMs }: SentLoad): strin
 export function deedsOf(node: PageNode): readonly Deed[] {
   switch (node.local) {
     case "running":
-      return [killing(node), freezing(node), cutting(node)];
+      return [...(node.slow ? [HEALING] : []), killing(node), freezing(node), cutting(node)];
     case "killed":
       return [starting(node)];
     case "frozen":
@@ -203,7 +213,7 @@ export function waysBack({ nodes }: State): readonly (readonly Deed[])[] {
   const ways: (readonly Deed[])[] = [];
   if (killed.length > 0) ways.push(killed.map((node) => starting(node, `Start ${node.name}`)));
   if (frozen.length > 0) ways.push(frozen.map((node) => thawing(node, `Thaw ${node.name}`)));
-  if (all.some((node) => node.local === "cut")) ways.push([HEALING]);
+  if (all.some((node) => node.local === "cut" || node.slow)) ways.push([HEALING]);
   return ways;
 }
 

@@ -176,8 +176,17 @@ function ofLoss(state: State, loss: PageLoss, missing: readonly PageService[]): 
     ...common,
     title: what,
     tone: "loss",
-    detail: `${countText(left, "task")} will start on other nodes.`,
+    detail: describeWaiting(state) ?? `${countText(left, "task")} will start on other nodes.`,
   };
+}
+
+/** Describes the tasks that keep their slots on nodes that are down, if there are any. */
+function describeWaiting({ tasks, nodes }: State): string | undefined {
+  const waiting = rowsIn(tasks).filter(({ node = "", state }) => {
+    return state === "running" && nodes[node]?.state === "down";
+  });
+  if (waiting.length === 0) return undefined;
+  return `Not replaced so far: ${countText(waiting.length, "task")} on nodes that are down.`;
 }
 
 function meanwhile({ requests, how }: PageLoss): string {
@@ -212,7 +221,7 @@ function ofMissing(state: State, missing: readonly PageService[]): Headline {
     tone: broken === undefined ? "calm" : "loss",
     detail:
       broken === undefined
-        ? "Skein starts a task as soon as a node can take it."
+        ? (describeWaiting(state) ?? "Skein starts a task as soon as a node can take it.")
         : `${broken.key}: ${broken.error}`,
     deeds: buttons(state),
   };

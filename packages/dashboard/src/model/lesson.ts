@@ -4,9 +4,10 @@
  */
 
 import type { Action, Condition, Experiment, Target } from "../experiment.ts";
-import type { PageNode, PageService, State } from "../protocol.ts";
+import type { PageNode, PageService, PageTask, State } from "../protocol.ts";
 import type { Deed } from "./deeds.ts";
 import {
+  cuttingWorkers,
   deedsOf,
   loading,
   readingDeed,
@@ -31,9 +32,11 @@ export interface Lesson {
   /** The service that was acted on last, as it was before. */
   readonly service?: PageService | undefined;
   readonly actedAt?: number;
+  /** The tasks that ran before the last fault. */
+  readonly originals?: readonly PageTask[];
   /** By step index: the reader's choice in a prediction, or the milliseconds that a check took. */
   readonly results: Readonly<Record<number, number>>;
-  /** By step: what an action found out. */
+  /** By step: what an action or a check found out. */
   readonly findings: Readonly<Record<number, string | undefined>>;
 }
 
@@ -57,6 +60,7 @@ export function deedsOfStep(lesson: Lesson, state: State): readonly Deed[] {
     return service === undefined ? [] : [ofService(service)];
   }
   const { on = "leader" } = step;
+  if (on === "workers") return step.act === "cut" ? cuttingWorkers(state) : [];
   const node = on === "subject" ? state.nodes[lesson.subject ?? ""] : targetOf(on, state, lesson);
   if (node === undefined) return [];
   return [readingDeed(node), ...deedsOf(node)].filter(({ ask }) => ask.do === step.act);
@@ -72,12 +76,13 @@ const SERVICE_DEEDS: Partial<Record<Action["act"], (service: PageService) => Dee
 
 /** Completes an action that began at `at`, in the state `before`. */
 export function acted(lesson: Lesson, before: State, at: number, finding?: string): Lesson {
-  const ask = deedsOfStep(lesson, before)[0]?.ask;
+  const { ask, harms } = deedsOfStep(lesson, before)[0] ?? {};
   return {
     ...done(lesson, 0),
     actedAt: at,
     leader: before.cluster.leader,
     findings: { ...lesson.findings, [lesson.at]: finding },
+    ...(harms && { originals: runningTasks(before) }),
     ...(ask && "node" in ask && { subject: ask.node }),
     ...(ask && "service" in ask && { service: before.services[ask.service] }),
   };
@@ -87,7 +92,9 @@ export function acted(lesson: Lesson, before: State, at: number, finding?: strin
 export function watch(lesson: Lesson, state: State, now: number): Lesson {
   const step = lesson.experiment.steps[lesson.at];
   if (step === undefined || !("until" in step)) return lesson;
-  return HOLDS[step.until](state, lesson) ? done(lesson, now - (lesson.actedAt ?? now)) : lesson;
+  if (!HOLDS[step.until](state, lesson)) return lesson;
+  const findings = { ...lesson.findings, [lesson.at]: FINDINGS[step.until]?.(state, lesson) };
+  return { ...done(lesson, now - (lesson.actedAt ?? now)), findings };
 }
 
 /** Why this experiment cannot be done here; undefined when it can. */
@@ -104,6 +111,9 @@ export function obstacle({ needs, steps }: Experiment, state: State): string | u
     return `It needs no more than ${needs.managersMax} managers: skein node demote`;
   }
   if (workers < (needs.workers ?? 0)) return `It needs ${needs.workers} workers that run.`;
+  if (steps.some((step) => "act" in step && step.on === "workers") && !areMostlyWorkers(nodes)) {
+    return "It needs more workers than managers that are not drained: skein node ls";
+  }
   if (running < (needs.tasks ?? 0)) {
     return `It needs a service with ${countText(needs.tasks ?? 0, "running task")}: skein run`;
   }
@@ -111,6 +121,11 @@ export function obstacle({ needs, steps }: Experiment, state: State): string | u
     return "It needs a service that answers HTTP at a published port: skein run -p";
   }
   return undefined;
+}
+
+function areMostlyWorkers(nodes: readonly PageNode[]): boolean {
+  const hosts = nodes.filter(({ availability }) => availability !== "drain");
+  return hosts.filter(({ role }) => role === "worker").length * 2 > hosts.length;
 }
 
 function done(lesson: Lesson, result: number): Lesson {
@@ -177,9 +192,40 @@ const HOLDS: Readonly<Record<Condition, (state: State, lesson: Lesson) => boolea
     return hosts.size > 1 && own.every(({ state }) => state === "running");
   },
   "requests are answered": ({ cluster }) => (cluster.load?.ok ?? 0) > 0,
+  "all workers are down": ({ nodes }) => {
+    return Object.values(nodes).every(({ role, state }) => role !== "worker" || state === "down");
+  },
+  "status warns": (state) => clusterWarnings(state) !== "",
+  "all tasks run": ({ services }) => {
+    return Object.values(services).every(({ running, desired }) => running >= desired);
+  },
   "all nodes run": ({ nodes }) => {
     return Object.values(nodes).every(
       ({ local, state }) => local === "running" && state === "ready",
     );
   },
 };
+
+/** What a check reports from the cluster's state when its condition holds. */
+const FINDINGS: Partial<Record<Condition, (state: State, lesson: Lesson) => string | undefined>> = {
+  "status warns": clusterWarnings,
+  "all tasks run": (state, { originals }) => originals && compareTasks(originals, state),
+};
+
+function clusterWarnings({ cluster }: State): string {
+  const warnings = cluster.problems.map(({ text }) => /^cluster: (.*)/.exec(text)?.[1]);
+  return warnings.filter((text) => text !== undefined).join("; ");
+}
+
+function runningTasks({ tasks }: State): readonly PageTask[] {
+  return Object.values(tasks).filter(({ state }) => state === "running");
+}
+
+/** A task is never restarted in place, so the same id means the same process. */
+function compareTasks(originals: readonly PageTask[], state: State): string {
+  const running = new Set(runningTasks(state).map(({ id }) => id));
+  const kept = originals.filter(({ id }) => running.has(id)).length;
+  const replaced = originals.length - kept;
+  const all = countText(originals.length, "task");
+  return `Still the same process: ${kept} of ${all}. Replaced: ${replaced}.`;
+}

@@ -109,15 +109,18 @@ interface StepProps {
 function OneStep({ step, place, current }: StepProps) {
   const result = current.results[place];
   if ("predict" in step) return <Predicting step={step} place={place} current={current} />;
+  const finding = current.findings[place];
   if ("until" in step) {
     if (result === undefined) return <p class="waiting">Watching the cluster…</p>;
     return (
-      <p>
-        {step.text} <b class="took">({durationText(result)})</b>
-      </p>
+      <>
+        <p>
+          {step.text} <b class="took">({durationText(result)})</b>
+        </p>
+        {finding !== undefined && <p class="took">{finding}</p>}
+      </>
     );
   }
-  const finding = current.findings[place];
   return (
     <>
       <p>{step.text}</p>

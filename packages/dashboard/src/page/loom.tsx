@@ -169,7 +169,8 @@ function Head({ column: { node, width, dead, tasks } }: { readonly column: Colum
     // In a replay, `since` is by the clock of another machine.
     if (dead && !isReplay.value) return `gone for ${roughAge(second.value - node.since)}`;
     if (node.state !== "ready") return node.state;
-    return tasks === 0 ? "no tasks" : countText(tasks, "task");
+    const load = tasks === 0 ? "no tasks" : countText(tasks, "task");
+    return node.slow === undefined ? load : `slowed, ${load}`;
   };
   return (
     <div class={`head ${dead ? "dead" : ""}`} style={{ width }}>

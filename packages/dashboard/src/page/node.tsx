@@ -36,6 +36,7 @@ export function NodeScreen({ name }: { readonly name: string }) {
         <p>
           {role} at {address}, {availability}, {condition[local]} for{" "}
           {roughAge(second.value - node.since)}
+          {node.slow !== undefined && `, slowed (${node.slow})`}
         </p>
         <div class="deeds">
           {[...settingsOf(node), ...deedsOf(node)].map((deed) => (

@@ -76,7 +76,8 @@ function conditionOf(rope: Rope): { readonly kind: string; readonly text: string
   // A replay may lack the leader's recording, so a follower's own belief counts there.
   const leader = isReplay.value ? manager.follows : state.value?.cluster.leader;
   const waits = leader === undefined && manager.role === "follower";
-  return { kind: "", text: waits ? "no leader" : ROLES[manager.role] };
+  const role = waits ? "no leader" : ROLES[manager.role];
+  return { kind: "", text: node?.slow === undefined ? role : `${role}, slowed` };
 }
 
 const ROLES = {
