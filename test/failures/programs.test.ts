@@ -1,14 +1,34 @@
-/** Typical user programs: one with a hard-coded port, one on the wrong port, one in Python. */
+/** Typical user programs: with a hard-coded, wrong or unused port, busy, or in Python. */
 import { spawnSync } from "node:child_process";
+import { rmSync, writeFileSync } from "node:fs";
 import { textAt } from "@skein/cli/api/read";
 import { expect } from "chai";
+import { CONNECT_TIMEOUT_MS, HOLD_MS } from "../../packages/worker/src/limits.ts";
 import { freePort } from "../support/free-port.ts";
-import { until } from "../support/wait.ts";
+import { pause, until } from "../support/wait.ts";
 import { send } from "./support/load.ts";
 import { useCluster } from "./support/suite.ts";
 import { answeredByAll, runWeb } from "./support/web.ts";
 
 const WRONG_PORT = "require('http').createServer((q, r) => r.end('x')).listen(4001, '0.0.0.0')";
+/** Responds with its number of connections. `/block` blocks it until the file `argv[1]` exists. */
+const COUNTER = `
+let connections = 0;
+const server = require("http").createServer((request, response) => {
+  const cell = new Int32Array(new SharedArrayBuffer(4));
+  const file = process.argv[1];
+  while (request.url === "/block" && !require("fs").existsSync(file)) Atomics.wait(cell, 0, 0, 50);
+  response.end("(" + connections + ")");
+});
+server.on("connection", () => connections++);
+server.listen({ port: 3000, host: process.env.HOST, backlog: 2 });
+`;
+/** Opens port 3000 at once, and port 3001 three seconds later. */
+const TWO_STEPS = `
+const listen = (port) => require("http").createServer((q, r) => r.end("x")).listen(port);
+listen(3000);
+setTimeout(listen, 3000, 3001);
+`;
 
 describe("programs", function programs() {
   this.timeout(60_000);
@@ -52,6 +72,60 @@ describe("programs", function programs() {
     const sent = await send("127.0.0.1", port);
     expect(sent.error, "a client is cut off, not kept for ever").to.not.equal(undefined);
     await cluster().skein("service", "rm", "odd");
+  });
+
+  it("a program with an unused port is served, and sees no connection of a probe", async () => {
+    const [open, unused] = [await freePort(), await freePort()];
+    const flags = ["-p", `${open}:3000`, "-p", `${unused}:3443`, "--label", "skein.protocol=tcp"];
+    await cluster().skein("run", "--name", "half", ...flags, "--", "node", "-e", COUNTER);
+    expect(await cluster().skein("status")).to.include("service update --publish-rm 3443 half");
+    await pause(2000);
+    const sent = await send(cluster().node("worker-1").address, open);
+    expect(sent.error).to.equal(undefined);
+    expect(sent.taskId, "connections that the program has seen").to.equal("1");
+    await cluster().skein("service", "rm", "half");
+  });
+
+  it("a busy only replica keeps its clients, even more than its accept queue holds", async () => {
+    const port = await freePort();
+    // Tasks cannot read the cluster's state directory.
+    const release = `/tmp/skein-release-${process.pid}-${port}`;
+    const program = ["node", "-e", COUNTER, release];
+    await cluster().skein("run", "--name", "busy", "-p", `${port}:3000`, "--", ...program);
+    const { address } = cluster().node("worker-1");
+    const get = async (path: string): Promise<number> =>
+      (await fetch(`http://${address}:${port}${path}`)).status;
+    const statuses = [get("/block")];
+    await until(20_000, "the task is busy", async () => {
+      statuses.push(get("/"));
+      return (await cluster().skein("status")).includes("accepted");
+    });
+    for (let client = 0; client < 6; client += 1) statuses.push(get("/"));
+    // Longer than a port without tasks holds its clients, after their first attempt.
+    await pause(HOLD_MS + 2 * CONNECT_TIMEOUT_MS);
+    writeFileSync(release, "");
+    const received = await Promise.all(statuses).finally(() => rmSync(release));
+    expect([...new Set(received)]).to.deep.equal([200]);
+    await cluster().skein("service", "rm", "busy");
+  });
+
+  it("an update keeps the old task until the new one has opened all its ports", async () => {
+    const [first, second] = [await freePort(), await freePort()];
+    const flags = ["-p", `${first}:3000`, "-p", `${second}:3001`, "--update-order", "start-first"];
+    await cluster().skein("run", "--name", "steps", ...flags, "--", "node", "-e", TWO_STEPS);
+    const { address } = cluster().node("worker-1");
+    const isComplete = async (): Promise<boolean> =>
+      !(await cluster().skein("status")).includes("--publish-rm 3001");
+    await until(20_000, "the first task serves both ports", isComplete);
+    const old = textAt((await cluster().running("steps"))[0], "ID");
+    await cluster().skein("service", "update", "--detach", "--force", "steps");
+    await until(40_000, "the old task has ended", async () => {
+      const running = await cluster().running("steps");
+      expect(await isComplete(), "no task is in rotation with a closed port").to.equal(true);
+      expect((await send(address, second)).error).to.equal(undefined);
+      return running.every((task) => textAt(task, "ID") !== old);
+    });
+    await cluster().skein("service", "rm", "steps");
   });
 
   it("a program that listens nowhere is named too", async () => {

@@ -157,7 +157,7 @@ describe("ingress, bad cases", function () {
       program.kill("SIGSTOP");
       await hears("out-of-rotation", stopped);
       const out = await node(0).hear("out-of-rotation", ({ taskId }) => taskId === made.id);
-      expect(out.reason).to.match(/connections wait at .* and none is taken$/);
+      expect(out).to.include({ reason: `web.${made.id} is stopped by a signal`, busy: true });
       program.kill("SIGCONT");
       await hears("in-rotation", stopped);
     } finally {

@@ -93,36 +93,35 @@ export const HEALTH_OUTPUT_BYTES_MAX = 512;
 // Data plane: probes
 /** Target ports probed per task; a service that publishes more is refused by the API. */
 export const TARGET_PORTS_MAX = 64;
-/** Pause between probes until a target port first accepts. */
+/** Interval between probes of a task that has no open port. */
 export const PROBE_FAST_MS = 50;
 /** A program that does not listen after this long is probed less often. */
-export const PROBE_FAST_FOR_MS = 30_000;
-/** Pause between probes of a program that is slow to start listening. */
-export const PROBE_CALM_MS = 500;
-/** Pause between probes after a target port has accepted. */
+export const PROBE_FAST_FOR_MS = 5000;
+/** Interval between probes of a program that is slow to listen, or has queued connections. */
+export const PROBE_CALM_MS = 250;
+/** Interval between probes of a task in rotation. */
 export const PROBE_STEADY_MS = 1000;
-/** Pause after a first failed probe, to tell an outage from one lost connection. */
+/** Pause after a first failed probe, before the probe that confirms it. */
 export const PROBE_CONFIRM_MS = 100;
-/** Timeout of one probe. */
+/** Timeout of a probe's connection, where a probe has to connect. */
 export const PROBE_TIMEOUT_MS = 1000;
-/** Refused probes in a row that take a task out of rotation: two rule out a hiccup. */
+/** Probes in a row that must find a port closed: two rule out a hiccup. */
 export const PROBE_REFUSALS_MAX = 2;
-/**
- * Probe timeouts in a row that take a task out of rotation. An overloaded program times out too,
- * and must not be taken out quickly.
- */
+/** Probe connections in a row that time out before a task counts as busy. */
 export const PROBE_SILENCES_MAX = 5;
-/** Time that a program has to accept a probe's connection from the kernel's queue. */
-export const PROBE_TAKEN_MS = 100;
-/** Pause between probes of a program that accepts none of its queued connections. */
-export const PROBE_STALL_MS = 250;
-/** Probes in a row with no queued connection accepted, before a program counts as hung. */
-export const PROBE_STALLS_MAX = 4;
+/** A program that accepts none of its queued connections for this long counts as busy. */
+export const PROBE_STALL_MS = 700;
+/** Bytes of a socket table (150 per socket) that a probe reads to find queued connections. */
+export const PROBE_TABLE_BYTES_MAX = 256 * 1024;
+/** Time from a task's first open port until it enters rotation without its other ports. */
+export const PORTS_SETTLE_MS = 1000;
+/** The same wait while another task of the service serves one of those ports, as in an update. */
+export const PORTS_REPLACE_MS_MAX = 60_000;
 /** After this long, a warning names a program that listens on the wrong address or port. */
 export const ELSEWHERE_AFTER_MS = 2000;
 /** After this long, a warning names a program that listens nowhere. Also the recheck interval. */
 export const NOWHERE_AFTER_MS = 5000;
-/** Pause between checks of which process owns a port that accepted. */
+/** Pause between checks of a port on which another program listens. */
 export const OWNER_RETRY_MS = 500;
 /** Processes of one task whose sockets are inspected. */
 export const TASK_PROCESSES_MAX = 256;

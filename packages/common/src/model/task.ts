@@ -17,7 +17,7 @@ export const taskStatusSchema = v.object({
   error: v.exactOptional(shortText),
   exitCode: v.exactOptional(count),
   pid: v.exactOptional(count),
-  /** True once the target port accepted a connection (or there is none) while running. */
+  /** True while the running task accepts connections on its target ports, or has none. */
   inRotation: v.exactOptional(flag),
   /** The sorted TCP ports that the task listens on. Reported for tasks on overlay networks. */
   listens: v.exactOptional(v.array(count)),
@@ -125,3 +125,5 @@ export const OUT_OF_MEMORY = "killed for lack of memory";
  * Workers of earlier versions send this text, so it must not change.
  */
 export const NOT_YET = " yet";
+/** Follows the task's name in the warning about a task that serves only some of its ports. */
+export const PARTLY_OPEN = " serves its other ports, but does not listen on ";

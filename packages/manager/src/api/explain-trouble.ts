@@ -52,11 +52,13 @@ export function triedAgain(view: ClusterView, at: SlotState, now: StoreTime): st
   return `was rejected ${count} and is tried again in ${ago(Math.max(0, wait - now))}`;
 }
 
-/** Says why a task that runs gets no requests. */
+/** Says why a task that runs is not in rotation. */
 export function whyUnserved({ ports, status }: Task): string {
   const numbers = [...new Set(ports.map(({ targetPort }) => targetPort))].join(" or ");
   if (status.unhealthy) return `gets requests only if no replica is healthy: ${status.error}`;
-  if (status.warning !== undefined) return `gets no requests: ${status.warning}`;
+  // A task that has left rotation still gets requests if it is only busy and no better one exists.
+  const effect = status.inRotation === false ? "is out of rotation" : "gets no requests";
+  if (status.warning !== undefined) return `${effect}: ${status.warning}`;
   return numbers === "" ? "is not in rotation yet" : `accepts no connection on port ${numbers} yet`;
 }
 

@@ -154,6 +154,18 @@ describe("explain", () => {
     ]);
   });
 
+  it("suggests to stop publishing a port that a serving task does not listen on", () => {
+    const made = cluster();
+    made.create("web");
+    made.settle();
+    const warning = "web.1 serves its other ports, but does not listen on 127.65.0.1:443 yet";
+    made.report(made.task("web", 1).id, { state: "running", inRotation: true, warning });
+    const answer = explain(made.context, "web");
+    const remedy = "listen on port 443, or skein service update --publish-rm 443 web";
+    const problems = [{ object: "service web", problem: warning, remedy }];
+    expect(answer.ok && answer.value).to.deep.include({ serving: 1, problems });
+  });
+
   it("says how far an update is, and when it will time out", () => {
     const made = cluster();
     made.create("web", { replicas: 2 });

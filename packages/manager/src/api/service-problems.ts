@@ -5,7 +5,7 @@
 import type { Problem } from "@skein/common/api/status-answer";
 import type { Service } from "@skein/common/model/service";
 import type { Slot, Task } from "@skein/common/model/task";
-import { taskName } from "@skein/common/model/task";
+import { PARTLY_OPEN, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
 import { isElsewhere } from "../leader/orchestrator/update-phase.ts";
@@ -59,6 +59,10 @@ function taskTrouble(task: Task): Trouble | undefined {
   const { status, desired, serviceName } = task;
   if (desired !== "running" && desired !== "ready") return undefined;
   if (status.warning !== undefined && !isTerminal(status.state)) {
+    if (status.warning.includes(PARTLY_OPEN)) return unusedPorts(task, status.warning);
+    if (status.inRotation === false) {
+      return { problem: status.warning, remedy: `skein logs ${serviceName}` };
+    }
     const wait = isElsewhere(status) ? { isFinal: true } : {};
     return { problem: status.warning, ...wait, ...elsewhere(task, status.warning) };
   }
@@ -76,6 +80,14 @@ function taskTrouble(task: Task): Trouble | undefined {
 function flagThatMends(rejection: string): string {
   if (rejection.includes(": no such directory;")) return "--workdir DIR ";
   return rejection.includes(" is not on ") ? "--args 'PROGRAM …' " : "";
+}
+
+/** The task serves some of its published ports. The others may be unused on purpose. */
+function unusedPorts({ serviceName }: Task, problem: string): Trouble {
+  const ports = [...problem.matchAll(/:(\d+) /g)].map(([, port]) => port);
+  const flags = ports.map((port) => `--publish-rm ${port}`).join(" ");
+  const update = `skein service update ${flags} ${serviceName}`;
+  return { problem, remedy: `listen on port ${ports.join(" and ")}, or ${update}` };
 }
 
 const ELSEWHERE = /listens on (\S+):(\d+), not on (\S+):(\d+): /;

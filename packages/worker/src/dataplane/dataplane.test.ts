@@ -1,3 +1,4 @@
+import type { Wake } from "@skein/common/host/machine";
 import type { TaskId } from "@skein/common/ids";
 import { nodeId, serviceId, taskId } from "@skein/common/ids";
 import type { Backend } from "@skein/common/model/routes";
@@ -56,6 +57,32 @@ describe("data plane", () => {
     const effects = plane.step({ kind: "connect-failed", id: 1, attempt: 1 });
     expect(effects.map((effect) => effect.kind)).to.deep.equal(["connect", "probe"]);
     expect(plane.step({ kind: "connect-failed", id: 1, attempt: 1 })).to.deep.equal([]);
+  });
+
+  it("keeps a task out of rotation while another one serves its closed port (P3)", () => {
+    const plane = new Plane();
+    const next = taskId("next");
+    const task = { ...plane.task, taskId: next, serviceId: serviceId("s"), targetPorts: [80, 443] };
+    const ports = [
+      { port: 80, state: "open" },
+      { port: 443, state: "closed" },
+    ] as const;
+    const probeAt = (time: number): readonly DataPlaneEffect[] => {
+      plane.now = instant(time);
+      plane.step({ kind: "task", task });
+      plane.step({ kind: "wake" });
+      return plane.step({ kind: "probed", taskId: next, ports });
+    };
+    plane.routes(backend(REMOTE, "n1"));
+    expect([...probeAt(0), ...probeAt(3000)]).to.deep.equal([]);
+    plane.routes({ ...backend(REMOTE, "n1"), closedPorts: [443] });
+    expect(probeAt(4000)[0]).to.nested.include({ "message.kind": "in-rotation" });
+  });
+
+  it("sends no client to a port that its task has not opened", () => {
+    const plane = new Plane();
+    plane.routes({ ...backend(LOCAL, "n2"), closedPorts: [3000] }, backend(REMOTE, "n1"));
+    expect([1, 2].map((id) => plane.taskOf(plane.client(id)))).to.deep.equal([REMOTE, REMOTE]);
   });
 
   it("relays a stream to a task's target port", () => {
@@ -158,17 +185,14 @@ class Plane {
     this.step({ kind: "task", task: this.task });
   }
 
-  step(input: DataPlaneInput): readonly DataPlaneEffect[] {
+  step(input: DataPlaneInput | Wake): readonly DataPlaneEffect[] {
     return this.#plane.step(this.now, input);
   }
 
-  /** Brings the task into rotation and moves the clock past its next probe. */
+  /** Brings the task into rotation and moves the clock to between two probes. */
   rotate(): void {
-    this.step({ kind: "probed", taskId: LOCAL, port: 3000, outcome: "accepted" });
-    this.step({ kind: "inspected", taskId: LOCAL, found: undefined });
+    this.step({ kind: "probed", taskId: LOCAL, ports: [{ port: 3000, state: "open" }] });
     this.now = instant(600);
-    this.#plane.step(this.now, { kind: "wake" });
-    this.step({ kind: "probed", taskId: LOCAL, port: 3000, outcome: "accepted" });
   }
 
   routes(...backends: readonly Backend[]): readonly DataPlaneEffect[] {

@@ -11,6 +11,7 @@ import type { Machine, Wake } from "@skein/common/host/machine";
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
 import type { Backend, ServiceRoute, Transport } from "@skein/common/model/routes";
+import { backendsForPort } from "@skein/common/model/routes";
 import type { Instant } from "@skein/common/time";
 import { earliest } from "@skein/common/time";
 import { RELAYED_STREAMS_MAX } from "../limits.ts";
@@ -19,10 +20,9 @@ import { Balancer } from "./balancer.ts";
 import type { ConnectionEffect, ConnectTarget } from "./connection-effect.ts";
 import type { Asked } from "./connections.ts";
 import { Connections } from "./connections.ts";
-import type { FoundListeners } from "./listeners.ts";
 import type { ProbeEffect, ProbeResult } from "./probe.ts";
 import { Prober } from "./probe.ts";
-import type { PortName, ToDataPlane } from "./protocol.ts";
+import type { LocalTask, PortName, ToDataPlane } from "./protocol.ts";
 import type { PortEffect } from "./published-ports.ts";
 import { PublishedPorts } from "./published-ports.ts";
 import type { ServiceFigures } from "./service-meters.ts";
@@ -53,7 +53,6 @@ export type DataPlaneInput =
       readonly bytesOut: number;
     }
   | ({ readonly kind: "probed" } & ProbeResult)
-  | { readonly kind: "inspected"; readonly taskId: TaskId; readonly found: FoundListeners }
   /** Another node asks for a stream to a task of this one. */
   | {
       readonly kind: "stream";
@@ -124,10 +123,11 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   readonly #meters = new ServiceMeters();
   readonly #ports = new PublishedPorts();
   readonly #udpPorts = new PublishedPorts("udp");
-  readonly #prober = new Prober();
+  readonly #prober = new Prober((task, port) => this.#isServedElsewhere(task, port));
   readonly #connections: Connections;
   /** Streams of other nodes to tasks of this node. */
   readonly #relayed = new Set<number>();
+  #table: readonly ServiceRoute[] = [];
   #refusedStreams = 0;
 
   constructor(self: NodeId) {
@@ -179,8 +179,6 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
         return this.#carried(input);
       case "probed":
         return this.#prober.probed(now, input);
-      case "inspected":
-        return this.#prober.inspected(now, input.taskId, input.found);
       case "stream":
         return this.#stream(input);
       case "stream-closed":
@@ -207,6 +205,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   }
 
   #routes(now: Instant, routes: readonly ServiceRoute[]): readonly DataPlaneEffect[] {
+    this.#table = routes;
     const published = this.#balancer.replace(routes, now);
     this.#meters.retain(new Set(routes.map((route) => route.name)));
     const plan = planOf(this.#balancer.routes());
@@ -218,6 +217,12 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     ];
   }
 
+  #isServedElsewhere({ taskId, serviceId }: LocalTask, port: number): boolean {
+    const backends = this.#table.find((route) => route.serviceId === serviceId)?.backends ?? [];
+    const others = backends.filter((backend) => backend.taskId !== taskId);
+    return backendsForPort(others, "tcp", port).length > 0;
+  }
+
   #wake(now: Instant): readonly DataPlaneEffect[] {
     const connections = this.#connections.wake(now);
     const ports = [...this.#ports.wake(now), ...this.#udpPorts.wake(now)];
@@ -227,13 +232,15 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   #connectFailed(now: Instant, id: number, attempt: number): readonly DataPlaneEffect[] {
     const task = this.#connections.trying(id, attempt);
     const effects = this.#connections.connectFailed(now, id, attempt);
-    return task === undefined ? effects : [...effects, ...this.#prober.suspect(now, task)];
+    return task === undefined
+      ? effects
+      : [...effects, ...this.#prober.suspect(now, task, "refused")];
   }
 
   #lost(now: Instant, id: number): readonly DataPlaneEffect[] {
     const task = this.#connections.serving(id);
     const effects = this.#connections.lost(now, id);
-    return task === undefined ? effects : [...effects, ...this.#prober.suspect(now, task)];
+    return task === undefined ? effects : [...effects, ...this.#prober.suspect(now, task, "lost")];
   }
 
   /**

@@ -1,9 +1,9 @@
 /**
  * Parses listening sockets from /proc/net/tcp and /proc/net/tcp6, and words the warnings for a task
- * that does not listen at its own address. Pure; `shell/proc-sockets.ts` reads the files.
+ * that does not listen at its own address. Pure; The shell reads the files.
  */
 import { formatIpv6 } from "@skein/common/ipv6";
-import { NOT_YET } from "@skein/common/model/task";
+import { NOT_YET, PARTLY_OPEN } from "@skein/common/model/task";
 import { NAMED_SOCKETS_MAX } from "../limits.ts";
 
 export interface ListenSocket {
@@ -21,7 +21,16 @@ export interface ListenSocket {
  */
 export type FoundListeners = readonly ListenSocket[] | undefined;
 
+export interface QueuedConnection {
+  readonly address: string;
+  readonly port: number;
+  /** The client's address and port, as the file has them. */
+  readonly peer: string;
+}
+
 const LISTEN_STATE = "0A";
+/** ESTABLISHED and CLOSE_WAIT. */
+const QUEUED_STATES = ["01", "08"];
 
 /** The listening sockets of one file. Lines of another shape are passed over. */
 export function parseListenSockets(table: string): readonly ListenSocket[] {
@@ -36,6 +45,21 @@ export function parseListenSockets(table: string): readonly ListenSocket[] {
     if (endpoint !== undefined) sockets.push({ ...endpoint, inode, waiting });
   }
   return sockets;
+}
+
+/**
+ * The connections of one file that no process has accepted yet. They are established, or closed by
+ * the client, and have no inode.
+ */
+export function parseQueued(table: string): readonly QueuedConnection[] {
+  const queued: QueuedConnection[] = [];
+  for (const line of table.split("\n")) {
+    const fields = line.trim().split(/\s+/, 10);
+    const [, local = "", peer = "", state = ""] = fields;
+    const endpoint = fields[9] === "0" && QUEUED_STATES.includes(state) && parseEndpoint(local);
+    if (endpoint) queued.push({ ...endpoint, peer });
+  }
+  return queued;
 }
 
 /** True when no listening socket follows in the file: the kernel lists them before all others. */
@@ -102,6 +126,20 @@ export function elsewhereText(
 
 export function nowhereText(name: string, address: string, port: number): string {
   return `${name} does not listen on ${endpointText(address, port)}${NOT_YET}`;
+}
+
+/** The warning for a task that serves only some of its target ports. */
+export function closedText(name: string, address: string, ports: readonly number[]): string {
+  const named = ports.slice(0, NAMED_SOCKETS_MAX).map((port) => endpointText(address, port));
+  return `${name}${PARTLY_OPEN}${named.join(" or ")}${NOT_YET}`;
+}
+
+/** `waiting` is 0 where the accept queue cannot be read. */
+export function stalledText(address: string, port: number, waiting: number): string {
+  const where = endpointText(address, port);
+  if (waiting === 0) return `${where} does not answer`;
+  if (waiting === 1) return `a connection waits at ${where} and is not accepted`;
+  return `${waiting} connections wait at ${where} and none is accepted`;
 }
 
 /** The warning for when another process accepts connections at the task's address. */

@@ -1,283 +1,247 @@
 import { taskId } from "@skein/common/ids";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
+import { PORTS_REPLACE_MS_MAX } from "../limits.ts";
 import type { FoundListeners } from "./listeners.ts";
-import type { ProbeEffect, ProbeOutcome } from "./probe.ts";
+import type { PortProbe, ProbeEffect } from "./probe.ts";
 import { Prober } from "./probe.ts";
 import type { LocalTask } from "./protocol.ts";
+import type { PortReading } from "./target-port.ts";
 
 const WEB = taskId("web1");
 const OWN = { address: "127.65.0.5", port: 3000, inode: 1, waiting: 0 };
+const OPEN = { state: "open" } as const;
+const CLOSED = { state: "closed" } as const;
+const PARTLY = "web.1 serves its other ports, but does not listen on 127.65.0.5:443 yet";
 
 describe("prober", () => {
   it("puts a task without target ports into rotation at once", () => {
-    const probes = new Probes();
-    expect(probes.put({ targetPorts: [] })).to.deep.equal(["in-rotation"]);
+    const probes = new Probes({ targetPorts: [] });
+    expect(probes.until(0)).to.deep.equal(["0: in"]);
     expect(probes.prober.wakeAt()).to.equal(undefined);
   });
 
-  it("probes every 50 ms until the port accepted and is the task's, then every second", () => {
+  it("probes every 50 ms until the port is open, then on every full second (P4)", () => {
     const probes = new Probes();
-    expect(probes.put()).to.deep.equal(["probe 3000"]);
-    expect(probes.result("refused")).to.deep.equal([]);
-    expect(probes.until(50)).to.deep.equal(["50: probe 3000"]);
-    expect(probes.result("accepted")).to.deep.equal(["inspect 3000"]);
-    expect(probes.found([OWN])).to.deep.equal(["in-rotation"]);
-    expect(probes.until(550)).to.deep.equal(["550: probe 3000"]);
-    probes.result("accepted");
-    expect(probes.until(1549)).to.deep.equal([]);
-    expect(probes.until(1550)).to.deep.equal(["1550: probe 3000"]);
+    expect(probes.until(120)).to.deep.equal([]);
+    expect(probes.with(OPEN).until(2500)).to.deep.equal(["150: in"]);
+    expect(probes.times).to.deep.equal([0, 50, 100, 150, 1000, 2000]);
   });
 
-  it("waits for every target port", () => {
-    const probes = new Probes();
-    expect(probes.put({ targetPorts: [3000, 3001] })).to.deep.equal(["probe 3000", "probe 3001"]);
-    expect(probes.result("accepted", 3000)).to.deep.equal([]);
-    expect(probes.result("accepted", 3001)).to.deep.equal(["inspect 3000,3001"]);
-    const both = [OWN, { ...OWN, port: 3001 }];
-    expect(probes.found(both)).to.deep.equal(["in-rotation"]);
-  });
-
-  const outs: readonly {
-    readonly name: string;
-    readonly outcomes: readonly ProbeOutcome[];
-    readonly out: string | undefined;
-  }[] = [
-    { name: "one refusal is a hiccup", outcomes: ["refused", "accepted"], out: undefined },
-    {
-      name: "two refusals are proof",
-      outcomes: ["refused", "refused"],
-      out: "out-of-rotation 127.65.0.5:3000 refuses connections",
-    },
-    {
-      name: "refusals must follow each other",
-      outcomes: ["refused", "accepted", "refused", "accepted"],
-      out: undefined,
-    },
-    { name: "four silences are load", outcomes: Array(4).fill("silent"), out: undefined },
-    {
-      name: "five silences are not",
-      outcomes: Array(5).fill("silent"),
-      out: "out-of-rotation 127.65.0.5:3000 does not answer true",
-    },
-  ];
-  for (const { name, outcomes, out } of outs) {
-    it(name, () => {
-      const probes = inRotation();
-      const told = outcomes.flatMap((outcome) => {
-        probes.advance();
-        return probes.result(outcome);
-      });
-      expect(told).to.deep.equal(out === undefined ? [] : [out]);
-    });
-  }
-
-  it("confirms a first refusal after 100 ms, and takes the task back when it accepts", () => {
+  it("ignores one closed reading, and confirms it after 100 ms (O1)", () => {
     const probes = inRotation();
-    const at = probes.advance();
-    probes.result("refused");
-    expect(probes.advance()).to.equal(at + 100);
-    expect(probes.result("refused")).to.have.lengthOf(1);
-    expect(probes.advance()).to.equal(at + 200);
-    expect(probes.result("refused")).to.deep.equal([]);
-    probes.advance();
-    expect(probes.result("accepted")).to.deep.equal(["in-rotation"]);
+    expect(probes.with(CLOSED).until(1050)).to.deep.equal([]);
+    expect(probes.with(OPEN).until(1500)).to.deep.equal([]);
+    expect(probes.with(CLOSED).until(2500)).to.deep.equal([
+      "2100: out 127.65.0.5:3000 refuses connections",
+    ]);
+    expect(probes.with(OPEN).until(3000)).to.deep.equal(["2550: in"]);
   });
 
-  it("probes at once a task that a client could not reach, once per answer", () => {
+  it("probes at once a task that failed a client, at most every 100 ms", () => {
     const probes = inRotation();
-    expect(probes.text(probes.prober.suspect(probes.now, WEB))).to.deep.equal(["probe 3000"]);
-    expect(probes.prober.suspect(probes.now, WEB)).to.deep.equal([]);
-    probes.result("refused");
-    expect(probes.prober.suspect(probes.now, WEB)).to.deep.equal([]);
+    probes.fail("lost");
+    probes.fail("lost");
+    probes.until(900);
+    expect(probes.times).to.deep.equal([0, 500, 600]);
+    expect(probes.last?.verify).to.deep.equal([]);
   });
 
-  it("leaves a draining task alone", () => {
+  it("verifies a port that refused a client until it accepts", () => {
+    const probes = inRotation().with({ state: "refused" });
+    probes.fail("refused");
+    expect(probes.until(800)).to.deep.equal(["600: out 127.65.0.5:3000 refuses connections"]);
+    expect(probes.last?.verify).to.deep.equal([3000]);
+    expect(probes.with(OPEN).until(1000)).to.deep.equal(["850: in"]);
+    expect(probes.last?.verify).to.deep.equal([]);
+  });
+
+  it("leaves a draining task alone, and forgets one that is gone", () => {
     const probes = inRotation();
-    probes.put({ draining: true });
+    probes.prober.put(probes.now, { ...probes.task, draining: true });
     expect(probes.prober.wakeAt()).to.equal(undefined);
     expect(probes.prober.get(WEB)?.draining).to.equal(true);
+    probes.prober.remove(WEB);
+    expect(probes.prober.probed(probes.now, { taskId: WEB, ports: [] })).to.deep.equal([]);
+  });
+});
+
+describe("prober: a task with several ports", () => {
+  const twoPorts = (): Probes => new Probes({ targetPorts: [3000, 443] }, OPEN);
+
+  it("enters rotation as soon as all are open (P2)", () => {
+    const probes = twoPorts();
+    expect(probes.until(400)).to.deep.equal([]);
+    expect(probes.with(OPEN, 443).until(9000)).to.deep.equal(["450: in"]);
   });
 
-  it("forgets a task that is gone", () => {
-    const probes = new Probes();
-    probes.put();
-    probes.prober.remove(WEB);
-    expect(probes.result("accepted")).to.deep.equal([]);
-    expect(probes.prober.wakeAt()).to.equal(undefined);
+  it("serves its open port after a second, and follows the other one (P2)", () => {
+    const probes = twoPorts();
+    expect(probes.until(9000)).to.deep.equal([`1000: in without 443 ${PARTLY}`]);
+    expect(probes.with(OPEN, 443).until(10_000)).to.deep.equal(["10000: in"]);
+    expect(probes.with(CLOSED, 443).until(12_000)).to.deep.equal([
+      `11100: in without 443 ${PARTLY}`,
+    ]);
+  });
+
+  it("waits within a bound for a port that another task serves (P3)", () => {
+    const probes = twoPorts();
+    probes.servedElsewhere = [443];
+    probes.found = [OWN];
+    expect(probes.until(2 * PORTS_REPLACE_MS_MAX)).to.deep.equal([
+      "5000: warning web.1 does not listen on 127.65.0.5:443 yet",
+      `${PORTS_REPLACE_MS_MAX}: in without 443 ${PARTLY}`,
+    ]);
+  });
+
+  it("serves its UDP port when its only TCP port stays closed", () => {
+    const probes = new Probes({ targetPorts: [443], udpPorts: [443] });
+    expect(probes.until(20_000)).to.deep.equal([`6000: in without 443 ${PARTLY}`]);
+  });
+});
+
+describe("prober: a busy task (P5)", () => {
+  it("is one whose listening processes are stopped", () => {
+    const probes = inRotation();
+    probes.stopped = true;
+    expect(probes.until(3000)).to.deep.equal(["1000: busy web.1 is stopped by a signal"]);
+    probes.stopped = false;
+    expect(probes.until(4000)).to.deep.equal(["3250: in"]);
+  });
+
+  it("is one that accepts none of its queued connections, until it does (O2)", () => {
+    const probes = inRotation().with({ ...OPEN, waiting: 1, peers: ["a"] });
+    expect(probes.until(2000)).to.deep.equal([
+      "1750: busy a connection waits at 127.65.0.5:3000 and is not accepted",
+    ]);
+    expect(probes.last?.withPeers).to.equal(true);
+    expect(probes.with({ ...OPEN, waiting: 9 }).until(5000)).to.deep.equal([]);
+    expect(probes.with({ ...OPEN, waiting: 8 }).until(5250)).to.deep.equal(["5250: in"]);
+  });
+
+  it("is not one that is behind, but accepts connections (O2)", () => {
+    const probes = inRotation();
+    probes.until(750);
+    const lengths = [5, 9, 3, 7, 12, 2].map((waiting) => ({ waiting }));
+    const clients = ["a", "b", "c", "d", "e"].map((peer) => ({ waiting: 1, peers: [peer] }));
+    for (const queue of [...lengths, ...clients]) {
+      expect(probes.with({ ...OPEN, ...queue }).until(probes.now + 250)).to.deep.equal([]);
+    }
+  });
+
+  it("is one whose probe connections time out five times", () => {
+    const probes = inRotation().with({ state: "silent" });
+    expect(probes.until(2000)).to.deep.equal(["1400: busy 127.65.0.5:3000 does not answer"]);
   });
 });
 
 describe("prober: where a late task listens", () => {
   it("names after 2 s what it listens on instead, once", () => {
     const probes = new Probes();
-    probes.put();
-    const elsewhere = [{ address: "0.0.0.0", port: 8000, inode: 2, waiting: 0 }];
-    expect(probes.refuseUntil(1999)).to.deep.equal([]);
-    expect(probes.refuseUntil(2000)).to.deep.equal(["2000: inspect 3000"]);
-    expect(probes.found(elsewhere)).to.deep.equal([
-      "warning web.1 listens on 0.0.0.0:8000, not on 127.65.0.5:3000: use $HOST and $PORT",
+    probes.found = [{ address: "0.0.0.0", port: 8000, inode: 2, waiting: 0 }];
+    expect(probes.until(12_000)).to.deep.equal([
+      "2000: warning web.1 listens on 0.0.0.0:8000, not on 127.65.0.5:3000: use $HOST and $PORT",
     ]);
-    expect(probes.refuseUntil(5000)).to.deep.equal(["5000: inspect 3000"]);
-    expect(probes.found(elsewhere)).to.deep.equal([]);
-    expect(probes.refuseUntil(10_000)).to.deep.equal(["10000: inspect 3000"]);
+    expect(probes.inspections).to.deep.equal([2000, 5000, 10_000]);
   });
 
   it("says after 5 s that it listens nowhere", () => {
     const probes = new Probes();
-    probes.put();
-    probes.refuseUntil(2000);
-    expect(probes.found([])).to.deep.equal([]);
-    probes.refuseUntil(5000);
-    expect(probes.found([])).to.deep.equal([
-      "warning web.1 does not listen on 127.65.0.5:3000 yet",
+    probes.found = [];
+    expect(probes.until(12_000)).to.deep.equal([
+      "5000: warning web.1 does not listen on 127.65.0.5:3000 yet",
     ]);
   });
 
-  it("says nothing where it cannot look, or where the task is only slow to accept", () => {
-    for (const found of [undefined, [OWN], [{ ...OWN, address: "0.0.0.0" }]] as FoundListeners[]) {
+  it("says nothing if it cannot inspect the task, or the port has just opened", () => {
+    for (const found of [undefined, [OWN], [{ ...OWN, address: "0.0.0.0" }]]) {
       const probes = new Probes();
-      probes.put();
-      probes.refuseUntil(2000);
-      expect(probes.found(found)).to.deep.equal([]);
+      probes.found = found;
+      expect(probes.until(6000)).to.deep.equal([]);
     }
   });
 
-  it("does not believe another program that accepts at the task's address", () => {
-    const probes = new Probes();
-    probes.put();
-    expect(probes.result("accepted")).to.deep.equal(["inspect 3000"]);
-    const [warning] = probes.found([]);
-    expect(warning).to.match(/^warning 127.65.0.5:3000 is answered by a process that is not web.1/);
-    expect(probes.until(500)).to.deep.equal(["500: probe 3000"]);
-    expect(probes.result("accepted")).to.deep.equal(["inspect 3000"]);
-    expect(probes.found([OWN])).to.deep.equal(["in-rotation"]);
-  });
-
-  it("removes a task whose accept queue stalls for four probes, until it recovers (P5)", () => {
-    const probes = inRotation();
-    const told: string[] = [];
-    for (let waiting = 1; waiting <= 4; waiting += 1) {
-      probes.advance();
-      told.push(...probes.result("accepted", 3000, waiting));
-    }
-    expect(told).to.deep.equal([
-      "out-of-rotation 4 connections wait at 127.65.0.5:3000 and none is taken true",
-    ]);
-    // From here on, probes only read the accept queue and do not connect.
-    expect(probes.until(probes.now + 1000)).to.have.lengthOf(1);
-    expect(probes.connected).to.equal(false);
-    expect(probes.result("accepted", 3000, 4)).to.deep.equal([]);
-    probes.advance();
-    expect(probes.result("accepted", 3000, 0)).to.deep.equal(["in-rotation"]);
-  });
-
-  it("leaves a program in rotation that is behind, but takes connections", () => {
-    const probes = inRotation();
-    for (const waiting of [5, 9, 3, 7, 12, 12, 14, 2]) {
-      probes.advance();
-      expect(probes.result("accepted", 3000, waiting), `${waiting}`).to.deep.equal([]);
-    }
-  });
-
-  it("trusts an accepted probe when it cannot inspect the task", () => {
-    const probes = new Probes();
-    probes.put();
-    probes.result("accepted");
-    expect(probes.found(undefined)).to.deep.equal(["in-rotation"]);
-  });
-
-  it("inspects again when the result predates the accepted probe", () => {
-    const probes = new Probes();
-    probes.put();
-    probes.refuseUntil(2000);
-    probes.advance();
-    expect(probes.result("accepted")).to.deep.equal([]);
-    expect(probes.found([])).to.deep.equal(["inspect 3000"]);
-    expect(probes.found([OWN])).to.deep.equal(["in-rotation"]);
+  it("does not use another program's listener at the task's address", () => {
+    const probes = new Probes({}, { state: "foreign" });
+    const [warning, ...more] = probes.until(900);
+    expect(warning).to.match(
+      /^0: warning 127.65.0.5:3000 is answered by a process that is not web/,
+    );
+    expect(more).to.deep.equal([]);
+    expect(probes.with(OPEN).until(1000)).to.deep.equal(["1000: in"]);
+    expect(probes.times).to.deep.equal([0, 500, 1000]);
   });
 });
 
-/** A prober with its clock. */
+/** A prober with its clock, and one task whose state the test sets. */
 class Probes {
-  readonly prober = new Prober();
-  /** Whether the last probe asked for a connection. */
-  connected = true;
+  readonly prober = new Prober((_task, port) => this.servedElsewhere.includes(port));
+  readonly task: LocalTask;
+  readonly times: number[] = [];
+  readonly inspections: number[] = [];
+  servedElsewhere: readonly number[] = [];
+  found: FoundListeners;
+  stopped = false;
+  last: PortProbe | undefined;
   now = instant(0);
+  readonly #ports = new Map<number, PortReading>();
+  readonly #posted: string[] = [];
 
-  put(change: Partial<LocalTask> = {}): readonly string[] {
-    const task: LocalTask = {
-      taskId: WEB,
-      name: "web.1",
-      hostAddress: "127.65.0.5",
-      targetPorts: [3000],
-      pid: 42,
-      draining: false,
-      ...change,
-    };
-    return this.text(this.prober.put(this.now, task));
+  constructor(change: Partial<LocalTask> = {}, first: Omit<PortReading, "port"> = CLOSED) {
+    const base = { taskId: WEB, name: "web.1", hostAddress: "127.65.0.5", pid: 42 };
+    this.task = { ...base, targetPorts: [3000], draining: false, ...change };
+    this.with(first);
+    this.#perform(this.prober.put(this.now, this.task));
   }
 
-  result(outcome: ProbeOutcome, port = 3000, waiting = 0): readonly string[] {
-    return this.text(this.prober.probed(this.now, { taskId: WEB, port, outcome, waiting }));
+  with(reading: Omit<PortReading, "port">, port = 3000): this {
+    this.#ports.set(port, { port, ...reading });
+    return this;
   }
 
-  found(found: FoundListeners): readonly string[] {
-    return this.text(this.prober.inspected(this.now, WEB, found));
+  fail(failure: "refused" | "lost"): void {
+    this.#perform(this.prober.suspect(this.now, WEB, failure));
   }
 
-  /** Goes to the next wake-up. */
-  advance(): number {
-    this.now = this.prober.wakeAt() ?? this.now;
-    this.prober.wake(this.now);
-    return this.now;
-  }
-
-  /** Returns the effects of the wake-ups until `time`, without answering any probe. */
+  /** Advances the clock, and returns the messages posted since the last call. */
   until(time: number): readonly string[] {
-    const told: string[] = [];
     for (let at = this.prober.wakeAt(); at !== undefined && at <= time; at = this.prober.wakeAt()) {
       this.now = at;
-      told.push(...this.text(this.prober.wake(at)).map((text) => `${at}: ${text}`));
+      this.#perform(this.prober.wake(at));
     }
     this.now = instant(time);
-    return told;
+    return this.#posted.splice(0);
   }
 
-  /** Like `until`, but refuses every probe and leaves the probes out of the result. */
-  refuseUntil(time: number): readonly string[] {
-    const told: string[] = [];
-    this.result("refused");
-    for (let at = this.prober.wakeAt(); at !== undefined && at <= time; at = this.prober.wakeAt()) {
-      this.now = at;
-      for (const text of this.text(this.prober.wake(at))) {
-        if (text.startsWith("probe")) this.result("refused");
-        else told.push(`${at}: ${text}`);
-      }
+  #perform(effects: readonly ProbeEffect[]): void {
+    for (const effect of effects) {
+      if (effect.kind === "post") this.#posted.push(`${this.now}: ${textOf(effect)}`);
+      else this.#probe(effect);
     }
-    this.now = instant(time);
-    return told;
   }
 
-  text(effects: readonly ProbeEffect[]): readonly string[] {
-    return effects.map((effect) => {
-      if (effect.kind === "probe") {
-        this.connected = effect.connect;
-        return `probe ${effect.port}`;
-      }
-      if (effect.kind === "inspect") return `inspect ${effect.ports.join(",")}`;
-      const { kind, taskId: _, ...rest } = { taskId: WEB, ...effect.message };
-      return [kind, ...Object.values(rest)].join(" ");
-    });
+  #probe(probe: PortProbe): void {
+    this.last = probe;
+    this.times.push(this.now);
+    if (probe.inspect) this.inspections.push(this.now);
+    const ports = probe.ports.map((port) => this.#ports.get(port) ?? { port, ...CLOSED });
+    const found = probe.inspect ? this.found : undefined;
+    const result = { taskId: WEB, ports, stopped: this.stopped, found };
+    this.#perform(this.prober.probed(this.now, result));
   }
 }
 
+function textOf({ message }: Extract<ProbeEffect, { kind: "post" }>): string {
+  if (message.kind === "warning") return `warning ${message.message}`;
+  if (message.kind === "out-of-rotation")
+    return `${message.busy ? "busy" : "out"} ${message.reason}`;
+  if (message.kind !== "in-rotation") return message.kind;
+  return message.closedPorts ? `in without ${message.closedPorts.join()} ${message.warning}` : "in";
+}
+
+/** A task that entered rotation at 0. The clock is at 500. */
 function inRotation(): Probes {
-  const probes = new Probes();
-  probes.put();
-  probes.result("accepted");
-  expect(probes.found([OWN])).to.deep.equal(["in-rotation"]);
-  probes.advance();
-  probes.result("accepted");
+  const probes = new Probes({}, OPEN);
+  expect(probes.until(500)).to.deep.equal(["0: in"]);
   return probes;
 }

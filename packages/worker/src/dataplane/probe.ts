@@ -1,104 +1,107 @@
 /**
- * Checks that the target ports of this node's tasks accept connections, and that the task owns
- * them. Each port is probed by TCP connection: often until it first accepts, then every second. The
- * first success counts only after the listener's owner is inspected, because another program on
- * 0.0.0.0:<port> accepts at every task's address.
+ * Decides which ports of this node's tasks get traffic. A probe reads the kernel's socket table and
+ * the state of the listening processes. It does not connect, because some servers block a client
+ * that connects and sends nothing (`shell/port-probes.ts` names the exceptions).
  *
- * A task is `starting` -> `checking` (all ports accepted, owner not known yet) -> `in` <-> `out`.
+ * A task is `starting`, and then `in` rotation, `busy` or `out`.
  *
  * Invariants:
- * P1. `in-rotation` and `out-of-rotation` alternate for one task, beginning with the former.
- * P2. A task leaves rotation after consecutive failures of one port: two refusals, or five failures
- *     of any kind.
- * P3. At most one probe per target port and one inspection per task is in flight.
- * P4. The same warning is not sent twice in a row.
- * P5. The kernel still accepts connections for a stopped or hung program. Such a task leaves
- *     rotation when its accept queue has grown for PROBE_STALLS_MAX probes in a row.
+ * P1. The same report or warning is not sent twice in a row.
+ * P2. A task enters rotation when all its target ports are open. With only some open, it enters
+ *     after PORTS_SETTLE_MS, and is reported with its closed ports.
+ * P3. While another task of the service serves one of those closed ports, the wait is
+ *     PORTS_REPLACE_MS_MAX instead. An update would otherwise stop that task too early.
+ * P4. At most one probe per task is in flight. Probes fall on common ticks, so that tasks in one
+ *     network namespace share a read of its socket table.
+ * P5. The kernel still accepts connections for a stopped or hung program. Such a task is `busy`.
+ *     Only a task that has closed all its ports is `out`.
  */
 import type { TaskId } from "@skein/common/ids";
 import { compareIds } from "@skein/common/ids";
 import type { Instant } from "@skein/common/time";
-import { earliest, later } from "@skein/common/time";
+import { earliest, instant, later } from "@skein/common/time";
 import {
   ELSEWHERE_AFTER_MS,
   NOWHERE_AFTER_MS,
   OWNER_RETRY_MS,
+  PORTS_REPLACE_MS_MAX,
+  PORTS_SETTLE_MS,
   PROBE_CALM_MS,
   PROBE_CONFIRM_MS,
   PROBE_FAST_FOR_MS,
   PROBE_FAST_MS,
-  PROBE_REFUSALS_MAX,
-  PROBE_SILENCES_MAX,
-  PROBE_STALL_MS,
-  PROBE_STALLS_MAX,
   PROBE_STEADY_MS,
   TARGET_PORTS_MAX,
 } from "../limits.ts";
 import type { FoundListeners } from "./listeners.ts";
-import { covers, elsewhereText, endpointText, foreignText, nowhereText } from "./listeners.ts";
+import {
+  closedText,
+  covers,
+  elsewhereText,
+  endpointText,
+  foreignText,
+  nowhereText,
+  stalledText,
+} from "./listeners.ts";
 import type { FromDataPlane, LocalTask } from "./protocol.ts";
+import type { PortReading } from "./target-port.ts";
+import { TargetPort } from "./target-port.ts";
 
-/** `refused` proves that nobody listens; `silent` (a timeout) proves nothing. */
-export type ProbeOutcome = "accepted" | "refused" | "silent";
+export interface PortProbe {
+  readonly kind: "probe";
+  readonly taskId: TaskId;
+  /** The task's group leader. */
+  readonly pid: number;
+  readonly address: string;
+  readonly ports: readonly number[];
+  /** Ports that refused a client although the socket table may list them. */
+  readonly verify: readonly number[];
+  /** Also list the queued connections. */
+  readonly withPeers: boolean;
+  /** Also list all listening sockets of the task's processes. */
+  readonly inspect: boolean;
+}
 
 export interface ProbeResult {
   readonly taskId: TaskId;
-  readonly port: number;
-  readonly outcome: ProbeOutcome;
-  /**
-   * The length of the accept queue shortly after the probe. Absent if it was not requested or
-   * cannot be read.
-   */
-  readonly waiting?: number;
+  readonly ports: readonly PortReading[];
+  /** All processes that hold one of the listening sockets are stopped by a signal. */
+  readonly stopped?: boolean;
+  readonly found?: FoundListeners;
 }
 
-export type ProbeEffect =
-  | {
-      readonly kind: "probe";
-      readonly taskId: TaskId;
-      readonly address: string;
-      readonly port: number;
-      /** A pid in the port's network namespace. If set, read the accept queue after connecting. */
-      readonly watch: number | undefined;
-      /** False: only read the accept queue, because a connection would lengthen it. */
-      readonly connect: boolean;
-    }
-  /** Look for the listening sockets of the task's processes. */
-  | {
-      readonly kind: "inspect";
-      readonly taskId: TaskId;
-      readonly pid: number;
-      readonly address: string;
-      readonly ports: readonly number[];
-    }
-  | { readonly kind: "post"; readonly message: FromDataPlane };
+export type ProbeEffect = PortProbe | { readonly kind: "post"; readonly message: FromDataPlane };
 
-interface Target {
-  readonly port: number;
-  accepted: boolean;
-  failures: number;
-  refusals: number;
-  /** Consecutive probes that found the accept queue stuck. */
-  stalls: number;
-  waiting: number;
-  inFlight: boolean;
-  dueAt: Instant;
-}
+/** Whether another task of the same service serves this target port. */
+export type IsServedElsewhere = (task: LocalTask, port: number) => boolean;
+
+type Report = Extract<FromDataPlane, { kind: "in-rotation" | "out-of-rotation" }>;
 
 interface Probed {
   task: LocalTask;
-  readonly since: Instant;
-  readonly targets: readonly Target[];
-  state: "starting" | "checking" | "in" | "out";
-  /** Why an inspection is running: the task is late to listen, or a port's owner is unknown. */
-  looking: "no" | "late" | "owner";
-  inspectAt: Instant | undefined;
-  warned: string | undefined;
+  readonly targets: readonly TargetPort[];
+  state: "starting" | "in" | "busy" | "out";
+  /** When `state` last changed. */
+  since: Instant;
+  /** When a target port was first found open. */
+  openedAt: Instant | undefined;
+  /** The probe in flight. */
+  probe: PortProbe | undefined;
+  probedAt: Instant;
+  dueAt: Instant;
+  inspectAt: Instant;
+  /** A summary of the last report or warning (P1). */
+  posted: string | undefined;
 }
 
 export class Prober {
+  readonly #isServedElsewhere: IsServedElsewhere;
   readonly #tasks = new Map<TaskId, Probed>();
   #wakeAt: Instant | undefined;
+
+  constructor(isServedElsewhere: IsServedElsewhere) {
+    this.#isServedElsewhere = isServedElsewhere;
+  }
 
   /** Adds a running task, or updates a known one. */
   put(now: Instant, task: LocalTask): readonly ProbeEffect[] {
@@ -110,15 +113,18 @@ export class Prober {
     const ports = [...new Set(task.targetPorts)].slice(0, TARGET_PORTS_MAX);
     const probed: Probed = {
       task,
-      since: now,
-      targets: ports.map((port) => newTarget(port, now)),
+      targets: ports.map((port) => new TargetPort(port)),
       state: "starting",
-      looking: "no",
+      since: now,
+      openedAt: undefined,
+      probe: undefined,
+      probedAt: now,
+      dueAt: now,
       inspectAt: later(now, ELSEWHERE_AFTER_MS),
-      warned: undefined,
+      posted: undefined,
     };
     this.#tasks.set(task.taskId, probed);
-    return ports.length > 0 ? this.wake(now) : this.#finish(enter(probed));
+    return ports.length > 0 ? this.wake(now) : this.#finish(report(now, probed, false));
   }
 
   remove(task: TaskId): readonly ProbeEffect[] {
@@ -136,192 +142,163 @@ export class Prober {
     return { tasks: this.#tasks.size, inRotation };
   }
 
-  /** A connection to the task failed: probe now instead of at the next turn. */
-  suspect(now: Instant, task: TaskId): readonly ProbeEffect[] {
+  /** A client's connection to the task failed or broke: probe now instead of at the next tick. */
+  suspect(now: Instant, task: TaskId, failure: "refused" | "lost"): readonly ProbeEffect[] {
     const probed = this.#tasks.get(task);
     if (probed?.state !== "in") return [];
-    for (const target of probed.targets) {
-      const soon = later(now, PROBE_CONFIRM_MS);
-      // A port that is failing or soon due gets no extra probe, so that it is not flooded.
-      if (target.failures === 0 && target.dueAt > soon) target.dueAt = now;
-    }
+    if (failure === "refused") for (const target of probed.targets) target.needsConnection = true;
+    // Many failures in a row must not cause more than one probe per PROBE_CONFIRM_MS.
+    const soonest = Math.max(now, later(probed.probedAt, PROBE_CONFIRM_MS));
+    probed.dueAt = instant(Math.min(probed.dueAt, soonest));
     return this.wake(now);
   }
 
   probed(now: Instant, result: ProbeResult): readonly ProbeEffect[] {
     const probed = this.#tasks.get(result.taskId);
-    const target = probed?.targets.find((candidate) => candidate.port === result.port);
-    if (probed === undefined || target === undefined || !target.inFlight) return [];
-    note(target, result);
-    target.dueAt = later(now, pauseMs(now, probed, target));
-    const well = result.outcome === "accepted" && target.stalls === 0;
-    return this.#finish(well ? answered(probed) : failed(probed, target));
-  }
-
-  inspected(now: Instant, taskId: TaskId, found: FoundListeners): readonly ProbeEffect[] {
-    const probed = this.#tasks.get(taskId);
-    if (probed === undefined || probed.looking === "no") return [];
-    const purpose = probed.looking;
-    probed.looking = "no";
-    if (probed.state !== "checking") return this.#finish(seen(now, probed, found));
-    // An inspection that started before the port accepted proves nothing about its owner.
-    const effects = purpose === "owner" ? owned(now, probed, found) : look(probed);
-    return this.#finish(effects);
+    if (probed?.probe === undefined) return [];
+    noteReadings(now, probed, result);
+    const mayReport = probed.state !== "starting" || this.#isReady(now, probed);
+    const effects = mayReport
+      ? report(now, probed, result.stopped === true)
+      : warnings(now, probed, result);
+    probed.probe = undefined;
+    probed.probedAt = now;
+    probed.dueAt = nextProbeAt(now, probed, result);
+    return this.#finish(probed.task.draining ? [] : effects);
   }
 
   wake(now: Instant): readonly ProbeEffect[] {
-    const effects: ProbeEffect[] = [];
-    for (const taskId of [...this.#tasks.keys()].toSorted(compareIds)) {
-      const probed = this.#tasks.get(taskId);
-      if (probed === undefined || probed.task.draining) continue;
-      effects.push(...dueProbes(now, probed), ...dueLook(now, probed));
-    }
-    return this.#finish(effects);
+    const due = [...this.#tasks.values()].filter((one) => isIdle(one) && now >= one.dueAt);
+    due.sort((a, b) => compareIds(a.task.taskId, b.task.taskId));
+    return this.#finish(due.map((probed) => beginProbe(now, probed)));
   }
 
   wakeAt(): Instant | undefined {
     return this.#wakeAt;
   }
 
+  /** Whether a starting task may enter rotation (P2, P3). */
+  #isReady(now: Instant, { task, targets, openedAt, since }: Probed): boolean {
+    if (targets.some((target) => target.isFailing())) return false;
+    const closed = targets.filter((target) => !target.isOpen());
+    if (closed.length === 0) return true;
+    // UDP ports are not probed. They count as open once the task is late with its TCP ports.
+    const from = openedAt ?? (task.udpPorts && later(since, NOWHERE_AFTER_MS));
+    if (from === undefined || now - from < PORTS_SETTLE_MS) return false;
+    if (openedAt !== undefined && closed.length === targets.length) return false;
+    const isAwaited = closed.some(({ port }) => this.#isServedElsewhere(task, port));
+    return !isAwaited || now - from >= PORTS_REPLACE_MS_MAX;
+  }
+
   /** Caches the wake-up time, because the data plane reads it after every connection. */
   #finish(effects: readonly ProbeEffect[]): readonly ProbeEffect[] {
     this.#wakeAt = undefined;
     for (const probed of this.#tasks.values()) {
-      // A draining task is about to end, so refusals are expected.
-      if (!probed.task.draining) this.#wakeAt = earliest(this.#wakeAt, nextAt(probed));
+      if (isIdle(probed)) this.#wakeAt = earliest(this.#wakeAt, probed.dueAt);
     }
     return effects;
   }
 }
 
-function newTarget(port: number, now: Instant): Target {
-  const counts = { failures: 0, refusals: 0, stalls: 0, waiting: 0 };
-  return { port, accepted: false, ...counts, inFlight: false, dueAt: now };
+/** Whether the task awaits its next probe. A draining task is expected to close its ports. */
+function isIdle({ probe, targets, task }: Probed): boolean {
+  return probe === undefined && targets.length > 0 && !task.draining;
 }
 
-function nextAt(probed: Probed): Instant | undefined {
-  let at = probed.looking === "no" && wantsLook(probed) ? probed.inspectAt : undefined;
-  for (const target of probed.targets) if (!target.inFlight) at = earliest(at, target.dueAt);
-  return at;
+function beginProbe(now: Instant, probed: Probed): PortProbe {
+  const { task, targets } = probed;
+  probed.probe = {
+    kind: "probe",
+    taskId: task.taskId,
+    pid: task.pid,
+    address: task.hostAddress,
+    ports: targets.map(({ port }) => port),
+    verify: targets.filter((target) => target.needsConnection).map(({ port }) => port),
+    withPeers: targets.some((target) => target.waiting() > 0),
+    inspect: probed.state === "starting" && now >= probed.inspectAt,
+  };
+  return probed.probe;
 }
 
-function dueProbes(now: Instant, probed: Probed): readonly ProbeEffect[] {
-  const effects: ProbeEffect[] = [];
-  for (const target of probed.targets) {
-    if (target.inFlight || now < target.dueAt) continue; // P3
-    target.inFlight = true;
-    const { taskId, hostAddress: address, pid } = probed.task;
-    const served = probed.state === "in" || probed.state === "out";
-    const watch = served ? pid : undefined;
-    const connect = !isStalled(target);
-    effects.push({ kind: "probe", taskId, address, port: target.port, watch, connect });
+function noteReadings(now: Instant, probed: Probed, { ports }: ProbeResult): void {
+  for (const reading of ports) {
+    const target = probed.targets.find(({ port }) => port === reading.port);
+    if (target === undefined) continue;
+    target.note(now, reading);
+    if (probed.probe?.verify.includes(target.port)) {
+      target.needsConnection = reading.state === "refused";
+    }
+    if (target.isOpen()) probed.openedAt ??= now;
   }
-  return effects;
 }
 
-function dueLook(now: Instant, probed: Probed): readonly ProbeEffect[] {
-  if (!wantsLook(probed)) return [];
-  return probed.inspectAt !== undefined && now >= probed.inspectAt ? look(probed) : [];
+function nextProbeAt(now: Instant, probed: Probed, result: ProbeResult): Instant {
+  if (probed.targets.some((target) => target.isFailing())) return later(now, PROBE_CONFIRM_MS);
+  const intervalMs = intervalOf(now, probed, result);
+  return instant((Math.floor(now / intervalMs) + 1) * intervalMs); // P4
 }
 
-/** Only starting tasks are inspected. A task that was in rotation listened at the right place. */
-function wantsLook(probed: Probed): boolean {
-  return probed.state === "starting" && probed.targets.length > 0;
+function intervalOf(now: Instant, { state, since, targets }: Probed, result: ProbeResult): number {
+  if (state === "busy" || targets.some((target) => target.waiting() > 0)) return PROBE_CALM_MS;
+  if (state === "in") return PROBE_STEADY_MS;
+  if (result.ports.some((reading) => reading.state === "foreign")) return OWNER_RETRY_MS;
+  return now - since < PROBE_FAST_FOR_MS ? PROBE_FAST_MS : PROBE_CALM_MS;
 }
 
-function look(probed: Probed): readonly ProbeEffect[] {
-  if (probed.looking !== "no") return []; // P3
-  probed.looking = probed.state === "checking" ? "owner" : "late";
-  const { taskId, pid, hostAddress: address } = probed.task;
-  const ports = probed.targets.map((target) => target.port);
-  return [{ kind: "inspect", taskId, pid, address, ports }];
+function report(now: Instant, probed: Probed, stopped: boolean): readonly ProbeEffect[] {
+  const message = reportOf(now, probed, stopped);
+  const state = message.kind === "in-rotation" ? "in" : message.busy ? "busy" : "out";
+  // The reason of a busy task names the length of its queue, which is no news.
+  const summary = JSON.stringify([state, message.closedPorts]);
+  if (state !== probed.state) probed.since = now;
+  probed.state = state;
+  return post(probed, summary, message);
 }
 
-function note(target: Target, { outcome, waiting = 0 }: ProbeResult): void {
-  target.inFlight = false;
-  // P5: every probe adds a connection, so the queue of a hung program grows each time.
-  const stuck = waiting > target.waiting || (isStalled(target) && waiting > 0);
-  target.stalls = stuck ? target.stalls + 1 : 0;
-  target.waiting = waiting;
-  const accepts = outcome === "accepted" && target.stalls === 0;
-  target.accepted = accepts || (target.accepted && outcome !== "refused");
-  target.failures = outcome === "accepted" ? 0 : target.failures + 1;
-  target.refusals = outcome === "refused" ? target.refusals + 1 : 0;
+function reportOf(now: Instant, { task, targets, openedAt }: Probed, stopped: boolean): Report {
+  const { taskId, name, hostAddress: address } = task;
+  const closedPorts = targets.filter((target) => !target.isOpen()).map(({ port }) => port);
+  const [first] = closedPorts;
+  if (first !== undefined && closedPorts.length === targets.length && openedAt !== undefined) {
+    const reason = `${endpointText(address, first)} refuses connections`;
+    return { kind: "out-of-rotation", taskId, reason };
+  }
+  const closed = first === undefined ? {} : { closedPorts };
+  const stalled = targets.find((target) => target.isStalled(now));
+  if (stopped || stalled !== undefined) {
+    const reason =
+      stalled === undefined || stopped
+        ? `${name} is stopped by a signal`
+        : stalledText(address, stalled.port, stalled.waiting());
+    return { kind: "out-of-rotation", taskId, reason, busy: true, ...closed };
+  }
+  if (first === undefined) return { kind: "in-rotation", taskId };
+  const warning = closedText(name, address, closedPorts);
+  return { kind: "in-rotation", taskId, closedPorts, warning };
 }
 
-function pauseMs(now: Instant, probed: Probed, target: Target): number {
-  if (isStalled(target)) return PROBE_STEADY_MS;
-  if (target.stalls > 0) return PROBE_STALL_MS;
-  if (probed.state === "in" && target.failures === 0) return PROBE_STEADY_MS;
-  if (probed.state === "in" || probed.state === "out") return PROBE_CONFIRM_MS;
-  if (probed.state === "starting" && target.accepted) return OWNER_RETRY_MS;
-  return now - probed.since < PROBE_FAST_FOR_MS ? PROBE_FAST_MS : PROBE_CALM_MS;
-}
-
-function answered(probed: Probed): readonly ProbeEffect[] {
-  if (!probed.targets.every((target) => target.accepted)) return [];
-  if (probed.state === "out") return enter(probed);
-  if (probed.state !== "starting") return [];
-  probed.state = "checking";
-  return look(probed);
-}
-
-/** Takes a task out of rotation once one of its ports has failed too often in a row (P2). */
-function failed(probed: Probed, target: Target): readonly ProbeEffect[] {
-  if (probed.state !== "in") return [];
-  const gone = target.refusals >= PROBE_REFUSALS_MAX;
-  if (!gone && target.failures < PROBE_SILENCES_MAX && !isStalled(target)) return [];
-  probed.state = "out";
-  target.accepted = false;
-  const where = endpointText(probed.task.hostAddress, target.port);
-  const stalled = `${target.waiting} connections wait at ${where} and none is taken`;
-  const answer = gone ? `${where} refuses connections` : `${where} does not answer`;
-  const reason = isStalled(target) ? stalled : answer;
-  const { taskId } = probed.task;
-  const busy = gone ? {} : { busy: true as const };
-  return [{ kind: "post", message: { kind: "out-of-rotation", taskId, reason, ...busy } }];
-}
-
-function isStalled(target: Target): boolean {
-  return target.stalls >= PROBE_STALLS_MAX;
-}
-
-/** Handles the result of the inspection that follows the first accepted probe. */
-function owned(now: Instant, probed: Probed, found: FoundListeners): readonly ProbeEffect[] {
-  const { hostAddress, name } = probed.task;
-  const foreign = probed.targets.find(
-    (target) => found !== undefined && !found.some((one) => covers(one, hostAddress, target.port)),
-  );
-  if (foreign === undefined) return enter(probed);
-  probed.state = "starting";
-  probed.inspectAt = later(now, NOWHERE_AFTER_MS);
-  for (const target of probed.targets) target.dueAt = later(now, OWNER_RETRY_MS);
-  return warn(probed, foreignText(name, hostAddress, foreign.port));
-}
-
-/** Handles the inspection of a late task: warns if it listens elsewhere or nowhere. */
-function seen(now: Instant, probed: Probed, found: FoundListeners): readonly ProbeEffect[] {
-  const { hostAddress: address, name } = probed.task;
+/** Warns about a starting task whose port is taken, or that listens elsewhere or nowhere. */
+function warnings(now: Instant, probed: Probed, result: ProbeResult): readonly ProbeEffect[] {
+  const { taskId, hostAddress: address, name } = probed.task;
+  const warn = (message: string): readonly ProbeEffect[] =>
+    post(probed, message, { kind: "warning", taskId, message });
   const nowhereAt = later(probed.since, NOWHERE_AFTER_MS);
-  probed.inspectAt = now < nowhereAt ? nowhereAt : later(now, NOWHERE_AFTER_MS);
-  const missing = probed.targets.find((target) => !target.accepted);
-  if (probed.state !== "starting" || missing === undefined || found === undefined) return [];
-  if (found.some((socket) => covers(socket, address, missing.port))) return [];
-  if (found.length > 0) {
-    return warn(probed, elsewhereText(name, { address, port: missing.port }, found));
-  }
-  return now < nowhereAt ? [] : warn(probed, nowhereText(name, address, missing.port));
+  const isInspected = probed.probe?.inspect === true;
+  if (isInspected) probed.inspectAt = now < nowhereAt ? nowhereAt : later(now, NOWHERE_AFTER_MS);
+  // A task with an open port knows where to listen, so waiting may still help.
+  const isLost = probed.openedAt === undefined;
+  const foreign = result.ports.find((reading) => reading.state === "foreign");
+  if (foreign !== undefined && isLost) return warn(foreignText(name, address, foreign.port));
+  const { found } = result;
+  const port = probed.targets.find((target) => !target.isOpen())?.port;
+  if (!isInspected || found === undefined || port === undefined) return [];
+  if (found.some((socket) => covers(socket, address, port))) return [];
+  if (found.length > 0 && isLost) return warn(elsewhereText(name, { address, port }, found));
+  return now < nowhereAt ? [] : warn(nowhereText(name, address, port));
 }
 
-function enter(probed: Probed): readonly ProbeEffect[] {
-  probed.state = "in";
-  probed.warned = undefined;
-  return [{ kind: "post", message: { kind: "in-rotation", taskId: probed.task.taskId } }];
-}
-
-/** Sends a warning, unless it repeats the task's previous one (P4). */
-function warn(probed: Probed, message: string): readonly ProbeEffect[] {
-  if (probed.warned === message) return [];
-  probed.warned = message;
-  return [{ kind: "post", message: { kind: "warning", taskId: probed.task.taskId, message } }];
+function post(probed: Probed, summary: string, message: FromDataPlane): readonly ProbeEffect[] {
+  if (probed.posted === summary) return []; // P1
+  probed.posted = summary;
+  return [{ kind: "post", message }];
 }

@@ -10,6 +10,7 @@ import type { MetricsRegistry } from "@skein/common/system/metrics";
 import { RETIRED_DRAIN_MS, RETIRED_POLL_MS } from "../../upgrade/limits.ts";
 import type { DataPlaneEffect, DataPlaneInput } from "../dataplane.ts";
 import { DataPlane } from "../dataplane.ts";
+import type { PortProbe } from "../probe.ts";
 import type { FromDataPlane, ToDataPlane } from "../protocol.ts";
 import type { AccessLogs } from "./access-logs.ts";
 import { openAccessLogs } from "./access-logs.ts";
@@ -17,8 +18,7 @@ import type { Tcp } from "./conn.ts";
 import type { Extension, OverlayPart } from "./extension.ts";
 import { FiguresReporter } from "./figures.ts";
 import { Ingress } from "./ingress.ts";
-import { probe } from "./probe-socket.ts";
-import { inspectListeners } from "./proc-sockets.ts";
+import { PortProbes } from "./port-probes.ts";
 import { StreamDialer } from "./stream-dialer.ts";
 import { StreamServer } from "./stream-server.ts";
 import { dialUdp } from "./udp-conn.ts";
@@ -63,7 +63,7 @@ class Plane implements DataPlaneHandle {
   readonly #figures: FiguresReporter;
   readonly #extension: Extension;
   readonly #overlay: OverlayPart | undefined;
-  readonly #connect: Tcp["connect"];
+  readonly #probes: PortProbes;
   #lastId = 0;
   #hasSuspectNodes = false;
 
@@ -86,7 +86,7 @@ class Plane implements DataPlaneHandle {
     const { door } = this.#extension;
     const tcp = { ...options.tcp, ...(door && { connect: door.connect }) };
     const connectUdp = door?.connectUdp ?? dialUdp;
-    this.#connect = tcp.connect;
+    this.#probes = new PortProbes(tcp.connect);
     this.#accessLogs = openAccessLogs({ directory: options.accessDirectory, log, metrics });
     const files = { accessLogs: this.#accessLogs, log, metrics, clock };
     const ways = { tcp, connectUdp, dialer: this.#dialer };
@@ -107,6 +107,7 @@ class Plane implements DataPlaneHandle {
   handle(message: ToDataPlane): void {
     if (message.kind === "scrape") this.#ingress.reportBytes();
     if (message.kind === "certificate") return this.#ingress.certificate(message);
+    if (message.kind === "task-gone") this.#probes.forget(message.taskId);
     this.#overlay?.handle(message);
     if (message.kind !== "routes") return this.#driver.submit(message);
     this.#extension.frames?.routes(message.routes);
@@ -181,8 +182,6 @@ class Plane implements DataPlaneHandle {
         return this.#ingress.serve(effect.plan);
       case "probe":
         return this.#probe(effect);
-      case "inspect":
-        return this.#inspect(effect);
       case "relay":
         return this.#streams.relay(effect);
       case "refuse-stream":
@@ -196,19 +195,13 @@ class Plane implements DataPlaneHandle {
     }
   }
 
-  #probe(effect: Extract<DataPlaneEffect, { kind: "probe" }>): void {
-    void probe(effect, this.#connect).then((result) =>
-      this.#driver.submit({ kind: "probed", ...result }),
-    );
-  }
-
-  #inspect(effect: Extract<DataPlaneEffect, { kind: "inspect" }>): void {
-    const { taskId } = effect;
-    inspectListeners(effect).then(
-      (found) => this.#driver.submit({ kind: "inspected", taskId, found }),
+  #probe(probe: PortProbe): void {
+    const { taskId } = probe;
+    this.#probes.run(probe).then(
+      (result) => this.#driver.submit({ kind: "probed", ...result }),
       (error: unknown) => {
-        this.#options.log.write("warn", "Cannot look at a task's sockets", { taskId, error });
-        this.#driver.submit({ kind: "inspected", taskId, found: undefined });
+        this.#options.log.write("warn", "Cannot probe a task's ports", { taskId, error });
+        this.#driver.submit({ kind: "probed", taskId, ports: [] });
       },
     );
   }

@@ -1,0 +1,145 @@
+/**
+ * Performs probes by reading /proc. A probe connects to a port in two cases only: the platform has
+ * no socket table, or a client was refused by a port that listens on `::`. The table does not show
+ * whether such a socket accepts IPv4.
+ */
+import type { TaskId } from "@skein/common/ids";
+import { PROBE_TIMEOUT_MS } from "../../limits.ts";
+import type { FoundListeners, ListenSocket } from "../listeners.ts";
+import type { PortProbe, ProbeResult } from "../probe.ts";
+import type { PortReading } from "../target-port.ts";
+import type { Tcp } from "./conn.ts";
+import { SocketTables } from "./proc-sockets.ts";
+import { descendantsOf, groupOf, holdersOf, stateOf } from "./socket-holders.ts";
+
+/** The processes that hold a task's sockets on one port. */
+interface Holders {
+  /** The sockets' inodes, as text. */
+  readonly sockets: string;
+  /** Empty if the sockets belong to another program. */
+  readonly processes: readonly number[];
+  readonly searches: number;
+}
+
+/** One search can miss a program that forks just then. After two, a socket stays foreign. */
+const FOREIGN_SEARCHES = 2;
+
+type Reading = PortReading & { readonly stopped?: boolean };
+
+export class PortProbes {
+  readonly #connect: Tcp["connect"];
+  readonly #proc: string;
+  /** By namespace directory. Probes that begin in the same turn share these. */
+  readonly #tables = new Map<string, SocketTables>();
+  readonly #holders = new Map<TaskId, Map<number, Holders>>();
+
+  /** `proc` is where the socket tables are. */
+  constructor(connect: Tcp["connect"], proc = "/proc") {
+    this.#connect = connect;
+    this.#proc = proc;
+  }
+
+  async run(probe: PortProbe): Promise<ProbeResult> {
+    const { taskId } = probe;
+    const tables = this.#tablesOf(probe);
+    if (!this.#holders.has(taskId)) this.#holders.set(taskId, new Map());
+    const ports = await Promise.all(probe.ports.map((port) => this.#read(probe, port, tables)));
+    const found = probe.inspect ? await listenersOf(probe.pid, tables) : undefined;
+    return { taskId, ports, stopped: ports.some(({ stopped }) => stopped), found };
+  }
+
+  forget(taskId: TaskId): void {
+    this.#holders.delete(taskId);
+  }
+
+  #tablesOf({ address, pid }: PortProbe): SocketTables {
+    // A task with a loopback address is in the node's own namespace.
+    const directory = `${this.#proc}/${address.startsWith("127.") ? "self" : pid}/net`;
+    if (this.#tables.size === 0) queueMicrotask(() => this.#tables.clear());
+    const tables = this.#tables.get(directory) ?? new SocketTables(directory);
+    this.#tables.set(directory, tables);
+    return tables;
+  }
+
+  async #read(probe: PortProbe, port: number, tables: SocketTables): Promise<Reading> {
+    const { address } = probe;
+    const all = await tables.listeningOn(address, port);
+    if (all === undefined) return { port, state: await this.#tryConnection(address, port) };
+    // The kernel prefers a socket bound to the address itself.
+    const exact = all.filter((socket) => socket.address === address);
+    const sockets = exact.length > 0 ? exact : all;
+    if (sockets.length === 0) return { port, state: "closed" };
+    const state = await this.#holderState(probe, port, sockets);
+    if (state === "foreign") return { port, state };
+    const mayRefuse = probe.verify.includes(port) && sockets.every((one) => one.address === "::");
+    if (mayRefuse && (await this.#tryConnection(address, port)) === "closed") {
+      return { port, state: "refused" };
+    }
+    const waiting = sockets.reduce((sum, socket) => sum + socket.waiting, 0);
+    const reading = { port, state: "open", waiting, stopped: state === "stopped" } as const;
+    if (waiting === 0 || !probe.withPeers) return reading;
+    const queued = (await tables.queued()).filter((one) => one.port === port);
+    const peers = queued.filter((one) => one.address === address).map(({ peer }) => peer);
+    // The list is incomplete if the table is long, or if a client has reset its connection.
+    return peers.length >= waiting ? { ...reading, peers } : reading;
+  }
+
+  /** Searches for the holders again only if the sockets have changed or a holder has exited. */
+  async #holderState(probe: PortProbe, port: number, sockets: readonly ListenSocket[]) {
+    const byPort = this.#holders.get(probe.taskId);
+    const key = sockets.map(({ inode }) => inode).join();
+    const cached = byPort?.get(port);
+    const known = cached?.sockets === key ? cached : { processes: [], searches: 0 };
+    if (known.processes.length > 0) {
+      const state = await stateOf(known.processes);
+      if (state !== "ended") return state;
+    } else if (known.searches >= FOREIGN_SEARCHES) return "foreign";
+    const processes = await findHolders(probe, sockets);
+    byPort?.set(port, { sockets: key, processes, searches: known.searches + 1 });
+    return processes.length === 0 ? "foreign" : stateOf(processes);
+  }
+
+  #tryConnection(host: string, port: number): Promise<"open" | "closed" | "silent"> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => {
+        dial.cancel();
+        resolve("silent");
+      }, PROBE_TIMEOUT_MS);
+      const dial = this.#connect(host, port, (result) => {
+        clearTimeout(timer);
+        if ("error" in result) {
+          return resolve(result.error.includes("ECONNREFUSED") ? "closed" : "silent");
+        }
+        // An orderly end: a reset makes some servers log an error for every probe.
+        result.destroy();
+        resolve("open");
+      });
+    });
+  }
+}
+
+/**
+ * The task's processes that hold the sockets. Empty if the sockets belong to another program: one
+ * on 0.0.0.0 accepts at every task's address. If /proc hides the holders, the task is trusted.
+ */
+async function findHolders(
+  { pid, address }: PortProbe,
+  sockets: readonly ListenSocket[],
+): Promise<readonly number[]> {
+  const inodes = new Set(sockets.map(({ inode }) => inode));
+  let holders = await holdersOf(await descendantsOf(pid), inodes);
+  if (holders?.size === 0) {
+    // Only the task has this address, so a socket bound to it needs no search of the machine.
+    if (sockets.some((socket) => socket.address === address)) return [pid];
+    holders = await holdersOf(await groupOf(pid), inodes);
+  }
+  return holders === undefined ? [pid] : [...new Set([...holders.values()].flat())];
+}
+
+/** All listening sockets of the task's processes. */
+async function listenersOf(pid: number, tables: SocketTables): Promise<FoundListeners> {
+  const sockets = await tables.allListening();
+  if (sockets === undefined) return undefined;
+  const holders = await holdersOf(await groupOf(pid), new Set(sockets.map(({ inode }) => inode)));
+  return holders && sockets.filter(({ inode }) => holders.has(inode));
+}

@@ -1,0 +1,85 @@
+/**
+ * The state of one target port of a task, derived from successive readings.
+ *
+ * Invariants:
+ * O1. An open port counts as closed only after PROBE_REFUSALS_MAX readings in a row. One reading of
+ *     a socket table that changes meanwhile can miss a socket.
+ * O2. A port is stalled when its program has accepted none of the queued connections for
+ *     PROBE_STALL_MS. A program that is behind, but accepts connections, is not stalled.
+ */
+import type { Instant } from "@skein/common/time";
+import { PROBE_REFUSALS_MAX, PROBE_SILENCES_MAX, PROBE_STALL_MS } from "../limits.ts";
+
+export interface PortReading {
+  readonly port: number;
+  /**
+   * `foreign`: the listener belongs to another program. `refused`: a listener is in the table, but
+   * it refused a connection. `silent`: a connection timed out.
+   */
+  readonly state: "open" | "closed" | "foreign" | "refused" | "silent";
+  /** The length of the accept queue. */
+  readonly waiting?: number;
+  /** The client addresses of all queued connections. Absent if they are not known. */
+  readonly peers?: readonly string[];
+}
+
+/** An accept queue that has made no progress since `since`. */
+interface Backlog {
+  readonly since: Instant;
+  readonly waiting: number;
+  readonly peers: readonly string[] | undefined;
+}
+
+export class TargetPort {
+  readonly port: number;
+  /** A client was refused, so the socket table alone is not trusted. */
+  needsConnection = false;
+  #isOpen = false;
+  #misses = 0;
+  #silences = 0;
+  #backlog: Backlog | undefined;
+
+  constructor(port: number) {
+    this.port = port;
+  }
+
+  note(now: Instant, reading: PortReading): void {
+    const { state } = reading;
+    this.#silences = state === "silent" ? this.#silences + 1 : 0;
+    this.#misses = state === "open" || state === "silent" ? 0 : this.#misses + 1;
+    this.#isOpen = state === "open" || (this.#isOpen && this.#misses < PROBE_REFUSALS_MAX); // O1
+    this.#backlog = nextBacklog(now, this.#backlog, reading);
+  }
+
+  isOpen(): boolean {
+    return this.#isOpen;
+  }
+
+  /** True while a failed reading of an open port awaits confirmation. */
+  isFailing(): boolean {
+    return this.#isOpen && this.#misses + this.#silences > 0;
+  }
+
+  waiting(): number {
+    return this.#backlog?.waiting ?? 0;
+  }
+
+  /** O2. Without a socket table, connections that time out are the only sign of a full queue. */
+  isStalled(now: Instant): boolean {
+    if (this.#silences >= PROBE_SILENCES_MAX) return this.#isOpen;
+    return this.#backlog !== undefined && now - this.#backlog.since >= PROBE_STALL_MS;
+  }
+}
+
+function nextBacklog(
+  now: Instant,
+  former: Backlog | undefined,
+  { waiting = 0, peers }: PortReading,
+): Backlog | undefined {
+  if (waiting === 0) return undefined;
+  if (former === undefined || waiting < former.waiting) return { since: now, waiting, peers };
+  // The queue is first in, first out. If it has the same length but other clients, it moves.
+  const queued = new Set(peers);
+  const hasMoved = peers !== undefined && former.peers?.some((peer) => !queued.has(peer)) === true;
+  return { since: hasMoved ? now : former.since, waiting, peers: peers ?? former.peers };
+}
