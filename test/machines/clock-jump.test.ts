@@ -76,7 +76,9 @@ describe("a leader whose wall clock jumps", function () {
     setClock(0);
     await Promise.all([leader, first, second].map((machine) => machine.start()));
     expect((await leader.init()).status).to.equal(200);
-    await until(DEADLINE_MS, "an authority", () => request("GET /swarm"));
+    await until(DEADLINE_MS, "an authority", async () => {
+      return (await leader.ask("GET /swarm")).status === 200;
+    });
     port = await freePort();
     const Command = [process.execPath, pathOf("../../examples/hello/server.js")];
     const body = {
