@@ -156,12 +156,16 @@ async function tasksAreReplaced({ killed, flags }: KilledNodes): Promise<boolean
   const api = await clientOf(flags);
   if ((await tasksOn(api, killed))?.length !== 0) return false;
   const services = (await valueOf(api, "GET /services", { status: "true" })) ?? [];
-  return services.every(({ ServiceStatus: now }) => !now || now.RunningTasks >= now.DesiredTasks);
+  return services
+    .filter(({ Spec }) => Spec.Mode?.Global === undefined && Spec.Mode?.GlobalJob === undefined)
+    .every(({ ServiceStatus: now }) => !now || now.RunningTasks >= now.DesiredTasks);
 }
 
-function tasksOn(api: ApiClient | undefined, nodes: readonly LocalNode[]) {
+/** Leaves out the tasks of global services. They have no slot, and cannot run elsewhere. */
+async function tasksOn(api: ApiClient | undefined, nodes: readonly LocalNode[]) {
   const words = [...nodes.map((node) => `node=${node.id}`), "desired-state=running"];
-  return valueOf(api, "GET /tasks", { ...filterQuery(words, "list tasks"), brief: "1" });
+  const query = { ...filterQuery(words, "list tasks"), brief: "1" };
+  return (await valueOf(api, "GET /tasks", query))?.filter(({ Slot }) => Slot !== undefined);
 }
 
 async function clientOf(flags: GlobalOptions): Promise<ApiClient | undefined> {

@@ -168,8 +168,13 @@ const HOLDS: Readonly<Record<Condition, (state: State, lesson: Lesson) => boolea
   "somebody leads": ({ cluster }) => cluster.leader !== undefined,
   "it is believed dead": ({ nodes }, { subject = "" }) => nodes[subject]?.state === "down",
   "its tasks run elsewhere": ({ services, tasks }, { subject }) => {
-    const all = Object.values(services).every(({ running, desired }) => running >= desired);
-    return all && Object.values(tasks).every(({ node }) => node !== subject);
+    // The tasks of a global service cannot run elsewhere.
+    const movable = Object.values(services).filter(({ mode }) => mode !== "global");
+    const names = new Set(movable.map(({ name }) => name));
+    const isLeft = Object.values(tasks).some((task) => {
+      return task.node === subject && names.has(task.service);
+    });
+    return !isLeft && movable.every(({ running, desired }) => running >= desired);
   },
   "it stepped down": ({ managers }, { subject = "" }) => {
     const role = managers[subject]?.role;
