@@ -103,8 +103,10 @@ export function routesAgree(world: World): boolean {
   const backends = living(world).flatMap((node) =>
     (node.dataPlane?.routes ?? []).flatMap((route) => route.backends),
   );
-  const areThere = backends.every(({ taskId, nodeId }) => {
-    return addresses.has(nodeId) && view?.tasks.get(taskId)?.desired === "running";
+  const areThere = backends.every(({ taskId, nodeId, suspect }) => {
+    // The simulated data plane never finds a node unreachable, so it keeps such a last resort.
+    const isThere = addresses.has(nodeId) || suspect === "node";
+    return isThere && view?.tasks.get(taskId)?.desired === "running";
   });
   return new Set(tables).size === 1 && areThere;
 }
