@@ -10,6 +10,14 @@ export const REDIAL_MS_MIN = 50;
 export const REDIAL_MS_MAX = 1000;
 /** Timeout for an appended write. After it, the write is answered as `outcome-unknown`. */
 export const PROPOSAL_ANSWER_MS = 5000;
+/** A log write or a commit that takes this long is slow. The usual timeouts cover faster ones. */
+export const SLOW_MS_MIN = 100;
+/** A slow log write or commit counts as this long at most, which bounds the timeouts. */
+export const SLOW_MS_MAX = 10_000;
+/** Writes and reads may take this many times as long as the slowest recent write or commit. */
+export const SLOW_TIMEOUT_FACTOR = 3;
+/** How long a slow log write or commit is remembered, in addition to the timeout that it causes. */
+export const SLOW_KEPT_MS = 10_000;
 /** Client writes waiting at one manager. More are refused as `overloaded`. */
 export const PROPOSALS_WAITING_MAX = 10_000;
 /** Largest snapshot accepted from a peer: more than any cluster this process could serve. */

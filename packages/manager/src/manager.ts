@@ -10,6 +10,7 @@ import type { RaftId, RequestId } from "@skein/common/ids";
 import type { Accept, Listener } from "@skein/common/io/network";
 import { listenHost } from "@skein/common/model/node-config";
 import { fail } from "@skein/common/result";
+import type { Instant } from "@skein/common/time";
 import { LeaderDuties } from "./leader/leader-duties.ts";
 import { Membership } from "./leader/membership.ts";
 import type { Configuration, Proposal, RaftEffect, RaftInput } from "./raft/protocol.ts";
@@ -17,7 +18,7 @@ import type { Raft } from "./raft/raft.ts";
 import { createRaft } from "./raft/raft.ts";
 import { Batcher } from "./replication/batcher.ts";
 import type { ManagerDependencies, ManagerStatus } from "./replication/dependencies.ts";
-import { DiskWatch } from "./replication/disk-watch.ts";
+import { DiskWatch, fastestPeerMs } from "./replication/disk-watch.ts";
 import { initCluster } from "./replication/first-command.ts";
 import { Peers } from "./replication/peers.ts";
 import type { ProposalDone } from "./replication/proposals.ts";
@@ -34,6 +35,7 @@ import {
 } from "./replication/redirect.ts";
 import { reportDepths } from "./replication/report-depths.ts";
 import { sealCommand } from "./replication/seal-command.ts";
+import { Slowness } from "./replication/slowness.ts";
 import { SnapshotExchange } from "./replication/snapshot-exchange.ts";
 import { StateAudit } from "./replication/state-audit.ts";
 import { StateMachine } from "./replication/state-machine.ts";
@@ -55,6 +57,9 @@ export class Manager {
   readonly #proposals: Proposals;
   readonly #gathered: Batcher<Proposal>;
   readonly #reads: Reads;
+  readonly #slowness: Slowness;
+  /** When this manager was last elected. */
+  #electedAt: Instant | undefined;
   #listener: Listener | undefined;
   #duties: LeaderDuties | undefined;
   readonly storeNow = () => this.#duties?.time.now() ?? this.view.time;
@@ -70,13 +75,14 @@ export class Manager {
     this.#ports = ports;
     const { clock, raftId, random } = ports;
     const nextToken = createTokens();
-    this.#proposals = new Proposals(clock, nextToken);
+    const slowness = new Slowness(clock);
+    this.#slowness = slowness;
+    this.#proposals = new Proposals(clock, nextToken, slowness);
     this.#gathered = new Batcher(ports.soon, (proposals) =>
       this.#driver.submit({ kind: "propose-all", proposals }),
     );
-    this.#reads = new Reads(clock, nextToken, (token) =>
-      this.#driver.submit({ kind: "read", token }),
-    );
+    const read = (token: number): void => this.#driver.submit({ kind: "read", token });
+    this.#reads = new Reads(clock, nextToken, read, slowness);
     this.#state = this.#createStateMachine(state);
     const make = ports.createRaft ?? createRaft;
     this.#raft = make({ id: raftId, recovered, random, now: clock.now() });
@@ -88,9 +94,14 @@ export class Manager {
       voters: () => this.#raft.status().configuration.voters,
       tell: (index, digest) => this.#peers.tell({ kind: "digest", index, digest }),
     });
-    const handOver = (): void => this.#driver.submit({ kind: "transfer" });
-    const tell = (isFull: boolean): void => this.#peers.tellSpace(isFull);
-    this.#disk = new DiskWatch({ ...ports, leads: () => this.#ready, handOver, tell });
+    this.#disk = new DiskWatch({
+      ...ports,
+      slowness,
+      leads: () => this.#ready,
+      fastestPeerMs: () => fastestPeerMs(this.#raft.status()),
+      handOver: () => this.resign(),
+      tell: (isFull) => this.#peers.tellSpace(isFull),
+    });
     this.#driver = this.#createDriver();
     this.#peers = this.#createPeers();
     this.#snapshots = new SnapshotExchange(ports, this.#state, this.#driver);
@@ -158,7 +169,7 @@ export class Manager {
     };
   }
 
-  /** Writes through the log. `done` is called exactly once, within `PROPOSAL_ANSWER_MS`. */
+  /** Writes through the log. `done` is called exactly once, at the latest on a timeout. */
   propose(command: Command, request: RequestId | undefined, done: ProposalDone): void {
     const refusal = proposeRefusal({
       isClosed: this.#closed,
@@ -178,6 +189,8 @@ export class Manager {
     if (!data.ok) return done(data);
     const token = this.#proposals.register(request, (result) => {
       if (result.ok) metrics.observeMs("skein_commit_seconds", clock.now() - since);
+      // A write that timed out counts too, unless the cause was a loss of leadership.
+      if (this.#ready && (this.#electedAt ?? since) <= since) this.#slowness.note(since);
       done(result);
     });
     this.#gathered.add({ token, data: data.value });
@@ -287,6 +300,9 @@ export class Manager {
     if (role === "leader" && effect.ready && !this.#ready) {
       metrics.count("skein_raft_leader_changes_total");
     }
+    if (role === "leader" && !effect.ready) this.#electedAt = this.#ports.clock.now();
+    // The term's first commit shows how slow disks and links are.
+    if (leads && this.#electedAt !== undefined) this.#slowness.note(this.#electedAt);
     this.#ready = leads;
     this.#leader = effect.leader;
     if (!leads || this.#duties !== undefined) {

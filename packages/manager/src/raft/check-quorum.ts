@@ -6,10 +6,13 @@
  *   K1. Proposals and reads are refused once the last quorum contact is as old as the minimum
  *       election timeout. From then on a new leader may exist.
  *   K2. The leader steps down once that contact is as old as the maximum election timeout.
+ *
+ * Both limits include the contact slack (slack.ts).
  */
 import { assert } from "@skein/common/assert";
 import { later } from "@skein/common/time";
 import { quorumFloor } from "./quorum.ts";
+import { contactSlackMs } from "./slack.ts";
 import type { LeaderRole, RaftState } from "./state.ts";
 import { effective } from "./state.ts";
 
@@ -25,7 +28,8 @@ export function quorumContactAge(state: RaftState, leader: LeaderRole): number {
 }
 
 export function hasQuorumContact(state: RaftState, leader: LeaderRole): boolean {
-  return quorumContactAge(state, leader) < state.limits.electionTimeoutMsMin; // K1
+  const ageMsMax = state.limits.electionTimeoutMsMin + contactSlackMs(state);
+  return quorumContactAge(state, leader) < ageMsMax; // K1
 }
 
 /** Moves the check to the first moment at which it could fail, which saves a wake-up (K2). */
@@ -51,6 +55,11 @@ export function maybeQuorumLost(state: RaftState, leader: LeaderRole): boolean {
   }
   state.forgaveStall = false;
   const age = quorumContactAge(state, leader);
+  if (age >= electionTimeoutMsMax && age < electionTimeoutMsMax + contactSlackMs(state)) {
+    // The slack may expire before it is used up, so check again soon.
+    leader.quorumCheckAt = later(state.now, state.limits.heartbeatMs);
+    return false;
+  }
   if (age >= electionTimeoutMsMax) return true; // K2
   assert(age >= 0, () => `quorum contact ${age} ms ago`);
   leader.quorumCheckAt = later(state.now, electionTimeoutMsMax - age);

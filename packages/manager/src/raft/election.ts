@@ -21,6 +21,9 @@
  * `force` on the vote that follows does override the lease. By then a quorum has said that it hears
  * no leader, and that quorum can elect without the others. None of this affects safety, which
  * depends only on E1 and E4.
+ *
+ * A vote needs two disk syncs in a row, the candidate's and the voter's. Where they are slow, the
+ * wait for an election's outcome starts when the member's own vote is durable, and grows (slack.ts).
  */
 import type { RaftId, Term } from "@skein/common/ids";
 import { later } from "@skein/common/time";
@@ -36,8 +39,9 @@ import {
   forgetLeader,
   mayCampaign,
 } from "./role.ts";
+import { noteElectionStep } from "./slack.ts";
 import type { RaftState } from "./state.ts";
-import { castVote, drawElectionTimeout, effective, nextTerm, send } from "./state.ts";
+import { castVote, drawElectionTimeout, effective, nextTerm, restartElectionTimeout, send } from "./state.ts";
 
 /** Starts the first election timeout. A sole voter campaigns at once. */
 export function startElectionClock(state: RaftState): void {
@@ -58,9 +62,29 @@ export function electionTimeout(state: RaftState): void {
     return;
   }
   state.forgaveStall = false;
-  if (mayCampaign(state)) return preCampaign(state);
-  forgetLeader(state);
-  drawElectionTimeout(state);
+  const { role, slack } = state;
+  noteElectionStep(state, slack.saving?.since);
+  // Another campaign would only queue one more write behind the slow one.
+  const isSaving = slack.saving !== undefined && slack.electionMs > 0;
+  if (isSaving || !mayCampaign(state)) {
+    forgetLeader(state);
+    drawElectionTimeout(state);
+    return;
+  }
+  if (role.kind === "candidate" && !hasQuorumResponded(state, role.votes)) {
+    noteElectionStep(state, slack.savedAt);
+  }
+  preCampaign(state);
+}
+
+/** Called when writes have become durable. The wait for an election's outcome starts here. */
+export function termPersisted(state: RaftState): void {
+  const { slack } = state;
+  if (slack.saving === undefined || slack.saving.sequence > state.persistsDurable) return;
+  if (state.leader === undefined) noteElectionStep(state, slack.saving.since);
+  slack.saving = undefined;
+  slack.savedAt = state.now;
+  if (state.leader === undefined) awaitOutcome(state);
 }
 
 /** The leader's port is closed, so its process is gone. Campaigns without the usual timeout. */
@@ -118,8 +142,7 @@ export function receiveVote(state: RaftState, from: RaftId, message: MessageOf<"
   const granted = (free || state.votedFor === from) && isUpToDate(state, message); // E1, E4
   if (granted) {
     castVote(state, from);
-    if (state.role.kind === "follower")
-      state.electionAt = later(state.now, state.electionTimeoutMs);
+    if (state.role.kind === "follower") restartElectionTimeout(state);
   }
   answerVote(state, from, granted);
 }
@@ -138,6 +161,7 @@ export function receiveVoteResponse(
   const { role } = state;
   if (role.kind !== "candidate" || role.votes.has(from)) return;
   role.votes.set(from, message.granted);
+  if (state.slack.saving === undefined) noteElectionStep(state, state.slack.savedAt);
   tallyVotes(state);
 }
 
@@ -182,6 +206,23 @@ function tallyVotes(state: RaftState): void {
   const outcome = voteOutcome(effective(state), role.votes);
   if (outcome === "won") becomeLeader(state);
   else if (outcome === "lost") becomeFollower(state, state.term, undefined);
+}
+
+/**
+ * Gives the election under way its slack (T1). The random part grows too, because slow links let
+ * campaigns collide that begin further apart.
+ */
+function awaitOutcome(state: RaftState): void {
+  const { electionMs } = state.slack;
+  if (electionMs === 0) return;
+  const usualMs = state.goneTries > 0 ? 2 * state.limits.heartbeatMs : state.electionTimeoutMs;
+  state.electionAt = later(state.now, usualMs + electionMs + state.random.below(electionMs));
+}
+
+/** If a quorum responded and nobody won, the vote was split. More time would not have helped. */
+function hasQuorumResponded(state: RaftState, votes: ReadonlyMap<RaftId, boolean>): boolean {
+  const responded = new Map(Array.from(votes.keys(), (id) => [id, true]));
+  return voteOutcome(effective(state), responded) === "won";
 }
 
 function ask(

@@ -51,6 +51,9 @@ function pushPersist(state: RaftState, effects: RaftEffect[]): void {
   const { log, installed } = state;
   if (!state.hardStateChanged && !log.hasUnsaved() && installed === undefined) return;
   state.persistsIssued += 1;
+  if (state.hardStateChanged) {
+    state.slack.saving = { sequence: state.persistsIssued, since: state.now };
+  }
   const { term, votedFor, commit } = state;
   const hardState = votedFor === undefined ? { term, commit } : { term, votedFor, commit };
   const persist = {

@@ -45,6 +45,8 @@ export interface Progress {
   round: number;
   /** When this peer was last heard in this term. Undefined if never, or if its process is gone. */
   contactAt: Instant | undefined;
+  /** How long the peer took to acknowledge its latest append: a round trip and a disk sync. */
+  acknowledgedMs: number | undefined;
 }
 
 export interface WindowLimits {
@@ -64,6 +66,7 @@ export function createProgress(last: LogIndex, contactAt: Instant | undefined): 
     commitTold: logIndex(0),
     round: 0,
     contactAt,
+    acknowledgedMs: undefined,
   };
 }
 
@@ -83,17 +86,23 @@ export function becomeSnapshot(peer: Progress, index: LogIndex): void {
 }
 
 /** The peer acknowledged everything up to `index`. */
-export function acknowledge(peer: Progress, index: LogIndex): void {
+export function acknowledge(peer: Progress, index: LogIndex, now: Instant): void {
   if (index > peer.match) peer.match = index;
   if (peer.next <= peer.match) peer.next = toIndex(peer.match + 1);
   let done = 0;
   for (const sent of peer.inflight) {
     if (sent.last > index) break;
     peer.inflightBytes -= sent.bytes;
+    peer.acknowledgedMs = now - sent.sentAt;
     done += 1;
   }
   peer.inflight.splice(0, done);
   assert(peer.next > peer.match, () => `next ${peer.next} <= match ${peer.match}`);
+}
+
+/** How long this peer takes for an append, judged by the latest one and the oldest in flight. */
+export function appendMs(peer: Progress, now: Instant): number {
+  return Math.max(peer.acknowledgedMs ?? 0, now - (peer.inflight[0]?.sentAt ?? now));
 }
 
 /** Records that an append ending at `sent.last` was sent. */

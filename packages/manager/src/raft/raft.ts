@@ -30,6 +30,7 @@ import {
   receiveVote,
   receiveVoteResponse,
   startElectionClock,
+  termPersisted,
 } from "./election.ts";
 import {
   broadcastHeartbeat,
@@ -58,6 +59,7 @@ import {
 } from "./read-index.ts";
 import { maybeCommit, propose, receiveAppendResponse, replicate } from "./replication.ts";
 import { becomeFollower, hearLeader } from "./role.ts";
+import { noteContact } from "./slack.ts";
 import { compact, receiveSnapshot, snapshotSent } from "./snapshot.ts";
 import type { LeaderRole, RaftState } from "./state.ts";
 import { createState, effective, send } from "./state.ts";
@@ -115,6 +117,10 @@ export class RaftMachine implements Raft {
     assert(now >= state.now, () => `time went back from ${state.now} to ${now}`);
     state.now = now;
     state.started = true;
+    // A leader that is this late was silent itself (T2).
+    if (state.role.kind === "leader" && now - state.role.heartbeatAt > state.limits.stallMs) {
+      noteContact(state, state.term);
+    }
     dispatch(state, input);
     settle(state);
     return takeEffects(state, this.parts.told);
@@ -208,6 +214,7 @@ function persisted(state: RaftState, upTo: number): void {
   assert(upTo >= state.persistsDurable, () => `persisted ${upTo} after ${state.persistsDurable}`);
   state.persistsDurable = upTo;
   state.log.persisted(upTo);
+  termPersisted(state);
   countOwnVote(state);
 }
 
@@ -252,6 +259,9 @@ function receive(state: RaftState, from: RaftId, message: RaftMessage): void {
   if (from === state.id || !heard || !wellFormed || isTombstoned(state, from)) {
     state.messagesIgnored += 1;
     return;
+  }
+  if (isFromLeader(message) || message.kind === "heartbeat-response") {
+    noteContact(state, message.term);
   }
   // A pre-vote names a term that has not started, so the usual term rules do not apply (9.6).
   if (message.kind === "pre-vote") return receivePreVote(state, from, message);

@@ -171,7 +171,7 @@ function receiveAccepted(
     return;
   }
   const known = message.index < peer.match;
-  acknowledge(peer, message.index); // A2
+  acknowledge(peer, message.index, state.now); // A2
   if (known) return;
   const reaches = peer.match >= state.log.base.index;
   if (peer.state === "probe" || (peer.state === "snapshot" && reaches)) becomeReplicate(peer);

@@ -19,7 +19,7 @@ import { isVoter, membersOf } from "./quorum.ts";
 import { abandonForwardedReads, abandonLeaderReads } from "./read-index.ts";
 import { appendOwn } from "./replication.ts";
 import type { LeaderRole, RaftState } from "./state.ts";
-import { castVote, drawElectionTimeout, effective, enterTerm, nextTerm } from "./state.ts";
+import { castVote, drawElectionTimeout, effective, enterTerm, nextTerm, restartElectionTimeout } from "./state.ts";
 
 export function mayCampaign(state: RaftState): boolean {
   const committed = configurationAt(state.configurations, state.commit);
@@ -49,7 +49,8 @@ export function hearLeader(state: RaftState, from: RaftId): void {
     becomeFollower(state, state.term, from);
   }
   state.leaderHeardAt = state.now;
-  state.electionAt = later(state.now, state.electionTimeoutMs);
+  restartElectionTimeout(state);
+  state.slack.electionMs = 0; // T1
   state.goneTries = 0;
   state.forgaveStall = false;
 }
@@ -84,6 +85,7 @@ export function becomeLeader(state: RaftState): void {
   assert(role.voteSequence <= state.persistsDurable, "a leader's term must be durable"); // E6
   const leader = createLeaderRole(state, role.votes);
   state.role = leader;
+  state.slack.electionMs = 0; // T1
   state.goneTries = 0;
   state.forgaveStall = false;
   state.leader = state.id;
@@ -107,7 +109,8 @@ function createLeaderRole(state: RaftState, votes: ReadonlyMap<RaftId, boolean>)
     round: 0,
     heartbeatAt: later(state.now, heartbeatMs),
     quiet: { rounds: 0, last: state.log.last },
-    quorumCheckAt: later(state.now, electionTimeoutMsMax),
+    // The first responses may take as long as the votes did.
+    quorumCheckAt: later(state.now, electionTimeoutMsMax + state.slack.electionMs),
     flushAt: undefined,
     noticeAt: undefined,
     uncommittedBytes: tail.reduce((sum, entry) => sum + entryBytes(entry), 0),

@@ -27,6 +27,8 @@ import type {
   RaftRefusal,
   SnapshotMeta,
 } from "./protocol.ts";
+import type { Slack } from "./slack.ts";
+import { contactSlackMs, createSlack } from "./slack.ts";
 import type { RaftLimits } from "./timing.ts";
 
 export interface FollowerRole {
@@ -121,6 +123,7 @@ export interface RaftState {
   leaderHeardAt: Instant | undefined;
   electionTimeoutMs: number;
   electionAt: Instant;
+  readonly slack: Slack;
   /** True if the last timeout fired late after a stall and was therefore postponed once. */
   forgaveStall: boolean;
   /** The number of quick pre-vote attempts left after the leader's process was seen to end. */
@@ -168,6 +171,7 @@ export function createState(options: RaftOptions): RaftState {
     leaderHeardAt: undefined,
     electionTimeoutMs: options.limits.electionTimeoutMsMax,
     electionAt: options.now,
+    slack: createSlack(),
     forgaveStall: false,
     goneTries: 0,
     reads: { queued: [], asked: undefined, nextId: firstReadId(options.random), confirmed: [] },
@@ -231,7 +235,12 @@ export function drawElectionTimeout(state: RaftState): void {
   const { electionTimeoutMsMin, electionTimeoutMsMax } = state.limits;
   const spread = electionTimeoutMsMax - electionTimeoutMsMin + 1;
   state.electionTimeoutMs = electionTimeoutMsMin + state.random.below(spread);
-  state.electionAt = later(state.now, state.electionTimeoutMs);
+  restartElectionTimeout(state);
+}
+
+export function restartElectionTimeout(state: RaftState): void {
+  const slackMs = state.leader === undefined ? 0 : contactSlackMs(state); // T2
+  state.electionAt = later(state.now, state.electionTimeoutMs + slackMs);
 }
 
 /**

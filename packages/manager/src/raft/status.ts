@@ -3,8 +3,10 @@ import type { LogIndex, RaftId, Term } from "@skein/common/ids";
 import { quorumContactAge } from "./check-quorum.ts";
 import { configurationAt, effectiveIndexOf, effectiveOf } from "./membership.ts";
 import type { Progress, ProgressState } from "./progress.ts";
+import { appendMs } from "./progress.ts";
 import type { Configuration, Entry, RaftRole } from "./protocol.ts";
 import { waitingReads } from "./read-index.ts";
+import { contactSlackMs } from "./slack.ts";
 import type { LeaderRole, RaftState } from "./state.ts";
 
 export interface RaftStatus {
@@ -32,6 +34,8 @@ export interface RaftStatus {
   readonly readsWaiting: number;
   readonly persistsIssued: number;
   readonly persistsDurable: number;
+  /** The time added to the election timeout, because a leader or a quorum was recently late. */
+  readonly contactSlackMs: number;
   readonly leading?: LeadingStatus;
 }
 
@@ -54,6 +58,8 @@ export interface PeerStatus {
   readonly next: LogIndex;
   readonly inflight: number;
   readonly inflightBytes: number;
+  /** How long the peer takes to acknowledge an append. */
+  readonly appendMs: number;
   readonly contactAgeMs?: number;
 }
 
@@ -84,6 +90,7 @@ export function statusOf(state: RaftState): RaftStatus {
     readsWaiting: waitingReads(state),
     persistsIssued: state.persistsIssued,
     persistsDurable: state.persistsDurable,
+    contactSlackMs: contactSlackMs(state),
   };
   if (votedFor !== undefined) status.votedFor = votedFor;
   if (leader !== undefined) status.leader = leader;
@@ -124,6 +131,7 @@ function peerOf(state: RaftState, id: RaftId, peer: Progress): PeerStatus {
     next: peer.next,
     inflight: peer.inflight.length,
     inflightBytes: peer.inflightBytes,
+    appendMs: appendMs(peer, state.now),
   };
   if (contactAt !== undefined) status.contactAgeMs = state.now - contactAt;
   return status;

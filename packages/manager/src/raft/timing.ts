@@ -1,11 +1,14 @@
 /** The times and bounds of one Raft member; the defaults, with their reasons, are in limits.ts. */
 import { assert } from "@skein/common/assert";
 import * as limits from "../limits.ts";
+import { RAFT_CONTACT_SLACK_MS_MAX, RAFT_ELECTION_SLACK_MS_MAX } from "./limits.ts";
 
 export interface RaftTiming {
   readonly heartbeatMs: number;
   readonly electionTimeoutMsMin: number;
   readonly electionTimeoutMsMax: number;
+  readonly electionSlackMsMax: number;
+  readonly contactSlackMsMax: number;
   readonly leaderGoneJitterMs: number;
   readonly stallMs: number;
   readonly flushMs: number;
@@ -38,6 +41,8 @@ const defaults: RaftLimits = {
   heartbeatMs: limits.RAFT_HEARTBEAT_MS,
   electionTimeoutMsMin: limits.RAFT_ELECTION_TIMEOUT_MS_MIN,
   electionTimeoutMsMax: limits.RAFT_ELECTION_TIMEOUT_MS_MAX,
+  electionSlackMsMax: RAFT_ELECTION_SLACK_MS_MAX,
+  contactSlackMsMax: RAFT_CONTACT_SLACK_MS_MAX,
   leaderGoneJitterMs: limits.RAFT_LEADER_GONE_JITTER_MS,
   stallMs: limits.RAFT_STALL_MS,
   flushMs: limits.RAFT_FLUSH_MS,

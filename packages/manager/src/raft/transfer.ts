@@ -4,12 +4,14 @@
  *
  *   X1. A transfer lives in the leader's role record, so it ends with the leadership. A leader that
  *       is deposed mid-transfer and re-elected accepts proposals again.
- *   X2. A transfer is abandoned if it does not succeed within the minimum election timeout.
+ *   X2. A transfer is abandoned if it does not succeed within the minimum election timeout, plus
+ *       slack for a target whose disk is slow: it must store the log and then its vote.
  *   X3. Only the leader of the current term can make a voter campaign.
  */
 import type { RaftId } from "@skein/common/ids";
 import { later } from "@skein/common/time";
 import type { Progress } from "./progress.ts";
+import { slackFor } from "./slack.ts";
 import type { LeaderRole, RaftState } from "./state.ts";
 import { effective, send } from "./state.ts";
 
@@ -20,8 +22,10 @@ import { effective, send } from "./state.ts";
 export function startTransfer(state: RaftState, leader: LeaderRole, to: RaftId | undefined): void {
   const target = to ?? mostAdvanced(state, leader);
   if (target === undefined || !effective(state).voters.includes(target)) return;
-  if (!leader.peers.has(target) || leader.transfer?.to === target) return;
-  const deadline = later(state.now, state.limits.electionTimeoutMsMin);
+  const peer = leader.peers.get(target);
+  if (peer === undefined || leader.transfer?.to === target) return;
+  const slackMs = slackFor(state, peer.acknowledgedMs ?? 0);
+  const deadline = later(state.now, state.limits.electionTimeoutMsMin + slackMs);
   leader.transfer = { to: target, deadline, told: false };
 }
 

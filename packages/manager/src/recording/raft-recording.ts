@@ -9,6 +9,7 @@ import { RaftLog } from "../raft/log.ts";
 import type { RaftEffect, RaftInput } from "../raft/protocol.ts";
 import type { CreateRaftOptions, Raft, RaftParts } from "../raft/raft.ts";
 import { RaftMachine, startingParts } from "../raft/raft.ts";
+import { createSlack } from "../raft/slack.ts";
 import type { PackedEntries } from "./raft-inputs.ts";
 import { flattenRaftInput, packEntries, packRaftInput, unpackEntries } from "./raft-inputs.ts";
 
@@ -62,8 +63,13 @@ export function restoreRaft(state: unknown, random: Random): RaftMachine {
   const { graph = [], base, entries, writes } = state as SavedRaft;
   const log = new RaftLog(base, unpackEntries(base.index, entries));
   log.resume(writes);
-  const parts = restoreGraph(graph, { classes: {}, outside: { log, random } });
-  return new RaftMachine(parts as RaftParts);
+  const parts = restoreGraph(graph, { classes: {}, outside: { log, random } }) as RaftParts;
+  if (!Object.hasOwn(parts.state, "slack")) {
+    // An earlier release recorded this state. Its timeouts were fixed.
+    const limits = { ...parts.state.limits, electionSlackMsMax: 0, contactSlackMsMax: 0 };
+    Object.assign(parts.state, { slack: createSlack(), limits });
+  }
+  return new RaftMachine(parts);
 }
 
 function markOfText(text: string): number {

@@ -38,13 +38,15 @@ function watched(leads = true) {
     },
     retrySpace: () => void (storage.retries += 1),
   };
-  const state = { handedOver: 0 };
+  const state = { handedOver: 0, peerMs: 5 };
   const watch = new DiskWatch({
     storage,
     clock,
     log: silentLog,
     metrics: noMetrics,
     leads: () => leads,
+    fastestPeerMs: () => state.peerMs,
+    slowness: { note: () => undefined },
     handOver: () => void (state.handedOver += 1),
   });
   const become = (space: LogSpace): void => {
@@ -91,6 +93,14 @@ describe("the watch on a manager's disk", () => {
     watch.writeEnded();
     clock.fire();
     expect(clock.due).to.equal(undefined);
+  });
+
+  it("keeps leading until its write has taken twice as long as another voter's", () => {
+    const { clock, state, watch } = watched();
+    state.peerMs = 4000;
+    watch.writeBegan();
+    while (state.handedOver === 0 && clock.time < 60_000) clock.fire();
+    expect(clock.time).to.equal(8000);
   });
 
   it("has no timer while the disk keeps up", () => {

@@ -7,8 +7,10 @@ import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Instant } from "@skein/common/time";
-import { DISK_LOOK_MS, DISK_STUCK_MS, DISK_TRANSFER_PAUSE_MS, RAFT_STALL_MS } from "../limits.ts";
+import { DISK_LOOK_MS, DISK_STUCK_MS, DISK_TRANSFER_PAUSE_MS, PEER_REACHABLE_MS, RAFT_STALL_MS } from "../limits.ts";
+import type { RaftStatus } from "../raft/status.ts";
 import type { LogSpace, RaftStorage } from "../wal/raft-storage.ts";
+import type { Slowness } from "./slowness.ts";
 
 export interface DiskWatchOptions {
   readonly storage: Pick<RaftStorage, "space" | "watchSpace" | "retrySpace">;
@@ -17,6 +19,9 @@ export interface DiskWatchOptions {
   readonly metrics: Metrics;
   /** True if this manager is the leader. */
   leads(): boolean;
+  /** How long the fastest other voter takes for an append. */
+  fastestPeerMs(): number;
+  readonly slowness: Pick<Slowness, "note">;
   /** Transfers leadership to another manager, if there is one. */
   handOver(): void;
   /** Reports whether the log is out of space: on each change, and on each check while it is. */
@@ -25,6 +30,15 @@ export interface DiskWatchOptions {
 
 /** Gauge values for the space levels. */
 const LEVELS: Readonly<Record<LogSpace, number>> = { enough: 0, short: 1, none: 2 };
+
+/** Infinite if no other voter is in contact, or if this member does not lead. */
+export function fastestPeerMs({ leading, configuration }: RaftStatus): number {
+  const voters = (leading?.peers ?? []).filter(
+    ({ id, contactAgeMs = Number.POSITIVE_INFINITY }) =>
+      configuration.voters.includes(id) && contactAgeMs < PEER_REACHABLE_MS,
+  );
+  return Math.min(...voters.map(({ appendMs }) => appendMs));
+}
 
 export class DiskWatch {
   readonly #options: DiskWatchOptions;
@@ -51,6 +65,7 @@ export class DiskWatch {
   }
 
   writeEnded(): void {
+    if (this.#since !== undefined) this.#options.slowness.note(this.#since);
     this.#since = undefined;
   }
 
@@ -86,7 +101,9 @@ export class DiskWatch {
     const isFull = storage.space !== "enough";
     if (storage.space === "none") this.#options.tell?.(true);
     if (isFull) storage.retrySpace();
-    const isStuck = this.#since !== undefined && clock.now() - this.#since >= DISK_STUCK_MS;
+    const writeMs = clock.now() - (this.#since ?? clock.now());
+    // If every disk is slow, a handover would cost an election and gain nothing.
+    const isStuck = writeMs >= DISK_STUCK_MS && writeMs >= 2 * this.#options.fastestPeerMs();
     if (isFull || isStuck) this.#handOver(isFull ? "its disk is full" : "its disk is stuck");
     if (isFull || this.#since !== undefined) this.#arm();
   }

@@ -15,6 +15,7 @@ import { PROPOSAL_ANSWER_MS } from "../limits.ts";
 import type { RaftRefusal } from "../raft/protocol.ts";
 import type { Accepted, Refusal } from "../store/command.ts";
 import type { RequestFailure } from "./outcome.ts";
+import type { Slowness } from "./slowness.ts";
 import type { NextToken } from "./tokens.ts";
 
 export interface Committed extends Accepted {
@@ -25,7 +26,7 @@ export type ProposalDone = (result: Result<Committed, RequestFailure>) => void;
 interface Waiting {
   readonly done: ProposalDone;
   readonly request: RequestId | undefined;
-  readonly deadline: number;
+  readonly since: number;
   index: LogIndex | undefined;
   term: Term | undefined;
 }
@@ -40,18 +41,18 @@ const REFUSALS: Record<RaftRefusal, RequestFailure> = {
   transferring: { code: "not-leader", message: "leadership is being handed over: try again" },
 };
 
-const LATE = `not confirmed by a majority of the managers within ${PROPOSAL_ANSWER_MS / 1000} s`;
-
 export class Proposals {
   readonly #clock: Clock;
   readonly #waiting = new Map<number, Waiting>();
   /** Tokens by the index they were appended at. */
   readonly #byIndex = new Map<LogIndex, number>();
   readonly #nextToken: NextToken;
+  readonly #slowness: Slowness | undefined;
   /** The timer of the oldest write. All writes have the same timeout, and the map is in order. */
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, nextToken: NextToken) {
+  constructor(clock: Clock, nextToken: NextToken, slowness?: Slowness) {
+    this.#slowness = slowness;
     this.#clock = clock;
     this.#nextToken = nextToken;
   }
@@ -63,8 +64,8 @@ export class Proposals {
   /** Registers a write; the token goes into the `propose` input. */
   register(request: RequestId | undefined, done: ProposalDone): number {
     const token = this.#nextToken();
-    const deadline = this.#clock.now() + PROPOSAL_ANSWER_MS;
-    this.#waiting.set(token, { done, request, deadline, index: undefined, term: undefined });
+    const since = this.#clock.now();
+    this.#waiting.set(token, { done, request, since, index: undefined, term: undefined });
     this.#timer ??= this.#clock.after(PROPOSAL_ANSWER_MS, () => this.#expire());
     return token;
   }
@@ -103,12 +104,16 @@ export class Proposals {
   #expire(): void {
     this.#timer = undefined;
     const now = this.#clock.now();
-    for (const [token, { deadline }] of this.#waiting) {
-      if (deadline > now) {
-        this.#timer ??= this.#clock.after(deadline - now, () => this.#expire());
+    const timeoutMs = this.#slowness?.timeoutMs(PROPOSAL_ANSWER_MS) ?? PROPOSAL_ANSWER_MS;
+    const seconds = Math.floor(timeoutMs / 1000);
+    for (const [token, { since }] of this.#waiting) {
+      const leftMs = since + timeoutMs - now;
+      if (leftMs > 0) {
+        // The timeout may shrink again, and a later write must not wait for this timer then.
+        this.#timer ??= this.#clock.after(Math.min(leftMs, PROPOSAL_ANSWER_MS), () => this.#expire());
         return;
       }
-      this.#giveUp(token, LATE);
+      this.#giveUp(token, `not confirmed by a majority of the managers within ${seconds} s`);
     }
   }
 

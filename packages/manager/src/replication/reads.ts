@@ -10,13 +10,14 @@ import { fail, ok } from "@skein/common/result";
 import { READ_ANSWER_MS } from "../limits.ts";
 import type { RaftRefusal } from "../raft/protocol.ts";
 import type { RequestFailure } from "./outcome.ts";
+import type { Slowness } from "./slowness.ts";
 import type { NextToken } from "./tokens.ts";
 
 export type ReadDone = (result: Result<void, RequestFailure>) => void;
 
 interface Round {
   readonly waiting: ReadDone[];
-  readonly timer: Timer;
+  timer: Timer;
   index: LogIndex | undefined;
 }
 
@@ -26,9 +27,11 @@ export class Reads {
   readonly #ask: (token: number) => void;
   readonly #rounds = new Map<number, Round>();
   readonly #nextToken: NextToken;
+  readonly #slowness: Slowness | undefined;
   #collecting: ReadDone[] | undefined;
 
-  constructor(clock: Clock, nextToken: NextToken, ask: (token: number) => void) {
+  constructor(clock: Clock, nextToken: NextToken, ask: (token: number) => void, slowness?: Slowness) {
+    this.#slowness = slowness;
     this.#clock = clock;
     this.#nextToken = nextToken;
     this.#ask = ask;
@@ -53,7 +56,7 @@ export class Reads {
     this.#collecting = waiting;
     this.#clock.after(0, () => {
       this.#collecting = undefined;
-      const timer = this.#clock.after(READ_ANSWER_MS, () => this.#refuse(token, NO_CONTACT));
+      const timer = this.#clock.after(READ_ANSWER_MS, () => this.#expire(token));
       this.#rounds.set(token, { waiting, timer, index: undefined });
       this.#ask(token);
     });
@@ -78,6 +81,14 @@ export class Reads {
 
   close(): void {
     for (const token of [...this.#rounds.keys()]) this.#refuse(token, NO_LEADER);
+  }
+
+  /** A read waits for this manager's disk too, so a slow disk extends the timeout. */
+  #expire(token: number): void {
+    const round = this.#rounds.get(token);
+    const moreMs = (this.#slowness?.timeoutMs(READ_ANSWER_MS) ?? READ_ANSWER_MS) - READ_ANSWER_MS;
+    if (round === undefined || moreMs === 0) return this.#refuse(token, NO_CONTACT);
+    round.timer = this.#clock.after(moreMs, () => this.#refuse(token, NO_CONTACT));
   }
 
   #refuse(token: number, outcome: RequestFailure): void {

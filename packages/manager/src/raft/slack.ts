@@ -1,0 +1,81 @@
+/**
+ * Slack is the time that a member adds to its timeouts while the cluster is slow. The thesis (3.9)
+ * needs a round of messages to be much shorter than the election timeout. A fixed timeout breaks
+ * that rule on slow disks, slow links and starved processes. Safety never depends on slack.
+ *
+ *   T1. Election slack lengthens the wait for the outcome of an election. It follows from the time
+ *       that votes take, and ends as soon as there is a leader.
+ *   T2. Contact slack lengthens the wait for a silent leader or quorum. It grows only when a silence
+ *       ends within the same term, which shows that the other side was slow and not dead. It ends
+ *       RAFT_CONTACT_SLACK_KEPT_MS after the last such silence.
+ *   T3. A crash adds no slack, and no slack delays the first campaign after `peer-gone`.
+ */
+import type { Term } from "@skein/common/ids";
+import type { RecentMax } from "@skein/common/recent-max";
+import { addSample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
+import type { Instant } from "@skein/common/time";
+import { RAFT_CONTACT_SLACK_KEPT_MS, RAFT_OUTAGE_TIMEOUTS } from "./limits.ts";
+import type { RaftLimits } from "./timing.ts";
+
+export interface Slack {
+  electionMs: number;
+  /** The latest write of term and vote, while it is not durable. */
+  saving: { readonly sequence: number; readonly since: Instant } | undefined;
+  /** When the last such write became durable. A candidate's requests leave then. */
+  savedAt: Instant | undefined;
+  readonly contact: RecentMax;
+  /** The last message between a leader and this member, for the latest two terms that had one. */
+  heard: { readonly term: Term; at: Instant }[];
+}
+
+interface Member {
+  readonly slack: Slack;
+  readonly limits: RaftLimits;
+  readonly now: Instant;
+}
+
+export function createSlack(): Slack {
+  const contact = createRecentMax();
+  return { electionMs: 0, saving: undefined, savedAt: undefined, contact, heard: [] };
+}
+
+/**
+ * The slack for something that waits on a step of this duration. A write may queue behind another,
+ * so the step counts twice. The usual timeouts cover steps shorter than a heartbeat interval.
+ */
+export function slackFor({ limits }: Member, stepMs: number): number {
+  return stepMs < limits.heartbeatMs ? 0 : Math.min(2 * stepMs, limits.electionSlackMsMax);
+}
+
+/** Records that a step of an election has lasted from `since` until now (T1). */
+export function noteElectionStep(member: Member, since: Instant | undefined): void {
+  if (since === undefined) return;
+  const { slack, now } = member;
+  slack.electionMs = Math.max(slack.electionMs, slackFor(member, now - since));
+}
+
+export function contactSlackMs({ slack, now }: Member): number {
+  return recentMaxMs(slack.contact, now);
+}
+
+/** Records that the leader of `term` and this member are in contact now (T2). */
+export function noteContact(member: Member, term: Term): void {
+  const { slack, now } = member;
+  for (const heard of slack.heard) {
+    if (heard.term !== term) continue;
+    noteSilence(member, now - heard.at);
+    heard.at = now;
+    return;
+  }
+  slack.heard = [...slack.heard.slice(-1), { term, at: now }];
+}
+
+/** One silence at most doubles the shortest timeout, so a single pause costs little. */
+function noteSilence(member: Member, silenceMs: number): void {
+  const { electionTimeoutMsMin, electionTimeoutMsMax, contactSlackMsMax } = member.limits;
+  if (silenceMs < electionTimeoutMsMin) return;
+  const slackMs = contactSlackMs(member);
+  if (silenceMs > RAFT_OUTAGE_TIMEOUTS * (electionTimeoutMsMax + slackMs)) return;
+  const grownMs = Math.min(silenceMs, 2 * slackMs + electionTimeoutMsMin, contactSlackMsMax);
+  addSample(member.slack.contact, member.now, grownMs, RAFT_CONTACT_SLACK_KEPT_MS);
+}

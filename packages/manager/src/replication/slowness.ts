@@ -1,0 +1,35 @@
+/**
+ * How slow this manager's log has been recently: its own disk writes and, while it leads, its
+ * commits. The timeouts of writes and reads and the dispatcher's deadlines grow with it.
+ */
+import type { Clock } from "@skein/common/io/clock";
+import { addSample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
+import type { Instant } from "@skein/common/time";
+import { SLOW_KEPT_MS, SLOW_MS_MAX, SLOW_MS_MIN, SLOW_TIMEOUT_FACTOR } from "../limits.ts";
+
+export class Slowness {
+  readonly #clock: Pick<Clock, "now">;
+  readonly #recent = createRecentMax();
+
+  constructor(clock: Pick<Clock, "now">) {
+    this.#clock = clock;
+  }
+
+  /** Records a disk write or a commit that has lasted from `since` until now. */
+  note(since: Instant): void {
+    const now = this.#clock.now();
+    const ms = Math.min(now - since, SLOW_MS_MAX);
+    // The sample must outlast the timeout that it causes.
+    if (ms >= SLOW_MS_MIN) addSample(this.#recent, now, ms, SLOW_KEPT_MS + SLOW_TIMEOUT_FACTOR * ms);
+  }
+
+  /** Returns 0 on a quiet cluster. */
+  recentMs(): number {
+    return recentMaxMs(this.#recent, this.#clock.now());
+  }
+
+  /** The current value of a timeout that waits for the log. */
+  timeoutMs(usualMs: number): number {
+    return Math.max(usualMs, SLOW_TIMEOUT_FACTOR * this.recentMs());
+  }
+}
