@@ -1,5 +1,5 @@
 /** All planted bugs, grouped by the component that they are planted in. */
-import { AGENT_BUGS, DISPATCHER_BUGS, PROPOSAL_BUGS } from "./cluster-bugs.ts";
+import { AGENT_BUGS, DISPATCHER_BUGS, PROPOSAL_BUGS, TIMEOUT_BUGS } from "./cluster-bugs.ts";
 import { MEMBERSHIP_BUGS } from "./membership-bugs.ts";
 import { ORCHESTRATOR_BUGS } from "./orchestrator-bugs.ts";
 import type { PlantedBug } from "./planted-bug.ts";
@@ -17,5 +17,6 @@ export const PLANTED_BUGS: readonly {
   { area: "proposals", bugs: PROPOSAL_BUGS },
   { area: "dispatcher", bugs: DISPATCHER_BUGS },
   { area: "agent", bugs: AGENT_BUGS },
+  { area: "timeouts", bugs: TIMEOUT_BUGS },
   { area: "orchestrator", bugs: ORCHESTRATOR_BUGS },
 ];

@@ -122,8 +122,8 @@ export const DISPATCHER_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${DISPATCHER}/watch.ts`,
-        from: "this.absent.returning(now, id, status.session);",
-        to: "void [now, id];",
+        from: "this.absent.returning(now, id, status.session, deadline);",
+        to: "void [now, id, deadline];",
       },
     ],
     why: "a node that was lost with the former leader stays ready for ever",
@@ -155,6 +155,38 @@ export const AGENT_BUGS: readonly PlantedBug[] = [
       },
     ],
     why: "after a restart the agent knows nothing of what runs on its machine",
+    hunt: SIMULATOR,
+  },
+];
+
+export const TIMEOUT_BUGS: readonly PlantedBug[] = [
+  {
+    name: "the election timeout never grows",
+    edits: [
+      {
+        file: "packages/manager/src/raft/timing.ts",
+        from: "electionSlackMsMax: RAFT_ELECTION_SLACK_MS_MAX,",
+        to: "electionSlackMsMax: 0,",
+      },
+    ],
+    why: "on slow disks every election times out before its votes are stored",
+    hunt: SIMULATOR,
+  },
+  {
+    name: "a worker gives every greeting the same two seconds",
+    edits: [
+      {
+        file: `${AGENT}/session.ts`,
+        from: "    return this.greetingMs ?? GREETING_TIMEOUT_MS;\n",
+        to: "    return GREETING_TIMEOUT_MS;\n",
+      },
+      {
+        file: `${AGENT}/session.ts`,
+        from: `    if (this.state.kind === "greeting") this.opened(now);\n`,
+        to: "",
+      },
+    ],
+    why: "on slow disks it gives up every session before the leader has stored it",
     hunt: SIMULATOR,
   },
 ];

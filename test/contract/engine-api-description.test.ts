@@ -22,6 +22,7 @@ import { REPOSITORY } from "../support/local-cluster.ts";
 const SETTINGS: SwarmSettings = {
   labels: {},
   taskHistoryLimit: 5,
+  heartbeatMs: 1000,
   certificateLifeMs: 0,
   forceRotate: 0,
   autolock: false,

@@ -222,11 +222,7 @@ describe("single containers", function () {
   it("refuses swarm init settings that would have no effect", async () => {
     const init = `swarm init --advertise-addr ${machine.address}`;
     expect(await refusal(`${init} --default-addr-pool 10.50.0.0/16`)).to.contain("only 10.64.0.0");
-    for (const flag of [
-      "--dispatcher-heartbeat 7s",
-      "--data-path-port 4790",
-      "--max-snapshots 2",
-    ]) {
+    for (const flag of ["--data-path-port 4790", "--max-snapshots 2"]) {
       expect(await refusal(`${init} ${flag}`)).to.contain("Cannot set");
     }
     const body = { Spec: { CAConfig: { SigningCACert: "x" } } };
@@ -236,9 +232,12 @@ describe("single containers", function () {
   it("keeps its containers across swarm init, and applies its settings", async () => {
     const pid = await ok("inspect -f {{.State.Pid}} web");
     await ok(
-      `swarm init --advertise-addr ${machine.address} --task-history-limit 2 --cert-expiry 48h`,
+      `swarm init --advertise-addr ${machine.address} --task-history-limit 2 --cert-expiry 48h ` +
+        "--dispatcher-heartbeat 7s",
     );
-    expect(await ok("info")).to.match(/Retention Limit: 2[^]*Expiry Duration: 2 days/);
+    expect(await ok("info")).to.match(
+      /Retention Limit: 2[^]*Heartbeat Period: 7 seconds[^]*Expiry Duration: 2 days/,
+    );
     await shows(/^Ready/, "node ls --format {{.TLSStatus}}");
     await shows(new RegExp(`^${pid}`), "inspect -f {{.State.Pid}} web");
     expect(await served()).to.equal("served\n");

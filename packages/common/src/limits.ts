@@ -8,8 +8,14 @@
 export const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** A link with this many unsent bytes is closed with `overflow`, so memory stays bounded. */
 export const LINK_QUEUE_BYTES_MAX = 16 * 1024 * 1024;
-/** Timeout of a dial. A timeout does not prove that the peer is gone. */
+/** Timeout of each step of a dial: TCP, TLS, upgrade. It does not prove that the peer is gone. */
 export const DIAL_TIMEOUT_MS = 2000;
+/** Interval between a worker's heartbeats, unless `--dispatcher-heartbeat` sets another. */
+export const HEARTBEAT_MS_DEFAULT = 1000;
+/** Shortest heartbeat period. With less, an ordinary pause of a process would mark a node down. */
+export const HEARTBEAT_MS_MIN = 500;
+/** Longest heartbeat period. A silent node's tasks are replaced only after three periods. */
+export const HEARTBEAT_MS_MAX = 300_000;
 /** A link that has been silent this long is pinged. */
 export const LINK_PING_AFTER_MS = 5000;
 /** A link that stays silent this long despite a ping is half open and ends with `timeout`. */

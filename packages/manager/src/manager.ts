@@ -333,6 +333,7 @@ export class Manager {
       transferredBy: this.#peers.transferredBy(this.#raft.status().term),
       signTables: this.#ports.signTables,
       recorder: this.#ports.recorder,
+      delayMs: () => Math.max(this.#slowness.recentMs(), this.#raft.status().contactSlackMs),
       propose,
       linearize: (done) => this.linearize(done),
     });

@@ -171,19 +171,7 @@ export const LISTENS_FAST_FOR_MS = 30_000;
 export const LISTENS_PORTS_MAX = 32;
 
 // Agent: session with the leader
-/** First pause after every manager was tried in vain. It doubles with each round. */
-export const SESSION_BACKOFF_MIN_MS = 50;
-/** Longest pause between rounds over the managers. An agent never gives up. */
-export const SESSION_BACKOFF_MAX_MS = 2000;
-/** Pause while managers answer but know no leader: an election is over within a second. */
-export const ELECTION_BACKOFF_MAX_MS = 200;
-/** Timeout for a manager that accepted the connection to welcome or redirect the agent. */
-export const GREETING_TIMEOUT_MS = 2000;
-/** A session with the leader that ends sooner does not reset the agent's reconnect backoff. */
-export const SESSION_STEADY_MS = 1000;
-/** Heartbeats in a row without any message from the leader, before it counts as frozen. */
-export const SILENT_HEARTBEATS_MAX = 3;
-/** The agent drops a leader that has not stored a status by then: statuses must not pile up. */
+/** A leader that has not stored a status by then must respond to heartbeats, or is dropped. */
 export const STATUS_STORED_TIMEOUT_MS = 5000;
 /** Managers that an agent remembers: more than any cluster has. */
 export const MANAGERS_MAX = 32;

@@ -11,6 +11,8 @@ export class NodeDisk {
   #process: SimProcessClock | undefined;
   /** The factor by which syncs are slowed down. */
   slowness = 1;
+  /** If set, every sync takes this long. */
+  syncMs: number | undefined;
 
   constructor(random: SimRandom) {
     const clock: Clock = {
@@ -21,7 +23,7 @@ export class NodeDisk {
         this.#process?.deliver(delayMs, what) ?? { cancel: () => undefined },
     };
     const latency = (call: DiskCall): number =>
-      call.isSynced ? (this.slowness * random.between(500, 3000)) / 1000 : 0.02;
+      call.isSynced ? (this.syncMs ?? (this.slowness * random.between(500, 3000)) / 1000) : 0.02;
     this.disk = new SimDisk({ clock, random, latency });
   }
 

@@ -13,6 +13,7 @@ import { OPERATIONS_MIN, SeedError, VIRTUAL_MS_MIN } from "../report.ts";
 import { managersAgree, routesAgree, SafetyChecks, served } from "./checks.ts";
 import { plague } from "./faults.ts";
 import { Operator, serviceSpec } from "./operator.ts";
+import { trySlowDisks } from "./slow-disks.ts";
 import { tryLosses } from "./trials.ts";
 import { World } from "./world.ts";
 
@@ -23,7 +24,9 @@ export interface SeedOptions {
 
 export function runSeed({ seed, faultMs = FAULT_MS }: SeedOptions): SeedReport {
   const managers = 1 + 2 * (seed % 3);
-  const world = new World({ seed, managers, workers: 2 + (seed % 4) });
+  const options = { seed, managers, workers: 2 + (seed % 4) };
+  trySlowDisks(options);
+  const world = new World(options);
   try {
     return run(seed, world, faultMs);
   } catch (error) {

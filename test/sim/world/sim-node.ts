@@ -114,6 +114,10 @@ export class SimNode {
     return this.#workerProcess !== undefined;
   }
 
+  get hasSession(): boolean {
+    return this.#worker?.facts().connected === true;
+  }
+
   get dataPlane(): SimDataPlane | undefined {
     return this.#dataPlane;
   }
@@ -290,14 +294,24 @@ export class SimNode {
     this.#managerDisk.slowness = slowness;
   }
 
+  /** Makes every sync on this machine take the same time. */
+  fixSyncs(syncMs: number): void {
+    this.#managerDisk.syncMs = syncMs;
+    this.#workerDisk.syncMs = syncMs;
+  }
+
   /** Limits the manager's disk to the bytes it already holds, or lifts that limit. */
   fillDisk(isFull: boolean): void {
     const { disk } = this.#managerDisk;
     disk.setCapacity(isFull ? disk.usedBytes() : Number.POSITIVE_INFINITY);
   }
 
-  stop(): void {
+  stopManager(): void {
     this.#managerProcess?.clock.stop();
+  }
+
+  stop(): void {
+    this.stopManager();
     this.#workerProcess?.clock.stop();
   }
 

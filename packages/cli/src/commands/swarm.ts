@@ -22,6 +22,7 @@ interface EnterFlags extends GlobalOptions {
   readonly token?: string;
   readonly apiPort?: number;
   readonly autolock?: boolean;
+  readonly dispatcherHeartbeat?: number;
   readonly fromBackup?: string;
   readonly passphraseFile?: string;
   readonly forceNewCluster?: boolean;
@@ -32,9 +33,14 @@ type LeaveFlags = GlobalOptions & { readonly force?: boolean };
 interface UpdateFlags extends GlobalOptions {
   readonly certExpiry?: number;
   readonly taskHistoryLimit?: number;
+  readonly dispatcherHeartbeat?: number;
   readonly autolock?: string;
 }
 
+const HEARTBEAT = [
+  "--dispatcher-heartbeat <duration>",
+  "time between a node's heartbeats; a node is down after three (1s)",
+] as const;
 const MANAGER_PORT = 2377;
 const ROLES = ["worker", "manager"] as const;
 
@@ -71,6 +77,7 @@ function addEnter(swarm: Command): void {
     .addOption(availability)
     .addOption(apiPort)
     .option("--autolock", "managers need a key after a restart of their machine")
+    .option(...HEARTBEAT, duration)
     .option("--from-backup <file>", "begin with the state that skein backup saved")
     .option(...PASSPHRASE_FILE)
     .option("--force-new-cluster", "go on with this manager alone: the others are gone for good")
@@ -104,6 +111,7 @@ function addSettings(swarm: Command): void {
     .command("update")
     .description("Change the settings of the cluster")
     .option("--cert-expiry <duration>", "life of certificates from now on (90 days)", duration)
+    .option(...HEARTBEAT, duration)
     .option("--task-history-limit <n>", "ended tasks kept for each slot", wholeNumber)
     .addOption(
       new Option("--autolock <bool>", "whether managers need a key after a restart").choices([
@@ -133,7 +141,7 @@ async function init(flags: EnterFlags): Promise<void> {
   const request = {
     method: "POST",
     path: "/swarm/init",
-    body: { ...bodyOf(flags), Backup },
+    body: { ...bodyOf(flags), Spec: { Dispatcher: dispatcherOf(flags) }, Backup },
   } as const;
   // A restore has no timeout, because a backup may hold gigabytes of bundles.
   const id = await call(api, Backup === undefined ? request : { ...request, timeoutMs: 0 }, what);
@@ -182,7 +190,7 @@ async function update(flags: UpdateFlags): Promise<void> {
     taskHistoryLimit === undefined ? {} : { TaskHistoryRetentionLimit: taskHistoryLimit };
   const { autolock } = flags;
   const encryption = autolock === undefined ? {} : { AutoLockManagers: autolock === "true" };
-  await writeSpec(api, { what, ca, orchestration, encryption });
+  await writeSpec(api, { what, ca, orchestration, encryption, dispatcher: dispatcherOf(flags) });
   print("Swarm updated.");
   if (autolock === "true") await printUnlockKey(api);
 }
@@ -211,6 +219,7 @@ interface SpecChange {
   readonly ca?: object;
   readonly orchestration?: object;
   readonly encryption?: object;
+  readonly dispatcher?: object;
 }
 
 /** Reads the spec, changes what is asked, and writes it at the version that was read. */
@@ -222,6 +231,7 @@ async function writeSpec(api: ApiClient, change: SpecChange): Promise<void> {
     ...spec,
     CAConfig: { ...spec.CAConfig, ...caChange },
     Orchestration: { ...spec.Orchestration, ...orchestration },
+    Dispatcher: change.dispatcher ?? {},
     EncryptionConfig: { ...spec.EncryptionConfig, ...encryption },
   };
   const version = String(swarm.Version.Index);
@@ -249,6 +259,12 @@ async function printToken(api: ApiClient, role: (typeof ROLES)[number]): Promise
   // This hint goes to stderr, because scripts read the join command from stdout.
   remark("On a machine with Node.js and no Skein, this line installs it and joins:\n");
   remark(`    ${joinLine(remote, token, served.value.sha256)}\n`);
+}
+
+function dispatcherOf({ dispatcherHeartbeat: ms }: UpdateFlags | EnterFlags): object {
+  if (ms === 0)
+    throw new CommandError("Cannot set --dispatcher-heartbeat to 0: give a period such as 5s");
+  return ms === undefined ? {} : { HeartbeatPeriod: ms * 1_000_000 };
 }
 
 function bodyOf(flags: EnterFlags): object {

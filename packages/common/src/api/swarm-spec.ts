@@ -1,6 +1,6 @@
 /** The swarm's spec, as `swarm init` and `swarm update` send it. */
 
-import { CERTIFICATE_LIFE_MS_MIN } from "../limits.ts";
+import { CERTIFICATE_LIFE_MS_MIN, HEARTBEAT_MS_MAX, HEARTBEAT_MS_MIN } from "../limits.ts";
 import { ok } from "../result.ts";
 import type { Checked } from "./api-error.ts";
 import { badRequest, invalidArgument, unsupported } from "./api-error.ts";
@@ -63,12 +63,13 @@ export const FIXED_SWARM_SPEC = {
     ElectionTick: 10,
     HeartbeatTick: 1,
   },
-  Dispatcher: { HeartbeatPeriod: 1_000_000_000 },
 } as const;
 
 export interface SwarmSettings {
   readonly labels: Readonly<Record<string, string>>;
   readonly taskHistoryLimit: number;
+  /** The interval between a worker's heartbeats. */
+  readonly heartbeatMs: number;
   readonly certificateLifeMs: number;
   /** A larger value than before requests a new root certificate. */
   readonly forceRotate: number;
@@ -103,7 +104,15 @@ export function readSwarmSpec(body: unknown, now: SwarmSettings): Checked<SwarmS
   if (limit !== undefined && limit < 0) {
     return invalidArgument("TaskHistoryRetentionLimit must not be negative");
   }
+  // The docker CLI sends a period only if the user gave one, or if it read one from the cluster.
+  const period = spec.Dispatcher?.HeartbeatPeriod;
+  const heartbeatMs = period === undefined ? now.heartbeatMs : toMilliseconds(period);
+  if (heartbeatMs < HEARTBEAT_MS_MIN || heartbeatMs > HEARTBEAT_MS_MAX) {
+    const range = `from ${HEARTBEAT_MS_MIN}ms to ${HEARTBEAT_MS_MAX / 60_000}m`;
+    return invalidArgument(`HeartbeatPeriod is out of range: give --dispatcher-heartbeat ${range}`);
+  }
   return ok({
+    heartbeatMs,
     labels: spec.Labels ?? {},
     taskHistoryLimit: limit ?? now.taskHistoryLimit,
     certificateLifeMs,
@@ -125,15 +134,11 @@ export function refuseFixedSettings(body: unknown): Checked<never> | undefined {
 }
 
 function whyFixed(spec: GoValue<typeof swarmSpecShape>): string | undefined {
-  const { Raft, Dispatcher } = FIXED_SWARM_SPEC;
+  const { Raft } = FIXED_SWARM_SPEC;
   const asked = new Map(Object.entries(spec.Raft ?? {}));
   for (const [name, value] of Object.entries(Raft)) {
     if ((asked.get(name) ?? value) !== value)
       return `Raft's ${name}: it is always ${value}: leave it out`;
-  }
-  const period = spec.Dispatcher?.HeartbeatPeriod ?? Dispatcher.HeartbeatPeriod;
-  if (period !== Dispatcher.HeartbeatPeriod) {
-    return "the heartbeat period: it is fixed for fast recovery: leave --dispatcher-heartbeat out";
   }
   if (Object.keys(spec.TaskDefaults?.LogDriver ?? {}).length === 0) return undefined;
   return "a default log driver: a cluster has none: give each service its --log-driver";

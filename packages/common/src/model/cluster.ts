@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import type { ClusterId } from "../ids.ts";
+import { HEARTBEAT_MS_DEFAULT } from "../limits.ts";
 import type { Decoded } from "../schema.ts";
 import { count, id, shortText, stringMap } from "../schema.ts";
 import { apiClientSchema } from "./client.ts";
@@ -39,6 +40,8 @@ export const clusterSchema = v.object({
   /** Task addresses come from here: "10.65.0.0/16". */
   taskPool: shortText,
   taskHistoryLimit: count,
+  /** The interval between a worker's heartbeats. Absent until a user changes it. */
+  heartbeatMs: v.exactOptional(count),
   /**
    * Raft index of the last write to a user-editable field. An update based on an older version is
    * refused.
@@ -58,3 +61,7 @@ export const clusterSchema = v.object({
   clients: v.exactOptional(v.array(apiClientSchema)),
 });
 export type Cluster = Decoded<typeof clusterSchema>;
+
+export function heartbeatMsOf(cluster: Cluster | undefined): number {
+  return cluster?.heartbeatMs ?? HEARTBEAT_MS_DEFAULT;
+}

@@ -1,4 +1,4 @@
-/** One outgoing connection: TCP, mutual TLS and upgrade, within one deadline. */
+/** One outgoing connection: TCP, mutual TLS and upgrade, each step with its own deadline. */
 
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { type ConnectionOptions, connect, type SecureContext, type TLSSocket } from "node:tls";
@@ -58,20 +58,28 @@ export interface DialOptions {
  */
 export class LinkDial {
   readonly #options: DialOptions;
-  readonly #timer: Timer;
+  #timer: Timer | undefined;
   #ws: WebSocket | undefined;
   #socket: TLSSocket | undefined;
   #done = false;
 
   constructor(options: DialOptions) {
     this.#options = options;
-    const reason = `no answer from ${options.target.address} within ${DIAL_TIMEOUT_MS} ms`;
-    this.#timer = options.clock.after(DIAL_TIMEOUT_MS, () => this.#fail("timeout", reason));
+    this.#restartDeadline();
     if (!options.cut) options.delay(() => this.#start());
   }
 
   cancel(reason: string): void {
     this.#fail("closed", reason);
+  }
+
+  /** A peer that has completed a step is slow at worst, so the next step gets the full time. */
+  #restartDeadline(): void {
+    if (this.#done) return;
+    const { clock, target } = this.#options;
+    const reason = `no answer from ${target.address} within ${DIAL_TIMEOUT_MS} ms`;
+    this.#timer?.cancel();
+    this.#timer = clock.after(DIAL_TIMEOUT_MS, () => this.#fail("timeout", reason));
   }
 
   #start(): void {
@@ -115,6 +123,8 @@ export class LinkDial {
       checkServerIdentity: () => undefined,
     });
     socket.setNoDelay(true);
+    socket.once("connect", () => this.#restartDeadline());
+    socket.once("secureConnect", () => this.#restartDeadline());
     socket.on("session", (ticket) => {
       const peer = this.#peerOf(socket);
       if (peer !== undefined) keepSession({ ticket, peer });
@@ -186,7 +196,7 @@ export class LinkDial {
   #finish(): boolean {
     if (this.#done) return false;
     this.#done = true;
-    this.#timer.cancel();
+    this.#timer?.cancel();
     return true;
   }
 }

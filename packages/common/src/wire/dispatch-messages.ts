@@ -1,7 +1,7 @@
 /**
  * Messages between a worker and the leader on `/dispatch`. The worker dials and sends `hello`.
  *
- * Worker: hello, heartbeat (each second), status (batches, numbered), taken (assignments applied),
+ * Worker: hello, heartbeat (each period), status (batches, numbered), taken (assignments applied),
  * description (it changed since hello).
  * Leader: redirect (not the leader; dial that one), welcome, assignments (complete once, then
  * incremental, each on the version before), routes and members (same rule), status-stored.
@@ -134,6 +134,7 @@ export const toWorkerSchema = variant("kind", [
     managers: strings,
     reason: shortText,
   }),
+  /** Begins the session. It is sent again when the heartbeat period changes. */
   v.object({
     kind: v.literal("welcome"),
     version: count,
@@ -191,8 +192,11 @@ export const toWorkerSchema = variant("kind", [
   }),
   /** A certificate of published ports with its key, as PEM, by its secret's name. */
   v.object({ kind: v.literal("certificate"), name: shortText, data: bytes }),
-  /** The reply to a heartbeat. Its absence lets a worker detect a frozen leader. */
-  v.object({ kind: v.literal("heartbeat") }),
+  /**
+   * The reply to a heartbeat. Its absence lets a worker detect a frozen leader. It also precedes a
+   * late `welcome`. `lagMs` is how late the leader's event loop has been recently.
+   */
+  v.object({ kind: v.literal("heartbeat"), lagMs: v.exactOptional(count) }),
 ]);
 export type ToWorker = Decoded<typeof toWorkerSchema>;
 export const toNodeSchema = variant("kind", [toWorkerSchema, leaseAnswerSchema]);

@@ -4,6 +4,7 @@ import type { Checked } from "@skein/common/api/api-error";
 import { refuseWith, rpc } from "@skein/common/api/api-error";
 import type { SwarmSettings } from "@skein/common/api/swarm-spec";
 import type { Cluster } from "@skein/common/model/cluster";
+import { heartbeatMsOf } from "@skein/common/model/cluster";
 import { ok } from "@skein/common/result";
 import { isReadVersion } from "../store/compare.ts";
 
@@ -13,6 +14,7 @@ export function settingsOf(cluster: Cluster): SwarmSettings {
   return {
     labels: labels ?? {},
     taskHistoryLimit,
+    heartbeatMs: heartbeatMsOf(cluster),
     certificateLifeMs: trust?.certificateLifeMs ?? 0,
     forceRotate: trust?.forceRotate ?? 0,
     autolock: trust?.unlockKey !== undefined,

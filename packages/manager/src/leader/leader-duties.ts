@@ -47,6 +47,8 @@ export interface LeaderDutiesOptions {
   readonly transferredBy?: RaftId | undefined;
   readonly openSecret?: OpenSecret | undefined;
   readonly recorder?: Recorder | undefined;
+  /** The longest recent delay of this manager's disk, commits or contact with other managers. */
+  readonly delayMs?: () => number;
   linearize(done: ReadDone): void;
   readonly signTables?: ((message: ToWorker) => ToWorker) | undefined;
   propose(command: Command, done: ProposalDone): void;
@@ -68,7 +70,7 @@ export class LeaderDuties {
 
   constructor(options: LeaderDutiesOptions) {
     this.#options = options;
-    const { clock, view, random, managers, time } = options;
+    const { clock, view, random, managers, time, transferredBy, delayMs = () => 0 } = options;
     this.time = time;
     this.#lessor = new Lessor(options);
     this.#faults = new LinkFaults(options, (nodeId) =>
@@ -77,7 +79,7 @@ export class LeaderDuties {
     const newId = (): string => random.id();
     const opens = options.openSecret === undefined ? {} : { openSecret: options.openSecret };
     this.#recorded = createRecordedDispatcher(
-      { view, newId, now: clock.now(), managers, transferredBy: options.transferredBy, ...opens },
+      { view, newId, now: clock.now(), managers, delayMs, transferredBy, ...opens },
       options.recorder,
     );
     this.#dispatcher = new Driver(

@@ -23,7 +23,7 @@
  * depends only on E1 and E4.
  *
  * A vote needs two disk syncs in a row, the candidate's and the voter's. Where they are slow, the
- * wait for an election's outcome starts when the member's own vote is durable, and grows (slack.ts).
+ * wait for an outcome starts when the member's own vote is durable, and grows (slack.ts).
  */
 import type { RaftId, Term } from "@skein/common/ids";
 import { later } from "@skein/common/time";
@@ -41,7 +41,14 @@ import {
 } from "./role.ts";
 import { noteElectionStep } from "./slack.ts";
 import type { RaftState } from "./state.ts";
-import { castVote, drawElectionTimeout, effective, nextTerm, restartElectionTimeout, send } from "./state.ts";
+import {
+  castVote,
+  drawElectionTimeout,
+  effective,
+  nextTerm,
+  restartElectionTimeout,
+  send,
+} from "./state.ts";
 
 /** Starts the first election timeout. A sole voter campaigns at once. */
 export function startElectionClock(state: RaftState): void {

@@ -19,7 +19,14 @@ import { isVoter, membersOf } from "./quorum.ts";
 import { abandonForwardedReads, abandonLeaderReads } from "./read-index.ts";
 import { appendOwn } from "./replication.ts";
 import type { LeaderRole, RaftState } from "./state.ts";
-import { castVote, drawElectionTimeout, effective, enterTerm, nextTerm, restartElectionTimeout } from "./state.ts";
+import {
+  castVote,
+  drawElectionTimeout,
+  effective,
+  enterTerm,
+  nextTerm,
+  restartElectionTimeout,
+} from "./state.ts";
 
 export function mayCampaign(state: RaftState): boolean {
   const committed = configurationAt(state.configurations, state.commit);

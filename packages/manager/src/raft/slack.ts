@@ -5,7 +5,7 @@
  *
  *   T1. Election slack lengthens the wait for the outcome of an election. It follows from the time
  *       that votes take, and ends as soon as there is a leader.
- *   T2. Contact slack lengthens the wait for a silent leader or quorum. It grows only when a silence
+ *   T2. Contact slack lengthens the wait for a silent leader or quorum. It grows only if a silence
  *       ends within the same term, which shows that the other side was slow and not dead. It ends
  *       RAFT_CONTACT_SLACK_KEPT_MS after the last such silence.
  *   T3. A crash adds no slack, and no slack delays the first campaign after `peer-gone`.
@@ -67,7 +67,8 @@ export function noteContact(member: Member, term: Term): void {
     heard.at = now;
     return;
   }
-  slack.heard = [...slack.heard.slice(-1), { term, at: now }];
+  if (term > (slack.heard.at(-1)?.term ?? 0))
+    slack.heard = [...slack.heard.slice(-1), { term, at: now }];
 }
 
 /** One silence at most doubles the shortest timeout, so a single pause costs little. */

@@ -7,7 +7,13 @@ import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Instant } from "@skein/common/time";
-import { DISK_LOOK_MS, DISK_STUCK_MS, DISK_TRANSFER_PAUSE_MS, PEER_REACHABLE_MS, RAFT_STALL_MS } from "../limits.ts";
+import {
+  DISK_LOOK_MS,
+  DISK_STUCK_MS,
+  DISK_TRANSFER_PAUSE_MS,
+  PEER_REACHABLE_MS,
+  RAFT_STALL_MS,
+} from "../limits.ts";
 import type { RaftStatus } from "../raft/status.ts";
 import type { LogSpace, RaftStorage } from "../wal/raft-storage.ts";
 import type { Slowness } from "./slowness.ts";

@@ -110,7 +110,9 @@ export class Proposals {
       const leftMs = since + timeoutMs - now;
       if (leftMs > 0) {
         // The timeout may shrink again, and a later write must not wait for this timer then.
-        this.#timer ??= this.#clock.after(Math.min(leftMs, PROPOSAL_ANSWER_MS), () => this.#expire());
+        this.#timer ??= this.#clock.after(Math.min(leftMs, PROPOSAL_ANSWER_MS), () =>
+          this.#expire(),
+        );
         return;
       }
       this.#giveUp(token, `not confirmed by a majority of the managers within ${seconds} s`);

@@ -30,7 +30,12 @@ export class Reads {
   readonly #slowness: Slowness | undefined;
   #collecting: ReadDone[] | undefined;
 
-  constructor(clock: Clock, nextToken: NextToken, ask: (token: number) => void, slowness?: Slowness) {
+  constructor(
+    clock: Clock,
+    nextToken: NextToken,
+    ask: (token: number) => void,
+    slowness?: Slowness,
+  ) {
     this.#slowness = slowness;
     this.#clock = clock;
     this.#nextToken = nextToken;

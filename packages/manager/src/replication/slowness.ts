@@ -20,7 +20,8 @@ export class Slowness {
     const now = this.#clock.now();
     const ms = Math.min(now - since, SLOW_MS_MAX);
     // The sample must outlast the timeout that it causes.
-    if (ms >= SLOW_MS_MIN) addSample(this.#recent, now, ms, SLOW_KEPT_MS + SLOW_TIMEOUT_FACTOR * ms);
+    if (ms >= SLOW_MS_MIN)
+      addSample(this.#recent, now, ms, SLOW_KEPT_MS + SLOW_TIMEOUT_FACTOR * ms);
   }
 
   /** Returns 0 on a quiet cluster. */

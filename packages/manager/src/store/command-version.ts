@@ -47,11 +47,15 @@ const SLAVE_MOUNT_VERSION = 4;
 /** The command version that added `forceUpdateHigh`. Older managers would drop the field. */
 const FORCE_UPDATE_VERSION = 5;
 
+/** The command version that added the heartbeat period. Older managers would drop the field. */
+export const HEARTBEAT_VERSION = 5;
+
 /** The minimum cluster version that a command needs. */
 export function versionOf(command: Command): number {
   if (command.kind === "fill-slots" && command.items.some((item) => item.keepsFallback)) {
     return SUSPICION_VERSION;
   }
+  if (command.kind === "set-trust" && command.heartbeatMs !== undefined) return HEARTBEAT_VERSION;
   const isService = command.kind === "create-service" || command.kind === "update-service";
   if (isService && command.spec.task.forceUpdateHigh !== undefined) return FORCE_UPDATE_VERSION;
   if (isService && command.spec.task.process.mounts?.some(({ slave }) => slave === true)) {

@@ -502,12 +502,23 @@ describe("statuses", () => {
     expect(talk.agent.facts().unreported).to.equal(0);
   });
 
-  it("that are not stored in time make the agent look for another leader", () => {
+  it("that are not stored make the agent leave a leader that sends nothing at all", () => {
     const talk = new Talk().live();
     talk.hear(1, put(1, assignment("t1")));
     const said: string[] = [];
-    while (talk.now < 5000) said.push(...talk.wait());
-    expect(said).to.include("close #1: statuses were not stored in time");
+    while (talk.now < 8000) said.push(...talk.wait());
+    expect(said).to.include("close #1: the leader was silent for 3000 ms");
+  });
+
+  it("may take long to be stored by a leader that responds to heartbeats (L5)", () => {
+    const talk = new Talk().live();
+    talk.hear(1, put(1, assignment("t1")));
+    while (talk.now < 60_000) {
+      expect(talk.wait()).to.deep.equal(["send #1 heartbeat"]);
+      talk.hear(1, { kind: "heartbeat" });
+    }
+    talk.hear(1, { kind: "status-stored", sequence: 1 });
+    expect(talk.agent.facts().unreported).to.equal(0);
   });
 });
 

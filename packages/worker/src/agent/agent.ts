@@ -155,11 +155,8 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
 
   private wake(turn: TaskTurn): void {
     if (this.session.wake(turn.now, turn)) this.restartStreams();
-    const deadline = this.session.isLive() ? this.outbox.deadline() : undefined;
-    if (deadline !== undefined && turn.now >= deadline) {
-      this.session.abandon(turn.now, "statuses were not stored in time", turn);
-      this.restartStreams();
-    }
+    // A slow leader stores the batch in the end, or gives up and closes the session itself.
+    if (this.outbox.maybeOverdue(turn.now)) this.session.expectAnswers(turn.now);
     for (const task of this.timed) this.advance(task, turn);
   }
 
@@ -225,7 +222,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
       case "trust":
         return turn.emit({ kind: "trust", notice: message });
       case "heartbeat":
-        return this.session.heartbeatAnswered();
+        return this.session.heartbeatAnswered(message.lagMs);
       default:
         return unreachable(message);
     }
@@ -239,7 +236,9 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
   }
 
   private welcomed(message: Received<"welcome">, turn: TaskTurn): void {
+    const isNew = !this.session.isLive();
     this.session.welcomed(turn.now, message.heartbeatMs);
+    if (!isNew) return;
     if (message.managers.length > 0) this.learn(message.managers, turn);
     turn.emit({ kind: "count", name: "skein_agent_sessions_total" });
     this.verdicts.welcomed(turn, this.session);

@@ -13,6 +13,8 @@
  *   L3. A lost live session is followed by a dial at once; only repeated failure makes it wait.
  *   L4. No manager is dialled before `begin`: if a `hello` omitted the tasks that run here, the
  *       leader would replace them elsewhere.
+ *   L5. Only silence makes the agent leave a leader, not slow commits. Time during which the agent
+ *       itself was stalled is not silence.
  *
  * Divergence from Swarm: managers are tried in turn instead of by weight, since a redirect leads to
  * the leader in one hop.
@@ -20,17 +22,19 @@
 
 import type { Random } from "@skein/common/io/random";
 import type { Instant } from "@skein/common/time";
-import { later, untilTickMs } from "@skein/common/time";
+import { instant, later, untilTickMs } from "@skein/common/time";
+import { MANAGERS_MAX, REDIRECTS_MAX } from "../limits.ts";
 import {
   ELECTION_BACKOFF_MAX_MS,
   GREETING_TIMEOUT_MS,
-  MANAGERS_MAX,
-  REDIRECTS_MAX,
+  GREETING_TIMEOUT_MS_MAX,
+  LEADER_LAG_MS_MAX,
   SESSION_BACKOFF_MAX_MS,
   SESSION_BACKOFF_MIN_MS,
+  SESSION_STALL_MS,
   SESSION_STEADY_MS,
   SILENT_HEARTBEATS_MAX,
-} from "../limits.ts";
+} from "./limits.ts";
 import type { AgentTurn } from "./protocol.ts";
 
 type SessionState =
@@ -46,6 +50,8 @@ type SessionState =
       readonly heardAt: Instant;
       /** The leader has answered a heartbeat, so its silence can be treated as a failure. */
       readonly answers: boolean;
+      /** The lag that the leader last reported. It may be silent for that much longer. */
+      readonly lagMs?: number;
     }
   | { readonly kind: "ended" };
 
@@ -63,6 +69,10 @@ export class Session {
   private redirects = 0;
   /** Attempts in a row that led to no steady session. */
   private failures = 0;
+  /** Set once a greeting has timed out, until the next session. */
+  private greetingMs: number | undefined;
+  /** The address of the current link. */
+  private address: string | undefined;
   private linkNumber = 0;
   private state: SessionState = { kind: "unbegun" };
 
@@ -110,27 +120,36 @@ export class Session {
   }
 
   opened(now: Instant): void {
-    this.state = { kind: "greeting", until: later(now, GREETING_TIMEOUT_MS) };
+    this.state = { kind: "greeting", until: later(now, this.greetingTimeoutMs()) };
   }
 
+  /** Begins a session, or changes the heartbeat period of the live one. */
   welcomed(now: Instant, heartbeatMs: number): void {
+    const beatAt = nextBeatAt(now, heartbeatMs);
+    if (this.state.kind === "live") {
+      this.state = { ...this.state, heartbeatMs, beatAt };
+      return;
+    }
     this.redirects = 0;
-    this.state = {
-      kind: "live",
-      since: now,
-      heartbeatMs,
-      beatAt: nextBeatAt(now, heartbeatMs),
-      heardAt: now,
-      answers: false,
-    };
+    this.greetingMs = undefined;
+    this.state = { kind: "live", since: now, heartbeatMs, beatAt, heardAt: now, answers: false };
   }
 
   heard(now: Instant): void {
     if (this.state.kind === "live") this.state = { ...this.state, heardAt: now };
+    // A leader sends heartbeats while it stores the session (L5).
+    if (this.state.kind === "greeting") this.opened(now);
   }
 
-  heartbeatAnswered(): void {
-    if (this.state.kind === "live") this.state = { ...this.state, answers: true };
+  heartbeatAnswered(lagMs = 0): void {
+    if (this.state.kind !== "live") return;
+    this.state = { ...this.state, answers: true, lagMs: Math.min(lagMs, LEADER_LAG_MS_MAX) };
+  }
+
+  /** From now on the leader's silence counts, even if it has never answered a heartbeat. */
+  expectAnswers(now: Instant): void {
+    if (this.state.kind !== "live" || this.state.answers) return;
+    this.state = { ...this.state, answers: true, heardAt: now };
   }
 
   /** Dials the named leader at once. Backs off if none is named or after too many redirects. */
@@ -171,15 +190,20 @@ export class Session {
 
   /** Runs due timers. Returns true if the session was abandoned, so the outbox must restart. */
   wake(now: Instant, turn: AgentTurn): boolean {
+    this.forgiveStall(now);
     const state = this.state;
     if (state.kind === "waiting" && now >= state.until) this.dial(now, turn);
     if (state.kind === "greeting" && now >= state.until) {
-      this.abandon(now, `no answer to hello within ${GREETING_TIMEOUT_MS} ms`, turn);
+      const waitedMs = this.greetingTimeoutMs();
+      this.greetingMs = Math.min(2 * waitedMs, GREETING_TIMEOUT_MS_MAX);
+      this.abandon(now, `no answer to hello within ${waitedMs} ms`, turn);
       return true;
     }
     if (state.kind !== "live") return false;
     const silentAt = this.silentAt();
     if (silentAt !== undefined && now >= silentAt) {
+      // Dialling the silent leader again would use up the time that its successor allows.
+      if (this.addresses[this.cursor % this.addresses.length] === this.address) this.cursor += 1;
       this.abandon(now, `the leader was silent for ${now - state.heardAt} ms`, turn);
       return true;
     }
@@ -190,13 +214,31 @@ export class Session {
     return false;
   }
 
+  private greetingTimeoutMs(): number {
+    return this.greetingMs ?? GREETING_TIMEOUT_MS;
+  }
+
+  /** A stalled agent has sent no heartbeat, and may not have read the leader's messages (L5). */
+  private forgiveStall(now: Instant): void {
+    const { state } = this;
+    const lateMs = now - (this.wakeAt() ?? now);
+    if (lateMs < SESSION_STALL_MS) return;
+    if (state.kind === "greeting") this.opened(now);
+    if (state.kind !== "live") return;
+    // The heartbeat that leaves now needs time for its response, however old the silence is.
+    const recentAt = now - (SILENT_HEARTBEATS_MAX - 1) * state.heartbeatMs;
+    const heardAt = instant(Math.min(now, Math.max(state.heardAt + lateMs, recentAt)));
+    this.state = { ...state, heardAt, beatAt: now };
+  }
+
   private hasLink(): boolean {
     return ["dialing", "greeting", "live"].includes(this.state.kind);
   }
 
   private silentAt(): Instant | undefined {
     if (this.state.kind !== "live" || !this.state.answers) return undefined;
-    return later(this.state.heardAt, SILENT_HEARTBEATS_MAX * this.state.heartbeatMs);
+    const { heardAt, heartbeatMs, lagMs = 0 } = this.state;
+    return later(heardAt, SILENT_HEARTBEATS_MAX * heartbeatMs + lagMs);
   }
 
   private lost(now: Instant, setback: Setback, turn: AgentTurn): void {
@@ -227,6 +269,7 @@ export class Session {
       this.state = { kind: "waiting", until: later(now, SESSION_BACKOFF_MAX_MS) };
       return;
     }
+    this.address = address;
     this.linkNumber += 1;
     this.state = { kind: "dialing" };
     turn.emit({ kind: "dial", link: this.linkNumber, address });

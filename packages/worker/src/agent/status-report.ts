@@ -24,7 +24,7 @@ export interface StatusBatch {
 
 export class StatusOutbox {
   private readonly waiting = new Map<TaskId, TaskStatus>();
-  private underWay: (StatusBatch & { readonly deadline: Instant }) | undefined;
+  private underWay: (StatusBatch & { readonly deadline: Instant | undefined }) | undefined;
   private sequence = 0;
 
   add(taskId: TaskId, status: TaskStatus): void {
@@ -66,7 +66,14 @@ export class StatusOutbox {
     }
   }
 
-  /** The agent abandons a leader that has not stored the batch by this time. */
+  /** Returns true, once, if the batch in flight is past its deadline. The batch stays in flight. */
+  maybeOverdue(now: Instant): boolean {
+    const batch = this.underWay;
+    if (batch?.deadline === undefined || now < batch.deadline) return false;
+    this.underWay = { ...batch, deadline: undefined };
+    return true;
+  }
+
   deadline(): Instant | undefined {
     return this.underWay?.deadline;
   }

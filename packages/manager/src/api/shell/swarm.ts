@@ -11,6 +11,7 @@ import type { Trust } from "@skein/common/model/trust";
 import { ok } from "@skein/common/result";
 import { decodeWith } from "@skein/common/schema";
 import { caRequestSchema } from "@skein/common/wire/ca-messages";
+import { heartbeatChange } from "../../store/apply/set-trust.ts";
 import { awaitedName } from "../../store/node-name.ts";
 import { rotationWaitsFor } from "../../store/root-rotation.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -73,10 +74,11 @@ const swarmUpdate = changing(
     if (!settings.ok) return { kind: "error", error: settings.error };
     const trust = await nextTrust(known.value, settings.value, request);
     if (!trust.ok) return { kind: "error", error: trust.error };
-    const { labels, taskHistoryLimit } = settings.value;
+    const { labels, taskHistoryLimit, heartbeatMs } = settings.value;
+    const changed = { labels, taskHistoryLimit, ...heartbeatChange(cluster, heartbeatMs) };
     const specIndex = cluster.specIndex ?? 0;
     const written = await write(port, request, {
-      command: { kind: "set-trust", specIndex, labels, taskHistoryLimit, trust: trust.value },
+      command: { kind: "set-trust", specIndex, ...changed, trust: trust.value },
       operation: "update of the swarm",
     });
     return written.ok ? empty() : written.error;

@@ -14,12 +14,8 @@ import type { NodeId, SessionId } from "@skein/common/ids";
 import { compareIds } from "@skein/common/ids";
 import type { Instant } from "@skein/common/time";
 import { earliest, instant, later } from "@skein/common/time";
-import {
-  DISPATCH_PROBE_AGAIN_MS,
-  DISPATCH_RETURN_MS,
-  DISPATCH_RETURN_PROBE_MS,
-  DISPATCH_SILENCE_MS,
-} from "./limits.ts";
+import { DISPATCH_PROBE_AGAIN_MS, DISPATCH_RETURN_PROBE_MS } from "./limits.ts";
+import type { Deadline, Patience } from "./patience.ts";
 import type { DispatcherInput } from "./protocol.ts";
 
 export interface Absence {
@@ -31,6 +27,10 @@ export interface Absence {
   readonly session: SessionId | undefined;
   readonly until: Instant;
   readonly reason: string;
+  /** When to check `until` again, after it has passed and a slow leader extended it. */
+  readonly checkAt?: Instant;
+  /** A stall of this manager has restarted the deadline. */
+  readonly isForgiven?: boolean;
   /** When to send the next probe. Undefined if none is scheduled. */
   readonly probeAt: Instant | undefined;
   readonly refusals: number;
@@ -51,16 +51,12 @@ const REPORTED = "cannot be reached by other nodes: connection refused";
 export class Absences {
   private readonly absences = new Map<NodeId, Absence>();
 
-  lost(
-    now: Instant,
-    nodeId: NodeId,
-    lost: { session: SessionId | undefined; heardAt: Instant },
-  ): void {
+  lost(now: Instant, nodeId: NodeId, session: SessionId | undefined, deadline: Deadline): void {
     this.absences.set(nodeId, {
       kind: "lost",
-      session: lost.session,
-      until: later(lost.heardAt, DISPATCH_SILENCE_MS),
-      reason: `silent for ${DISPATCH_SILENCE_MS / 1000} s`,
+      session,
+      until: deadline.at,
+      reason: deadline.reason,
       probeAt: now,
       refusals: 0,
     });
@@ -72,12 +68,17 @@ export class Absences {
     this.absences.set(nodeId, { ...base, probeAt: undefined, refusals: 0 });
   }
 
-  returning(now: Instant, nodeId: NodeId, session: SessionId | undefined): void {
+  returning(
+    now: Instant,
+    nodeId: NodeId,
+    session: SessionId | undefined,
+    deadline: Deadline,
+  ): void {
     this.absences.set(nodeId, {
       kind: "returning",
       session,
-      until: later(now, DISPATCH_RETURN_MS),
-      reason: `silent for ${DISPATCH_RETURN_MS / 1000} s after a change of leader`,
+      until: deadline.at,
+      reason: deadline.reason,
       probeAt: later(now, DISPATCH_RETURN_PROBE_MS),
       refusals: 0,
     });
@@ -130,24 +131,56 @@ export class Absences {
     return undefined;
   }
 
-  /** Removes and returns the absences whose deadline has passed. */
-  takeDue(now: Instant): readonly DueAbsence[] {
-    const due = this.list().filter(([, { until }]) => until <= now);
-    for (const [nodeId] of due) this.absences.delete(nodeId);
-    return due.map(([nodeId, { reason }]) => ({ nodeId, reason }));
+  /** Brings a node's deadline forward. A later one is ignored. */
+  shorten(nodeId: NodeId, { at, reason }: Deadline): void {
+    const absence = this.absences.get(nodeId);
+    if (absence === undefined || absence.until <= at) return;
+    this.absences.set(nodeId, { ...absence, until: at, reason });
   }
 
-  /** Extends all deadlines after this manager stalled: messages from that time are still unread. */
-  forgive(milliseconds: number): void {
+  /** Removes and returns the absences whose deadline and slack have passed. */
+  takeDue(now: Instant, patience: Patience): readonly DueAbsence[] {
+    const due: DueAbsence[] = [];
+    for (const [nodeId, absence] of this.list()) {
+      if (absence.until > now) continue;
+      const overdue = patience.overdue(
+        now,
+        { at: absence.until, reason: absence.reason },
+        "absent",
+      );
+      if (overdue.kind === "extended") {
+        this.absences.set(nodeId, { ...absence, checkAt: overdue.checkAt });
+        continue;
+      }
+      this.absences.delete(nodeId);
+      due.push({ nodeId, reason: overdue.reason });
+    }
+    return due;
+  }
+
+  /**
+   * Extends all deadlines after this manager stalled: messages from that time are still unread.
+   * After the first stall of an absence, a node has at least until `fullAt`.
+   */
+  forgive(lateMs: number, fullAt: Instant): void {
     for (const [nodeId, absence] of this.absences) {
-      this.absences.set(nodeId, { ...absence, until: instant(absence.until + milliseconds) });
+      const until = instant(Math.max(absence.until + lateMs, absence.isForgiven ? 0 : fullAt));
+      this.absences.set(nodeId, { ...absence, until, isForgiven: true });
+    }
+  }
+
+  /** Gives every node this deadline, except those that announced their own. */
+  restartDeadlines({ at, reason }: Deadline): void {
+    for (const [nodeId, absence] of this.absences) {
+      if (absence.kind !== "restarting")
+        this.absences.set(nodeId, { ...absence, until: at, reason });
     }
   }
 
   wakeAt(): Instant | undefined {
     let first: Instant | undefined;
-    for (const { until, probeAt } of this.absences.values()) {
-      first = earliest(earliest(first, until), probeAt);
+    for (const { until, checkAt = until, probeAt } of this.absences.values()) {
+      first = earliest(earliest(first, checkAt > until ? checkAt : until), probeAt);
     }
     return first;
   }

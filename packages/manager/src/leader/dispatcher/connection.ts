@@ -2,15 +2,19 @@
  * A worker's connection to the leader. It goes through three phases:
  *
  * - opened: the worker has sent nothing yet.
- * - joining: the worker has sent `hello`, and its session is being stored.
+ * - joining: the worker has sent `hello`, and its session is being stored. The leader sends
+ *   heartbeats meanwhile, and counts no silence.
  * - live: the worker was welcomed, and receives assignments and routes.
  */
 import type { NodeId, SessionId } from "@skein/common/ids";
+import type { Node } from "@skein/common/model/node";
 import type { Instant } from "@skein/common/time";
-import { later } from "@skein/common/time";
+import { instant, later } from "@skein/common/time";
 import type { TaskReport } from "@skein/common/wire/dispatch-messages";
+import { DISPATCH_VERSION } from "@skein/common/wire/dispatch-messages";
 import type { AssignmentStream } from "./assignments.ts";
-import { DISPATCH_HELLO_MS, DISPATCH_SILENCE_MS } from "./limits.ts";
+import { DISPATCH_HELLO_MS } from "./limits.ts";
+import type { Deadline, Patience } from "./patience.ts";
 import type { ReportLane } from "./report-lane.ts";
 
 export interface Connection {
@@ -18,6 +22,8 @@ export interface Connection {
   readonly nodeId: NodeId;
   readonly role: "manager" | "worker";
   heardAt: Instant;
+  /** A stall of this manager has restarted the current silence. */
+  isForgiven: boolean;
   /** The worker announced a restart. Silence is tolerated until this time. */
   patientUntil: Instant | undefined;
   /** The worker announced that it stops for good. The node is down, but its reports still count. */
@@ -45,21 +51,59 @@ export function newConnection(
 ): Connection {
   const { id, nodeId, role } = opened;
   const phase = { kind: "opened" } as const;
-  return { id, nodeId, role, heardAt: now, patientUntil: undefined, isLeaving: false, phase };
+  return {
+    id,
+    nodeId,
+    role,
+    heardAt: now,
+    isForgiven: false,
+    patientUntil: undefined,
+    isLeaving: false,
+    phase,
+  };
 }
 
 /** When the connection times out if nothing more arrives, and the reason to report. */
-export function silenceOf(connection: Connection): {
-  readonly at: Instant;
-  readonly reason: string;
-} {
+export function silenceOf(connection: Connection, patience: Patience): Deadline {
   const { phase, heardAt, patientUntil } = connection;
   if (phase.kind === "opened") {
     return { at: later(heardAt, DISPATCH_HELLO_MS), reason: "said no hello" };
   }
-  const at = later(heardAt, DISPATCH_SILENCE_MS);
-  const reason = `silent for ${DISPATCH_SILENCE_MS / 1000} s`;
-  return patientUntil !== undefined && patientUntil > at
+  const silence = patience.silence(heardAt);
+  return patientUntil !== undefined && patientUntil > silence.at
     ? { at: patientUntil, reason: "did not come back from its restart" }
-    : { at, reason };
+    : silence;
+}
+
+export function markHeard(connection: Connection, now: Instant): void {
+  connection.heardAt = now;
+  connection.isForgiven = false;
+}
+
+/**
+ * Extends the deadline after this manager stalled (D11). The first stall of a silence restarts it.
+ * Further stalls only do not count, so a leader that is always late still notices a dead node.
+ */
+export function forgive(connection: Connection, now: Instant, lateMs: number): void {
+  const { heardAt, isForgiven } = connection;
+  connection.heardAt = isForgiven ? instant(Math.min(now, heardAt + lateMs)) : now;
+  connection.isForgiven = true;
+}
+
+/** Whether this live session was marked down, so that the worker must begin a new one. */
+export function isDeclaredDown({ phase, isLeaving }: Connection, { status }: Node): boolean {
+  if (phase.kind !== "live" || isLeaving) return false;
+  return status.state === "down" && status.session === phase.session;
+}
+
+/** Why a `hello` is refused, or undefined if it is accepted. */
+export function helloRefusal(
+  { nodeId, phase }: Connection,
+  version: number,
+  removed: ReadonlySet<NodeId>,
+): string | undefined {
+  if (phase.kind !== "opened") return "said hello twice";
+  if (removed.has(nodeId)) return "the node was removed from the cluster";
+  if (version === DISPATCH_VERSION) return undefined;
+  return `dispatch version ${version} is not spoken here: this manager wants ${DISPATCH_VERSION}`;
 }

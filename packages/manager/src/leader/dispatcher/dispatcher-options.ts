@@ -14,7 +14,8 @@ export interface DispatcherOptions {
   readonly transferredBy?: RaftId | undefined;
   /** Addresses workers may dial: "127.0.1.1:2377". */
   readonly managers: readonly string[];
-  readonly heartbeatMs?: number;
+  /** The longest recent delay of this manager's disk, commits or contact with other managers. */
+  readonly delayMs?: () => number;
   /** Decrypts secrets for the nodes that need them. Without it, no secret is sent. */
   readonly openSecret?: OpenSecret;
   /** Absent if the dispatcher is not recorded. */

@@ -5,6 +5,7 @@
  * (recording/draws.ts).
  */
 import type { Machine, Wake } from "@skein/common/host/machine";
+import { HEARTBEAT_MS_DEFAULT } from "@skein/common/limits";
 import type { Noted, RecordedDraws } from "@skein/common/recording/draws";
 import { redrawn } from "@skein/common/recording/draws";
 import type { GraphParts, SavedGraph } from "@skein/common/recording/object-graph";
@@ -25,6 +26,7 @@ import type { DispatcherOptions } from "./dispatcher-options.ts";
 import { Ledger } from "./ledger.ts";
 import { memberTable } from "./members.ts";
 import { Pace } from "./pace.ts";
+import { Patience } from "./patience.ts";
 import type { DispatcherEffect, DispatcherInput } from "./protocol.ts";
 import { ReportLane } from "./report-lane.ts";
 import { Reporting } from "./reporting.ts";
@@ -43,6 +45,7 @@ const classes = {
   DispatcherMachine,
   Ledger,
   Pace,
+  Patience,
   ReportLane,
   Reporting,
   Roster,
@@ -51,7 +54,9 @@ const classes = {
   Watch,
 };
 
-type Outside = Required<Pick<DispatcherOptions, "view" | "newId" | "openSecret" | "noted">>;
+type Outside = Required<
+  Pick<DispatcherOptions, "view" | "newId" | "openSecret" | "noted" | "delayMs">
+>;
 type Driven = Machine<DispatcherInput, DispatcherEffect>;
 
 export interface SavedDispatcher {
@@ -100,7 +105,9 @@ export function createRecordedDispatcher(
     noted(opened !== undefined);
     return opened;
   };
-  const outside: Outside = { view, newId: () => noted(options.newId()), openSecret, noted };
+  const delayMs = (): number => noted(options.delayMs?.() ?? 0);
+  const newId = (): string => noted(options.newId());
+  const outside: Outside = { view, newId, openSecret, noted, delayMs };
   const dispatcher = createDispatcher({ ...options, ...outside });
   const machine = track.record({
     step: (now, input) => {
@@ -120,8 +127,15 @@ export function restoreDispatcher(
 ): Dispatcher {
   const next = redrawn(draws);
   const openSecret: OpenSecret = (_id, sealed) => (next() ? sealed.box : undefined);
+  const parts = partsOf({ view, newId: next, openSecret, noted: next, delayMs: next });
   // A recording is trusted this far. A replay reports whatever a wrong one throws.
-  return restoreGraph(graph, partsOf({ view, newId: next, openSecret, noted: next })) as Dispatcher;
+  const dispatcher = restoreGraph(graph, parts) as Dispatcher;
+  if (!Object.hasOwn(dispatcher, "patience")) {
+    // An earlier release recorded this state. Its deadlines were fixed.
+    const patience = new Patience(HEARTBEAT_MS_DEFAULT, undefined);
+    for (const holder of [dispatcher, Reflect.get(dispatcher, "watch")]) holder.patience = patience;
+  }
+  return dispatcher;
 }
 
 function partsOf(outside: Outside): GraphParts {

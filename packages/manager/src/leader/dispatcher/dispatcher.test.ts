@@ -215,7 +215,9 @@ describe("a node", () => {
     stage.commitsAtOnce = false;
     stage.join(3, "w1");
     stage.probed("w1", "refused");
-    expect(beat(stage, [2], 2)).to.deep.equal([]);
+    expect(beat(stage, [2], 10)).to.deep.equal(Array(20).fill("#3 <- heartbeat"));
+    stage.commit();
+    expect(beat(stage, [2, 3], 5)).to.deep.equal([]);
   });
 
   it("is watched when its session was stored after the connection closed (D9)", () => {
@@ -297,13 +299,14 @@ describe("a node", () => {
     expect(beat(stage, [1, 2], 5)).to.deep.equal([]);
   });
 
-  it("that stays silent after our own stall is down a second later", () => {
+  it("that stays silent after our own stall has the full time, and slack for the lag", () => {
     const stage = staged();
     stage.now = instant(stage.now + 10_000);
     stage.step({ kind: "wake" });
+    beat(stage, [2], 6);
     expect(stage.state("w1")).to.equal("ready");
     beat(stage, [2], 1);
-    expect(stage.state("w1")).to.equal("down: silent for 3 s");
+    expect(stage.state("w1")).to.match(/^down: silent for 3 s, and 4 s more/);
   });
 });
 

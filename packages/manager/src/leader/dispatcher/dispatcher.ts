@@ -17,11 +17,12 @@ import { unreachable } from "@skein/common/assert";
 import type { Machine, Wake } from "@skein/common/host/machine";
 import type { NodeId } from "@skein/common/ids";
 import { sessionId } from "@skein/common/ids";
+import { heartbeatMsOf } from "@skein/common/model/cluster";
 import type { Node } from "@skein/common/model/node";
 import type { Noted } from "@skein/common/recording/draws";
 import { unnoted } from "@skein/common/recording/draws";
 import type { Instant } from "@skein/common/time";
-import { earliest, instant, later } from "@skein/common/time";
+import { earliest, later } from "@skein/common/time";
 import type { FromWorker } from "@skein/common/wire/dispatch-messages";
 import { DISPATCH_VERSION } from "@skein/common/wire/dispatch-messages";
 import type { OpenSecret } from "../../store/open-secret.ts";
@@ -29,23 +30,25 @@ import type { ClusterView } from "../../store/view.ts";
 import type { Absence } from "./absence.ts";
 import { AssignmentStream } from "./assignments.ts";
 import type { Connection } from "./connection.ts";
-import { newConnection, silenceOf } from "./connection.ts";
+import {
+  forgive,
+  helloRefusal,
+  isDeclaredDown,
+  markHeard,
+  newConnection,
+  silenceOf,
+} from "./connection.ts";
 import { Delivery } from "./delivery.ts";
 import type { DispatcherOptions } from "./dispatcher-options.ts";
 import { Ledger } from "./ledger.ts";
-import {
-  DISPATCH_CONNECTIONS_MAX,
-  DISPATCH_HEARTBEAT_MS,
-  DISPATCH_REMOVED_MAX,
-  DISPATCH_RESTART_MS_MAX,
-  DISPATCH_SILENCE_MS,
-  DISPATCH_STALL_MS,
-} from "./limits.ts";
+import { DISPATCH_CONNECTIONS_MAX, DISPATCH_RESTART_MS_MAX, DISPATCH_STALL_MS } from "./limits.ts";
+import { Patience } from "./patience.ts";
 import type { DispatcherEffect, DispatcherInput, Turn } from "./protocol.ts";
 import { ReportLane } from "./report-lane.ts";
 import { Reporting } from "./reporting.ts";
 import type { LiveConnection } from "./roster.ts";
-import { inSession, Roster } from "./roster.ts";
+import { inSession, Roster, rememberRemoved } from "./roster.ts";
+import { sweepConnection } from "./sweep.ts";
 import { concernedByTrust, trustNotice, trustParts } from "./trust-notice.ts";
 import type { Verdict } from "./verdicts.ts";
 import { Watch } from "./watch.ts";
@@ -75,7 +78,7 @@ type Input<K extends DispatcherInput["kind"]> = Extract<DispatcherInput, { reado
 export class DispatcherMachine implements Dispatcher {
   private readonly view: ClusterView;
   private readonly newId: () => string;
-  private readonly heartbeatMs: number;
+  private readonly patience: Patience;
   private readonly roster = new Roster();
   private readonly ledger = new Ledger();
   private readonly open: OpenSecret;
@@ -90,16 +93,16 @@ export class DispatcherMachine implements Dispatcher {
   private promisedAt: Instant | undefined;
 
   constructor(options: DispatcherOptions) {
-    const { view, newId, now, managers, heartbeatMs } = options;
+    const { view, newId, now, managers, delayMs = () => 0 } = options;
     this.view = view;
     this.newId = newId;
-    this.heartbeatMs = heartbeatMs ?? DISPATCH_HEARTBEAT_MS;
+    this.patience = new Patience(heartbeatMsOf(view.cluster), delayMs);
     this.managers = managers;
     this.open = options.openSecret ?? (() => undefined);
     this.noted = options.noted ?? unnoted;
     this.delivery = new Delivery(view, this.roster, this.open);
     this.reporting = new Reporting(view, this.roster, this.ledger, this.noted);
-    this.watch = new Watch(view, this.roster, this.ledger);
+    this.watch = new Watch(view, this.roster, this.ledger, this.patience);
     this.watch.begin(now, options.transferredBy);
     this.promisedAt = this.wakeAt();
   }
@@ -165,48 +168,39 @@ export class DispatcherMachine implements Dispatcher {
     }
     const connection = newConnection(turn.now, { id, nodeId, role });
     this.roster.add(connection);
-    this.sweepBy(silenceOf(connection).at);
+    this.sweepBy(silenceOf(connection, this.patience).at);
   }
 
   private received(turn: Turn, { connection: id, message }: Input<"received">): void {
     const connection = this.roster.get(id);
     if (connection === undefined) return;
     if (message.kind === "hello") return this.greeted(turn, connection, message);
-    connection.heardAt = turn.now;
+    markHeard(connection, turn.now);
     if (inSession(connection)) return this.heard(turn, connection, message);
     this.drop(turn, connection, `${message.kind} before welcome`);
   }
 
   private greeted(turn: Turn, connection: Connection, hello: Received<"hello">): void {
     const { nodeId, role } = connection;
-    const refusal = this.whyNot(connection, hello);
+    const refusal = helloRefusal(connection, hello.version, this.removed);
     if (refusal !== undefined) return this.drop(turn, connection, refusal);
     const older = this.roster.currentOf(nodeId);
     this.roster.makeCurrent(connection);
     if (older !== undefined) this.drop(turn, older, "replaced by a newer session"); // D10
     this.watch.came(nodeId);
     const session = sessionId(this.newId());
-    connection.heardAt = turn.now;
+    this.patience.greeted(turn.now, connection.heardAt);
+    markHeard(connection, turn.now);
     connection.phase = { kind: "joining", session, tasks: hello.tasks };
-    this.sweepBy(silenceOf(connection).at);
+    this.sweepBy(this.patience.keepAliveAt(turn.now) ?? silenceOf(connection, this.patience).at);
     const { name, availability, description } = hello;
     const what = { nodeId, role, name, availability, description, session };
     const purpose = { kind: "join", connection: connection.id } as const;
     this.ledger.propose(turn, { kind: "join-node", ...what }, purpose);
   }
 
-  private whyNot(
-    { nodeId, phase }: Connection,
-    { version }: Received<"hello">,
-  ): string | undefined {
-    if (phase.kind !== "opened") return "said hello twice";
-    if (this.removed.has(nodeId)) return "the node was removed from the cluster";
-    if (version === DISPATCH_VERSION) return undefined;
-    return `dispatch version ${version} is not spoken here: this manager wants ${DISPATCH_VERSION}`;
-  }
-
   private joined(turn: Turn, connection: Connection, ok: boolean): void {
-    const { id, nodeId, phase } = connection;
+    const { nodeId, phase } = connection;
     if (phase.kind !== "joining") return;
     if (!ok) return this.drop(turn, connection, "the session could not be stored: come back");
     const { session, tasks } = phase;
@@ -218,13 +212,17 @@ export class DispatcherMachine implements Dispatcher {
     const live = Object.assign(connection, {
       phase: { kind: "live", session, assignments, reports } as const,
     });
-    const welcome = { kind: "welcome", version: DISPATCH_VERSION, session } as const;
-    const terms = { heartbeatMs: this.heartbeatMs, managers: this.managers };
-    turn.emit({ kind: "send", connection: id, message: { ...welcome, ...terms } });
+    this.welcome(turn, live);
     this.tellTrust(turn, live);
     this.delivery.begin(turn, live, tasks);
     this.reporting.greet(live, tasks);
     this.sweepBy(assignments.giveUpAt());
+  }
+
+  private welcome(turn: Turn, { id, phase: { session } }: LiveConnection): void {
+    const welcome = { kind: "welcome", version: DISPATCH_VERSION, session } as const;
+    const terms = { heartbeatMs: this.patience.heartbeatMs, managers: this.managers };
+    turn.emit({ kind: "send", connection: id, message: { ...welcome, ...terms } });
   }
 
   private heard(
@@ -234,8 +232,11 @@ export class DispatcherMachine implements Dispatcher {
   ) {
     switch (message.kind) {
       case "heartbeat":
-        turn.emit({ kind: "send", connection: connection.id, message: { kind: "heartbeat" } });
-        return;
+        return turn.emit({
+          kind: "send",
+          connection: connection.id,
+          message: this.patience.response(turn.now),
+        });
       case "taken":
         return this.delivery.taken(turn, connection, message.version);
       case "status":
@@ -299,14 +300,26 @@ export class DispatcherMachine implements Dispatcher {
       this.delivery.changed(change, (nodeId, after) => this.nodeChanged(turn, nodeId, after));
       for (const live of concernedByTrust(this.roster, change)) this.tellTrust(turn, live);
     }
+    if (heartbeatMsOf(this.view.cluster) !== this.patience.heartbeatMs) this.periodChanged(turn);
+  }
+
+  /** Workers of every release take the period from another `welcome`. All deadlines restart. */
+  private periodChanged(turn: Turn): void {
+    this.patience.heartbeatMs = heartbeatMsOf(this.view.cluster);
+    for (const live of this.roster.live()) {
+      markHeard(live, turn.now);
+      this.welcome(turn, live);
+    }
+    this.watch.restartDeadlines(turn.now);
+    this.sweepBy(turn.now);
   }
 
   private nodeChanged(turn: Turn, nodeId: NodeId, after: Node | undefined): void {
     const current = this.roster.currentOf(nodeId);
     if (after === undefined) {
-      this.remember(nodeId);
+      rememberRemoved(this.removed, nodeId);
       if (current !== undefined) this.drop(turn, current, "the node was removed from the cluster");
-    } else if (current !== undefined && inSession(current) && isDeclaredDown(current, after)) {
+    } else if (current !== undefined && isDeclaredDown(current, after)) {
       this.drop(turn, current, `the node was declared down: ${after.status.message}`);
     }
     this.watch.nodeChanged(turn.now, nodeId, after);
@@ -315,14 +328,6 @@ export class DispatcherMachine implements Dispatcher {
   private tellTrust(turn: Turn, { id, nodeId }: LiveConnection): void {
     const parts = trustParts(trustNotice(this.view, nodeId, this.open));
     for (const message of parts) turn.emit({ kind: "send", connection: id, message });
-  }
-
-  private remember(nodeId: NodeId): void {
-    const [oldest] = this.removed;
-    if (oldest !== undefined && this.removed.size >= DISPATCH_REMOVED_MAX) {
-      this.removed.delete(oldest);
-    }
-    this.removed.add(nodeId);
   }
 
   private committed(turn: Turn, { token, ok }: Input<"committed">): void {
@@ -356,14 +361,10 @@ export class DispatcherMachine implements Dispatcher {
   private sweep(turn: Turn): void {
     this.sweepAt = undefined;
     for (const connection of this.roster.list()) {
-      const silence = silenceOf(connection);
-      const giveUpAt = inSession(connection) ? connection.phase.assignments.giveUpAt() : undefined;
-      if (silence.at <= turn.now) this.silent(turn, connection, silence.reason);
-      else if (giveUpAt !== undefined && giveUpAt <= turn.now) {
-        this.drop(turn, connection, "assignments were not taken: come back");
-      } else {
-        this.sweepBy(earliest(silence.at, giveUpAt));
-      }
+      const swept = sweepConnection(turn, connection, this.patience);
+      if (swept.kind === "open") this.sweepBy(swept.checkAt);
+      else if (swept.kind === "silent") this.silent(turn, connection, swept.reason);
+      else this.drop(turn, connection, swept.reason);
     }
   }
 
@@ -381,16 +382,8 @@ export class DispatcherMachine implements Dispatcher {
   private forgiveStall(now: Instant): void {
     const lateMs = this.promisedAt === undefined ? 0 : now - this.promisedAt;
     if (lateMs < DISPATCH_STALL_MS) return;
-    const heardAt = instant(now - DISPATCH_SILENCE_MS + DISPATCH_HEARTBEAT_MS);
-    for (const connection of this.roster.list()) {
-      if (connection.heardAt < heardAt) connection.heardAt = heardAt;
-    }
-    this.watch.forgive(lateMs);
+    this.patience.stalled(now, lateMs);
+    for (const connection of this.roster.list()) forgive(connection, now, lateMs);
+    this.watch.forgive(now, lateMs);
   }
-}
-
-/** Whether this live session was marked down, so that the worker must begin a new one. */
-function isDeclaredDown(connection: LiveConnection, { status }: Node): boolean {
-  const isJudged = status.state === "down" && status.session === connection.phase.session;
-  return isJudged && !connection.isLeaving;
 }

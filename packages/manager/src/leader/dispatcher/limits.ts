@@ -1,9 +1,21 @@
 /** Every bound of the dispatcher, with its reason. docs/internals/constants.md lists them. */
 
-/** Interval between a worker's heartbeats. The leader sends it in `welcome`. */
-export const DISPATCH_HEARTBEAT_MS = 1000;
-/** A node is down after this much silence: three heartbeats, so that two may be lost or late. */
-export const DISPATCH_SILENCE_MS = 3000;
+/** A node is down after this many heartbeat periods of silence, so two may be lost or late. */
+export const DISPATCH_SILENCE_PERIODS = 3;
+/** A slow leader waits this many of its recent delays longer for a heartbeat. */
+export const DISPATCH_SESSION_DELAYS = 2;
+/** A slow leader waits this many delays longer for a reconnect: two dials of four round trips. */
+export const DISPATCH_RECONNECT_DELAYS = 8;
+/** Most time that a slow leader adds to a node's deadline. */
+export const DISPATCH_SLACK_MS_MAX = 20_000;
+/** How often an extended deadline is checked, because the leader may be fast again. */
+export const DISPATCH_SLACK_CHECK_MS = 250;
+/** A stall of the leader counts as a delay of this length at most. */
+export const DISPATCH_LAG_MS_MAX = 2000;
+/** A late `hello` counts as a delay of this length at most, since it affects all nodes. */
+export const DISPATCH_ROUND_TRIP_MS_MAX = 1000;
+/** Interval between the leader's heartbeats to a worker whose session is still being stored. */
+export const DISPATCH_JOINING_MS = 500;
 /**
  * A timer that fires this late means that the leader stalled. Heartbeats may be waiting unread, so
  * the nodes' deadlines are extended.
@@ -13,7 +25,9 @@ export const DISPATCH_STALL_MS = 500;
 export const DISPATCH_CONNECTIONS_MAX = 10_000;
 /** A connection that sends no `hello` within this time is closed. */
 export const DISPATCH_HELLO_MS = 5000;
-/** Time that nodes have to reconnect to a new leader before they are marked down. */
+/** Heartbeat periods that nodes have to reconnect to a new leader before they are marked down. */
+export const DISPATCH_RETURN_PERIODS = 5;
+/** Shortest time that nodes have to reconnect to a new leader, however short the period is. */
 export const DISPATCH_RETURN_MS = 5000;
 /** A new leader probes the nodes that have not reconnected after this time. */
 export const DISPATCH_RETURN_PROBE_MS = 1000;

@@ -1,6 +1,7 @@
 /** This leader's connections, and the current one of each node (D10). */
 import type { NodeId } from "@skein/common/ids";
 import type { Connection, Live } from "./connection.ts";
+import { DISPATCH_REMOVED_MAX } from "./limits.ts";
 
 export type LiveConnection = Connection & { readonly phase: Live };
 
@@ -53,4 +54,11 @@ export class Roster {
 
 export function inSession(connection: Connection): connection is LiveConnection {
   return connection.phase.kind === "live";
+}
+
+/** Adds a node to those that are refused if they reconnect. At the limit the oldest is dropped. */
+export function rememberRemoved(removed: Set<NodeId>, nodeId: NodeId): void {
+  const [oldest] = removed;
+  if (oldest !== undefined && removed.size >= DISPATCH_REMOVED_MAX) removed.delete(oldest);
+  removed.add(nodeId);
 }

@@ -24,6 +24,8 @@ export class Stage {
   commitsAtOnce = true;
   /** If true, `members` messages are printed too. Most tests do not care about them. */
   showsMembers = false;
+  /** The manager's recent delay, as the dispatcher reads it. */
+  delayMs = 0;
   readonly open: { readonly token: number; readonly command: Command }[] = [];
   /** Called with every message a worker gets. */
   hear: (connection: number, message: ToWorker) => void = () => undefined;
@@ -112,7 +114,14 @@ export class Stage {
 
   #create(transferredBy?: RaftId): Dispatcher {
     const { view, newId } = this.cluster;
-    return createDispatcher({ view, newId, now: this.now, managers: ["m1:2377"], transferredBy });
+    return createDispatcher({
+      view,
+      newId,
+      now: this.now,
+      managers: ["m1:2377"],
+      transferredBy,
+      delayMs: () => this.delayMs,
+    });
   }
 
   #perform(effect: DispatcherEffect): readonly string[] {

@@ -14,6 +14,7 @@ import { Absences } from "./absence.ts";
 import type { Connection } from "./connection.ts";
 import type { Ledger } from "./ledger.ts";
 import { DISPATCH_RESTART_MS_MAX } from "./limits.ts";
+import type { Patience } from "./patience.ts";
 import type { Turn } from "./protocol.ts";
 import type { Roster } from "./roster.ts";
 import type { Verdict } from "./verdicts.ts";
@@ -23,10 +24,12 @@ export class Watch {
   private readonly view: ClusterView;
   private readonly roster: Roster;
   private readonly ledger: Ledger;
+  private readonly patience: Patience;
   private readonly absent = new Absences();
   private readonly pending = new Verdicts();
 
-  constructor(view: ClusterView, roster: Roster, ledger: Ledger) {
+  constructor(view: ClusterView, roster: Roster, ledger: Ledger, patience: Patience) {
+    this.patience = patience;
     this.view = view;
     this.roster = roster;
     this.ledger = ledger;
@@ -38,11 +41,12 @@ export class Watch {
    * treated as restarting. A node that stops for good is marked down before the transfer.
    */
   begin(now: Instant, transferredBy: RaftId | undefined): void {
+    const deadline = this.patience.returning(now);
     for (const { id, status, manager } of this.view.nodes.list()) {
       if (status.state !== "ready") continue;
       if (transferredBy !== undefined && manager?.raftId === transferredBy) {
         this.absent.restarting(id, status.session, later(now, DISPATCH_RESTART_MS_MAX));
-      } else this.absent.returning(now, id, status.session);
+      } else this.absent.returning(now, id, status.session, deadline);
     }
   }
 
@@ -66,7 +70,7 @@ export class Watch {
     if (patientUntil !== undefined && patientUntil > now) {
       this.absent.restarting(nodeId, session, patientUntil);
     } else {
-      this.absent.lost(now, nodeId, { session, heardAt });
+      this.absent.lost(now, nodeId, session, this.patience.silence(heardAt));
     }
   }
 
@@ -82,7 +86,7 @@ export class Watch {
     }
     // A session may be stored after its connection closed. Nothing else would notice that absence.
     if (!this.needsWatch(nodeId) || this.absent.get(nodeId) !== undefined) return;
-    this.absent.lost(now, nodeId, { session: after.status.session, heardAt: now });
+    this.absent.lost(now, nodeId, after.status.session, this.patience.silence(now));
   }
 
   judge(turn: Turn, nodeId: NodeId, reason: string, cause: DownCause = "silent"): void {
@@ -109,10 +113,14 @@ export class Watch {
     const absence = this.absent.get(verdict.nodeId);
     if (absence === undefined || absence.kind === "restarting") return;
     if (verdict.evidence === "refused") return this.absent.reported(turn.now, verdict.nodeId);
-    // A worker that left may be restarting with its tasks, so its cause is not `stopped`.
-    const hasLeft = verdict.evidence === "left";
-    const reason = `cannot be reached by other nodes: ${hasLeft ? "it was stopped" : "no answer"}`;
-    this.judge(turn, verdict.nodeId, reason, hasLeft ? "ended" : "silent");
+    const what = "cannot be reached by other nodes";
+    if (verdict.evidence === "left") {
+      // A worker that left may be restarting with its tasks, so its cause is not `stopped`.
+      return this.judge(turn, verdict.nodeId, `${what}: it was stopped`, "ended");
+    }
+    // Silence is a guess whoever reports it, so the heartbeat period and the slack apply.
+    const at = this.patience.afterGossip(turn.now);
+    this.absent.shorten(verdict.nodeId, { at, reason: `${what}: no answer` });
   }
 
   flush(turn: Turn): void {
@@ -124,7 +132,7 @@ export class Watch {
       const probe = { kind: "probe", nodeId, address } as const;
       turn.emit(session === undefined ? probe : { ...probe, session });
     }
-    for (const { nodeId, reason } of this.absent.takeDue(turn.now)) {
+    for (const { nodeId, reason } of this.absent.takeDue(turn.now, this.patience)) {
       this.judge(turn, nodeId, reason);
     }
     for (const command of this.pending.retries(turn.now)) {
@@ -132,9 +140,13 @@ export class Watch {
     }
   }
 
-  /** Extends the nodes' deadlines by the time for which this manager was stalled (D11). */
-  forgive(milliseconds: number): void {
-    this.absent.forgive(milliseconds);
+  /** After its own stall, this manager gives the nodes as much time as a new leader would (D11). */
+  forgive(now: Instant, lateMs: number): void {
+    this.absent.forgive(lateMs, this.patience.returning(now).at);
+  }
+
+  restartDeadlines(now: Instant): void {
+    this.absent.restartDeadlines(this.patience.silence(now));
   }
 
   wakeAt(): Instant | undefined {

@@ -1,4 +1,6 @@
 /** Changes the cluster's certificate authority, join tokens and settings. */
+import type { Cluster } from "@skein/common/model/cluster";
+import { heartbeatMsOf } from "@skein/common/model/cluster";
 import type { CommandOf } from "../command.ts";
 import type { CommandOutcome, Facts } from "../draft.ts";
 import { Draft } from "../draft.ts";
@@ -18,8 +20,25 @@ export function applySetTrust(
   if (cluster === undefined) return noCluster();
   if ((cluster.specIndex ?? 0) !== command.specIndex) return versionConflict();
   const draft = new Draft(view, facts);
-  const { trust, labels, taskHistoryLimit } = command;
+  const { trust, labels, taskHistoryLimit, heartbeatMs } = command;
+  // A command without a heartbeat period leaves it as it is.
+  const period = heartbeatMs === undefined ? {} : { heartbeatMs };
   const written = { ...cluster, version: facts.index, updatedAt: facts.wall };
-  draft.putCluster({ ...written, specIndex: facts.index, labels, taskHistoryLimit, trust });
+  draft.putCluster({
+    ...written,
+    specIndex: facts.index,
+    labels,
+    taskHistoryLimit,
+    trust,
+    ...period,
+  });
   return draft.accept(cluster.id);
+}
+
+/** Names the period only if it changes, so that other settings need no newer command version. */
+export function heartbeatChange(
+  cluster: Cluster | undefined,
+  heartbeatMs: number | undefined,
+): Pick<CommandOf<"set-trust">, "heartbeatMs"> {
+  return heartbeatMs === undefined || heartbeatMs === heartbeatMsOf(cluster) ? {} : { heartbeatMs };
 }

@@ -33,7 +33,9 @@ import { wallTime } from "@skein/common/time";
 import type { CaRequest, Issued, JoinRequest, RenewRequest } from "@skein/common/wire/ca-messages";
 import { joinRequestSchema, renewRequestSchema } from "@skein/common/wire/ca-messages";
 import type { ReplicationAccess } from "../../replication/shell/access.ts";
+import { heartbeatChange } from "../../store/apply/set-trust.ts";
 import type { CommandOf } from "../../store/command.ts";
+import { HEARTBEAT_VERSION } from "../../store/command-version.ts";
 import { judgeToken } from "../join-judgement.ts";
 import type { NodeStanding } from "../standing.ts";
 import { isSameStanding, peerStandingOf } from "../standing.ts";
@@ -309,14 +311,19 @@ export class TrustOffice {
     const { seed, port, log } = this.#ports;
     const authority = seed();
     if (authority === undefined) return;
+    const { cluster } = port.view;
+    const period = heartbeatChange(cluster, authority.heartbeatMs);
+    // A new cluster raises its version in a moment. That change calls this method again.
+    if ("heartbeatMs" in period && (cluster?.clusterVersion ?? 0) < HEARTBEAT_VERSION) return;
     this.#isMaking = true;
     const trust = firstTrust(authority, this.keyring);
     const command = (value: Trust): CommandOf<"set-trust"> => ({
       kind: "set-trust",
       specIndex,
       labels: authority.labels ?? {},
-      taskHistoryLimit: authority.taskHistoryLimit ?? port.view.cluster?.taskHistoryLimit ?? 5,
+      taskHistoryLimit: authority.taskHistoryLimit ?? cluster?.taskHistoryLimit ?? 5,
       trust: value,
+      ...period,
     });
     const outcome = trust.ok ? await port.propose(command(trust.value), undefined) : trust;
     this.#isMaking = false;

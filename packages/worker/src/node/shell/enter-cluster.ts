@@ -10,6 +10,7 @@ import os from "node:os";
 import { dirname, join } from "node:path";
 import type { SwarmSettings } from "@skein/common/api/swarm-spec";
 import { clusterId, nodeId, raftId } from "@skein/common/ids";
+import { HEARTBEAT_MS_DEFAULT } from "@skein/common/limits";
 import { planeRefusal } from "@skein/common/model/cluster";
 import type { Availability } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
@@ -120,6 +121,9 @@ async function initFromBackup(
   source: BackupSource,
 ): Promise<Result<NodeConfig, string>> {
   if (request.settings.autolock) return fail("it has its own settings: leave out --autolock");
+  if (request.settings.heartbeatMs !== HEARTBEAT_MS_DEFAULT) {
+    return fail("it has its own settings: leave out --dispatcher-heartbeat");
+  }
   const backup = openSource(source);
   if (!backup.ok) return backup;
   const { plane, taskPool } = backup.value.head.cluster;

@@ -5,6 +5,7 @@ import { unsupported } from "@skein/common/api/api-error";
 import type { SwarmSettings } from "@skein/common/api/swarm-spec";
 import { readSwarmSpec, refuseFixedSettings } from "@skein/common/api/swarm-spec";
 import { formatAddress, formatSubnet, parseSubnet } from "@skein/common/ipv4";
+import { HEARTBEAT_MS_DEFAULT } from "@skein/common/limits";
 import type { PlaneName } from "@skein/common/model/cluster";
 import type { Result } from "@skein/common/result";
 import { fail, ok } from "@skein/common/result";
@@ -24,6 +25,7 @@ export const initSettingsSchema = v.object({
 const DEFAULTS: SwarmSettings = {
   labels: {},
   taskHistoryLimit: 5,
+  heartbeatMs: HEARTBEAT_MS_DEFAULT,
   certificateLifeMs: NODE_CERTIFICATE_LIFE_MS,
   forceRotate: 0,
   autolock: false,

@@ -1,0 +1,107 @@
+/**
+ * How long the leader waits for a silent node. A deadline is a number of heartbeat periods. When it
+ * passes, the leader adds slack for its own slowness, as in Lifeguard's local health (Dadgar and
+ * others, 2018). Slack is zero on a quiet cluster, and a refused connection never waits for it.
+ */
+import { HEARTBEAT_MS_DEFAULT } from "@skein/common/limits";
+import { addSample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
+import type { Instant } from "@skein/common/time";
+import { instant, later } from "@skein/common/time";
+import type { ToWorker } from "@skein/common/wire/dispatch-messages";
+import { SLOW_KEPT_MS, SLOW_MS_MIN } from "../../limits.ts";
+import {
+  DISPATCH_JOINING_MS,
+  DISPATCH_LAG_MS_MAX,
+  DISPATCH_RECONNECT_DELAYS,
+  DISPATCH_RETURN_MS,
+  DISPATCH_RETURN_PERIODS,
+  DISPATCH_ROUND_TRIP_MS_MAX,
+  DISPATCH_SESSION_DELAYS,
+  DISPATCH_SILENCE_PERIODS,
+  DISPATCH_SLACK_CHECK_MS,
+  DISPATCH_SLACK_MS_MAX,
+} from "./limits.ts";
+
+/** A deadline that has passed is either final, or is checked again later. */
+export type Overdue =
+  | { readonly kind: "expired"; readonly reason: string }
+  | { readonly kind: "extended"; readonly checkAt: Instant };
+
+export interface Deadline {
+  readonly at: Instant;
+  readonly reason: string;
+}
+
+export class Patience {
+  heartbeatMs: number;
+  private readonly managerDelayMs: (() => number) | undefined;
+  private readonly lag = createRecentMax();
+  private readonly roundTrip = createRecentMax();
+  /** The delay at the last check. One step may check thousands of deadlines. */
+  private measured: { readonly at: Instant; readonly ms: number } | undefined;
+
+  /** Without `managerDelayMs` the deadlines are fixed, as in the recordings of earlier releases. */
+  constructor(heartbeatMs: number, managerDelayMs: (() => number) | undefined) {
+    this.heartbeatMs = heartbeatMs;
+    this.managerDelayMs = managerDelayMs;
+  }
+
+  /** The deadline of a node that was last heard at `heardAt`. */
+  silence(heardAt: Instant): Deadline {
+    const ms = DISPATCH_SILENCE_PERIODS * this.heartbeatMs;
+    return { at: later(heardAt, ms), reason: `silent for ${ms / 1000} s` };
+  }
+
+  /** The deadline of a node that must find this new leader. */
+  returning(now: Instant): Deadline {
+    const ms = Math.max(DISPATCH_RETURN_MS, DISPATCH_RETURN_PERIODS * this.heartbeatMs);
+    return { at: later(now, ms), reason: `silent for ${ms / 1000} s after a change of leader` };
+  }
+
+  /** Gossip's own timeouts stand for the default silence. A longer period adds the difference. */
+  afterGossip(now: Instant): Instant {
+    const moreMs = Math.max(0, this.heartbeatMs - HEARTBEAT_MS_DEFAULT);
+    return later(now, DISPATCH_SILENCE_PERIODS * moreMs);
+  }
+
+  /** When a worker whose session is being stored gets its next heartbeat. */
+  keepAliveAt(lastAt: Instant): Instant | undefined {
+    return this.managerDelayMs === undefined ? undefined : later(lastAt, DISPATCH_JOINING_MS);
+  }
+
+  stalled(now: Instant, lateMs: number): void {
+    addSample(this.lag, now, Math.min(lateMs, DISPATCH_LAG_MS_MAX), SLOW_KEPT_MS);
+  }
+
+  /** The time from a link's opening to its `hello` is one round trip. */
+  greeted(now: Instant, openedAt: Instant): void {
+    const ms = Math.min(now - openedAt, DISPATCH_ROUND_TRIP_MS_MAX);
+    if (ms >= SLOW_MS_MIN) addSample(this.roundTrip, now, ms, SLOW_KEPT_MS);
+  }
+
+  /** The response to a heartbeat. It reports the lag, so that workers stay with a late leader. */
+  response(now: Instant): ToWorker {
+    const lagMs = Math.ceil(recentMaxMs(this.lag, now));
+    return lagMs === 0 ? { kind: "heartbeat" } : { kind: "heartbeat", lagMs };
+  }
+
+  /** Decides on a deadline that has passed. A node that must reconnect needs more round trips. */
+  overdue(now: Instant, { at, reason }: Deadline, node: "connected" | "absent"): Overdue {
+    const delays = node === "connected" ? DISPATCH_SESSION_DELAYS : DISPATCH_RECONNECT_DELAYS;
+    const slackMs = Math.min(delays * this.delayMs(now), DISPATCH_SLACK_MS_MAX);
+    if (now < at + slackMs) {
+      // The slack may expire before it is used up.
+      const checkAt = instant(Math.min(at + slackMs, now + DISPATCH_SLACK_CHECK_MS));
+      return { kind: "extended", checkAt };
+    }
+    const seconds = Math.floor((now - at) / 1000);
+    const more = seconds === 0 ? "" : `, and ${seconds} s more because the cluster is slow`;
+    return { kind: "expired", reason: reason + more };
+  }
+
+  private delayMs(now: Instant): number {
+    if (this.managerDelayMs === undefined) return 0;
+    if (this.measured?.at !== now) this.measured = { at: now, ms: this.managerDelayMs() };
+    return Math.max(this.measured.ms, recentMaxMs(this.lag, now), recentMaxMs(this.roundTrip, now));
+  }
+}
