@@ -93,12 +93,12 @@ export const DISPATCHER_BUGS: readonly PlantedBug[] = [
     hunt: { kind: "tests", files: ["packages/manager/src/store/apply/nodes-configs.test.ts"] },
   },
   {
-    name: "nodes that are down stay in the routes",
+    name: "tasks on nodes that are down stay among the sound backends",
     edits: [
       {
         file: `${DISPATCHER}/routes.ts`,
-        from: `  if (node?.status.state !== "ready") return [];\n`,
-        to: "  if (node === undefined) return [];\n",
+        from: `if (standing === "none" || isOnReadyNode(view, task)) return standing;`,
+        to: "if (view !== undefined) return standing;",
       },
     ],
     why: "connections go to a machine that is gone",
