@@ -15,6 +15,7 @@ import {
 import { Balancer } from "./balancer.ts";
 import type { ConnectionEffect } from "./connection-effect.ts";
 import { Connections } from "./connections.ts";
+import { CONNECT_SLOW_KEPT_MS, CONNECT_TIMEOUT_MS_MAX } from "./limits.ts";
 import { ServiceMeters } from "./service-meters.ts";
 
 /** Deadlines are rounded up to a multiple of this many milliseconds. */
@@ -37,7 +38,7 @@ describe("client connections and suspect backends", () => {
     const port = new Port("busy");
     port.accept(1);
     expect(port.after(HOLD_BUSY_MS).join()).to.not.include("reject");
-    expect(port.after(3 * CONNECT_TIMEOUT_MS).join()).to.include("reject 1");
+    expect(port.after(2 * CONNECT_TIMEOUT_MS_MAX).join()).to.include("reject 1");
   });
 
   it("tries a new backend at once while the attempt on a down node hangs", () => {
@@ -96,6 +97,27 @@ describe("client connections", () => {
     expect(port.after(CONNECT_TIMEOUT_MS - 1)).to.deep.equal([]);
     expect(port.after(GRID)).to.deep.equal(["abort 1.1"]);
     expect(port.after(HOLD_RETRY_MS + GRID)).to.deep.equal(["connect 1.2 a"]);
+  });
+
+  it("gives the next round twice as long after a round that timed out", () => {
+    const port = new Port("a");
+    port.accept(1);
+    expect(port.after(CONNECT_TIMEOUT_MS + 200)).to.deep.equal(["abort 1.1", "connect 1.2 a"]);
+    expect(port.after(1.5 * CONNECT_TIMEOUT_MS)).to.deep.equal([]);
+    expect(port.text(port.connections.connected(port.now, 1, 2))).to.deep.equal(["pipe 1.2"]);
+  });
+
+  it("neither races nor aborts while every connection is slow, and does again later", () => {
+    const port = new Port("a", "b");
+    port.accept(1);
+    port.after(900);
+    port.connections.connected(port.now, 1, 1);
+    port.accept(2);
+    expect(port.after(1400)).to.deep.equal([]);
+    expect(port.text(port.connections.connected(port.now, 2, 1))).to.deep.equal(["pipe 2.1"]);
+    port.after(CONNECT_SLOW_KEPT_MS);
+    port.accept(3);
+    expect(port.after(RACE_AFTER_MS + GRID).join()).to.contain("connect 3.2");
   });
 
   it("repeats a request that was lost at another backend, within the budget", () => {

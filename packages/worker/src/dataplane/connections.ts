@@ -31,6 +31,7 @@ import {
   RACE_AFTER_MS,
   RACES_MAX,
 } from "../limits.ts";
+import { isRaceDue, isTimeoutDue, noteConnected } from "./attempt-deadlines.ts";
 import type { Asker, Balancer, PortRoute, RouteKey } from "./balancer.ts";
 import type { ConnectionEffect, ConnectTarget, Rejection } from "./connection-effect.ts";
 import { DueTimes } from "./due-times.ts";
@@ -122,6 +123,7 @@ export class Connections {
     const use = this.#uses.of(route);
     use.active += 1;
     use.downSince = undefined;
+    noteConnected(now, use, pending);
     this.#active.set(id, { route, asker, task, attempt });
     this.#balancer.began(task);
     return losers.length === 0
@@ -222,6 +224,7 @@ export class Connections {
     const { taskId, target } = found;
     pending.attempt += 1;
     pending.task = taskId;
+    pending.triedAt = now;
     this.#races.put(id, now);
     const { attempt } = pending;
     return [{ kind: "connect", id, attempt, taskId, service: route.serviceName, target }];
@@ -250,6 +253,10 @@ export class Connections {
   #overtake(now: Instant, id: number): readonly ConnectionEffect[] {
     const pending = this.#pending.get(id);
     if (pending?.task === undefined) return [];
+    if (!isRaceDue(now, this.#uses.of(pending.route), pending)) {
+      this.#races.put(id, now);
+      return [];
+    }
     this.#overdue.put(`${id}.${pending.attempt}`, now);
     if (pending.slow === undefined) {
       if (this.#racing >= RACES_MAX) return [];
@@ -265,8 +272,13 @@ export class Connections {
     const [id = 0, attempt = 0] = key.split(".").map(Number);
     const pending = this.#pending.get(id);
     if (pending === undefined || this.trying(id, attempt) === undefined) return [];
-    const abort: ConnectionEffect = { kind: "abort", id, attempt };
-    return [abort, ...this.#failed(now, pending, attempt)];
+    if (!isTimeoutDue(now, this.#uses.of(pending.route), pending)) {
+      this.#overdue.put(key, now);
+      return [];
+    }
+    const effects = this.#failed(now, pending, attempt);
+    if (pending.waits) pending.slowRounds += 1;
+    return [{ kind: "abort", id, attempt }, ...effects];
   }
 
   /** Records a failed attempt and tries the next backend, unless a newer attempt is running. */

@@ -63,3 +63,7 @@ export const NODE_LOOK_MS = 1000;
 export const NODE_MESSAGES_BYTES_MAX = 64 * 1024 * 1024;
 /** Time the data plane has to close everything after it is told to exit. */
 export const DATA_PLANE_END_MS = 2000;
+/** The longest timeout of a connection attempt, to which it grows while a route is slow. */
+export const CONNECT_TIMEOUT_MS_MAX = 4000;
+/** How long a slow connection lengthens the deadlines of its route. */
+export const CONNECT_SLOW_KEPT_MS = 10_000;

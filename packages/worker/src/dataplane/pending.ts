@@ -12,6 +12,10 @@ export interface Pending {
   /** The number of the latest attempt. `task` is set while that attempt is in progress. */
   attempt: number;
   task: TaskId | undefined;
+  /** When the latest attempt began. */
+  triedAt: number;
+  /** The number of rounds that ended with a timeout. */
+  slowRounds: number;
   /** Earlier attempts that are still in progress. */
   slow: Map<number, TaskId> | undefined;
   waits: boolean;
@@ -27,6 +31,8 @@ export function pendingOf(id: number, route: RouteKey, asker: Asker): Pending {
     last: undefined,
     attempt: 0,
     task: undefined,
+    triedAt: 0,
+    slowRounds: 0,
     slow: undefined,
     waits: false,
   };

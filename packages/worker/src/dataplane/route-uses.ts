@@ -1,4 +1,5 @@
 /** Counts the open connections and requests of each route, and tracks when its outage began. */
+import type { RecentMax } from "@skein/common/recent-max";
 import type { Instant } from "@skein/common/time";
 import type { RouteKey } from "./balancer.ts";
 
@@ -9,6 +10,8 @@ export interface RouteUse {
   active: number;
   /** When the outage began: no task has answered since then. */
   downSince: Instant | undefined;
+  /** Set once a connection was slow (attempt-deadlines.ts). */
+  connectTimes: RecentMax | undefined;
 }
 
 export class RouteUses {
@@ -22,7 +25,7 @@ export class RouteUses {
   of(key: RouteKey): RouteUse {
     let use = this.#uses.get(key);
     if (use === undefined) {
-      use = { pending: 0, waiting: 0, active: 0, downSince: undefined };
+      use = { pending: 0, waiting: 0, active: 0, downSince: undefined, connectTimes: undefined };
       this.#uses.set(key, use);
     }
     return use;
