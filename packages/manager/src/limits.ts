@@ -250,8 +250,8 @@ export const LEADER_WAIT_MS = 2000;
 export const LEADER_LOOK_MS = 25;
 /** Time from arrival after which a forwarded write is answered as "outcome unknown". */
 export const FORWARD_ANSWER_MS = 5000;
-/** Timeout for the start of the leader's response. It exceeds the leader's own 5 s limit. */
-export const FORWARD_HEAD_MS = 6000;
+/** Timeout for the start of the leader's response. It exceeds a slow leader's own 30 s limit. */
+export const FORWARD_HEAD_MS = 35_000;
 /** How often a manager that forwarded a request checks whether the leader has changed. */
 export const FORWARD_LOOK_MS = 100;
 /** Idle connections to the leader's API that are kept for reuse. */

@@ -2,10 +2,7 @@
 
 /** Time for the API work of all clients in one turn of the event loop. Raft runs between turns. */
 export const API_TURN_MS = 10;
-/**
- * A request that has waited this long for its turn gets 503. It is half of FORWARD_HEAD_MS, so the
- * response reaches a forwarding manager in time.
- */
+/** A request that has waited this long for its turn gets 503. */
 export const API_WAIT_MS_MAX = 3000;
 /**
  * Waiting writes of one route that never get 503, however slow the manager is. The docker CLI does

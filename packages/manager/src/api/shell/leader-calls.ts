@@ -54,7 +54,10 @@ export class LeaderCalls {
     line.cancel = () => dial?.cancel();
   }
 
-  /** Gives up on a leader that is frozen, or that is not the leader any more. */
+  /**
+   * Gives up when the leader changes, which a frozen leader causes too. A leader that keeps its
+   * role is only slow, and a new link with repeated calls would slow it further.
+   */
   #look(): void {
     const line = this.#line;
     if (line === undefined || line.idle) {
