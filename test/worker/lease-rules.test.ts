@@ -27,6 +27,7 @@ function leader(state = "running", desired = "running") {
   const view = {
     index: 7,
     tasks: { list: () => [task], get: () => task },
+    services: { get: () => undefined },
   } as unknown as ClusterView;
   const reads: ReadDone[] = [];
   const proposed: Command[] = [];

@@ -16,9 +16,7 @@ import {
 const SECTOR = 512;
 const first = `${DIRECTORY}/0000000001.wal`;
 
-describe("write-ahead log: damage", function () {
-  this.timeout(30_000);
-
+describe("write-ahead log: damage", () => {
   /** Writes one segment of one-entry batches. The last batch has three entries over two sectors. */
   const written = () => {
     const world = new WalWorld(5);

@@ -14,9 +14,7 @@ import {
   WalWorld,
 } from "./harness.ts";
 
-describe("write-ahead log: faults", function () {
-  this.timeout(30_000);
-
+describe("write-ahead log: faults", () => {
   const DATA = "x".repeat(150);
   /** Appends until a failure. Returns the last acknowledged index and the failure, if any. */
   const append = (world: WalWorld, storage: RaftStorage, from: number, to: number) => {
