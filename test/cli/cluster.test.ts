@@ -198,6 +198,8 @@ describe("a local cluster", function () {
       /bad\.1 was rejected \(no-such-program is not on worker-\d: no such program in PATH; check /;
     const run = refused(["run", "--name", "bad", "--", "no-such-program"], reason);
     await within(15_000, "the command fails", run);
+    await refused(["run", "--name", "img", "no-such:1"], /run: skein service create no-such:1$/);
+    await done(["service", "rm", "img"]);
     expect(await done(["service", "ps", "bad"])).to.match(
       /Rejected .* no-such-program|no-such-program/,
     );
@@ -287,7 +289,24 @@ describe("a local cluster", function () {
     const said = await skein(["exec", "beside.1", "sh", "-c", "echo $A; echo no >&2; exit 3"]);
     expect(said).to.deep.include({ out: "1\n", err: "no\n", code: 3 });
     await refused(["exec", "beside.7", "true"], /beside\.7/);
+    const byService = await done(["exec", "-it", "beside", "sh", "-c", "echo $SKEIN_TASK_SLOT"]);
+    expect(byService).to.equal("1\n");
+    await done(["scale", "-d", "beside=0"]);
+    await until(30_000, "the service has no task to run a command in", async () => {
+      const { err } = await skein(["exec", "beside", "true"]);
+      return err.includes("the service has no running task") ? true : undefined;
+    });
     await done(["rm", "beside"]);
+  });
+
+  it("completes the names of services and nodes, and shows the server's version", async () => {
+    await done(["run", "-d", "--name", "tabbed", "--replicas", "0", "--", "sleep", "100"]);
+    const complete = (...words: readonly string[]): Promise<string> =>
+      done(["__complete", "--", "--state-dir", stateDir, ...words]);
+    expect(await complete("logs", "-f", "tab")).to.equal("tabbed\tservice\n");
+    expect(await complete("node", "ps", "manager-1")).to.equal("manager-1\tnode\n");
+    expect(await done(["version"])).to.match(/^Client: (\S+)\nServer: \1\n$/);
+    await done(["rm", "tabbed"]);
   });
 
   it("follows logs until their task, or their service, has gone", async () => {

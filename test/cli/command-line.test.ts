@@ -30,8 +30,8 @@ describe("a command line", function () {
       reason: /^Cannot run skein: unknown command 'frobnicate': see skein --help$/,
     },
     {
-      args: ["inspect", "web"],
-      reason: /'inspect'.*: skein service inspect or skein node inspect$/,
+      args: ["history", "web"],
+      reason: /'history'.*: skein service history or skein stack history$/,
     },
     {
       args: ["up", "--foo"],

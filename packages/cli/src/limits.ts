@@ -139,3 +139,6 @@ export const GOSSIP_RING_WHOLE_MAX = 12;
 export const GOSSIP_RING_NEAR = 3;
 /** The API's size limit for the value of a secret. */
 export const SECRET_BYTES_MAX = 512_000;
+
+/** Timeout of a request that a command can do without: shell completion, the server's version. */
+export const OPTIONAL_REQUEST_MS = 3000;

@@ -68,7 +68,7 @@ function reportUsage(error: CommanderError): number {
   return MISUSED;
 }
 
-/** Suggests up to two full commands for a bare verb: `skein service rollback` for `rollback`. */
+/** Suggests up to two full commands for a bare verb: `skein node promote` for `promote`. */
 function ownersOf(verb: string): readonly string[] {
   return program.commands
     .filter((noun) => noun.commands.some((one) => one.name() === verb))

@@ -1,20 +1,73 @@
+import { readFileSync } from "node:fs";
 import { expect } from "chai";
-import type { Command } from "commander";
+import { commandPath, commandTree } from "./commands/help.ts";
 import { createProgram } from "./program.ts";
 
-function leaves(command: Command): readonly Command[] {
-  return command.commands.length === 0 ? [command] : command.commands.flatMap(leaves);
-}
-
-function pathOf(command: Command): string {
-  return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
-}
+/** One line per command of release 0.1.0: `skein logs: -f --follow …`. */
+const RELEASED = new URL("../../../test/fixtures/cli/commands-0.1.0.txt", import.meta.url);
 
 describe("the skein program", () => {
-  const commands = leaves(createProgram());
+  const program = createProgram();
+  const all = commandTree(program);
+  const commands = all.filter((command) => command.commands.length === 0);
+  const findCommand = (path: string) =>
+    all.find((command) =>
+      [command.name(), ...command.aliases()].some(
+        (name) => commandPath(command).replace(/\S+$/, name) === path,
+      ),
+    );
+
+  it("still has every command and flag of release 0.1.0", () => {
+    const lines = readFileSync(RELEASED, "utf8").trim().split("\n");
+    expect(lines.length).to.be.above(100);
+    for (const line of lines) {
+      const [path = "", flags = ""] = line.split(":");
+      const present = findCommand(path)?.options.flatMap(({ short, long }) => [short, long]);
+      expect(present, path).to.include.members(flags.match(/\S+/g) ?? []);
+    }
+  });
+
+  it("describes every command, argument and option, starting with a capital letter", () => {
+    const undescribed = all.flatMap((command) =>
+      [
+        { name: "", text: command.description() },
+        ...[...command.registeredArguments, ...command.options].map((item) => ({
+          name: item.name(),
+          text: item.description,
+        })),
+      ]
+        .filter(({ text }) => !/^[A-Z]/.test(text))
+        .map(({ name }) => `${commandPath(command)} ${name}`),
+    );
+    expect(undescribed).to.deep.equal([]);
+  });
+
+  it("lists every command in a group, the common ones first", () => {
+    const headings = program.helpInformation().match(/^\S.*:$/gm);
+    expect(headings?.slice(0, 2)).to.deep.equal(["Options:", "Common commands:"]);
+    expect(headings).not.to.include("Commands:");
+  });
+
+  it("groups the options of services, the general ones first", () => {
+    for (const path of ["skein run", "skein service create", "skein service update"]) {
+      const help = findCommand(path)?.helpInformation() ?? "";
+      const general = /^Options:\n(.*?)\n\n/ms.exec(help)?.[1]?.match(/^ {2}-/gm);
+      expect(general?.length, path).to.be.within(3, 8);
+      expect(help, path).to.match(/^Health check options:\n {2}--health-cmd/m);
+    }
+  });
+
+  it("gives each short form the options of its long form", () => {
+    const flags = (path: string) => findCommand(path)?.options.map((option) => option.flags);
+    const longForms = ["stack deploy", "service update", "service rollback", "service inspect"];
+    for (const long of longForms) {
+      const short = long.replace(/^\w+/, "skein");
+      expect(flags(short) ?? [], long).to.deep.equal(flags(`skein ${long}`));
+    }
+  });
 
   it("has docker's nouns and verbs", () => {
-    expect(commands.map(pathOf)).to.include.members([
+    expect(commands.map(commandPath)).to.include.members([
       ...["create", "ls", "ps", "inspect", "scale", "update", "rollback", "rm", "logs"].map(
         (verb) => `skein service ${verb}`,
       ),
@@ -24,7 +77,7 @@ describe("the skein program", () => {
   });
 
   for (const command of commands) {
-    it(`${pathOf(command)} has help with examples of itself, and takes the global flags`, () => {
+    it(`${commandPath(command)} has examples of itself, and takes the global flags`, () => {
       let help = "";
       command.configureOutput({
         writeOut: (text) => {
@@ -33,7 +86,7 @@ describe("the skein program", () => {
       });
       command.outputHelp();
       const [, examples = ""] = help.split("\nExamples:\n");
-      expect(examples).to.contain(pathOf(command));
+      expect(examples).to.contain(commandPath(command));
       const flags = command.options.map((option) => option.long);
       expect(flags).to.include.members(["--json", "--cluster", "--state-dir", "--host"]);
       expect(new Set(flags).size).to.equal(flags.length);

@@ -1,12 +1,13 @@
 /** The tree of commands with their flags and help. */
 
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
-import { Command, Help, Option } from "commander";
+import { Command, Option } from "commander";
 import { addAudit } from "./commands/audit.ts";
 import { addBackup } from "./commands/backup.ts";
 import { addBuild } from "./commands/build.ts";
 import { addBundle } from "./commands/bundle.ts";
 import { addContext } from "./commands/client-context.ts";
+import { addCompletion } from "./commands/completion.ts";
 import { addDemo } from "./commands/demo.ts";
 import { addDoctor } from "./commands/doctor.ts";
 import { addEnv } from "./commands/env.ts";
@@ -15,6 +16,8 @@ import { addExperiment } from "./commands/experiment.ts";
 import { addExplain } from "./commands/explain.ts";
 import { addGossip } from "./commands/gossip.ts";
 import { examples } from "./commands/help.ts";
+import { describeArguments } from "./commands/help-arguments.ts";
+import { assignHelpGroups, HELP_LAYOUT } from "./commands/help-groups.ts";
 import { addImage } from "./commands/image.ts";
 import { addImport } from "./commands/import.ts";
 import { addIncident } from "./commands/incident.ts";
@@ -32,6 +35,7 @@ import { addSwarm } from "./commands/swarm.ts";
 import { addTop } from "./commands/top.ts";
 import { addUp } from "./commands/up.ts";
 import { addUpgrade } from "./commands/upgrade.ts";
+import { addVersion } from "./commands/version.ts";
 import { addVolume } from "./commands/volume.ts";
 import { addDashboard } from "./dashboard/command.ts";
 import { addReplay } from "./replay/command.ts";
@@ -42,15 +46,30 @@ export function createProgram(): Command {
     .description(
       "A cluster orchestrator with Docker Swarm's model that needs neither Docker nor root",
     )
-    .version(SKEIN_VERSION)
+    .version(SKEIN_VERSION, "-V, --version", "Print the version")
+    .helpOption("-h, --help", "Show help")
     .enablePositionalOptions()
-    // "[options]" after every name would leave no room for the descriptions in 80 columns.
-    .configureHelp({
-      subcommandTerm: (command) => new Help().subcommandTerm(command).replace(" [options]", ""),
-    })
+    .configureHelp(HELP_LAYOUT)
     // main.ts prints all errors, in one format.
     .configureOutput({ outputError: () => undefined })
     .exitOverride();
+  addCommands(program);
+  describeArguments(program);
+  assignHelpGroups(program);
+  addGlobalOptions(program);
+  program.addHelpText(
+    "after",
+    examples(
+      "skein up --detach",
+      "skein run --name web --replicas 3 -p 8080:3000 -- node server.js",
+      "skein kill leader",
+      "skein down",
+    ),
+  );
+  return program;
+}
+
+function addCommands(program: Command): void {
   addUp(program);
   addEnv(program);
   addStatus(program);
@@ -84,29 +103,20 @@ export function createProgram(): Command {
   addExperiment(program);
   addLoad(program);
   addBackup(program);
-  addGlobalOptions(program);
-  program.addHelpText(
-    "after",
-    examples(
-      "skein up --detach",
-      "skein run --name web --replicas 3 -p 8080:3000 -- node server.js",
-      "skein kill leader",
-      "skein down",
-    ),
-  );
-  return program;
+  addCompletion(program);
+  addVersion(program);
 }
 
 /** Every command accepts these flags, so that their position does not matter. */
 function addGlobalOptions(command: Command): void {
   const options = [
-    new Option("--cluster <name>", "the local cluster's name (default)"),
-    new Option("--state-dir <dir>", "the local cluster's state directory"),
+    new Option("--cluster <name>", 'Name of the local cluster (default: "default")'),
+    new Option("--state-dir <dir>", "State directory of the local cluster"),
     new Option(
       "--host <url>",
-      "the API to use, unix:///path/skein.sock or tcp://host:port (SKEIN_HOST)",
+      "API to connect to: unix:///PATH or tcp://HOST:PORT (default: SKEIN_HOST)",
     ),
-    new Option("--json", "print JSON"),
+    new Option("--json", "Print the output as JSON"),
   ];
   for (const option of options) command.addOption(option.hideHelp(command.parent !== null));
   for (const child of command.commands) addGlobalOptions(child);

@@ -4,6 +4,11 @@ import { adviceFor } from "./advice.ts";
 describe("the advice for a service that does not run", () => {
   const failed = { name: "web", failure: "web.1 failed 3 times", output: [] };
 
+  it("points to images when a program is missing on the node", () => {
+    const failure = "web.1 was rejected (nginx:1 is not on worker-1: no such program in PATH; …)";
+    expect(adviceFor({ ...failed, failure })).to.match(/skein service create nginx:1$/);
+  });
+
   it("suggests a rollback after a bad update", () => {
     const advice = adviceFor({ ...failed, failure: "update paused due to failure" });
     expect(advice).to.match(/or go back \(skein service rollback web\)$/);

@@ -10,6 +10,14 @@ export interface FailedService {
 }
 
 export function adviceFor({ name, failure, output, remedy }: FailedService): string {
+  // `skein run nginx`: Docker's `run` takes an image where Skein's takes a program.
+  const missing = /rejected \((\S+) is not on \S+: no such program in PATH/.exec(failure)?.[1];
+  if (missing !== undefined) {
+    return (
+      `remove it (skein service rm ${name}); ` +
+      `if ${missing} is a container image, run: skein service create ${missing}`
+    );
+  }
   const change = `change it (${remedy ?? remedyFor(name, `${failure}\n${output.join("\n")}`)})`;
   if (failure.startsWith("update paused")) {
     return `${change} or go back (skein service rollback ${name})`;

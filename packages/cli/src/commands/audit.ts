@@ -14,8 +14,8 @@ const LINES = 50;
 export function addAudit(program: Command): void {
   program
     .command("audit")
-    .description("Show who changed what, through any node's API")
-    .option("-n, --tail <lines>", `number of lines (${LINES})`, wholeNumber)
+    .description("Show the audit log of API changes")
+    .option("-n, --tail <lines>", `Number of lines to show (default: ${LINES})`, wholeNumber)
     .addHelpText("after", examples("skein audit", "skein audit --tail 500 --json"))
     .action((_flags: unknown, command: Command) => audit(command.optsWithGlobals<AuditFlags>()));
 }

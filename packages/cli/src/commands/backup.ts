@@ -20,29 +20,29 @@ interface BackupFlags extends GlobalOptions {
 
 export const PASSPHRASE_FILE = [
   "--passphrase-file <file>",
-  "its first line (else SKEIN_BACKUP_PASSPHRASE, else it is asked for)",
+  "Read the passphrase from a file (default: SKEIN_BACKUP_PASSPHRASE, or a prompt)",
 ] as const;
 
 export function addBackup(program: Command): void {
   program
     .command("backup <file>")
-    .description("Save the cluster's state and keys to a file sealed with a passphrase")
+    .description("Back up the cluster's state to an encrypted file")
     .option(...PASSPHRASE_FILE)
-    .option("-f, --force", "replace a file that is there")
+    .option("-f, --force", "Overwrite an existing file")
     .addHelpText("after", examples("skein backup cluster.bak"))
     .action((file: string, _flags: unknown, command: Command) =>
       backUp(file, command.optsWithGlobals<BackupFlags>()),
     );
   program
     .command("restore <file>")
-    .description("Make a new local cluster of a backup; skein up starts it")
+    .description("Restore a backup as a new local cluster")
     .option(...PASSPHRASE_FILE)
     .addHelpText(
       "after",
       examples(
         "skein restore cluster.bak --cluster again",
         "skein up --cluster again",
-        "skein swarm init --from-backup cluster.bak   # onto machines",
+        "skein swarm init --from-backup cluster.bak   # on a server",
       ),
     )
     .action((file: string, _flags: unknown, command: Command) =>

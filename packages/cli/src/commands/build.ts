@@ -23,27 +23,35 @@ type Flags = GlobalOptions &
 
 export const BUILD_ARG = [
   "--build-arg <name[=value]>",
-  "value of an ARG of the build (may be repeated)",
+  "Set a build-time variable (repeatable)",
 ] as const;
 
 export function addBuild(program: Command): void {
   program
     .command("build [directory]")
-    .description("Build an image from a Dockerfile, or of a Node.js app")
-    .option("-t, --tag <name>", "name of the image (the directory's; may be repeated)", collect)
-    .option("-f, --file <file>", "the Dockerfile, or - for standard input")
+    .description("Build an image from a Dockerfile or Node.js app")
+    .option(
+      "-t, --tag <name>",
+      "Image name and tag (repeatable, default: the directory's name)",
+      collect,
+    )
+    .option("-f, --file <file>", "Path of the Dockerfile, or - for standard input")
     .option(...BUILD_ARG, collect)
-    .option("--target <stage>", "the stage to build (the last)")
-    .option("--label <name=value>", "label of the image (may be repeated)", collect)
-    .option("--secret <secret>", "id=NAME,src=FILE or id=NAME,env=VARIABLE, for RUN", collect)
-    .option("--add-host <name:address>", "a line of /etc/hosts for RUN", collect)
-    .option("--network <mode>", "network of RUN: host or none")
-    .option("--platform <platform>", "such as linux/arm64 (the node's own)")
-    .option("--no-cache", "run every step anew")
-    .option("--pull", "ask the registry for newer base images")
-    .option("-q, --quiet", "show the steps only if one fails")
-    .option("--print", "print the Dockerfile, and build nothing")
-    .option("--prune", "empty the build cache, and build nothing")
+    .option("--target <stage>", "Build stage to target (default: the last)")
+    .option("--label <name=value>", "Set an image label (repeatable)", collect)
+    .option(
+      "--secret <secret>",
+      "Expose a secret to RUN: id=NAME,src=FILE or id=NAME,env=VARIABLE",
+      collect,
+    )
+    .option("--add-host <name:address>", "Add a host-to-IP mapping for RUN", collect)
+    .option("--network <mode>", "Network mode for RUN: host or none")
+    .option("--platform <platform>", "Target platform, such as linux/arm64 (default: the node's)")
+    .option("--no-cache", "Do not use the build cache")
+    .option("--pull", "Always check for newer base images")
+    .option("-q, --quiet", "Show the build output only on failure")
+    .option("--print", "Print the Dockerfile instead of building")
+    .option("--prune", "Clear the build cache instead of building")
     .addHelpText(
       "after",
       examples("skein build -t app .", "skein build --target test --secret id=npmrc,src=.npmrc ."),

@@ -18,13 +18,11 @@ const DIGEST_DIGITS = 12;
 export function addBundle(program: Command): void {
   const bundle = program
     .command("bundle")
-    .description("Manage bundles: directories that every node can run programs of");
+    .description("Manage bundles (uploaded code directories)");
   bundle
     .command("push <name> <dir>")
-    .description(
-      "Give the cluster a directory, as bundle:NAME; .skeinignore says what to leave out",
-    )
-    .option("-q, --quiet", "no progress")
+    .description("Upload a directory as bundle:NAME, except for the files in .skeinignore")
+    .option("-q, --quiet", "Do not show progress")
     .addHelpText(
       "after",
       examples(
@@ -38,12 +36,12 @@ export function addBundle(program: Command): void {
     );
   bundle
     .command("ls")
-    .description("List bundles and who uses them")
+    .description("List bundles and the services that use them")
     .addHelpText("after", examples("skein bundle ls"))
     .action((_flags: unknown, command: Command) => listAll(command.optsWithGlobals<Flags>()));
   bundle
     .command("rm <name...>")
-    .description("Remove bundles that nothing uses")
+    .description("Remove unused bundles")
     .addHelpText("after", examples("skein bundle rm web"))
     .action((names: string[], _flags: unknown, command: Command) =>
       remove(names, command.optsWithGlobals<Flags>()),

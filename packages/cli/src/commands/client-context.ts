@@ -18,23 +18,23 @@ type CreateFlags = GlobalOptions & { readonly expires?: number };
 export function addContext(program: Command): void {
   const context = program
     .command("context")
-    .description("Certificates to administer this cluster over TCP, with skein and docker");
+    .description("Manage client certificates for remote access");
   context
     .command("create <name>")
-    .description("Make a client certificate, and show how skein and docker use it")
-    .option("--expires <duration>", "its life, as in 24h (90 days)", duration)
+    .description("Create a client certificate for skein and docker")
+    .option("--expires <duration>", "Validity period, such as 24h (default: 90 days)", duration)
     .addHelpText("after", examples("skein context create laptop"))
     .action((name: string, _flags: unknown, command: Command) =>
       create(name, command.optsWithGlobals<CreateFlags>()),
     );
   context
     .command("ls")
-    .description("List the certificates that are valid")
+    .description("List valid client certificates")
     .addHelpText("after", examples("skein context ls"))
     .action((_flags: unknown, command: Command) => list(command.optsWithGlobals<GlobalOptions>()));
   context
     .command("rm <name>")
-    .description("Revoke a certificate: its connections end at once")
+    .description("Revoke a client certificate and close its connections")
     .addHelpText("after", examples("skein context rm laptop"))
     .action((name: string, _flags: unknown, command: Command) =>
       remove(name, command.optsWithGlobals<GlobalOptions>()),

@@ -34,8 +34,8 @@ type DemoFlags = GlobalOptions & { readonly publish?: number };
 export function addDemo(program: Command): void {
   program
     .command("demo")
-    .description("Run a web service, kill the leader and a worker, count failed requests")
-    .option("-p, --publish <port>", "port of the service (8800)", port)
+    .description("Demonstrate failover under load")
+    .option("-p, --publish <port>", "Port to publish (default: 8800)", port)
     .addHelpText("after", examples("skein demo", "skein demo --publish 9000"))
     .action((_flags: unknown, command: Command) => demo(command.optsWithGlobals<DemoFlags>()));
 }

@@ -47,14 +47,14 @@ interface Answer {
 export function addDoctor(program: Command): void {
   program
     .command("doctor")
-    .description("Find what is wrong with managers, nodes and services, and say what to do")
+    .description("Diagnose problems and suggest fixes")
     .addHelpText("after", examples("skein doctor", "skein doctor --json"))
     .action((_flags: unknown, command: Command) =>
       doctor(command.optsWithGlobals<GlobalOptions>()),
     );
   program
     .command("force-new-cluster [node]")
-    .description("Continue with one manager when the majority is lost for good")
+    .description("Recover from a lost quorum with one manager")
     .addHelpText("after", examples("skein force-new-cluster manager-1"))
     .action((name: string | undefined, _flags: unknown, command: Command) =>
       forceNewCluster(name, command.optsWithGlobals<GlobalOptions>()),

@@ -10,7 +10,7 @@ import { COMMAND_DIRECTORY } from "./ready.ts";
 export function addEnv(program: Command): void {
   program
     .command("env")
-    .description("Print shell settings for skein and docker")
+    .description("Print the environment variables for skein and docker")
     .addHelpText("after", examples('eval "$(skein env)"', 'eval "$(skein env --cluster two)"'))
     .action((_flags: unknown, command: Command) => env(command.optsWithGlobals<GlobalOptions>()));
 }

@@ -1,30 +1,45 @@
 /** `skein exec`: runs a program in a task's directory and environment. */
 import type { Socket } from "node:net";
+import { containerId } from "@skein/common/api/container";
+import type { TaskId } from "@skein/common/ids";
 import type { Command } from "commander";
-import { ask, client, refusal } from "./calls.ts";
+import type { ApiClient } from "../api/client.ts";
+import { textAt } from "../api/read.ts";
+import { tryAsk } from "../api/typed-call.ts";
+import { ask, client, compareNames, refusal, serviceName, taskSlot, tasksOf } from "./calls.ts";
 import type { GlobalOptions } from "./context.ts";
+import { CommandError } from "./context.ts";
 import { examples } from "./help.ts";
+
+interface ExecFlags extends GlobalOptions {
+  readonly interactive?: boolean;
+  readonly tty?: boolean;
+}
 
 export function addExec(program: Command): void {
   program
     .command("exec <task> <command...>")
-    .description("Run a program beside a task: in its directory, with its environment")
+    .description("Run a command in a running task")
+    .option("-i, --interactive", "Attach standard input. Without -t, do not allocate a pseudo-TTY")
+    .option("-t, --tty", "Allocate a pseudo-TTY if run in a terminal (default without -i)")
     .passThroughOptions()
-    .addHelpText("after", examples("skein exec web.1 sh", "skein exec web.1 ls -l"))
+    .addHelpText("after", examples("skein exec -it web sh", "skein exec web.1 ls -l"))
     .action((task: string, words: string[], _flags: unknown, command: Command) =>
-      exec(task, words, command.optsWithGlobals<GlobalOptions>()),
+      exec(task, words, command.optsWithGlobals<ExecFlags>()),
     );
 }
 
-async function exec(task: string, words: readonly string[], flags: GlobalOptions): Promise<void> {
+async function exec(task: string, words: readonly string[], flags: ExecFlags): Promise<void> {
   const what = `run ${words[0] ?? ""} beside ${task}`;
   const api = await client(flags, what);
   const { stdin, stdout } = process;
-  const Tty = stdin.isTTY === true && stdout.isTTY === true;
+  const isTerminal = stdin.isTTY === true && stdout.isTTY === true;
+  const Tty = isTerminal && (flags.tty === true || flags.interactive !== true);
   const attached = { AttachStdin: true, AttachStdout: true, AttachStderr: true };
   const size = Tty ? { ConsoleSize: [stdout.rows, stdout.columns] } : {};
   const body = { ...attached, ...size, Tty, Cmd: words };
-  const { Id: id } = await ask(api, "POST /containers/{id}/exec", what, { id: task, body });
+  const target = await resolveTarget(api, task, what);
+  const { Id: id } = await ask(api, "POST /containers/{id}/exec", what, { id: target, body });
   const opened = await api.connect(`/exec/${id}/start`, { Detach: false, Tty, ...size });
   if (!opened.ok) throw refusal(opened.error, what);
   if (Tty) stdin.setRawMode(true);
@@ -37,6 +52,23 @@ async function exec(task: string, words: readonly string[], flags: GlobalOptions
   }
   const ended = await ask(api, "GET /exec/{id}/json", what, { id });
   process.exitCode = ended.ExitCode ?? 0;
+}
+
+/** Maps a service's name to its first running task. Any other name is returned unchanged. */
+async function resolveTarget(api: ApiClient, name: string, what: string): Promise<string> {
+  // Task names contain a dot. Service names cannot.
+  if (name.includes(".")) return name;
+  const service = await tryAsk(api, "GET /services/{id}", { id: name });
+  if (!service.ok || serviceName(service.value) !== name) return name;
+  // A standalone container with exactly this name takes precedence.
+  const path = `/containers/${encodeURIComponent(name)}/json`;
+  const container = await api.call({ method: "GET", path });
+  if (container.ok && textAt(container.value, "Name") === `/${name}`) return name;
+  const [first] = (await tasksOf(api, [`service=${service.value.ID}`], what))
+    .filter((task) => task.Status.State === "running" && task.DesiredState !== "shutdown")
+    .sort((a, b) => compareNames(taskSlot(a), taskSlot(b)));
+  if (first !== undefined) return containerId(first.ID as TaskId);
+  throw new CommandError(`Cannot ${what}: the service has no running task: skein ps ${name}`);
 }
 
 const HEADER_BYTES = 8;

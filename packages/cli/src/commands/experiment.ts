@@ -36,19 +36,19 @@ interface Verb {
 const VERBS: readonly Verb[] = [
   {
     verb: "start",
-    description: "Start what does not run of nodes",
+    description: "Start stopped nodes",
     examples: ["skein start worker-1", "skein start manager-1 worker-1"],
     act: startNode,
   },
   {
     verb: "pause",
-    description: "Freeze nodes: their processes and tasks stop answering (SIGSTOP)",
+    description: "Pause nodes and their tasks (SIGSTOP)",
     examples: ["skein pause manager-2"],
     act: pauseNode,
   },
   {
     verb: "resume",
-    description: "Let paused nodes go on (SIGCONT)",
+    description: "Resume paused nodes (SIGCONT)",
     examples: ["skein resume manager-2"],
     act: resumeNode,
   },
@@ -72,8 +72,8 @@ export function addExperiment(program: Command): void {
   }
   program
     .command("partition <nodes...>")
-    .description("Cut the network between groups of nodes, separated by /")
-    .option("--one-way", "what the first group sends is lost; it still hears the other")
+    .description("Partition the network between groups of nodes")
+    .option("--one-way", "Drop only the traffic that the first group sends")
     .addHelpText(
       "after",
       examples(
@@ -88,7 +88,7 @@ export function addExperiment(program: Command): void {
   addSlow(program);
   program
     .command("heal")
-    .description("End all partitions and delays")
+    .description("Remove all partitions and delays")
     .addHelpText("after", examples("skein heal"))
     .action(async (_flags: unknown, command: Command) => {
       const flags = command.optsWithGlobals<GlobalOptions>();
@@ -105,9 +105,9 @@ export function addExperiment(program: Command): void {
 function addKill(program: Command): void {
   program
     .command("kill <node...>")
-    .description("Lose machines: their processes and tasks end at once (SIGKILL)")
-    .option("--timeline", "show what followed; on a terminal it is shown anyway")
-    .option("--no-timeline", "return at once")
+    .description("Crash nodes and their tasks (SIGKILL)")
+    .option("--timeline", "Show the recovery timeline (default on a terminal)")
+    .option("--no-timeline", "Exit without showing the recovery timeline")
     .addHelpText("after", examples("skein kill worker-1", "skein kill leader"))
     .action((names: string[], _flags: unknown, command: Command) =>
       kill(names, command.optsWithGlobals<KillFlags>()),
@@ -122,7 +122,7 @@ interface SlowFlags extends GlobalOptions {
 function addSlow(program: Command): void {
   program
     .command("slow <node...>")
-    .description("Slow down the disk or the network link of nodes")
+    .description("Slow down the disk or network of nodes")
     .option("--disk <delay>", "Add this delay to every sync (0 removes it)", (value) =>
       parseDelay(value, SLOW_DISK_MS_MAX),
     )

@@ -17,7 +17,7 @@ import { wholeNumber } from "./values.ts";
 export function addExplain(program: Command): void {
   program
     .command("explain <task|service|node>")
-    .description("Say why it is as it is, what it waits for and until when")
+    .description("Explain the state of a service, task or node")
     .addHelpText(
       "after",
       examples("skein explain web.1", "skein explain web", "skein explain worker-2"),
@@ -29,9 +29,9 @@ export function addExplain(program: Command): void {
   addTimeline(program);
   program
     .command("rebalance [service]")
-    .description("Show which tasks would move to emptier nodes; with --apply they do, one for one")
-    .option("--apply", "move them: each serves until its successor does")
-    .option("--max <n>", "at most so many moves", wholeNumber, 20)
+    .description("Plan or apply task moves to less loaded nodes")
+    .option("--apply", "Move the tasks. Each runs until its replacement is ready")
+    .option("--max <n>", "Maximum number of tasks to move", wholeNumber, 20)
     .addHelpText("after", examples("skein rebalance", "skein rebalance --apply web"))
     .action((service: string | undefined, _flags: unknown, command: Command) =>
       rebalance(service, command.optsWithGlobals<RebalanceFlags>()),
@@ -41,9 +41,9 @@ export function addExplain(program: Command): void {
 function addPlan(program: Command): void {
   const create = program
     .command("plan [image] [command...]")
-    .description("Show what a service, or a change of one, would do, before anything is done")
-    .option("--name <name>", "name of the new service")
-    .option("--service <service>", "the service to change, by the flags of service create");
+    .description("Preview a new service or an update (dry run)")
+    .option("--name <name>", "Name of the new service")
+    .option("--service <service>", "Preview an update of this service instead");
   addSpecFlags(create, "create")
     .passThroughOptions()
     .addHelpText(

@@ -16,11 +16,14 @@ export type ServiceFlags = GlobalOptions &
     readonly watch?: boolean;
   };
 
-export const DETACH = ["-d, --detach", "return at once, do not wait until it runs"] as const;
-export const QUIET = ["-q, --quiet", "no progress"] as const;
+export const DETACH = [
+  "-d, --detach",
+  "Exit immediately instead of waiting for the tasks to run",
+] as const;
+export const QUIET = ["-q, --quiet", "Do not show progress"] as const;
 export const BUNDLE = [
   "--bundle <dir>",
-  "carry this directory to every node and run in it",
+  "Upload this directory to the cluster and run the tasks in it",
 ] as const;
 
 /** Waits for the services to run, unless --detach is given, and prints their URLs. */

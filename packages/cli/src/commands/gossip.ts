@@ -37,9 +37,9 @@ interface Seen {
 export function addGossip(program: Command): void {
   program
     .command("gossip")
-    .description("Show who can be reached, who observes whom, and who believes what")
-    .argument("[node]", "as this node sees it; else one that answers")
-    .option("-w, --watch", "show it again every second")
+    .description("Show which nodes can reach each other")
+    .argument("[node]", "Node whose view to show (default: any reachable node)")
+    .option("-w, --watch", "Refresh every second")
     .addHelpText("after", examples("skein gossip", "skein gossip worker-2", "skein gossip -w"))
     .action((node: string | undefined, _flags: unknown, command: Command) =>
       gossip(node, command.optsWithGlobals<GossipFlags>()),

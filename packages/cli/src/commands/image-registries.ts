@@ -18,11 +18,11 @@ interface Flags extends GlobalOptions {
 export function addRegistries(image: Command): void {
   image
     .command("registries")
-    .description("Show or add mirrors, insecure registries and private authorities")
-    .option("--mirror <url...>", "ask these in turn, in place of Docker Hub")
-    .option("--insecure <host...>", "allow plain HTTP, or any certificate")
-    .option("--authority <file...>", "trust this certificate (PEM)")
-    .option("--reset", "drop all earlier settings first")
+    .description("Show or change the registry settings")
+    .option("--mirror <url...>", "Add Docker Hub mirrors, which are tried in order")
+    .option("--insecure <host...>", "Allow plain HTTP or unverified TLS for these registries")
+    .option("--authority <file...>", "Trust these CA certificates (PEM)")
+    .option("--reset", "Clear the existing settings first")
     .addHelpText(
       "after",
       examples(

@@ -16,12 +16,10 @@ import { addRegistries } from "./image-registries.ts";
 import { removeAll } from "./remove.ts";
 
 export function addImage(program: Command): void {
-  const image = program
-    .command("image")
-    .description("Manage container images, which run as services with crun");
+  const image = program.command("image").description("Manage images");
   image
     .command("load <file>")
-    .description("Give the cluster the images of an archive that docker save wrote")
+    .description("Load images from a docker save archive")
     .addHelpText(
       "after",
       examples("docker save app:v1 -o app.tar", "skein image load app.tar", "skein image ls"),
@@ -31,21 +29,21 @@ export function addImage(program: Command): void {
     );
   image
     .command("pull <image>")
-    .description("Fetch an image from its registry, once for the whole cluster")
+    .description("Pull an image from a registry into the cluster")
     .addHelpText("after", examples("skein image pull nginx", "skein service create nginx"))
     .action((name: string, _flags: unknown, command: Command) =>
       pull(name, command.optsWithGlobals<GlobalOptions>()),
     );
   image
     .command("ls")
-    .description("List the cluster's images")
+    .description("List images")
     .addHelpText("after", examples("skein image ls"))
     .action((_flags: unknown, command: Command) =>
       listAll(command.optsWithGlobals<GlobalOptions>()),
     );
   image
     .command("rm <image...>")
-    .description("Remove images that nothing uses")
+    .description("Remove unused images")
     .addHelpText("after", examples("skein image rm nginx:1.27"))
     .action((names: string[], _flags: unknown, command: Command) =>
       remove(names, command.optsWithGlobals<GlobalOptions>()),

@@ -19,9 +19,9 @@ type Flags = GlobalOptions & { readonly output?: string; readonly env?: string }
 export function addImport(program: Command): void {
   program
     .command("import <file>")
-    .description("Make a Compose file of a Procfile or of PM2's ecosystem.config.js")
-    .option("-o, --output <file>", "write it there instead of printing it")
-    .option("--env <name>", "PM2: with the values of env_<name>")
+    .description("Convert a Procfile or PM2 file to a Compose file")
+    .option("-o, --output <file>", "Write to a file instead of standard output")
+    .option("--env <name>", "Use the variables of env_<name> in a PM2 file")
     .addHelpText(
       "after",
       examples("skein import Procfile", "skein import ecosystem.config.js -o compose.yml"),

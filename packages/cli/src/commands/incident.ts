@@ -22,11 +22,11 @@ interface SaveFlags extends GlobalOptions {
 export function addIncident(program: Command): void {
   program
     .command("incident")
-    .description("Save what the nodes recorded, to replay it anywhere")
+    .description("Save node recordings for replay")
     .command("save")
-    .description("Gather the recordings of all nodes into one file. It holds no secrets")
-    .argument("<file>", "the file to write")
-    .option("--last <duration>", "how far to go back (2m)", duration)
+    .description("Save the recordings of all nodes to one file, without secrets")
+    .argument("<file>", "Output file")
+    .option("--last <duration>", "Length of time to save (default: 2m)", duration)
     .addHelpText(
       "after",
       examples(

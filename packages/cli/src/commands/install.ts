@@ -59,29 +59,32 @@ interface InstallFlags extends GlobalOptions {
   readonly advertiseAddr?: string;
 }
 
-const PREFIX_HELP = "for lib/skein and bin/skein (/usr/local, a user's ~/.local)";
+const PREFIX_HELP = "Installation prefix (default: /usr/local for root, otherwise ~/.local)";
 
 export function addInstall(program: Command): void {
   program
     .command("install")
-    .argument("[option...]", "options of skein-worker, after --")
-    .summary("Run this machine as a node, from boot on")
+    .argument("[option...]", "Options for skein-worker, after --")
+    .summary("Install a node that starts at boot")
     .description(
-      "Run this machine as a node, from boot on. Its data lies in --state-dir " +
-        "(/var/lib/skein, a user's ~/.local/state/skein-node).",
+      "Install a node that starts at boot. It stores its data in --state-dir " +
+        "(default: /var/lib/skein for root, otherwise ~/.local/state/skein-node).",
     )
     .option("--prefix <dir>", PREFIX_HELP)
-    .option("--no-service", "write no systemd unit: another init system starts it")
-    .option("--join <host:port>", "join the cluster of this manager")
-    .option("--token <token>", "for --join")
-    .option("--advertise-addr <host[:port]>", "for --join: where other nodes reach this one")
+    .option("--no-service", "Do not create a systemd unit")
+    .option("--join <host:port>", "Join a cluster through this manager")
+    .option("--token <token>", "Join token, for --join")
+    .option(
+      "--advertise-addr <host[:port]>",
+      "Address that other nodes use to reach this node, for --join",
+    )
     .addHelpText("after", examples("skein install", "skein install -- --plane kernel"))
     .action((options: string[], _flags: unknown, command: Command) =>
       install(options, command.optsWithGlobals<InstallFlags>()).catch(refuse("install")),
     );
   program
     .command("uninstall")
-    .description("Undo skein install; the data stays")
+    .description("Uninstall the node and keep its data")
     .option("--prefix <dir>", PREFIX_HELP)
     .addHelpText("after", examples("skein swarm leave && skein uninstall"))
     .action((_flags: unknown, command: Command) =>

@@ -17,9 +17,9 @@ interface LoadFlags extends GlobalOptions {
 export function addLoad(program: Command): void {
   program
     .command("load <url>")
-    .description("Send requests to a service at a steady rate and keep the score, until Ctrl-C")
-    .option("--rate <number>", "requests a second", rate, 20)
-    .option("--for <duration>", "end after this time", duration)
+    .description("Send HTTP requests and count failures")
+    .option("--rate <number>", "Requests per second", rate, 20)
+    .option("--for <duration>", "Stop after this time (default: run until Ctrl-C)", duration)
     .addHelpText(
       "after",
       examples(

@@ -25,13 +25,13 @@ export function addLogs(parent: Command): void {
   const self = parent.name() === "service" ? "skein service logs" : "skein logs";
   parent
     .command("logs <service>")
-    .description("Show what the tasks of a service print (or one task, by its id)")
-    .option("-f, --follow", "stay and show new lines")
-    .option("-t, --timestamps", "show when")
-    .option("-n, --tail <n>", "only the last lines of each task", tailValue)
-    .option("--since <time>", "only newer lines: 10m, or 2026-01-31T10:00:00Z")
-    .option("--raw", "the bare lines")
-    .option("--access", "the requests to its published ports instead, from every node")
+    .description("Show the logs of a service or task")
+    .option("-f, --follow", "Follow the log output")
+    .option("-t, --timestamps", "Show timestamps")
+    .option("-n, --tail <n>", "Number of lines to show from the end of each task's log", tailValue)
+    .option("--since <time>", "Show logs since a time, such as 10m or 2026-01-31T10:00:00Z")
+    .option("--raw", "Do not prefix lines with the task name")
+    .option("--access", "Show the access log of the published ports instead")
     .addHelpText("after", examples(`${self} web`, `${self} --follow --tail 20 web`))
     .action((name: string, _flags: unknown, command: Command) =>
       printLogs(name, command.optsWithGlobals<LogFlags>()),

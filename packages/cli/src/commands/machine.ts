@@ -15,10 +15,10 @@ const HEAD = ["NAME", "ROLE", "SKEIN", "NODE.JS", "UP", "CLOCK", "DISK FREE", "L
 export function addMachine(program: Command): void {
   program
     .command("machine")
-    .description("Look at the machines of the cluster")
+    .description("Inspect the cluster's servers")
     .command("ls")
     .alias("list")
-    .description("List versions, clocks, disks and limits")
+    .description("List the version, clock, disk space and limits of each server")
     .addHelpText("after", examples("skein machine ls", "skein machine ls --json"))
     .action((_flags: unknown, command: Command) => ls(command.optsWithGlobals<GlobalOptions>()));
 }

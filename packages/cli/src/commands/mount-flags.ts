@@ -18,12 +18,12 @@ export const MOUNT_FLAGS: readonly SpecFlag[] = [
     {
       use: "create",
       flags: "-v, --volume <source:target>",
-      help: "directory of the nodes, or volume, as in data:/data",
+      help: "Mount a volume or host directory, such as data:/data",
     },
     { ...MOUNTS, read: shortMount },
   ),
   ...objectFlags(
-    { flags: "--mount", value: "mount", help: "mount, as in type=tmpfs,target=/cache" },
+    { flags: "--mount", value: "mount", help: "a mount", example: "type=tmpfs,target=/cache" },
     { ...MOUNTS, read: longMount },
   ),
 ];

@@ -17,7 +17,8 @@ export const NETWORK_FLAGS: readonly SpecFlag[] = objectFlags(
   {
     flags: "--network",
     value: "network",
-    help: "overlay network, as in backend or name=a,alias=b",
+    help: "a network attachment",
+    example: "backend or name=backend,alias=db",
   },
   { path: ["TaskTemplate"], key: "Networks", name: ["Target"], read: attachment },
 );

@@ -34,22 +34,22 @@ export function addNetwork(program: Command): void {
     );
   network
     .command("inspect <network...>")
-    .description("Show networks as JSON")
-    .option("-v, --verbose", "with the services and tasks on them")
+    .description("Show details of networks as JSON")
+    .option("-v, --verbose", "Include the attached services and tasks")
     .addHelpText("after", examples("skein network inspect --verbose backend"))
     .action((names: string[], _flags: unknown, command: Command) =>
       inspect(names, command.optsWithGlobals<GlobalOptions & { readonly verbose?: boolean }>()),
     );
   network
     .command("rm <network...>")
-    .description("Remove networks that no service is on")
+    .description("Remove unused networks")
     .addHelpText("after", examples("skein network rm backend"))
     .action((names: string[], _flags: unknown, command: Command) =>
       remove(names, command.optsWithGlobals<GlobalOptions>()),
     );
   network
     .command("doctor")
-    .description("Audit the address space: who holds what, and what is wrong with it")
+    .description("Check IP address allocations for problems")
     .addHelpText("after", examples("skein network doctor"))
     .action((_flags: unknown, command: Command) =>
       doctor(command.optsWithGlobals<GlobalOptions>()),
@@ -60,16 +60,24 @@ function addCreate(network: Command): void {
   network
     .command("create <network>")
     .description("Create an overlay network")
-    .addOption(new Option("-d, --driver <name>", "driver").default("overlay"))
-    .option("--subnet <cidr>", "subnet, of each family one; left out, the cluster chooses", collect)
-    .option("--gateway <address>", "gateway of the subnet")
-    .option("--ip-range <cidr>", "give out addresses only from this part of the subnet")
-    .option("--aux-address <name=address>", "never give out this address", collect)
-    .option("-o, --opt <key=value>", "driver option, as in encrypted", collect)
-    .option("-l, --label <key=value>", "label", collect)
-    .option("--attachable", "let single containers attach")
-    .option("--internal", "no way out of the network")
-    .option("--ipv6", "IPv6 addresses, too")
+    .addOption(new Option("-d, --driver <name>", "Network driver").default("overlay"))
+    .option(
+      "--subnet <cidr>",
+      "Subnet in CIDR format, one per IP version (default: automatic)",
+      collect,
+    )
+    .option("--gateway <address>", "Gateway of the subnet")
+    .option("--ip-range <cidr>", "Allocate addresses only from this range of the subnet")
+    .option(
+      "--aux-address <name=address>",
+      "Reserve an address so that it is never allocated",
+      collect,
+    )
+    .option("-o, --opt <key=value>", "Set a driver option, such as encrypted", collect)
+    .option("-l, --label <key=value>", "Set a label", collect)
+    .option("--attachable", "Allow standalone containers to attach")
+    .option("--internal", "Block external access from the network")
+    .option("--ipv6", "Enable IPv6")
     .addHelpText("after", examples("skein network create backend"))
     .action((name: string, _flags: unknown, command: Command) =>
       create(name, command.optsWithGlobals<CreateFlags>()),

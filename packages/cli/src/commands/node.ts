@@ -39,11 +39,13 @@ export function addNode(program: Command): void {
   addShow(node);
   node
     .command("update <node>")
-    .description("Change availability, labels or role of a node")
-    .addOption(new Option("--availability <state>", "of new tasks").choices(STATES))
-    .addOption(new Option("--role <role>", "manager or worker").choices(["manager", "worker"]))
-    .option("--label-add <label>", "add or change a label, key=value", collect)
-    .option("--label-rm <key>", "remove a label", collect)
+    .description("Update the availability, labels or role of a node")
+    .addOption(
+      new Option("--availability <state>", "Availability of the node for tasks").choices(STATES),
+    )
+    .addOption(new Option("--role <role>", "Role of the node").choices(["manager", "worker"]))
+    .option("--label-add <label>", "Add or update a node label (key=value)", collect)
+    .option("--label-rm <key>", "Remove a node label", collect)
     .addHelpText(
       "after",
       examples(
@@ -59,7 +61,7 @@ export function addNode(program: Command): void {
   node
     .command("rm <node...>")
     .description("Remove nodes that are down")
-    .option("--force", "even if it is not down")
+    .option("--force", "Remove the node even if it is not down")
     .addHelpText("after", examples("skein node rm worker-3"))
     .action((names: string[], _flags: unknown, command: Command) =>
       remove(names, command.optsWithGlobals<RemoveFlags>()),
@@ -69,7 +71,7 @@ export function addNode(program: Command): void {
 function addRole(node: Command, verb: "promote" | "demote", role: "manager" | "worker"): void {
   node
     .command(`${verb} <node...>`)
-    .description(`Turn nodes into ${role}s`)
+    .description(role === "manager" ? "Promote nodes to managers" : "Demote nodes to workers")
     .addHelpText("after", examples(`skein node ${verb} ${role}-2`))
     .action(async (names: string[], _flags: unknown, command: Command) => {
       const flags = command.optsWithGlobals<GlobalOptions>();
@@ -115,7 +117,7 @@ function addShow(node: Command): void {
     .action((_flags: unknown, command: Command) => listNodes(command.optsWithGlobals<ListFlags>()));
   node
     .command("inspect <node...>")
-    .description("Show nodes as JSON")
+    .description("Show details of nodes as JSON")
     .addHelpText("after", examples("skein node inspect worker-1"))
     .action(async (names: string[], _flags: unknown, command: Command) => {
       const found: unknown[] = [];
@@ -128,7 +130,7 @@ function addShow(node: Command): void {
       print(JSON.stringify(found, null, 2));
     });
   addListFlags(node.command("ps <node...>").description("List the tasks of nodes"))
-    .option("--no-trunc", "whole ids")
+    .option("--no-trunc", "Do not truncate IDs")
     .addHelpText("after", examples("skein node ps worker-1"))
     .action((names: string[], _flags: unknown, command: Command) =>
       printTasksOf("node", names, command.optsWithGlobals<ListFlags>()),

@@ -39,14 +39,20 @@ interface RunFlags extends ServiceFlags {
 export function addRun(program: Command): void {
   const command = program
     .command("run [command...]")
-    .description("Run a program as a service, from the directory you are in")
-    .option("--name <name>", "name of the service")
-    .option("--update", "if the service exists, roll out its new code and these flags")
-    .option("--watch", "stay, and roll out the new code whenever a file changes; shows the logs")
-    .option("--watch-ignore <pattern>", "files that do not count, as in a .gitignore", collect)
+    .summary("Run a program as a service")
+    .description(
+      "Run a program from the current directory as a service. " +
+        "To run a container image, use skein service create.",
+    )
+    .option("--name <name>", "Service name")
+    .option("--update", "Update the service if it already exists")
+    .option("--watch", "Redeploy whenever a file changes, and follow the logs")
+    .option("--watch-ignore <pattern>", "Files that --watch ignores, in .gitignore syntax", collect)
     .option(...BUNDLE)
     .addOption(
-      new Option("--build <directory>", "build an image of it, and run that").conflicts("bundle"),
+      new Option("--build <directory>", "Build an image from this directory and run it").conflicts(
+        "bundle",
+      ),
     )
     .option(...BUILD_ARG, collect);
   addFileFlags(addSpecFlags(command, "create"), "create")

@@ -24,14 +24,14 @@ const NOUNS = [
 ] as const;
 
 export function addFileFlags(command: Command, use: "create" | "update"): Command {
-  const form = "its name, or source=NAME,target=FILE,mode=0440";
+  const form = "NAME, or source=NAME,target=FILE,mode=0440";
   for (const [noun] of NOUNS) {
-    const help = `a ${noun} that its tasks find as a file: ${form}`;
+    const help = `Mount a ${noun} as a file: ${form}`;
     if (use === "create") command.option(`--${noun} <${noun}>`, help, collect);
     else {
       command
-        .option(`--${noun}-add <${noun}>`, `add: ${help}`, collect)
-        .option(`--${noun}-rm <${noun}>`, `remove: a ${noun}`, collect);
+        .option(`--${noun}-add <${noun}>`, help, collect)
+        .option(`--${noun}-rm <${noun}>`, `Remove a ${noun}`, collect);
     }
   }
   return command;

@@ -1,6 +1,7 @@
 /** `skein service top` shows the live traffic of published ports, summed over all nodes. */
 import type { ApiTask } from "@skein/common/api/objects";
 import type { Command } from "commander";
+import { Option } from "commander";
 import type { ApiClient } from "../api/client.ts";
 import { TOP_EVERY_MS, TOP_TASKS_MAX } from "../limits.ts";
 import { table } from "../output/table.ts";
@@ -25,9 +26,13 @@ const WHAT = "show the traffic";
 export function addServiceTop(service: Command): void {
   service
     .command("top [service...]")
-    .description("Show requests, errors, times and bytes of published ports, live, until q")
-    .option("--once", "one reading, then end")
-    .option("--every <duration>", "time between readings", duration, TOP_EVERY_MS)
+    .description("Show live request rates, errors and latency")
+    .option("--once", "Print one sample and exit")
+    .addOption(
+      new Option("--every <duration>", "Refresh interval")
+        .argParser(duration)
+        .default(TOP_EVERY_MS, `${TOP_EVERY_MS / 1000}s`),
+    )
     .addHelpText(
       "after",
       examples("skein service top", "skein service top web --every 5s", "skein service top --once"),

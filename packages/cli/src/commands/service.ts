@@ -10,7 +10,7 @@ import { printChanges } from "./changes.ts";
 import { CommandError, print, printJson, remark } from "./context.ts";
 import type { ServiceFlags } from "./finish.ts";
 import { BUNDLE, DETACH, finish, QUIET } from "./finish.ts";
-import { examples } from "./help.ts";
+import { commandPath, examples } from "./help.ts";
 import { addLogs } from "./logs.ts";
 import type { NetworkEdits } from "./network-flags.ts";
 import { networkIds } from "./network-flags.ts";
@@ -37,13 +37,16 @@ type UpdateFlags = ServiceFlags & {
 export function addService(program: Command): void {
   const service = program.command("service").description("Manage services");
   addCreate(service);
-  addChange(service);
+  for (const parent of [service, program]) {
+    addShortVerbs(parent);
+    addChange(parent);
+    addShow(parent);
+  }
+  addHistory(service);
   addRename(service);
-  addShow(service);
   addLogs(service);
   addServiceTop(service);
   addRun(program);
-  for (const parent of [service, program]) addShortVerbs(parent);
   addRestart(program);
   addHints(program);
 }
@@ -51,7 +54,7 @@ export function addService(program: Command): void {
 /** The most common commands also work without `service`: `skein ls` is `skein service ls`. */
 function addShortVerbs(parent: Command): void {
   const isShort = parent.name() !== "service";
-  const self = isShort ? "skein" : "skein service";
+  const self = commandPath(parent);
   addListFlags(parent.command("ls").description("List services"))
     .addHelpText("after", examples(`${self} ls`, `${self} ls --filter name=web`))
     .action((_flags: unknown, command: Command) =>
@@ -59,7 +62,7 @@ function addShortVerbs(parent: Command): void {
     );
   const wanted = isShort ? "[service...]" : "<service...>";
   addListFlags(parent.command(`ps ${wanted}`).description("List the tasks of services"))
-    .option("--no-trunc", "whole ids")
+    .option("--no-trunc", "Do not truncate IDs")
     .addHelpText(
       "after",
       examples(`${self} ps web`, `${self} ps --filter desired-state=running web`),
@@ -69,7 +72,7 @@ function addShortVerbs(parent: Command): void {
     );
   parent
     .command("scale <service=replicas...>")
-    .description("Change the number of replicas")
+    .description("Set the number of replicas of services")
     .option(...DETACH)
     .addHelpText("after", examples(`${self} scale web=5`, `${self} scale web=2 api=4`))
     .action((pairs: string[], _flags: unknown, command: Command) =>
@@ -87,7 +90,7 @@ function addShortVerbs(parent: Command): void {
 function addRestart(program: Command): void {
   program
     .command("restart <service...>")
-    .description("Replace the tasks of services, which then run the code that is there now")
+    .description("Restart services with a rolling update")
     .option(...DETACH)
     .option(...QUIET)
     .addHelpText("after", examples("skein restart web"))
@@ -101,7 +104,7 @@ function addRestart(program: Command): void {
 function addHints(program: Command): void {
   program
     .command("stop <name...>", { hidden: true })
-    .description("Say how a service or a node is stopped")
+    .description("Explain how to stop a service or a node")
     .addHelpText("after", examples("skein stop web"))
     .action(([name = ""]: string[]) => {
       throw new CommandError(
@@ -117,8 +120,8 @@ function addHints(program: Command): void {
 function addCreate(service: Command): void {
   const command = service
     .command("create <image> [command...]")
-    .description("Create a service; the image host runs a program of the node itself")
-    .option("--name <name>", "name of the service");
+    .description("Create a service from an image")
+    .option("--name <name>", "Service name");
   addFileFlags(addSpecFlags(command, "create"), "create")
     .option(...DETACH)
     .option(...QUIET)
@@ -126,6 +129,7 @@ function addCreate(service: Command): void {
     .addHelpText(
       "after",
       examples(
+        "skein service create --name proxy -p 8000:80 nginx",
         "skein service create --name web --replicas 3 -p 8080:3000 host node server.js",
         "skein service create --name db --constraint node.hostname==worker-1 host ./db",
       ),
@@ -135,45 +139,46 @@ function addCreate(service: Command): void {
     );
 }
 
-function addChange(service: Command): void {
-  const command = service.command("update <service>").description("Change a service");
+function addChange(parent: Command): void {
+  const prefix = commandPath(parent);
+  const command = parent.command("update <service>").description("Update a service");
   addFileFlags(addSpecFlags(command, "update"), "update")
-    .option("--args <command>", "the new command, words separated by spaces")
-    .option("--image <image>", "the new image")
+    .option("--args <command>", "New command and arguments, separated by spaces")
+    .option("--image <image>", "New image")
     .option(...BUNDLE)
-    .option("--force", "replace the tasks even if nothing changed")
-    .option("--rollback", "go back to the former spec")
+    .option("--force", "Replace the tasks even if nothing changed")
+    .option("--rollback", "Roll back to the previous version")
     .option(...DETACH)
     .option(...QUIET)
     .addHelpText(
       "after",
       examples(
-        "skein service update --env-add GREETING=hi --update-order start-first web",
-        "skein service update --args 'node server.js --verbose' web",
-        "skein service update --publish-add 8081:3000 web",
-        "skein service update --bundle . web",
-        "skein service update --update-order blue-green --env-add VERSION=2 web",
+        `${prefix} update --env-add GREETING=hi --update-order start-first web`,
+        `${prefix} update --args 'node server.js --verbose' web`,
+        `${prefix} update --publish-add 8081:3000 web`,
+        `${prefix} update --bundle . web`,
+        `${prefix} update --update-order blue-green --env-add VERSION=2 web`,
       ),
     )
     .action((name: string, _flags: unknown, self: Command) =>
       update(name, self.optsWithGlobals<UpdateFlags>()),
     );
-  service
+  parent
     .command("rollback <service>")
-    .description("Go back to the former spec, or to any of its history")
-    .option("--to <version>", "as service history shows it")
+    .description("Roll back a service to an earlier version")
+    .option("--to <version>", "Version from skein service history (default: the previous one)")
     .option(...DETACH)
     .option(...QUIET)
-    .addHelpText(
-      "after",
-      examples("skein service rollback web", "skein service rollback --to 42 web"),
-    )
+    .addHelpText("after", examples(`${prefix} rollback web`, `${prefix} rollback --to 42 web`))
     .action((name: string, _flags: unknown, command: Command) =>
       update(name, { ...command.optsWithGlobals<UpdateFlags>(), rollback: true }),
     );
+}
+
+function addHistory(service: Command): void {
   service
     .command("history <service>")
-    .description("List its versions, newest first, with what each changed")
+    .description("List the versions of a service and their changes")
     .addHelpText("after", examples("skein service history web"))
     .action((name: string, _flags: unknown, command: Command) =>
       history(name, command.optsWithGlobals<ServiceFlags>()),
@@ -182,19 +187,19 @@ function addChange(service: Command): void {
 
 function addRename(service: Command): void {
   service
-    .command("rename <service> <name>")
-    .description("Say how a service gets another name: it cannot be renamed")
+    .command("rename <service> <name>", { hidden: true })
+    .description("Explain how to replace a service, since renaming is not supported")
     .addHelpText("after", examples("skein service rename web www"))
     .action((name: string, other: string) => {
       throw refuseRename(name, other);
     });
 }
 
-function addShow(service: Command): void {
-  service
+function addShow(parent: Command): void {
+  parent
     .command("inspect <service...>")
-    .description("Show services as JSON")
-    .addHelpText("after", examples("skein service inspect web"))
+    .description("Show details of services as JSON")
+    .addHelpText("after", examples(`${commandPath(parent)} inspect web`))
     .action(async (names: string[], _flags: unknown, command: Command) => {
       const what = `inspect service ${names.join(", ")}`;
       const api = await client(command.optsWithGlobals<ServiceFlags>(), what);

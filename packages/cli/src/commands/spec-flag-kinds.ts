@@ -29,6 +29,18 @@ export interface FlagText {
   readonly help: string;
 }
 
+/** Describes the flags that add and remove the items of a list or map. */
+export interface ItemText {
+  readonly flags: string;
+  /** One item, with its article: "a service label". */
+  readonly help: string;
+  readonly example?: string;
+}
+
+function describeAdd({ help, example }: ItemText): string {
+  return example === undefined ? `Add ${help}` : `Add ${help}, such as ${example}`;
+}
+
 const NANOSECONDS = 1_000_000;
 
 /** A flag with a custom parser. `write` receives the result of `read`. */
@@ -66,6 +78,7 @@ export function timeFlag(flags: string, help: string, { path, key }: SpecPlace):
 
 export function choiceFlag(
   flags: string,
+  summary: string,
   choices: readonly string[],
   { path, key }: SpecPlace,
 ): SpecFlag {
@@ -73,7 +86,8 @@ export function choiceFlag(
     if (choices.includes(value)) return value;
     throw new InvalidArgumentError(`it must be one of ${choices.join(", ")}.`);
   };
-  return valueFlag({ use: "both", flags, help: choices.join(", ") }, read, (spec, value) => {
+  const help = `${summary}: ${choices.slice(0, -1).join(", ")} or ${choices.at(-1)}`;
+  return valueFlag({ use: "both", flags, help }, read, (spec, value) => {
     objectAt(spec, ...path)[key] = value;
   });
 }
@@ -90,7 +104,7 @@ export function listFlag(
 
 /** Flags for a list of strings, keyed by `keyOf`: `--x` to create, `--x-add` and `--x-rm` later. */
 export function editFlags(
-  name: { readonly flags: string; readonly value: string; readonly help: string },
+  name: ItemText & { readonly value: string },
   place: SpecPlace & { readonly keyOf: (item: string) => string },
 ): readonly SpecFlag[] {
   const bare = name.flags.replace(/^-\w, /, "");
@@ -102,11 +116,15 @@ export function editFlags(
     );
     objectAt(spec, ...place.path)[place.key] = kept;
   };
-  const { value, help } = name;
+  const { value } = name;
+  const help = describeAdd(name);
   return [
     listFlag({ use: "create", flags: `${name.flags} <${value}>`, help }, add),
-    listFlag({ use: "update", flags: `${bare}-add <${value}>`, help: `add: ${help}` }, add),
-    listFlag({ use: "update", flags: `${bare}-rm <${value}>`, help: `remove: ${help}` }, remove),
+    listFlag({ use: "update", flags: `${bare}-add <${value}>`, help }, add),
+    listFlag(
+      { use: "update", flags: `${bare}-rm <${value}>`, help: `Remove ${name.help}` },
+      remove,
+    ),
   ];
 }
 
@@ -121,10 +139,7 @@ export function addTo(
 }
 
 /** Like `editFlags`, but for a map such as labels. */
-export function mapFlags(
-  name: { readonly flags: string; readonly help: string },
-  path: readonly string[],
-): readonly SpecFlag[] {
+export function mapFlags(name: ItemText, path: readonly string[]): readonly SpecFlag[] {
   const bare = name.flags.replace(/^-\w, /, "");
   const add = (spec: EngineSpec, words: readonly string[]): void => {
     Object.assign(objectAt(spec, ...path), Object.fromEntries(words.map(keyAndValue)));
@@ -132,11 +147,11 @@ export function mapFlags(
   const remove = (spec: EngineSpec, keys: readonly string[]): void => {
     for (const key of keys) delete objectAt(spec, ...path)[key];
   };
-  const { help } = name;
+  const help = describeAdd(name);
   return [
     listFlag({ use: "create", flags: `${name.flags} <key=value>`, help }, add),
-    listFlag({ use: "update", flags: `${bare}-add <key=value>`, help: `add: ${help}` }, add),
-    listFlag({ use: "update", flags: `${bare}-rm <key>`, help: `remove: ${help}` }, remove),
+    listFlag({ use: "update", flags: `${bare}-add <key=value>`, help }, add),
+    listFlag({ use: "update", flags: `${bare}-rm <key>`, help: `Remove ${name.help}` }, remove),
   ];
 }
 
@@ -169,17 +184,20 @@ export function objectFlag({ use, flags, help }: FlagText, place: ObjectPlace): 
 
 /** Flags for a list of objects: `--x` to create, `--x-add` and `--x-rm` to update. */
 export function objectFlags(
-  { flags, value, help }: { readonly flags: string; readonly value: string; readonly help: string },
+  name: ItemText & { readonly value: string },
   place: ObjectPlace,
 ): readonly SpecFlag[] {
+  const { flags, value } = name;
+  const removedBy = value.startsWith("spread=") ? value : place.name.at(-1)?.toLowerCase();
+  const help = describeAdd(name);
   return [
     objectFlag({ use: "create", flags: `${flags} <${value}>`, help }, place),
-    objectFlag({ use: "update", flags: `${flags}-add <${value}>`, help: `add: ${help}` }, place),
+    objectFlag({ use: "update", flags: `${flags}-add <${value}>`, help }, place),
     listFlag(
       {
         use: "update",
-        flags: `${flags}-rm <${place.name.at(-1)?.toLowerCase()}>`,
-        help: `remove: ${help}`,
+        flags: `${flags}-rm <${removedBy}>`,
+        help: `Remove ${name.help}`,
       },
       (spec, words) => {
         // A placement preference is removed in the form it was added: "spread=node.labels.zone".
@@ -206,7 +224,7 @@ export function switchFlags(flags: string, help: string, place: SpecPlace): read
   const bare = flags.replace(/^(-\w, )?--/, "");
   return [
     { use: "both", option: new Option(flags, help), write },
-    { use: "update", option: new Option(`--no-${bare}`, `not: ${help}`), write },
+    { use: "update", option: new Option(`--no-${bare}`, `Turn off --${bare}`), write },
   ];
 }
 

@@ -6,6 +6,7 @@
 import { SINGLETON_LABEL } from "@skein/common/model/singleton";
 import type { Command } from "commander";
 import { InvalidArgumentError, Option } from "commander";
+import { HEALTH_FLAGS } from "./health-flags.ts";
 import { MOUNT_FLAGS } from "./mount-flags.ts";
 import { NETWORK_FLAGS } from "./network-flags.ts";
 import type { EngineSpec } from "./spec.ts";
@@ -29,7 +30,8 @@ import {
   withOwnValue,
 } from "./spec-flag-kinds.ts";
 import { SURROUNDINGS_FLAGS } from "./surroundings-flags.ts";
-import { byteSize, cpus, duration, keyAndValue, port, ratio, wholeNumber } from "./values.ts";
+import { UPDATE_FLAGS } from "./update-flags.ts";
+import { byteSize, cpus, keyAndValue, port, wholeNumber } from "./values.ts";
 
 const TASK = ["TaskTemplate"];
 const CONTAINER = [...TASK, "ContainerSpec"];
@@ -40,7 +42,7 @@ const ENV = { path: CONTAINER, key: "Env", keyOf: variableName };
 
 const COUNTS: readonly SpecFlag[] = [
   valueFlag(
-    { use: "both", flags: "--replicas <n>", help: "number of tasks" },
+    { use: "both", flags: "--replicas <n>", help: "Number of tasks" },
     wholeNumber,
     (spec, count) => {
       const job = objectAt(spec, "Mode")["ReplicatedJob"];
@@ -48,7 +50,7 @@ const COUNTS: readonly SpecFlag[] = [
       else objectAt(spec, "Mode", "ReplicatedJob")["TotalCompletions"] = count;
     },
   ),
-  numberFlag("--replicas-max-per-node <n>", "at most so many tasks on one node", {
+  numberFlag("--replicas-max-per-node <n>", "Maximum number of tasks per node", {
     path: PLACEMENT,
     key: "MaxReplicas",
   }),
@@ -58,11 +60,19 @@ const PORTS: readonly SpecFlag[] = [
   portFlag({
     use: "create",
     flags: "-p, --publish <port>",
-    help: "port on every node, as in 8080:3000",
+    help: "Publish a port on every node, such as 8080:3000",
   }),
-  portFlag({ use: "update", flags: "--publish-add <port>", help: "add or change a port" }),
+  portFlag({
+    use: "update",
+    flags: "--publish-add <port>",
+    help: "Add or update a published port",
+  }),
   listFlag(
-    { use: "update", flags: "--publish-rm <port>", help: "remove a port, by its target" },
+    {
+      use: "update",
+      flags: "--publish-rm <port>",
+      help: "Remove a published port by its target port",
+    },
     (spec, words) => {
       const targets = words.map((word) => port(word.split("/")[0] ?? ""));
       const endpoint = objectAt(spec, "EndpointSpec");
@@ -74,34 +84,48 @@ const PORTS: readonly SpecFlag[] = [
 const SURROUNDINGS: readonly SpecFlag[] = [
   // --env-file comes first, so that --env overrides it.
   listFlag(
-    { use: "create", flags: "--env-file <file>", help: "file of environment variables" },
+    { use: "create", flags: "--env-file <file>", help: "Read environment variables from a file" },
     (spec, files) => addTo(spec, ENV, files.flatMap(variablesIn)),
   ),
   listFlag(
-    { use: "create", flags: "-e, --env <NAME=value>", help: "environment variable" },
+    { use: "create", flags: "-e, --env <NAME=value>", help: "Set an environment variable" },
     (spec, words) => addTo(spec, ENV, words.map(withOwnValue)),
   ),
-  ...editFlags({ flags: "--env", value: "NAME=value", help: "environment variable" }, ENV).filter(
-    (flag) => flag.use === "update",
-  ),
-  textFlag("-w, --workdir <dir>", "directory the program starts in", {
+  ...editFlags(
+    { flags: "--env", value: "NAME=value", help: "an environment variable" },
+    ENV,
+  ).filter((flag) => flag.use === "update"),
+  textFlag("-w, --workdir <dir>", "Working directory of the tasks", {
     path: CONTAINER,
     key: "Dir",
   }),
-  textFlag("-u, --user <user>", "user the program runs as", { path: CONTAINER, key: "User" }),
+  textFlag("-u, --user <user>", "User name or UID, optionally with :GROUP", {
+    path: CONTAINER,
+    key: "User",
+  }),
   valueFlag(
-    { use: "both", flags: "--entrypoint <program>", help: "program that is given the command" },
+    { use: "both", flags: "--entrypoint <program>", help: "Override the image's ENTRYPOINT" },
     (value) => value.split(/\s+/).filter((word) => word !== ""),
     (spec, words) => {
       objectAt(spec, ...CONTAINER)["Command"] = words;
     },
   ),
   ...editFlags(
-    { flags: "--constraint", value: "rule", help: "placement, as in node.labels.zone==a" },
+    {
+      flags: "--constraint",
+      value: "rule",
+      help: "a placement constraint",
+      example: "node.labels.zone==a",
+    },
     { path: PLACEMENT, key: "Constraints", keyOf: (rule) => rule.replaceAll(" ", "") },
   ),
   ...objectFlags(
-    { flags: "--placement-pref", value: "spread=label", help: "spread over a node label" },
+    {
+      flags: "--placement-pref",
+      value: "spread=label",
+      help: "a placement preference",
+      example: "spread=node.labels.zone",
+    },
     {
       path: PLACEMENT,
       key: "Preferences",
@@ -109,44 +133,58 @@ const SURROUNDINGS: readonly SpecFlag[] = [
       read: (word) => ({ Spread: { SpreadDescriptor: keyAndValue(word)[1] } }),
     },
   ),
-  ...mapFlags({ flags: "-l, --label", help: "label of the service" }, ["Labels"]),
-  ...mapFlags({ flags: "--container-label", help: "label of its tasks" }, [...CONTAINER, "Labels"]),
+  ...mapFlags({ flags: "-l, --label", help: "a service label" }, ["Labels"]),
+  ...mapFlags({ flags: "--container-label", help: "a container label" }, [...CONTAINER, "Labels"]),
 ];
 
 const LIFE: readonly SpecFlag[] = [
-  textFlag("--stop-signal <signal>", "signal that asks the program to end", {
+  textFlag("--stop-signal <signal>", "Signal that stops a task", {
     path: CONTAINER,
     key: "StopSignal",
   }),
-  timeFlag("--stop-grace-period <duration>", "time before it is killed", {
-    path: CONTAINER,
-    key: "StopGracePeriod",
-  }),
-  choiceFlag("--restart-condition <when>", ["none", "on-failure", "any"], {
-    path: RESTART,
-    key: "Condition",
-  }),
-  timeFlag("--restart-delay <duration>", "fixed pause before a restart", {
+  timeFlag(
+    "--stop-grace-period <duration>",
+    "Time to wait before killing a task that does not stop",
+    {
+      path: CONTAINER,
+      key: "StopGracePeriod",
+    },
+  ),
+  choiceFlag(
+    "--restart-condition <when>",
+    "When to restart a task",
+    ["none", "on-failure", "any"],
+    {
+      path: RESTART,
+      key: "Condition",
+    },
+  ),
+  timeFlag("--restart-delay <duration>", "Fixed delay between restart attempts", {
     path: RESTART,
     key: "Delay",
   }),
-  numberFlag("--restart-max-attempts <n>", "restarts before giving up", {
+  numberFlag("--restart-max-attempts <n>", "Maximum number of restart attempts", {
     path: RESTART,
     key: "MaxAttempts",
   }),
-  timeFlag("--restart-window <duration>", "time in which restarts count", {
+  timeFlag("--restart-window <duration>", "Time window in which restart attempts are counted", {
     path: RESTART,
     key: "Window",
   }),
 ];
 
 const RESERVED: readonly SpecFlag[] = [
-  numberFlag("--limit-pids <n>", "at most so many processes and threads", {
+  numberFlag("--limit-pids <n>", "Limit the number of processes and threads", {
     path: [...RESOURCES, "Limits"],
     key: "Pids",
   }),
   ...objectFlags(
-    { flags: "--generic-resource", value: "kind=n", help: "units of a node's resource" },
+    {
+      flags: "--generic-resource",
+      value: "kind=n",
+      help: "a generic resource reservation",
+      example: "gpu=1",
+    },
     {
       path: [...RESOURCES, "Reservations"],
       key: "GenericResources",
@@ -158,18 +196,22 @@ const RESERVED: readonly SpecFlag[] = [
     },
   ),
   ...objectFlags(
-    { flags: "--ulimit", value: "name=soft:hard", help: "limit of the process, as nofile" },
+    { flags: "--ulimit", value: "name=soft:hard", help: "a ulimit", example: "nofile=1024:4096" },
     { path: CONTAINER, key: "Ulimits", name: ["Name"], read: ulimit },
   ),
   valueFlag(
-    { use: "both", flags: "--oom-score-adj <n>", help: "who is ended first without memory" },
+    {
+      use: "both",
+      flags: "--oom-score-adj <n>",
+      help: "Adjust the out-of-memory (OOM) score, from -1000 to 1000",
+    },
     score,
     (spec, score) => {
       objectAt(spec, ...CONTAINER)["OomScoreAdj"] = score;
     },
   ),
-  ...resources("limit", "Limits", "at most this much"),
-  ...resources("reserve", "Reservations", "keep this much free for it"),
+  ...resources("limit", "Limits", "Limit"),
+  ...resources("reserve", "Reservations", "Reserve"),
 ];
 
 function score(text: string): number {
@@ -186,52 +228,16 @@ function ulimit(word: string): EngineSpec {
 function resources(word: string, key: string, help: string): readonly SpecFlag[] {
   const path = [...RESOURCES, key];
   return [
-    numberFlag(`--${word}-cpu <cpus>`, `${help}: CPUs`, { path, key: "NanoCPUs", read: cpus }),
-    numberFlag(`--${word}-memory <size>`, `${help}: memory, as in 512m`, {
+    numberFlag(`--${word}-cpu <cpus>`, `${help} CPUs, such as 0.5`, {
+      path,
+      key: "NanoCPUs",
+      read: cpus,
+    }),
+    numberFlag(`--${word}-memory <size>`, `${help} memory, such as 512m`, {
       path,
       key: "MemoryBytes",
       read: byteSize,
     }),
-  ];
-}
-
-/** Settings that Docker's spec has no field for. They are stored in the service's labels. */
-const BY_LABEL: readonly SpecFlag[] = [
-  labelledTime("--update-standby", "blue-green: time the former tasks are kept for a way back"),
-  labelledTime("--update-deadline", "time a new task has until its port answers (5m)"),
-];
-
-function labelledTime(flag: string, help: string): SpecFlag {
-  const label = `skein${flag.replaceAll(/-+/g, ".")}`;
-  return valueFlag(
-    { use: "both", flags: `${flag} <duration>`, help },
-    duration,
-    (spec, milliseconds) => {
-      objectAt(spec, "Labels")[label] = `${milliseconds}ms`;
-    },
-  );
-}
-
-function updates(word: string, key: string): readonly SpecFlag[] {
-  const path = [key];
-  const isUpdate = word === "update";
-  const actions = isUpdate ? ["pause", "continue", "rollback"] : ["pause", "continue"];
-  const orders = ["stop-first", "start-first", ...(isUpdate ? ["blue-green"] : [])];
-  return [
-    numberFlag(`--${word}-parallelism <n>`, "tasks replaced at once", { path, key: "Parallelism" }),
-    timeFlag(`--${word}-delay <duration>`, "pause between them", { path, key: "Delay" }),
-    timeFlag(`--${word}-monitor <duration>`, "time a new task is watched for failure", {
-      path,
-      key: "Monitor",
-    }),
-    numberFlag(`--${word}-max-failure-ratio <ratio>`, "failures that are tolerated", {
-      path,
-      key: "MaxFailureRatio",
-      read: ratio,
-    }),
-    choiceFlag(`--${word}-order <order>`, orders, { path, key: "Order" }),
-    choiceFlag(`--${word}-failure-action <action>`, actions, { path, key: "FailureAction" }),
-    ...(isUpdate ? BY_LABEL : []),
   ];
 }
 
@@ -242,12 +248,15 @@ function writeSingleton(spec: EngineSpec, isOn: unknown): void {
 const SINGLETON: readonly SpecFlag[] = [
   {
     use: "both",
-    option: new Option("--singleton", "never run twice, not even in a partition"),
+    option: new Option(
+      "--singleton",
+      "Never run two tasks at once, even during a network partition",
+    ),
     write: writeSingleton,
   },
   {
     use: "update",
-    option: new Option("--no-singleton", "run without a lease"),
+    option: new Option("--no-singleton", "Turn off --singleton"),
     write: writeSingleton,
   },
 ];
@@ -257,7 +266,7 @@ const MODES: readonly SpecFlag[] = [
     {
       use: "create",
       flags: "--mode <mode>",
-      help: "replicated, global, replicated-job or global-job",
+      help: "Service mode: replicated, global, replicated-job or global-job",
     },
     readMode,
     (spec, mode) => {
@@ -268,21 +277,29 @@ const MODES: readonly SpecFlag[] = [
     },
   ),
   valueFlag(
-    { use: "both", flags: "--max-concurrent <n>", help: "tasks of a job that run at once" },
+    {
+      use: "both",
+      flags: "--max-concurrent <n>",
+      help: "Maximum number of job tasks that run concurrently",
+    },
     wholeNumber,
     (spec, count) => {
       objectAt(spec, "Mode", "ReplicatedJob")["MaxConcurrent"] = count;
     },
   ),
   valueFlag(
-    { use: "both", flags: "--schedule <cron>", help: 'when a job runs, in UTC: "*/5 * * * *"' },
+    {
+      use: "both",
+      flags: "--schedule <cron>",
+      help: 'Run as a job on a cron schedule in UTC, such as "*/5 * * * *"',
+    },
     String,
     (spec, cron) => {
       objectAt(spec, "Labels")["skein.schedule"] = cron;
     },
   ),
   valueFlag(
-    { use: "both", flags: "--endpoint-mode <mode>", help: "vip, dnsrr" },
+    { use: "both", flags: "--endpoint-mode <mode>", help: "Endpoint mode: vip or dnsrr" },
     String,
     (spec, mode) => {
       objectAt(spec, "EndpointSpec")["Mode"] = mode;
@@ -301,55 +318,16 @@ function readMode(mode: string): string {
   throw new InvalidArgumentError("it must be replicated, global, replicated-job or global-job.");
 }
 
-const HEALTH_PATH = [...CONTAINER, "Healthcheck"];
-const HEALTH: readonly SpecFlag[] = [
-  valueFlag(
-    { use: "both", flags: "--health-cmd <command>", help: "command that says whether it works" },
-    String,
-    (spec, command) => {
-      objectAt(spec, ...HEALTH_PATH)["Test"] = ["CMD-SHELL", command];
-    },
-  ),
-  timeFlag("--health-interval <duration>", "time between two checks", {
-    path: HEALTH_PATH,
-    key: "Interval",
-  }),
-  timeFlag("--health-timeout <duration>", "time one check may take", {
-    path: HEALTH_PATH,
-    key: "Timeout",
-  }),
-  timeFlag("--health-start-period <duration>", "time to start, in which failures do not count", {
-    path: HEALTH_PATH,
-    key: "StartPeriod",
-  }),
-  timeFlag("--health-start-interval <duration>", "time between checks while it starts", {
-    path: HEALTH_PATH,
-    key: "StartInterval",
-  }),
-  numberFlag("--health-retries <n>", "failures in a row that end it", {
-    path: HEALTH_PATH,
-    key: "Retries",
-  }),
-  {
-    use: "both",
-    option: new Option("--no-healthcheck", "no health check").preset(false),
-    write: (spec, value) => {
-      if (value === false) objectAt(spec, ...CONTAINER)["Healthcheck"] = { Test: ["NONE"] };
-    },
-  },
-];
-
 const FLAGS: readonly SpecFlag[] = [
   ...COUNTS,
   ...PORTS,
   ...SURROUNDINGS,
   ...LIFE,
   ...RESERVED,
-  ...updates("update", "UpdateConfig"),
-  ...updates("rollback", "RollbackConfig"),
+  ...UPDATE_FLAGS,
   ...MODES,
   ...SINGLETON,
-  ...HEALTH,
+  ...HEALTH_FLAGS,
   ...NETWORK_FLAGS,
   ...MOUNT_FLAGS,
   ...SURROUNDINGS_FLAGS,

@@ -17,7 +17,7 @@ import { ask, client, refusal } from "./calls.ts";
 import type { GlobalOptions } from "./context.ts";
 import { CommandError, colours, print, printJson, remark } from "./context.ts";
 import { convergeAll } from "./converge-all.ts";
-import { examples } from "./help.ts";
+import { commandPath, examples } from "./help.ts";
 import { printServices } from "./service-rows.ts";
 import { buildStack } from "./stack-build.ts";
 import type { ListFlags } from "./tasks.ts";
@@ -41,36 +41,49 @@ type Revision = StackAnswer["Revisions"][number];
 const LABEL = "com.docker.stack.namespace";
 
 export function addStack(program: Command): void {
-  const stack = program.command("stack").description("Manage stacks of services");
-  addDeploy(stack);
+  const stack = program.command("stack").description("Manage stacks");
+  for (const parent of [stack, program]) addDeploy(parent);
+  addConfig(stack);
   addShow(stack);
   addBack(stack);
 }
 
 function addFileFlags(command: Command): Command {
   return command
-    .option("-c, --compose-file <file>", "Compose file, or - (may be repeated)", collect)
-    .option("--env-file <file>", "variables, instead of .env (may be repeated)", collect)
-    .option("--profile <name>", "services of a profile too (may be repeated)", collect);
+    .option(
+      "-c, --compose-file <file>",
+      "Path of a Compose file, or - for standard input (repeatable)",
+      collect,
+    )
+    .option(
+      "--env-file <file>",
+      "Read variables from this file instead of .env (repeatable)",
+      collect,
+    )
+    .option("--profile <name>", "Enable a Compose profile (repeatable)", collect);
 }
 
-function addDeploy(stack: Command): void {
-  addFileFlags(stack.command("deploy [stack]"))
-    .description("Deploy a Compose file as one, or change what is there to what it says")
-    .option("--plan", "say what would be done, and do nothing")
-    .option("--no-build", "take the images of services with build: as they are")
-    .option("--wait", "end when it runs, or with what a task said last (the default)")
-    .option("-d, --detach", "return at once, do not wait until it runs")
-    .option("--note <text>", "what the revision is for")
+function addDeploy(parent: Command): void {
+  const prefix = commandPath(parent);
+  addFileFlags(parent.command("deploy [stack]"))
+    .description("Create or update a stack from a Compose file")
+    .option("--plan", "Show the changes without applying them")
+    .option("--no-build", "Do not build images")
+    .option("--wait", "Wait for the tasks to run, and show logs on failure (default)")
+    .option("-d, --detach", "Exit immediately instead of waiting for the tasks to run")
+    .option("--note <text>", "Description to store with the revision")
     .addHelpText(
       "after",
-      examples("skein stack deploy -c compose.yml shop", "skein stack deploy --plan shop"),
+      examples(`${prefix} deploy -c compose.yml shop`, `${prefix} deploy --plan shop`),
     )
     .action((name: string | undefined, _flags: unknown, command: Command) =>
       deploy(name, command.optsWithGlobals<DeployFlags>()),
     );
+}
+
+function addConfig(stack: Command): void {
   addFileFlags(stack.command("config"))
-    .description("Show the file that would be deployed: merged, with its variables filled in")
+    .description("Print the Compose file after merging and interpolation")
     .addHelpText("after", examples("skein stack config -c compose.yml -c production.yml"))
     .action((_flags: unknown, command: Command) => {
       const flags = command.optsWithGlobals<FileFlags>();
@@ -96,7 +109,7 @@ function addShow(stack: Command): void {
   stack
     .command("ps <stack>")
     .description("List the tasks of a stack")
-    .option("--no-trunc", "whole ids")
+    .option("--no-trunc", "Do not truncate IDs")
     .addHelpText("after", examples("skein stack ps shop"))
     .action(async (name: string, _flags: unknown, command: Command) => {
       const flags = command.optsWithGlobals<ListFlags>();
@@ -114,14 +127,14 @@ function addShow(stack: Command): void {
     );
   stack
     .command("history <stack>")
-    .description("List the revisions that are kept")
+    .description("List the revisions of a stack")
     .addHelpText("after", examples("skein stack history shop"))
     .action((name: string, _flags: unknown, command: Command) =>
       history(name, command.optsWithGlobals<GlobalOptions>()),
     );
   stack
     .command("diff <stack> [from] [to]")
-    .description("Show what changed between two revisions (the last two)")
+    .description("Compare two revisions, by default the last two")
     .addHelpText("after", examples("skein stack diff shop", "skein stack diff shop 3 5"))
     .action((...given: unknown[]) => {
       // Commander passes the Command object last, however many arguments there are.
@@ -134,9 +147,13 @@ function addShow(stack: Command): void {
 function addBack(stack: Command): void {
   stack
     .command("rollback <stack>")
-    .description("Deploy an earlier revision again")
-    .option("--to <revision>", "which one (the one before)", wholeNumber)
-    .option("-d, --detach", "return at once, do not wait until it runs")
+    .description("Roll back a stack to an earlier revision")
+    .option(
+      "--to <revision>",
+      "Revision from skein stack history (default: the previous one)",
+      wholeNumber,
+    )
+    .option("-d, --detach", "Exit immediately instead of waiting for the tasks to run")
     .addHelpText("after", examples("skein stack rollback shop", "skein stack rollback --to 3 shop"))
     .action(async (name: string, _flags: unknown, command: Command) => {
       const flags = command.optsWithGlobals<DeployFlags & { readonly to?: number }>();
@@ -151,7 +168,7 @@ function addBack(stack: Command): void {
     });
   stack
     .command("rm <stack...>")
-    .description("Remove stacks with all that belongs to them")
+    .description("Remove stacks and their resources")
     .addHelpText("after", examples("skein stack rm shop"))
     .action(async (names: string[], _flags: unknown, command: Command) => {
       const flags = command.optsWithGlobals<GlobalOptions>();

@@ -39,7 +39,7 @@ export function addStatus(program: Command): void {
   program
     .command("status")
     .description("Show nodes, services and problems")
-    .option("-w, --watch", "stay, and show it again whenever the cluster changes")
+    .option("-w, --watch", "Refresh whenever the cluster changes")
     .addHelpText("after", examples("skein status", "skein status --watch", "skein status --json"))
     .action(async (_flags: unknown, command: Command) => {
       const flags = command.optsWithGlobals<StatusFlags>();

@@ -33,9 +33,9 @@ export function addStoredData(program: Command, noun: Noun): void {
   const stored = program.command(noun).description(`Manage ${noun}s`);
   stored
     .command(`create <${noun}> <file>`)
-    .description(`Create a ${noun} from a file, or from standard input with -`)
-    .option("-l, --label <key=value>", "label", collect)
-    .option("--template-driver <driver>", "golang: fill in {{…}} for each task")
+    .description(`Create a ${noun} from a file or standard input`)
+    .option("-l, --label <key=value>", "Set a label", collect)
+    .option("--template-driver <driver>", "Template driver: golang expands {{…}} for each task")
     .addHelpText(
       "after",
       examples(`skein ${noun} create motd ./motd.txt`, `date | skein ${noun} create built -`),
@@ -45,7 +45,7 @@ export function addStoredData(program: Command, noun: Noun): void {
     );
   stored
     .command(`update <${noun}> <file>`)
-    .description(`Give a ${noun} another value; services that use it are updated`)
+    .description(`Change a ${noun} and update the services that use it`)
     .addHelpText("after", examples(`skein ${noun} update motd ./motd.txt`))
     .action((name: string, file: string, _flags: unknown, command: Command) =>
       update(noun, { name, file }, command.optsWithGlobals<GlobalOptions>()),
@@ -57,7 +57,7 @@ export function addStoredData(program: Command, noun: Noun): void {
     );
   stored
     .command(`inspect <${noun}...>`)
-    .description(`Show ${noun}s as JSON; Data is base64`)
+    .description(`Show details of ${noun}s as JSON`)
     .addHelpText("after", examples(`skein ${noun} inspect motd`))
     .action((names: string[], _flags: unknown, command: Command) =>
       inspect(noun, names, command.optsWithGlobals<GlobalOptions>()),

@@ -27,22 +27,22 @@ const DROPPED = { ...ADDED, key: "CapabilityDrop" };
 
 export const SURROUNDINGS_FLAGS: readonly SpecFlag[] = [
   ...editFlags(
-    { flags: "--dns", value: "address", help: "name server" },
+    { flags: "--dns", value: "address", help: "a DNS server" },
     { path: DNS, key: "Nameservers", keyOf: asWritten },
   ),
   ...editFlags(
-    { flags: "--dns-search", value: "domain", help: "domain in which names are looked up" },
+    { flags: "--dns-search", value: "domain", help: "a DNS search domain" },
     { path: DNS, key: "Search", keyOf: asWritten },
   ),
   ...editFlags(
-    { flags: "--dns-option", value: "option", help: "option of the resolver" },
+    { flags: "--dns-option", value: "option", help: "a DNS resolver option" },
     { path: DNS, key: "Options", keyOf: asWritten },
   ),
   // Docker's `service create` calls this --host. Here --host selects the API, as `docker --host`.
-  hostFlag({ use: "create", flags: "--add-host <name:address>", help: "name of an address" }),
-  hostFlag({ use: "update", flags: "--host-add <name:address>", help: "add: name of an address" }),
+  hostFlag({ use: "create", flags: "--add-host <name:address>", help: "Add a host-to-IP mapping" }),
+  hostFlag({ use: "update", flags: "--host-add <name:address>", help: "Add a host-to-IP mapping" }),
   listFlag(
-    { use: "update", flags: "--host-rm <name>", help: "remove: name of an address" },
+    { use: "update", flags: "--host-rm <name>", help: "Remove a host-to-IP mapping" },
     (spec, names) => {
       const kept = stringsAt(spec, CONTAINER, "Hosts").filter(
         (line) => !names.includes(line.split(/\s+/)[1] ?? ""),
@@ -50,46 +50,57 @@ export const SURROUNDINGS_FLAGS: readonly SpecFlag[] = [
       objectAt(spec, ...CONTAINER)["Hosts"] = kept;
     },
   ),
-  textFlag("--hostname <name>", "host name that its tasks see", {
+  textFlag("--hostname <name>", "Hostname of the tasks", {
     path: CONTAINER,
     key: "Hostname",
   }),
   ...editFlags(
-    { flags: "--group", value: "group", help: "further group of its user" },
+    { flags: "--group", value: "group", help: "a supplementary user group" },
     { path: CONTAINER, key: "Groups", keyOf: asWritten },
   ),
   listFlag(
-    { use: "both", flags: "--cap-add <capability>", help: "capability, as in NET_ADMIN" },
+    {
+      use: "both",
+      flags: "--cap-add <capability>",
+      help: "Add a Linux capability, such as NET_ADMIN",
+    },
     (spec, names) => move(spec, { names, from: DROPPED, to: ADDED }),
   ),
   listFlag(
-    { use: "both", flags: "--cap-drop <capability>", help: "capability that it must not have" },
+    { use: "both", flags: "--cap-drop <capability>", help: "Drop a Linux capability" },
     (spec, names) => move(spec, { names, from: ADDED, to: DROPPED }),
   ),
-  ...mapFlags({ flags: "--sysctl", help: "kernel setting of its own" }, [...CONTAINER, "Sysctls"]),
-  ...switchFlags("--read-only", "its files cannot be written to", {
+  ...mapFlags({ flags: "--sysctl", help: "a kernel parameter (sysctl)" }, [
+    ...CONTAINER,
+    "Sysctls",
+  ]),
+  ...switchFlags("--read-only", "Mount the root filesystem read-only", {
     path: CONTAINER,
     key: "ReadOnly",
   }),
-  ...switchFlags("-t, --tty", "a terminal", { path: CONTAINER, key: "TTY" }),
-  ...switchFlags("--init", "a first process that passes signals on", {
+  ...switchFlags("-t, --tty", "Allocate a pseudo-TTY", { path: CONTAINER, key: "TTY" }),
+  ...switchFlags("--init", "Run an init process that forwards signals and reaps children", {
     path: CONTAINER,
     key: "Init",
   }),
-  ...switchFlags("--own-network", "a network of its own: any port, and names for any program", {
+  ...switchFlags("--own-network", "Give each task its own network namespace", {
     path: LABELS,
     key: TASK_NETWORK_LABEL,
   }).map(asNetworkLabel),
   // --log-driver comes first because it resets the options that --log-opt sets.
   valueFlag(
-    { use: "both", flags: "--log-driver <driver>", help: "local, json-file, syslog or none" },
+    {
+      use: "both",
+      flags: "--log-driver <driver>",
+      help: "Logging driver: local, json-file, syslog or none",
+    },
     String,
     (spec, Name) => {
       objectAt(spec, ...TASK)["LogDriver"] = { Name };
     },
   ),
   listFlag(
-    { use: "both", flags: "--log-opt <key=value>", help: "option of the log driver" },
+    { use: "both", flags: "--log-opt <key=value>", help: "Set a logging driver option" },
     (spec, words) => {
       Object.assign(
         objectAt(spec, ...TASK, "LogDriver", "Options"),

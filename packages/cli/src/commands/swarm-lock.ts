@@ -12,20 +12,20 @@ type KeyFlags = GlobalOptions & { readonly rotate?: boolean; readonly quiet?: bo
 export function addLock(swarm: Command): void {
   swarm
     .command("unlock-key")
-    .description("Show, or replace, the key that unlocks managers")
-    .option("--rotate", "replace it; a manager that is away needs the old one once more")
-    .option("-q, --quiet", "the key alone")
+    .description("Show or rotate the unlock key")
+    .option("--rotate", "Generate a new key. An offline manager needs the old key one more time")
+    .option("-q, --quiet", "Print only the key")
     .addHelpText("after", examples("skein swarm unlock-key"))
     .action((_flags: unknown, command: Command) => unlockKey(command.optsWithGlobals<KeyFlags>()));
   swarm
     .command("store-key")
-    .description("Replace the key with which managers encrypt secrets in their logs")
-    .option("--rotate", "make another; managers delete the former one")
+    .description("Rotate the key that encrypts secrets in the Raft log")
+    .option("--rotate", "Generate a new key and delete the old one")
     .addHelpText("after", examples("skein swarm store-key --rotate"))
     .action((_flags: unknown, command: Command) => storeKey(command.optsWithGlobals<KeyFlags>()));
   swarm
     .command("unlock")
-    .description("Unlock this machine's manager; the key is read from standard input")
+    .description("Unlock this manager with a key from standard input")
     .addHelpText("after", examples("skein swarm unlock < unlock-key.txt"))
     .action((_flags: unknown, command: Command) =>
       unlock(command.optsWithGlobals<GlobalOptions>()),

@@ -39,18 +39,20 @@ interface UpdateFlags extends GlobalOptions {
 
 const HEARTBEAT = [
   "--dispatcher-heartbeat <duration>",
-  "time between a node's heartbeats; a node is down after three (1s)",
+  "Heartbeat interval. A node is down after missing three (default: 1s)",
 ] as const;
 const MANAGER_PORT = 2377;
 const ROLES = ["worker", "manager"] as const;
 
 export function addSwarm(program: Command): void {
-  const swarm = program.command("swarm").description("Make, join and leave a cluster of machines");
+  const swarm = program
+    .command("swarm")
+    .description("Create, join and configure a cluster of servers");
   addEnter(swarm);
   swarm
     .command("leave")
     .description("Leave the cluster")
-    .option("-f, --force", "also as a manager")
+    .option("-f, --force", "Leave even if this node is a manager")
     .addHelpText("after", examples("skein swarm leave"))
     .action(async (_flags: unknown, command: Command) => {
       const flags = command.optsWithGlobals<LeaveFlags>();
@@ -64,31 +66,40 @@ export function addSwarm(program: Command): void {
 }
 
 function addEnter(swarm: Command): void {
-  const availability = new Option("--availability <state>").choices(["active", "pause", "drain"]);
+  const availability = new Option(
+    "--availability <state>",
+    "Availability of the node for tasks",
+  ).choices(["active", "pause", "drain"]);
   const apiPort = new Option(
     "--api-port <port>",
-    "serve the API over TCP, too, to clients with a certificate (skein context create)",
+    "Also serve the API on this TCP port, with TLS (see skein context create)",
   ).argParser(wholeNumber);
   swarm
     .command("init")
-    .description("Make a cluster of this machine")
-    .option("--advertise-addr <host[:port]>", "where other nodes reach this one")
-    .option("--listen-addr <host[:port]>", "where it listens, when that is another address")
+    .description("Create a cluster with this node as its first manager")
+    .option("--advertise-addr <host[:port]>", "Address that other nodes use to reach this node")
+    .option(
+      "--listen-addr <host[:port]>",
+      "Address to listen on, if it differs from the advertised address",
+    )
     .addOption(availability)
     .addOption(apiPort)
-    .option("--autolock", "managers need a key after a restart of their machine")
+    .option("--autolock", "Require an unlock key after a manager's machine restarts")
     .option(...HEARTBEAT, duration)
-    .option("--from-backup <file>", "begin with the state that skein backup saved")
+    .option("--from-backup <file>", "Restore the cluster from a file written by skein backup")
     .option(...PASSPHRASE_FILE)
-    .option("--force-new-cluster", "go on with this manager alone: the others are gone for good")
+    .option("--force-new-cluster", "Recover from a lost quorum with this node as the only manager")
     .addHelpText("after", examples("skein swarm init --advertise-addr 10.0.0.1"))
     .action((_flags: unknown, command: Command) => init(command.optsWithGlobals<EnterFlags>()));
   swarm
     .command("join <host:port>")
-    .description("Join the cluster of a manager")
-    .requiredOption("--token <token>", "from: skein swarm join-token")
-    .option("--advertise-addr <host[:port]>", "where other nodes reach this one")
-    .option("--listen-addr <host[:port]>", "where it listens, when that is another address")
+    .description("Join a cluster as a worker or manager")
+    .requiredOption("--token <token>", "Join token from skein swarm join-token")
+    .option("--advertise-addr <host[:port]>", "Address that other nodes use to reach this node")
+    .option(
+      "--listen-addr <host[:port]>",
+      "Address to listen on, if it differs from the advertised address",
+    )
     .addOption(availability)
     .addOption(apiPort)
     .addHelpText("after", examples("skein swarm join --token SWMTKN-1-… 10.0.0.1:2377"))
@@ -97,9 +108,9 @@ function addEnter(swarm: Command): void {
     );
   swarm
     .command("join-token <role>")
-    .description("Show, or replace, the token with which a worker or a manager joins")
-    .option("--rotate", "replace it: the old one is refused from now on")
-    .option("-q, --quiet", "the token alone")
+    .description("Show or rotate a join token")
+    .option("--rotate", "Generate a new token and invalidate the old one")
+    .option("-q, --quiet", "Print only the token")
     .addHelpText("after", examples("skein swarm join-token worker"))
     .action((role: string, _flags: unknown, command: Command) =>
       joinToken(role, command.optsWithGlobals<TokenFlags>()),
@@ -109,24 +120,32 @@ function addEnter(swarm: Command): void {
 function addSettings(swarm: Command): void {
   swarm
     .command("update")
-    .description("Change the settings of the cluster")
-    .option("--cert-expiry <duration>", "life of certificates from now on (90 days)", duration)
+    .description("Update the cluster's settings")
+    .option(
+      "--cert-expiry <duration>",
+      "Validity period of new node certificates (default: 90 days)",
+      duration,
+    )
     .option(...HEARTBEAT, duration)
-    .option("--task-history-limit <n>", "ended tasks kept for each slot", wholeNumber)
+    .option(
+      "--task-history-limit <n>",
+      "Number of stopped tasks to retain per replica",
+      wholeNumber,
+    )
     .addOption(
-      new Option("--autolock <bool>", "whether managers need a key after a restart").choices([
-        "true",
-        "false",
-      ]),
+      new Option(
+        "--autolock <bool>",
+        "Require an unlock key after a manager's machine restarts",
+      ).choices(["true", "false"]),
     )
     .addHelpText("after", examples("skein swarm update --cert-expiry 720h"))
     .action((_flags: unknown, command: Command) => update(command.optsWithGlobals<UpdateFlags>()));
   swarm
     .command("ca")
-    .description("Show, or replace, the root certificate")
-    .option("--rotate", "make a new root; every node renews its certificate")
-    .option("-d, --detach", "do not wait until every node has renewed")
-    .option("-q, --quiet", "no progress")
+    .description("Show or rotate the root CA certificate")
+    .option("--rotate", "Generate a new root CA and renew all node certificates")
+    .option("-d, --detach", "Exit immediately instead of waiting for the rotation")
+    .option("-q, --quiet", "Do not show progress")
     .addHelpText("after", examples("skein swarm ca", "skein swarm ca --rotate"))
     .action((_flags: unknown, command: Command) => ca(command.optsWithGlobals<CaFlags>()));
 }

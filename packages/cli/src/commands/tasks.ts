@@ -33,13 +33,10 @@ export interface ListFlags extends GlobalOptions {
 
 export function addListFlags(command: Command): Command {
   return command
-    .option("-f, --filter <key=value>", "only those that match", collect)
-    .option("-q, --quiet", "only ids")
+    .option("-f, --filter <key=value>", "Filter the output, such as name=web", collect)
+    .option("-q, --quiet", "Show only IDs")
     .addOption(
-      new Option(
-        "--at <time>",
-        "as it was so long ago, as in 5m, or then, as in 2026-01-31T12:00:00Z",
-      )
+      new Option("--at <time>", "Show the state at a past time, such as 5m or 2026-01-31T12:00:00Z")
         .argParser(moment)
         // Managers cannot apply filters to a past state.
         .conflicts("filter"),

@@ -20,9 +20,9 @@ interface TimelineFlags extends GlobalOptions {
 export function addTimeline(program: Command): void {
   program
     .command("timeline [object]")
-    .description("What happened, with the reasons: of a service, node or task, or of all")
-    .option("-n, --limit <n>", "the newest so many", wholeNumber, 100)
-    .option("-f, --follow", "stay and show what happens next; with --json, one entry a line")
+    .description("Show recent events and their causes")
+    .option("-n, --limit <n>", "Number of events to show", wholeNumber, 100)
+    .option("-f, --follow", "Follow new events. With --json, print one event per line")
     .addHelpText(
       "after",
       examples("skein timeline", "skein timeline --follow web", "skein timeline -n 20 worker-1"),

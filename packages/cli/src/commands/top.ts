@@ -27,7 +27,7 @@ const TO_LINE_END = "\u001b[K";
 export function addTop(program: Command): void {
   program
     .command("top")
-    .description("Watch services, nodes and logs live, with keys to scale, restart and kill")
+    .description("Monitor and control the cluster in the terminal")
     .addHelpText("after", examples("skein top"))
     .action((_flags: unknown, command: Command) => top(command.optsWithGlobals<GlobalOptions>()));
 }

@@ -42,22 +42,26 @@ type DownFlags = GlobalOptions & { readonly purge?: boolean };
 export function addUp(program: Command): void {
   program
     .command("up")
-    .description("Start a local cluster of real processes (3 managers, 3 workers)")
-    .option("--managers <n>", "number of managers (3)", wholeNumber)
-    .option("--workers <n>", "number of workers (3)", wholeNumber)
+    .description("Start a local cluster")
+    .option("--managers <n>", "Number of managers (default: 3)", wholeNumber)
+    .option("--workers <n>", "Number of workers (default: 3)", wholeNumber)
     .addOption(
-      new Option("--plane <plane>", "what carries the tasks' network (loopback)").choices(
+      new Option("--plane <plane>", "Network mode of tasks, loopback by default").choices(
         PLANE_CHOICES,
       ),
     )
-    .option("-d, --detach", "return when the cluster is ready")
-    .option("--restart-after <duration>", "start processes again that end, as in 10s", duration)
+    .option("-d, --detach", "Run the cluster in the background")
+    .option(
+      "--restart-after <duration>",
+      "Restart node processes that exit after this delay, such as 10s",
+      duration,
+    )
     .option(
       "--api-port <port>",
-      "serve the API over TCP, too, to clients with a certificate (skein context create)",
+      "Also serve the API on this TCP port, with TLS (see skein context create)",
       wholeNumber,
     )
-    .option("--no-dashboard", "start no server for the cluster's page (skein dashboard)")
+    .option("--no-dashboard", "Do not start the dashboard")
     .addHelpText(
       "after",
       examples(
@@ -69,8 +73,8 @@ export function addUp(program: Command): void {
     .action((_flags: unknown, command: Command) => up(command.optsWithGlobals<UpFlags>()));
   program
     .command("down")
-    .description("Stop the local cluster; its state is kept for the next up")
-    .option("--purge", "delete the state as well")
+    .description("Stop the local cluster and keep its data")
+    .option("--purge", "Also delete the cluster's data")
     .addHelpText("after", examples("skein down", "skein down --purge"))
     .action((_flags: unknown, command: Command) => down(command.optsWithGlobals<DownFlags>()));
 }

@@ -41,11 +41,18 @@ interface Rollout {
 export function addUpgrade(program: Command): void {
   program
     .command("upgrade")
-    .argument("[package]", "a tarball or directory of Skein (the one this command is from)")
-    .description("Move the machines to another version")
-    .option("--node <name>", "only this machine; may be repeated", collect)
-    .option("--rollback", "to the version that this machine had before")
-    .option("--timeout <duration>", "a node that is not ready by then goes back (45s)", duration)
+    .argument(
+      "[package]",
+      "Tarball or directory of the new version (default: this command's version)",
+    )
+    .description("Upgrade Skein on the cluster's servers")
+    .option("--node <node>", "Upgrade only this node (repeatable)", collect)
+    .option("--rollback", "Roll back to the previously installed version")
+    .option(
+      "--timeout <duration>",
+      "Roll back a node that is not ready within this time (default: 45s)",
+      duration,
+    )
     .addHelpText("after", examples("skein upgrade skein-0.2.0.tgz", "skein upgrade --rollback"))
     .action((path: string | undefined, _flags: unknown, command: Command) =>
       upgrade(path, command.optsWithGlobals<UpgradeFlags>()),

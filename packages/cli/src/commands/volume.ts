@@ -22,7 +22,7 @@ interface Job {
 }
 
 export function addVolume(program: Command): void {
-  const volume = program.command("volume").description("Find and move the data of services");
+  const volume = program.command("volume").description("Manage the volumes of services");
   volume
     .command("ls")
     .description("List the volumes of replicated services, with their nodes")
@@ -30,17 +30,17 @@ export function addVolume(program: Command): void {
     .action((_flags: unknown, command: Command) => listVolumes(command.optsWithGlobals<Flags>()));
   volume
     .command("move <volume> <node>")
-    .description("Carry a volume to another node while no task uses it")
-    .option("--from <node>", "the node that has it, if several do")
-    .option("--replace", "first delete a volume of that name on the target")
+    .description("Move an unused volume to another node")
+    .option("--from <node>", "Node that holds the volume, if several do")
+    .option("--replace", "Delete a volume of the same name on the target node first")
     .addHelpText("after", examples("skein volume move pgdata worker-2"))
     .action((name: string, node: string, _flags: unknown, command: Command) =>
       move(name, node, command.optsWithGlobals<Flags>()),
     );
   volume
     .command("forget <volume>")
-    .description("Let tasks start elsewhere without this data; deletes nothing")
-    .option("--from <node>", "the node that has it, if several do")
+    .description("Let tasks start on other nodes without a volume's data, which is not deleted")
+    .option("--from <node>", "Node that holds the volume, if several do")
     .addHelpText("after", examples("skein volume forget pgdata"))
     .action((name: string, _flags: unknown, command: Command) =>
       forget(name, command.optsWithGlobals<Flags>()),

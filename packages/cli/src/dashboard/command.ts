@@ -25,8 +25,8 @@ const WHAT = "start the dashboard";
 export function addDashboard(program: Command): void {
   program
     .command("dashboard")
-    .description("Print the link of the cluster's page; start its server if it does not run")
-    .option("--port <port>", "serve it there on 127.0.0.1 (the first that is free)", wholeNumber)
+    .description("Start the web dashboard and print its URL")
+    .option("--port <port>", "Port on 127.0.0.1 (default: the first free port)", wholeNumber)
     .addHelpText("after", examples("skein dashboard", "skein --host tcp://10.0.0.1:2376 dashboard"))
     .action((_flags: unknown, command: Command) =>
       dashboard(command.optsWithGlobals<DashboardFlags>()),

@@ -33,8 +33,8 @@ const INTERRUPTED = 130;
 export function addLearn(program: Command): void {
   program
     .command("learn [experiment|file]")
-    .description("Predict, break the local cluster, and see what it does; lists the experiments")
-    .option("-y, --yes", "ask nothing and take every step at once")
+    .description("List or run guided failure experiments")
+    .option("-y, --yes", "Run all steps without prompting")
     .addHelpText(
       "after",
       examples("skein learn", "skein learn majority", "skein learn ./my-experiment.yaml"),

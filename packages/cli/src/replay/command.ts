@@ -14,13 +14,13 @@ interface ReplayFlags extends GlobalOptions {
 export function addReplay(program: Command): void {
   program
     .command("replay")
-    .description("Check a saved incident, and step through it")
-    .argument("<file>", "made by skein incident save")
-    .argument("[commands...]", 'run these and exit, without a prompt; "help" lists them')
-    .option("--page", "show it in the dashboard's page, until Ctrl-C")
+    .description("Verify and step through a saved incident")
+    .argument("<file>", "File written by skein incident save")
+    .argument("[commands...]", 'Replay commands to run instead of a prompt. "help" lists them')
+    .option("--page", "Open the replay in the web dashboard")
     .option(
       "--port <port>",
-      "serve the page there on 127.0.0.1 (the first that is free)",
+      "Dashboard port on 127.0.0.1 (default: the first free port)",
       wholeNumber,
     )
     .addHelpText(
