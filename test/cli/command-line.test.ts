@@ -37,6 +37,8 @@ describe("a command line", function () {
       args: ["up", "--foo"],
       reason: /^Cannot run skein up: unknown option '--foo': see skein up --help$/,
     },
+    { args: ["volume", "rm", "data"], reason: /'rm': use docker volume rm on the volume's node$/ },
+    { args: ["--cluster", "two", "secret", "ps"], reason: /'ps'.*: see skein secret --help$/ },
     { args: ["up", "--manager", "3"], reason: /Did you mean --managers\?/ },
     {
       args: ["up", "--managers", "three"],

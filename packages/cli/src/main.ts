@@ -9,6 +9,9 @@ const FAILED = 1;
 const MISUSED = 2;
 const BUG = 70;
 
+/** Volumes belong to one node, whose Docker API has these commands. */
+const DOCKER_VOLUME_VERBS = ["create", "inspect", "prune", "rm"];
+
 // A reader that closes the pipe early (`skein status | head -1`) is not an error.
 process.stdout.on("error", (error) =>
   process.exit(Reflect.get(error, "code") === "EPIPE" ? 0 : FAILED),
@@ -62,10 +65,17 @@ function reportUsage(error: CommanderError): number {
     .replace(/\s*\n\s*/g, " ")
     .replace(/\.$/, "");
   const [, verb = ""] = /^unknown command '(.*?)'/.exec(reason) ?? [];
-  const meant = ownersOf(verb);
+  const meant = suggestionsFor(name, verb);
   const remedy = meant.length === 0 ? `see ${name} --help` : meant.join(" or ");
   process.stderr.write(`Cannot run ${name}: ${reason}: ${remedy}\n`);
   return MISUSED;
+}
+
+/** Never suggests the same verb of another noun: `service rm` is no substitute for `volume rm`. */
+function suggestionsFor(command: string, verb: string): readonly string[] {
+  if (command === program.name()) return ownersOf(verb);
+  const isNodeLocal = command === "skein volume" && DOCKER_VOLUME_VERBS.includes(verb);
+  return isNodeLocal ? [`use docker volume ${verb} on the volume's node`] : [];
 }
 
 /** Suggests up to two full commands for a bare verb: `skein node promote` for `promote`. */
@@ -79,7 +89,9 @@ function ownersOf(verb: string): readonly string[] {
 /** Returns the deepest command that the arguments name. */
 function commandNamed(): { readonly name: string } {
   let command = program;
-  for (const word of args) {
+  for (const [at, word] of args.entries()) {
+    // The value of an option before the command, as in `skein --cluster two volume rm`.
+    if (command.options.some(({ long, required }) => required && long === args[at - 1])) continue;
     const next = command.commands.find((one) => one.name() === word);
     if (next === undefined) {
       if (command.commands.length > 0 && word.startsWith("-")) continue;

@@ -63,6 +63,16 @@ describe("the life of a local cluster", function () {
     expect(textAt(clusterFile(stateDir), "name")).to.equal("default");
   });
 
+  it("points to skein up after down, also if a killed manager left its socket", async () => {
+    const stateDir = shell.stateDir("stale");
+    await up(stateDir);
+    expect((await shell.skein(["kill", "leader", "--state-dir", stateDir])).code).to.equal(0);
+    await down(stateDir);
+    const status = await shell.skein(["status", "--state-dir", stateDir]);
+    expect(status.err).to.match(/cluster default is down: skein up resumes it/);
+    expect(status.code).to.equal(1);
+  });
+
   it("keeps name, ids and services over down and up, wherever it is moved", async () => {
     const stateDir = shell.stateDir("kept");
     expect((await up(stateDir)).err).to.equal("");

@@ -1,6 +1,5 @@
 /** Shared by all commands: printing, and choosing the target cluster. */
 
-import { existsSync } from "node:fs";
 import type { Result } from "@skein/common/result";
 import { fail, ok } from "@skein/common/result";
 import pc from "picocolors";
@@ -10,6 +9,7 @@ import { isSkein, parseHost } from "../api/host.ts";
 import { textAt } from "../api/read.ts";
 import type { ClusterFile } from "../local/cluster-file.ts";
 import { readClusterFile, socketPath } from "../local/cluster-file.ts";
+import { isClusterRunning } from "../local/is-running.ts";
 import { defaultDirectory, givenDirectory, stateDirectoryOf } from "../local/paths.ts";
 import { isCluster } from "../local/state.ts";
 import { withoutControls } from "../output/text.ts";
@@ -141,7 +141,7 @@ export async function apiClient(options: GlobalOptions): Promise<Result<ApiClien
   const found = meant(options);
   if (!found.ok) return found;
   if (found.value.kind !== "local") return ofApi(found.value);
-  const local = ofLocal(found.value.stateDir);
+  const local = await ofLocal(found.value.stateDir);
   const docker = process.env["DOCKER_HOST"] ?? "";
   const given = options.stateDir ?? options.cluster ?? options.host ?? hostVariable();
   if (local.ok || (given ?? "") !== "") return local;
@@ -157,13 +157,13 @@ export async function apiClient(options: GlobalOptions): Promise<Result<ApiClien
   return named.value.kind === "local" ? ofLocal(named.value.stateDir) : ofApi(named.value);
 }
 
-function ofLocal(stateDir: string): Result<ApiClient, string> {
+async function ofLocal(stateDir: string): Promise<Result<ApiClient, string>> {
   const file = readClusterFile(stateDir);
   if (!file.ok) return fail(file.error.message);
   const { api, nodes, name } = file.value;
   const managers = nodes.filter((node) => node.role === "manager").map((node) => node.api);
   const sockets = [api, ...managers].map(socketPath);
-  if (sockets.some((socket) => existsSync(socket))) return ok(new ApiClient(sockets));
+  if (await isClusterRunning(stateDir, file.value, sockets)) return ok(new ApiClient(sockets));
   return fail(`cluster ${name} is down: skein up resumes it`);
 }
 

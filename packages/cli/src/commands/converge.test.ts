@@ -1,6 +1,6 @@
 import type { ApiService, ApiTask } from "@skein/common/api/objects";
 import { expect } from "chai";
-import { inRotation, judgeConvergence } from "./converge.ts";
+import { inRotation, judgeConvergence, urls } from "./converge.ts";
 
 const SINCE = "2026-01-01T00:00:10.000Z";
 const LATER = "2026-01-01T00:00:11.000Z";
@@ -146,5 +146,30 @@ describe("judging whether tasks that run get requests", () => {
       elsewhere: "web.1 listens on 0.0.0.0:4000, not on 3000: -p 8080:4000 (and 1 more)",
       remedy,
     });
+  });
+});
+
+describe("the URLs of a service", () => {
+  function urlsWith(
+    Labels: Record<string, string>,
+    PublishedPort: number,
+    PublishMode = "ingress",
+  ) {
+    const Endpoint = { Spec: {}, Ports: [{ PublishedPort, PublishMode }] };
+    return urls({ ...service(1), Spec: { Labels }, Endpoint } as ApiService, "10.0.0.1");
+  }
+  const tls = { "skein.tls": "shop.pem" };
+
+  it("use http unless Skein terminates TLS on the port", () => {
+    expect(urlsWith({}, 8080)).to.equal(", http://10.0.0.1:8080/");
+    expect(urlsWith(tls, 8080, "host")).to.equal(", http://10.0.0.1:8080/");
+    expect(urlsWith(tls, 8443)).to.equal(", https://10.0.0.1:8443/");
+  });
+
+  it("name the host and path of an HTTPS site", () => {
+    const site = { ...tls, "skein.http.host": "shop.example", "skein.http.path": "/api" };
+    expect(urlsWith(site, 443)).to.equal(", https://shop.example/api");
+    const wildcard = { ...tls, "skein.http.host": "*.example" };
+    expect(urlsWith(wildcard, 443)).to.equal(", https://10.0.0.1/");
   });
 });

@@ -273,7 +273,19 @@ function reason(tasks: readonly ApiTask[]): string {
   return error === undefined ? "" : ` (${error})`;
 }
 
-function urls(service: ApiService, host: string): string {
-  const ports = service.Endpoint.Ports ?? [];
-  return ports.map(({ PublishedPort = 0 }) => `, http://${host}:${PublishedPort}/`).join("");
+/** Returns the URL of each published port, each after a comma. */
+export function urls(service: ApiService, host: string): string {
+  const labels = service.Spec.Labels ?? {};
+  const name = labels["skein.http.host"];
+  const path = labels["skein.http.path"] ?? "/";
+  return (service.Endpoint.Ports ?? [])
+    .map(({ PublishedPort = 0, PublishMode }) => {
+      if (labels["skein.tls"] === undefined || PublishMode === "host") {
+        return `, http://${host}:${PublishedPort}/`;
+      }
+      // The certificate is valid for the site's name, not for the node's address.
+      const site = name === undefined || name.startsWith("*") ? host : name;
+      return `, https://${site}${PublishedPort === 443 ? "" : `:${PublishedPort}`}${path}`;
+    })
+    .join("");
 }
