@@ -4,7 +4,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { checkLimits, checkMetrics, renderLimits } from "./tidy/check-documents.ts";
+import { checkLimits, renderLimits } from "./tidy/check-documents.ts";
 import { checkFile } from "./tidy/check-file.ts";
 import { checkPages } from "./tidy/check-pages.ts";
 import { checkCircles, checkLabels, checkNames } from "./tidy/check-tree.ts";
@@ -33,7 +33,6 @@ const findings: Finding[] = [
 ];
 const production = files.filter((path) => /^packages\/.*(?<!\.test)\.tsx?$/.test(path));
 const sources = new Map(production.map((path) => [path, read(path)]));
-findings.push(...checkMetrics(sources, read("docs/reference/metrics.md")));
 findings.push(...checkCircles(sources), ...checkNames(sources), ...checkLabels(sources));
 for (const finding of findings) console.log(printFinding(finding));
 console.log(`${files.length} files, ${findings.length} findings`);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { checkLimits, checkMetrics, renderLimits } from "./check-documents.ts";
+import { checkLimits, renderLimits } from "./check-documents.ts";
 
 const LIMITS = new Map([
   [
@@ -26,12 +26,5 @@ describe("tidy of documents", () => {
     expect(found).to.have.length(2);
     expect(found[0]).to.contain("B_MS");
     expect(found[1]).to.contain("OLD_MAX");
-  });
-
-  it("finds a metric without a row, and a row without a metric", () => {
-    const sources = new Map([["a.ts", 'count("skein_a_total");\ngauge("skein_b", 1);']]);
-    const document = "| `skein_b` | gauge | x |\n| `skein_c` | gauge | x |";
-    const found = checkMetrics(sources, document).map(({ path, line }) => `${path}:${line}`);
-    expect(found).to.deep.equal(["a.ts:1", "docs/reference/metrics.md:2"]);
   });
 });

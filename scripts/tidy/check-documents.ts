@@ -1,4 +1,4 @@
-/** Checks documents: limits and metrics match the code. */
+/** Checks documents: the limits match the code. */
 import type { Finding } from "./finding.ts";
 
 /**
@@ -55,33 +55,4 @@ function limitRows(text: string): string[] {
       cellText.replace(/\s+/g, " ").trim().replaceAll("|", "\\|");
     return `| \`${name}\` | \`${cell(value)}\` | ${cell(why)} |`;
   });
-}
-
-/**
- * Every metric that code names must be a row of docs/reference/metrics.md, and every row a
- * metric.
- */
-export function checkMetrics(
-  sources: ReadonlyMap<string, string>,
-  document: string,
-): readonly Finding[] {
-  const findings: Finding[] = [];
-  const known = new Set<string>();
-  for (const [path, text] of sources) {
-    text.split("\n").forEach((line, at) => {
-      for (const [, name = ""] of line.matchAll(/"(skein_[a-z_]+)"/g)) {
-        known.add(name);
-        if (document.includes(`\`${name}\``)) continue;
-        const advice = `add ${name} to docs/reference/metrics.md`;
-        findings.push({ path, line: at + 1, rule: "metrics", advice });
-      }
-    });
-  }
-  document.split("\n").forEach((line, at) => {
-    const name = /^\| `(skein_[a-z_]+)`/.exec(line)?.[1];
-    if (name === undefined || known.has(name)) return;
-    const advice = `${name} is no metric any more: remove the row`;
-    findings.push({ path: "docs/reference/metrics.md", line: at + 1, rule: "metrics", advice });
-  });
-  return findings;
 }

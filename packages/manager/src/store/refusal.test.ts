@@ -17,7 +17,7 @@ function documented(section: string): readonly [string, number][] {
 describe("refusals", () => {
   it("are those of docs/reference/errors.md, with the same status", () => {
     const coded = Object.entries(REFUSALS).map(([code, { status }]) => [code, status]);
-    expect(documented("Refusal codes")).to.deep.equal(coded);
+    expect(documented("Rejected changes")).to.deep.equal(coded);
   });
 
   it("become Docker's answer on the Engine API", () => {

@@ -1,0 +1,61 @@
+/** Finds the labels, environment variables, error codes and metrics in the product's source. */
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+
+/** Returns all source files except tests as one text, without comment lines. */
+export function readSource(): string {
+  const patterns = ["packages/*/src/*.ts", "packages/worker/preload"];
+  const args = ["ls-files", "-co", "--exclude-standard", "--", ...patterns];
+  return execFileSync("git", args, { encoding: "utf8" })
+    .split("\n")
+    .filter((path) => !path.endsWith(".test.ts") && existsSync(path))
+    .map((path) => readFileSync(path, "utf8"))
+    .join("\n")
+    .replace(/^\s*(\/\/|\/\*|\*).*\n/gm, "");
+}
+
+/** Returns the first group of every match. */
+function findAll(source: string, ...patterns: readonly RegExp[]): readonly string[] {
+  return patterns.flatMap((pattern) => [...source.matchAll(pattern)].map(([, name = ""]) => name));
+}
+
+/** A socket, a systemd unit and the DNS zone. */
+const NOT_LABELS = ["skein.sock", "skein.service", "skein.internal"];
+
+export function findLabels(source: string): ReadonlySet<string> {
+  const names = findAll(source, /"(skein\.[a-z][\w.-]*)"/g);
+  return new Set(names.filter((name) => !NOT_LABELS.includes(name)));
+}
+
+/** Variables that a dependency reads, or that the code names in a form that no pattern matches. */
+const OTHER_VARIABLES = ["NO_COLOR", "USER"];
+
+export function findVariables(source: string): ReadonlySet<string> {
+  const constants = new Set(findAll(source, /\bconst ([A-Z_]+)\b/g));
+  const prefixed = findAll(source, /\b((?:SKEIN|DOCKER|COMPOSE|XDG)_[A-Z_]+)/g);
+  const accessed = findAll(source, /\benv(?:ironment)?(?:\.|\["|\.[gs]et\(")([A-Z][A-Z_]+)\b/g);
+  const names = [...prefixed.filter((name) => !constants.has(name)), ...accessed];
+  return new Set([...names, ...OTHER_VARIABLES]);
+}
+
+/** The engine's local `refuse` takes a verb for its message, not a code. */
+const NOT_CODES = ["record", "limit"];
+
+export function findErrorCodes(source: string): ReadonlySet<string> {
+  // `code: "a"`, and the unions `code: "a" | "b"` and `type RefusalCode = "a" | "b"`.
+  const literals = findAll(
+    source,
+    /(?:\bcode\??:|\btype \w+Code =)(?: \/\*.*\*\/)?((?:\s*\|?\s*"[a-z-]+")+)/g,
+  );
+  const codes = [
+    ...findAll(literals.join(), /"([a-z-]+)"/g),
+    // Functions that take an HTTP status and then a code, and those that take the code first.
+    ...findAll(source, /\w\(\s*[45]\d\d,\s*"([a-z-]+)",/g),
+    ...findAll(source, /(?<![.#\w])(?:refused?|cannot)\(\s*"([a-z-]+)",/g),
+  ];
+  return new Set(codes.filter((code) => !NOT_CODES.includes(code)));
+}
+
+export function findMetrics(source: string): ReadonlySet<string> {
+  return new Set(findAll(source, /"((?:skein|process)_[a-z_]+)"/g));
+}

@@ -1,0 +1,22 @@
+/** Generates the reference pages. Run it from the repository's root. */
+import { readFileSync } from "node:fs";
+import { createProgram } from "@skein/cli/program";
+import { renderCliPage } from "./cli-page.ts";
+import { findErrorCodes, findLabels, findMetrics, findVariables, readSource } from "./names.ts";
+import { updateRows } from "./table-page.ts";
+
+/** Returns the text that each page should have, by its path. */
+export function generatePages(): ReadonlyMap<string, string> {
+  const source = readSource();
+  const tablePage = (name: string, names: ReadonlySet<string>): readonly [string, string] => {
+    const path = `docs/reference/${name}.md`;
+    return [path, updateRows(readFileSync(path, "utf8"), names)];
+  };
+  return new Map([
+    ["docs/reference/cli.md", renderCliPage(createProgram())],
+    tablePage("labels", findLabels(source)),
+    tablePage("environment", findVariables(source)),
+    tablePage("errors", findErrorCodes(source)),
+    tablePage("metrics", findMetrics(source)),
+  ]);
+}

@@ -1,0 +1,54 @@
+import { readFileSync } from "node:fs";
+import { commandPath, commandTree } from "@skein/cli/commands/help";
+import { createProgram } from "@skein/cli/program";
+import { expect } from "chai";
+import { findErrorCodes, findLabels, findVariables } from "./names.ts";
+import { generatePages } from "./pages.ts";
+import { findUndescribed, updateRows } from "./table-page.ts";
+
+describe("the reference pages", function () {
+  this.timeout(60_000);
+  let pages: ReadonlyMap<string, string>;
+  before(() => {
+    pages = generatePages();
+  });
+
+  it("match the code", () => {
+    const stale = [...pages].filter(([path, text]) => readFileSync(path, "utf8") !== text);
+    const paths = stale.map(([path]) => path);
+    expect(paths, "stale pages. Run: npm run reference").to.deep.equal([]);
+  });
+
+  it("describe every name", () => {
+    const names = [...pages.values()].flatMap(findUndescribed);
+    expect(names, "rows to fill in. Run: npm run reference").to.deep.equal([]);
+  });
+
+  it("have every command and flag", () => {
+    const page = pages.get("docs/reference/cli.md");
+    for (const command of commandTree(createProgram()).slice(1)) {
+      expect(page).to.include(`### ${commandPath(command)}\n`);
+      for (const { flags } of command.options) expect(page).to.include(`| \`${flags}\` |`);
+    }
+  });
+
+  it("gain and lose rows with the code, and keep the descriptions", () => {
+    const table = (...rows: readonly string[]): string =>
+      ["| Name | Type | Text |", "|---|---|---|", ...rows, "", "End."].join("\n");
+    const kept = "| `a.<x>` | t | Kept |";
+    const page = updateRows(table(kept, "| `gone` | t | Old |"), new Set(["new", "a."]));
+    expect(page).to.equal(table(kept, "| `new` | | |"));
+    expect(findUndescribed(page)).to.deep.equal(["new"]);
+  });
+
+  it("find names in each form that the source uses", () => {
+    const codes = `{ code: "a" }; code: "b" | "c"; failure(\n503, "d", x);
+      refuse("e", x); x.refuse("f", x)`;
+    expect([...findErrorCodes(codes)]).to.deep.equal(["a", "b", "c", "d", "e"]);
+    expect([...findLabels('"skein.a.b-c" "skein.sock"')]).to.deep.equal(["skein.a.b-c"]);
+    const variables = findVariables('const SKEIN_A = env["B_B"]; const { SKEIN_C } = env;');
+    expect([...variables])
+      .to.include.members(["B_B", "SKEIN_C"])
+      .and.not.include("SKEIN_A");
+  });
+});
