@@ -41,7 +41,11 @@ export const OVERLOADS = {
   services: { name: "100 new services", cpuPercent: 30, sleepers: 9, run: createServices },
 } as const satisfies Record<string, Scenario>;
 
-export async function benchOverload(scenarios: readonly Scenario[]): Promise<void> {
+/** `perSecond` is the rate of requests to the bystanders. */
+export async function benchOverload(
+  scenarios: readonly Scenario[],
+  perSecond: number,
+): Promise<void> {
   for (const scenario of scenarios) {
     const quota = new CpuQuota();
     const root = process.env["SKEIN_BENCH_ROOT"] ?? REPOSITORY;
@@ -55,7 +59,7 @@ export async function benchOverload(scenarios: readonly Scenario[]): Promise<voi
         await pause(500);
         return (await cluster.running("idle")).length === scenario.sleepers;
       });
-      if (!(await measure(scenario, { cluster, quota, web }))) process.exitCode = 1;
+      if (!(await measure(scenario, { cluster, quota, web, perSecond }))) process.exitCode = 1;
     } finally {
       quota.set(undefined);
       await cluster.down();
@@ -68,10 +72,12 @@ interface Stage {
   readonly cluster: LocalCluster;
   readonly quota: CpuQuota;
   readonly web: Web;
+  readonly perSecond: number;
 }
 
 /** Resolves to false if a bystander was stopped or the cluster did not become calm. */
-async function measure(scenario: Scenario, { cluster, quota, web }: Stage): Promise<boolean> {
+async function measure(scenario: Scenario, stage: Stage): Promise<boolean> {
+  const { cluster, quota, web, perSecond } = stage;
   const count: Count = (what, ours, unit = "count") => {
     const name = `${scenario.name}, ${scenario.cpuPercent} % of a core: ${what}`;
     const better = unit === "1/s" ? "higher" : "lower";
@@ -84,7 +90,7 @@ async function measure(scenario: Scenario, { cluster, quota, web }: Stage): Prom
     await until(30_000, "the managers report", () => observers.every((one) => one.term > 0));
     const [firstTerm, start] = [term(), performance.now()];
     quota.set(scenario.cpuPercent);
-    const load = loadOn(cluster, web, 40);
+    const load = loadOn(cluster, web, perSecond);
     const services = 2 + (await scenario.run(cluster, count));
     const calmAt = await calm(cluster, services, term);
     const sent = await load.atLeast(0);
