@@ -38,6 +38,14 @@ describe("engine-api: the budget", function () {
     }, 1);
     // The half that goes to either manager is too much by itself.
     const count = (3 * API_WAIT_MS_MAX) / COST_MS;
+    // Confirm all reads in one round. The order in which they arrive then does not matter.
+    const held: (() => void)[] = [];
+    cluster.beforeRead = () =>
+      new Promise((confirm) => {
+        if (held.push(confirm) < count) return;
+        cluster.beforeRead = undefined;
+        for (const release of held) release();
+      });
     const flood = Array.from({ length: count }, (_, at) => ask(socket(at % 2), "GET /secrets"));
     await Promise.race(flood);
     const others = await Promise.all([

@@ -81,6 +81,8 @@ export class FakeCluster {
   readonly logCopies = new Map<string, readonly LogPart[]>();
   /** The index of a frozen manager. While it leads, a dial to it hangs. */
   frozen: number | undefined;
+  /** Delays the confirmation of each read. */
+  beforeRead: (() => Promise<void>) | undefined;
   /** The number of connections opened to the leader. */
   dials = 0;
   /** Gets every envelope before it is applied. Nothing has checked that it decodes. */
@@ -210,7 +212,10 @@ export class FakeCluster {
       status: () => this.#status(index),
       isLeader: () => this.leader === index,
       leaderId: () => this.#status(index).leader?.nodeId,
-      linearize: () => Promise.resolve(this.leader === index ? ok(undefined) : notLeader()),
+      linearize: async () => {
+        await this.beforeRead?.();
+        return this.leader === index ? ok(undefined) : notLeader();
+      },
       propose: (command, request) => this.#propose(index, command, request),
       dialLeader: () =>
         this.leader === this.frozen ? new Promise(() => undefined) : Promise.resolve(this.#dial()),
