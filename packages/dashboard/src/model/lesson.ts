@@ -201,7 +201,9 @@ const HOLDS: Readonly<Record<Condition, (state: State, lesson: Lesson) => boolea
     return Object.values(nodes).every(({ role, state }) => role !== "worker" || state === "down");
   },
   "status warns": (state) => clusterWarnings(state) !== "",
-  "all tasks run": ({ services }) => {
+  "all tasks run": ({ services, tasks }) => {
+    // A service counts a task that has returned a moment before that task gets its slot back.
+    if (Object.values(tasks).some(({ state }) => BEFORE_RUNNING.test(state))) return false;
     return Object.values(services).every(({ running, desired }) => running >= desired);
   },
   "all nodes run": ({ nodes }) => {
@@ -210,6 +212,8 @@ const HOLDS: Readonly<Record<Condition, (state: State, lesson: Lesson) => boolea
     );
   },
 };
+
+const BEFORE_RUNNING = /^(new|pending|assigned|accepted|preparing|ready|starting)$/;
 
 /** What a check reports from the cluster's state when its condition holds. */
 const FINDINGS: Partial<Record<Condition, (state: State, lesson: Lesson) => string | undefined>> = {
