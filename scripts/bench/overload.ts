@@ -91,7 +91,11 @@ async function measure(scenario: Scenario, stage: Stage): Promise<boolean> {
     const [firstTerm, start] = [term(), performance.now()];
     quota.set(scenario.cpuPercent);
     const load = loadOn(cluster, web, perSecond);
-    const services = 2 + (await scenario.run(cluster, count));
+    const added = await scenario.run(cluster, count).catch(async (error: unknown) => {
+      await load.atLeast(0);
+      throw error;
+    });
+    const services = 2 + added;
     const calmAt = await calm(cluster, services, term);
     const sent = await load.atLeast(0);
     const stopped = pids.filter((pid) => !isRunning(pid)).length;
