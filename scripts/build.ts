@@ -1,22 +1,19 @@
 /**
  * Bundles the daemons and the command line: a bundled daemon starts in half the time and takes less
- * memory. Code that several daemons use is in shared chunks, which halves their size. Nothing is
- * minified, so stack traces stay readable.
+ * memory. The worker's smaller programs share their code in chunks. Nothing is minified, so stack
+ * traces stay readable.
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type BuildOptions, build } from "esbuild";
-import { buildCommand } from "./build-command.ts";
 import { buildDashboard } from "./build-page.ts";
+import { buildScripts } from "./build-scripts.ts";
 
 const ROOT = resolve(fileURLToPath(new URL("..", import.meta.url)));
 
 /** The source of each bundle, by its path below `packages`. */
 const PROGRAMS = {
-  "manager/dist/skein-manager": "packages/manager/src/main.ts",
-  "worker/dist/skein-worker": "packages/worker/src/main.ts",
-  "worker/dist/dataplane-thread": "packages/worker/src/planes/data-plane-thread-main.ts",
   "worker/dist/dataplane-process": "packages/worker/src/planes/data-plane-process-main.ts",
   "worker/dist/skein-plane": "packages/worker/src/planes/main.ts",
   "worker/dist/spawner": "packages/worker/src/engine/spawner-main.ts",
@@ -24,12 +21,6 @@ const PROGRAMS = {
   "worker/dist/door": "packages/worker/src/planes/rootless/socket-broker-main.ts",
   "worker/dist/upgrade": "packages/worker/src/upgrade/upgrade-main.ts",
   "worker/dist/builder": "packages/worker/src/builder/builder-main.ts",
-};
-
-/** Modules loaded by `import()` get fixed names, so a running daemon finds them after a rebuild. */
-const LOADED_LATER = {
-  "worker/dist/certificates": "packages/common/src/system/tls/certificates.ts",
-  "worker/dist/x509": "packages/common/src/system/tls/x509.ts",
 };
 
 /** Shared worker code finds the worker's other programs beside its own file. */
@@ -54,7 +45,7 @@ const SHARED: BuildOptions = {
 
 const results = await Promise.allSettled([
   bundlePrograms(),
-  buildCommand(ROOT, SHARED),
+  buildScripts(ROOT, SHARED),
   // The library is a single file, since other people's tools may bundle it again.
   bundle({ entryPoints: { "cli/dist/library": "packages/cli/src/library.ts" } }),
   // This one is copied into the directory of a task.
@@ -98,7 +89,7 @@ function collectLicenses(files: readonly string[]): string {
 
 async function bundlePrograms() {
   const built = await bundle({
-    entryPoints: { ...PROGRAMS, ...LOADED_LATER },
+    entryPoints: PROGRAMS,
     splitting: true,
     chunkNames: `${CHUNKS}/chunk-[hash]`,
   });

@@ -24,8 +24,9 @@ function listFiles(...patterns: readonly string[]): readonly string[] {
   return execFileSync("git", args, { encoding: "utf8" }).trim().split("\n");
 }
 
+const program = await createProgram();
+
 describe("the manual", () => {
-  const program = createProgram();
   const usageErrors = (markdown: string): readonly string[] =>
     findCommandLines(markdown).flatMap((args) => findUsageError(program, args) ?? []);
   const userPages = listFiles(

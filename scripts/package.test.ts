@@ -7,6 +7,8 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
+  truncateSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,6 +19,7 @@ import { transformSync } from "esbuild";
 
 const BIN = "packages/cli/bin";
 const BUNDLE = "packages/cli/dist/skein.cjs";
+const CACHES = "packages/cli/dist/code-cache";
 
 describe("the npm package", () => {
   it("carries what runs, the page and the licenses, and no sources, types or links", () => {
@@ -31,7 +34,7 @@ describe("the npm package", () => {
       );
       const left = [
         "dist/library.mjs.map",
-        "dist/skein.cjs.cache",
+        "dist/code-cache/help",
         "dist/types/main.d.ts",
         "src/main.ts",
       ].map((name) => `packages/cli/${name}`);
@@ -68,47 +71,54 @@ describe("the npm package", () => {
   });
 
   it("loads no chunk late, since the next build removes it under running daemons", () => {
-    const late = ["cli", "manager", "worker"].flatMap((name) => {
-      const directory = `packages/${name}/dist`;
-      const bundles = readdirSync(directory).filter((file) => file.endsWith(".mjs"));
-      const texts = bundles.map((file) => readFileSync(join(directory, file), "utf8"));
-      return texts.flatMap((text) => text.match(/import\("\.[^"]+/g) ?? []);
-    });
-    expect(late).not.to.deep.equal([]);
-    const chunks = late.filter((call) => /-[A-Z\d]{8}\.mjs$/.test(call));
-    expect(chunks, "add them to LOADED_LATER in scripts/build.ts").to.deep.equal([]);
+    const directory = "packages/worker/dist";
+    const bundles = readdirSync(directory).filter((file) => /\.[cm]js$/.test(file));
+    expect(bundles).to.include("dataplane-process.mjs");
+    const late = bundles.flatMap(
+      (file) => readFileSync(join(directory, file), "utf8").match(/import\("\.[^"]+/g) ?? [],
+    );
+    expect(late).to.deep.equal([]);
   });
 
-  it("builds a code cache of the command that V8 accepts", () => {
-    const check = `const { readFileSync } = require("node:fs");
-      const cache = readFileSync("${BUNDLE}.cache");
-      const cachedData = cache.subarray(cache.indexOf("\\n") + 1);
-      const source = readFileSync("${BUNDLE}", "utf8");
-      new (require("node:vm").Script)(source, { cachedData }).cachedDataRejected`;
-    expect(String(spawnSync(process.execPath, ["--print", check]).stdout)).to.equal("false\n");
-  });
-
-  it("runs the command without a cache, with a truncated one, and with another bundle's", () => {
-    const root = mkdtempSync(join(tmpdir(), "skein-package-"));
-    const help = (): string =>
-      String(spawnSync(process.execPath, [join(root, BIN, "skein")]).stdout);
-    try {
+  describe("the code cache", () => {
+    let root = "";
+    const cache = (): string => join(root, CACHES, "help");
+    const run = (...args: string[]): string =>
+      String(spawnSync(process.execPath, [join(root, BIN, "skein"), ...args]).stdout);
+    beforeEach(() => {
+      root = mkdtempSync(join(tmpdir(), "skein-package-"));
       for (const path of ["package.json", BIN, BUNDLE])
         cpSync(path, join(root, path), { recursive: true });
-      expect(help()).to.include("A cluster orchestrator");
-      const cache = readFileSync(`${BUNDLE}.cache`);
-      writeFileSync(join(root, `${BUNDLE}.cache`), cache.subarray(0, cache.length / 2));
-      expect(help()).to.include("A cluster orchestrator");
+    });
+    afterEach(() => rmSync(root, { recursive: true }));
+
+    it("is written by a command's first successful run, and accepted by the next", () => {
+      run("nosuch");
+      expect(run("help")).to.include("A cluster orchestrator");
+      const { ino } = statSync(cache());
+      expect(run("help")).to.include("A cluster orchestrator");
+      expect(statSync(cache()).ino).to.equal(ino);
+      expect(readdirSync(join(root, CACHES))).to.deep.equal(["help"]);
+    });
+
+    it("is replaced if it is truncated, or belongs to another bundle", () => {
+      run("help");
+      truncateSync(cache(), 1000);
+      expect(run("help")).to.include("A cluster orchestrator");
+      expect(statSync(cache()).size).to.be.above(1000);
       // The length stays the same, so V8 would accept the old cache.
       const other = readFileSync(BUNDLE, "utf8")
         .replace(/^\/\/ ./, "// x")
         .replaceAll("A cluster orchestrator", "A CLUSTER orchestrator");
       writeFileSync(join(root, BUNDLE), other);
-      writeFileSync(join(root, `${BUNDLE}.cache`), cache);
-      expect(help()).to.include("A CLUSTER orchestrator");
-    } finally {
-      rmSync(root, { recursive: true });
-    }
+      expect(run("help")).to.include("A CLUSTER orchestrator");
+    });
+
+    it("is not needed where it cannot be written", () => {
+      writeFileSync(join(root, CACHES), "");
+      const { status, stderr } = spawnSync(process.execPath, [join(root, BIN, "skein"), "help"]);
+      expect([status, String(stderr)]).to.deep.equal([0, ""]);
+    });
   });
 
   for (const command of ["skein", "skein-worker"]) {

@@ -1,7 +1,7 @@
 /**
  * `npm run pictures [-- NAME...]` takes screenshots of the dashboard in all its states. It uses
  * recorded data and a fixed clock, so that two runs give the same pictures. They go to
- * dist/pictures, and some also to docs. `--record` first makes a new recording, which takes five
+ * dist/pictures, and some also to docs. `--record` first makes a new recording, which takes three
  * minutes. `--docs` takes only the pictures for the docs.
  */
 import { spawnSync } from "node:child_process";
@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { openBrowser, openMoment, type Viewport } from "../test/dashboard/browser.ts";
 import type { DashboardFixture } from "../test/dashboard/fixtures.ts";
+import { OPERATIONS_FIXTURES } from "../test/dashboard/operations-fixtures.ts";
 import { listFixtures } from "../test/dashboard/recorded.ts";
 import { buildDashboard } from "./build-page.ts";
 import { recordDashboard } from "./record-dashboard.ts";
@@ -19,6 +20,11 @@ const DIRECTORY = "dist/pictures";
 const IN_DOCS: Readonly<Record<string, string>> = {
   "took-over-1440-light.png": "leader-replaced.png",
   "tasks-moved-1440-dark.png": "worker-lost.png",
+  "broken-1440-light.png": "problems.png",
+  "many-services-table-1440-light.png": "services.png",
+  "service-crashing-1440-light.png": "service-crashing.png",
+  "logs-1440-dark.png": "logs.png",
+  "nodes-1440-light.png": "nodes.png",
   "raft-1440-light.png": "raft.png",
   "gossip-1440-light.png": "gossip.png",
   "traffic-1440-dark.png": "traffic.png",
@@ -39,7 +45,7 @@ if (values.record === true) await recordDashboard();
 await buildDashboard();
 mkdirSync(DIRECTORY, { recursive: true });
 const browser = await openBrowser();
-for (const [name, moment] of Object.entries(listFixtures())) {
+for (const [name, moment] of Object.entries({ ...listFixtures(), ...OPERATIONS_FIXTURES })) {
   if (wanted.length > 0 && !wanted.includes(name)) continue;
   for (const viewport of VIEWPORTS) await take(name, moment, viewport);
 }

@@ -6,13 +6,10 @@ import { handleDashboardCall } from "@skein/cli/dashboard/handlers";
 import { openLogStream } from "@skein/cli/dashboard/streams";
 import { ClusterWatch } from "@skein/cli/dashboard/watch";
 import { toWatchedCluster } from "@skein/cli/dashboard/watched-cluster";
+import type { DashboardCalls, InitialStateMessage } from "@skein/dashboard/calls";
 import { type DashboardCall, listRecoveryActions } from "@skein/dashboard/model/actions";
 import { TIMELINE_SPAN_MS } from "@skein/dashboard/model/timeline";
-import type {
-  DashboardCalls,
-  DashboardState,
-  InitialStateMessage,
-} from "@skein/dashboard/protocol";
+import type { DashboardState } from "@skein/dashboard/protocol";
 import { RECORDING } from "../test/dashboard/recorded.ts";
 import { LocalCluster } from "../test/support/local-cluster.ts";
 import { pause, until } from "../test/support/wait.ts";
@@ -73,7 +70,7 @@ class Recorder {
       const url = new URL(`http://127.0.0.1:${service.port}/`);
       this.#loads.push(startLoadTest({ url, perSecond: service.perSecond, timeoutMs: CHANGE_MS }));
     }
-    const filled = pause(TIMELINE_SPAN_MS);
+    const filled = pause(TIMELINE_SPAN_MS / 2);
     await this.#cluster.skein("service", "update", "--env-add", "GREETING=hi", "web");
     const vitals = await this.#series({ do: "vitals", node: this.#getId("worker-1") }, 20);
     await this.#cluster.skein("rebalance", "--apply");

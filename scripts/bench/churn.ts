@@ -1,24 +1,21 @@
 /**
  * A soak in which things change. Services are created, updated and removed without a break, the
  * leader's process is killed every five minutes, and each worker carries 5 MB of specs. No request
- * may fail, and memory at the end should be within a fifth of that after ten minutes.
+ * may fail.
  */
 import { copyFileSync, mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { numberAt, textAt } from "@skein/cli/api/json-path";
 import { killProcess } from "@skein/common/system/process/kill";
 import { failures, slowest } from "../../test/failures/support/load.ts";
 import { getPid, loadOn, runWeb } from "../../test/failures/support/web.ts";
-import { LocalCluster } from "../../test/support/local-cluster.ts";
+import { LocalCluster, REPOSITORY } from "../../test/support/local-cluster.ts";
 import { pause, until } from "../../test/support/wait.ts";
-import { pssMegabytes } from "./idle.ts";
-import { report } from "./report.ts";
+import { createCountReporter } from "./report.ts";
+import { watchSoakMemory } from "./soak-memory.ts";
 
 const MINUTE_MS = 60_000;
 const KILL_EVERY_MS = 5 * MINUTE_MS;
-const WARM_MINUTES = 10;
-const MEMORY_SAMPLE_MS = 5000;
 const ROUND_PAUSE_MS = 1000;
 const STEP_LIMIT_MS = 2 * MINUTE_MS;
 /** The service under load is redeployed once in this many rounds. */
@@ -29,8 +26,7 @@ const WORKERS = 3;
 const HEAVY_REPLICAS = 6 * WORKERS;
 const HEAVY_ENV = Array.from({ length: 7 }, (_, at) => `LONG${at}=${"x".repeat(120_000)}`);
 
-type Kind = "manager" | "worker";
-type Memory = Readonly<Record<Kind, number>> & { readonly atMs: number };
+const reportCount = createCountReporter("churn");
 
 /** Tracks the time since the soak began, and whether it is still running. */
 class Course {
@@ -65,7 +61,7 @@ export async function benchChurn(minutes: number): Promise<void> {
   } finally {
     await cluster.down();
   }
-  tell("processes left behind", "", cluster.leftBehind().length);
+  reportCount("processes left behind", "", cluster.leftBehind().length);
 }
 
 async function soak(cluster: LocalCluster, minutes: number): Promise<void> {
@@ -82,31 +78,32 @@ async function soak(cluster: LocalCluster, minutes: number): Promise<void> {
     process.exitCode = 1;
     return Number.NaN;
   };
-  const [rounds, kills, memory] = await Promise.all([
+  const reportMemory = watchSoakMemory("churn", cluster);
+  const [rounds, kills] = await Promise.all([
     changeServices(cluster, course).catch(abort),
     killLeaders(cluster, course).catch(abort),
-    sampleMemory(cluster, course),
   ]);
+  reportMemory();
   const sent = await load.atLeast(0);
   for (const line of failures(sent).slice(0, 20)) console.error(line);
   const kept = cluster.taskPids().filter((pid) => heavy.has(pid));
   if (course.isAborted || failures(sent).length > 0 || kept.length < heavy.size) {
-    keepLogs(cluster);
-    console.error(await cluster.keepIncident());
+    await keepLogs(cluster);
   }
-  tell("services created, updated and removed", "", rounds, "higher");
-  tell("leaders killed", "", kills, "higher");
-  tell("requests sent", "", sent.length, "higher");
-  tell("requests failed", "", failures(sent).length);
-  tell("slowest request", "ms", slowest(sent));
-  tell("tasks with large specs that were replaced", "", heavy.size - kept.length);
-  tellMemory(memory, Math.min(WARM_MINUTES, Math.ceil(minutes / 2)));
+  reportCount("services created, updated and removed", "", rounds, "higher");
+  reportCount("leaders killed", "", kills, "higher");
+  reportCount("requests sent", "", sent.length, "higher");
+  reportCount("requests failed", "", failures(sent).length);
+  reportCount("slowest request", "ms", slowest(sent));
+  reportCount("tasks with large specs that were replaced", "", heavy.size - kept.length);
 }
 
-function keepLogs(cluster: LocalCluster): void {
-  const directory = mkdtempSync(join(tmpdir(), "skein-soak-logs-"));
+/** Not in the temporary directory, which ends with the benchmark. */
+async function keepLogs(cluster: LocalCluster): Promise<void> {
+  const directory = mkdtempSync(join(REPOSITORY, "dist", "churn-"));
+  await cluster.attempt("incident", "save", join(directory, "churn.incident"));
   for (const { name, log } of cluster.nodes()) copyFileSync(log, join(directory, `${name}.log`));
-  console.error(`Something failed. The nodes' logs are kept in ${directory}`);
+  console.error(`Something failed. The nodes' logs and recordings are kept in ${directory}`);
 }
 
 /** Each round has its own service, network and config. Returns the number of rounds. */
@@ -133,55 +130,15 @@ async function changeServices(cluster: LocalCluster, course: Course): Promise<nu
 
 /** The kills fall halfway between the five-minute marks, at which memory is compared. */
 async function killLeaders(cluster: LocalCluster, course: Course): Promise<number> {
+  const everyMs = Math.min(KILL_EVERY_MS, course.lengthMs);
   let kills = 0;
-  for (; await course.reaches((kills + 0.5) * KILL_EVERY_MS); kills += 1) {
+  for (; await course.reaches((kills + 0.5) * everyMs); kills += 1) {
     const { name, pids } = await cluster.leader();
     killProcess(pids.manager, "SIGKILL");
     await cluster.seesEnd(pids.manager);
     await cluster.skein("start", name);
   }
   return kills;
-}
-
-async function sampleMemory(cluster: LocalCluster, course: Course): Promise<readonly Memory[]> {
-  const samples: Memory[] = [];
-  const sum = (kind: Kind): number =>
-    cluster
-      .nodes()
-      .flatMap(({ pids }) => pids[kind] ?? [])
-      .reduce((total, pid) => total + pssMegabytes(pid), 0);
-  let minute = 1;
-  while (await course.reaches(course.elapsedMs() + MEMORY_SAMPLE_MS)) {
-    const sample = { atMs: course.elapsedMs(), manager: sum("manager"), worker: sum("worker") };
-    if (Number.isNaN(sample.manager + sample.worker)) continue;
-    samples.push(sample);
-    if (sample.atMs < minute * MINUTE_MS) continue;
-    const [managers, workers] = [sample.manager, sample.worker].map(Math.round);
-    console.error(`minute ${minute}: managers ${managers} MB, workers ${workers} MB`);
-    minute += 1;
-  }
-  return samples;
-}
-
-/** Garbage collection moves single samples, so each figure is the median of a minute. */
-function tellMemory(samples: readonly Memory[], warmMinutes: number): void {
-  const parts: Readonly<Record<string, (sample: Memory) => number>> = {
-    "manager processes": ({ manager }) => manager,
-    "worker processes": ({ worker }) => worker,
-    "all processes": ({ manager, worker }) => manager + worker,
-  };
-  for (const [name, sizeOf] of Object.entries(parts)) {
-    const medianUntil = (endMs: number): number => {
-      const minute = samples.filter(({ atMs }) => atMs > endMs - MINUTE_MS && atMs <= endMs);
-      const sorted = minute.map(sizeOf).toSorted((a, b) => a - b);
-      return sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
-    };
-    const warm = medianUntil(warmMinutes * MINUTE_MS);
-    const last = medianUntil(samples.at(-1)?.atMs ?? 0);
-    tell(`memory of ${name} (PSS) after ${warmMinutes} min`, "MB", warm);
-    tell(`memory of ${name} (PSS) at the end`, "MB", last);
-    tell(`memory of ${name}, growth`, "%", 100 * (last / warm - 1));
-  }
 }
 
 function sleepers(Name: string, Replicas: number, more: object, Networks: readonly object[] = []) {
@@ -246,8 +203,4 @@ async function insist(cluster: LocalCluster, what: string, doneBefore: number, b
     throw new Error(`${tried.status} ${String(tried.message)}`);
   });
   return answer.body;
-}
-
-function tell(name: string, unit: string, ours: number, better: "higher" | "lower" = "lower") {
-  report({ bench: "churn", case: name, unit, better, ours: Number(ours.toFixed(1)), peer: null });
 }

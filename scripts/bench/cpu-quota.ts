@@ -8,6 +8,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { BENCH_CGROUP } from "./isolation.ts";
 
 const V1 = "/sys/fs/cgroup/cpu";
 const V2 = "/sys/fs/cgroup";
@@ -15,7 +16,7 @@ const PERIOD_US = 100_000;
 
 export class CpuQuota {
   readonly #isV1 = existsSync(join(V1, "cpu.cfs_quota_us"));
-  readonly #directory = join(this.#isV1 ? V1 : V2, `skein-bench-${process.pid}`);
+  readonly #directory = join(this.#isV1 ? V1 : V2, BENCH_CGROUP);
 
   constructor() {
     try {

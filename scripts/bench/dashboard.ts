@@ -1,5 +1,4 @@
 /** Measures the dashboard's processor time: in a browser at 2,000 tasks, and on an idle cluster. */
-import { readdirSync, readFileSync } from "node:fs";
 import { readDashboardAssets } from "@skein/cli/dashboard/assets";
 import { WATCH_LINGER_MS } from "@skein/cli/dashboard/clients";
 import { startDashboardServer } from "@skein/cli/dashboard/server";
@@ -13,13 +12,19 @@ import { stateAt } from "../../test/dashboard/state-at.ts";
 import { findFreePort } from "../../test/support/free-port.ts";
 import { LocalCluster } from "../../test/support/local-cluster.ts";
 import { pause } from "../../test/support/wait.ts";
-import { report } from "./report.ts";
+import type { BenchOptions } from "./benchmark.ts";
+import { createCountReporter, reportSamples } from "./report.ts";
+import { takeTurns } from "./turns.ts";
+import { measureCpuPercent } from "./usage.ts";
 
 const UPDATE_MS = 250;
 const MOVES = 20;
 const WARM_UPDATES = 40;
 const UPDATES = 80;
 const IDLE_MS = 30_000;
+const SHORT_WINDOW_MS = 5000;
+
+const reportCase = createCountReporter("page");
 
 /** Counts all time of the browser's main thread: script, style, layout, paint and timers. */
 export async function benchDashboard(): Promise<void> {
@@ -101,7 +106,7 @@ function moves(state: DashboardState, update: number): DashboardStateChange {
 }
 
 /** Compares an idle cluster of six nodes with and without an open dashboard. */
-export async function benchIdleDashboard(rounds: number): Promise<void> {
+export async function benchIdleDashboard({ rounds, short }: BenchOptions): Promise<void> {
   const cluster = new LocalCluster("bench");
   try {
     await cluster.up(3, 3);
@@ -113,48 +118,27 @@ export async function benchIdleDashboard(rounds: number): Promise<void> {
       cluster.launcherPid(),
       ...cluster.nodes().flatMap(({ pids }) => Object.values(pids)),
     ];
-    const measure = async (name: string): Promise<void> => {
-      await pause(2 * WATCH_LINGER_MS);
-      const [ofNodes, ofServer] = await Promise.all([coreShare(nodes), coreShare([server.pid])]);
-      reportCase(`${name}: all nodes and the launcher`, "% of a core", ofNodes);
-      reportCase(`${name}: the page's server`, "% of a core", ofServer);
-    };
+    const windowMs = short ? SHORT_WINDOW_MS : IDLE_MS;
     await pause(IDLE_MS);
-    for (let round = 0; round < rounds; round += 1) {
-      await measure("no page");
-      const { host, origin, hash } = new URL(server.url);
-      const socket = new WebSocket(`ws://${host}/live`, { origin });
-      socket.on("open", () => socket.send(JSON.stringify({ token: hash.replace("#t=", "") })));
-      await measure("an idle page");
-      socket.close();
+    const [open = [], closed = []] = await takeTurns(rounds, [true, false], async (isOpen) => {
+      const socket = isOpen ? openLiveSocket(server.url) : undefined;
+      await pause(2 * WATCH_LINGER_MS);
+      const shares = [nodes, [server.pid]].map((pids) => measureCpuPercent(pids, windowMs));
+      return Promise.all(shares).finally(() => socket?.close());
+    });
+    const about = { bench: "page", unit: "% of a core", better: "lower" } as const;
+    for (const [at, name] of ["all nodes and the launcher", "the page's server"].entries()) {
+      const peer = { name: "no page", values: closed.flatMap((shares) => shares[at] ?? []) };
+      const values = open.flatMap((shares) => shares[at] ?? []);
+      reportSamples({ ...about, case: `an idle page: ${name}` }, values, peer);
     }
   } finally {
     await cluster.down();
   }
 }
 
-async function coreShare(pids: readonly number[]): Promise<number> {
-  const usedMs = (): number => {
-    const threads = pids.flatMap((pid) =>
-      readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}/schedstat`),
-    );
-    return threads.reduce(
-      (sum, path) => sum + Number.parseInt(readFileSync(path, "utf8"), 10) / 1e6,
-      0,
-    );
-  };
-  const before = usedMs();
-  await pause(IDLE_MS);
-  return (100 * (usedMs() - before)) / IDLE_MS;
-}
-
-function reportCase(name: string, unit: string, value: number): void {
-  report({
-    bench: "page",
-    case: name,
-    unit,
-    better: "lower",
-    ours: Number(value.toFixed(2)),
-    peer: null,
-  });
+function openLiveSocket(url: string): WebSocket {
+  const { host, origin, hash } = new URL(url);
+  const socket = new WebSocket(`ws://${host}/live`, { origin });
+  return socket.on("open", () => socket.send(JSON.stringify({ token: hash.replace("#t=", "") })));
 }

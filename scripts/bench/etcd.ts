@@ -1,93 +1,97 @@
 /**
- * Three etcd members on loopback, if etcd is installed: the baseline for replicated, durable
- * writes. Their peer traffic is either plain (etcd's default) or encrypted (as Skein's always is).
+ * Three etcd members on loopback, with default settings. Their peer traffic is either plain
+ * (etcd's default) or encrypted (as Skein's always is).
  */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
-import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pause } from "../../test/support/wait.ts";
+import { textAt } from "@skein/cli/api/json-path";
+import { findFreePort } from "../../test/support/free-port.ts";
+import { until } from "../../test/support/wait.ts";
+import { PeerProcess } from "./peer-process.ts";
+import {
+  type ReplicatedStore,
+  type StoreLeader,
+  WRITE_VALUE,
+  type WriteRequest,
+} from "./replicated-store.ts";
+import { readProgramVersion } from "./requirements.ts";
+import { takeSamples } from "./turns.ts";
 
-const FIRST_PORTS = { http: 23_790, https: 23_796 } as const;
-type Links = keyof typeof FIRST_PORTS;
+const WAIT_MS_MAX = 60_000;
+type Links = "http" | "https";
 
-export class EtcdCluster {
+export class EtcdCluster implements ReplicatedStore {
   readonly name: string;
+  readonly write: WriteRequest = {
+    path: "/v3/kv/put",
+    body: (key) => JSON.stringify({ key: Buffer.from(key).toString("base64"), value: WRITE_VALUE }),
+  };
   readonly #links: Links;
   readonly #directory = mkdtempSync(join(tmpdir(), "skein-bench-etcd-"));
-  readonly #processes: ChildProcess[] = [];
+  readonly #members = new Map<string, PeerProcess>();
 
   private constructor(version: string, links: Links) {
-    this.name = links === "http" ? version : `${version}, links encrypted`;
+    this.name = links === "http" ? `etcd ${version}` : `etcd ${version} with peer TLS`;
     this.#links = links;
   }
 
   /** Returns undefined if etcd is not installed. */
-  static async start(links: Links): Promise<EtcdCluster | undefined> {
-    const version = spawnSync("etcd", ["--version"]).stdout?.toString() ?? "";
-    const number = /etcd Version: (\S+)/.exec(version)?.[1];
-    if (number === undefined) return undefined;
-    const cluster = new EtcdCluster(`etcd ${number}`, links);
-    cluster.#startMembers();
-    await cluster.#ready();
-    return cluster;
+  static create(links: Links): EtcdCluster | undefined {
+    const version = readProgramVersion("etcd");
+    return version === undefined ? undefined : new EtcdCluster(version, links);
   }
 
   get targets(): readonly string[] {
-    return [0, 1, 2].map((at) => `127.0.0.1:${FIRST_PORTS[this.#links] + at * 2}`);
+    return [...this.#members.keys()];
+  }
+
+  async start(): Promise<void> {
+    const members = await takeSamples(3, async (at) => ({
+      name: `m${at}`,
+      target: `127.0.0.1:${await findFreePort()}`,
+      peer: `${this.#links}://127.0.0.1:${await findFreePort()}`,
+    }));
+    for (const { name, target, peer } of members) {
+      const flags = {
+        name,
+        "data-dir": join(this.#directory, name),
+        "listen-client-urls": `http://${target}`,
+        "advertise-client-urls": `http://${target}`,
+        "listen-peer-urls": peer,
+        "initial-advertise-peer-urls": peer,
+        "initial-cluster": members.map((member) => `${member.name}=${member.peer}`).join(","),
+        "log-level": "error",
+        "peer-auto-tls": String(this.#links === "https"),
+      };
+      const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+      const log = join(this.#directory, `${name}.log`);
+      this.#members.set(target, new PeerProcess(["etcd", ...args], log));
+    }
+    for (const [target, member] of this.#members) await member.waitUntil(() => readStatus(target));
+    await this.findLeader();
+  }
+
+  findLeader(): Promise<StoreLeader> {
+    return until(WAIT_MS_MAX, "etcd has a leader", async () => {
+      for (const [target, member] of this.#members) {
+        const status = await readStatus(target);
+        if (textAt(status, "leader") !== textAt(status, "header", "member_id")) continue;
+        return { target, kill: () => member.kill(), restart: () => member.restart() };
+      }
+      return undefined;
+    });
   }
 
   async stop(): Promise<void> {
-    for (const process of this.#processes) process.kill("SIGKILL");
-    await pause(300);
+    for (const member of this.#members.values()) await member.stop();
     rmSync(this.#directory, { recursive: true, force: true });
-  }
-
-  #startMembers(): void {
-    const links = this.#links;
-    const first = FIRST_PORTS[links];
-    const peer = (at: number): string => `${links}://127.0.0.1:${first + at * 2 + 1}`;
-    const all = [0, 1, 2].map((at) => `m${at}=${peer(at)}`).join(",");
-    for (const at of [0, 1, 2]) {
-      const client = `http://127.0.0.1:${first + at * 2}`;
-      const flags = {
-        name: `m${at}`,
-        "data-dir": join(this.#directory, `m${at}`),
-        "listen-client-urls": client,
-        "advertise-client-urls": client,
-        "listen-peer-urls": peer(at),
-        "initial-advertise-peer-urls": peer(at),
-        "initial-cluster": all,
-        "log-level": "error",
-        "peer-auto-tls": String(links === "https"),
-      };
-      const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-      this.#processes.push(spawn("etcd", args, { stdio: "ignore" }));
-    }
-  }
-
-  async #ready(): Promise<void> {
-    for (let tries = 0; tries < 100; tries += 1) {
-      const healthy = await Promise.all(this.targets.map(isHealthy));
-      if (healthy.every((member) => member)) return;
-      await pause(200);
-    }
-    throw new Error("etcd did not become healthy");
   }
 }
 
-function isHealthy(target: string): Promise<boolean> {
-  const [host = "", port = ""] = target.split(":");
-  return new Promise((resolve) => {
-    const call = request({ host, port: Number(port), path: "/health" }, (response) => {
-      let text = "";
-      response.on("data", (chunk) => {
-        text += String(chunk);
-      });
-      response.on("end", () => resolve(text.includes("true")));
-    });
-    call.on("error", () => resolve(false));
-    call.end();
-  });
+async function readStatus(target: string): Promise<unknown> {
+  const options = { method: "POST", body: "{}", signal: AbortSignal.timeout(5000) };
+  const response = await fetch(`http://${target}/v3/maintenance/status`, options);
+  if (!response.ok) throw new Error(await response.text());
+  return response.json();
 }

@@ -63,7 +63,7 @@ async function lose(
   const tasks = kind === "machine" ? cluster.taskPids(victim) : [];
   const since = performance.now();
   killProcess(victim.pids.worker, "SIGKILL");
-  for (const pid of tasks) kill(pid);
+  for (const pid of tasks) killProcess(pid, "SIGKILL");
   const now = await until(LIMIT_MS, "tasks run elsewhere", async () => {
     const ids = await listTaskIds(cluster, victim);
     return ids.length >= REPLICAS && ids;
@@ -99,13 +99,4 @@ function nodeWithTask(cluster: LocalCluster): Promise<LocalClusterNode> {
     const node = cluster.nodes().find((node) => node.id === textAt(tasks[0], "NodeID"));
     return tasks.length === REPLICAS && node?.pids.worker !== undefined && node;
   });
-}
-
-/** Ignores a process that has already ended. */
-function kill(pid: number): void {
-  try {
-    killProcess(pid, "SIGKILL");
-  } catch {
-    // It is gone.
-  }
 }

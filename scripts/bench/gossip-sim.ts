@@ -2,12 +2,12 @@
  * Compares our gossip with memberlist's rules in the simulator, on the same clock and under the
  * same faults. Measures how long it takes until all members know of an update, a kill, a freeze, an
  * update under churn, and the state of members that were cut off for 30 s. Also counts live members
- * declared dead while 4 % are starved of processor time. Times are reported with their targets.
+ * declared dead while 4 % are starved of processor time.
  */
 import { churn, type Strategy, starve, untilAll } from "../../test/sim/gossip/strategy.ts";
 import { memberlistStrategy } from "../../test/sim/gossip/strategy-memberlist.ts";
 import { ourStrategy } from "../../test/sim/gossip/strategy-ours.ts";
-import { report } from "./report.ts";
+import { report, reportTimes } from "./report.ts";
 
 export const SEED = 7;
 const LIMIT_MS = 120_000;
@@ -16,7 +16,13 @@ const CUT_MS = 30_000;
 /** Updates take little virtual time, so a round has several. */
 const UPDATES_A_ROUND = 10;
 
-const TIMES = ["update", "update under churn", "kill", "freeze", "state after a cut"] as const;
+const TIMES = [
+  "update",
+  "update under churn",
+  "kill",
+  "freeze",
+  "state after a partition",
+] as const;
 type Timed = (typeof TIMES)[number];
 export type GossipTimes = Readonly<Record<Timed, number[]>>;
 
@@ -26,25 +32,6 @@ interface SimResults {
   readonly falseDeaths: number;
 }
 
-/** Targets for p50 and p99, by number of members (docs/internals/gossip.md). */
-const TARGETS: Readonly<Record<number, Readonly<Record<Timed, readonly [number, number]>>>> = {
-  3: targets([15, 50], [30, 150], [400, 800], [3000, 4500], [2000, 2000]),
-  25: targets([30, 100], [60, 300], [500, 900], [3200, 5000], [2000, 2000]),
-  100: targets([50, 150], [100, 500], [600, 1000], [3300, 5000], [3000, 3000]),
-  1000: targets([100, 300], [200, 1000], [800, 1500], [3500, 6000], [5000, 5000]),
-};
-
-function targets(...pairs: readonly (readonly [number, number])[]) {
-  const of = (at: number): readonly [number, number] => pairs[at] ?? [0, 0];
-  return {
-    update: of(0),
-    "update under churn": of(1),
-    kill: of(2),
-    freeze: of(3),
-    "state after a cut": of(4),
-  };
-}
-
 /** `npm run bench -- gossip-sim ROUNDS`; `gossip-sim-1000` for a large size. */
 export function benchGossipSim(sizes: readonly number[], rounds: number): Promise<void> {
   for (const size of sizes) {
@@ -52,7 +39,7 @@ export function benchGossipSim(sizes: readonly number[], rounds: number): Promis
     const ours = measure(ourStrategy(SEED, size), rounds);
     const theirs = measure(memberlistStrategy(SEED, size), rounds);
     reportGossipTimes(size, ours.times, theirs.times);
-    reportCase(size, "live ones taken for dead in 60 s with 4 % starved", "times", {
+    reportCase(size, "false failures in 60 s with 4% of them short of CPU", "times", {
       ours: ours.falseDeaths,
       theirs: theirs.falseDeaths,
     });
@@ -69,13 +56,19 @@ function measure(strategy: Strategy, rounds: number): SimResults {
   times["update under churn"].push(...churned(strategy, rounds));
   // Each cut simulates half a minute for every member, so few are run.
   for (let round = 0; round < Math.min(3, rounds); round += 1) {
-    times["state after a cut"].push(cut(strategy));
+    times["state after a partition"].push(cut(strategy));
   }
   return { times, idleBytes, falseDeaths: starved(strategy) };
 }
 
 export function emptyGossipTimes(): GossipTimes {
-  return { update: [], "update under churn": [], kill: [], freeze: [], "state after a cut": [] };
+  return {
+    update: [],
+    "update under churn": [],
+    kill: [],
+    freeze: [],
+    "state after a partition": [],
+  };
 }
 
 /** Returns the bytes that an idle member sends per second. */
@@ -175,26 +168,8 @@ function reportTime(
   ours: GossipTimes,
   theirs: GossipTimes | undefined,
 ): void {
-  const mine = sorted(ours[what]);
-  const other = sorted(theirs?.[what] ?? []);
-  const [p50, p99] = TARGETS[size]?.[what] ?? [];
-  const known = what.startsWith("update") || what.startsWith("state") ? "at all" : "known to all";
-  const peer =
-    theirs === undefined
-      ? null
-      : { name: "memberlist's rules", value: at(other, 0.5), p99: at(other, 0.99) };
-  report({
-    bench: "gossip-sim",
-    case: `${size} members, ${what} ${known}`,
-    unit: "ms",
-    better: "lower",
-    ours: at(mine, 0.5),
-    p50: at(mine, 0.5),
-    p99: at(mine, 0.99),
-    samples: mine.length,
-    ...(p50 === undefined || p99 === undefined ? {} : { target: { p50, p99 } }),
-    peer,
-  });
+  const peer = theirs && { name: "memberlist's rules", times: theirs[what] };
+  reportTimes("gossip-sim", `${size} members, ${what} known to all`, ours[what], peer);
 }
 
 export function reportIdleTraffic(size: number, ours: number, theirs?: number): void {
@@ -210,12 +185,4 @@ function reportCase(
   const peer = theirs === undefined ? null : { name: "memberlist's rules", value: theirs };
   const base = { bench: "gossip-sim", case: `${size} members, ${what}`, unit } as const;
   report({ ...base, better: "lower", ours, peer });
-}
-
-function sorted(values: readonly number[]): readonly number[] {
-  return values.map(Math.round).sort((a, b) => a - b);
-}
-
-function at(values: readonly number[], share: number): number {
-  return values[Math.min(values.length - 1, Math.ceil(share * values.length) - 1)] ?? Number.NaN;
 }

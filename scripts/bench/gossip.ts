@@ -7,14 +7,13 @@ import { GossipMembers } from "../../test/support/gossip-members.ts";
 import { pause, until } from "../../test/support/wait.ts";
 import { report, reportTimes } from "./report.ts";
 import { SerfAgents } from "./serf.ts";
+import { takeTurns } from "./turns.ts";
 
 const MEMBERS = 50;
 const IDLE_MS = 10_000;
-/** Few, because Serf takes about ten seconds for each. */
-const SERF_KILLS = 3;
 
-export async function benchGossip(rounds: number): Promise<void> {
-  const kills = Math.min(rounds, 10);
+export async function benchGossip(kills: number): Promise<void> {
+  let serf: SerfAgents | undefined;
   const members = new GossipMembers();
   try {
     const shared = (MEMBERS - kills) / 5;
@@ -25,16 +24,17 @@ export async function benchGossip(rounds: number): Promise<void> {
     );
     await pause(2000);
     await idle(members);
-    const times: number[] = [];
-    for (let number = 0; number < kills; number += 1) {
-      times.push(...(await kill(members, number, MEMBERS - 1 - number)));
+    serf = await SerfAgents.start(MEMBERS);
+    const systems = serf === undefined ? [members] : [members, serf];
+    const [ours = [], theirs = []] = await takeTurns(kills, systems, async (system, round) => {
       await pause(1500);
-    }
-    await members.stop();
-    // Serf runs afterwards, so that the two do not compete for processor time.
-    const serf = await serfKills();
-    reportTimes("gossip", `killed -> known, each of ${MEMBERS} members`, times, serf);
+      const left = MEMBERS - 1 - round;
+      return system instanceof SerfAgents ? system.kill(left) : kill(members, round, left);
+    });
+    const peer = serf && { name: serf.version, times: theirs.flat() };
+    reportTimes("gossip", `killed -> known, each of ${MEMBERS} members`, ours.flat(), peer);
   } finally {
+    await serf?.stop();
     await members.stop();
   }
 }
@@ -63,19 +63,4 @@ async function kill(
     members.deaths.filter(({ subject }) => subject === victim).map(({ at }) => at - began);
   await until(30_000, `all know of ${victim}`, () => known().length >= others);
   return known();
-}
-
-/** Returns undefined if Serf is not installed. */
-async function serfKills(): Promise<{ name: string; times: readonly number[] } | undefined> {
-  const serf = await SerfAgents.start(MEMBERS);
-  if (serf === undefined) return undefined;
-  try {
-    const times: number[] = [];
-    for (let number = 1; number <= SERF_KILLS; number += 1) {
-      times.push(...(await serf.kill(MEMBERS - number)));
-    }
-    return { name: serf.version, times };
-  } finally {
-    await serf.stop();
-  }
 }

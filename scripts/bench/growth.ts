@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { readProcStatFields } from "@skein/common/system/process/process-stat";
 import { LocalCluster } from "../../test/support/local-cluster.ts";
 import { pause, until } from "../../test/support/wait.ts";
-import { pssMegabytes } from "./idle.ts";
 import { report } from "./report.ts";
+import { pssMegabytes } from "./usage.ts";
 
 const IDLE_MS = 5000;
 /** New processes compile and collect garbage for a while, which is no cost of being idle. */
@@ -34,11 +34,11 @@ const CASES: Readonly<Record<string, { readonly count: number; readonly measure:
   "quiet tasks": { count: 30, measure: measureCost(() => pause(QUIET_MS), createReplicas) },
 };
 
-export async function benchGrowth(): Promise<void> {
+export async function benchGrowth(short: boolean): Promise<void> {
   const parts = Object.entries(CASES).flatMap(([name, { count, measure }]) =>
     [count, 10 * count].map((size) => ({ name, title: `${name}: ${size}`, size, measure })),
   );
-  const only = process.env["SKEIN_GROWTH"];
+  const only = process.env["SKEIN_GROWTH"] ?? (short ? "configs" : undefined);
   const chosen = parts.filter(({ name, title }) => [undefined, name, title].includes(only));
   if (chosen.length === 0) {
     throw new Error(`Cannot measure ${only}: choose one of ${Object.keys(CASES).join(", ")}`);

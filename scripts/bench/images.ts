@@ -9,6 +9,7 @@ import { findFreePort } from "../../test/support/free-port.ts";
 import { type LocalCluster, REPOSITORY } from "../../test/support/local-cluster.ts";
 import { until } from "../../test/support/wait.ts";
 import { report, reportTimes } from "./report.ts";
+import { takeSamples, takeTurns, timeWork } from "./turns.ts";
 
 const DOCKERFILE = `FROM scratch AS tools
 COPY busybox /bin/
@@ -41,15 +42,8 @@ export async function benchImages(rounds: number): Promise<void> {
 }
 
 /** Times `work` in each round. `after` runs after each round and is not timed. */
-async function measure(rounds: number, work: () => unknown, after?: () => unknown) {
-  const times: number[] = [];
-  while (times.length < rounds) {
-    const since = performance.now();
-    await work();
-    times.push(Math.round(performance.now() - since));
-    await after?.();
-  }
-  return times;
+function measure(rounds: number, work: () => unknown, after?: () => unknown) {
+  return takeSamples(rounds, () => timeWork(work).finally(after));
 }
 
 async function building(bench: BuildBench, rounds: number): Promise<void> {
@@ -58,14 +52,12 @@ async function building(bench: BuildBench, rounds: number): Promise<void> {
   const storage = ["--root", bench.context({}), "--runroot", bench.context({})];
   const cases = { "skein build, no cache": ["--no-cache"], "skein build, unchanged": [] };
   for (const [name, flags] of Object.entries(cases)) {
-    const ours = await measure(rounds, () => bench.build(context, "-t", "web", ...flags));
+    const skein = () => bench.build(context, "-t", "web", ...flags);
     const args = [...storage, "build", "--layers", "--isolation=chroot", ...flags, context];
     const buildah = () => execFileSync("buildah", args, { stdio: "pipe" });
-    const peer =
-      findHostTool("buildah") === ""
-        ? undefined
-        : { name: "buildah", times: await measure(rounds, buildah) };
-    reportTimes("images", name, ours, peer);
+    const builders = findHostTool("buildah") === "" ? [skein] : [skein, buildah];
+    const [ours = [], times] = await takeTurns(rounds, builders, timeWork);
+    reportTimes("images", name, ours, times && { name: "buildah", times });
   }
 }
 
@@ -78,11 +70,12 @@ async function unpacking(bench: BuildBench, rounds: number): Promise<void> {
     rmSync(into, { recursive: true });
     into = bench.context({});
   };
-  const ours = await measure(rounds, () => unpackLayer(archive, into), recreate);
-  const times = await measure(
-    rounds,
+  const unpackers = [
+    () => unpackLayer(archive, into),
     () => execFileSync("tar", ["-xf", archive, "-C", into]),
-    recreate,
+  ];
+  const [ours = [], times = []] = await takeTurns(rounds, unpackers, (unpack) =>
+    timeWork(unpack).finally(recreate),
   );
   reportTimes("images", "unpack a layer that holds packages/", ours, { name: "tar", times });
 }

@@ -13,8 +13,8 @@ import { serviceId, taskId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { checkNetworkModeSupport } from "../../packages/worker/src/planes/open-plane.ts";
 import { type Host, Machines, POOL } from "../../test/kernel/machines.ts";
-import { isInstalled } from "./ingress-routes.ts";
-import { formatMarkdownTable, report } from "./report.ts";
+import { reportSamples } from "./report.ts";
+import { median, roundFigure } from "./statistics.ts";
 import { failures, parseWrkOutput, type WrkOptions, type WrkSample, wrkArguments } from "./wrk.ts";
 
 /** Where the program listens, in a task and on a machine itself. */
@@ -35,9 +35,7 @@ interface Placed {
 }
 
 export async function benchIngressKernel(rounds: number): Promise<void> {
-  const missing = ["haproxy", "wrk"].find((program) => !isInstalled(program));
-  const problem =
-    missing === undefined ? await checkNetworkModeSupport("kernel") : `${missing} is not installed`;
+  const problem = await checkNetworkModeSupport("kernel");
   if (problem !== undefined) return console.error(`ingress-kernel: skipped: ${problem}`);
   const machines = new Machines(2);
   const directory = mkdtempSync(join(tmpdir(), "skein-bench-"));
@@ -56,11 +54,9 @@ export async function benchIngressKernel(rounds: number): Promise<void> {
       },
     ];
     await begin(machines.hosts, placed, directory);
-    const tables: string[] = [];
     for (const [what, how] of Object.entries(LOADS)) {
-      for (const item of placed) tables.push(await compare(machines, item, { what, how, rounds }));
+      for (const item of placed) await compare(machines, item, { what, how, rounds });
     }
-    console.error(tables.join("\n\n"));
   } finally {
     await machines.remove();
     rmSync(directory, { recursive: true });
@@ -119,7 +115,7 @@ async function compare(
     how,
     rounds,
   }: { readonly what: string; readonly how: WrkOptions; readonly rounds: number },
-): Promise<string> {
+): Promise<void> {
   const first = machines.hosts[0]?.node.address ?? "";
   const routes = new Map([
     ["direct", `${host.node.address}:${PORT}`],
@@ -137,24 +133,22 @@ async function compare(
       if (round > 0) samples.get(name)?.push(parseWrkOutput(output, busyMillis() - before));
     }
   }
-  const middle = (name: string, of: (sample: WrkSample) => number): number => {
-    const sorted = (samples.get(name) ?? []).map(of).toSorted((a, b) => a - b);
-    return Number((sorted[Math.floor(sorted.length / 2)] ?? Number.NaN).toFixed(2));
-  };
-  const rows = [...routes.keys()].map((name) => {
-    const [ours, theirs] = [name, PEER].map((item) => middle(item, ({ rate }) => rate));
-    const p50 = middle(name, (sample) => sample.p50);
-    const p99 = middle(name, (sample) => sample.p99);
-    const cpu = middle(name, ({ cpuMicros }) => cpuMicros);
-    const peer = name === PEER ? null : { name: PEER, value: theirs ?? Number.NaN };
-    const result = { unit: "requests/s", better: "higher", ours: ours ?? Number.NaN } as const;
-    const about = { bench: "ingress-kernel", case: `${name}${where}, ${what}`, samples: rounds };
-    report({ ...about, ...result, p50, p99, peer });
-    const ratio = ((ours ?? 0) / (theirs ?? 0)).toFixed(2);
-    return [name, `${Math.round(ours ?? 0)}`, ratio, `${p50} ms`, `${p99} ms`, `${cpu} µs`];
-  });
-  const head = [`${what}${where}`, "requests/s", "of HAProxy's", "p50", "p99", "all processors"];
-  return formatMarkdownTable(head, rows);
+  const valuesOf = (name: string, field: keyof WrkSample): readonly number[] =>
+    (samples.get(name) ?? []).map((sample) => sample[field]);
+  for (const name of [...routes.keys()].filter((route) => route !== PEER)) {
+    const middle = (field: keyof WrkSample): number => roundFigure(median(valuesOf(name, field)));
+    const peer = (field: keyof WrkSample) => ({ name: PEER, values: valuesOf(PEER, field) });
+    const label = `${name}${where}, ${what}`;
+    const latency = { p50: middle("p50"), p99: middle("p99") };
+    const rate = { case: label, unit: "requests/s", better: "higher", ...latency } as const;
+    reportSamples({ bench: "ingress-kernel", ...rate }, valuesOf(name, "rate"), peer("rate"));
+    const cpu = { case: `${label}, all CPUs`, unit: "µs/request", better: "lower" } as const;
+    reportSamples(
+      { bench: "ingress-kernel", ...cpu },
+      valuesOf(name, "cpuMicros"),
+      peer("cpuMicros"),
+    );
+  }
 }
 
 /**

@@ -19,6 +19,7 @@ import type {
   MessageFromDataPlane,
   MessageToDataPlane,
 } from "../../packages/worker/src/dataplane/protocol.ts";
+import { DATA_PLANE_GC_FLAG } from "../../packages/worker/src/planes/data-plane-runner.ts";
 
 const NET = `127.88.${process.pid % 256}`;
 /**
@@ -26,7 +27,7 @@ const NET = `127.88.${process.pid % 256}`;
  * while, and one proxy's leftovers must not slow down another's search for a free port.
  */
 export const taskAt = (publishedPort: number): string => `${NET}.${publishedPort % 1000}`;
-const PORTS = [9101, 9102, 9103, 9104, 9105, 9106, 9201, 9202, 9203, 9204, 9205, 9206];
+const PORTS = [9101, 9102, 9103, 9104, 9105, 9106, 9107, 9201, 9202, 9203, 9204, 9205, 9206];
 /** The port of the server that sends the large response. */
 export const BIG_PORT = 9100;
 const TASK_PORT = 9101;
@@ -39,13 +40,13 @@ export interface IngressRoute {
   readonly port: number;
   readonly host: string;
   readonly scheme?: "https";
-  /** The process whose processor time is counted. */
-  readonly pid: number;
-  /** The name of the path that this one is compared with. */
-  readonly peer?: string;
+  /** The processes whose CPU time is counted. */
+  readonly pids: readonly number[];
+  /** The names of the paths that this one is compared with. Empty unless it is Skein's. */
+  readonly peers: readonly string[];
 }
 
-export function isInstalled(program: string): boolean {
+function isInstalled(program: string): boolean {
   return spawnSync(program, ["-v"]).error === undefined;
 }
 
@@ -66,33 +67,37 @@ export async function setUpIngressRoutes(
   };
   const server = await start("haproxy", haproxyTask());
   const haproxy = await start("haproxy", haproxyProxy(directory));
+  const second = await start("haproxy", haproxySecondHop(directory));
   const nginx = isInstalled("nginx") ? await start("nginx", nginxProxy(directory)) : undefined;
   const planes = await startPlanes(directory, children);
   publish(planes, server, pem);
   await sleep(2000);
-  const host = `${NET}.1`;
-  const { pid = 0 } = planes[0] ?? {};
-  const ours = (name: string, port: number, peer: string): IngressRoute => ({
-    name,
-    port,
-    host,
-    pid,
-    peer,
-  });
+  const both = planes.map(({ pid = 0 }) => pid);
+  const first = both.slice(0, 1);
   return [
-    { name: "direct", host: taskAt(9101), port: TASK_PORT, pid: server },
-    { name: "haproxy tcp", host, port: 9102, pid: haproxy },
-    { name: "haproxy http", host, port: 9103, pid: haproxy },
-    { name: "haproxy http, log", host, port: 9104, pid: haproxy },
-    ...(nginx === undefined ? [] : [{ name: "nginx, log", host, port: 9105, pid: nginx }]),
-    { name: "haproxy https, log", host, port: 9106, pid: haproxy, scheme: "https" },
-    ours("tcp", 9201, "haproxy tcp"),
-    ours("http", 9202, "haproxy http"),
-    ours("http, log and figures", 9203, "haproxy http, log"),
-    ours("tcp, task of another node", 9204, "haproxy tcp"),
-    ours("http, log, task of another node", 9205, "haproxy http, log"),
-    { ...ours("https, log and figures", 9206, "haproxy https, log"), scheme: "https" },
+    { ...via("direct", TASK_PORT, [server]), host: taskAt(9101) },
+    via("HAProxy, TCP", 9102, [haproxy]),
+    via("TCP", 9201, first, ["HAProxy, TCP"]),
+    via("TCP, task on another node", 9204, both, ["HAProxy, TCP"]),
+    via("HAProxy, no log", 9103, [haproxy]),
+    via("HTTP, no log", 9202, first, ["HAProxy, no log"]),
+    ...(nginx === undefined ? [] : [via("nginx", 9105, [nginx])]),
+    via("HTTP", 9203, first, ["HAProxy"]),
+    via("HAProxy", 9104, [haproxy]),
+    via("HTTP, task on another node", 9205, both, ["HAProxy", "two HAProxies"]),
+    via("two HAProxies", 9107, [haproxy, second]),
+    { ...via("HAProxy, TLS", 9106, [haproxy]), scheme: "https" },
+    { ...via("HTTPS", 9206, first, ["HAProxy, TLS"]), scheme: "https" },
   ];
+}
+
+function via(
+  name: string,
+  port: number,
+  pids: readonly number[],
+  peers: readonly string[] = [],
+): IngressRoute {
+  return { name, host: `${NET}.1`, port, pids, peers };
 }
 
 /** Returns a certificate and its key in one PEM text, as a user would supply them. */
@@ -122,7 +127,7 @@ async function startPlanes(
       await issueNodeCertificate(authority, { ...request, addresses: [] }),
     );
     const args = [name, `${NET}.${number}`, "9300", identity];
-    const child = fork(program, args, { execArgv: [] });
+    const child = fork(program, args, { execArgv: [DATA_PLANE_GC_FLAG] });
     children.push(child);
     planes.push(child);
     await waitForMessage(child, "ready");
@@ -258,5 +263,20 @@ ${listen("t", 9102, "  mode tcp\n")}
 ${listen("h", 9103, "  mode http\n  option forwardfor\n")}
 ${listen("l", 9104, logged)}
 ${listen("s", 9106, logged, ` ssl crt ${directory}/site.pem`)}
+listen first
+  bind ${NET}.1:9107
+${logged}  http-reuse always
+  server s1 ${NET}.2:9107 ssl verify none alpn h2
+`;
+}
+
+/** Stands for the task's node. As between Skein's nodes, requests share TLS connections. */
+function haproxySecondHop(directory: string): string {
+  return `${HAPROXY}
+listen second
+  bind ${NET}.2:9107 ssl crt ${directory}/site.pem alpn h2
+  mode http
+  http-reuse always
+  server s1 ${taskAt(9107)}:${TASK_PORT}
 `;
 }

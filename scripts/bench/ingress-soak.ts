@@ -11,15 +11,14 @@ import { connect, createSecureContext } from "node:tls";
 import { findFreePort } from "../../test/support/free-port.ts";
 import { LocalCluster } from "../../test/support/local-cluster.ts";
 import { pause, until } from "../../test/support/wait.ts";
-import { pssMegabytes } from "./idle.ts";
 import { createCertificate } from "./ingress-routes.ts";
 import { report } from "./report.ts";
+import { watchSoakMemory } from "./soak-memory.ts";
 
 const ROUND_MS = 1000;
 const ROUNDS_A_MINUTE = 60_000 / ROUND_MS;
 const LATE_MS = 2000;
 const GIVE_UP_MS = 10_000;
-const WARM_MINUTES = 10;
 /** Short messages are passed on as text and long ones as bytes, so sizes lie on both sides. */
 const SIZES = [0, 1, 13, 100, 100, 500, 1000, 1000, 2000, 4000, 8000, 17_000, 70_000];
 const NOISE = randomBytes(1024 * 1024);
@@ -118,11 +117,10 @@ async function publish(cluster: LocalCluster): Promise<readonly Client[]> {
 
 async function soak(cluster: LocalCluster, clients: readonly Client[], minutes: number) {
   const hosts = cluster.nodes().map(({ address }) => address);
-  const pids = cluster.nodes().flatMap((node) => node.pids.worker ?? []);
   await until(60_000, "every node serves every port", () =>
     Promise.all(clients.flatMap(({ echo }) => hosts.map((host) => echo(host, Buffer.from("up"))))),
   );
-  const memory: number[] = [];
+  const reportMemory = watchSoakMemory("ingress-soak", cluster);
   const began = performance.now();
   for (let minute = 0; minute < minutes; minute += 1) {
     const answers: Promise<void>[] = [];
@@ -133,8 +131,6 @@ async function soak(cluster: LocalCluster, clients: readonly Client[], minutes: 
       await pause(began + (minute * ROUNDS_A_MINUTE + round) * ROUND_MS - performance.now());
     }
     await Promise.all(answers);
-    memory.push(Math.round(pids.reduce((sum, pid) => sum + pssMegabytes(pid), 0)));
-    remark(`minute ${minute + 1}: worker processes ${memory.at(-1)} MB`);
   }
   for (const { name, sent, failed, late, slowestMs } of clients) {
     tell(`${name}: failed`, "", failed, sent);
@@ -142,10 +138,7 @@ async function soak(cluster: LocalCluster, clients: readonly Client[], minutes: 
     tell(`${name}: slowest answer`, "ms", slowestMs, sent);
     if (failed + late > 0) process.exitCode = 1;
   }
-  for (const minute of [Math.min(WARM_MINUTES, Math.ceil(minutes / 2)), minutes]) {
-    const megabytes = memory[minute - 1] ?? Number.NaN;
-    tell(`memory of the worker processes (PSS) after ${minute} min`, "MB", megabytes, 1);
-  }
+  reportMemory();
 }
 
 function overHttp(port: number, agent: HttpAgent): Echo {

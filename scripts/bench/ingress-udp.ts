@@ -3,7 +3,8 @@ import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { taskAt, UDP } from "./ingress-routes.ts";
-import { report } from "./report.ts";
+import { reportSamples } from "./report.ts";
+import { takeTurns } from "./turns.ts";
 
 const SECONDS = 1;
 /** Datagrams that one client has in flight. */
@@ -16,14 +17,10 @@ export async function benchUdp(rounds: number): Promise<void> {
     { name: "udp", host: UDP.host, port: UDP.near },
     { name: "udp, task of another node", host: UDP.host, port: UDP.far },
   ];
-  const rates = routes.map((): number[] => []);
-  for (let round = 0; round < rounds; round += 1) {
-    for (const [at, route] of routes.entries()) rates[at]?.push(await exchange(route));
-  }
+  const rates = await takeTurns(rounds, routes, exchange);
+  const about = { bench: "ingress", unit: "responses/s", better: "higher" } as const;
   for (const [at, { name }] of routes.entries()) {
-    const ours = rates[at]?.toSorted((a, b) => a - b)[Math.floor(rounds / 2)] ?? Number.NaN;
-    const result = { unit: "answers/s", better: "higher", samples: rounds, peer: null } as const;
-    report({ bench: "ingress", case: name, ours, ...result });
+    reportSamples({ ...about, case: name }, rates[at] ?? []);
   }
   for (const task of tasks) task.close();
 }

@@ -1,12 +1,7 @@
 /**
  * Compares published ports with HAProxy, and with nginx if it is installed, in one run. wrk is the
- * client, another HAProxy is the task, and every proxy has one thread. Rates are medians of
- * interleaved rounds, since the machine has other load. Then a cluster's service is updated and its
- * tasks are killed under load.
- *
- * Figures go to standard output. At the end, the tables for docs/internals/ingress.md go to
- * standard error. The loads take five minutes. The changes took six more on a machine overloaded
- * tenfold.
+ * client, another HAProxy is the task, and every proxy has one thread. The full form adds more
+ * loads, UDP and DNS. It then updates a service and kills its tasks under load.
  */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -17,46 +12,43 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { BenchOptions } from "./benchmark.ts";
 import { benchChanges } from "./ingress-changes.ts";
 import type { IngressRoute } from "./ingress-routes.ts";
-import { BIG_PORT, isInstalled, setUpIngressRoutes, taskAt } from "./ingress-routes.ts";
+import { BIG_PORT, setUpIngressRoutes, taskAt } from "./ingress-routes.ts";
 import { benchUdp } from "./ingress-udp.ts";
 import { benchNames } from "./names.ts";
-import { formatMarkdownTable, listBenchResults, report } from "./report.ts";
+import { reportSamples } from "./report.ts";
+import { median, roundFigure } from "./statistics.ts";
+import { takeTurns } from "./turns.ts";
 import { runWrk, type WrkOptions, type WrkSample } from "./wrk.ts";
 
-const WARM_REQUESTS = 30_000;
+const WARM_REQUESTS = 50_000;
 const BIG_MEBIBYTES = 256;
-const LOADS: Readonly<Record<string, WrkOptions>> = {
-  "keep-alive": { connections: 32, seconds: 3, keepAlive: true },
-  "a connection per request": { connections: 32, seconds: 3, keepAlive: false },
-  "one at a time": { connections: 1, seconds: 1, keepAlive: true },
+/** Short runs keep a path close in time to its peer, since a machine's speed drifts. */
+const KEEP_ALIVE: WrkOptions = { connections: 32, seconds: 1, keepAlive: true };
+const OTHER_LOADS: Readonly<Record<string, WrkOptions>> = {
+  "one client": { connections: 1, seconds: 1, keepAlive: true },
+  "a connection per request": { connections: 32, seconds: 1, keepAlive: false },
 };
+const FULL_FORM_ONLY = /^(direct|nginx)$|no log/;
+/** The short form measures only these paths under the other loads. */
+const PLAIN_HTTP = /^(HTTP|HAProxy)$/;
 
-export async function benchIngress(rounds: number): Promise<void> {
-  for (const program of ["haproxy", "wrk"]) {
-    if (isInstalled(program)) continue;
-    console.error(`Cannot run benchmark ingress: ${program} is not installed`);
-    process.exit(2);
-  }
-  const tables: string[] = [];
-  try {
-    await withProxies(async (routes) => {
-      for (const route of routes) if (route.peer !== undefined) await warmUp(route);
-      for (const [what, how] of Object.entries(LOADS)) {
-        tables.push(await compare(routes, what, how, rounds));
-      }
-      await downloads(routes, rounds);
-      await benchUdp(rounds);
-    });
-    await benchNames(rounds);
-    await benchChanges();
-  } finally {
-    // Print the results so far even after a failure.
-    const others = listBenchResults().filter(({ unit }) => !/^(requests.s|us.request)$/.test(unit));
-    const rows = others.map((result) => [result.case, `${result.ours} ${result.unit}`]);
-    console.error([...tables, formatMarkdownTable(["", ""], rows)].join("\n\n"));
-  }
+export async function benchIngress({ rounds, short }: BenchOptions): Promise<void> {
+  await withProxies(async (all) => {
+    const routes = all.filter(({ name }) => !short || !FULL_FORM_ONLY.test(name));
+    for (const route of routes) if (route.peers.length > 0) await warmUp(route);
+    await compare(routes, "keep-alive", KEEP_ALIVE, rounds);
+    const others = routes.filter(({ name }) => !short || PLAIN_HTTP.test(name));
+    for (const [what, how] of Object.entries(OTHER_LOADS)) await compare(others, what, how, rounds);
+    if (short) return;
+    await downloads(routes, rounds);
+    await benchUdp(rounds);
+  });
+  if (short) return;
+  await benchNames(rounds);
+  await benchChanges();
 }
 
 async function withProxies(use: (routes: readonly IngressRoute[]) => Promise<void>): Promise<void> {
@@ -84,81 +76,46 @@ function serveBigBody(_request: IncomingMessage, response: ServerResponse): void
 /** Warms up the JIT compiler. Counts requests instead of time, since machines differ. */
 async function warmUp(route: IngressRoute): Promise<void> {
   for (let requests = 0; requests < WARM_REQUESTS; ) {
-    const sample = await runWrk(route, { connections: 32, seconds: 1, keepAlive: true });
-    requests += Math.max(sample.requests, 1000);
+    const sample = await runWrk(route, KEEP_ALIVE);
+    requests += Math.max(sample.requests, WARM_REQUESTS / 5);
   }
 }
 
-/** Reports all paths under one kind of load, and returns their table. */
+/** Reports all paths under one kind of load. */
 async function compare(
   routes: readonly IngressRoute[],
   what: string,
   how: WrkOptions,
   rounds: number,
-): Promise<string> {
-  const samples = new Map<string, WrkSample[]>(routes.map(({ name }) => [name, []]));
-  for (let round = 0; round < rounds; round += 1) {
-    for (const route of routes) samples.get(route.name)?.push(await runWrk(route, how));
+): Promise<void> {
+  const samples = await takeTurns(rounds, routes, (route) => runWrk(route, how));
+  const valuesOf = (name: string, field: keyof WrkSample): readonly number[] =>
+    (samples[routes.findIndex((route) => route.name === name)] ?? []).map(
+      (sample) => sample[field],
+    );
+  for (const { name, peers } of routes) {
+    if (routes.some((route) => route.peers.includes(name))) continue;
+    const p50 = roundFigure(median(valuesOf(name, "p50")));
+    const p99 = roundFigure(median(valuesOf(name, "p99")));
+    for (const peer of peers.length === 0 ? [undefined] : peers) {
+      const label = `${name}, ${what}${peer === peers[0] ? "" : `, beside ${peer}`}`;
+      const theirs = (field: keyof WrkSample) =>
+        peer === undefined ? undefined : { name: peer, values: valuesOf(peer, field) };
+      const rate = { case: label, unit: "requests/s", better: "higher", p50, p99 } as const;
+      reportSamples({ bench: "ingress", ...rate }, valuesOf(name, "rate"), theirs("rate"));
+      const cpu = { case: `${label}, CPU time`, unit: "µs/request", better: "lower" } as const;
+      const about = { bench: "ingress", secondary: how !== KEEP_ALIVE, ...cpu };
+      reportSamples(about, valuesOf(name, "cpuMicros"), theirs("cpuMicros"));
+    }
   }
-  const medians = new Map([...samples].map(([name, list]) => [name, medianSample(list)]));
-  const rows = routes.map((route) => reportRoute(route, what, medians, rounds));
-  const peer = "of the peer's";
-  const head = [what, "requests/s", peer, "p50", "p99", "processor time", peer];
-  return formatMarkdownTable(head, rows);
 }
 
-/** Reports one path, and returns its table row. */
-function reportRoute(
-  route: IngressRoute,
-  what: string,
-  medians: ReadonlyMap<string, WrkSample>,
-  samples: number,
-): readonly string[] {
-  const its = medians.get(route.name);
-  if (its === undefined) throw new Error(`${route.name} was not measured`);
-  const other = medians.get(route.peer ?? "");
-  const base = { bench: "ingress", samples };
-  const against = (of: (sample: WrkSample) => number) =>
-    other === undefined ? null : { name: route.peer ?? "", value: of(other) };
-  const name = `${route.name}, ${what}`;
-  const { rate, p50, p99, cpuMicros } = its;
-  const rates = {
-    unit: "requests/s",
-    better: "higher",
-    peer: against((sample) => sample.rate),
-  } as const;
-  report({ ...base, ...rates, case: name, ours: rate, p50, p99 });
-  const times = {
-    unit: "us/request",
-    better: "lower",
-    peer: against((sample) => sample.cpuMicros),
-  };
-  report({ ...base, ...times, better: "lower", case: `${name}, processor time`, ours: cpuMicros });
-  const ratio = (own: number, its_: number | undefined): string =>
-    its_ === undefined ? "" : (own / its_).toFixed(2);
-  return [
-    ...[route.name, `${Math.round(rate)}`, ratio(rate, other?.rate), `${p50} ms`, `${p99} ms`],
-    ...[`${cpuMicros} µs`, ratio(cpuMicros, other?.cpuMicros)],
-  ];
-}
-
-function medianSample(samples: readonly WrkSample[]): WrkSample {
-  const of = (value: (sample: WrkSample) => number): number => round(median(samples.map(value)));
-  return {
-    rate: of((sample) => sample.rate),
-    p50: of((sample) => sample.p50),
-    p99: of((sample) => sample.p99),
-    requests: of((sample) => sample.requests),
-    cpuMicros: of((sample) => sample.cpuMicros),
-  };
-}
-
-async function downloads(routes: readonly IngressRoute[], rounds: number): Promise<void> {
-  for (const route of routes.filter(({ name }) => /^(direct|haproxy tcp|tcp)/.test(name))) {
-    const rates: number[] = [];
-    for (let at = 0; at < rounds; at += 1) rates.push(await download(route));
-    const result = { unit: "Gbit/s", better: "higher", ours: median(rates), peer: null } as const;
-    report({ bench: "ingress", case: `${route.name}, one download`, ...result });
+async function downloads(all: readonly IngressRoute[], rounds: number): Promise<void> {
+  const routes = all.filter(({ name }) => /direct|TCP/.test(name));
+  const rates = await takeTurns(rounds, routes, download);
+  const about = { bench: "ingress", unit: "Gbit/s", better: "higher" } as const;
+  for (const [at, { name }] of routes.entries()) {
+    reportSamples({ ...about, case: `${name}, one download` }, rates[at] ?? []);
   }
 }
 
@@ -173,14 +130,5 @@ async function download(route: IngressRoute): Promise<number> {
   const began = performance.now();
   socket.write(`GET /big HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`);
   await once(socket, "close");
-  return round((bytes * 8) / (performance.now() - began) / 1e6);
-}
-
-function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  return sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
-}
-
-function round(value: number): number {
-  return Math.round(value * 100) / 100;
+  return (bytes * 8) / (performance.now() - began) / 1e6;
 }

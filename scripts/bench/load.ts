@@ -1,5 +1,6 @@
 /** Closed-loop HTTP load: each connection sends its next request when the last is answered. */
 import { Agent, request } from "node:http";
+import { median, roundFigure } from "./statistics.ts";
 
 export interface LoadOptions {
   readonly connections: number;
@@ -36,7 +37,7 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
     const target = options.targets[at % options.targets.length] ?? "";
     const sendOnce = async (method: string, path: string, body?: string): Promise<void> => {
       const since = performance.now();
-      const status = await send(agent, target, { method, path, body });
+      const status = await sendRequest(agent, target, { method, path, body });
       if (status >= 200 && status < 300) latencies.push(performance.now() - since);
       else errors += 1;
     };
@@ -56,13 +57,33 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   return { perSecond: Math.round(latencies.length / seconds), p50: at(0.5), p99: at(0.99), errors };
 }
 
+export interface LoadSummary extends Omit<LoadResult, "perSecond"> {
+  readonly rates: readonly number[];
+}
+
+/** The rate of each round, the medians of their latencies, and the sum of their errors. */
+export function summarizeLoads(rounds: readonly LoadResult[]): LoadSummary {
+  return {
+    rates: rounds.map(({ perSecond }) => perSecond),
+    p50: roundFigure(median(rounds.map(({ p50 }) => p50))),
+    p99: roundFigure(median(rounds.map(({ p99 }) => p99))),
+    errors: rounds.reduce((sum, { errors }) => sum + errors, 0),
+  };
+}
+
 interface Call {
   readonly method: string;
   readonly path: string;
   readonly body: string | undefined;
 }
 
-function send(agent: Agent, target: string, { method, path, body }: Call): Promise<number> {
+/** Resolves to the status, or to 0 if there was no complete response. */
+export function sendRequest(
+  agent: Agent,
+  target: string,
+  { method, path, body }: Call,
+  signal?: AbortSignal,
+): Promise<number> {
   const [host = "", port = ""] = target.split(":");
   const where = target.startsWith("/") ? { socketPath: target } : { host, port: Number(port) };
   const headers =
@@ -70,7 +91,7 @@ function send(agent: Agent, target: string, { method, path, body }: Call): Promi
       ? {}
       : { "content-type": "application/json", "content-length": Buffer.byteLength(body) };
   return new Promise((resolve) => {
-    const call = request({ ...where, agent, path, method, headers }, (response) => {
+    const call = request({ ...where, agent, path, method, headers, signal }, (response) => {
       response.resume();
       response.on("end", () => resolve(response.statusCode ?? 0));
       response.on("error", () => resolve(0));

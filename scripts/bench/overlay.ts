@@ -8,48 +8,54 @@ import { BridgedHosts } from "../../test/hosts/network.ts";
 import { NOBODY, whyNotRootless } from "../../test/kernel/rootless.ts";
 import { Machine } from "../../test/support/machine.ts";
 import { until } from "../../test/support/wait.ts";
-import { report } from "./report.ts";
+import { reportSamples } from "./report.ts";
+import { takeTurns } from "./turns.ts";
 
 const IPERF = findHostTool("iperf3");
 const ROUND_SECONDS = 2;
 const DEADLINE_MS = 60_000;
 
+interface PlaneCluster {
+  readonly first: Machine;
+  readonly second: Machine;
+}
+
+/** Each plane has its own cluster. All run at once, so that they can take turns. */
 export async function benchOverlay(rounds: number): Promise<void> {
-  if (process.getuid?.() !== 0 || IPERF === "") throw new Error("root and iperf3 are required");
-  const hosts = new BridgedHosts(2);
+  const problem = whyNotRootless();
+  if (problem !== "") console.error(`rootless plane: skipped: ${problem}`);
+  const planes = planeSchema.options.filter((plane) => plane !== "rootless" || problem === "");
+  const hosts = new BridgedHosts(2 * planes.length);
+  const clusters = planes.map((plane, at) => createCluster(hosts, plane, 2 * at + 1));
   try {
     await hosts.make();
-    for (const plane of planeSchema.options) {
-      const problem = plane === "rootless" ? whyNotRootless() : "";
-      if (problem === "") await benchPlane(hosts, plane, rounds);
-      else console.error(`${plane} plane: skipped: ${problem}`);
+    for (const { first, second } of clusters) await startServices(first, second);
+    for (const { first } of clusters) {
+      await until(DEADLINE_MS, "the sink responds", () => measure(first, "--bytes=256M"));
+    }
+    const rates = await takeTurns(rounds, clusters, ({ first }) =>
+      measure(first, `--time=${ROUND_SECONDS}`),
+    );
+    const kernel = { name: "kernel plane", values: rates[planes.indexOf("kernel")] ?? [] };
+    const about = { bench: "overlay", unit: "Gbit/s", better: "higher" } as const;
+    for (const [at, plane] of planes.entries()) {
+      const label = `iperf3 to another node, ${plane} plane`;
+      if (plane !== "kernel") reportSamples({ ...about, case: label }, rates[at] ?? [], kernel);
     }
   } finally {
+    await Promise.all(clusters.map(({ second }) => second.remove()));
+    await Promise.all(clusters.map(({ first }) => first.remove()));
     await hosts.remove();
   }
 }
 
-async function benchPlane(hosts: BridgedHosts, plane: PlaneName, rounds: number): Promise<void> {
+function createCluster(hosts: BridgedHosts, plane: PlaneName, firstHost: number): PlaneCluster {
   const createMachine = (at: number): Machine => {
     const where = { address: hosts.address(at), inside: hosts.inside(at) };
     const user = plane === "rootless" ? { uid: NOBODY } : {};
     return new Machine(at, { ...where, ...user, options: ["--plane", plane] });
   };
-  const [first, second] = [createMachine(1), createMachine(2)];
-  try {
-    await startServices(first, second);
-    await until(DEADLINE_MS, "the sink answers", () => measure(first, "--bytes=1M"));
-    const rates: number[] = [];
-    for (let round = 0; round < rounds; round += 1) {
-      rates.push(await measure(first, `--time=${ROUND_SECONDS}`));
-    }
-    const ours = rates.toSorted((a, b) => a - b)[Math.floor(rounds / 2)] ?? Number.NaN;
-    const unit = { unit: "Gbit/s", better: "higher", samples: rounds, peer: null } as const;
-    report({ bench: "overlay", case: `iperf3 to another machine, ${plane} plane`, ours, ...unit });
-  } finally {
-    await second.remove();
-    await first.remove();
-  }
+  return { first: createMachine(firstHost), second: createMachine(firstHost + 1) };
 }
 
 async function startServices(first: Machine, second: Machine): Promise<void> {

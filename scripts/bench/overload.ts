@@ -14,6 +14,7 @@ import {
   REPOSITORY,
 } from "../../test/support/local-cluster.ts";
 import { pause, until } from "../../test/support/wait.ts";
+import type { BenchOptions } from "./benchmark.ts";
 import { CpuQuota } from "./cpu-quota.ts";
 import { runLoad } from "./load.ts";
 import { report } from "./report.ts";
@@ -37,24 +38,34 @@ interface Scenario {
   readonly run: (cluster: LocalCluster, count: Count) => Promise<number>;
 }
 
-export const OVERLOADS = {
-  lists: { name: "64 clients list tasks", cpuPercent: 50, sleepers: 209, run: listTasks },
-  writes: { name: "256 clients write", cpuPercent: 50, sleepers: 9, run: writeConfigs },
-  services: { name: "100 new services", cpuPercent: 30, sleepers: 9, run: createServices },
-} as const satisfies Record<string, Scenario>;
+type ScenarioName = "lists" | "writes" | "services";
 
-/** `perSecond` is the rate of requests to the bystanders. */
+function createScenarios(short: boolean): Readonly<Record<ScenarioName, Scenario>> {
+  const [sleepers, services] = short ? [59, 8] : [209, 100];
+  return {
+    lists: { name: "64 clients list tasks", cpuPercent: 50, sleepers, run: listTasks },
+    writes: { name: "256 clients write", cpuPercent: 50, sleepers: 9, run: writeConfigs },
+    services: {
+      name: `${services} new services`,
+      cpuPercent: 30,
+      sleepers: 9,
+      run: (cluster, count) => createServices(cluster, count, services),
+    },
+  };
+}
+
+/** ROUNDS is the rate of requests to the bystanders. */
 export async function benchOverload(
-  scenarios: readonly Scenario[],
-  perSecond: number,
+  names: readonly ScenarioName[],
+  { rounds: perSecond, short }: BenchOptions,
 ): Promise<void> {
-  for (const scenario of scenarios) {
+  for (const scenario of names.map((name) => createScenarios(short)[name])) {
     const quota = new CpuQuota();
     const root = process.env["SKEIN_BENCH_ROOT"] ?? REPOSITORY;
     const cluster = new LocalCluster("bench", undefined, quota.prefix, root);
     try {
       await cluster.up(3, 3);
-      const web = await runWeb(cluster, { command: SLOW_WEB });
+      const web = await runWeb(cluster, { command: short ? WEB : SLOW_WEB });
       const replicas = ["--replicas", `${scenario.sleepers}`];
       await cluster.skein("run", "-d", "--name", "idle", ...replicas, "--", "sleep", "10000");
       await until(CALM_LIMIT_MS, "the bystanders run", async () => {
@@ -152,10 +163,9 @@ async function writeConfigs(cluster: LocalCluster, count: Count): Promise<number
 }
 
 /** Creates eight at a time. A failed request is repeated with its key until it succeeds. */
-async function createServices(cluster: LocalCluster, count: Count): Promise<number> {
+async function createServices(cluster: LocalCluster, count: Count, total: number): Promise<number> {
   const api = new ApiClient(cluster.managers().map(getSocket));
-  const names = Array.from({ length: 100 }, (_, at) => `new-${at}`);
-  const total = names.length;
+  const names = Array.from({ length: total }, (_, at) => `new-${at}`);
   const TaskTemplate = { ContainerSpec: { Image: "host", Args: WEB, Dir: REPOSITORY } };
   let failed = 0;
   const create = async (Name: string): Promise<boolean> => {

@@ -14,7 +14,7 @@ import { getIsolatedNetworkMode, type PlaneName } from "@skein/common/model/clus
 import { checkNetworkModeSupport } from "../../packages/worker/src/planes/open-plane.ts";
 import { requestApi } from "../../test/support/api-client.ts";
 import { until } from "../../test/support/wait.ts";
-import { report, reportTimes } from "./report.ts";
+import { reportSamples, reportTimes } from "./report.ts";
 
 const SKEIN = fileURLToPath(new URL("../../packages/cli/bin/skein.mjs", import.meta.url));
 const MEBIBYTES = 256;
@@ -99,9 +99,10 @@ async function measure(told: string, what: string, rounds: number): Promise<void
     rates.push((MEBIBYTES * 8 * 2 ** 20) / 1e6 / (await pour(told, MEBIBYTES)));
   }
   for (let at = 0; at < CONNECTIONS; at += 1) times.push(await pour(told, 0));
-  const ours = rates.toSorted((a, b) => a - b)[Math.floor(rounds / 2)] ?? Number.NaN;
-  const unit = { unit: "Gbit/s", better: "higher", samples: rounds, peer: null } as const;
-  report({ bench: "planes", case: `bytes, ${what}`, ours, ...unit });
+  reportSamples(
+    { bench: "planes", case: `bytes, ${what}`, unit: "Gbit/s", better: "higher" },
+    rates,
+  );
   reportTimes("planes", `connect and answer, ${what}`, times);
 }
 

@@ -3,12 +3,13 @@
  * by a majority before it is answered.
  */
 import { LocalCluster } from "../../test/support/local-cluster.ts";
-import { runLoad } from "./load.ts";
-import { report } from "./report.ts";
+import { runLoad, summarizeLoads } from "./load.ts";
+import { reportSamples } from "./report.ts";
+import { takeSamples } from "./turns.ts";
 
 const CONNECTIONS = [1, 16, 64];
 
-export async function benchReads(): Promise<void> {
+export async function benchReads(rounds: number): Promise<void> {
   const cluster = new LocalCluster("bench");
   try {
     await cluster.up(3, 1);
@@ -17,21 +18,11 @@ export async function benchReads(): Promise<void> {
     const load = { targets, path: "/configs/read" };
     await runLoad({ ...load, connections: 64, durationMs: 3000 });
     for (const connections of CONNECTIONS) {
-      const { perSecond, p50, p99, errors } = await runLoad({
-        ...load,
-        connections,
-        durationMs: 5000,
-      });
-      report({
-        bench: "raft",
-        case: `linearizable reads, ${connections} connections`,
-        unit: "1/s",
-        better: "higher",
-        ours: perSecond,
-        p50,
-        p99,
-        peer: null,
-      });
+      const { rates, p50, p99, errors } = summarizeLoads(
+        await takeSamples(rounds, () => runLoad({ ...load, connections, durationMs: 3000 })),
+      );
+      const name = `linearizable reads, ${connections} connections`;
+      reportSamples({ bench: "raft", case: name, unit: "1/s", better: "higher", p50, p99 }, rates);
       if (errors > 0) console.error(`${errors} reads failed`);
     }
   } finally {

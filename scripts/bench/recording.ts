@@ -5,13 +5,15 @@
  * Two equal clusters differ by a few percent, because each process compiles and collects garbage in
  * its own way. So every round has a new pair, and the ratios come with their standard error. The
  * order matters too: four rounds cover who starts first and who takes the first turn.
- * `SKEIN_RECORD=off` in the environment shows that spread: then neither cluster records.
+ * Each cluster idles during the other's turn, so its heartbeats and probes are counted twice.
+ * `SKEIN_RECORD=off` in the environment shows the spread: then neither cluster records.
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { LocalCluster, REPOSITORY } from "../../test/support/local-cluster.ts";
-import { report } from "./report.ts";
-import { readCpuMicroseconds } from "./write-cost.ts";
+import type { BenchOptions } from "./benchmark.ts";
+import { report, reportSamples } from "./report.ts";
+import { readCpuMicroseconds } from "./usage.ts";
 import { configName, ourWrites } from "./writes.ts";
 
 interface Load {
@@ -40,15 +42,14 @@ const PHASE_MS_MAX = 60_000;
 /** The recorded cluster, then the other. */
 type Pair<Value> = readonly [Value, Value];
 
-export async function benchRecording(rounds: number): Promise<void> {
+export async function benchRecording({ rounds, short }: BenchOptions): Promise<void> {
   const results: Awaited<ReturnType<typeof measurePair>>[] = [];
-  for (let round = 0; round < rounds; round += 1) results.push(await measurePair(round));
+  for (let round = 0; round < rounds; round += 1) results.push(await measurePair(round, short));
   const base = { bench: "recording", better: "lower" } as const;
   for (const [at, { name }] of LOADS.entries()) {
-    const mean = (side: 0 | 1): number =>
-      Math.round(results.reduce((sum, { costs }) => sum + (costs[at]?.[side] ?? 0), 0) / rounds);
-    const peer = { name: "SKEIN_RECORD=off", value: mean(1) };
-    report({ ...base, case: name, unit: "us", ours: mean(0), peer });
+    const of = (side: 0 | 1): number[] => results.flatMap(({ costs }) => costs[at]?.[side] ?? []);
+    const peer = { name: "SKEIN_RECORD=off", values: of(1) };
+    reportSamples({ ...base, case: name, unit: "us" }, of(0), peer);
     const ratios = results.map(({ costs }) => (costs[at]?.[0] ?? 0) / (costs[at]?.[1] ?? 0));
     if (rounds > 1) console.error(`${name}: ${describeMean(ratios)}`);
   }
@@ -63,15 +64,17 @@ function describeMean(values: readonly number[]): string {
   return `mean ${mean.toFixed(3)}, standard error ${error.toFixed(3)}`;
 }
 
-async function measurePair(round: number) {
+async function measurePair(round: number, short: boolean) {
+  const sized = (load: Load): Load =>
+    short ? { ...load, phases: Math.ceil(load.phases / 6) } : load;
   const on = new LocalCluster("recorded");
   const off = new LocalCluster("unrecorded");
   try {
     const starts = [() => start(on, process.env["SKEIN_RECORD"] ?? "5m"), () => start(off, "off")];
     for (const begin of inOrder(starts, round >> 1)) await begin();
-    await measure([on, off], WARM_UP, round);
+    await measure([on, off], sized(WARM_UP), round);
     const costs: Pair<number>[] = [];
-    for (const load of LOADS) costs.push(await measure([on, off], load, round));
+    for (const load of LOADS) costs.push(await measure([on, off], sized(load), round));
     const ratios = costs.map(([ours, other]) => (ours / other).toFixed(3));
     console.error(`round ${round + 1}: ${ratios.join(", ")}`);
     return { costs, ring: Math.max(...on.managers().map(({ name }) => ringBytes(on, name))) };
@@ -112,7 +115,7 @@ function usedUs(cluster: LocalCluster): number {
   const pids = cluster
     .nodes()
     .flatMap(({ pids }) => [pids.manager ?? [], pids.worker ?? []].flat());
-  return pids.reduce((sum, pid) => sum + readCpuMicroseconds(pid), 0);
+  return readCpuMicroseconds(...pids);
 }
 
 function ringBytes(cluster: LocalCluster, node: string): number {

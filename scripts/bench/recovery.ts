@@ -1,112 +1,95 @@
-/**
- * Recovery of real processes, `kill -9` each time: the leader, a worker's process, a whole machine,
- * a task. The clock starts at the kill and stops when the user is served again.
- */
-
-import { fieldAt, numberAt, textAt } from "@skein/cli/api/json-path";
-import { killProcess, killProcessGroup } from "@skein/common/system/process/kill";
-import { send } from "../../test/failures/support/load.ts";
-import { LocalCluster, type LocalClusterNode } from "../../test/support/local-cluster.ts";
-import { pause, timeUntil } from "../../test/support/wait.ts";
+/** Recovery from `kill -9` of a task, a worker and the leader, in turns with Swarm and etcd. */
+import { join } from "node:path";
+import { PROBE_IMAGE, writeProbeImage } from "../../test/differential/probe-image.ts";
+import { LocalCluster } from "../../test/support/local-cluster.ts";
+import { pause } from "../../test/support/wait.ts";
+import type { BenchOptions } from "./benchmark.ts";
+import { EtcdCluster } from "./etcd.ts";
+import { timeFirstWrite } from "./first-write.ts";
+import { asOrchestrator } from "./orchestrator.ts";
+import {
+  createRecoveryService,
+  RECOVERY_REPLICAS,
+  timeTaskKill,
+  timeWorkerKill,
+} from "./recovery-service.ts";
+import type { ReplicatedStore } from "./replicated-store.ts";
 import { reportTimes } from "./report.ts";
+import { SwarmCluster } from "./swarm.ts";
+import { takeSamples, takeTurns } from "./turns.ts";
 
-const PORT = 18_080;
+/** Election timeouts are random, so the systems that elect quickly give more samples. */
+const QUICK_KILLS_PER_TURN = 3;
+/** Lets a restarted member finish its start before the next kill. */
+const SETTLE_MS = 1000;
 
-export async function benchRecovery(rounds: number): Promise<void> {
+export async function benchRecovery({ rounds, short }: BenchOptions): Promise<void> {
   const cluster = new LocalCluster("bench");
+  const swarm = SwarmCluster.create(RECOVERY_REPLICAS);
+  const etcd = EtcdCluster.create("http");
   try {
-    await cluster.up(3, 5);
-    const program = ["node", "examples/hello/server.js"];
-    const publish = ["-p", `${PORT}:3000`];
-    await cluster.skein("run", "--name", "web", "--replicas", "3", ...publish, "--", ...program);
-    reportTimes("recovery", "leader killed -> write accepted", await leaderKills(cluster, rounds));
-    const kinds = ["agent", "machine"] as const;
-    for (const kind of kinds) {
-      const times = await workerKills(cluster, kind, rounds);
-      reportTimes("recovery", `worker killed (${kind}) -> 3 tasks in rotation elsewhere`, times);
-    }
-    reportTimes("recovery", "task killed -> replacement running", await taskKills(cluster, rounds));
+    await cluster.up(3, RECOVERY_REPLICAS);
+    const skein = asOrchestrator(cluster);
+    if (swarm === undefined) await createRecoveryService(skein, "host");
+    else await startContainers(cluster, swarm);
+    await etcd?.start();
+    const kind = swarm === undefined ? "process" : "container";
+    const both = [skein, swarm ?? []].flat();
+    await compare(`task killed -> new ${kind} running`, both, { rounds, kill: timeTaskKill });
+    await compare(`worker killed -> new ${kind} running`, both, { rounds, kill: timeWorkerKill });
+    // Last, because Swarm waits longer for its workers after an election.
+    await compare("leader killed -> write accepted", [...both, etcd ?? []].flat(), {
+      rounds,
+      kill: timeLeaderKill,
+      killsPerTurn: (store) => (short || store === swarm ? 1 : QUICK_KILLS_PER_TURN),
+    });
   } finally {
-    await cluster.down();
+    await Promise.all([swarm?.stop(), etcd?.stop(), cluster.down()]);
   }
 }
 
-async function leaderKills(cluster: LocalCluster, rounds: number): Promise<number[]> {
-  const times: number[] = [];
-  for (let round = 0; round < rounds; round += 1) {
-    const leader = await cluster.leader();
-    const survivor = cluster.managers().find((node) => node.id !== leader.id);
-    killProcess(leader.pids.manager, "SIGKILL");
-    let attempt = 0;
-    const write = async (): Promise<boolean> => {
-      attempt += 1;
-      return (await cluster.writeConfig(`leader-${round}-${attempt}`, survivor)).status === 201;
-    };
-    times.push(await timeUntil(20_000, "a write", write));
-    await cluster.skein("start", leader.name);
-    await pause(1000);
-  }
-  return times;
+async function startContainers(cluster: LocalCluster, swarm: SwarmCluster): Promise<void> {
+  const archive = join(cluster.stateDir, "image.tar");
+  await writeProbeImage(archive);
+  await cluster.skein("image", "load", archive);
+  await createRecoveryService(asOrchestrator(cluster), PROBE_IMAGE);
+  await swarm.start();
+  await createRecoveryService(swarm, await swarm.loadImage(archive, PROBE_IMAGE));
 }
 
-/** Kills a worker's process or its whole machine, and waits until three tasks answer elsewhere. */
-async function workerKills(
-  cluster: LocalCluster,
-  kind: "agent" | "machine",
-  rounds: number,
-): Promise<number[]> {
-  const times: number[] = [];
-  for (let round = 0; round < rounds; round += 1) {
-    const victim = await nodeWithTask(cluster);
-    const before = new Set((await cluster.running("web", victim.id)).map((t) => textAt(t, "ID")));
-    if (kind === "agent") killProcess(victim.pids.worker, "SIGKILL");
-    else await cluster.skein("kill", victim.name);
-    times.push(
-      await timeUntil(20_000, "served elsewhere", () => servedElsewhere(cluster, victim, before)),
-    );
-    await cluster.skein("start", victim.name);
-    await pause(1000);
-  }
-  return times;
+interface Kills<System> {
+  readonly rounds: number;
+  readonly kill: (system: System) => Promise<number>;
+  readonly killsPerTurn?: (system: System) => number;
 }
 
-/** Three tasks run on other nodes, and each new one among them answers at the published port. */
-async function servedElsewhere(
-  cluster: LocalCluster,
-  victim: LocalClusterNode,
-  before: ReadonlySet<string>,
-): Promise<boolean> {
-  const tasks = await cluster.running("web", victim.id);
-  if (tasks.length < 3) return false;
-  const fresh = tasks.map((task) => textAt(task, "ID")).filter((id) => !before.has(id));
-  const sent = await Promise.all(Array.from({ length: 6 }, () => send("127.0.0.1", PORT)));
-  const responded = new Set(sent.map(({ taskId }) => taskId));
-  return fresh.every((id) => responded.has(id));
+/** The first system is Skein. */
+async function compare<System extends ReplicatedStore>(
+  name: string,
+  systems: readonly System[],
+  { rounds, kill, killsPerTurn }: Kills<System>,
+): Promise<void> {
+  const turns = await takeTurns(rounds, systems, (system) =>
+    takeSamples(killsPerTurn?.(system) ?? 1, async () => {
+      await pause(SETTLE_MS);
+      const tookMs = await kill(system);
+      console.error(`${system.name}: ${name}: ${Math.round(tookMs)} ms`);
+      return tookMs;
+    }),
+  );
+  const [ours = [], ...theirs] = turns.map((times) => times.flat());
+  if (theirs.length === 0) reportTimes("recovery", name, ours);
+  for (const [at, peer] of systems.slice(1).entries()) {
+    reportTimes("recovery", name, ours, { name: peer.name, times: theirs[at] ?? [] });
+  }
 }
 
-async function taskKills(cluster: LocalCluster, rounds: number): Promise<number[]> {
-  const times: number[] = [];
-  for (let round = 0; round < rounds; round += 1) {
-    // Wait until the restart backoff has been reset.
-    await pause(11_000);
-    const [task] = await cluster.running("web");
-    const slot = numberAt(task, "Slot");
-    killProcessGroup(numberAt(task, "Status", "ContainerStatus", "PID"), "SIGKILL");
-    const replaced = async (): Promise<boolean> => {
-      const tasks = await cluster.running("web");
-      const current = tasks.find((task) => numberAt(task, "Slot") === slot);
-      return current !== undefined && fieldAt(current, "ID") !== fieldAt(task, "ID");
-    };
-    times.push(await timeUntil(20_000, "replaced", replaced));
-  }
-  return times;
-}
-
-async function nodeWithTask(cluster: LocalCluster): Promise<LocalClusterNode> {
-  for (;;) {
-    const tasks = await cluster.running("web");
-    const node = cluster.nodes().find((node) => node.id === textAt(tasks[0], "NodeID"));
-    if (tasks.length === 3 && node?.pids.worker !== undefined) return node;
-    await pause(50);
-  }
+async function timeLeaderKill(store: ReplicatedStore): Promise<number> {
+  const leader = await store.findLeader();
+  const survivors = store.targets.filter((target) => target !== leader.target);
+  leader.kill();
+  const tookMs = await timeFirstWrite(survivors, store.write);
+  await leader.restart();
+  await timeFirstWrite([leader.target], store.write);
+  return tookMs;
 }

@@ -1,62 +1,120 @@
 /** One JSON object a line, so that runs can be compared by a program. */
+import { median, percentile, roundFigure } from "./statistics.ts";
 
-export interface BenchResult {
+export interface BenchCase {
   readonly bench: string;
   readonly case: string;
   readonly unit: string;
   readonly better: "higher" | "lower";
-  readonly ours: number;
+  /** Of the samples if they are times, and of the requests' latencies in ms if they are rates. */
   readonly p50?: number;
   readonly p99?: number;
+  readonly detail?: string;
+  /** The result is printed and saved, but left off the benchmarks page. */
+  readonly secondary?: boolean;
+}
+
+export interface BenchSpread {
   readonly samples?: number;
-  /** The system compared with, measured in the same run. Null if it is not installed. */
-  readonly peer: { readonly name: string; readonly value: number; readonly p99?: number } | null;
-  /** What was aimed at. */
-  readonly target?: { readonly p50: number; readonly p99: number };
+  readonly min?: number;
+  readonly max?: number;
 }
 
-const results: BenchResult[] = [];
-
-/** Returns all figures of this run. */
-export function listBenchResults(): readonly BenchResult[] {
-  return results;
+export interface PeerResult extends BenchSpread {
+  readonly name: string;
+  readonly value: number;
+  readonly p99?: number;
 }
 
+export interface BenchResult extends BenchCase, BenchSpread {
+  readonly ours: number;
+  /** The system compared with, measured in the same run. Null if there is none. */
+  readonly peer: PeerResult | null;
+}
+
+export interface PeerSamples {
+  readonly name: string;
+  readonly values: readonly number[];
+  readonly p99?: number;
+}
+
+/** Reports a count or a single observation. Use `reportSamples` for whatever can be repeated. */
 export function report(result: BenchResult): void {
-  results.push(result);
-  const { peer } = result;
-  const ratio = peer === null ? null : Number((result.ours / peer.value).toFixed(3));
-  console.log(JSON.stringify({ ...result, ratio }));
+  const { ours, peer, samples = 1, min = ours, max = ours } = result;
+  const ratio = peer === null ? null : Number((ours / peer.value).toFixed(3));
+  console.log(JSON.stringify({ ...result, samples, min, max, ratio }));
 }
 
-/** Reports times, with the median as `ours`. With few `samples`, p99 is simply the maximum. */
+export type CountReporter = (
+  name: string,
+  unit: string,
+  ours: number,
+  better?: BenchCase["better"],
+) => void;
+
+/** A short form of `report`, for results without a peer. */
+export function createCountReporter(bench: string): CountReporter {
+  return (name, unit, ours, better = "lower") =>
+    report({ bench, case: name, unit, better, ours: roundFigure(ours), peer: null });
+}
+
+/** Reports the median and the range of our samples, and of the peer's. */
+export function reportSamples(
+  about: BenchCase,
+  values: readonly number[],
+  peer?: PeerSamples,
+): void {
+  report(summarizeSamples(about, values, peer));
+}
+
+export function summarizeSamples(
+  about: BenchCase,
+  values: readonly number[],
+  peer?: PeerSamples,
+): BenchResult {
+  const own = { ...about, ours: roundFigure(median(values)), ...spreadOf(values) };
+  if (peer === undefined) return { ...own, peer: null };
+  const { values: theirs, ...rest } = peer;
+  return { ...own, peer: { ...rest, value: roundFigure(median(theirs)), ...spreadOf(theirs) } };
+}
+
+/** Like `reportSamples`, for milliseconds. */
 export function reportTimes(
   bench: string,
   name: string,
   times: readonly number[],
   peer?: { readonly name: string; readonly times: readonly number[] },
 ): void {
-  const sorted = [...times].sort((a, b) => a - b);
-  const at = (share: number): number => percentile(sorted, share);
-  const others = peer?.times.toSorted((a, b) => a - b) ?? [];
-  report({
-    bench,
-    case: name,
-    unit: "ms",
-    better: "lower",
-    ours: at(0.5),
-    p50: at(0.5),
-    p99: at(0.99),
-    samples: sorted.length,
-    peer:
-      peer === undefined
-        ? null
-        : { name: peer.name, value: percentile(others, 0.5), p99: percentile(others, 0.99) },
+  const p99Of = (values: readonly number[]): number => roundFigure(percentile(values, 0.99));
+  const p50 = roundFigure(median(times));
+  reportSamples(
+    { bench, case: name, unit: "ms", better: "lower", p50, p99: p99Of(times) },
+    times,
+    peer && { name: peer.name, values: peer.times, p99: p99Of(peer.times) },
+  );
+}
+
+/** Joins the results of repeated runs. Each run gives one sample of a case. */
+export function mergeBenchRuns(all: readonly BenchResult[]): readonly BenchResult[] {
+  const keyOf = (result: BenchResult): string =>
+    [result.case, result.unit, result.peer?.name].join("\n");
+  return [...new Map(all.map((result) => [keyOf(result), result]))].map(([key, last]) => {
+    const runs = all.filter((result) => keyOf(result) === key);
+    const values = runs.map(({ ours }) => ours);
+    const theirs = runs.flatMap(({ peer }) => peer?.value ?? []);
+    const peer = last.peer === null ? undefined : { name: last.peer.name, values: theirs };
+    const p50 = roundFigure(median(runs.flatMap((run) => run.p50 ?? [])));
+    const p99 = percentile(
+      runs.flatMap((run) => run.p99 ?? []),
+      1,
+    );
+    return summarizeSamples(last.p50 === undefined ? last : { ...last, p50, p99 }, values, peer);
   });
 }
 
-function percentile(sorted: readonly number[], share: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.ceil(share * sorted.length) - 1)] ?? Number.NaN;
+function spreadOf(values: readonly number[]): BenchSpread {
+  const [min, max] = [percentile(values, 0), percentile(values, 1)];
+  return { samples: values.length, min: roundFigure(min), max: roundFigure(max) };
 }
 
 /** Formats a Markdown table. */

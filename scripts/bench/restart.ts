@@ -13,14 +13,13 @@ import { createConfig, initCluster } from "@skein/manager/store/testing";
 import { makeDirectory, openLog } from "./log-directory.ts";
 import { report } from "./report.ts";
 
-const LOG_BYTES = 1024 ** 3;
 const VALUE_BYTES = 4096;
 const ENTRIES_OF_BATCH = 256;
 
-export async function benchRestart(): Promise<void> {
+export async function benchRestart(gigabytes: number): Promise<void> {
   const root = makeDirectory();
   try {
-    const entries = await fill(root);
+    const entries = await fill(root, gigabytes * 1024 ** 3);
     const startedAt = performance.now();
     const { storage, recovered } = await openLog(root);
     const opened = performance.now();
@@ -32,7 +31,7 @@ export async function benchRestart(): Promise<void> {
     const applied = performance.now();
     if (store.view.index !== entries) throw new Error(`${entries} entries, ${store.view.index}`);
     const base = { bench: "restart", unit: "ms", better: "lower", peer: null } as const;
-    const name = `a log of 1 GB, ${entries} entries`;
+    const name = `a log of ${gigabytes} GB, ${entries} entries`;
     report({ ...base, case: `${name}: read and checked`, ours: Math.round(opened - startedAt) });
     report({ ...base, case: `${name}: applied`, ours: Math.round(applied - opened) });
     const rss = Math.round(process.resourceUsage().maxRSS / 1024);
@@ -44,7 +43,7 @@ export async function benchRestart(): Promise<void> {
 }
 
 /** Fills the log with updates of one value. Returns the number of entries. */
-async function fill(root: string): Promise<number> {
+async function fill(root: string, logBytes: number): Promise<number> {
   const { storage } = await openLog(root);
   const data = new Uint8Array(VALUE_BYTES).fill(7);
   let index = 0;
@@ -66,7 +65,7 @@ async function fill(root: string): Promise<number> {
     });
   await write([next(initCluster()), next(createConfig("c"))]);
   const spec = { name: "c", labels: {}, data };
-  while (bytes < LOG_BYTES) {
+  while (bytes < logBytes) {
     const entries = Array.from({ length: ENTRIES_OF_BATCH }, () => {
       const entry = next({
         kind: "update-config",

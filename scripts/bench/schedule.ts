@@ -9,11 +9,12 @@ import type { TaskSpec } from "@skein/common/model/service";
 import { controllers } from "@skein/manager/leader/controllers";
 import { scheduleTasks } from "@skein/manager/leader/scheduler/schedule";
 import type { Command } from "@skein/manager/store/command";
+import { report } from "./report.ts";
 import { cpuMs, StoreOnlyCluster } from "./store-cluster.ts";
 
 const NODES = 5000;
 
-export function benchSchedule(): Promise<void> {
+export function benchSchedule(short: boolean): Promise<void> {
   const shapes = [
     { name: "no constraints", services: 10, task: {} },
     {
@@ -29,7 +30,7 @@ export function benchSchedule(): Promise<void> {
     { name: "2,000 services of one task", services: 2000, task: {} },
   ];
   for (const shape of shapes) placements(shape);
-  for (const tasks of [1000, 10_000, 100_000]) reconcile(tasks);
+  for (const tasks of short ? [1000, 10_000] : [1000, 10_000, 100_000]) reconcile(tasks);
   return Promise.resolve();
 }
 
@@ -63,7 +64,7 @@ function placements({ name, services, task }: Shape): void {
     });
   }
   const result = (what: string, unit: string, ours: number, better: "higher" | "lower"): void =>
-    report(`${name}: ${what}`, { unit, ours, better });
+    reportCase(`${name}: ${what}`, { unit, ours, better });
   result("decided", "placements/s", Math.round((placed * 1000) / decideMs), "higher");
   const both = Math.round((placed * 1000) / (decideMs + applyMs));
   result("decided and applied", "placements/s", both, "higher");
@@ -99,9 +100,9 @@ function reconcile(tasks: number): void {
   }
   const ours = Math.round(all * 10) / 10;
   const what = `one run of all controllers, ${tasks} tasks, one changed`;
-  report(what, { unit: "ms", ours, better: "lower", detail: slow.join(", ") });
+  reportCase(what, { unit: "ms", ours, better: "lower", detail: slow.join(", ") });
   const heapMb = Math.round(process.memoryUsage().heapUsed / 1048576);
-  report(`heap with ${tasks} tasks`, { unit: "MB", ours: heapMb, better: "lower" });
+  reportCase(`heap with ${tasks} tasks`, { unit: "MB", ours: heapMb, better: "lower" });
 }
 
 interface Timing {
@@ -111,7 +112,6 @@ interface Timing {
   readonly detail?: string;
 }
 
-function report(name: string, result: Timing): void {
-  const line = { bench: "schedule", case: name, ...result, peer: null, ratio: null };
-  console.log(JSON.stringify(line));
+function reportCase(name: string, result: Timing): void {
+  report({ bench: "schedule", case: name, ...result, peer: null });
 }

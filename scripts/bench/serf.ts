@@ -1,6 +1,7 @@
 /** Serf agents on loopback, if Serf is installed: the baseline for detecting a killed member. */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { pause, until } from "../../test/support/wait.ts";
+import { readProgramVersion } from "./requirements.ts";
 
 const NETWORK = "127.99.0";
 const PORT = 17_946;
@@ -18,8 +19,7 @@ export class SerfAgents {
 
   /** Resolves when all agents know each other, or to undefined if Serf is not installed. */
   static async start(count: number): Promise<SerfAgents | undefined> {
-    const printed = spawnSync("serf", ["version"]).stdout?.toString() ?? "";
-    const number = /^(?:Serf v)?(\d\S+)/.exec(printed)?.[1];
+    const number = readProgramVersion("serf");
     if (number === undefined) return undefined;
     const agents = new SerfAgents(`serf ${number}`);
     for (let at = 0; at < count; at += 1) {

@@ -13,7 +13,7 @@ import type { Command } from "@skein/manager/store/command";
 import { encodeEnvelope } from "@skein/manager/store/envelope";
 import { createService, initCluster } from "@skein/manager/store/testing";
 import { makeDirectory, openLog } from "./log-directory.ts";
-import { report } from "./report.ts";
+import { reportTimes } from "./report.ts";
 
 const TASKS = 50_000;
 const TASKS_OF_SERVICE = 5000;
@@ -27,15 +27,10 @@ export async function benchSnapshot(rounds: number): Promise<void> {
       rmSync(`${root}/raft`, { recursive: true, force: true });
       results.push(await snapshot(root));
     }
-    const sorted = results.toSorted((a, b) => a.heldMs - b.heldMs);
-    const base = { bench: "snapshot", unit: "ms", better: "lower", peer: null } as const;
-    const held = sorted.map(({ heldMs }) => heldMs);
-    const name = `${TASKS} tasks: longest hold of the event loop`;
-    const median = held[held.length >> 1] ?? 0;
-    const worst = held.at(-1) ?? 0;
-    report({ ...base, case: name, ours: median, p50: median, p99: worst, samples: held.length });
-    const times = results.map(({ tookMs }) => tookMs).toSorted((a, b) => a - b);
-    report({ ...base, case: `${TASKS} tasks: until it is durable`, ours: times[0] ?? 0 });
+    const held = results.map(({ heldMs }) => heldMs);
+    reportTimes("snapshot", `${TASKS} tasks: longest hold of the event loop`, held);
+    const times = results.map(({ tookMs }) => tookMs);
+    reportTimes("snapshot", `${TASKS} tasks: until it is durable`, times);
   } finally {
     rmSync(root, { recursive: true, force: true });
   }

@@ -3,15 +3,18 @@
  * replaced, and no leader changed. The last quarter is the worst case: the published port is
  * saturated, and a client polls `/tasks` without pause.
  */
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
+import { execFile } from "node:child_process";
 import { loadavg } from "node:os";
+import { promisify } from "node:util";
 import { textAt } from "@skein/cli/api/json-path";
 import { startLoadTest } from "@skein/cli/commands/local/load-runner";
 import { LocalCluster } from "../../test/support/local-cluster.ts";
 import { pause } from "../../test/support/wait.ts";
 import { runLoad } from "./load.ts";
-import { report } from "./report.ts";
+import { createCountReporter, reportSamples } from "./report.ts";
+import { readProgramVersion } from "./requirements.ts";
+import { watchSoakMemory } from "./soak-memory.ts";
+import { parseWrkOutput, wrkArguments } from "./wrk.ts";
 
 const PORT = 18_082;
 const REPLICAS = 3;
@@ -29,6 +32,8 @@ const COUNTERS = [
 ] as const;
 type Counter = (typeof COUNTERS)[number];
 
+const reportCount = createCountReporter("soak");
+
 export async function benchSoak(minutes: number): Promise<void> {
   const cluster = new LocalCluster("soak");
   try {
@@ -39,11 +44,12 @@ export async function benchSoak(minutes: number): Promise<void> {
     const watch = new Watch(cluster);
     await watch.begin();
     const wholeMs = minutes * 60_000;
-    await steady(cluster, (wholeMs * 3) / 4);
-    await watch.tell(`${Math.round((minutes * 3) / 4)} min of load`);
+    const reportMemory = watchSoakMemory("soak", cluster);
+    await steady(cluster, (wholeMs * 3) / 4).finally(reportMemory);
+    await watch.report(`${(minutes * 3) / 4} min of load`);
     await watch.begin();
     await saturated(cluster, wholeMs / 4);
-    await watch.tell(`${Math.round(minutes / 4)} min of saturated ingress and polled /tasks`);
+    await watch.report(`${minutes / 4} min of saturated ingress and polled /tasks`);
     watch.end();
   } finally {
     await cluster.down();
@@ -65,10 +71,10 @@ async function steady(cluster: LocalCluster, forMs: number): Promise<void> {
     await pause(LOOK_MS);
   }
   const { ok, failed, retried } = await load.stop();
-  tell("requests answered under load", "", ok, "higher");
-  tell("requests failed under load", "", failed, "lower");
-  tell("requests sent again under load", "", retried, "lower");
-  tell("writes refused under load", "", refused, "lower");
+  reportCount("requests answered under load", "", ok, "higher");
+  reportCount("requests failed under load", "", failed);
+  reportCount("requests sent again under load", "", retried);
+  reportCount("writes refused under load", "", refused);
 }
 
 /** Saturates the machine, with `wrk` if it is installed and a poller that never pauses. */
@@ -76,26 +82,21 @@ async function saturated(cluster: LocalCluster, forMs: number): Promise<void> {
   const socket = cluster.stateDir.concat("/skein.sock");
   const poll = { connections: 1, durationMs: forMs, targets: [socket], path: "/tasks" } as const;
   const [rate, polled] = await Promise.all([ingressLoad(forMs), runLoad(poll)]);
-  tell("saturated ingress", "requests/s", rate, "higher");
-  tell("/tasks polled meanwhile", "requests/s", polled.perSecond, "higher");
-  tell("/tasks answered after (p99)", "ms", polled.p99, "lower");
-  tell("/tasks not answered", "", polled.errors, "lower");
+  reportCount("saturated ingress", "requests/s", rate, "higher");
+  reportCount("/tasks polled meanwhile", "requests/s", polled.perSecond, "higher");
+  reportCount("/tasks answered after (p99)", "ms", polled.p99);
+  reportCount("/tasks not answered", "", polled.errors);
 }
 
 async function ingressLoad(forMs: number): Promise<number> {
   const target = `127.0.0.1:${PORT}`;
-  if (spawnSync("wrk", ["-v"]).error !== undefined) {
+  if (readProgramVersion("wrk") === undefined) {
     const how = { connections: 32, durationMs: forMs, targets: [target], path: "/" } as const;
     return (await runLoad(how)).perSecond;
   }
-  const args = ["-t1", "-c32", `-d${Math.ceil(forMs / 1000)}s`, `http://${target}/`];
-  const wrk = spawn("wrk", args, { stdio: ["ignore", "pipe", "inherit"] });
-  let printed = "";
-  wrk.stdout.setEncoding("utf8").on("data", (text: string) => {
-    printed += text;
-  });
-  await once(wrk, "exit");
-  return Math.round(Number(/Requests\/sec:\s+([\d.]+)/.exec(printed)?.[1] ?? Number.NaN));
+  const load = { connections: 32, seconds: Math.ceil(forMs / 1000), keepAlive: true };
+  const { stdout } = await promisify(execFile)("wrk", wrkArguments(`http://${target}/`, load));
+  return parseWrkOutput(stdout, 0).rate;
 }
 
 /** Polls the cluster every second and counts events that must not happen. */
@@ -121,19 +122,17 @@ class Watch {
     this.#notReady = 0;
   }
 
-  async tell(name: string): Promise<void> {
+  async report(name: string): Promise<void> {
     const counters = await this.#counters();
     const replaced = [...(await this.#everyTask())].filter((id) => !this.#tasks.has(id)).length;
-    tell(`${name}: tasks replaced`, "", replaced, "lower");
-    tell(`${name}: looks at which a node was not ready`, "", this.#notReady, "lower");
+    reportCount(`${name}: tasks replaced`, "", replaced);
+    reportCount(`${name}: looks at which a node was not ready`, "", this.#notReady);
     for (const counter of COUNTERS) {
       const grown = (counters.get(counter) ?? 0) - (this.#before.get(counter) ?? 0);
-      tell(`${name}: ${counter}`, "", grown, "lower");
+      reportCount(`${name}: ${counter}`, "", grown);
     }
-    const sorted = this.#loads.toSorted((a, b) => a - b);
-    const middle = sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
-    tell(`${name}: load average of the machine, median`, "", middle, "lower");
-    tell(`${name}: load average of the machine, highest`, "", sorted.at(-1) ?? 0, "lower");
+    const about = { bench: "soak", unit: "", better: "lower" } as const;
+    reportSamples({ ...about, case: `${name}: load average of the machine` }, this.#loads);
   }
 
   end(): void {
@@ -170,8 +169,4 @@ function sumOf(name: string, texts: readonly string[]): number {
   let sum = 0;
   for (const text of texts) for (const [, value] of text.matchAll(line)) sum += Number(value);
   return sum;
-}
-
-function tell(name: string, unit: string, ours: number, better: "higher" | "lower"): void {
-  report({ bench: "soak", case: name, unit, better, ours: Number(ours.toFixed(2)), peer: null });
 }

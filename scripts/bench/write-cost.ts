@@ -2,9 +2,9 @@
  * Measures the processor time of a durable replicated write, by process, as the kernel counts it.
  * Other load on the machine affects this figure far less than writes per second.
  */
-import { readdirSync, readFileSync } from "node:fs";
 import { LocalCluster } from "../../test/support/local-cluster.ts";
-import { report } from "./report.ts";
+import { reportSamples } from "./report.ts";
+import { readCpuMicroseconds } from "./usage.ts";
 import { ourWrites, WARM_UP } from "./writes.ts";
 
 const CONNECTIONS = [1, 16, 64, 256];
@@ -39,20 +39,9 @@ async function measure(cluster: LocalCluster, connections: number, rounds: numbe
     costs.push({ leader: spent(leader), follower, client: (used.user + used.system) / writes });
     console.error(JSON.stringify({ connections, ...run, ...costs.at(-1) }));
   }
-  const base = { bench: "write-cost", unit: "us", better: "lower", peer: null } as const;
+  const base = { bench: "write-cost", unit: "us", better: "lower" } as const;
   for (const part of ["leader", "follower", "client"] as const) {
-    const sorted = costs.map((cost) => cost[part]).toSorted((a, b) => a - b);
-    const ours = Math.round(sorted[sorted.length >> 1] ?? 0);
-    report({ ...base, case: `${connections} connections: ${part}`, ours });
+    const values = costs.map((cost) => cost[part]);
+    reportSamples({ ...base, case: `${connections} connections: ${part}` }, values);
   }
-}
-
-/** Sums all threads. `schedstat` counts nanoseconds, whereas `stat` has steps of 10 ms. */
-export function readCpuMicroseconds(pid: number): number {
-  let nanoseconds = 0;
-  for (const thread of readdirSync(`/proc/${pid}/task`)) {
-    const [ran = "0"] = readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8").split(" ");
-    nanoseconds += Number(ran);
-  }
-  return nanoseconds / 1000;
 }

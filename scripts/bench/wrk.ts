@@ -1,8 +1,8 @@
 /** wrk as the client, and the processor time that a proxy spends meanwhile. */
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import type { IngressRoute } from "./ingress-routes.ts";
+import { readCpuMicroseconds, readProc } from "./usage.ts";
 
 export interface WrkOptions {
   readonly connections: number;
@@ -22,11 +22,11 @@ export interface WrkSample {
 
 export async function runWrk(route: IngressRoute, how: WrkOptions): Promise<WrkSample> {
   const url = `${route.scheme ?? "http"}://${route.host}:${route.port}/`;
-  const before = cpuMillis(route.pid);
+  const before = cpuMillis(route.pids);
   const { stdout } = await promisify(execFile)("wrk", wrkArguments(url, how));
-  const spent = cpuMillis(route.pid) - before;
+  const spent = cpuMillis(route.pids) - before;
   const failed = failures(stdout);
-  if (failed !== "" && how.keepAlive) console.error(`${route.name}: ${failed}`);
+  if (failed !== "" && how.keepAlive) throw new Error(`${route.name}: ${failed}`);
   return parseWrkOutput(stdout, spent);
 }
 
@@ -58,15 +58,10 @@ function milliseconds(found: RegExpExecArray | null): number {
   return Number(found?.[1] ?? Number.NaN) * factor;
 }
 
-/** Processor time of a process and its children, since nginx and HAProxy may work in a child. */
-function cpuMillis(pid: number): number {
-  const path = `/proc/${pid}/task/${pid}/children`;
-  const children = readFileSync(path, "utf8").trim().split(" ").filter(Boolean).map(Number);
-  return [pid, ...children].reduce((sum, id) => sum + ownCpuMillis(id), 0);
-}
-
-function ownCpuMillis(pid: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return (Number(fields[11]) + Number(fields[12])) * 10;
+/** CPU time of processes and their children, since nginx works in a child. */
+function cpuMillis(pids: readonly number[]): number {
+  const children = pids.flatMap(
+    (pid) => readProc(`${pid}/task/${pid}/children`).match(/\d+/g) ?? [],
+  );
+  return readCpuMicroseconds(...pids, ...children.map(Number)) / 1000;
 }

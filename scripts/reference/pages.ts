@@ -5,6 +5,8 @@ import { renderCliPage } from "./cli-page.ts";
 import { findErrorCodes, findLabels, findMetrics, findVariables, readSource } from "./names.ts";
 import { updateRows } from "./table-page.ts";
 
+const program = await createProgram();
+
 /** Returns the text that each page should have, by its path. */
 export function generatePages(): ReadonlyMap<string, string> {
   const source = readSource();
@@ -13,7 +15,7 @@ export function generatePages(): ReadonlyMap<string, string> {
     return [path, updateRows(readFileSync(path, "utf8"), names)];
   };
   return new Map([
-    ["docs/reference/cli.md", renderCliPage(createProgram())],
+    ["docs/reference/cli.md", renderCliPage(program)],
     tablePage("labels", findLabels(source)),
     tablePage("environment", findVariables(source)),
     tablePage("errors", findErrorCodes(source)),

@@ -24,9 +24,9 @@ describe("the reference pages", function () {
     expect(names, "rows to fill in. Run: npm run reference").to.deep.equal([]);
   });
 
-  it("have every command and flag", () => {
+  it("have every command and flag", async () => {
     const page = pages.get("docs/reference/cli.md");
-    for (const command of flattenCommands(createProgram()).slice(1)) {
+    for (const command of flattenCommands(await createProgram()).slice(1)) {
       expect(page).to.include(`### ${getCommandPath(command)}\n`);
       for (const { flags } of command.options) expect(page).to.include(`| \`${flags}\` |`);
     }

@@ -97,7 +97,7 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   cli: words(
     "api output server local build stack registry import commands library library.ts dashboard replay program.ts main.ts",
   ),
-  dashboard: words("protocol.ts model experiments page"),
+  dashboard: words("protocol.ts calls.ts model experiments page"),
 };
 
 function words(text: string): readonly string[] {

@@ -122,8 +122,8 @@ export const DISPATCHER_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${DISPATCHER}/node-monitor.ts`,
-        from: "this.absent.returning(now, id, status.session, deadline);",
-        to: "void [now, id, deadline];",
+        from: "this.absent.returning(probeFrom, id, status.session, deadline);",
+        to: "void [probeFrom, id, deadline];",
       },
     ],
     why: "a node that was lost with the previous leader stays ready forever",

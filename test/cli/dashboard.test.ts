@@ -7,13 +7,10 @@ import { numberAt } from "@skein/cli/api/json-path";
 import { serveDashboard } from "@skein/cli/dashboard/serve";
 import { toWatchedCluster } from "@skein/cli/dashboard/watched-cluster";
 import { toSocketPath } from "@skein/cli/local/cluster-file";
+import type { DashboardRequest, DashboardServerMessage } from "@skein/dashboard/calls";
 import { EXPERIMENTS } from "@skein/dashboard/experiments/index";
 import { applyStateChange } from "@skein/dashboard/model/tables";
-import type {
-  DashboardRequest,
-  DashboardServerMessage,
-  DashboardState,
-} from "@skein/dashboard/protocol";
+import type { DashboardState } from "@skein/dashboard/protocol";
 import { expect } from "chai";
 import { WebSocket } from "ws";
 import { findFreePort } from "../support/free-port.ts";
@@ -233,7 +230,7 @@ describe("the dashboard of a local cluster", function () {
     const told = (await page.request({ do: "versions", service: "web" })) as { versions: object[] };
     expect(told.versions[0]).to.include({ current: true });
     const explained = await page.request({ do: "explain", object: "web" });
-    expect(JSON.stringify(explained)).to.match(/2 slots/);
+    expect(JSON.stringify(explained)).to.match(/of 2 tasks running/);
     const renewed = await page.shows("web.1", ({ tasks }) => tasks["web.1"]?.id);
     await page.request({ do: "renew", service: "web" });
     await page.shows("a new web.1", ({ tasks }) => tasks["web.1"]?.id !== renewed);

@@ -92,6 +92,11 @@ describe("engine-api: leadership", () => {
     expect(status.body).to.include({ stale: true, leader: null });
   }).timeout(10_000);
 
+  it("says in the response to a ping whether it leads", async () => {
+    const pings = await Promise.all([0, 1].map((n) => requestApi(socket(n), "GET /_ping")));
+    expect(pings.map(({ headers }) => headers["x-skein-leader"])).to.deep.equal(["true", "false"]);
+  });
+
   it("does not forward a request twice", async () => {
     const headers = { "x-skein-forwarded-by": "someone" };
     const response = await requestApi(socket(1), "GET /services", { headers });

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { DashboardClientMessage } from "@skein/dashboard/protocol";
+import type { DashboardClientMessage } from "@skein/dashboard/calls";
 import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
 import type { DashboardFixture } from "./fixtures.ts";

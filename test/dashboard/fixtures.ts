@@ -1,17 +1,17 @@
 /** The states ("moments") that the dashboard must show, each as the messages that lead to it. */
 
+import type { DashboardCalls, InitialStateMessage } from "@skein/dashboard/calls";
 import type { MembershipViews, TaskTransition } from "@skein/dashboard/details";
 import type {
-  DashboardCalls,
   DashboardNode,
   DashboardState,
   DashboardStateChange,
   DashboardTask,
   ElectionVote,
-  InitialStateMessage,
   PastClusterState,
 } from "@skein/dashboard/protocol";
 import { NOW, scene } from "./scene.ts";
+import { brokenScene, serverScene } from "./server-scenes.ts";
 
 export interface DashboardFixture {
   readonly messages: readonly (InitialStateMessage | DashboardStateChange)[];
@@ -279,7 +279,7 @@ function noMajority(): readonly (InitialStateMessage | DashboardStateChange)[] {
   return [
     welcome(state),
     change({
-      cluster: { ...leaderless, leaderSince: NOW - 40_000, answering: 2 },
+      cluster: { ...leaderless, leaderSince: NOW - 40_000, answering: 2, stale: true },
       rows: {
         nodes: Object.assign(
           {},
@@ -366,6 +366,10 @@ export const FIXTURES = {
     now: NOW + 20_000,
     past: { at: NOW - 4000, nodes: calm.nodes, services: calm.services, tasks: calm.tasks },
   },
+  jobs: { messages: [welcome(serverScene())], now: NOW },
+  broken: { messages: [welcome(brokenScene())], now: NOW },
+  "200-healthy": { messages: [welcome(serverScene(197))], now: NOW },
+  "200-broken": { messages: [welcome(brokenScene(197))], now: NOW },
   many: { messages: [welcome(many())], now: NOW },
   "many-gossip": {
     messages: [welcome(many())],

@@ -1,5 +1,7 @@
 import { must } from "@skein/common/assert";
+import { PROBLEM_SEVERITIES } from "@skein/common/model/problem-kinds";
 import { buildHeadline, type DashboardHeadline } from "@skein/dashboard/model/headline";
+import { PROBLEM_TITLES } from "@skein/dashboard/model/problems";
 import type { DashboardState } from "@skein/dashboard/protocol";
 import { expect } from "chai";
 import { type FixtureName, getFixture } from "./fixtures.ts";
@@ -18,14 +20,17 @@ function headlineAt(name: FixtureName): DashboardHeadline {
 describe("dashboard: the first line", () => {
   const titles: Partial<Record<FixtureName, string>> = {
     opening: "Connecting to the cluster",
-    calm: "manager-1 leads",
-    empty: "manager-1 leads",
+    calm: "The cluster is healthy",
+    empty: "The cluster is healthy",
     "leader-lost": "No leader for 0.3 s",
-    "took-over": "manager-2 took over in 198 ms",
-    "worker-lost": "worker-2 died",
-    "tasks-moved": "5 tasks moved in 842 ms",
-    "worker-frozen": "5 tasks moved in 3.57 s",
-    "leader-cut-off": "manager-2 took over in 873 ms",
+    "took-over": "manager-1 is down",
+    "worker-lost": "worker-2 is down",
+    "tasks-moved": "worker-2 is down",
+    "worker-frozen": "worker-2 is frozen",
+    "leader-cut-off": "manager-1 is cut off",
+    jobs: "The cluster is healthy",
+    broken: "worker-3 is down",
+    "200-broken": "worker-3 is down",
     "no-majority": "No majority",
     "server-lost": "Last seen 12 s ago",
     past: "24 s ago",
@@ -38,7 +43,7 @@ describe("dashboard: the first line", () => {
   it("says what was lost and what came of it", () => {
     const { detail, result } = headlineAt("took-over");
     expect(`${detail} ${result?.text}`).to.equal(
-      "manager-1 died. Term 3 began. 11 requests meanwhile, none failed",
+      "manager-2 took over in 198 ms. 11 requests during the election, none failed",
     );
   });
 
@@ -66,10 +71,21 @@ describe("dashboard: the first line", () => {
   const headlineFor = (state: DashboardState, now = NOW + 5000): DashboardHeadline =>
     buildHeadline({ state, link: LIVE, now });
 
-  it("does not count a manager that is cut off as in contact", () => {
-    expect(headlineFor(stateAt("leader-cut-off"), NOW + 61_000).detail).to.match(
-      /^2 of 3 managers/,
-    );
+  it("does not say that no request failed if there was none", () => {
+    const state = stateAt("took-over");
+    const loss = { ...must(state.loss ?? undefined, "a loss"), requests: 0 };
+    const { detail, result } = headlineFor({ ...state, loss });
+    expect([detail, result]).to.deep.equal(["manager-2 took over in 198 ms.", undefined]);
+  });
+
+  it("does not call a cluster healthy before its problems were read", () => {
+    const state = stateAt("calm");
+    const { title } = headlineFor({ ...state, cluster: { ...state.cluster, unchecked: true } });
+    expect(title).to.equal("Checking for problems");
+  });
+
+  it("has a title for every kind of problem", () => {
+    expect(PROBLEM_TITLES).to.have.all.keys(Object.keys(PROBLEM_SEVERITIES));
   });
 
   it("does not report a lost majority when only one remote manager can be asked", () => {
@@ -78,12 +94,12 @@ describe("dashboard: the first line", () => {
     expect(headlineFor({ ...state, managers }).title).to.equal("No leader for 5.0 s");
   });
 
-  it("does not blame a recent loss for a service that was scaled since", () => {
-    const state = stateAt("tasks-moved");
+  it("shows missing replicas before the managers report a problem", () => {
+    const state = stateAt("calm");
     const web = { ...must(state.services["web"], "web"), desired: 8 };
-    const events = [...state.events, { at: NOW + 4000, kind: "service" as const, text: "" }];
-    const { title } = headlineFor({ ...state, services: { web }, events });
-    expect(title).to.equal("1 task of web is not running");
+    expect(headlineFor({ ...state, services: { web } }).title).to.equal(
+      "web: 7 of 8 replicas running",
+    );
   });
 
   it("mentions an election that no loss caused", () => {
@@ -103,9 +119,11 @@ describe("dashboard: the first line", () => {
     expect(listCommands({ ...back, tasks })).to.deep.equal(["skein kill manager-1"]);
   });
 
-  it("goes back to calm a minute after a loss", () => {
-    const state = stateAt("took-over");
-    const later = buildHeadline({ state, link: LIVE, now: NOW + 61_000 });
-    expect(later.title).to.equal("manager-2 leads");
+  it("reports a lost node for as long as it is down, and no longer", () => {
+    const state = stateAt("tasks-moved");
+    expect(headlineFor(state).detail).to.match(/^5 tasks moved in 842 ms/);
+    expect(headlineFor(state, NOW + 61_000).title).to.equal("worker-2 is down");
+    const { nodes } = stateAt("calm");
+    expect(headlineFor({ ...state, nodes }).title).to.equal("The cluster is healthy");
   });
 });

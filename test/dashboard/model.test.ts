@@ -70,10 +70,13 @@ describe("dashboard: the cluster's problems", () => {
       { object: "node worker-1", text: "disk is full", remedy: "free some space" },
     ];
     expect(
-      listDashboardProblems({ ...state, cluster: { ...state.cluster, problems } }),
+      listDashboardProblems({ ...state, cluster: { ...state.cluster, problems } }).map(
+        ({ text, remedy }) => ({ text, remedy }),
+      ),
     ).to.deep.equal([
+      { text: "Its links to the other nodes are blocked.", remedy: "skein heal" },
       { text: "2 of 3 managers answer", remedy: "skein heal" },
-      { text: "worker-1: disk is full", remedy: "free some space" },
+      { text: "disk is full", remedy: "free some space" },
     ]);
   });
 });

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { serveReplayDashboard } from "@skein/cli/replay/dashboard-server";
 import { ReplayDashboardSteps } from "@skein/cli/replay/dashboard-steps";
 import { must } from "@skein/common/assert";
-import { DASHBOARD_CLOSE_CODES } from "@skein/dashboard/protocol";
+import { DASHBOARD_CLOSE_CODES } from "@skein/dashboard/calls";
 import { IncidentReplay } from "@skein/replay/replay";
 import { expect } from "chai";
 import { WebSocket } from "ws";
@@ -37,6 +37,13 @@ describe("dashboard: the steps of a replay", function () {
     expect(walls.map((wall) => Math.sign(wall - time))).to.deep.equal([-1, 0, 0, 1]);
     expect([{ time: 0 }, { step: 0 }].map(numberAt)).to.deep.equal([1, 1]);
     expect(numberAt({ time: 2 ** 50, after: true })).to.equal(replay.length);
+  });
+
+  it("opens at the first failure, not at the cluster's first election", () => {
+    const { step } = steps.seek({ step: steps.initialStep });
+    const [first] = step.recent.filter(({ kind }) => kind === "failure");
+    expect(first?.step).to.equal(step.number);
+    expect(first?.text).to.match(/ is down: |starts an election in term 2/);
   });
 
   it("shows no leader once the leader's recording has ended", () => {

@@ -46,7 +46,8 @@ import { snapshotMessageSchema } from "@skein/manager/replication/snapshot-trans
 import { commandEnvelopeSchema } from "@skein/manager/store/command";
 import { createStore } from "@skein/manager/store/store";
 import { parseRequestHead, parseResponseHead } from "@skein/worker/dataplane/http/http-head";
-import { decodeStreamFrame, encodeStreamFrame } from "@skein/worker/dataplane/stream-frame";
+import { decodeStreamMessage } from "@skein/worker/dataplane/stream-batch";
+import { encodeStreamFrame } from "@skein/worker/dataplane/stream-frame";
 import { decodeDnsQuery } from "@skein/worker/dns/message";
 import type * as v from "valibot";
 import type { Rng } from "./fuzzer.ts";
@@ -161,8 +162,9 @@ export const TARGETS: readonly Target[] = [
       encodeStreamFrame(7, { kind: "window", bytes: 65_536 }),
       encodeStreamFrame(9, { kind: "data", payload: Buffer.from("hello") }),
       Buffer.concat([encodeStreamFrame(1, { kind: "accepted" }), Buffer.alloc(40, 97)]),
+      Buffer.from("0b00070300000001686900050400000001", "hex"),
     ],
-    read: (bytes) => decodeStreamFrame(bytes).ok,
+    read: (bytes) => decodeStreamMessage(bytes).ok,
   },
   {
     name: "/api",

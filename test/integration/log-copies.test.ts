@@ -161,7 +161,8 @@ describe("copies of output on managers", () => {
 
   for (const order of ["before", "after"]) {
     it(`outlive a task that is deleted ${order} its upload, and a restart`, async () => {
-      const before = { id: T1, nodeId: NODE, serviceId: "s1", serviceName: "web", slot: 2 };
+      const task = { id: T1, nodeId: NODE, serviceId: "s1", serviceName: "web", slot: 2 };
+      const before = { ...task, createdAt: 1, status: { state: "complete", message: "", at: 2 } };
       const remove = () => copies.changed([{ table: "task", action: "remove", before } as never]);
       write("last words\n");
       if (order === "before") remove();
@@ -171,6 +172,7 @@ describe("copies of output on managers", () => {
       copies = await open();
       await copies.sweep();
       expect(copies.listDeleted().map(({ deleted }) => deleted.name)).to.deep.equal(["web.2"]);
+      expect(copies.listDeleted()[0]?.deleted.result).to.include({ state: "complete", endedAt: 2 });
       const tail = readCopiedLines(await copies.read(NODE, T1), { ...ALL, tail: 5 });
       expect(tail.lines).to.have.length(1);
     });

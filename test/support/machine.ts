@@ -45,11 +45,15 @@ export class Machine {
   readonly #output: string[] = [];
   #process: ChildProcess | undefined;
 
-  constructor(at: number, where: MachineOptions = { address: `${CORNER}.${at}`, inside: [] }) {
+  constructor(
+    at: number,
+    where: MachineOptions = { address: `${CORNER}.${at}`, inside: [] },
+    parentDirectory = tmpdir(),
+  ) {
     this.name = `host-${at}`;
     this.address = where.address;
     this.#options = [...(where.isUnnamed ? [] : ["--name", this.name]), ...(where.options ?? [])];
-    this.directory = mkdtempSync(join(tmpdir(), "skein-m-"));
+    this.directory = mkdtempSync(join(parentDirectory, "skein-m-"));
     const { uid, inside } = where;
     this.#inside = uid === undefined ? inside : [...inside, ...asUser(uid, this.directory)];
     if (uid !== undefined) chownSync(this.directory, uid, uid);

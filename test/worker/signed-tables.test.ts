@@ -139,6 +139,17 @@ describe("signed tables in gossip", () => {
     };
   });
 
+  it("signs an unchanged table again after the leader's certificate has changed", () => {
+    const signer = new TableSigner(identities["manager of another cluster"]);
+    const table = members(3, "ab");
+    expect(signer.sign(table)).to.equal(signer.sign(table));
+    signer.setIdentity(identities.manager);
+    expect(signer.sign(table)).to.have.nested.property(
+      "signed.certificate",
+      identities.manager.certificatePem,
+    );
+  });
+
   it("pass from member to member, as an increment or whole", () => {
     const second = behind().hear(ahead().since(3));
     expect(second.names()).to.equal("ac");

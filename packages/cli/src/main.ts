@@ -1,7 +1,7 @@
 /** The `skein` command: a thin client of the API, and the launcher of local clusters. */
 
 import { errorMessage } from "@skein/common/error-message";
-import { CommanderError } from "commander";
+import { type Command, CommanderError } from "commander";
 import { getCommandPath } from "./commands/shared/command.ts";
 import { CommandError } from "./commands/shared/target.ts";
 import { escapeControls } from "./output/text.ts";
@@ -21,10 +21,11 @@ process.stdout.on("error", (error) =>
 );
 
 const args = process.argv.slice(2);
-const program = createProgram();
+let program: Command;
 void run();
 
 async function run(): Promise<void> {
+  program = await createProgram(args);
   // Node.js exits with 0 when nothing is left to wait for, even if the command has not finished.
   const unfinished = (): void => {
     process.exitCode ??= report(new Error("it waits for something that cannot happen"));

@@ -6,8 +6,9 @@ import { createProgram } from "./program.ts";
 /** One line per command of release 0.1.0: `skein logs: -f --follow …`. */
 const RELEASED = new URL("../../../test/fixtures/cli/commands-0.1.0.txt", import.meta.url);
 
+const program = await createProgram();
+
 describe("the skein program", () => {
-  const program = createProgram();
   const all = flattenCommands(program);
   const commands = all.filter((command) => command.commands.length === 0);
   const findCommand = (path: string) =>
@@ -63,6 +64,18 @@ describe("the skein program", () => {
     for (const long of longForms) {
       const short = long.replace(/^\w+/, "skein");
       expect(flags(short) ?? [], long).to.deep.equal(flags(`skein ${long}`));
+    }
+  });
+
+  it("loads only the module of the command that runs, with the same help", async () => {
+    const needsAll = ["skein", "skein completion", "skein __complete"];
+    for (const command of all) {
+      const path = getCommandPath(command);
+      const args = ["--json", "--cluster", "up", "--host=x", ...path.split(" ").slice(1)];
+      const loaded = flattenCommands(await createProgram(args));
+      const same = loaded.find((other) => getCommandPath(other) === path);
+      expect(same?.helpInformation(), path).to.equal(command.helpInformation());
+      expect(loaded.length === all.length, path).to.equal(needsAll.includes(path));
     }
   });
 

@@ -36,7 +36,10 @@ export interface TestLoadStats {
 }
 
 export interface ServiceVersion {
+  /** Its id, as `rollback --to` takes it. */
   readonly version: number;
+  /** Counts from 1. Managers of earlier releases omit it. */
+  readonly number?: number;
   readonly current: boolean;
   /** When it was replaced. */
   readonly until?: number;
@@ -47,6 +50,8 @@ export interface ServiceVersion {
     /** The old value, as JSON. */
     readonly before?: string;
     readonly after?: string;
+    /** Stands in for values that are hidden: "COLOUR added". */
+    readonly summary?: string;
   }[];
 }
 
@@ -57,5 +62,118 @@ export interface TaskTransition {
   /** As in `DashboardTask`. */
   readonly state: string;
   readonly node?: string;
+  readonly error?: string;
+}
+
+/** What a service runs. A read-only link gets no names of secrets and configs. */
+export interface ServiceConfig {
+  readonly image: string;
+  readonly command: readonly string[];
+  readonly schedule?: string | undefined;
+  readonly urls: readonly string[];
+  readonly ports: readonly string[];
+  readonly mounts: readonly string[];
+  readonly networks: readonly string[];
+  readonly constraints: readonly string[];
+  readonly limits: readonly string[];
+  readonly reservations: readonly string[];
+  readonly secrets: readonly string[];
+  readonly configs: readonly string[];
+  readonly variableCount: number;
+}
+
+export interface EndedTask {
+  readonly id: string;
+  /** "web.1" */
+  readonly name: string;
+  /** The node's name. */
+  readonly node: string;
+  readonly state: string;
+  readonly error?: string | undefined;
+  readonly createdAt?: number | undefined;
+  readonly endedAt: number;
+}
+
+export interface EndedTasks {
+  /** Newest first. */
+  readonly tasks: readonly EndedTask[];
+  /** Why the list is incomplete. */
+  readonly notes: readonly string[];
+}
+
+export interface StackRevision {
+  readonly number: number;
+  readonly at: number;
+  readonly note: string;
+  /** It was replaced before it went live. */
+  readonly abandoned: boolean;
+}
+
+/** In cores or bytes. */
+export interface UsedCapacity {
+  readonly used: number;
+  readonly total: number;
+}
+
+export interface MachineUsage {
+  /** Absent until there are two readings. */
+  readonly cpu?: UsedCapacity;
+  readonly memory?: UsedCapacity;
+  /** The file system that holds the node's state. */
+  readonly disk?: UsedCapacity;
+  readonly build?: string;
+  /** Why values are missing. */
+  readonly missing?: string;
+}
+
+export interface TaskUsage {
+  readonly cores?: number | undefined;
+  readonly memoryBytes?: number | undefined;
+  readonly diskBytes?: number | undefined;
+}
+
+/** By node id and by task id. */
+export interface ClusterUsage {
+  readonly machines: Readonly<Record<string, MachineUsage>>;
+  readonly tasks: Readonly<Record<string, TaskUsage>>;
+}
+
+export const RESOURCE_KINDS = [
+  "volumes",
+  "images",
+  "networks",
+  "secrets",
+  "configs",
+  "certificates",
+] as const;
+export type ResourceKind = (typeof RESOURCE_KINDS)[number];
+
+export interface ResourceRow {
+  readonly id: string;
+  readonly name: string;
+  /** Names of services and standalone containers. */
+  readonly usedBy: readonly string[];
+  /** Names of the nodes that have it. Absent if it belongs to the cluster. */
+  readonly nodes?: readonly string[];
+  readonly bytes?: number | undefined;
+  /** When it was created or last updated. For a certificate, when it expires. */
+  readonly at?: number | undefined;
+  /** A network's driver, or how a certificate is renewed. */
+  readonly type?: string;
+  readonly subnets?: readonly string[];
+}
+
+export interface ResourceList {
+  readonly rows: readonly ResourceRow[];
+  /** Why the list is incomplete. */
+  readonly notes: readonly string[];
+}
+
+export interface AlertWebhook {
+  readonly name: string;
+  readonly format: string;
+  readonly delayMs: number;
+  readonly firing: readonly { readonly kind: string; readonly subject: string }[];
+  /** Why deliveries fail. */
   readonly error?: string;
 }

@@ -1,6 +1,7 @@
 /** What `skein replay --page` sends to the browser, in addition to the state at a step. */
 
 export const STEP_MARKER_KINDS = [
+  "failure",
   "election",
   "vote",
   "commit",
@@ -8,7 +9,7 @@ export const STEP_MARKER_KINDS = [
   "task",
   "fault",
 ] as const;
-/** What one can go to. */
+/** What one can go to. A `failure` is the loss of a node, task or leader. A `fault` is a bug. */
 export type StepMarkerKind = (typeof STEP_MARKER_KINDS)[number];
 
 export interface DashboardIncident {
@@ -16,7 +17,7 @@ export interface DashboardIncident {
   /** The times of the first and the last step, in milliseconds since 1970. */
   readonly from: number;
   readonly until: number;
-  /** Elections, verdicts and faults on the timeline. `at` runs from 0 to 1. */
+  /** Failures, elections, verdicts and faults on the timeline. `at` runs from 0 to 1. */
   readonly marks: readonly { readonly at: number; readonly kind: StepMarkerKind }[];
   /** The first faults. The lists below are cut short too. */
   readonly faults: readonly ReplayStepMarker[];

@@ -22,6 +22,7 @@ import { lockDirectory } from "@skein/common/system/fs/lock-file";
 import { setFsyncDelay } from "@skein/common/system/fs/slow-disk";
 import { AuditTrail } from "@skein/common/system/http/audit-trail";
 import { setApiCaller } from "@skein/common/system/http/caller";
+import { deflateMessage } from "@skein/common/system/link/deflate";
 import { createLinkDuplex } from "@skein/common/system/link/link-duplex";
 import { caErrorResponse } from "@skein/common/system/link/link-listener";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
@@ -232,6 +233,7 @@ function createManager(adapters: Adapters, { member, opened }: OpenedMemberLog):
     raftId,
     incarnation: loadLogIncarnation(stateDir, random),
     signTables: adapters.signer.sign,
+    deflate: deflateMessage,
     announceTo: () => readNodeConfigFile(stateDir)?.managers ?? others,
     expelled: (expulsion) => leave(adapters, expulsion),
     storage,

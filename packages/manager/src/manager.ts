@@ -13,8 +13,10 @@ import { fail } from "@skein/common/result";
 import type { Instant } from "@skein/common/time";
 import { LeaderRuntime } from "./leader/leader-runtime.ts";
 import { RaftMembership } from "./leader/membership.ts";
+import type { TableEncoderDeps } from "./leader/table-encoder.ts";
 import type { Proposal, RaftConfiguration, RaftEffect, RaftInput } from "./raft/protocol.ts";
 import { createRaft, type Raft } from "./raft/raft.ts";
+import { computeBaseSlackMs } from "./raft/slack.ts";
 import { Batcher } from "./replication/batcher.ts";
 import type { ManagerDeps, ManagerStatus } from "./replication/dependencies.ts";
 import { DiskHealthMonitor, fastestPeerMs } from "./replication/disk-watch.ts";
@@ -42,7 +44,7 @@ import type { Store } from "./store/store.ts";
 import type { ClusterView } from "./store/view.ts";
 
 export class Manager {
-  readonly #deps: ManagerDeps;
+  readonly #deps: ManagerDeps & TableEncoderDeps;
   readonly #state: StoreStateMachine;
   readonly #disk: DiskHealthMonitor;
   #audit: StateDigestChecker | undefined;
@@ -64,9 +66,10 @@ export class Manager {
   #isColdStart = true;
   #leader: RaftId | undefined;
   #addresses: RaftConfiguration["addresses"] = {};
+  #baseSlackMs = 0;
   #closed = false;
 
-  constructor({ recovered, state, ...rest }: ManagerDeps) {
+  constructor({ recovered, state, ...rest }: ManagerDeps & TableEncoderDeps) {
     // The ports live as long as the manager, so they must not hold the first snapshot and log.
     const deps = { ...rest, recovered: { ...recovered, entries: [] }, state: undefined };
     this.#deps = deps;
@@ -252,6 +255,7 @@ export class Manager {
         return;
       case "apply":
         this.#state.apply(effect.entries);
+        this.#updateBaseSlack();
         this.#membership.changed();
         this.#reads.applied(this.#state.applied);
         return;
@@ -287,6 +291,13 @@ export class Manager {
       default:
         unreachable(effect);
     }
+  }
+
+  #updateBaseSlack(): void {
+    const slackMs = computeBaseSlackMs(this.view.nodes.size);
+    if (slackMs === this.#baseSlackMs) return;
+    this.#baseSlackMs = slackMs;
+    this.#driver.submit({ kind: "base-slack", slackMs });
   }
 
   #roleChanged(effect: Extract<RaftEffect, { readonly kind: "role" }>): void {
@@ -329,6 +340,7 @@ export class Manager {
       isColdStart: this.#isColdStart,
       transferredBy: this.#peers.transferredBy(this.#raft.status().term),
       signTables: this.#deps.signTables,
+      deflate: this.#deps.deflate,
       recorder: this.#deps.recorder,
       delayMs: () => Math.max(this.#slowness.recentMs(), this.#raft.status().contactSlackMs),
       propose,

@@ -34,6 +34,8 @@ export function describeRaftInput(input: RaftInput | Wake): string {
       return `from ${input.from}: snapshot ${describeSnapshot(input.meta)}`;
     case "snapshot-sent":
       return `its snapshot ${input.delivered ? "reached" : "did not reach"} ${input.to}`;
+    case "base-slack":
+      return `the cluster's size sets a slack of ${input.slackMs} ms`;
     case "transfer":
       return "a leadership transfer is requested";
     default:

@@ -119,7 +119,13 @@ export class DispatcherReplayer implements StateMachineReplayer {
 function toMarkers(effect: DispatcherEffect): readonly ReplayMarker[] {
   if (effect.kind !== "propose" || effect.command.kind !== "set-node-state") return [];
   const { nodeId, state, message } = effect.command;
-  return [{ kind: "verdict", text: `decides that ${nodeId} is ${state}: ${message}` }];
+  return [
+    {
+      kind: "verdict",
+      text: `decides that ${nodeId} is ${state}: ${message}`,
+      isFailure: state === "down",
+    },
+  ];
 }
 
 function describeInput(input: DispatcherInput | Wake): string {

@@ -90,7 +90,7 @@ export class GossipReplayer implements StateMachineReplayer {
 function toMarkers(effect: GossipEffect): readonly ReplayMarker[] {
   if (effect.kind !== "verdict") return [];
   const text = `reports to the leader that ${effect.nodeId} is dead: ${EVIDENCE[effect.evidence]}`;
-  return [{ kind: "verdict", text }];
+  return [{ kind: "verdict", text, isFailure: true }];
 }
 
 function describeInput(input: GossipInput | Wake, from: NodeId | undefined): string {

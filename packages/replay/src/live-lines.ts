@@ -12,6 +12,7 @@ import {
   toLiveRaftEvent,
   toLiveRaftStatus,
 } from "@skein/manager/api/live/raft-watch";
+import { findServiceProblems } from "@skein/manager/api/status/service-problems";
 import type { RaftEntry } from "@skein/manager/raft/protocol";
 import { RaftReplayer } from "./raft-replayer.ts";
 import type { IncidentReplay } from "./replay.ts";
@@ -59,6 +60,19 @@ export function readStoreRows(
 ): ReturnType<typeof buildAllLiveRows> | undefined {
   const store = replay.storeAt(index);
   return store && buildAllLiveRows(store.view);
+}
+
+/** The kind of each service's first problem after this log entry, by the service's id. */
+export function readServiceProblems(
+  replay: IncidentReplay,
+  index: number,
+): ReadonlyMap<string, string | undefined> {
+  const view = replay.storeAt(index)?.view;
+  return new Map(
+    view?.services
+      .list()
+      .map((row) => [row.id, findServiceProblems(view, row, view.time)[0]?.kind]),
+  );
 }
 
 export type RecordedVote = Omit<Extract<LiveRaftEvent, { kind: "vote" }>, "kind"> & {

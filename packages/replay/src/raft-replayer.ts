@@ -53,7 +53,10 @@ export class RaftReplayer implements StateMachineReplayer {
     const role = state.role.kind;
     if (role !== before.role || state.term !== before.term) {
       const text = ELECTION_TEXTS[role === "follower" && before.role === "leader" ? "left" : role];
-      if (text !== undefined) markers.push({ kind: "election", text: text(state.term) });
+      // A transfer skips the pre-vote, and a new cluster had no leader to lose.
+      const hasTimedOut = before.role === "pre-candidate" && role === "candidate";
+      const isFailure = hasTimedOut && this.raft.status().lastTerm > 0;
+      if (text !== undefined) markers.push({ kind: "election", text: text(state.term), isFailure });
     }
     if (role === "leader" && state.commit > before.commit) {
       markers.push({ kind: "commit", text: `commits up to ${state.commit}` });

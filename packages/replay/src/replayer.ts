@@ -11,13 +11,20 @@ export const REPLAY_MARKER_KINDS = [
   "commit",
   "verdict",
   "task",
+  "failure",
   "fault",
 ] as const;
 
 /** Something that happened in a step, and that one can go to. */
 export interface ReplayMarker {
-  readonly kind: (typeof REPLAY_MARKER_KINDS)[number];
+  readonly kind: Exclude<(typeof REPLAY_MARKER_KINDS)[number], "failure">;
   readonly text: string;
+  /** A node, a task or the leader was lost. A `fault`, in contrast, is a bug in Skein. */
+  readonly isFailure?: boolean;
+}
+
+export function hasMarkerKind(marker: ReplayMarker, kind: string): boolean {
+  return kind === "failure" ? marker.isFailure === true : marker.kind === kind;
 }
 
 /** Labels and values, so that several nodes can be shown side by side. */

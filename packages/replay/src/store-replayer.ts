@@ -136,14 +136,22 @@ function toMarkers(change: RowChange): ReplayMarker[] {
     const { state, message } = after.status;
     if (state === "unknown") return [];
     const why = state === "down" ? `: ${message}` : "";
-    return [{ kind: "verdict", text: `stores that ${after.id} is ${state}${why}` }];
+    return [
+      {
+        kind: "verdict",
+        text: `stores that ${after.id} is ${state}${why}`,
+        isFailure: state === "down",
+      },
+    ];
   }
   if (change.table !== "task") return [];
   const { before, after } = change as { before?: Task; after?: Task };
   if (after === undefined) return [];
   const where = `${taskName(after)}${after.nodeId === undefined ? "" : ` on ${after.nodeId}`}`;
   if (before?.status.state !== after.status.state) {
-    return [{ kind: "task", text: `stores that ${where} is ${after.status.state}` }];
+    const { state } = after.status;
+    const isFailure = state === "failed" || state === "rejected";
+    return [{ kind: "task", text: `stores that ${where} is ${state}`, isFailure }];
   }
   if (before.desired === after.desired) return [];
   return [{ kind: "task", text: `stores that ${where} should be ${after.desired}` }];

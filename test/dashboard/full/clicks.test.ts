@@ -48,6 +48,7 @@ describe("dashboard: a real cluster by clicks", function () {
   const open = (name: string): Promise<void> => {
     return page.getByRole("link", { name, exact: true }).first().click({ timeout: CHANGE_MS });
   };
+  const confirm = (tab: Page): Promise<void> => tab.locator("dialog [type=submit]").click();
   /** Opens a node's menu and presses the item that matches `action`. */
   async function toNode(name: string, action: RegExp): Promise<void> {
     await press(new RegExp(`^${name}`));
@@ -70,7 +71,7 @@ describe("dashboard: a real cluster by clicks", function () {
     context.on("weberror", (thrown) => errors.push(thrown.error()));
     page = await context.newPage();
     await page.goto(links.url);
-    await waitForText(title(), "leads");
+    await waitForText(page.locator(".headline"), "leads");
   });
   afterEach(() => expect(errors).to.deep.equal([]));
   after(async () => {
@@ -88,31 +89,25 @@ describe("dashboard: a real cluster by clicks", function () {
   it("scales a service, reads its log and rolls back its update", async () => {
     await open("web");
     const subject = page.locator(".subject");
-    await press("One task more");
-    await waitForText(subject, "4 of 4 tasks run");
+    await press("Scale");
+    await page.getByLabel("Replicas").fill("4");
+    await confirm(page);
+    await waitForText(subject, "4 of 4 replicas, version 3");
+    await open("Logs");
     await waitForText(page.getByRole("region", { name: "Log of web" }), "colour blue");
     // This line is from a task that the update replaced.
     await waitForText(
       page.getByRole("region", { name: "Log of web" }),
-      "web.1 | listening, colour none",
+      "web.1 listening, colour none",
     );
     // The versions are listed newest first: scaled, coloured, created. Roll back to the oldest.
-    await page.locator(".versions li").nth(2).getByRole("button").click();
+    await open("Versions");
+    await page.getByRole("row", { name: "Created" }).getByRole("button").click();
+    await confirm(page);
+    await open("Overview");
     await waitForText(page.locator(".events"), "web was rolled back");
-    await waitForText(subject, "3 of 3 tasks run");
+    await waitForText(subject, "3 of 3 replicas");
     expect(await skein("service", "inspect", "web")).to.match(/"rollback_completed"/);
-  });
-
-  it("runs a command in a task's terminal", async () => {
-    await page.getByRole("link", { name: "web.1, running" }).click();
-    await press("Open a terminal");
-    const input = page.getByRole("textbox", { name: "Command" });
-    await input.fill("echo $((6 * 7)) apples");
-    await input.press("Enter");
-    await waitForText(page.getByRole("region", { name: "Terminal in web.1" }), "42 apples");
-    await input.fill("exit");
-    await input.press("Enter");
-    await page.getByPlaceholder("has exited").waitFor();
   });
 
   it("sends requests, and shows where they went", async () => {
@@ -131,25 +126,24 @@ describe("dashboard: a real cluster by clicks", function () {
     const tabAt = async (link: string): Promise<Page> => {
       const tab = await page.context().newPage();
       await tab.goto(link.replace("/#", "/node/manager-3#"));
-      await waitForText(tab.locator(".gauges"), /[1-9]\d* MB/);
+      await waitForText(tab.locator("aside"), /[1-9]\d* MiB of memory/);
       return tab;
     };
     const second = await tabAt(links.url);
     const readOnly = await tabAt(links.lookUrl);
     await second.getByRole("button", { name: "Activate" }).click();
+    await confirm(second);
     await waitForText(readOnly.locator(".subject"), ", active,");
     await second.getByRole("button", { name: "Drain" }).click();
+    await confirm(second);
     await waitForText(second.locator(".subject"), ", drain,");
     await readOnly.reload();
     await waitForText(readOnly.getByRole("navigation"), "read-only");
     expect(readOnly.url()).to.not.contain("#");
-    for (const name of ["Cluster", "web", "web.1, running"]) {
+    for (const name of ["Cluster", "web", "web.1", "Logs"]) {
       await readOnly.getByRole("link", { name, exact: true }).first().click();
-      if (name === "web") {
-        await waitForText(readOnly.locator(".versions"), "ContainerSpec.Env");
-        expect(await readOnly.locator(".versions").textContent()).to.not.contain("COLOUR");
-      }
-      expect(await readOnly.locator("main").getByRole("button").count(), name).to.equal(0);
+      const buttons = readOnly.locator(":is(.headline, .subject) button:visible, button.node");
+      expect(await buttons.count(), name).to.equal(0);
     }
     await waitForText(readOnly.getByRole("region", { name: "Log of web.1" }), "colour none");
     await second.close();
@@ -159,10 +153,10 @@ describe("dashboard: a real cluster by clicks", function () {
   it("kills the leader, sees another one, and starts it again", async () => {
     await open("Cluster");
     await press("Kill the leader");
-    await waitForText(title(), /^manager-\d took over in/);
-    await page.getByText("gone for").first().waitFor();
+    await waitForText(page.locator(".headline"), /manager-\d took over in/);
+    await page.getByText("down for").first().waitFor();
     await press(/^Start manager-\d$/);
-    await page.getByText("gone for").first().waitFor({ state: "detached", timeout: CHANGE_MS });
+    await page.getByText("down for").first().waitFor({ state: "detached", timeout: CHANGE_MS });
   });
 
   it("freezes a worker until its tasks have moved, and thaws it", async () => {

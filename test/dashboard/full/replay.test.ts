@@ -56,6 +56,15 @@ describe("dashboard: a replay in Chromium", function () {
     const { incident, dead, heir } = failover();
     const replay = new IncidentReplay(incident);
     const page = await open(incident, "/raft");
+    await page.locator(".stops .loss").waitFor();
+    await page.getByLabel("Speed").selectOption("10");
+    await press(page, "Play");
+    await stepShown(page, replay.length);
+    await page.getByLabel("Speed").selectOption("0.01");
+    await page.getByLabel("Speed").blur();
+    await press(page, "Play");
+    await page.getByText(`: step ${replay.length} of`).waitFor({ state: "detached" });
+    await press(page, "Pause");
     const slider = page.getByRole("slider");
     const { width } = must((await slider.boundingBox()) ?? undefined, "a slider");
     await slider.click({ position: { x: width - 40, y: 20 } });
@@ -89,7 +98,7 @@ describe("dashboard: a replay in Chromium", function () {
     const links = await page.locator("a[href]").evaluateAll((all) => all.map((a) => a.textContent));
     expect(links).to.deep.equal(["skein", "Cluster", "Raft"]);
     expect(await page.getByText("req/s").count()).to.equal(0);
-    expect(await page.getByRole("button", { name: "Next fault" }).isDisabled()).to.equal(true);
+    expect(await page.getByRole("button", { name: "Next bug" }).isDisabled()).to.equal(true);
     await page.getByText("No invariant is broken").waitFor();
 
     const before = must((await slider.getAttribute("aria-valuetext")) ?? undefined, "a place");
@@ -103,13 +112,14 @@ describe("dashboard: a replay in Chromium", function () {
     const incident = twoLeaders();
     const nodes = incident.nodes.map((node) => ({ ...node, name: node.name + HOSTILE }));
     const page = await open({ ...incident, nodes, missing: [`worker-1: ${HOSTILE}`] }, "/gossip");
-    await page.locator(".headline .bad", { hasText: "Fault at step" }).waitFor();
+    await page.locator(".headline .bad", { hasText: "Bug at step" }).waitFor();
     await page.getByText(`${HOSTILE} breaks an invariant`).first().waitFor();
     await page.getByText(`worker-1: ${HOSTILE}`).waitFor();
     await page.getByText("tasks are not recorded at this step").waitFor();
     await page.keyboard.press("r");
     await page.locator(".ring").getByText(HOSTILE).first().waitFor();
-    expect([await page.title(), await page.locator("img").count()]).to.deep.equal(["Skein", 0]);
+    expect(await page.title()).to.match(/ · Skein$/);
+    expect(await page.locator("img").count()).to.equal(0);
 
     servers.at(-1)?.kill("SIGINT");
     await page.getByRole("heading", { name: "The replay was closed" }).waitFor();

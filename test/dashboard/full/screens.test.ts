@@ -23,8 +23,8 @@ describe("dashboard: the page in Chromium", function () {
   after(() => browser?.close());
 
   Object.entries(listFixtures()).forEach(([name, moment], at) => {
-    // Skip this state: it repeats the markup of "gossip" in 3,000 cells, and axe checks each.
-    if (name === "many-gossip") return;
+    // These states repeat the markup of smaller ones in thousands of elements, and axe checks each.
+    if (name === "many-gossip" || name.startsWith("200-")) return;
     it(`passes axe and fits the window: ${name}`, async () => {
       const page = await openMoment(browser, moment, at % 2 === 0 ? DESKTOP : PHONE);
       expect(await listViolations(page)).to.deep.equal([]);
@@ -94,7 +94,7 @@ describe("dashboard: the page in Chromium", function () {
   it("shows hostile names as text", async () => {
     const page = await open("hostile");
     await page.locator(".names").first().waitFor();
-    expect(await page.title()).to.equal("Skein");
+    expect(await page.title()).to.equal("Cluster · default · Skein");
     expect(await page.locator("img").count()).to.equal(0);
     await page.getByText('<img src=x onerror="document.title=1">').first().click();
     expect(new URL(page.url()).pathname).to.match(/^\/service\/%3Cimg/);

@@ -72,7 +72,7 @@ export class ApiClient {
 
   /** Returns the parsed JSON body, or undefined if the body is empty. */
   async call(request: ApiRequest): Promise<Result<unknown, ApiCallError>> {
-    const key = randomUUID();
+    const key = createIdempotencyKey(request);
     const result = await readJson(await this.stream(request, key), request.isExact);
     if (!isNoLeaderError(result) || this.#endpoints.length === 1) return result;
     // A partitioned manager reports no leader, but the other managers may have one.
@@ -94,7 +94,7 @@ export class ApiClient {
    */
   stream(
     request: ApiRequest,
-    key: string = randomUUID(),
+    key: string = createIdempotencyKey(request),
   ): Promise<Result<IncomingMessage, ApiCallError>> {
     const { once, timeoutMs, signal } = request;
     const withinMs =
@@ -198,6 +198,11 @@ export class ApiClient {
       sendNext();
     });
   }
+}
+
+/** A read has no key, so it does not load `node:crypto`. */
+function createIdempotencyKey({ method }: ApiRequest): string {
+  return method === "GET" ? "" : randomUUID();
 }
 
 async function readJson(
@@ -324,7 +329,9 @@ function startAttempt(
 
 function open(endpoint: ApiAddress, options: RequestOptions): ClientRequest {
   if (typeof endpoint === "string") {
-    return httpRequest({ ...options, socketPath: endpoint, agent: false });
+    // Without `servername`, Node.js compiles a large regular expression to derive one.
+    const socket = { socketPath: endpoint, servername: "", agent: false };
+    return httpRequest({ ...options, ...socket });
   }
   return httpsRequest({ ...options, ...endpoint, minVersion: "TLSv1.3", agent: false });
 }

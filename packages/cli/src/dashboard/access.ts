@@ -3,7 +3,7 @@
  * page.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
-import type { DashboardAccess } from "@skein/dashboard/protocol";
+import type { DashboardAccess } from "@skein/dashboard/calls";
 
 export interface RequestRejection {
   readonly status: 403 | 421;

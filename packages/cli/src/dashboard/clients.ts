@@ -4,9 +4,9 @@ import {
   type DashboardAccess,
   type DashboardRequest,
   type DashboardServerMessage,
-  type DashboardStateChange,
   type StreamInput,
-} from "@skein/dashboard/protocol";
+} from "@skein/dashboard/calls";
+import { type DashboardStateChange } from "@skein/dashboard/protocol";
 import type { RawData, WebSocket } from "ws";
 import { type DashboardTokens, findAccessLevel } from "./access.ts";
 import { DASHBOARD_QUEUE_BYTES_MAX } from "./limits.ts";

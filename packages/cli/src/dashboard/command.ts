@@ -5,7 +5,14 @@ import { formatExamples } from "../commands/shared/command.ts";
 import { parseCountFlag } from "../commands/shared/flag-parsers.ts";
 import { callApi, connectApi } from "../commands/shared/requests.ts";
 import type { GlobalFlags } from "../commands/shared/target.ts";
-import { colours, findLocalCluster, orFail, print, printJson } from "../commands/shared/target.ts";
+import {
+  colours,
+  findLocalCluster,
+  getSelectedContextName,
+  orFail,
+  print,
+  printJson,
+} from "../commands/shared/target.ts";
 import {
   type DashboardLinks,
   findRunningDashboard,
@@ -60,9 +67,17 @@ async function runDashboard(flags: DashboardFlags): Promise<void> {
 async function serveRemote(flags: DashboardFlags): Promise<void> {
   const api = await connectApi(flags, WHAT);
   const status = await callApi(api, { method: "GET", path: "/skein/v1/status" }, WHAT);
-  const name = textAt(status, "cluster", "name");
+  const name = getSelectedContextName(flags) ?? textAt(status, "cluster", "name");
   const cluster = { name, endpoints: () => api.endpoints };
-  printLinks(flags, orFail(await serveDashboard(cluster, { port: flags.port, index: 0 }), WHAT));
+  const links = orFail(await serveDashboard(cluster, { port: flags.port, index: 0 }), WHAT);
+  // A read-only certificate may not list secrets. Its page should offer no changes.
+  const secrets = await api.call({
+    method: "GET",
+    path: "/secrets",
+    once: true,
+  });
+  const isReadOnly = !secrets.ok && secrets.error.status === 403;
+  printLinks(flags, isReadOnly ? { ...links, url: links.lookUrl } : links);
   if (flags.json !== true)
     print(colours.dim("Press Ctrl-C to stop the dashboard. The cluster keeps running."));
 }
@@ -70,6 +85,6 @@ async function serveRemote(flags: DashboardFlags): Promise<void> {
 function printLinks(flags: GlobalFlags, links: DashboardLinks): void {
   const { url, lookUrl } = links;
   if (flags.json === true) return printJson({ url, lookUrl });
-  print(`${url}`);
+  if (url !== lookUrl) print(url);
   print(`${lookUrl}  ${colours.dim("(read-only)")}`);
 }

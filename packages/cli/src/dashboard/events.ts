@@ -1,5 +1,5 @@
 /** Describes changes in sentences. A change that is not worth listing gives undefined. */
-import type { LiveRaftEvent } from "@skein/common/api/live";
+import type { LiveRaftEvent, LiveTask } from "@skein/common/api/live";
 import type {
   DashboardEvent,
   DashboardNode,
@@ -25,6 +25,7 @@ export function describeServiceChange(
   if (before.mode === "replicated" && before.desired !== after.desired) {
     return event(`was scaled from ${before.desired} to ${after.desired}`);
   }
+  if (after.job?.state === "complete" && before.job?.at !== after.job.at) return event("completed");
   const { state } = after.update ?? {};
   if (state === undefined || state === before.update?.state) return undefined;
   return event(UPDATES[state] ?? `is in update state ${state}`);
@@ -38,6 +39,21 @@ const UPDATES: Readonly<Record<string, string>> = {
   rollback_completed: "was rolled back",
   rollback_paused: "paused its rollback",
 };
+
+/** A failed task is often replaced before the stream shows it. Its successor has the cause then. */
+export function describeTaskCrash(
+  before: DashboardTask | undefined,
+  { name, id, state, error, restart, service }: LiveTask,
+): UntimedDashboardEvent {
+  if (before === undefined) return undefined;
+  const isNew = before.id !== id;
+  if (state === "failed" && (isNew || before.state !== state)) {
+    return { kind: "crash", service, text: `${name} failed${error ? `: ${error}` : ""}` };
+  }
+  if (!isNew || restart === undefined || before.state === "failed") return undefined;
+  const count = restart.count > 1 ? ` (${restart.count} times in a row)` : "";
+  return { kind: "crash", service, text: `${name} is restarted${count}: ${restart.reason}` };
+}
 
 export function describeTaskMove(
   before: DashboardTask | undefined,

@@ -1,21 +1,18 @@
 /** Handles a page's requests. Each change matches one command, which its response names. */
 
 import type { ApiNode, ApiService } from "@skein/common/api/objects";
-import type { SpecChange } from "@skein/common/api/skein-responses";
+import type { DashboardAccess, DashboardCalls, EquivalentCommand } from "@skein/dashboard/calls";
 import {
   type DashboardCall,
   forceUpdateAction,
   isolateWorkersActions,
   rebalanceAction,
+  rollbackStackAction,
 } from "@skein/dashboard/model/actions";
-import type {
-  DashboardAccess,
-  DashboardCalls,
-  DashboardState,
-  EquivalentCommand,
-} from "@skein/dashboard/protocol";
+import type { DashboardState } from "@skein/dashboard/protocol";
+import { tryCallRoute } from "../api/typed-call.ts";
 import { applyUpdateFlags } from "../commands/service/service.ts";
-import { callApi, callRoute, updateSpec } from "../commands/shared/requests.ts";
+import { callApi, callRoute, unwrapResponse, updateSpec } from "../commands/shared/requests.ts";
 import { CommandError, orFail } from "../commands/shared/target.ts";
 import { CLUSTER_READY_TIMEOUT_MS, CLUSTER_STOP_TIMEOUT_MS } from "../limits.ts";
 import { type LauncherRequest, sendLauncherRequest } from "../local/control.ts";
@@ -25,7 +22,15 @@ import { parseExperiment } from "./experiment-file.ts";
 import { DASHBOARD_READ_TIMEOUT_MS } from "./limits.ts";
 import { fetchNodeMetrics } from "./node-metrics.ts";
 import { fetchPastState } from "./past-state.ts";
+import { RESOURCE_LISTERS } from "./resources.ts";
+import {
+  fetchEndedTasks,
+  fetchService,
+  fetchServiceConfig,
+  fetchServiceVersions,
+} from "./service-details.ts";
 import { fetchSlotHistory } from "./slot-history.ts";
+import { fetchUsage } from "./usage.ts";
 import type { ClusterWatch } from "./watch.ts";
 import type { WatchedCluster } from "./watched-cluster.ts";
 
@@ -99,16 +104,41 @@ const HANDLERS: Handlers = {
     });
     return { lines };
   },
-  versions: async ({ service }, { watch, access }) => {
-    const what = `show the history of service ${service}`;
-    const found = await callRoute(watch.api(), "GET /skein/v1/history/{id}", what, { id: service });
-    const versions = found.map(({ version, current, until, changes }) => ({
-      version,
-      current,
-      ...(until !== undefined && { until: Date.parse(until) }),
-      changes: changes.map((entry) => redactChange(entry, access)),
-    }));
-    return { versions };
+  versions: async ({ service }, { watch, access }) => ({
+    versions: await fetchServiceVersions(watch.api(), service, access),
+  }),
+  config: ({ service }, { watch, access }) => fetchServiceConfig(watch.api(), service, access),
+  variables: async ({ service }, { watch }) =>
+    (await fetchService(watch.api(), service)).Spec.TaskTemplate?.ContainerSpec?.Env ?? [],
+  endedTasks: ({ service }, { watch }) => fetchEndedTasks(watch, service),
+  usage: (scope, { watch }) => fetchUsage(watch, scope),
+  resources: async ({ kind }, { watch, access }) => {
+    const isHidden = access !== "full" && (kind === "secrets" || kind === "configs");
+    if (isHidden) throw new CommandError(`Cannot list ${kind}: this link is read-only`);
+    return RESOURCE_LISTERS[kind](watch);
+  },
+  webhooks: (_params, { watch }) => callRoute(watch.api(), "GET /skein/v1/alerts", "list webhooks"),
+  revisions: async ({ stack: id }, { watch }) => {
+    const found = await tryCallRoute(watch.api(), "GET /skein/v1/stacks/{id}", { id });
+    // A stack that `docker stack` deployed has no revisions.
+    if (!found.ok && found.error.status === 404) return [];
+    const { Revisions } = unwrapResponse(found, `show the history of stack ${id}`);
+    return Revisions.map((row) => ({
+      number: row.Number,
+      at: Date.parse(row.At),
+      note: row.Note,
+      abandoned: row.Abandoned === true,
+    })).sort((a, b) => b.number - a.number);
+  },
+  rollbackStack: async ({ stack, revision }, { watch }) => {
+    const options = { id: stack, query: { to: String(revision) } };
+    await callRoute(
+      watch.api(),
+      "POST /skein/v1/stacks/{id}/rollback",
+      `roll back stack ${stack}`,
+      options,
+    );
+    return { command: rollbackStackAction(stack, revision).command };
   },
   past: ({ time }, { watch }) => fetchPastState(watch.api(), time),
   story: ({ object }, { watch }) => fetchSlotHistory(watch.api(), object),
@@ -175,14 +205,6 @@ async function editNode(
     edit,
   });
   return { command: `skein node ${verb} ${name}` };
-}
-
-type VersionChange = DashboardCalls["versions"]["value"]["versions"][number]["changes"][number];
-
-/** A read-only viewer sees that variables, secrets or configs changed, but not their values. */
-function redactChange({ path, before, after }: SpecChange, access: DashboardAccess): VersionChange {
-  if (access !== "full" && /\b(Env|Secrets|Configs)\b/.test(path)) return { path };
-  return { path, ...(before && { before }), ...(after && { after }) };
 }
 
 interface Update {

@@ -1,11 +1,8 @@
 /** Validates the messages that a page sends. */
 
 import { count, decodeWith, shortText, text } from "@skein/common/schema";
-import type {
-  DashboardAuthMessage,
-  DashboardRequest,
-  StreamInput,
-} from "@skein/dashboard/protocol";
+import type { DashboardAuthMessage, DashboardRequest, StreamInput } from "@skein/dashboard/calls";
+import { RESOURCE_KINDS } from "@skein/dashboard/details";
 import * as v from "valibot";
 
 const side = v.pipe(count, v.minValue(1), v.maxValue(1000));
@@ -30,14 +27,27 @@ const NODE_CALLS = [
 ] as const;
 const requestSchema = v.variant("do", [
   v.object({ id: count, do: v.picklist(NODE_CALLS), ...node }),
-  v.object({ id: count, do: v.picklist(["cutWorkers", "heal", "unload", "gossip"]) }),
+  v.object({ id: count, do: v.picklist(["cutWorkers", "heal", "unload", "gossip", "webhooks"]) }),
   v.object({ id: count, do: v.literal("experiment"), text: v.string() }),
   v.object({ id: count, do: v.literal("renew"), ...service, blueGreen: optionalTrue }),
   v.object({ id: count, do: v.literal("scale"), ...service, replicas: count }),
   v.object({ id: count, do: v.literal("rollback"), ...service, version: v.exactOptional(count) }),
-  v.object({ id: count, do: v.picklist(["versions", "load", "flows"]), ...service }),
+  v.object({
+    id: count,
+    do: v.picklist(["versions", "load", "flows", "config", "variables", "endedTasks"]),
+    ...service,
+  }),
   v.object({ id: count, do: v.literal("spread"), service: v.exactOptional(shortText) }),
   v.object({ id: count, do: v.picklist(["explain", "story"]), ...object }),
+  v.object({
+    id: count,
+    do: v.literal("usage"),
+    node: v.exactOptional(shortText),
+    service: v.exactOptional(shortText),
+  }),
+  v.object({ id: count, do: v.literal("resources"), kind: v.picklist(RESOURCE_KINDS) }),
+  v.object({ id: count, do: v.literal("revisions"), stack: shortText }),
+  v.object({ id: count, do: v.literal("rollbackStack"), stack: shortText, revision: count }),
   v.object({ id: count, do: v.literal("past"), time: count }),
   v.object({ id: count, do: v.literal("seek"), step: count }),
   v.object({ id: count, do: v.literal("seek"), time: count, after: optionalTrue }),
@@ -46,6 +56,8 @@ const requestSchema = v.variant("do", [
     do: v.literal("logs"),
     ...object,
     tail: v.exactOptional(count),
+    since: v.exactOptional(count),
+    search: v.exactOptional(text),
     access: optionalTrue,
   }),
   v.object({ id: count, do: v.literal("terminal"), task: shortText, ...size.entries }),

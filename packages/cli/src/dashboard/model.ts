@@ -2,12 +2,13 @@
  * Builds the pages' state from the managers' streams, the local nodes' processes and the request
  * counters. It has no clock and no effects. `tracker.takeChanges` returns the changes.
  */
-import type { LiveRaftEvent, LiveStreamLine } from "@skein/common/api/live";
+import type { LiveRaftEvent, LiveRaftStatus, LiveStreamLine } from "@skein/common/api/live";
+import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import type { TestLoadStats, TrafficFlow } from "@skein/dashboard/details";
 import type {
   DashboardCluster,
   DashboardNode,
-  DashboardProblem,
+  DashboardService,
   NodeLoss,
 } from "@skein/dashboard/protocol";
 import { textAt } from "../api/json-path.ts";
@@ -17,6 +18,7 @@ import {
   describeNodeReturn,
   describeRoleChange,
   describeServiceChange,
+  describeTaskCrash,
   describeTaskMove,
   type UntimedDashboardEvent,
 } from "./events.ts";
@@ -27,10 +29,21 @@ import { IdNameIndex } from "./name-index.ts";
 import { RecoveryTimeline } from "./recovery-timeline.ts";
 import { toDashboardNode, toDashboardService, toDashboardTask } from "./rows.ts";
 import { DashboardStateTracker } from "./state-tracker.ts";
+import { listCurrentProblems, type StatusReport, toStatusReport } from "./status-report.ts";
 import { TrafficMeter } from "./traffic-meter.ts";
 
 /** If a manager went silent up to this long before its loss was noticed, the loss began then. */
 const SILENT_BEFORE_LOSS_MS = 10_000;
+/** If a manager has died, the others know it this long after its stream ended. */
+const SILENCE_NOTICED_MS = 3000;
+/** An election takes less. After this long without a leader, the rows count as stale. */
+const LEADERLESS_STALE_MS = 2000;
+/** The status is read at every poll for this long after a change: its effects may come later. */
+const STATUS_ACTIVE_MS = 8000;
+/** The interval for reading the status of a cluster without changes and problems. */
+const STATUS_IDLE_MS = 5000;
+/** An older status no longer shows that the cluster is healthy. */
+const STATUS_VALID_MS = 20_000;
 
 export class DashboardModel {
   readonly tracker: DashboardStateTracker;
@@ -43,6 +56,9 @@ export class DashboardModel {
   /** The process state of each node on this machine, by node id. */
   #locals: Readonly<Record<string, LocalNodeState>> = {};
   #previousLeader: { readonly id: string; readonly until: number } | undefined;
+  #status: StatusReport | undefined;
+  /** When a row or a manager's state last changed. */
+  #changedAt = 0;
   #lastFault: { readonly id: string; readonly at: number } | undefined;
   #roles: readonly (readonly [node: Pick<DashboardNode, "id" | "name">, event: LiveRaftEvent])[] =
     [];
@@ -67,6 +83,7 @@ export class DashboardModel {
   applyLine(id: string, line: LiveStreamLine, now: number): void {
     const report = updateManagerReport(this.#reports.get(id), line, now);
     if (report !== undefined) this.#reports.set(id, report);
+    if (line.raft ?? line.nodes ?? line.services) this.#changedAt = now;
     this.#applyNodes(line, now);
     this.#applyServices(line, now);
     this.#applyTasks(line);
@@ -79,6 +96,7 @@ export class DashboardModel {
     const report = this.#reports.get(id);
     if (report === undefined || report.silentSince !== undefined) return;
     this.#reports.set(id, { ...report, silentSince: now });
+    this.#changedAt = now;
     this.#updateSummary(now);
   }
 
@@ -107,8 +125,28 @@ export class DashboardModel {
     this.#lastFault = { id, at: now };
   }
 
-  setProblems(problems: readonly DashboardProblem[]): void {
-    this.tracker.setCluster({ ...this.tracker.cluster, problems });
+  /** Whether the problems may have changed. Some end without a write, just as time passes. */
+  isStatusDue(now: number): boolean {
+    const status = this.#status;
+    if (status === undefined || status.problems.length > 0) return true;
+    return now - this.#changedAt < STATUS_ACTIVE_MS || now - status.at >= STATUS_IDLE_MS;
+  }
+
+  applyStatus(status: ManagerStatusResponse, requestedAt: number, now: number): void {
+    const report = toStatusReport(status, requestedAt);
+    // Without a majority a manager lists no problems of services, although they are not over.
+    const isPartial = report.problems.some(({ kind }) => kind === "no-majority");
+    const { serviceProblems } = isPartial ? (this.#status ?? report) : report;
+    this.#status = { ...report, serviceProblems };
+    for (const [name, row] of this.tracker.rows("services")) {
+      this.tracker.setRow("services", name, this.#withProblem(row));
+    }
+    this.#updateSummary(now);
+  }
+
+  #withProblem({ problem: _before, ...service }: DashboardService): DashboardService {
+    const problem = this.#status?.serviceProblems.get(service.id);
+    return problem === undefined ? service : { ...service, problem };
   }
 
   setLoad(load: TestLoadStats | undefined): void {
@@ -208,7 +246,7 @@ export class DashboardModel {
       ...gone.map((id) => [id, null] as const),
       ...Object.entries(services),
     ]) {
-      const row = live === null ? null : toDashboardService(id, live);
+      const row = live === null ? null : this.#withProblem(toDashboardService(id, live));
       const name = row === null ? this.#services.remove(id) : row.name;
       if (name === undefined) continue;
       if (row !== null) this.#services.set(id, name);
@@ -230,10 +268,17 @@ export class DashboardModel {
       const before = rows.get(live.name);
       const row = toDashboardTask(live, before);
       this.#tasks.set(id, live.name);
-      this.#addEvent(
-        row.since,
-        describeTaskMove(before, row, (node) => this.#getNodeName(node)),
-      );
+      this.#addEvent(row.since, describeTaskCrash(before, live));
+      // A restart on another node and a job's next run are not moves.
+      if (
+        live.restart === undefined &&
+        this.tracker.rows("services").get(row.service)?.mode !== "job"
+      ) {
+        this.#addEvent(
+          row.since,
+          describeTaskMove(before, row, (node) => this.#getNodeName(node)),
+        );
+      }
       this.#recovery.recordMove(row);
       this.tracker.setRow("tasks", live.name, row);
     }
@@ -271,39 +316,76 @@ export class DashboardModel {
   /** Derives the managers' rows and the cluster's row from all reports. */
   #updateSummary(now: number): void {
     const reports = [...this.#reports.values()];
-    for (const report of reports) {
-      const { id } = report.raft;
-      this.tracker.setRow(
-        "managers",
-        id,
-        toManagerRow(report, { name: this.#getNodeName(id), answers: this.#isResponding(id) }),
-      );
-    }
-    const before = this.tracker.cluster;
     const newest = reports.toSorted((a, b) => b.raft.term - a.raft.term || b.at - a.at)[0]?.raft;
-    const term = newest?.term ?? 0;
     const voters = newest?.voters ?? [];
-    const leads = (id: string): boolean =>
-      this.#isResponding(id) && !this.#isIsolated(id, voters.length);
-    const leader = reports.find(({ raft }) => {
-      return raft.role === "leader" && raft.ready && raft.term === term && leads(raft.id);
-    })?.raft.id;
+    this.#updateManagers(voters);
+    const { name, local, load, ...before } = this.tracker.cluster;
+    const leader = newest && this.#findLeader(newest);
     if (before.leader !== undefined && leader !== before.leader) {
       this.#previousLeader = { id: before.leader, until: now };
     }
-    const { leader: _leader, ...rest } = before;
-    const answering = voters.filter((id) => this.#isResponding(id)).length;
+    const leaderSince = leader === before.leader ? before.leaderSince : now;
+    const unobserved = voters.filter(
+      (id) => !this.#isResponding(id) && (!this.#reports.has(id) || this.#isReachedByOthers(id)),
+    );
+    const unreachable = voters.filter(
+      (id) => id !== leader && this.#status?.reachable.get(id) === false,
+    );
+    const answering = voters.filter(
+      (id) => this.#isResponding(id) || this.#isReachedByOthers(id),
+    ).length;
+    const isStale =
+      leader === undefined &&
+      (answering * 2 <= voters.length || now - leaderSince >= LEADERLESS_STALE_MS);
+    const rows = { nodes: this.tracker.rows("nodes"), services: this.tracker.rows("services") };
+    const problems =
+      this.#status && answering > 0
+        ? listCurrentProblems(this.#status, { ...rows, leader, isStale })
+        : [];
+    const isChecked = this.#status?.leader !== undefined && now - this.#status.at < STATUS_VALID_MS;
+    const cannotWrite = leader !== undefined && problems.some(({ kind }) => kind === "no-majority");
     this.tracker.setCluster({
-      ...rest,
-      term,
+      name,
+      local,
+      term: newest?.term ?? 0,
       voters: voters.length,
       answering,
       commit: Math.max(0, ...reports.map(({ raft }) => raft.commit)),
-      leaderSince: leader === before.leader ? before.leaderSince : now,
+      leaderSince,
+      problems,
+      ...(load && { load }),
       ...(leader !== undefined && { leader }),
+      ...((isStale || cannotWrite) && { stale: true }),
+      ...(!isChecked && { unchecked: true }),
+      ...(unobserved.length > 0 && { unobserved }),
+      ...(unreachable.length > 0 && { unreachable }),
       ...(reports.length > 0 && { seenAt: this.#seenAt(now) }),
     });
     this.tracker.setLoss(this.#recovery.loss);
+  }
+
+  /** A manager that was demoted or removed is not missing, so it loses its row. */
+  #updateManagers(voters: readonly string[]): void {
+    const nodes = this.tracker.rows("nodes");
+    for (const [id, report] of this.#reports) {
+      const answers = this.#isResponding(id);
+      const isMember = voters.includes(id) || nodes.size === 0 || nodes.get(id)?.role === "manager";
+      const row = toManagerRow(report, { name: this.#getNodeName(id), answers });
+      this.tracker.setRow("managers", id, answers || isMember ? row : null);
+    }
+  }
+
+  /** If the leader cannot be reached from here, its followers name it. */
+  #findLeader({ term, voters }: LiveRaftStatus): string | undefined {
+    const current = [...this.#reports.values()]
+      .map(({ raft }) => raft)
+      .filter((raft) => raft.term === term && this.#isResponding(raft.id))
+      .filter(({ id }) => !this.#isIsolated(id, voters.length));
+    const leading = current.find(({ role, ready }) => role === "leader" && ready);
+    if (leading !== undefined) return leading.id;
+    const named = current.find(({ leader }) => leader !== undefined)?.leader;
+    if (named === undefined || this.#isResponding(named)) return undefined;
+    return this.#isReachedByOthers(named) ? named : undefined;
   }
 
   /**
@@ -315,13 +397,24 @@ export class DashboardModel {
     return silences.includes(undefined) ? (this.tracker.cluster.seenAt ?? now) : last;
   }
 
-  /** For a manager that cannot be reached from here, its node's state decides. */
+  /** Whether the manager's own stream is alive. */
   #isResponding(id: string): boolean {
     const local = this.#locals[id];
     if (local === "killed" || local === "frozen") return false;
     const report = this.#reports.get(id);
-    if (report !== undefined) return report.silentSince === undefined;
-    return this.tracker.rows("nodes").get(id)?.state === "ready";
+    return report !== undefined && report.silentSince === undefined;
+  }
+
+  /** Whether the cluster is in contact with a manager that has no stream to this process. */
+  #isReachedByOthers(id: string): boolean {
+    const hasSource = [...this.#reports.keys()].some((other) => this.#isResponding(other));
+    if (!hasSource || (this.#locals[id] ?? "running") !== "running") return false;
+    const { at = 0, reachable } = this.#status ?? {};
+    const silentSince = this.#reports.get(id)?.silentSince;
+    if (silentSince === undefined) {
+      return reachable?.get(id) ?? this.tracker.rows("nodes").get(id)?.state === "ready";
+    }
+    return at - silentSince >= SILENCE_NOTICED_MS && reachable?.get(id) === true;
   }
 
   /** A manager that is frozen or cut off may still report itself as the leader. */

@@ -19,11 +19,12 @@ export async function fetchPastState(api: ApiClient, time: number): Promise<Past
     const service = names.get(task.ServiceID);
     return service === undefined ? [] : [toTaskRow(task, service)];
   });
+  const down = new Set(nodes.filter(({ Status }) => Status.State === "down").map(({ ID }) => ID));
   return {
     at: time,
     nodes: Object.fromEntries(nodes.map((node) => [node.ID, toNodeRow(node)])),
     services: Object.fromEntries(
-      services.map((service) => [getServiceName(service), toServiceRow(service, rows)]),
+      services.map((service) => [getServiceName(service), toServiceRow(service, rows, down)]),
     ),
     tasks: Object.fromEntries(rows.map((task) => [task.key, task])),
   };
@@ -47,7 +48,11 @@ function toNodeRow({ ID, Description, Spec, Status, UpdatedAt }: ApiNode): Row<"
   };
 }
 
-function toServiceRow(service: ApiService, tasks: readonly Row<"tasks">[]): Row<"services"> {
+function toServiceRow(
+  service: ApiService,
+  tasks: readonly Row<"tasks">[],
+  down: ReadonlySet<string>,
+): Row<"services"> {
   const name = getServiceName(service);
   const { Replicated, Global } = service.Spec.Mode ?? {};
   const own = tasks.filter((task) => task.service === name);
@@ -56,7 +61,7 @@ function toServiceRow(service: ApiService, tasks: readonly Row<"tasks">[]): Row<
     id: service.ID,
     name,
     mode: Replicated ? "replicated" : Global ? "global" : "job",
-    running: own.filter((task) => task.state === "running").length,
+    running: own.filter(({ state, node = "" }) => state === "running" && !down.has(node)).length,
     desired: Replicated?.Replicas ?? own.length,
     ports: (service.Endpoint.Ports ?? []).map((port) => port.PublishedPort ?? 0),
     version: service.Version.Index,

@@ -1,6 +1,13 @@
 /** Converts rows of a manager's live stream into rows for the page. */
+
+import type { JobSummary } from "@skein/common/api/job-summary";
 import type { LiveNode, LiveService, LiveTask } from "@skein/common/api/live";
-import type { DashboardNode, DashboardService, DashboardTask } from "@skein/dashboard/protocol";
+import type {
+  DashboardJob,
+  DashboardNode,
+  DashboardService,
+  DashboardTask,
+} from "@skein/dashboard/protocol";
 import type { LocalNodeState } from "../local/node-state.ts";
 
 export interface PreviousDashboardRow<Row> {
@@ -18,6 +25,10 @@ export function toDashboardNode(
   }: PreviousDashboardRow<DashboardNode> & { readonly local: LocalNodeState | undefined },
 ): DashboardNode {
   const { name, role, address, state, availability, reserved, at } = live;
+  const unreachableTasks = live.unreachableTasks?.map(({ name: key, ...task }) => ({
+    key,
+    ...task,
+  }));
   // A killed node is gone since the kill, not since the managers noticed.
   const hasFault = local !== undefined && local !== "running";
   const isSame =
@@ -30,6 +41,7 @@ export function toDashboardNode(
     address,
     state,
     availability,
+    ...(unreachableTasks && { unreachableTasks }),
     ...(reserved && { reserved }),
     ...(local !== undefined && { local }),
     ...(before?.slow !== undefined && { slow: before.slow }),
@@ -38,7 +50,7 @@ export function toDashboardNode(
 }
 
 export function toDashboardService(id: string, live: LiveService): DashboardService {
-  const { name, mode, running, desired, ports, taskVersion, update } = live;
+  const { name, mode, running, desired, ports, taskVersion, update, stack, image, job } = live;
   return {
     id,
     name,
@@ -49,6 +61,17 @@ export function toDashboardService(id: string, live: LiveService): DashboardServ
     specVersion: live.version,
     mode: mode === "replicated" || mode === "global" ? mode : "job",
     ...(update !== undefined && { update }),
+    ...(stack !== undefined && { stack }),
+    ...(image !== undefined && { image }),
+    ...(job !== undefined && { job: toDashboardJob(job) }),
+  };
+}
+
+function toDashboardJob({ at, next, ...run }: JobSummary): DashboardJob {
+  return {
+    ...run,
+    ...(at !== undefined && { at: Date.parse(at) }),
+    ...(next !== undefined && { next: Date.parse(next) }),
   };
 }
 
@@ -69,6 +92,7 @@ export function toDashboardTask(live: LiveTask, before: DashboardTask | undefine
     since: isSame && before.state === state ? before.since : at,
     ...(node !== undefined && { node }),
     ...(from !== undefined && from !== node && { from }),
+    ...(live.restart !== undefined && { restarts: live.restart.count }),
     ...(error !== undefined && { error }),
   };
 }

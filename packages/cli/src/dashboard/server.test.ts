@@ -1,7 +1,7 @@
 /** The server's defences: one test for each threat. */
 import { type IncomingMessage, request } from "node:http";
-import type { DashboardServerMessage } from "@skein/dashboard/protocol";
-import { DASHBOARD_CLOSE_CODES, FULL_ACCESS_CALLS } from "@skein/dashboard/protocol";
+import type { DashboardServerMessage } from "@skein/dashboard/calls";
+import { DASHBOARD_CLOSE_CODES, FULL_ACCESS_CALLS } from "@skein/dashboard/calls";
 import { expect } from "chai";
 import { WebSocket } from "ws";
 import type { DashboardAsset } from "./assets.ts";
@@ -151,7 +151,16 @@ describe("the dashboard's server", () => {
   }).timeout(5000);
 
   it("rejects every change for the read-only link", async () => {
-    const node = { node: "n", service: "s", task: "s.1", replicas: 1, columns: 80, rows: 24 };
+    const node = {
+      node: "n",
+      service: "s",
+      task: "s.1",
+      replicas: 1,
+      columns: 80,
+      rows: 24,
+      stack: "s",
+      revision: 1,
+    };
     const requests = FULL_ACCESS_CALLS.map((name, at) => ({ id: at, do: name, ...node }));
     const [received] = await exchange({ token: getToken(links.lookUrl) }, ...requests);
     const rejected = received.filter((text) =>

@@ -4,7 +4,7 @@ import {
   type DashboardServerMessage,
   FULL_ACCESS_CALLS,
   type StreamInput,
-} from "@skein/dashboard/protocol";
+} from "@skein/dashboard/calls";
 import { CommandError } from "../commands/shared/target.ts";
 import { type DashboardContext, handleDashboardCall } from "./handlers.ts";
 import { DASHBOARD_MESSAGE_BYTES_MAX } from "./limits.ts";

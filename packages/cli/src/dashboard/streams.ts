@@ -2,9 +2,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { containerId } from "@skein/common/api/container";
 import { taskId } from "@skein/common/ids";
-import type { DashboardCalls, StreamInput, TerminalDimensions } from "@skein/dashboard/protocol";
+import type { DashboardCalls, StreamInput, TerminalDimensions } from "@skein/dashboard/calls";
+import { encodeLogViewLine } from "@skein/dashboard/model/log-lines";
+import { stripTerminalEscapes } from "@skein/dashboard/model/terminal";
 import { numberAt, textAt } from "../api/json-path.ts";
 import { STREAM_RETRY_MS } from "../api/limits.ts";
+import type { TaskLogLine } from "../api/log-frames.ts";
 import { streamLogs } from "../commands/service/logs.ts";
 import { callApi } from "../commands/shared/requests.ts";
 import { CommandError } from "../commands/shared/target.ts";
@@ -24,54 +27,85 @@ export interface DashboardStreamOptions {
 }
 
 const LOG_TAIL = 200;
+/** A browser accepts output faster than it can draw it, so each stream is limited to this rate. */
+const STREAM_CHARACTERS_PER_MS = 4000;
+const STREAM_PAUSE_MS = 20;
 
-/** The log of a service, each line after its task's name; or of one task. */
+function limitRate(send: DashboardStreamOptions["send"]): DashboardStreamOptions["send"] {
+  let characters = 0;
+  return async (text) => {
+    await send(text);
+    characters += text.length;
+    if (characters < STREAM_CHARACTERS_PER_MS * STREAM_PAUSE_MS) return;
+    await sleep(characters / STREAM_CHARACTERS_PER_MS);
+    characters = 0;
+  };
+}
+
+/** Follows the log of a service or of one task. */
 export async function openLogStream(
-  { object, tail = LOG_TAIL, access }: DashboardCalls["logs"]["params"],
-  { watch, send }: DashboardStreamOptions,
+  params: DashboardCalls["logs"]["params"],
+  { watch, send: sendNow }: DashboardStreamOptions,
 ): Promise<DashboardStream> {
-  const { tasks, services } = watch.state();
-  const task = tasks[object];
-  if (task === undefined && services[object] === undefined) {
-    throw new CommandError(
-      `Cannot show the logs of ${object}: it no longer exists\nRun: skein service ls`,
-    );
-  }
+  const { object, tail = LOG_TAIL, since, access } = params;
+  const send = limitRate(sendNow);
   const abort = new AbortController();
   const { signal } = abort;
-  const name = task?.id ?? object;
-  const getSlotName = createSlotLookup(watch);
+  const name = watch.state().tasks[object]?.id ?? object;
+  const format = createLineFormatter(params, createSlotLookup(watch));
   /** The time of each task's last line. */
   const lastTimes = new Map<string, string>();
-  const read = async (query: Readonly<Record<string, string>>): Promise<void> => {
+  const read = async (from: object): Promise<void> => {
     const before = new Map(lastTimes);
+    const query = { follow: "1", timestamps: "1", [access ? "access" : "deleted"]: "1", ...from };
     const options = { query, what: `show the logs of ${object}`, signal };
-    for await (const line of streamLogs(watch.api(), name, options)) {
-      if (line.time <= (before.get(line.taskId) ?? "")) continue;
-      lastTimes.set(line.taskId, line.time);
-      const isMixed = task === undefined && !access;
-      const prefix = isMixed ? `${await getSlotName(line.taskId)} | ` : "";
-      await send(`${prefix}${access ? await withSlotName(line.text, getSlotName) : line.text}\n`);
+    for await (const received of streamLogs(watch.api(), name, options)) {
+      const line = withTime(received);
+      if (line.time !== "") {
+        if (line.time <= (before.get(line.taskId) ?? "")) continue;
+        lastTimes.set(line.taskId, line.time);
+      }
+      const text = await format(line);
+      if (text !== undefined) await send(text);
     }
   };
   const follow = async (): Promise<void> => {
-    const params = { follow: "1", timestamps: "1", ...(access && { access: "1" }) };
-    const since = new Date().toISOString();
-    for (
-      let from: object = { tail: String(tail) };
-      ;
-      from = { since: knownUntil(lastTimes) ?? since }
-    ) {
+    const start =
+      since === undefined ? { tail: String(tail) } : { since: (since / 1000).toFixed(3) };
+    for (;;) {
       try {
-        return await read({ ...params, ...from });
+        return await read(lastTimes.size === 0 ? start : { since: knownUntil(lastTimes) });
       } catch (error) {
-        if (signal.aborted || error instanceof CommandError) return;
+        if (signal.aborted) return;
+        if (error instanceof CommandError) return send(`${error.message}\n`);
         // The manager died. Continue with another one.
         await sleep(STREAM_RETRY_MS);
       }
     }
   };
   return { write: () => undefined, close: () => abort.abort(), ended: follow() };
+}
+
+/** With a read-only certificate a line has no details, and its time is still part of its text. */
+function withTime(line: TaskLogLine): TaskLogLine {
+  if (line.time !== "") return line;
+  const [, time = "", text = line.text] = /^(\d{4}-\S+Z) (.*)$/s.exec(line.text) ?? [];
+  return { ...line, time, text };
+}
+
+/** The formatter returns undefined for a line that does not match the search. */
+function createLineFormatter(
+  { access, search = "" }: DashboardCalls["logs"]["params"],
+  getSlotName: SlotLookup,
+): (line: TaskLogLine) => Promise<string | undefined> {
+  const wanted = search.toLowerCase();
+  return async ({ time, taskId: id, deletedTask, text: raw }) => {
+    if (access) return `${await withSlotName(raw, getSlotName)}\n`;
+    const text = stripTerminalEscapes(raw);
+    if (time !== "" && !text.toLowerCase().includes(wanted)) return undefined;
+    const task = deletedTask?.split("@")[0] ?? (id && (await getSlotName(id)));
+    return encodeLogViewLine({ time, task, text });
+  };
 }
 
 /** The time up to which the lines of all tasks have arrived. */
@@ -101,7 +135,8 @@ function createSlotLookup(watch: ClusterWatch): SlotLookup {
     const task = response.ok ? response.value : undefined;
     const service = Object.values(services).find((row) => row.id === textAt(task, "ServiceID"));
     if (service === undefined) return id.slice(0, 12);
-    return `${service.name}.${numberAt(task, "Slot") || textAt(task, "NodeID")}`;
+    const fallback = service.mode === "job" ? 0 : textAt(task, "NodeID");
+    return `${service.name}.${numberAt(task, "Slot") || fallback}`;
   };
   return async (id) => {
     const name = names.get(id) ?? (await lookUp(id));
@@ -138,7 +173,8 @@ export async function openTerminalStream(
   const connection = opened.value;
   connection.setEncoding("utf8");
   const forward = async (): Promise<void> => {
-    for await (const text of connection) await send(String(text));
+    const sendLimited = limitRate(send);
+    for await (const text of connection) await sendLimited(String(text));
   };
   const resize = ({ rows, columns }: TerminalDimensions): void => {
     const query = { h: String(rows), w: String(columns) };

@@ -4,12 +4,13 @@
  */
 import { type FSWatcher, watch } from "node:fs";
 import { gossipViewSchema, type LiveStreamLine } from "@skein/common/api/live";
+import { isNonManagerStatus } from "@skein/common/api/status-response";
 import { decodeWith } from "@skein/common/schema";
 import type { MembershipViews, TrafficFlow } from "@skein/dashboard/details";
 import type { DashboardState, DashboardStateChange } from "@skein/dashboard/protocol";
 import { type ApiAddress, ApiClient } from "../api/client.ts";
 import { LiveStreamFollower } from "../api/follower.ts";
-import { listAt, textAt } from "../api/json-path.ts";
+import { tryCallRoute } from "../api/typed-call.ts";
 import { BROADCAST_DELAY_MS, LOCAL_NODE_POLL_MS } from "./limits.ts";
 import { TestLoadSender } from "./load-sender.ts";
 import { DashboardModel } from "./model.ts";
@@ -27,8 +28,12 @@ const TRAFFIC_POLL_MS = 1000;
 const TRAFFIC_IDLE_POLL_MS = 10_000;
 /** The timeout for reading request counters. A lost node may delay the response by two seconds. */
 const TRAFFIC_TIMEOUT_MS = 4000;
-/** The interval for reading the cluster's list of problems. */
-const PROBLEMS_POLL_MS = 10_000;
+/** The shortest interval for reading the cluster's problems. */
+const PROBLEMS_POLL_MS = 1000;
+/** The timeout of that reading. A frozen manager delays the next one by this much. */
+const PROBLEMS_TIMEOUT_MS = 5000;
+/** A reading costs more in a large cluster. The pause is this many times its duration. */
+const PROBLEMS_PAUSE_FACTOR = 10;
 /** The interval for reading the nodes' gossip, and the timeout of each reading. */
 const GOSSIP_POLL_MS = 1000;
 /** Gossip is read for this long after a node is lost or returns. All nodes have noticed by then. */
@@ -282,17 +287,15 @@ export class ClusterWatch {
   }
 
   async #pollProblems(): Promise<number> {
-    const response = await this.#get("/skein/v1/status", PROBLEMS_POLL_MS);
-    const problems = listAt(response, "problems").map((problem) => ({
-      object: textAt(problem, "object"),
-      text: textAt(problem, "problem"),
-      remedy: textAt(problem, "remedy"),
-    }));
-    if (response !== undefined) this.#model.setProblems(problems);
+    const at = Date.now();
+    if (!this.#model.isStatusDue(at)) return PROBLEMS_POLL_MS;
+    const options = { timeoutMs: PROBLEMS_TIMEOUT_MS, once: true };
+    const response = await tryCallRoute(this.api(), "GET /skein/v1/status", options);
+    if (!response.ok || isNonManagerStatus(response.value)) return PROBLEMS_POLL_MS;
+    this.#model.applyStatus(response.value, at, Date.now());
     this.#scheduleBroadcast();
-    return Date.now() - this.#nodesChangedAt < GOSSIP_POLL_WINDOW_MS
-      ? GOSSIP_POLL_MS
-      : PROBLEMS_POLL_MS;
+    const pauseMs = Math.min(PROBLEMS_TIMEOUT_MS, (Date.now() - at) * PROBLEMS_PAUSE_FACTOR);
+    return Math.max(PROBLEMS_POLL_MS, pauseMs);
   }
 
   async #get(path: string, timeoutMs: number, api = this.api()): Promise<unknown> {

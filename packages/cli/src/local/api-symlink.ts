@@ -3,8 +3,8 @@
  * rename, so it is never missing. Polling detects a manager that is frozen or partitioned.
  */
 import { readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { LEADER_HEADER } from "@skein/common/api/manager-headers";
 import { ApiClient } from "../api/client.ts";
-import { tryCallRoute } from "../api/typed-call.ts";
 
 /** How often the launcher pings the manager behind the cluster's API socket. */
 const API_SOCKET_PING_MS = 1000;
@@ -43,9 +43,9 @@ export class ApiSocketSymlink {
     this.#isPolling = true;
     const target = this.#target();
     const others = this.#managers().filter((socket) => socket !== target);
-    if (others.length > 0 && !(await isHealthy(target))) {
+    if (others.length > 0 && !(await isLeader(target))) {
       for (const socket of others) {
-        if (!(await isHealthy(socket))) continue;
+        if (!(await isLeader(socket))) continue;
         pointAt(this.#link, socket);
         break;
       }
@@ -69,9 +69,13 @@ function pointAt(link: string, socket: string): void {
   renameSync(temporary, link);
 }
 
-/** True if the manager answers and is in contact with the others. */
-async function isHealthy(socket: string): Promise<boolean> {
+/** True if the manager responds, leads and is in contact with a majority. */
+async function isLeader(socket: string): Promise<boolean> {
   const options = { once: true, timeoutMs: API_SOCKET_PING_TIMEOUT_MS };
-  const response = await tryCallRoute(new ApiClient([socket]), "GET /skein/v1/status", options);
-  return response.ok && !response.value.stale;
+  const response = await new ApiClient([socket]).stream({
+    method: "GET",
+    path: "/_ping",
+    ...options,
+  });
+  return response.ok && response.value.resume().headers[LEADER_HEADER] === "true";
 }

@@ -9,6 +9,7 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count, type Decoded, decodeWith, text } from "@skein/common/schema";
 import * as v from "valibot";
+import { compareNames } from "../output/order.ts";
 import { getClusterIndex } from "./layout.ts";
 import { formatSystemError, getClusterSocketPath, getNodeDirectory } from "./paths.ts";
 import { findManagerPid } from "./processes.ts";
@@ -156,7 +157,5 @@ export function compareByRoleAndName(
   a: { readonly name: string; readonly role: string },
   b: { readonly name: string; readonly role: string },
 ): number {
-  return (
-    a.role.localeCompare(b.role, "en") || a.name.localeCompare(b.name, "en", { numeric: true })
-  );
+  return a.role.localeCompare(b.role, "en") || compareNames(a.name, b.name);
 }

@@ -21,6 +21,7 @@ import { issueNodeCertificate } from "@skein/common/system/tls/certificates";
 import { writeNodeIdentity } from "@skein/common/system/tls/identity";
 import { type BackupHeader, RESTORE_FILE, type RestorePlan } from "@skein/common/wire/backup";
 import { encodeJsonHeader } from "@skein/common/wire/json-header";
+import { compareNames } from "../output/order.ts";
 import { claimFreeAddresses } from "./address-claim.ts";
 import { buildClusterFile, type ClusterFile, writeClusterFile } from "./cluster-file.ts";
 import { writeNodeConfig } from "./create.ts";
@@ -171,9 +172,7 @@ export function buildRestorePlan(
   at: number,
 ): RestorePlan {
   const [first] = configs;
-  const left = [...head.nodes].sort((a, b) =>
-    a.name.localeCompare(b.name, "en", { numeric: true }),
-  );
+  const left = [...head.nodes].sort((a, b) => compareNames(a.name, b.name));
   const take = (fits: (node: BackupHeader["nodes"][number]) => boolean) => {
     const index = left.findIndex(fits);
     return index < 0 ? undefined : left.splice(index, 1)[0];

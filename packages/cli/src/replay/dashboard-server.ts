@@ -3,7 +3,7 @@ import type {
   DashboardRequest,
   DashboardResponse,
   DashboardServerMessage,
-} from "@skein/dashboard/protocol";
+} from "@skein/dashboard/calls";
 import { authenticateSocket, onClientMessage } from "../dashboard/clients.ts";
 import { DASHBOARD_QUEUE_BYTES_MAX } from "../dashboard/limits.ts";
 import { type DashboardListenOptions, serveDashboardSockets } from "../dashboard/serve.ts";

@@ -1,4 +1,6 @@
 /** Makes the page's state for any step of an incident, with the model of a live cluster. */
+
+import { type DashboardCalls } from "@skein/dashboard/calls";
 import {
   type DashboardIncident,
   type DashboardReplayStep,
@@ -9,14 +11,19 @@ import {
 } from "@skein/dashboard/incident";
 import {
   DASHBOARD_LISTS_MAX,
-  type DashboardCalls,
   type DashboardState,
   type ElectionVote,
   type LogEntryRange,
 } from "@skein/dashboard/protocol";
 import type { RecordedManager } from "@skein/replay/live-lines";
-import { listRecordedManagers, listRecordedVotes, readStoreRows } from "@skein/replay/live-lines";
+import {
+  listRecordedManagers,
+  listRecordedVotes,
+  readServiceProblems,
+  readStoreRows,
+} from "@skein/replay/live-lines";
 import type { IncidentReplay } from "@skein/replay/replay";
+import { hasMarkerKind } from "@skein/replay/replayer";
 import { DashboardModel } from "../dashboard/model.ts";
 
 /** Lines of each list beside a replay's picture. The prompt's `events` lists them all. */
@@ -36,7 +43,10 @@ export class ReplayDashboardSteps {
     this.#replay = replay;
     this.#name = name;
     for (let step = 1; step <= replay.length; step += 1) {
-      const kinds = new Set(replay.step(step).markers.map(({ kind }) => kind));
+      const { markers } = replay.step(step);
+      const kinds = new Set(
+        STEP_MARKER_KINDS.filter((kind) => markers.some((marker) => hasMarkerKind(marker, kind))),
+      );
       for (const kind of kinds) this.#markerSteps.get(kind)?.push(step);
       if (!kinds.has("vote") && !kinds.has("election")) continue;
       for (const vote of listRecordedVotes(replay, step)) this.#votes.push([step, vote]);
@@ -44,11 +54,15 @@ export class ReplayDashboardSteps {
     this.incident = this.#describe();
   }
 
-  /** The first fault, or else the step by which every recorded manager has begun. */
+  /** The first bug, else the first failure, else the step by which every manager has begun. */
   get initialStep(): number {
     const rafts = this.#replay.spans.filter(({ machine }) => machine === "raft");
     const firsts = new Map(rafts.toReversed().map(({ node, numbers }) => [node, numbers[0] ?? 1]));
-    return this.incident.faults[0]?.step ?? Math.max(1, ...firsts.values());
+    return (
+      this.incident.faults[0]?.step ??
+      this.#listSteps("failure")[0] ??
+      Math.max(1, ...firsts.values())
+    );
   }
 
   /** A step or time outside the incident gives its first or last step. */
@@ -59,9 +73,15 @@ export class ReplayDashboardSteps {
     const { node, machine, wall: at } = replay.step(number);
     const [input = "it stops"] = replay.lines(number);
     const managers = listRecordedManagers(replay, number);
-    const rows = readStoreRows(replay, Math.max(-1, ...managers.map(({ raft }) => raft.applied)));
+    const applied = Math.max(-1, ...managers.map(({ raft }) => raft.applied));
+    const rows = readStoreRows(replay, applied);
     const model = new DashboardModel({ name: this.#name, local: false }, at);
     model.applyLine("", { at, whole: true, ...rows }, at);
+    const problems = readServiceProblems(replay, applied);
+    for (const [name, row] of model.tracker.rows("services")) {
+      const problem = problems.get(row.id);
+      if (problem !== undefined) model.tracker.setRow("services", name, { ...row, problem });
+    }
     const state = this.#buildState(model, managers, number);
     const step: DashboardReplayStep = {
       number,
@@ -102,8 +122,11 @@ export class ReplayDashboardSteps {
     }
     const cast = this.#votes.findLastIndex(([step]) => step <= number) + 1;
     const votes = this.#votes.slice(Math.max(0, cast - DASHBOARD_LISTS_MAX.votes), cast);
+    // A manager without a recording may be healthy, so nothing follows from its absence.
+    const { stale: _stale, unobserved: _unobserved, ...cluster } = model.tracker.cluster;
     return {
       ...model.tracker.state(),
+      cluster,
       log: mergeLogs(recorded),
       votes: votes.map(([, vote]) => vote),
     };
@@ -136,7 +159,7 @@ export class ReplayDashboardSteps {
   #listMarkers(step: number, kind: StepMarkerKind): readonly ReplayStepMarker[] {
     const { node, markers } = this.#replay.step(step);
     const texts = markers
-      .filter((marker) => marker.kind === kind)
+      .filter((marker) => (marker.isFailure ? "failure" : marker.kind) === kind)
       .map(({ text }) => `${node} ${text}`);
     return truncate(texts).map((text) => ({ step, kind, text: this.#replay.named(text) }));
   }
@@ -147,7 +170,7 @@ export class ReplayDashboardSteps {
     const until = replay.step(replay.length).wall;
     const toPosition = (step: number): number =>
       Math.round(((replay.step(step).wall - from) / Math.max(1, until - from)) * REPLAY_MARKS_MAX);
-    const marks = (["verdict", "election", "fault"] as const).flatMap((kind) => {
+    const marks = (["verdict", "election", "failure", "fault"] as const).flatMap((kind) => {
       const positions = new Map(this.#listSteps(kind).map((step) => [toPosition(step), step]));
       return [...positions.values()].map((step) => ({
         at: (replay.step(step).wall - from) / Math.max(1, until - from),

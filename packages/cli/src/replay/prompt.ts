@@ -1,7 +1,7 @@
 /** The commands of a replay. Their arguments may come in any order. */
 import { fail, ok, type Result } from "@skein/common/result";
 import type { IncidentReplay, ReplayStep } from "@skein/replay/replay";
-import { REPLAY_MARKER_KINDS } from "@skein/replay/replayer";
+import { hasMarkerKind, REPLAY_MARKER_KINDS } from "@skein/replay/replayer";
 import {
   formatRaftLogs,
   formatRaftTrace,
@@ -129,7 +129,8 @@ export class ReplayPrompt {
     const isWanted = ({ node, machine, markers }: ReplayStep): boolean =>
       allows(nodes, node) &&
       allows(machines, machine) &&
-      (kinds.length === 0 || markers.some(({ kind }) => kinds.includes(kind)));
+      (kinds.length === 0 ||
+        markers.some((marker) => kinds.some((kind) => hasMarkerKind(marker, kind))));
     for (let moved = 0; moved < count; moved += 1) {
       const step = this.#replay.find(this.#position, direction, isWanted);
       if (step === undefined && moved > 0) break;

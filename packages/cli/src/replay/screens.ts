@@ -1,6 +1,7 @@
 /** What the replay's prompt shows of one moment. */
 import { taskName } from "@skein/common/model/task";
 import type { IncidentReplay } from "@skein/replay/replay";
+import { compareNames } from "../output/order.ts";
 import { formatTable } from "../output/table.ts";
 
 /** Entries that `log` shows. */
@@ -44,7 +45,7 @@ export function formatStateMachineViews(
   const lines = [...new Set(shown.map(({ machine }) => machine))].flatMap((kind) => {
     const nodes = shown
       .filter(({ machine }) => machine === kind)
-      .toSorted((a, b) => a.node.localeCompare(b.node, "en", { numeric: true }));
+      .toSorted((a, b) => compareNames(a.node, b.node));
     const columns = nodes.map(({ node, replayer, endedAt }) => {
       const view = new Map(replayer.view().map(([label, text]) => [replay.named(label), text]));
       const applied = kind === "raft" ? rafts.get(node)?.status().applied : undefined;
@@ -70,7 +71,7 @@ export function formatRaftLogs(
 ): readonly string[] {
   const members = [...replay.raftsAt(number)]
     .filter(([node]) => wanted.nodes.length === 0 || wanted.nodes.includes(node))
-    .toSorted(([a], [b]) => a.localeCompare(b, "en", { numeric: true }))
+    .toSorted(([a], [b]) => compareNames(a, b))
     .map(([node, raft]) => ({ node, status: raft.status(), log: raft.log() }));
   if (members.length === 0) return ["No such manager is recorded up to this step."];
   const end = Math.max(...members.map(({ status }) => status.lastIndex));
@@ -110,7 +111,7 @@ export function formatReplayTasks(
       task.status.state,
       task.status.message,
     ])
-    .toSorted(([a = ""], [b = ""]) => a.localeCompare(b, "en", { numeric: true }));
+    .toSorted(([a = ""], [b = ""]) => compareNames(a, b));
   return formatTable(["TASK", "NODE", "DESIRED", "STATE", "MESSAGE"], rows);
 }
 

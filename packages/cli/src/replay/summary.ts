@@ -1,7 +1,8 @@
 /** An incident's summary: what it covers, what happened, and whether an invariant broke. */
+
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import type { IncidentReplay } from "@skein/replay/replay";
-import type { ReplayMarker } from "@skein/replay/replayer";
+import { hasMarkerKind, type ReplayMarker } from "@skein/replay/replayer";
 import { formatTable } from "../output/table.ts";
 import { formatStepTime } from "./screens.ts";
 
@@ -45,8 +46,10 @@ export function listReplayEvents(
   const found: ReplayEvent[] = [];
   for (let step = 1; step <= replay.length; step += 1) {
     const { node, markers } = replay.step(step);
-    for (const { kind, text } of markers) {
-      if (kinds.includes(kind)) found.push({ step, node, kind, text: replay.named(text) });
+    for (const marker of markers) {
+      const { kind, text } = marker;
+      if (kinds.some((wanted) => hasMarkerKind(marker, wanted)))
+        found.push({ step, node, kind, text: replay.named(text) });
     }
   }
   return found;

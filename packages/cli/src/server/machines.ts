@@ -1,9 +1,15 @@
 /** Collects information from a cluster's machines. A worker's socket reaches only that machine. */
 import { NOT_A_MANAGER_MESSAGE } from "@skein/common/api/api-version";
-import { type MachineInfo, machineInfoSchema, SELF_NODE_ID } from "@skein/common/api/machine-info";
+import {
+  type MachineInfo,
+  type MachinePart,
+  machineInfoSchema,
+  SELF_NODE_ID,
+} from "@skein/common/api/machine-info";
 import { fail, ok, type Result } from "@skein/common/result";
 import * as v from "valibot";
 import { type ApiClient, simplifyErrorMessage } from "../api/client.ts";
+import { compareNames } from "../output/order.ts";
 
 /** A machine that takes longer to describe itself is shown as silent. */
 const MACHINE_TIMEOUT_MS = 5000;
@@ -51,7 +57,7 @@ export async function listMachines(api: ApiClient): Promise<Result<ListedMachine
     const some = nodes.slice(at, at + MACHINE_QUERIES_MAX);
     machines.push(...(await Promise.all(some.map((node) => describe(api, node)))));
   }
-  return ok(machines.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true })));
+  return ok(machines.sort((a, b) => compareNames(a.name, b.name)));
 }
 
 async function describe(
@@ -71,15 +77,16 @@ async function describe(
 export async function fetchMachineReport(
   api: ApiClient,
   id: string,
-  runsChecks = false,
+  part?: MachinePart | "check",
 ): Promise<Result<MachineReport, string>> {
   const path = `/skein/v1/machines/${id}`;
   const sent = Date.now();
   const response = await api.call({
     method: "GET",
     path,
-    query: runsChecks ? { check: "1" } : {},
-    timeoutMs: runsChecks ? MACHINE_CHECK_TIMEOUT_MS : MACHINE_TIMEOUT_MS,
+    query: part === undefined ? {} : { [part]: "1" },
+    timeoutMs:
+      part === undefined || part === "usage" ? MACHINE_TIMEOUT_MS : MACHINE_CHECK_TIMEOUT_MS,
     once: true,
   });
   if (!response.ok) {

@@ -6,6 +6,7 @@ import * as v from "valibot";
 import { availabilitySchema, nodeStateSchema, roleSchema } from "../model/node.ts";
 import { taskStateSchema } from "../model/task-state.ts";
 import { count, type Decoded, flag, text } from "../schema.ts";
+import { jobSummarySchema } from "./job-summary.ts";
 
 /** Managers are named by their node's id. */
 const liveRaftSchema = v.object({
@@ -73,6 +74,10 @@ const liveNodeSchema = v.object({
   availability: availabilitySchema,
   /** Set if the node runs only tasks whose constraints select it. */
   reserved: v.exactOptional(v.literal(true)),
+  /** The tasks that ran when the node went silent. Behind a partition they still run. */
+  unreachableTasks: v.exactOptional(
+    v.array(v.object({ name: text, id: text, service: text, slot: count })),
+  ),
   /** When the row was written last. */
   at: count,
 });
@@ -89,6 +94,10 @@ const liveServiceSchema = v.object({
   /** The `version` of the service's newest tasks. */
   taskVersion: count,
   update: v.exactOptional(v.object({ state: text, message: text })),
+  stack: v.exactOptional(text),
+  /** A manager of an earlier release omits it, `stack` and `job`. */
+  image: v.exactOptional(text),
+  job: v.exactOptional(jobSummarySchema),
 });
 export type LiveService = Decoded<typeof liveServiceSchema>;
 
@@ -104,6 +113,8 @@ const liveTaskSchema = v.object({
   version: count,
   at: count,
   error: v.exactOptional(text),
+  /** Set if this task restarts one that ended by itself: how often in a row, and the last cause. */
+  restart: v.exactOptional(v.object({ count, reason: text })),
 });
 export type LiveTask = Decoded<typeof liveTaskSchema>;
 

@@ -5,6 +5,7 @@
 import * as v from "valibot";
 import { machineFaultSchema } from "../model/machine-fault.ts";
 import type { Decoded } from "../schema.ts";
+import { apiImageSchema } from "./engine-responses.ts";
 
 /** Stands in for a node id and means the node that receives the request. */
 export const SELF_NODE_ID = "self";
@@ -24,6 +25,29 @@ const machineCheckReportSchema = v.object({
   notes: v.array(machineFaultSchema),
 });
 export type MachineCheckReport = Decoded<typeof machineCheckReportSchema>;
+
+/** Each is sent only on request, as in `?usage=1`. Earlier releases never send them. */
+export const MACHINE_PARTS = ["usage", "taskSizes", "volumes", "images"] as const;
+export type MachinePart = (typeof MACHINE_PARTS)[number];
+
+/** CPU times are counters. A rate is their difference over that of `monotonicMs`. */
+const usageSchema = v.object({
+  monotonicMs: v.number(),
+  cpus: v.number(),
+  cpuMs: v.number(),
+  memoryBytes: v.number(),
+  memoryAvailableBytes: v.number(),
+  tasks: v.array(v.object({ id: v.string(), cpuMs: v.number(), memoryBytes: v.number() })),
+});
+
+/** Absent if it could not be measured. */
+const bytes = v.optional(v.number());
+const volumeSchema = v.object({
+  name: v.string(),
+  createdAt: v.number(),
+  bytes,
+  usedBy: v.array(v.string()),
+});
 
 export const machineInfoSchema = v.object({
   name: v.string(),
@@ -45,5 +69,9 @@ export const machineInfoSchema = v.object({
   upgrade: v.optional(upgradeStateSchema),
   /** With `?check=1` the node runs its probes first. Earlier releases do not. */
   checks: v.optional(machineCheckReportSchema),
+  usage: v.optional(usageSchema),
+  taskSizes: v.optional(v.array(v.object({ id: v.string(), bytes }))),
+  volumes: v.optional(v.array(volumeSchema)),
+  images: v.optional(v.array(apiImageSchema)),
 });
 export type MachineInfo = v.InferOutput<typeof machineInfoSchema>;

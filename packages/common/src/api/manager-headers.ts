@@ -6,3 +6,5 @@ export const FORWARDED_HEADER = "x-skein-forwarded-by";
 export const NOT_LEADER_HEADER = "x-skein-not-leader";
 /** Marks a write that an earlier attempt may have executed. The budget never rejects it. */
 export const RESENT_HEADER = "x-skein-resent";
+/** In the response to `/_ping`: "true" if the manager leads and is in contact with a majority. */
+export const LEADER_HEADER = "x-skein-leader";

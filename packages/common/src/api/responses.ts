@@ -55,6 +55,7 @@ export const RESPONSE_SCHEMAS = {
   "GET /skein/v1/explain/{name}": skein.explainResponseSchema,
   "POST /skein/v1/plan": skein.servicePlanSchema,
   "GET /skein/v1/history/{id}": v.array(skein.serviceVersionSchema),
+  "GET /skein/v1/services/{id}/deleted-tasks": v.array(skein.deletedTaskResponseSchema),
   "GET /skein/v1/timeline": v.array(skein.timelineEntrySchema),
   "GET /skein/v1/at/nodes": v.array(engine.apiNodeSchema),
   "GET /skein/v1/at/services": v.array(engine.apiServiceSchema),

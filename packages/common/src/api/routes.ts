@@ -46,6 +46,7 @@ const TABLE = [
   ["GET", "/skein/v1/explain/{name}", "skein-explain", "cluster"],
   ["POST", "/skein/v1/plan", "skein-plan", "cluster"],
   ["GET", "/skein/v1/history/{id}", "skein-history", "cluster"],
+  ["GET", "/skein/v1/services/{id}/deleted-tasks", "deleted-tasks", "cluster"],
   ["GET", "/skein/v1/timeline", "skein-timeline", "cluster"],
   ["GET", "/skein/v1/at/{id}", "skein-at", "cluster"],
   ["POST", "/skein/v1/rebalance", "skein-rebalance", "cluster"],

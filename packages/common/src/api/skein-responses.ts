@@ -52,12 +52,27 @@ export type ServiceChangePlan = Decoded<typeof servicePlanSchema>;
 export const serviceVersionSchema = v.object({
   /** The version of the service's spec, as `rollback --to` takes it. */
   version: v.number(),
+  /** Counts the service's versions from 1. Managers of earlier releases omit it. */
+  number: v.exactOptional(v.number()),
   current: v.boolean(),
   /** Absent for the current version. */
   until: v.exactOptional(v.string()),
   changes: v.array(specChangeSchema),
 });
 export type ServiceVersion = Decoded<typeof serviceVersionSchema>;
+
+/** Times are milliseconds since 1970. */
+export const deletedTaskResponseSchema = v.object({
+  id: v.string(),
+  name: v.string(),
+  /** The node's name. */
+  node: v.string(),
+  /** `unknown` if an earlier release deleted the task. */
+  state: v.string(),
+  error: v.exactOptional(v.string()),
+  createdAt: v.exactOptional(v.number()),
+  endedAt: v.number(),
+});
 
 export const timelineEntrySchema = v.object({
   at: v.string(),

@@ -55,6 +55,8 @@ const serviceSchema = v.object({
   job: v.exactOptional(jobSummarySchema),
   /** What a change from a stack deployment waits for. */
   held: v.exactOptional(v.string()),
+  /** The kind of its most serious problem, even if the list of problems is cut short. */
+  problem: v.exactOptional(v.string()),
   ports: v.array(portSchema),
   update: v.exactOptional(v.object({ state: v.string(), message: v.string() })),
 });

@@ -277,6 +277,8 @@ export const serviceSchema = v.object({
   history: v.exactOptional(
     v.array(v.object({ specIndex: count, until: count, spec: serviceSpecSchema })),
   ),
+  /** How many older specs `history` has dropped. Versions are numbered from there. */
+  droppedSpecs: v.exactOptional(count),
   /** `spec.ports` with published ports assigned. */
   ports: v.array(portSpecSchema),
   /** Virtual IP addresses, one per network. None if names resolve to the tasks (`dnsrr`). */

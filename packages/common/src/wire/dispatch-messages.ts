@@ -21,6 +21,10 @@ import { attachmentCallSchema, attachmentResponseSchema } from "./attachment-mes
 import { tableSignatureSchema } from "./gossip-messages.ts";
 
 export const DISPATCH_VERSION = 1;
+/** A worker that accepts `deflated` messages dials with this query parameter. */
+export const DISPATCH_DEFLATE_QUERY = "deflate";
+/** The most that a leader sends and a worker accepts as `reconnectSpreadMs`. */
+export const RECONNECT_SPREAD_MS_MAX = 60_000;
 
 /** Everything an agent needs to run one task; templates are expanded by the agent. */
 export const assignmentSchema = v.object({
@@ -207,11 +211,18 @@ export const toWorkerSchema = variant("kind", [
    * The reply to a heartbeat. Its absence lets a worker detect a frozen leader. It also precedes a
    * late `welcome`. `lagMs` is how late the leader's event loop has been recently.
    */
-  v.object({ kind: v.literal("heartbeat"), lagMs: v.exactOptional(count) }),
+  v.object({
+    kind: v.literal("heartbeat"),
+    lagMs: v.exactOptional(count),
+    /** In a large cluster: a worker without a session delays each dial by up to this long. */
+    reconnectSpreadMs: v.exactOptional(count),
+  }),
 ]);
 export type MessageToWorker = Decoded<typeof toWorkerSchema>;
 export const toNodeSchema = variant("kind", [
   toWorkerSchema,
   leaseResponseSchema,
   attachmentResponseSchema,
+  /** A `MessageToWorker`, compressed with raw DEFLATE. */
+  v.object({ kind: v.literal("deflated"), data: bytes }),
 ]);

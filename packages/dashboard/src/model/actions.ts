@@ -3,14 +3,9 @@
  * is shown beside it.
  */
 
+import type { DashboardCalls, DashboardRequest } from "../calls.ts";
 import type { TestLoadStats } from "../details.ts";
-import type {
-  DashboardCalls,
-  DashboardNode,
-  DashboardRequest,
-  DashboardService,
-  DashboardState,
-} from "../protocol.ts";
+import type { DashboardNode, DashboardService, DashboardState } from "../protocol.ts";
 import { formatCount, formatDuration, formatNumber } from "./format.ts";
 import { compareByName } from "./tables.ts";
 
@@ -119,7 +114,7 @@ export function scaleAction(service: string, replicas: number, label: string): U
 export function forceUpdateAction(service: string, blueGreen?: true): UserAction {
   if (blueGreen) {
     return {
-      label: "Replace them all at once",
+      label: "Restart all at once",
       hint: "a second set starts beside the first",
       command: `skein service update --force --update-order blue-green ${shellQuote(service)}`,
       request: { do: "renew", service, blueGreen },
@@ -127,7 +122,7 @@ export function forceUpdateAction(service: string, blueGreen?: true): UserAction
   }
   const command = `skein service update --force ${shellQuote(service)}`;
   const hint = "a rolling update that changes nothing";
-  return { label: "Replace its tasks", hint, command, request: { do: "renew", service } };
+  return { label: "Restart", hint, command, request: { do: "renew", service } };
 }
 
 /** The action that sends a read to one manager only, to show whether it may still answer. */
@@ -139,10 +134,19 @@ export function readFromManagerAction({ id, name }: DashboardNode): UserAction {
 
 export function rollbackToVersionAction(service: string, version: number): UserAction {
   return {
-    label: "Roll back to it",
+    label: "Roll back",
     hint: "a rolling update to that version",
     command: `skein service rollback --to ${version} ${shellQuote(service)}`,
     request: { do: "rollback", service, version },
+  };
+}
+
+export function rollbackStackAction(stack: string, revision: number): UserAction {
+  return {
+    label: "Roll back",
+    hint: "deploys that revision again",
+    command: `skein stack rollback --to ${revision} ${shellQuote(stack)}`,
+    request: { do: "rollbackStack", stack, revision },
   };
 }
 
@@ -151,9 +155,9 @@ export function rebalanceAction(service?: string): UserAction {
   const hint = "some move to emptier nodes";
   const command = "skein rebalance --apply";
   if (service === undefined)
-    return { label: "Spread tasks", hint, command, request: { do: "spread" } };
+    return { label: "Rebalance", hint, command, request: { do: "spread" } };
   const request = { do: "spread", service } as const;
-  return { label: "Spread its tasks", hint, command: `${command} ${shellQuote(service)}`, request };
+  return { label: "Rebalance", hint, command: `${command} ${shellQuote(service)}`, request };
 }
 
 export function rollbackAction(service: string): UserAction {
@@ -264,6 +268,6 @@ export function listRecoveryActions({ nodes }: DashboardState): readonly (readon
 }
 
 /** Quotes the text for a shell, if necessary. */
-function shellQuote(text: string): string {
+export function shellQuote(text: string): string {
   return /^[\w./:@=-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

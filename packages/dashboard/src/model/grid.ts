@@ -3,7 +3,14 @@
  * and a task is a dot. Positions depend only on names and slots, so nothing moves unless a task
  * moved. Dots shrink until all of them fit.
  */
-import type { DashboardNode, DashboardService, DashboardTask, RowsByKey } from "../protocol.ts";
+import type {
+  DashboardCluster,
+  DashboardNode,
+  DashboardService,
+  DashboardTask,
+  RowsByKey,
+} from "../protocol.ts";
+import { getServiceColour } from "./service-colour.ts";
 import { compareByName, listRows, listRowsByName } from "./tables.ts";
 
 export interface GridLayout {
@@ -22,7 +29,7 @@ export interface NodeColumn {
   readonly x: number;
   readonly width: number;
   readonly dead: boolean;
-  /** The number of tasks on this node. */
+  /** The number of tasks on this node that have not ended. */
   readonly tasks: number;
 }
 
@@ -41,7 +48,8 @@ export interface TaskDot {
   readonly colour: number;
   readonly x: number;
   readonly y: number;
-  readonly status: "running" | "starting" | "lost" | "failed" | "done";
+  /** `unknown`: it ran when it was last seen, and may still run. */
+  readonly status: "running" | "starting" | "lost" | "failed" | "done" | "unknown";
 }
 
 /** The tables that the cluster diagram is drawn from, present or past. */
@@ -49,6 +57,7 @@ export interface ClusterTables {
   readonly nodes: RowsByKey<DashboardNode>;
   readonly services: RowsByKey<DashboardService>;
   readonly tasks: RowsByKey<DashboardTask>;
+  readonly cluster?: Pick<DashboardCluster, "stale">;
 }
 
 export interface GridViewport {
@@ -57,8 +66,6 @@ export interface GridViewport {
   readonly height: number;
   /** Names stand above their row, not beside it. */
   readonly narrow: boolean;
-  /** The name of a service that is shown alone. */
-  readonly only?: string | undefined;
 }
 
 type ColouredService = Pick<ServiceRow, "service" | "colour">;
@@ -67,7 +74,9 @@ type ColouredService = Pick<ServiceRow, "service" | "colour">;
 export const DOM_TASK_DOTS_MAX = 400;
 /** With more services than this, each gets one line of text and no traffic curve. */
 export const DETAILED_SERVICE_ROWS_MAX = 8;
-export const SERVICE_COLOURS = 8;
+/** About this many one-line rows fit a laptop's screen. */
+const UNSCROLLED_ROWS_MAX = 24;
+const ENDED_STATES: ReadonlySet<string> = new Set(["complete", "failed", "rejected", "shutdown"]);
 const SIZES = [34, 30, 26, 22, 18, 14, 11, 8, 6, 4] as const;
 /** The most spare pixels between two services' rows, however much room there is. */
 const SPARE_MAX = 96;
@@ -81,11 +90,11 @@ export function layoutGrid(
   viewport: GridViewport,
   before?: GridLayout,
 ): GridLayout {
-  const tasks = listRows(tables.tasks);
+  const tasks = listRows(tables.tasks).concat(listReplacedTasks(tables));
   const hosts = listHosts(tables.nodes, tasks);
-  const services = listRowsByName(tables.services)
-    .map((service, at): ColouredService => ({ service, colour: at % SERVICE_COLOURS }))
-    .filter(({ service }) => viewport.only === undefined || service.name === viewport.only);
+  const services = listServices(tables.services).map(
+    (service): ColouredService => ({ service, colour: getServiceColour(service.name) }),
+  );
   const cells = sortIntoCells(tasks, hosts, services);
   const width = viewport.width / Math.max(1, hosts.length);
   const columns = hosts.map((node, at): NodeColumn => {
@@ -101,15 +110,33 @@ export function layoutGrid(
   return {
     columns,
     rows,
-    dots: placeDots(cells, { columns, rows, fit }),
+    dots: placeDots(cells, { columns, rows, fit }, tables.cluster?.stale === true),
     capacity,
     size: fit.size,
     height: (rows.at(-1)?.top ?? 0) + (rows.at(-1)?.height ?? 0),
   };
 }
 
+/** Tasks whose slots have successors, but that may still run on a node behind a partition. */
+function listReplacedTasks({ nodes, tasks }: ClusterTables): readonly DashboardTask[] {
+  return listRows(nodes).flatMap(({ id: node, since, local, unreachableTasks = [] }) =>
+    unreachableTasks
+      .filter(({ key, id }) => local !== "killed" && tasks[key]?.id !== id)
+      .map((task) => ({ ...task, node, since, state: "running" })),
+  );
+}
+
 export function isNodeDead({ state, local }: DashboardNode): boolean {
   return state === "down" || local === "killed";
+}
+
+/** By name. In a list that may scroll, the services with a problem come first. */
+function listServices(table: ClusterTables["services"]): readonly DashboardService[] {
+  const services = listRowsByName(table);
+  if (services.length <= UNSCROLLED_ROWS_MAX) return services;
+  return services.toSorted(
+    (a, b) => Number(a.problem === undefined) - Number(b.problem === undefined),
+  );
 }
 
 /** Nodes that take tasks. A drained or reserved one is listed only while it has some. */
@@ -152,7 +179,7 @@ function sortIntoCells(
       waiting[row] = (waiting[row] ?? 0) + 1;
       continue;
     }
-    byColumn[column] = (byColumn[column] ?? 0) + 1;
+    if (!ENDED_STATES.has(task.state)) byColumn[column] = (byColumn[column] ?? 0) + 1;
     insertBySlot(cells[row * hosts.length + column] ?? [], task);
   }
   return { tasks: cells, columns: hosts.length, byColumn, waiting };
@@ -196,12 +223,19 @@ function fitDots(most: readonly number[], { width, height, narrow }: GridViewpor
     );
     return { size, step, across, heights };
   });
-  const fitting = fits.find(({ heights, across, size }) => {
-    const tall = heights.reduce((sum, value) => sum + value, 0) > height;
+  const fitting = fits.find((fit) => {
+    const { across, size } = fit;
+    const tall = getTotalHeight(fit) > height;
     // Large dots stay in one line: their numbers are read from left to right.
     return !tall && (size < 20 || Math.max(...most) <= across);
   });
-  return fitting ?? (fits.at(-1) as Fit);
+  // Many services scroll anyway. Smaller dots that save little height would only be harder to read.
+  const least = getTotalHeight(fits.at(-1) as Fit);
+  return fitting ?? (fits.find((fit) => getTotalHeight(fit) <= least * 1.25) as Fit);
+}
+
+function getTotalHeight({ heights }: Fit): number {
+  return heights.reduce((sum, value) => sum + value, 0);
 }
 
 function layoutRows(
@@ -229,7 +263,11 @@ interface Geometry {
   readonly fit: Fit;
 }
 
-function placeDots(cells: Cells, { columns, rows, fit }: Geometry): readonly TaskDot[] {
+function placeDots(
+  cells: Cells,
+  { columns, rows, fit }: Geometry,
+  isStale: boolean,
+): readonly TaskDot[] {
   const dots: TaskDot[] = [];
   cells.tasks.forEach((tasks, cell) => {
     const column = columns[cell % cells.columns];
@@ -241,17 +279,26 @@ function placeDots(cells: Cells, { columns, rows, fit }: Geometry): readonly Tas
       const inLine = Math.min(fit.across, tasks.length - line * fit.across);
       const x = column.x + column.width / 2 + ((at % fit.across) - (inLine - 1) / 2) * fit.step;
       const y = row.y + (line - (lines - 1) / 2) * fit.step;
-      dots.push({ task, colour: row.colour, x, y, status: getDotStatus(task, column.dead) });
+      const status = getDotStatus(task, column.node, row.service, isStale);
+      dots.push({ task, colour: row.colour, x, y, status });
     });
   });
   return dots;
 }
 
-function getDotStatus({ state }: DashboardTask, dead: boolean): TaskDot["status"] {
+function getDotStatus(
+  { state, restarts }: DashboardTask,
+  node: DashboardNode,
+  { problem }: DashboardService,
+  isStale: boolean,
+): TaskDot["status"] {
   if (state === "complete") return "done";
-  if (dead || state === "orphaned" || state === "lost") return "lost";
-  if (state === "running") return "running";
-  return state === "failed" || state === "rejected" ? "failed" : "starting";
+  if (ENDED_STATES.has(state)) return "failed";
+  if (node.local === "killed" || state === "orphaned" || state === "lost") return "lost";
+  if (node.state === "down") return node.unreachableTasks === undefined ? "lost" : "unknown";
+  if (isStale) return "unknown";
+  if (restarts !== undefined && problem === "crash-loop") return "failed";
+  return state === "running" ? "running" : "starting";
 }
 
 /** For screen readers: "web: 3 on worker-1, 2 on worker-2". */
@@ -268,13 +315,5 @@ export function describeTaskPlacement(tables: ClusterTables, service: string): s
       .sort(compareByName)
       .map(({ text }) => text)
       .join(", ") || "no task runs"
-  );
-}
-
-/** A service has the same colour on every screen. */
-export function getServiceColour(services: RowsByKey<DashboardService>, name: string): number {
-  return (
-    Object.values(services).filter((service) => compareByName(service, { name }) < 0).length %
-    SERVICE_COLOURS
   );
 }

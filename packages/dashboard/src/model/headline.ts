@@ -1,6 +1,6 @@
 /**
- * The headline: one sentence on the cluster's state, with the number that matters. The first
- * case that applies is shown; they are ordered by how much a reader needs to know them.
+ * The headline: the most serious current problem, in the order of `skein status`. Without one, it
+ * shows what is changing, or that the cluster is healthy.
  */
 import type { DashboardService, DashboardState, NodeLoss, PastClusterState } from "../protocol.ts";
 import {
@@ -17,6 +17,9 @@ import {
   formatNumber,
   formatRoughAge,
 } from "./format.ts";
+import { type ListedProblem, listDashboardProblems } from "./problems.ts";
+import type { DashboardRoute } from "./route.ts";
+import { getServiceStatus } from "./service-status.ts";
 import { findNodeName, listRows } from "./tables.ts";
 
 export type ConnectionState =
@@ -33,7 +36,9 @@ export interface HeadlineInput {
 
 export interface DashboardHeadline {
   readonly title: string;
-  readonly tone: "calm" | "loss" | "past";
+  readonly tone: "calm" | "warning" | "loss" | "past";
+  /** The screen of the node or service that the title is about. */
+  readonly subject?: DashboardRoute;
   readonly detail: string;
   /** A command for the reader to type. It follows the detail. */
   readonly command?: string;
@@ -56,21 +61,28 @@ export function buildHeadline(view: HeadlineInput): DashboardHeadline {
   if (state === undefined) return CONNECTING;
   if (past !== undefined) return pastHeadline(past, now);
   if (link.is === "lost") return disconnectedHeadline(now - link.since);
-  const { cluster, loss } = state;
+  const { cluster } = state;
   if (cluster.answering === 0) return silenceHeadline(state, now);
   if (cluster.leader === undefined) return noLeaderHeadline(state, now);
-  const missing = Object.values(state.services).filter(({ running, desired }) => running < desired);
-  if (loss !== null && isRecent(state, loss, now)) return lossHeadline(state, loss, missing);
-  const updated = Object.values(state.services).find(({ update }) => update?.state === "updating");
-  if (updated !== undefined) return updateHeadline(state, updated);
-  return missing.length > 0 ? missingTasksHeadline(state, missing) : leaderHeadline(state, now);
-}
-
-/** After a service was changed, missing tasks are no longer a result of the loss. */
-function isRecent({ events }: DashboardState, loss: NodeLoss, now: number): boolean {
-  return (
-    now - loss.at < RECENT_MS && !events.some(({ kind, at }) => kind === "service" && at > loss.at)
+  const [problem] = listDashboardProblems(state);
+  if (problem !== undefined) return problemHeadline(state, problem, now);
+  // The rows are streamed, and can be ahead of the list of problems.
+  const down = listRows(state.nodes).find((node) => node.state === "down");
+  if (down !== undefined) {
+    return {
+      title: `${down.name} is down`,
+      tone: "loss",
+      detail: "It does not respond to the managers.",
+      actions: buttons(state),
+    };
+  }
+  const services = listRows(state.services);
+  const failing = services.find((service) => getServiceStatus(service, cluster).tone === "bad");
+  if (failing !== undefined) return serviceHeadline(state, failing);
+  const updated = services.find(
+    (service) => getServiceStatus(service, cluster).kind === "updating",
   );
+  return updated === undefined ? leaderHeadline(state, now) : updateHeadline(state, updated);
 }
 
 const INVALID_LINK: DashboardHeadline = {
@@ -136,7 +148,7 @@ function noLeaderHeadline(state: DashboardState, now: number): DashboardHeadline
       tone: "loss",
       detail:
         `${connected} of ${voters} managers in contact, ${needed} needed. ` +
-        "Nothing can be changed, but tasks and published ports keep working.",
+        "Changes are rejected; tasks keep running. This is the last known state.",
       actions: listRecoveryActions(state),
     };
   }
@@ -153,73 +165,77 @@ function noLeaderHeadline(state: DashboardState, now: number): DashboardHeadline
 function connectedManagers({ cluster, managers, nodes }: DashboardState): number {
   const isolated = Object.values(managers).filter(({ id, answers, role }) => {
     const local = nodes[id]?.local ?? "running";
-    return answers && role !== "learner" && local !== "running";
+    const isCut = local !== "running" || cluster.unreachable?.includes(id) === true;
+    return answers && role !== "learner" && isCut;
   });
   return cluster.answering - isolated.length;
 }
 
-const HOW = { killed: "died", frozen: "froze", cut: "was cut off", lost: "went silent" } as const;
+const HOW = {
+  killed: "died",
+  frozen: "froze",
+  cut: "was cut off",
+  lost: "was found down",
+} as const;
 
 /** "manager-2 died" */
 export function describeNodeFailure({ nodes }: DashboardState, loss: NodeLoss): string {
   const names = loss.nodes.map((id) => findNodeName(nodes, id));
-  const how = names.length > 1 && loss.how === "cut" ? "were cut off" : HOW[loss.how];
+  const how = names.length > 1 ? HOW[loss.how].replace("was ", "were ") : HOW[loss.how];
   return `${formatList(names)} ${how}`;
 }
 
-function lossHeadline(
+function problemHeadline(
   state: DashboardState,
-  loss: NodeLoss,
-  missing: readonly DashboardService[],
+  problem: ListedProblem,
+  now: number,
 ): DashboardHeadline {
-  const what = describeNodeFailure(state, loss);
-  const common = { tone: "calm" as const, actions: buttons(state), ...describeFailures(loss) };
-  if (loss.leaderLost && loss.leader !== undefined && loss.gapMs !== undefined) {
-    const leader = findNodeName(state.nodes, loss.leader);
-    const title = `${leader} took over in ${formatDuration(loss.gapMs)}`;
-    return {
-      ...common,
-      title,
-      detail: `${what}. Term ${loss.term} began.${describeRequests(loss)}`,
-    };
-  }
-  if (missing.length === 0 && loss.moved > 0 && loss.movedMs !== undefined) {
-    const title = `${formatCount(loss.moved, "task")} moved in ${formatDuration(loss.movedMs)}`;
-    return {
-      ...common,
-      title,
-      detail: `${what}; the others took over its work.${describeRequests(loss)}`,
-    };
-  }
-  if (missing.length === 0) return { ...calmHeadline(state), detail: `${what}. All tasks run.` };
-  const left = missing.reduce((sum, { running, desired }) => sum + desired - running, 0);
+  const { title, text, severity, object, kind, subject } = problem;
+  const { loss, nodes } = state;
+  const isRecentLoss =
+    kind === "node-down" &&
+    loss !== null &&
+    now - loss.at < RECENT_MS &&
+    loss.nodes.some((id) => object === `node ${findNodeName(nodes, id)}`);
   return {
-    ...common,
-    title: what,
-    tone: "loss",
-    detail: describeWaiting(state) ?? `${formatCount(left, "task")} will start on other nodes.`,
+    title,
+    tone: severity === "warning" ? "warning" : "loss",
+    detail: text,
+    actions: buttons(state),
+    ...(subject && { subject }),
+    ...(isRecentLoss && describeRecovery(state, loss)),
   };
 }
 
-/** Describes the tasks that keep their slots on nodes that are down, if there are any. */
-function describeWaiting({ tasks, nodes }: DashboardState): string | undefined {
-  const waiting = listRows(tasks).filter(({ node = "", state }) => {
-    return state === "running" && nodes[node]?.state === "down";
-  });
-  if (waiting.length === 0) return undefined;
-  return `Not replaced so far: ${formatCount(waiting.length, "task")} on nodes that are down.`;
-}
-
-function describeRequests({ requests, how }: NodeLoss): string {
+/** What the cluster has done about a loss so far. Undefined if there was nothing to do. */
+function describeRecovery(
+  { nodes, tasks }: DashboardState,
+  loss: NodeLoss,
+): Pick<DashboardHeadline, "detail" | "result"> | undefined {
+  const { leader, gapMs, moved, movedMs, requests = 0, failed = 0 } = loss;
+  const parts: string[] = [];
+  if (leader !== undefined && gapMs !== undefined) {
+    parts.push(`${findNodeName(nodes, leader)} took over in ${formatDuration(gapMs)}.`);
+  }
+  if (movedMs !== undefined) {
+    // On servers, the time of the failure itself is unknown.
+    const time = formatDuration(movedMs);
+    const when = loss.how === "lost" ? `${time} after the failure was detected` : `in ${time}`;
+    parts.push(`${formatCount(moved, "task")} moved ${when}.`);
+  }
+  const left = listRows(tasks).filter(
+    ({ node = "", state }) => state === "running" && loss.nodes.includes(node),
+  );
+  if (left.length > 0) parts.push(`Not replaced so far: ${formatCount(left.length, "task")}.`);
+  if (parts.length === 0) return undefined;
+  if (requests === 0 && failed === 0) return { detail: parts.join(" ") };
   // A node that is cut off still takes requests, and its counters cannot be read.
-  const where = how === "killed" ? "" : " at the other nodes";
-  return requests === undefined ? "" : ` ${formatCount(requests, "request")}${where} meanwhile,`;
-}
-
-function describeFailures({ requests, failed }: NodeLoss): Pick<DashboardHeadline, "result"> {
-  if (requests === undefined) return {};
-  const good = (failed ?? 0) === 0;
-  return { result: { good, text: good ? "none failed" : `${formatNumber(failed ?? 0)} failed` } };
+  const where = loss.how === "killed" ? "" : " at the other nodes";
+  parts.push(`${formatCount(requests, "request")}${where} during the election,`);
+  return {
+    detail: parts.join(" "),
+    result: { good: failed === 0, text: `${failed === 0 ? "none" : formatNumber(failed)} failed` },
+  };
 }
 
 function updateHeadline(
@@ -236,20 +252,20 @@ function updateHeadline(
   };
 }
 
-function missingTasksHeadline(
-  state: DashboardState,
-  missing: readonly DashboardService[],
-): DashboardHeadline {
-  const left = missing.reduce((sum, { running, desired }) => sum + desired - running, 0);
-  const broken = listRows(state.tasks).find(({ error }) => error !== undefined);
-  const names = formatList(missing.map(({ name }) => name));
+/** For a service that is short of tasks, or a failed job, which the managers have not reported. */
+function serviceHeadline(state: DashboardState, service: DashboardService): DashboardHeadline {
+  const { name, mode, running, desired } = service;
+  const task = listRows(state.tasks).find((row) => row.service === name && row.state !== "running");
+  const count = `${running} of ${formatCount(desired, "replica")} running`;
+  const isShort = mode !== "job" && running < desired;
+  const { label } = getServiceStatus(service, state.cluster);
+  const cause = task?.error === undefined ? "." : `: ${task.error}`;
+  const detail = task && `${task.key} is ${task.state}${cause}`;
   return {
-    title: `${formatCount(left, "task")} of ${names} ${left === 1 ? "is" : "are"} not running`,
-    tone: broken === undefined ? "calm" : "loss",
-    detail:
-      broken === undefined
-        ? (describeWaiting(state) ?? "Skein starts a task as soon as a node can run it.")
-        : `${broken.key}: ${broken.error}`,
+    title: `${name}: ${isShort ? count : label}`,
+    tone: "warning",
+    subject: { screen: "service", name },
+    detail: detail ?? "Open the service to see why.",
     actions: buttons(state),
   };
 }
@@ -262,7 +278,9 @@ function leaderHeadline(state: DashboardState, now: number): DashboardHeadline {
     return (kind === "loss" || kind === "return") && at > elected.at - RECENT_MS;
   });
   if (hasCause) return calmHeadline(state);
-  const detail = `It was elected for term ${state.cluster.term}, although no node was lost.`;
+  const leader = findNodeName(state.nodes, state.cluster.leader);
+  const { term } = state.cluster;
+  const detail = `${leader} leads. It was elected for term ${term}, although no node was lost.`;
   return { ...calmHeadline(state), detail };
 }
 
@@ -275,15 +293,21 @@ function calmHeadline(state: DashboardState): DashboardHeadline {
   const parts = [
     `${connectedManagers(state)} of ${formatCount(cluster.voters, "manager")} in contact`,
   ];
-  if (running.length === 0) parts.push("no tasks yet");
+  if (running.length === 0) parts.push("no running tasks");
   else parts.push(`${formatCount(running.length, "task")} on ${formatCount(hosts.size, "node")}`);
   if (rate > 0) parts.push(`${formatCount(rate, "request")} a second`);
   return {
-    title: `${findNodeName(nodes, cluster.leader)} leads`,
-    tone: "calm",
-    detail: `${parts.join(", ")}.`,
+    ...describeHealth(state),
+    detail: `${findNodeName(nodes, cluster.leader)} leads. ${parts.join(", ")}.`,
     actions: buttons(state),
   };
+}
+
+function describeHealth(state: DashboardState): Pick<DashboardHeadline, "title" | "tone"> {
+  const { voters, unchecked } = state.cluster;
+  if (connectedManagers(state) < voters)
+    return { title: "A manager does not respond", tone: "warning" };
+  return { title: unchecked ? "Checking for problems" : "The cluster is healthy", tone: "calm" };
 }
 
 function buttons(state: DashboardState): readonly (readonly UserAction[])[] {

@@ -2,7 +2,7 @@
  * The cluster at an earlier time. The managers store past nodes, services and tasks, but not their
  * own past roles and logs. The page therefore keeps snapshots of those while it is open.
  */
-import type { DashboardState, PastClusterState } from "../protocol.ts";
+import type { DashboardProblem, DashboardState, PastClusterState } from "../protocol.ts";
 import { TIMELINE_SPAN_MS } from "./timeline.ts";
 
 export interface ManagersSnapshot
@@ -35,7 +35,7 @@ export function buildPastState(
   snapshots: readonly ManagersSnapshot[],
 ): DashboardState {
   const snapshot = snapshots.findLast(({ at }) => at <= past.at);
-  const { leader: _leader, ...leaderless } = state.cluster;
+  const { leader: _leader, stale: _stale, ...leaderless } = state.cluster;
   const cluster = snapshot?.cluster ?? { ...leaderless, problems: [] };
   const managers = snapshot?.managers ?? {};
   const last = Math.max(0, ...Object.values(managers).map((manager) => manager.last));
@@ -44,7 +44,7 @@ export function buildPastState(
     cluster,
     managers,
     nodes: snapshot?.nodes ?? past.nodes,
-    services: past.services,
+    services: withProblems(past.services, cluster.problems),
     tasks: past.tasks,
     loss: snapshot?.loss ?? null,
     log: state.log
@@ -55,4 +55,16 @@ export function buildPastState(
     events: state.events.filter(isEarlier),
     rates: state.rates.filter(isEarlier),
   };
+}
+
+function withProblems(
+  services: DashboardState["services"],
+  problems: readonly DashboardProblem[],
+): DashboardState["services"] {
+  if (problems.length === 0) return services;
+  const rows = Object.entries(services).map(([name, service]) => {
+    const problem = problems.find(({ object }) => object === `service ${name}`)?.kind;
+    return [name, problem === undefined ? service : { ...service, problem }];
+  });
+  return Object.fromEntries(rows);
 }

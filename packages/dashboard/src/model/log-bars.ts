@@ -66,7 +66,7 @@ export function getManagerLostAt({ manager, node }: RaftLogBar): number {
 }
 
 /** Colours repeat after this many terms. */
-export const TERM_COLOURS = 6;
+export const TERM_COLOURS = 3;
 export function getTermColour(term: number): number {
   return term % TERM_COLOURS;
 }

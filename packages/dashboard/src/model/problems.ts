@@ -1,23 +1,91 @@
-/** The cluster's own problems, adjusted for nodes that were broken on purpose on this machine. */
-import type { DashboardProblem, DashboardState } from "../protocol.ts";
+/** The cluster's problems, as in `skein status`, and the nodes that were broken on this machine. */
+import type { DashboardNode, DashboardProblem, DashboardState } from "../protocol.ts";
 import { listRecoveryActions } from "./actions.ts";
+import type { DashboardRoute } from "./route.ts";
+import { listRowsByName } from "./tables.ts";
+
+export interface ListedProblem extends DashboardProblem {
+  /** "web is in a crash loop" */
+  readonly title: string;
+  readonly subject?: DashboardRoute;
+}
+
+/** By the problem's kind. `*` stands for the name of its object. */
+export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
+  "no-majority": "No majority",
+  "manager-unreachable": "A manager is unreachable",
+  outage: "Several nodes are unreachable",
+  "root-rotation-blocked": "The CA rotation is blocked",
+  "backup-failed": "A backup failed",
+  "alert-undelivered": "An alert was not delivered",
+  "node-down": "* is down",
+  "disk-full": "The disk of * is full",
+  "disk-low": "* is low on disk space",
+  "manager-without-vote": "* cannot vote",
+  "link-unstable": "* keeps disconnecting",
+  "update-failed": "The update of * failed",
+  "crash-loop": "* is in a crash loop",
+  "job-failed": "Job * failed",
+  "task-failed": "A task of * failed",
+  "task-rejected": "A task of * cannot start",
+  "task-pending": "A task of * is pending",
+  "task-not-serving": "A task of * is not serving",
+  "volume-unavailable": "* lacks its volume",
+  "certificate-not-issued": "* has no certificate",
+  "certificate-not-renewed": "A certificate of * was not renewed",
+  "certificate-expiring": "A certificate of * expires soon",
+  "certificate-expired": "A certificate of * has expired",
+};
+
+const FAULTS = {
+  killed: ["is down", "It was killed."],
+  frozen: ["is frozen", "Its processes are paused."],
+  cut: ["is cut off", "Its links to the other nodes are blocked."],
+} as const;
 
 /**
- * Managers cannot tell a dead node from one that is frozen or cut off, so they always advise `skein
- * start`. The page knows which it is. It shows that at the node, with a button that undoes it.
+ * The most serious first. Managers cannot tell a dead node from one that is frozen or cut off, and
+ * need a moment to notice any of them. The page knows which it is, and what undoes it.
  */
-export function listDashboardProblems(
-  state: DashboardState,
-): readonly Omit<DashboardProblem, "object">[] {
-  const broken = Object.values(state.nodes).filter(({ local = "running" }) => local !== "running");
-  const commands = listRecoveryActions(state).flatMap((actions) =>
-    actions.map(({ command }) => command),
+export function listDashboardProblems(state: DashboardState): readonly ListedProblem[] {
+  const nodes = listRowsByName(state.nodes);
+  const faults = nodes
+    .toSorted((a, b) => b.since - a.since)
+    .flatMap((node) => describeFault(state, node));
+  const hasSilentNode = nodes.some(({ local }) => local === "frozen" || local === "cut");
+  const reported = state.cluster.problems
+    .filter(({ object }) => !faults.some((fault) => fault.object === object))
+    .map((problem) => {
+      const isMisleading = hasSilentNode && problem.remedy.startsWith("skein start");
+      return addTitle(isMisleading ? { ...problem, remedy: formatRecovery(state) } : problem);
+    });
+  const wide = reported.filter(({ kind }) => kind === "no-majority" || kind === "outage");
+  return [...wide, ...faults, ...reported.filter((problem) => !wide.includes(problem))];
+}
+
+function addTitle(problem: DashboardProblem): ListedProblem {
+  const [screen, name = "The cluster"] = problem.object.split(/ (.*)/s);
+  const title = (PROBLEM_TITLES[problem.kind ?? ""] ?? "* needs attention").replace(
+    "*",
+    () => name,
   );
-  const hasSilentNode = broken.some(({ local }) => local !== "killed");
-  return state.cluster.problems
-    .filter(({ object }) => !broken.some(({ name }) => object === `node ${name}`))
-    .map(({ object, text, remedy }) => ({
-      text: object === "cluster" ? text : `${object.replace(/^node /, "")}: ${text}`,
-      remedy: hasSilentNode && remedy.startsWith("skein start") ? commands.join("; ") : remedy,
-    }));
+  const hasScreen = screen === "node" || screen === "service";
+  const text = problem.text.replace(/^down: /, "");
+  return { ...problem, title, text, ...(hasScreen && { subject: { screen, name } }) };
+}
+
+function describeFault(state: DashboardState, node: DashboardNode): readonly ListedProblem[] {
+  const { id, name, local = "running" } = node;
+  if (local === "running") return [];
+  const [condition, text] = FAULTS[local];
+  const remedy = formatRecovery({ ...state, nodes: { [id]: node } });
+  const problem = { kind: "node-down", severity: "critical", object: `node ${name}`, text, remedy };
+  return [{ ...addTitle(problem), title: `${name} ${condition}` }];
+}
+
+function formatRecovery(state: DashboardState): string {
+  return listRecoveryActions(state)
+    .flat()
+    .map(({ command }) => command)
+    .join("; ");
 }

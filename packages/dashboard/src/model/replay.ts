@@ -29,7 +29,9 @@ export function buildReplayHeadline(
   const where = `Replay: step ${step.number} of ${incident.steps}, at ${formatReplayTime(replay)}.`;
   const gaps =
     step.unrecorded.length > 0 ? ` Not recorded now: ${formatList(step.unrecorded)}.` : "";
-  const detail = where + gaps;
+  const down = Object.values(state.nodes).filter((node) => node.state === "down");
+  const lost = down.length > 0 ? ` Down: ${formatList(down.map(({ name }) => name))}.` : "";
+  const detail = where + lost + gaps;
   return { ...describeLeader(state, step), detail, result: describeChecks(incident), actions: [] };
 }
 
@@ -57,13 +59,14 @@ function describeChecks({
   faults: [fault],
   differences,
 }: DashboardIncident): DashboardHeadline["result"] & object {
-  if (fault !== undefined) return { text: `Fault at step ${fault.step}`, good: false };
+  if (fault !== undefined) return { text: `Bug at step ${fault.step}`, good: false };
   if (differences.length > 0) return { text: "Only a part could be checked", good: false };
   return { text: "No invariant is broken", good: true };
 }
 
 const MARK_KINDS: Partial<Record<StepMarkerKind, TimelineMark["kind"]>> = {
   election: "leader",
+  failure: "loss",
   fault: "loss",
 };
 

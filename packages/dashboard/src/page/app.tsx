@@ -1,7 +1,10 @@
 /** The frame that all screens share, and which of them is shown. */
 import { computed } from "@preact/signals";
-import { useEffect } from "preact/hooks";
-import { type DashboardRoute, formatRoute } from "../model/route.ts";
+import { Fragment } from "preact";
+import { useEffect, useLayoutEffect } from "preact/hooks";
+import { type DashboardRoute, getRouteTitle, hasTimeline } from "../model/route.ts";
+import { AlertsScreen } from "./alerts.tsx";
+import { ScreenHeader, TabLinks } from "./controls.tsx";
 import { EventsPanel, findRecentNodeFailure, ProblemsPanel, RecoveryPanel } from "./events.tsx";
 import { GossipScreen, GossipSidebar } from "./gossip.tsx";
 import { ClusterGrid } from "./grid.tsx";
@@ -9,11 +12,15 @@ import { HeadlineView } from "./headline.tsx";
 import { ExperimentList, ExperimentPanel } from "./learn.tsx";
 import { RouteLink } from "./link.tsx";
 import { RaftLogPanel } from "./log-bars.tsx";
+import { canRunExperiments, mainScreens } from "./navigation.ts";
 import { NodeScreen, NodeSidebar } from "./node.tsx";
+import { NodesScreen } from "./nodes.tsx";
 import { RaftScreen } from "./raft.tsx";
 import { ReplaySidebar } from "./replay.tsx";
+import { ResourcesScreen } from "./resources.tsx";
 import { isSearchOpen, SearchDialog } from "./search.tsx";
 import { ServiceScreen, ServiceSidebar } from "./service.tsx";
+import { ServicesScreen, StackScreen } from "./services.tsx";
 import {
   accessLevel,
   actionNotice,
@@ -24,39 +31,68 @@ import {
   isDarkTheme,
   isReplay,
   replayPosition,
+  shownState,
   switchTheme,
 } from "./store.ts";
 import { TaskScreen, TaskSidebar } from "./task.tsx";
+import { showPresentState } from "./time.ts";
 import { TimelineView } from "./timeline.tsx";
 import { TrafficScreen, TrafficSidebar } from "./traffic.tsx";
 
 const NOTICE_MS = 6000;
 
 export function DashboardApp() {
-  const faded =
-    connectionState.value.is === "lost" || connectionState.value.is === "refused" ? "faded" : "";
+  const { is } = connectionState.value;
+  const faded = is === "lost" || is === "refused" ? "faded" : "";
+  const to = shownRoute.value;
+  const layout = hasTimeline(to) ? "" : "operations";
+  const title = [getRouteTitle(to), clusterName.value, "Skein"].filter(Boolean).join(" · ");
+  useLayoutEffect(() => {
+    document.title = title;
+  }, [title]);
+  const Screen = hasTimeline(to) ? TimelineScreen : OperationsScreen;
   return (
-    <div class={`page at-${isReplay.value ? "replay" : currentRoute.value.screen} ${faded}`}>
+    <div class={`page at-${isReplay.value ? "replay" : to.screen} ${layout} ${faded}`}>
       <NavBar />
-      {isReplay.value ? <ReplayScreen /> : <Screen />}
+      {isReplay.value ? <ReplayScreen /> : <Screen to={to} />}
       <Notice />
       <SearchDialog />
     </div>
   );
 }
 
-function Screen() {
+const CLUSTER: DashboardRoute = { screen: "cluster" };
+
+/** The Cluster screen stands in for one that cannot be shown. Without a state, it says why. */
+const shownRoute = computed(() => {
   const to = currentRoute.value;
+  const isAvailable = canShowRoute(to) && (to.screen !== "learn" || canRunExperiments.value);
+  return isAvailable && shownState.value !== undefined ? to : CLUSTER;
+});
+
+interface ScreenProps {
+  readonly to: DashboardRoute;
+}
+
+function TimelineScreen({ to }: ScreenProps) {
+  const hasGrid = to.screen === "cluster" || to.screen === "learn";
   return (
     <>
       <main>
-        <HeadlineView />
-        <MainPane to={to} />
+        <HeadlineView compact={to.screen !== "cluster"} withActions={to.screen !== "traffic"} />
+        {to.screen === "learn" && (
+          <ScreenHeader title="Learn" summary="guided experiments on this cluster" />
+        )}
+        {to.screen === "raft" && (
+          <ScreenHeader title="Raft" summary="elections and the replicated log" />
+        )}
+        {to.screen === "raft" && <RaftScreen />}
+        {to.screen === "gossip" && <GossipScreen />}
+        {to.screen === "traffic" && <TrafficScreen name={"name" in to ? to.name : undefined} />}
+        {hasGrid && <RaftLogPanel />}
+        {hasGrid && <ClusterGrid />}
       </main>
       <aside tabIndex={0}>
-        {to.screen === "service" && <ServiceSidebar name={to.name} />}
-        {to.screen === "task" && <TaskSidebar name={to.name} />}
-        {to.screen === "node" && <NodeSidebar name={to.name} />}
         {to.screen === "gossip" && <GossipSidebar />}
         {to.screen === "traffic" && <TrafficSidebar />}
         {to.screen === "learn" && <ExperimentPanel name={to.name} />}
@@ -69,6 +105,33 @@ function Screen() {
     </>
   );
 }
+
+function OperationsScreen({ to }: ScreenProps) {
+  useLayoutEffect(showPresentState, []);
+  const { name = "", tab } = "name" in to ? to : {};
+  const Sidebar = tab === undefined ? SIDEBARS[to.screen] : undefined;
+  return (
+    <Fragment key={`${to.screen} ${name}`}>
+      <main>
+        <HeadlineView compact />
+        <OperationsPane to={to} />
+      </main>
+      {Sidebar && (
+        <aside tabIndex={0}>
+          <Sidebar name={name} />
+          <ProblemsPanel />
+          <EventsPanel />
+        </aside>
+      )}
+    </Fragment>
+  );
+}
+
+const SIDEBARS: Partial<Record<DashboardRoute["screen"], typeof NodeSidebar>> = {
+  service: ServiceSidebar,
+  task: TaskSidebar,
+  node: NodeSidebar,
+};
 
 function ReplayScreen() {
   if (replayPosition.value === undefined) return null;
@@ -99,32 +162,31 @@ function ReplayScreen() {
 
 /** Lists the experiments, except after a recent node loss, whose report needs the space. */
 function ExperimentsIfCalm() {
-  return isCalm.value ? <ExperimentList /> : null;
+  return isCalm.value && canRunExperiments.value ? <ExperimentList /> : null;
 }
 
 const isCalm = computed(() => findRecentNodeFailure() === undefined);
 
-function MainPane({ to }: { readonly to: DashboardRoute }) {
+function OperationsPane({ to }: ScreenProps) {
+  const state = shownState.value;
+  if (state === undefined) return null;
   switch (to.screen) {
-    case "raft":
-      return <RaftScreen />;
-    case "gossip":
-      return <GossipScreen />;
-    case "traffic":
-      return <TrafficScreen name={"name" in to ? to.name : undefined} />;
-    case "node":
-      return <NodeScreen key={to.name} name={to.name} />;
+    case "stack":
+      return <StackScreen state={state} name={to.name} />;
     case "service":
-      return <ServiceScreen name={to.name} />;
+      return <ServiceScreen state={state} route={to} />;
     case "task":
-      return <TaskScreen key={to.name} name={to.name} />;
+      return <TaskScreen state={state} route={to} />;
+    case "nodes":
+      return <NodesScreen state={state} />;
+    case "node":
+      return <NodeScreen state={state} name={to.name} />;
+    case "resources":
+      return <ResourcesScreen name={to.name} />;
+    case "alerts":
+      return <AlertsScreen state={state} />;
     default:
-      return (
-        <>
-          <RaftLogPanel />
-          <ClusterGrid />
-        </>
-      );
+      return <ServicesScreen state={state} />;
   }
 }
 
@@ -135,15 +197,16 @@ const CONNECTION_LABELS = {
   refused: "not connected",
 } as const;
 
-const TABS: Readonly<Record<string, DashboardRoute>> = {
-  Cluster: { screen: "cluster" },
-  Raft: { screen: "raft" },
-  Gossip: { screen: "gossip" },
-  Traffic: { screen: "traffic" },
-  Learn: { screen: "learn", name: "all" },
+/** The tab that is marked for a screen without one of its own. */
+const PARENT_SCREENS: Readonly<Record<string, string>> = {
+  stack: "services",
+  service: "services",
+  task: "services",
+  node: "nodes",
 };
 
 function NavBar() {
+  const { screen } = shownRoute.value;
   return (
     <nav class="bar">
       <RouteLink to={{ screen: "cluster" }} class="home">
@@ -153,19 +216,10 @@ function NavBar() {
       <span>{clusterName.value}</span>
       <ConnectionStatus />
       <span class="gap" />
-      <div class="tabs">
-        {Object.entries(TABS)
-          .filter(([, to]) => canShowRoute(to))
-          .map(([label, to]) => (
-            <a
-              key={label}
-              href={formatRoute(to)}
-              aria-current={to.screen === currentRoute.value.screen}
-            >
-              {label}
-            </a>
-          ))}
-      </div>
+      <TabLinks
+        tabs={Object.fromEntries(mainScreens.value.map(({ label, to }) => [label, to]))}
+        isCurrent={(to) => to.screen === (PARENT_SCREENS[screen] ?? screen)}
+      />
       {!isReplay.value && (
         <button type="button" class="tool" onClick={() => (isSearchOpen.value = true)}>
           Find <kbd aria-hidden="true">/</kbd>

@@ -3,16 +3,18 @@
  * closes it after a while and costs the cluster nothing; a broken one is opened again.
  */
 import { batch } from "@preact/signals";
-import { describeActionResult, type UserAction } from "../model/actions.ts";
-import { applyStateChange, withoutPrototypes } from "../model/tables.ts";
 import {
   DASHBOARD_CLOSE_CODES,
   type DashboardCalls,
   type DashboardServerMessage,
-  type DashboardStateChange,
   type InitialStateMessage,
+  type StreamInput,
   type StreamOutput,
-} from "../protocol.ts";
+  type TerminalDimensions,
+} from "../calls.ts";
+import { describeActionResult, type UserAction } from "../model/actions.ts";
+import { applyStateChange, withoutPrototypes } from "../model/tables.ts";
+import { type DashboardStateChange } from "../protocol.ts";
 import {
   accessLevel,
   actionNotice,
@@ -28,7 +30,9 @@ import {
 
 const RETRY_MS = 800;
 const HIDDEN_MS = 30_000;
-const OUTPUT_MS = { logs: 500, terminal: 50 } as const;
+const OUTPUT_MS = { logs: 500, terminal: 10 } as const;
+/** A paste is sent in parts that fit into a message. */
+const INPUT_PARTS = /.{1,1000}/gsu;
 const TOKEN_KEY = "skein-token";
 
 interface PendingRequest {
@@ -40,6 +44,8 @@ let socket: WebSocket | undefined;
 let lastId = 0;
 const pending = new Map<number, PendingRequest>();
 const outputs = new Map<number, (output: StreamOutput) => void>();
+/** Open terminals. They keep a hidden tab connected, so that their shells go on. */
+const terminals = new Set<number>();
 let updates: (InitialStateMessage | DashboardStateChange)[] = [];
 
 /** Moves the token from the URL to session storage, so that it is not shared or kept in history. */
@@ -83,6 +89,7 @@ export function disconnectWhenHidden(): void {
 }
 
 function disconnect(): void {
+  if (terminals.size > 0) return;
   const open = socket;
   socket = undefined;
   open?.close();
@@ -156,6 +163,7 @@ function send(id: number, request: object): Promise<unknown> {
 
 export interface ServerStream {
   send(text: string): void;
+  resize(size: TerminalDimensions): void;
   close(): void;
 }
 
@@ -187,11 +195,20 @@ export function openServerStream<Name extends "logs" | "terminal">(
   send(id, { do: name, ...args }).catch((error: Error) => {
     if (outputs.delete(id)) onText(`${error.message}\n`, true);
   });
+  if (name === "terminal") terminals.add(id);
+  const sendInput = (input: Omit<StreamInput, "to">): void => {
+    if (outputs.has(id)) socket?.send(JSON.stringify({ to: id, ...input }));
+  };
   return {
-    send: (text) => socket?.send(JSON.stringify({ to: id, text })),
+    send: (input) => {
+      for (const [text] of input.matchAll(INPUT_PARTS)) sendInput({ text });
+    },
+    resize: (size) => sendInput({ size }),
     close: () => {
       clearTimeout(timer);
-      if (outputs.delete(id)) socket?.send(JSON.stringify({ to: id, close: true }));
+      sendInput({ close: true });
+      outputs.delete(id);
+      terminals.delete(id);
     },
   };
 }

@@ -4,9 +4,11 @@ import { formatNumber } from "../model/format.ts";
 import { describeNodeFailure } from "../model/headline.ts";
 import { listDashboardProblems } from "../model/problems.ts";
 import type { DashboardEvent, NodeLoss } from "../protocol.ts";
+import { RouteLink } from "./link.tsx";
 import { shownState, shownTime } from "./store.ts";
 
 const RECENT_MS = 90_000;
+const PROBLEMS_MAX = 6;
 const EVENTS_MAX = 9;
 
 export function findRecentNodeFailure(): NodeLoss | undefined {
@@ -43,14 +45,20 @@ export function ProblemsPanel() {
   return (
     <section class="problems">
       <h2>Needs attention</h2>
-      {problems.map(({ text, remedy }) => (
-        <p key={text}>
+      {problems.slice(0, PROBLEMS_MAX).map(({ title, subject, severity, text, remedy }) => (
+        <p key={`${title} ${remedy}`} data-severity={severity}>
+          <b>{subject === undefined ? title : <RouteLink to={subject}>{title}</RouteLink>}</b>
           <Unbroken text={text} />{" "}
           <small>
             <Unbroken text={remedy} />
           </small>
         </p>
       ))}
+      {problems.length > PROBLEMS_MAX && (
+        <small>
+          And {problems.length - PROBLEMS_MAX} more. To list them, run <code>skein status</code>
+        </small>
+      )}
     </section>
   );
 }
@@ -63,7 +71,14 @@ function Unbroken({ text }: { readonly text: string }) {
 
 export function EventsPanel() {
   const loss = findRecentNodeFailure();
-  const events = shownState.value?.events.filter((event) => matters(event, loss)) ?? [];
+  const all = shownState.value?.events.filter((event) => matters(event, loss)) ?? [];
+  // Only a service's last crash is listed. A crash loop would push out every other event.
+  const crashes = new Map(
+    all.filter(({ kind }) => kind === "crash").map((event) => [event.service, event]),
+  );
+  const events = all.filter(
+    (event) => event.kind !== "crash" || crashes.get(event.service) === event,
+  );
   if (events.length === 0) return null;
   return (
     <section>
@@ -73,7 +88,7 @@ export function EventsPanel() {
           .slice(-EVENTS_MAX)
           .reverse()
           .map((event, index) => (
-            <li key={index} class={event.kind}>
+            <li key={index} class={event.kind === "crash" ? "loss" : event.kind}>
               <time>{formatClockTime(event.at)}</time>
               <span>{event.text}</span>
             </li>

@@ -26,7 +26,7 @@ export function ExplanationPanel({ object, refreshKey }: Props) {
 export function NotFoundMessage({ what }: { readonly what: string }) {
   return (
     <div class="subject">
-      <h2>There is no {what}</h2>
+      <h1>There is no {what}</h1>
       <p>
         It was removed, or the address is wrong.{" "}
         <RouteLink to={{ screen: "cluster" }}>Back to the cluster</RouteLink>

@@ -21,7 +21,7 @@ export function GossipScreen() {
   return (
     <>
       <header class="subject">
-        <h2>Gossip</h2>
+        <h1>Gossip</h1>
         <p>
           {views === undefined ? "Querying every node…" : describeMembership(nodes, views)}
           {nodes.length > SHOWN_MAX && ` The first ${SHOWN_MAX} are shown.`}
@@ -42,7 +42,7 @@ function Matrix({
   return (
     <section
       class={`matrix ${nodes.length > LABELLED_MAX ? "fine" : ""}`}
-      aria-label="Beliefs"
+      aria-label="Membership views"
       tabIndex={0}
     >
       <table>
@@ -110,7 +110,7 @@ export function GossipSidebar() {
   return (
     <section>
       <h2>Membership changes</h2>
-      {verdicts.length === 0 && <p class="waiting">None yet. Freeze a node or cut it off.</p>}
+      {verdicts.length === 0 && <p class="waiting">None since this page was opened.</p>}
       <ol class="events">
         {verdicts
           .slice(-CHANGES_MAX)

@@ -3,6 +3,7 @@ import { memo } from "preact/compat";
 import { useMemo, useRef } from "preact/hooks";
 import { formatCount, formatRoughAge } from "../model/format.ts";
 import {
+  type ClusterTables,
   DETAILED_SERVICE_ROWS_MAX,
   DOM_TASK_DOTS_MAX,
   describeTaskPlacement,
@@ -11,42 +12,41 @@ import {
   type NodeColumn,
   type ServiceRow,
   type TaskDot,
-  type ClusterTables as Woven,
 } from "../model/grid.ts";
 import { formatRoute } from "../model/route.ts";
+import { getServiceStatus, listJobTimes } from "../model/service-status.ts";
 import { listRows } from "../model/tables.ts";
+import type { DashboardService } from "../protocol.ts";
 import { RouteLink } from "./link.tsx";
 import { NodeMenu } from "./node-menu.tsx";
 import { useElementSize } from "./size.ts";
 import { RateSparkline } from "./sparkline.tsx";
-import { isReplay, shownTables, shownTime } from "./store.ts";
+import { isReplay, liveState, shownTables, shownTime } from "./store.ts";
 import { TaskCanvas } from "./task-canvas.tsx";
 
 /** A narrower column has no room for its name. */
 const NAMED_WIDTH = 56;
 const LABELS_WIDTH = 132;
+/** A one-line label has its status beside the name. */
+const SHORT_LABELS_WIDTH = 220;
 const RATES_WIDTH = 196;
 const SHORT_RATES_WIDTH = 84;
 const NARROW = 640;
 /** A phone scrolls: what does not fit makes the page longer. */
 const NARROW_HEIGHT = 320;
 
-interface GridProps {
-  /** The name of a service to show alone. */
-  readonly only?: string;
-}
-
-export function ClusterGrid({ only }: GridProps) {
+export function ClusterGrid() {
   const { ref, size } = useElementSize();
   const tables = shownTables.value;
   const width = size?.width ?? 0;
   const narrow = width < NARROW;
-  const isCrowded =
-    only === undefined && listRows(tables?.services ?? {}).length > DETAILED_SERVICE_ROWS_MAX;
+  const isCrowded = listRows(tables?.services ?? {}).length > DETAILED_SERVICE_ROWS_MAX;
   const ratesWidth = isCrowded ? SHORT_RATES_WIDTH : RATES_WIDTH;
-  const [left, right] = narrow ? [0, 0] : [LABELS_WIDTH, isReplay.value ? 0 : ratesWidth];
+  const [left, right] = narrow
+    ? [0, 0]
+    : [isCrowded ? SHORT_LABELS_WIDTH : LABELS_WIDTH, isReplay.value ? 0 : ratesWidth];
   const height = narrow ? NARROW_HEIGHT : (size?.height ?? 0);
-  const viewport = { width: width - left - right, height, narrow, only };
+  const viewport = { width: width - left - right, height, narrow };
   const last = useRef<GridLayout | undefined>(undefined);
   const layout =
     tables === undefined || width === 0 ? undefined : layoutGrid(tables, viewport, last.current);
@@ -57,20 +57,18 @@ export function ClusterGrid({ only }: GridProps) {
   const isFew = (layout?.dots.length ?? 0) <= DOM_TASK_DOTS_MAX;
   const decor = useMemo(() => layout && renderDecor(layout, narrow), [shape, tables?.nodes, width]);
   const names = useMemo(
-    () => layout && renderLabels(layout, narrow, isFew ? tables : undefined),
-    [decor, isFew ? tables : tables?.services],
+    () => layout && tables && renderLabels(layout, narrow, tables),
+    [decor, isFew ? tables : tables?.services, tables?.cluster?.stale],
   );
   return (
-    <section
-      class={`board ${narrow ? "narrow" : ""} ${only === undefined ? "" : "alone"}`}
-      aria-label="Services and their tasks"
-    >
+    <section class={`board ${narrow ? "narrow" : ""}`} aria-label="Services and their tasks">
       <div class="heads" style={{ paddingLeft: left, paddingRight: right }}>
         {decor?.heads}
       </div>
       <div
         class={`task-grid ${layout !== undefined && layout.size < 12 ? "dense" : ""}`}
         ref={ref}
+        tabIndex={isReplay.value ? 0 : undefined}
         style={narrow ? { height: tall } : {}}
       >
         {layout !== undefined && (
@@ -83,13 +81,38 @@ export function ClusterGrid({ only }: GridProps) {
         {!isReplay.value && decor?.tails}
         {layout?.rows.length === 0 && <Empty hasNodes={listRows(tables?.nodes ?? {}).length > 0} />}
       </div>
+      <Legend services={layout?.rows.length ?? 0} />
     </section>
+  );
+}
+
+const DOT_LABELS: Readonly<Record<TaskDot["status"], string>> = {
+  running: "running",
+  starting: "starting",
+  done: "completed",
+  failed: "failing",
+  lost: "lost",
+  unknown: "may still run",
+};
+
+function Legend({ services }: { readonly services: number }) {
+  if (services === 0) return null;
+  return (
+    <ul class="grid-legend tint0" aria-label="Legend">
+      <li>Rows: {formatCount(services, "service")}. Columns: nodes. Dots: tasks.</li>
+      {Object.entries({ ...DOT_LABELS, old: "old version" }).map(([status, label]) => (
+        <li key={status}>
+          <i class={`swatch ${status}`} /> {label}
+        </li>
+      ))}
+    </ul>
   );
 }
 
 function getShapeKey({ columns, rows }: GridLayout): string {
   const keys = rows.map(
-    ({ service, colour, y }) => `${service.name} ${service.ports.length} ${colour} ${y}`,
+    ({ service, colour, y }) =>
+      `${service.name} ${service.mode} ${service.ports.length} ${colour} ${y}`,
   );
   const heads = columns.map(({ node, width, tasks }) => {
     return width > NAMED_WIDTH ? `${node.id} ${tasks}` : node.id;
@@ -97,20 +120,20 @@ function getShapeKey({ columns, rows }: GridLayout): string {
   return [...heads, ...keys].join();
 }
 
-function renderLabels(layout: GridLayout, narrow: boolean, tables: Woven | undefined) {
+function renderLabels(layout: GridLayout, narrow: boolean, tables: ClusterTables) {
+  const isFew = layout.dots.length <= DOM_TASK_DOTS_MAX;
   return (
     <div>
       {layout.rows.map((row) => (
         <ServiceLabel
           key={row.service.name}
-          name={row.service.name}
-          running={row.service.running}
-          desired={row.service.desired}
+          service={row.service}
+          isStale={tables.cluster?.stale === true}
           colour={row.colour}
           waiting={row.waiting}
           short={!narrow && layout.rows.length > DETAILED_SERVICE_ROWS_MAX}
           top={getLabelTop(row, narrow)}
-          spoken={tables ? describeTaskPlacement(tables, row.service.name) : ""}
+          spoken={isFew ? describeTaskPlacement(tables, row.service.name) : ""}
         />
       ))}
     </div>
@@ -138,19 +161,35 @@ function renderDecor(layout: GridLayout, narrow: boolean) {
     ),
     tails: (
       <div>
-        {rows.map((row) => (
-          <RateSparkline
-            key={row.service.name}
-            name={row.service.name}
-            colour={row.colour}
-            published={row.service.ports.length > 0}
-            bare={!narrow && rows.length > DETAILED_SERVICE_ROWS_MAX}
-            top={getLabelTop(row, narrow)}
-          />
-        ))}
+        {rows.map((row) =>
+          row.service.mode === "job" ? (
+            !narrow &&
+            rows.length <= DETAILED_SERVICE_ROWS_MAX && (
+              <JobTimes key={row.service.name} name={row.service.name} top={row.y} />
+            )
+          ) : (
+            <RateSparkline
+              key={row.service.name}
+              name={row.service.name}
+              colour={row.colour}
+              published={row.service.ports.length > 0}
+              bare={!narrow && rows.length > DETAILED_SERVICE_ROWS_MAX}
+              top={getLabelTop(row, narrow)}
+            />
+          ),
+        )}
       </div>
     ),
   };
+}
+
+function JobTimes({ name, top }: { readonly name: string; readonly top: number }) {
+  const job = shownTables.value?.services[name]?.job;
+  return (
+    <div class="tail job-times" style={{ top }}>
+      {job && listJobTimes(job, shownTime.value).map((text) => <small key={text}>{text}</small>)}
+    </div>
+  );
 }
 
 function getHeight({ rows, height }: GridLayout, viewport: { readonly height: number }): number {
@@ -160,6 +199,7 @@ function getHeight({ rows, height }: GridLayout, viewport: { readonly height: nu
 function Empty({ hasNodes }: { readonly hasNodes: boolean }) {
   if (isReplay.value) return <h2 class="empty">No service at this step</h2>;
   if (!hasNodes) return null;
+  const isLocal = liveState.peek()?.cluster.local === true;
   return (
     <div class="empty">
       <h2>No service yet</h2>
@@ -167,8 +207,8 @@ function Empty({ hasNodes }: { readonly hasNodes: boolean }) {
       <code>
         skein run --name web --replicas 3 <span>-p 8080:3000 -- node server.js</span>
       </code>
-      <p>Or watch a demo that kills two nodes under load:</p>
-      <code>skein demo</code>
+      <p>{isLocal ? "Or watch a demo that kills two nodes under load:" : "Or a Compose file:"}</p>
+      <code>{isLocal ? "skein demo" : "skein stack deploy"}</code>
     </div>
   );
 }
@@ -177,8 +217,9 @@ function ColumnHeader({ column: { node, width, dead, tasks } }: { readonly colum
   const condition = (): string => {
     if (node.local === "frozen") return "frozen";
     if (node.local === "cut") return "cut off";
+    if (shownTables.value?.cluster?.stale && node.local !== "killed") return "state unknown";
     // In a replay, `since` is by the clock of another machine.
-    if (dead && !isReplay.value) return `gone for ${formatRoughAge(shownTime.value - node.since)}`;
+    if (dead && !isReplay.value) return `down for ${formatRoughAge(shownTime.value - node.since)}`;
     if (node.state !== "ready") return node.state;
     const load = tasks === 0 ? "no tasks" : formatCount(tasks, "task");
     return node.slow === undefined ? load : `slowed, ${load}`;
@@ -216,9 +257,12 @@ interface LineProps {
 /** Draws a service's horizontal line. The line is frayed where it crosses a dead node. */
 function ServiceLine({ row, columns }: LineProps) {
   return (
-    <div class={`service-line tint${row.colour}`} style={{ top: row.y }}>
+    <div
+      class={`service-line tint${row.colour} ${row.service.mode === "job" ? "of-job" : ""}`}
+      style={{ top: row.y }}
+    >
       {mergeSpans(columns).map(({ x, width, dead }) =>
-        dead ? (
+        dead && row.service.mode !== "job" ? (
           <svg key={x} class="frayed" style={{ left: x }} width={width} height="24">
             <path d={brokenLinePath(width)} />
           </svg>
@@ -257,17 +301,21 @@ function brokenLinePath(width: number): string {
 
 function TaskDots({ layout, width }: { readonly layout: GridLayout; readonly width: number }) {
   if (layout.dots.length > DOM_TASK_DOTS_MAX) return <TaskCanvas layout={layout} width={width} />;
-  const services = shownTables.value?.services ?? {};
+  const { services = {}, tasks = {} } = shownTables.value ?? {};
   // Sorted by key: a DOM element that keeps its order can be animated to its new column.
   const dots = [...layout.dots].sort((a, b) => (a.task.key < b.task.key ? -1 : 1));
   return (
     <>
       {dots.map(({ task, x, y, colour, status }) => {
         const version = services[task.service]?.version;
-        const old = task.version !== undefined && task.version !== version;
+        const old = status === "running" && task.version !== undefined && task.version !== version;
         const className = `task-dot tint${colour} ${status} ${old ? "old" : ""}`;
-        const props = { x, y, className, size: layout.size, state: task.state };
-        return <Dot key={task.key} name={task.key} slot={task.slot} {...props} />;
+        const state = status === "starting" ? task.state : DOT_LABELS[status];
+        const props = { x, y, className, size: layout.size, state };
+        // A replaced task that may still run has the same name as its successor.
+        const key = tasks[task.key] === task ? task.key : task.id;
+        const mark = status === "done" ? "" : `${task.slot || ""}`;
+        return <Dot key={key} name={task.key} mark={mark} {...props} />;
       })}
     </>
   );
@@ -275,13 +323,13 @@ function TaskDots({ layout, width }: { readonly layout: GridLayout; readonly wid
 
 interface DotProps extends Pick<TaskDot, "x" | "y"> {
   readonly name: string;
-  readonly slot: number;
+  readonly mark: string;
   readonly state: string;
   readonly size: number;
   readonly className: string;
 }
 
-const Dot = memo(({ name, slot, state: condition, size, className, x, y }: DotProps) => {
+const Dot = memo(({ name, mark, state: condition, size, className, x, y }: DotProps) => {
   const transform = `translate(${x - size / 2}px, ${y - size / 2}px)`;
   return (
     <a
@@ -291,7 +339,7 @@ const Dot = memo(({ name, slot, state: condition, size, className, x, y }: DotPr
       title={`${name}: ${condition}`}
       style={{ transform, width: size, height: size }}
     >
-      {size >= 18 && slot > 0 ? slot : ""}
+      {size >= 18 ? mark : ""}
     </a>
   );
 });
@@ -302,33 +350,32 @@ function getLabelTop({ top, y }: ServiceRow, narrow: boolean): number {
 }
 
 interface LabelProps extends Pick<ServiceRow, "colour" | "waiting" | "top"> {
-  readonly name: string;
-  readonly running: number;
-  readonly desired: number;
+  readonly service: DashboardService;
+  readonly isStale: boolean;
   readonly short: boolean;
   /** Where its tasks run, for screen readers. Empty in a large cluster: it would be too long. */
   readonly spoken: string;
 }
 
-const ServiceLabel = memo(
-  ({ name, running, desired, colour, waiting, short, top, spoken }: LabelProps) => {
-    const missing = running < desired;
-    return (
-      <div class={`names tint${colour} ${short ? "short" : ""}`} style={{ top }}>
-        <RouteLink
-          to={{ screen: "service", name }}
-          title={short ? `${running} of ${desired} run` : name}
-        >
-          {name}
-        </RouteLink>
-        {(!short || missing) && (
-          <small class={missing ? "missing" : ""}>
-            {`${running} of ${desired}`}
-            {waiting > 0 && !short && `, ${waiting} unplaced`}
-          </small>
-        )}
-        {spoken !== "" && <span class="spoken">{spoken}</span>}
-      </div>
-    );
-  },
-);
+const ServiceLabel = memo((props: LabelProps) => {
+  const { service, isStale, colour, waiting, short, top, spoken } = props;
+  const { name, mode, running, desired } = service;
+  const { kind, label, tone } = getServiceStatus(service, isStale ? { stale: true } : {});
+  const count = `${running} of ${desired}`;
+  const describe = (): string => {
+    if (mode === "job") return `job: ${label}`;
+    if (kind === "unknown") return short ? label : `${label}, was ${running}/${desired}`;
+    if (kind !== "healthy" && (kind !== "degraded" || running >= desired)) return label;
+    if (short) return count;
+    return waiting > 0 ? `${count}, ${waiting} pending` : `${count} running`;
+  };
+  return (
+    <div class={`names tint${colour} ${short ? "short" : ""}`} style={{ top }}>
+      <RouteLink to={{ screen: "service", name }} title={name}>
+        {name}
+      </RouteLink>
+      <small class={tone === "bad" ? "missing" : ""}>{describe()}</small>
+      {spoken !== "" && !isStale && <span class="spoken">{spoken}</span>}
+    </div>
+  );
+});

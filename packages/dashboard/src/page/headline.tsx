@@ -1,13 +1,22 @@
 import { ActionButton } from "./action-button.tsx";
+import { RouteLink } from "./link.tsx";
 import { currentHeadline } from "./store.ts";
 import { showPresentState } from "./time.ts";
 
+interface Props {
+  /** One line without a heading, for a screen that has a title of its own. */
+  readonly compact?: boolean;
+  /** Keeps the buttons in the compact form. */
+  readonly withActions?: boolean;
+}
+
 /** The first line. Screen readers hear it without its running clock. */
-export function HeadlineView() {
-  const { title, tone, detail, command, result, actions } = currentHeadline.value;
+export function HeadlineView({ compact = false, withActions = !compact }: Props) {
+  const { title, tone, detail, command, result, actions, subject } = currentHeadline.value;
+  const text = subject === undefined ? title : <RouteLink to={subject}>{title}</RouteLink>;
   return (
-    <header class={`headline ${tone}`}>
-      <h1>{title}</h1>
+    <header class={`headline ${tone} ${compact ? "compact" : ""}`}>
+      {compact ? <b>{text}</b> : <h1>{text}</h1>}
       <p class="detail">
         {detail} {command !== undefined && <code>{command}</code>}
         {result !== undefined && (
@@ -15,9 +24,8 @@ export function HeadlineView() {
         )}
       </p>
       <div class="actions">
-        {actions.map((group) => (
-          <ActionButton key={group[0]?.command} actions={group} />
-        ))}
+        {withActions &&
+          actions.map((group) => <ActionButton key={group[0]?.command} actions={group} />)}
         {tone === "past" && (
           <button type="button" class="action" title="Esc" onClick={showPresentState}>
             Back to now

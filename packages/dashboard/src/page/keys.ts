@@ -1,21 +1,16 @@
 /** The page's keys: a letter for each screen, / to find, arrows for time, Esc to go back. */
-import type { DashboardRoute } from "../model/route.ts";
-import { isSearchOpen } from "./search.tsx";
-import { isReplay, navigate, pastState } from "./store.ts";
-import { showPresentState, stepInTime } from "./time.ts";
 
-const SCREENS: Readonly<Record<string, DashboardRoute>> = {
-  c: { screen: "cluster" },
-  r: { screen: "raft" },
-  g: { screen: "gossip" },
-  t: { screen: "traffic" },
-  l: { screen: "learn", name: "all" },
-};
+import { hasTimeline } from "../model/route.ts";
+import { mainScreens } from "./navigation.ts";
+import { isSearchOpen } from "./search.tsx";
+import { currentRoute, isReplay, navigate, pastState } from "./store.ts";
+import { showPresentState, stepInTime } from "./time.ts";
 
 export function handleKeyboardShortcuts(): void {
   addEventListener("keydown", (event) => {
     const { key, target, ctrlKey, metaKey, altKey } = event;
-    if (target instanceof HTMLInputElement || isSearchOpen.value || altKey) return;
+    const isTyping = target instanceof Element && target.closest("input, textarea, select, dialog");
+    if (isTyping || isSearchOpen.value || altKey) return;
     const action = ctrlKey || metaKey ? (key === "k" ? find : undefined) : findAction(key);
     if (action === undefined) return;
     // Esc must still close an open menu.
@@ -27,9 +22,11 @@ export function handleKeyboardShortcuts(): void {
 function findAction(key: string): (() => void) | undefined {
   if (key === "/" || key === "?") return find;
   if (key === "Escape") return back;
+  if (key.startsWith("Arrow") && !hasTimeline(currentRoute.value) && !isReplay.value)
+    return undefined;
   if (key === "ArrowLeft") return () => stepInTime(-1);
   if (key === "ArrowRight") return () => stepInTime(1);
-  const screen = SCREENS[key];
+  const screen = mainScreens.value.find((known) => known.key === key)?.to;
   return screen && (() => navigate(screen));
 }
 

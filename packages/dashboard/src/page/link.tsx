@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { type DashboardRoute, formatRoute, parseRoute } from "../model/route.ts";
-import { canShowRoute, navigate } from "./store.ts";
+import { getServiceColour } from "../model/service-colour.ts";
+import { canShowRoute, navigate, shownState } from "./store.ts";
 
 interface Props {
   readonly to: DashboardRoute;
@@ -16,6 +17,23 @@ export function RouteLink({ to, children, ...rest }: Props) {
       {children}
     </a>
   );
+}
+
+/** Plain text if there is no such service. */
+export function ServiceLink({ name }: { readonly name: string }) {
+  if (shownState.peek()?.services[name] === undefined) return <>{name} </>;
+  return (
+    <RouteLink
+      to={{ screen: "service", name }}
+      class={`service-link tint${getServiceColour(name)}`}
+    >
+      {name}
+    </RouteLink>
+  );
+}
+
+export function NodeLink({ name }: { readonly name: string | undefined }) {
+  return name ? <RouteLink to={{ screen: "node", name }}>{name}</RouteLink> : null;
 }
 
 /** Makes every link on the page switch screens without a reload. */

@@ -3,6 +3,8 @@
 import { formatNumber, formatRoughAge } from "../model/format.ts";
 import type { LogBarSegment, RaftLogBar } from "../model/log-bars.ts";
 import { getManagerLostAt, getTermColour, layoutLogBars } from "../model/log-bars.ts";
+import { compareByName, findNodeName } from "../model/tables.ts";
+import type { DashboardState } from "../protocol.ts";
 import { NodeMenu } from "./node-menu.tsx";
 import { useElementSize } from "./size.ts";
 import { isReplay, liveState, shownState, shownTime } from "./store.ts";
@@ -19,7 +21,12 @@ export function RaftLogPanel() {
   const isUnknown = shown !== liveState.peek() && Object.keys(shown?.managers ?? {}).length === 0;
   const drawn = isUnknown ? liveState.peek() : shown;
   const bars = drawn === undefined ? undefined : layoutLogBars(drawn, length);
-  const many = (bars?.rows.length ?? 0) > 3;
+  const unobserved = (drawn?.cluster.unobserved ?? [])
+    .map((id) => ({ id, name: findNodeName(drawn?.nodes ?? {}, id) }))
+    .sort(compareByName)
+    .map(({ id }) => id);
+  const rows = bars?.rows.filter(({ manager }) => !unobserved.includes(manager.id)) ?? [];
+  const many = rows.length + unobserved.length > 3;
   return (
     <section
       class={`log-bars ${many ? "many" : ""} ${isUnknown ? "unknown" : ""}`}
@@ -27,10 +34,64 @@ export function RaftLogPanel() {
     >
       <div class="measure" ref={ref} />
       {isUnknown && <p>The managers' roles and logs are known only since this page was opened.</p>}
-      {bars?.rows.map((bar) => (
+      {rows.map((bar) => (
         <Row key={bar.manager.id} bar={bar} />
       ))}
+      {drawn && unobserved.map((id) => <UnobservedRow key={id} id={id} state={drawn} />)}
+      {rows.length > 0 && (
+        <small class="log-legend">
+          Each manager's Raft log: a stroke is an entry, a shade is a term. Thin strokes are not
+          committed.
+        </small>
+      )}
     </section>
+  );
+}
+
+/** A manager whose API cannot be reached from here. The other managers report its condition. */
+function UnobservedRow({ id, state }: { readonly id: string; readonly state: DashboardState }) {
+  const { leader, term, answering, unreachable = [] } = state.cluster;
+  const isGone = answering === 0 || unreachable.includes(id);
+  const role = id === leader ? "leader" : leader === undefined ? "reachable" : "follower";
+  const match = state.managers[leader ?? ""]?.followers?.[id]?.match ?? 0;
+  return (
+    <div class={`manager ${isGone ? "gone" : role} term${getTermColour(term)}`}>
+      <i class="knot" />
+      <ManagerName
+        name={findNodeName(state.nodes, id)}
+        node={state.nodes[id]}
+        text={isGone ? "unreachable" : role}
+      />
+      <small>Log not shown: no connection to its API.</small>
+      <div class="number">
+        {match > 0 && (
+          <b>
+            <small>entry </small>
+            {formatNumber(match)}
+          </b>
+        )}
+      </div>
+    </div>
+  );
+}
+
+interface NameProps extends Pick<RaftLogBar, "node"> {
+  readonly name: string;
+  readonly text: string;
+}
+
+function ManagerName({ name, node, text }: NameProps) {
+  const label = (
+    <>
+      <b>{name}</b>
+      <small>{text}</small>
+    </>
+  );
+  if (node === undefined) return <div class="node">{label}</div>;
+  return (
+    <NodeMenu node={node} idPrefix="log-bar">
+      {label}
+    </NodeMenu>
   );
 }
 
@@ -38,22 +99,10 @@ function Row({ bar }: { readonly bar: RaftLogBar }) {
   const { manager, node } = bar;
   const condition = getCondition(bar);
   const behind = manager.hasEnded !== true && manager.term < (shownState.value?.cluster.term ?? 0);
-  const label = (
-    <>
-      <b>{manager.name}</b>
-      <small>{condition.text}</small>
-    </>
-  );
   return (
     <div class={`manager ${manager.role} ${condition.kind} term${getTermColour(manager.term)}`}>
       <i class="knot" />
-      {node === undefined ? (
-        <div class="node">{label}</div>
-      ) : (
-        <NodeMenu node={node} idPrefix="log-bar">
-          {label}
-        </NodeMenu>
-      )}
+      <ManagerName name={manager.name} node={node} text={condition.text} />
       <LogBarSvg bar={bar} />
       <div class="number">
         <b>
@@ -75,8 +124,11 @@ function getCondition(bar: RaftLogBar): { readonly kind: string; readonly text: 
   if (!manager.answers)
     return {
       kind: "gone",
-      text: `gone for ${formatRoughAge(shownTime.value - getManagerLostAt(bar))}`,
+      text: `down for ${formatRoughAge(shownTime.value - getManagerLostAt(bar))}`,
     };
+  if (shownState.value?.cluster.unreachable?.includes(manager.id)) {
+    return { kind: "cut", text: "unreachable" };
+  }
   // A replay may lack the leader's recording, so a follower's own view counts there.
   const leader = isReplay.value ? manager.follows : shownState.value?.cluster.leader;
   const waits = leader === undefined && manager.role === "follower";

@@ -1,4 +1,4 @@
-/** The live log of a service or task. It scrolls along unless the reader scrolled up. */
+/** The live access log of a service. It scrolls along unless the reader scrolled up. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { openServerStream } from "./connection.ts";
 import { connectionState } from "./store.ts";
@@ -7,35 +7,35 @@ import { connectionState } from "./store.ts";
 const TEXT_MAX = 40_000;
 const NEAR_PX = 24;
 
-export function appendOutput(old: string, added: string): string {
+function appendOutput(old: string, added: string): string {
   const text = old + added;
   return text.length > TEXT_MAX ? text.slice(text.indexOf("\n", text.length - TEXT_MAX) + 1) : text;
 }
 
-export function LogPanel({ object, access }: { readonly object: string; readonly access?: true }) {
+export function LogPanel({ object, access }: { readonly object: string; readonly access: true }) {
   const [text, setText] = useState("");
   const live = connectionState.value.is === "live";
   useEffect(() => {
     if (!live) return undefined;
     setText("");
-    const stream = openServerStream(
-      "logs",
-      { object, tail: access ? 10 : 200, ...(access && { access }) },
-      (output) => {
-        setText((old) => appendOutput(old, output));
-      },
-    );
+    const stream = openServerStream("logs", { object, tail: 10, access }, (output) => {
+      setText((old) => appendOutput(old, output));
+    });
     return stream.close;
   }, [object, live]);
   return (
-    <section class="logs" aria-label={`${access ? "Requests" : "Log"} of ${object}`}>
-      <h3>{access ? "Access log" : "Log"}</h3>
+    <section class="logs" aria-label={`Requests of ${object}`}>
+      <h3>Access log</h3>
       <AutoScrollText text={text === "" ? "Nothing yet." : text} />
     </section>
   );
 }
 
-export function AutoScrollText({ text }: { readonly text: string }) {
+export function isScrolledToEnd({ scrollTop, clientHeight, scrollHeight }: Element): boolean {
+  return scrollTop + clientHeight > scrollHeight - NEAR_PX;
+}
+
+function AutoScrollText({ text }: { readonly text: string }) {
   const pane = useRef<HTMLPreElement>(null);
   const atEnd = useRef(true);
   useLayoutEffect(() => {
@@ -45,8 +45,8 @@ export function AutoScrollText({ text }: { readonly text: string }) {
     <pre
       ref={pane}
       tabIndex={0}
-      onScroll={({ currentTarget: { scrollTop, clientHeight, scrollHeight } }) => {
-        atEnd.current = scrollTop + clientHeight > scrollHeight - NEAR_PX;
+      onScroll={({ currentTarget }) => {
+        atEnd.current = isScrolledToEnd(currentTarget);
       }}
     >
       {text}

@@ -1,130 +1,91 @@
-/** One node: its process's metrics, its tasks, and its actions. */
+/** One node: its machine's usage, its tasks, and its actions. */
 import { listFaultActions, listNodeUpdateActions } from "../model/actions.ts";
-import { formatCount, formatNumber, formatRoughAge } from "../model/format.ts";
-import { getServiceColour } from "../model/grid.ts";
-import { compareByName } from "../model/tables.ts";
-import { buildSmoothPath } from "../model/timeline.ts";
+import { formatNumber, formatRoughAge } from "../model/format.ts";
+import { listRows } from "../model/tables.ts";
+import { formatBytes, formatPercent, getUsedShare, NO_VALUE } from "../model/usage.ts";
 import type { DashboardNode, DashboardState } from "../protocol.ts";
 import { ActionButton } from "./action-button.tsx";
+import { ConfirmButton } from "./confirm.tsx";
+import { ScreenHeader, WarningList } from "./controls.tsx";
 import { ExplanationPanel, NotFoundMessage } from "./explanation.tsx";
-import { RouteLink } from "./link.tsx";
+import { MACHINE_CAPACITIES, NodeStatus } from "./nodes.tsx";
 import { usePolledQuery } from "./queries.ts";
 import { shownState, shownTime } from "./store.ts";
+import { TaskTable } from "./task-tables.tsx";
+import { UsageTile } from "./usage.tsx";
 
 const SECONDS = 60;
-
-interface Props {
-  readonly shown: DashboardState;
-  readonly node: DashboardNode;
-}
 
 function findNode(name: string): DashboardNode | undefined {
   return Object.values(shownState.value?.nodes ?? {}).find((node) => node.name === name);
 }
 
-export function NodeScreen({ name }: { readonly name: string }) {
-  const shown = shownState.value;
+export function NodeScreen({
+  state,
+  name,
+}: {
+  readonly state: DashboardState;
+  readonly name: string;
+}) {
   const node = findNode(name);
-  if (shown === undefined) return null;
   if (node === undefined) return <NotFoundMessage what={`node ${name}`} />;
-  const { role, address, local = "running" } = node;
-  const availability = node.reserved ? "reserved" : node.availability;
-  const condition = { running: node.state, killed: "killed", frozen: "frozen", cut: "cut off" };
+  const summary = (
+    <>
+      <NodeStatus node={node} /> for {formatRoughAge(shownTime.value - node.since)},{" "}
+      {node.reserved ? "reserved" : node.availability}, {node.role} at {node.address}
+      {node.slow !== undefined && `, slowed (${node.slow})`}
+    </>
+  );
   return (
     <>
-      <header class="subject wide">
-        <h2>{name}</h2>
-        <p>
-          {role} at {address}, {availability}, {condition[local]} for{" "}
-          {formatRoughAge(shownTime.value - node.since)}
-          {node.slow !== undefined && `, slowed (${node.slow})`}
-        </p>
-        <div class="actions">
-          {[...listNodeUpdateActions(node), ...listFaultActions(node)].map((action) => (
-            <ActionButton key={action.label} actions={[action]} />
-          ))}
-        </div>
-      </header>
-      <Gauges shown={shown} node={node} />
-      <Tasks shown={shown} node={node} />
+      <ScreenHeader title={name} summary={summary}>
+        {listNodeUpdateActions(node).map((action) => (
+          <ConfirmButton
+            key={action.label}
+            action={action}
+            question={`${action.label} ${name}, so that ${action.hint}?`}
+          />
+        ))}
+        {listFaultActions(node).map((action) => (
+          <ActionButton key={action.label} actions={[action]} />
+        ))}
+      </ScreenHeader>
+      <Usage key={node.id} state={state} id={node.id} />
     </>
   );
 }
 
-function Gauges({ shown, node }: Props) {
-  const { value = [], error } = usePolledQuery("vitals", { node: node.id });
-  const read = error === undefined ? value : [];
-  const shares = read.flatMap(({ at, cpuMs }, index) => {
-    const before = read[index - 1];
-    // The counter begins at zero after a restart.
-    if (before === undefined || at <= before.at || cpuMs < before.cpuMs) return [];
-    return [(100 * (cpuMs - before.cpuMs)) / (at - before.at)];
-  });
-  const requests = shown.rates.slice(-SECONDS).map(({ nodes }) => nodes[node.id] ?? 0);
+function Usage({ state, id }: { readonly state: DashboardState; readonly id: string }) {
+  const { value = [], error } = usePolledQuery("usage", { node: id });
+  const readings = value.map(({ machines }) => machines[id]);
+  const last = readings.at(-1);
   return (
     <>
       <div class="gauges">
-        <Gauge what="Requests entering here" unit="a second" values={requests} />
-        <Gauge what={`CPU of its ${node.role} process`} unit="% of a core" values={shares} />
-        <Gauge
-          what="Memory of that process"
-          unit="MB"
-          values={read.map((sample) => sample.memoryBytes / 1e6)}
-        />
-        <Gauge what="Event loop lag" unit="ms" values={read.map(({ lagMs }) => lagMs)} />
-      </div>
-      {error !== undefined && <p class="waiting">{node.local ? "It does not respond." : error}</p>}
-    </>
-  );
-}
-
-interface GaugeProps {
-  readonly what: string;
-  readonly unit: string;
-  readonly values: readonly number[];
-}
-
-function Gauge({ what, unit, values }: GaugeProps) {
-  const most = Math.max(1, ...values);
-  const step = 200 / Math.max(1, values.length - 1);
-  const last = values.at(-1);
-  return (
-    <div>
-      <small>{what}</small>
-      <p>
-        <b>{last === undefined ? "–" : formatNumber(last)}</b> {unit}
-      </p>
-      <svg viewBox="0 0 200 44" preserveAspectRatio="none" aria-hidden="true">
-        <path
-          class="curve tint0"
-          d={buildSmoothPath(values.map((value, at) => [at * step, 42 - (38 * value) / most]))}
-        />
-      </svg>
-    </div>
-  );
-}
-
-function Tasks({ shown, node }: Props) {
-  const own = Object.values(shown.tasks).filter((task) => task.node === node.id);
-  const tasks = own.map((task) => ({ ...task, name: task.key })).sort(compareByName);
-  return (
-    <section class="hosted">
-      <h3>{tasks.length === 0 ? "No task runs here" : formatCount(tasks.length, "task")}</h3>
-      <ul>
-        {tasks.map(({ name, service, state: condition, since, error }) => (
-          <li
-            key={name}
-            class={
-              `tint${getServiceColour(shown.services, service)} ` +
-              (condition === "running" ? "busy" : "")
-            }
-          >
-            <RouteLink to={{ screen: "task", name }}>{name}</RouteLink>
-            <small>{error ?? `${condition} for ${formatRoughAge(shownTime.value - since)}`}</small>
-          </li>
+        {MACHINE_CAPACITIES.map(({ title, field, formatTotal }) => (
+          <UsageTile
+            key={title}
+            title={title}
+            isShare
+            format={formatPercent}
+            values={readings.map((reading) => getUsedShare(reading?.[field]))}
+            unit={`of ${formatTotal(last?.[field]?.total ?? 0)}`}
+          />
         ))}
-      </ul>
-    </section>
+        <UsageTile
+          title="Requests entering here"
+          unit="a second"
+          format={(rate) => (rate === undefined ? NO_VALUE : formatNumber(rate))}
+          values={state.rates.slice(-SECONDS).map(({ nodes }) => nodes[id] ?? 0)}
+        />
+      </div>
+      <WarningList texts={[error, last?.missing && `Values are missing: ${last.missing}`]} />
+      <TaskTable
+        isOfNode
+        tasks={listRows(state.tasks).filter(({ node }) => node === id)}
+        usage={value.at(-1)}
+      />
+    </>
   );
 }
 
@@ -132,9 +93,32 @@ export function NodeSidebar({ name }: { readonly name: string }) {
   const node = findNode(name);
   if (node === undefined) return null;
   return (
-    <ExplanationPanel
-      object={node.id}
-      refreshKey={`${node.state} ${node.availability} ${node.role}`}
-    />
+    <>
+      <ExplanationPanel
+        object={node.id}
+        refreshKey={`${node.state} ${node.availability} ${node.role}`}
+      />
+      <ProcessPanel key={node.id} node={node} />
+    </>
+  );
+}
+
+/** Skein's own process. It is shown only if the node's API is reachable from here. */
+function ProcessPanel({ node }: { readonly node: DashboardNode }) {
+  const { value = [], error } = usePolledQuery("vitals", { node: node.id });
+  const [before, last] = value.slice(-2);
+  if (error !== undefined || before === undefined || last === undefined) return null;
+  // The counter begins at zero after a restart.
+  const cores = Math.max(0, last.cpuMs - before.cpuMs) / Math.max(1, last.at - before.at);
+  return (
+    <section>
+      <h2>Skein's {node.role} process</h2>
+      <ul class="reasons">
+        <li>
+          {formatPercent(cores)} of a core, {formatBytes(last.memoryBytes)} of memory
+        </li>
+        <li>event loop lag {formatNumber(last.lagMs)} ms</li>
+      </ul>
+    </section>
   );
 }

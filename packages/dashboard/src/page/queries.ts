@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import type { DashboardCalls } from "../protocol.ts";
+import type { DashboardCalls } from "../calls.ts";
 import { callServer } from "./connection.ts";
 import { connectionState, shownState } from "./store.ts";
 
@@ -9,7 +9,7 @@ interface QueryResult<Value> {
 }
 
 /** Queries the server again whenever `refreshKey` changes. The old response stays until then. */
-export function useQuery<Name extends "explain" | "versions" | "story">(
+export function useQuery<Name extends keyof DashboardCalls>(
   name: Name,
   args: DashboardCalls[Name]["params"],
   refreshKey: unknown,
@@ -18,7 +18,7 @@ export function useQuery<Name extends "explain" | "versions" | "story">(
   const live = connectionState.value.is === "live";
   // A request that failed for lack of a leader is repeated when there is one.
   const leader = shownState.value?.cluster.leader;
-  const [subject] = Object.values(args);
+  const subject = JSON.stringify(args);
   useEffect(() => {
     let current = live;
     if (!live) return undefined;
@@ -33,13 +33,23 @@ export function useQuery<Name extends "explain" | "versions" | "story">(
   return result;
 }
 
-const POLL_MS = 1000;
+const POLL_MS = {
+  gossip: 1000,
+  flows: 1000,
+  vitals: 1000,
+  usage: 2000,
+  endedTasks: 3000,
+  revisions: 3000,
+  resources: 5000,
+  webhooks: 5000,
+} as const;
 const RESULTS_MAX = 60;
 
-/** Polls every second while the screen is open. Returns the last responses, newest last. */
-export function usePolledQuery<Name extends "gossip" | "flows" | "vitals">(
+/** Polls while the screen is open. Returns the last responses, newest last. */
+export function usePolledQuery<Name extends keyof typeof POLL_MS>(
   name: Name,
   args: DashboardCalls[Name]["params"],
+  { resultsMax = RESULTS_MAX, refreshKey = "" } = {},
 ): QueryResult<readonly DashboardCalls[Name]["value"][]> {
   const [results, setResults] = useState<QueryResult<readonly DashboardCalls[Name]["value"][]>>({});
   const live = connectionState.value.is === "live";
@@ -48,16 +58,29 @@ export function usePolledQuery<Name extends "gossip" | "flows" | "vitals">(
     let current = true;
     const poll = async (): Promise<void> => {
       await callServer(name, args).then(
-        (next) => setResults(({ value = [] }) => ({ value: [...value, next].slice(-RESULTS_MAX) })),
+        (next) => setResults(({ value = [] }) => ({ value: [...value, next].slice(-resultsMax) })),
         (error: Error) => setResults((old) => ({ ...old, error: error.message })),
       );
-      if (current) timer = setTimeout(poll, POLL_MS);
+      if (current) timer = setTimeout(poll, POLL_MS[name]);
     };
     if (live) void poll();
     return () => {
       current = false;
       clearTimeout(timer);
     };
-  }, [live]);
+  }, [live, refreshKey]);
   return results;
+}
+
+/** Polls, and keeps only the newest response. A change of `refreshKey` polls at once. */
+export function useRefreshedQuery<Name extends keyof typeof POLL_MS>(
+  name: Name,
+  args: DashboardCalls[Name]["params"],
+  refreshKey = "",
+): QueryResult<DashboardCalls[Name]["value"]> {
+  const { value: [value] = [], ...rest } = usePolledQuery(name, args, {
+    resultsMax: 1,
+    refreshKey,
+  });
+  return value === undefined ? rest : { value, ...rest };
 }

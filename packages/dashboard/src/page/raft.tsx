@@ -4,7 +4,7 @@ import { formatCount, formatList, formatNumber } from "../model/format.ts";
 import { getTermColour } from "../model/log-bars.ts";
 import type { ElectionTally, LogEntryRow, ManagerRingPosition } from "../model/raft.ts";
 import { findLastElection, layoutManagerRing, listLogEntryRows } from "../model/raft.ts";
-import { compareByName } from "../model/tables.ts";
+import { compareByName, findNodeName } from "../model/tables.ts";
 import type { DashboardManager, DashboardState } from "../protocol.ts";
 import { RaftLogPanel } from "./log-bars.tsx";
 import { isReplay, replayPosition, shownState } from "./store.ts";
@@ -23,6 +23,7 @@ export function RaftScreen() {
             <h2>{electionTitle(shown)}</h2>
             <Ring shown={shown} election={findLastElection(shown)} />
             <Legend voters={shown.cluster.voters} />
+            <UnobservedNote shown={shown} />
           </section>
           <Entries shown={shown} />
         </div>
@@ -39,6 +40,13 @@ function Legend({ voters }: { readonly voters: number }) {
       candidate also votes for itself, and needs {majority} of {voters}. Lines join the leader to
       its followers.
     </p>
+  );
+}
+
+function UnobservedNote({ shown: { cluster, nodes } }: { readonly shown: DashboardState }) {
+  const names = (cluster.unobserved ?? []).map((id) => findNodeName(nodes, id));
+  return names.length === 0 ? null : (
+    <p>The votes and entries of {formatList(names)} are not shown.</p>
   );
 }
 

@@ -2,13 +2,45 @@
 import type { DashboardReplayStep, ReplayStepMarker, StepMarkerKind } from "../incident.ts";
 import type { ReplayPosition } from "../model/replay.ts";
 import { connectionState, currentRoute } from "./store.ts";
-import { seekReplay } from "./time.ts";
+import { isPlaying, pauseReplay, playbackSpeed, playReplay, seekReplay } from "./time.ts";
 
 const MARKERS_MAX = 10;
 const LISTED: Readonly<Record<"raft" | "cluster", readonly StepMarkerKind[]>> = {
-  raft: ["election", "vote", "fault"],
-  cluster: ["election", "verdict", "task", "fault"],
+  raft: ["failure", "election", "vote", "fault"],
+  cluster: ["failure", "election", "verdict", "task", "fault"],
 };
+
+const NAMES: Readonly<Record<string, string>> = {
+  task: "task change",
+  verdict: "node change",
+  fault: "bug",
+};
+const SPEEDS = [0.01, 0.1, 1, 10] as const;
+
+function PlayControls({ replay }: { readonly replay: ReplayPosition }) {
+  return (
+    <div class="playback">
+      <button
+        type="button"
+        disabled={connectionState.value.is !== "live"}
+        onClick={() => (isPlaying.value ? pauseReplay() : playReplay(replay))}
+      >
+        {isPlaying.value ? "Pause" : "Play"}
+      </button>
+      <select
+        aria-label="Speed"
+        value={playbackSpeed.value}
+        onChange={(event) => (playbackSpeed.value = Number(event.currentTarget.value))}
+      >
+        {SPEEDS.map((speed) => (
+          <option key={speed} value={speed}>
+            {speed}×
+          </option>
+        ))}
+      </select>
+    </div>
+  );
+}
 
 export function ReplayControls({
   replay: { incident, step },
@@ -23,8 +55,9 @@ export function ReplayControls({
   ] as const;
   return (
     <div class="steppers">
+      <PlayControls replay={{ incident, step }} />
       {[adjacent, ...around].map(([kind, before, after]) => {
-        const name = kind === "task" ? "task change" : kind;
+        const name = NAMES[kind] ?? kind;
         return (
           <div key={kind}>
             <StepButton to={before} label={`Previous ${name}`} text="‹" />
@@ -71,10 +104,10 @@ export function ReplaySidebar({ replay: { incident, step } }: { readonly replay:
           At the prompt of <code>skein replay</code>, type <code>go {step.number}</code>
         </small>
       </section>
-      <Markers title="Faults" markers={faults} now={step.number} />
+      <Markers title="Bugs in Skein" markers={faults} now={step.number} />
       <Notes title="This version replays it differently" lines={differences} />
-      <Notes title="Missing" lines={[...missing, "An incident holds no traffic and no logs."]} />
       <Markers title="Up to this step" markers={listed(step)} now={step.number} />
+      <Notes title="Missing" lines={[...missing, "An incident holds no traffic and no logs."]} />
     </>
   );
 }
@@ -99,7 +132,10 @@ function Markers({ title, markers, now }: MarkersProps) {
       <h2>{title}</h2>
       <ol class="events stops">
         {markers.map(({ step, kind, text }, index) => (
-          <li key={index} class={kind === "fault" ? "loss" : step === now ? "leader" : ""}>
+          <li
+            key={index}
+            class={kind === "fault" || kind === "failure" ? "loss" : step === now ? "leader" : ""}
+          >
             <StepButton to={step} label={`Go to step ${step}`} text={`${step}`} />
             <span>{text}</span>
           </li>

@@ -4,17 +4,13 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { formatNumber } from "../model/format.ts";
 import { searchByName } from "../model/search.ts";
 import { RouteLink } from "./link.tsx";
+import { mainScreens } from "./navigation.ts";
 import { navigate, shownState } from "./store.ts";
 
 export const isSearchOpen = signal(false);
 
 const MATCHES_MAX = 8;
 const KEYS = [
-  ["c", "Cluster"],
-  ["r", "Raft"],
-  ["g", "Gossip"],
-  ["t", "Traffic"],
-  ["l", "Learn"],
   ["/", "Find"],
   ["← →", "Time"],
   ["Esc", "Back"],
@@ -85,7 +81,7 @@ function describeMatches(matches: number): string {
 function Keys() {
   return (
     <ul aria-label="Keys">
-      {KEYS.map(([key, label]) => (
+      {[...mainScreens.value.map(({ key, label }) => [key, label]), ...KEYS].map(([key, label]) => (
         <li key={key}>
           <kbd>{key}</kbd> {label}
         </li>

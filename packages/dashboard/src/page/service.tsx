@@ -1,121 +1,206 @@
-/** One service: its tasks and log, with its explanation and versions at the side. */
-
-import type { ServiceVersion } from "../details.ts";
+/** One service: its tasks and configuration, its logs, and its versions. */
+import type { EndedTask, ServiceConfig, ServiceVersion } from "../details.ts";
+import { forceUpdateAction, rebalanceAction } from "../model/actions.ts";
+import { formatCount, formatNumber } from "../model/format.ts";
+import type { NamedRoute } from "../model/route.ts";
+import { getServiceStatus } from "../model/service-status.ts";
+import { listRows } from "../model/tables.ts";
+import { describeMissingUsage } from "../model/usage.ts";
+import type { DashboardService, DashboardState } from "../protocol.ts";
+import { ConfirmButton, ScaleButton } from "./confirm.tsx";
 import {
-  forceUpdateAction,
-  rebalanceAction,
-  rollbackToVersionAction,
-  scaleAction,
-} from "../model/actions.ts";
-import { formatCount, formatNumber, formatRoughAge } from "../model/format.ts";
-import type { DashboardService as Row } from "../protocol.ts";
-import { ActionButton } from "./action-button.tsx";
+  formatLocalTime,
+  RelativeTime,
+  ScreenHeader,
+  StatusBadge,
+  TabLinks,
+  WarningList,
+} from "./controls.tsx";
 import { ExplanationPanel, NotFoundMessage } from "./explanation.tsx";
-import { ClusterGrid } from "./grid.tsx";
-import { LogPanel } from "./logs.tsx";
-import { useQuery } from "./queries.ts";
-import { shownState, shownTime } from "./store.ts";
+import { RouteLink } from "./link.tsx";
+import { LogExcerpt, LogViewer } from "./log-viewer.tsx";
+import { useQuery, useRefreshedQuery } from "./queries.ts";
+import { ServiceConfigList } from "./service-config.tsx";
+import { getVersionNumber, RollbackButton, VersionTable } from "./service-versions.tsx";
+import { describeJobTimes } from "./services.tsx";
+import { shownState } from "./store.ts";
+import { EndedTaskTable, formatTaskName, isFailedTask, TaskTable } from "./task-tables.tsx";
 
-export function ServiceScreen({ name }: { readonly name: string }) {
-  const service = shownState.value?.services[name];
-  if (shownState.value === undefined) return null;
+interface Props {
+  readonly state: DashboardState;
+  readonly service: DashboardService;
+}
+
+export function ServiceScreen({
+  state,
+  route,
+}: {
+  readonly state: DashboardState;
+  readonly route: NamedRoute;
+}) {
+  const { name, tab, task } = route;
+  const service = state.services[name];
+  const config = useQuery("config", { service: name }, service?.specVersion);
+  const history = useQuery("versions", { service: name }, service?.specVersion);
   if (service === undefined) return <NotFoundMessage what={`service ${name}`} />;
-  const { running, desired, mode, ports, specVersion, version } = service;
-  const published = ports.length > 0 ? `, port ${ports.join(", ")}` : "";
+  const versions = history.value?.versions ?? [];
+  const base = { screen: "service", name } as const;
+  const url = config.value?.urls[0];
   return (
     <>
-      <header class="subject wide">
-        <h2>{name}</h2>
-        <p>
-          {running} of {formatCount(desired, "task")} run, version {specVersion ?? version}
-          {published}
-          <Latency name={name} />
-        </p>
-        <div class="actions">
-          {mode === "replicated" && (
-            <>
-              {desired > 0 && (
-                <ActionButton actions={[scaleAction(name, desired - 1, "One task fewer")]} />
-              )}
-              <ActionButton actions={[scaleAction(name, desired + 1, "One task more")]} />
-              <ActionButton actions={[rebalanceAction(name)]} />
-            </>
-          )}
-          <ActionButton actions={[forceUpdateAction(name)]} />
-        </div>
-      </header>
-      <ClusterGrid only={name} />
-      <LogPanel object={name} />
+      <ScreenHeader
+        title={name}
+        summary={<Summary state={state} service={service} version={versions[0]} />}
+      >
+        {url && (
+          <a class="action" href={url} title={url} target="_blank" rel="noreferrer">
+            Open
+          </a>
+        )}
+        <Actions service={service} />
+        {versions[1] && <RollbackButton service={name} to={versions[1]} />}
+      </ScreenHeader>
+      <TabLinks
+        tabs={{
+          Overview: base,
+          Logs: { ...base, tab: "logs" },
+          Versions: { ...base, tab: "versions" },
+        }}
+        isCurrent={(to) => "name" in to && to.tab === tab}
+      />
+      <WarningList texts={[config.error ?? history.error]} />
+      {tab === undefined && <Overview state={state} service={service} config={config.value} />}
+      {tab === "versions" && <VersionTable service={name} versions={versions} />}
+      {task !== undefined && <EndedTaskCaption service={name} id={task} />}
+      {tab === "logs" && (
+        <LogViewer
+          key={task}
+          object={task ?? name}
+          name={name}
+          showsAll={task !== undefined || service.mode === "job"}
+        />
+      )}
     </>
   );
 }
 
-function Latency({ name }: { readonly name: string }) {
-  const rate = shownState.value?.rates.at(-1)?.services[name];
-  if (rate?.p50 === undefined) return null;
-  const failures = rate.failures > 0 ? `, ${formatNumber(rate.failures)} fail a second` : "";
+function Summary({
+  state,
+  service,
+  version,
+}: Props & { readonly version: ServiceVersion | undefined }) {
+  const { name, mode, running, desired, stack } = service;
+  const rate = state.rates.at(-1)?.services[name];
+  const parts = [
+    mode === "job" ? describeJobTimes(service) : `${running} of ${formatCount(desired, "replica")}`,
+    version && `version ${getVersionNumber(version)}`,
+    rate?.p50 !== undefined && `p50 ${rate.p50} ms`,
+    rate?.failures && `${formatNumber(rate.failures)} errors/s`,
+  ];
   return (
     <>
-      , half of its requests complete within {rate.p50} ms{failures}
+      <StatusBadge {...getServiceStatus(service, state.cluster)} />{" "}
+      {parts.filter(Boolean).join(", ")}
+      {stack !== undefined && (
+        <>
+          , stack <RouteLink to={{ screen: "stack", name: stack }}>{stack}</RouteLink>
+        </>
+      )}
     </>
+  );
+}
+
+function Actions({ service }: Pick<Props, "service">) {
+  const { name, mode } = service;
+  const restart = forceUpdateAction(name);
+  if (mode === "job")
+    return (
+      <ConfirmButton action={{ ...restart, label: "Run now" }} question={`Run ${name} now?`} />
+    );
+  return (
+    <>
+      {mode === "replicated" && (
+        <>
+          <ScaleButton service={service} />
+          <ConfirmButton
+            action={rebalanceAction(name)}
+            question={`Move tasks of ${name} to emptier nodes?`}
+          />
+        </>
+      )}
+      <ConfirmButton action={restart} question={`Restart all tasks of ${name}?`} />
+    </>
+  );
+}
+
+function Overview({
+  state,
+  service,
+  config,
+}: Props & { readonly config: ServiceConfig | undefined }) {
+  const { name, mode, job } = service;
+  const usage = useRefreshedQuery("usage", { service: name }).value;
+  const history = useRefreshedQuery("endedTasks", { service: name }, `${job?.state} ${job?.at}`);
+  const { tasks: ended = [], notes = [] } = history.value ?? {};
+  const isJob = mode === "job";
+  const hidden = new Set(isJob ? ended.map(({ id }) => id) : []);
+  const tasks = listRows(state.tasks).filter(
+    (task) => task.service === name && !hidden.has(task.id),
+  );
+  const failed =
+    getServiceStatus(service, state.cluster).tone === "bad" && ended.find(isFailedTask);
+  const missing = describeMissingUsage(
+    listRows(state.nodes)
+      .filter(({ id }) => tasks.some(({ node }) => node === id))
+      .map((node) => ({ name: node.name, ...usage?.machines[node.id] })),
+  );
+  return (
+    <>
+      {failed && <LastFailure service={name} task={failed} />}
+      {(!isJob || tasks.length > 0) && <TaskTable tasks={tasks} usage={usage} />}
+      {isJob && history.value && <EndedTaskTable title="Runs" service={name} tasks={ended} />}
+      <WarningList texts={[...missing, ...notes, history.error]} />
+      {config && <ServiceConfigList service={service} config={config} />}
+      {!isJob && ended.length > 0 && (
+        <EndedTaskTable title="Ended tasks" service={name} tasks={ended} />
+      )}
+    </>
+  );
+}
+
+function LastFailure({ service, task }: { readonly service: string; readonly task: EndedTask }) {
+  const { id, name, node, error, endedAt } = task;
+  return (
+    <section class="last-failure" aria-label="Last failure">
+      <h2 class="bad">Last failure: {error ?? task.state}</h2>
+      <p>
+        {formatTaskName(name)} on {node}, <RelativeTime at={endedAt} />.{" "}
+        <RouteLink class="inline" to={{ screen: "service", name: service, tab: "logs", task: id }}>
+          Full log
+        </RouteLink>
+      </p>
+      <LogExcerpt object={id} />
+    </section>
+  );
+}
+
+function EndedTaskCaption({ service, id }: { readonly service: string; readonly id: string }) {
+  const task = useQuery("endedTasks", { service }, id).value?.tasks.find((row) => row.id === id);
+  const result =
+    task && ` on ${task.node}, ended ${formatLocalTime(task.endedAt)}: ${task.error ?? task.state}`;
+  return (
+    <p class="placeholder">
+      Task {formatTaskName(task?.name ?? id)}
+      {result}.{" "}
+      <RouteLink class="inline" to={{ screen: "service", name: service, tab: "logs" }}>
+        Show all tasks
+      </RouteLink>
+    </p>
   );
 }
 
 export function ServiceSidebar({ name }: { readonly name: string }) {
   const service = shownState.value?.services[name];
   if (service === undefined) return null;
-  return (
-    <>
-      <ExplanationPanel
-        object={name}
-        refreshKey={`${service.running} ${service.desired} ${service.version}`}
-      />
-      <Versions service={service} />
-    </>
-  );
-}
-
-function Versions({ service }: { readonly service: Row }) {
-  const { name, specVersion } = service;
-  const { value, error } = useQuery("versions", { service: name }, specVersion);
-  return (
-    <section>
-      <h2>Versions</h2>
-      {error !== undefined && <p class="bad">{error}</p>}
-      <ol class="versions">
-        {[...(value?.versions ?? [])]
-          .sort((a, b) => b.version - a.version)
-          .map((item) => (
-            <VersionItem key={item.version} item={item} service={name} />
-          ))}
-      </ol>
-    </section>
-  );
-}
-
-function VersionItem({
-  item,
-  service,
-}: {
-  readonly item: ServiceVersion;
-  readonly service: string;
-}) {
-  const { version, current, until, changes } = item;
-  return (
-    <li class={current ? "current" : ""}>
-      <h3>
-        Version {version}
-        <small>
-          {current ? "current" : until && `replaced ${formatRoughAge(shownTime.value - until)} ago`}
-        </small>
-      </h3>
-      {changes.map(({ path, before, after }) => (
-        <p key={path}>
-          <span>{path.split(".").slice(-2).join(".")}</span>
-          {before !== undefined && <del>{before}</del>} {after !== undefined && <ins>{after}</ins>}
-        </p>
-      ))}
-      {!current && <ActionButton actions={[rollbackToVersionAction(service, version)]} />}
-    </li>
-  );
+  return <ExplanationPanel object={name} refreshKey={JSON.stringify(service)} />;
 }

@@ -1,5 +1,6 @@
 /** The page's state as signals. A component is redrawn when a signal that it reads changes. */
 import { batch, computed, effect, signal } from "@preact/signals";
+import type { DashboardAccess } from "../calls.ts";
 import type { ExperimentRun } from "../model/experiment-run.ts";
 import { type ClusterTables, DOM_TASK_DOTS_MAX } from "../model/grid.ts";
 import { buildHeadline, type ConnectionState, type DashboardHeadline } from "../model/headline.ts";
@@ -7,7 +8,7 @@ import { addManagersSnapshot, buildPastState, type ManagersSnapshot } from "../m
 import { buildReplayHeadline, type ReplayPosition } from "../model/replay.ts";
 import { type DashboardRoute, formatRoute, parseRoute } from "../model/route.ts";
 import { listRows } from "../model/tables.ts";
-import type { DashboardAccess, DashboardState, PastClusterState } from "../protocol.ts";
+import type { DashboardState, PastClusterState } from "../protocol.ts";
 
 /** The present state. Screens read `state`, which also follows the timeline into the past. */
 export const liveState = signal<DashboardState | undefined>(undefined);
@@ -41,9 +42,13 @@ export function recordManagersSnapshot(next: DashboardState, at: number): void {
 }
 
 /** The state that is shown, present or past. */
-export const shownState = computed(() => {
+export const shownState = computed<DashboardState | undefined>(() => {
   const then = pastState.value;
-  if (then === undefined) return liveState.value;
+  if (then === undefined) {
+    const state = liveState.value;
+    const isCurrent = state === undefined || connectionState.value.is === "live" || isReplay.value;
+    return isCurrent ? state : { ...state, cluster: { ...state.cluster, stale: true } };
+  }
   const present = liveState.peek();
   return present && buildPastState(present, then, snapshots);
 });
@@ -102,11 +107,14 @@ export const shownTables = computed<ClusterTables | undefined>(() =>
 let lastTables: ClusterTables | undefined;
 const tables = computed<ClusterTables | undefined>(() => {
   if (shownState.value === undefined) return undefined;
-  const { nodes, services } = shownState.value;
+  const { nodes, services, cluster } = shownState.value;
   const { tasks } = newestState.value ?? shownState.value;
   const same =
-    lastTables?.nodes === nodes && lastTables.services === services && lastTables.tasks === tasks;
-  if (!same) lastTables = { nodes, services, tasks };
+    lastTables?.nodes === nodes &&
+    lastTables.services === services &&
+    lastTables.tasks === tasks &&
+    lastTables.cluster?.stale === cluster.stale;
+  if (!same) lastTables = { nodes, services, tasks, cluster };
   return lastTables;
 });
 

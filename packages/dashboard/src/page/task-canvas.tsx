@@ -1,6 +1,7 @@
 /** Draws thousands of tasks as points on a canvas, and names the one under the pointer. */
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { type GridLayout, SERVICE_COLOURS, type TaskDot } from "../model/grid.ts";
+import { type GridLayout, type TaskDot } from "../model/grid.ts";
+import { SERVICE_COLOURS } from "../model/service-colour.ts";
 import { isDarkTheme, navigate } from "./store.ts";
 
 interface Props {
@@ -48,12 +49,11 @@ export function TaskCanvas({ layout, width }: Props) {
 
 /** Wider than any canvas, in device pixels: a position is `y * ROW + x`. */
 const ROW = 8192;
-/**
- * An ink is a style number: the service colours filled, the same as rings, then a lost task's ring.
- */
+/** An ink is a style number: the service colours filled, the same as rings, then these. */
 const LOST = 2 * SERVICE_COLOURS;
+const STATUS_INKS = { lost: LOST, unknown: LOST + 1, failed: LOST + 2, done: LOST + 3 } as const;
 /** A dot is `position * INKS + ink`. */
-const INKS = LOST + 1;
+const INKS = LOST + 4;
 
 /** Remembers which ink is at which position, and paints only those that differ. */
 class Painter {
@@ -72,7 +72,10 @@ class Painter {
     const colours = Array.from({ length: SERVICE_COLOURS }, (_, colour) =>
       style.getPropertyValue(`--tint${colour}`),
     );
-    this.#colours = [...colours, ...colours, style.getPropertyValue("--loss")];
+    const others = ["--loss", "--soft", "--loss", "--soft"].map((name) =>
+      style.getPropertyValue(name),
+    );
+    this.#colours = [...colours, ...colours, ...others];
   }
 
   paint(dots: readonly TaskDot[]): void {
@@ -99,16 +102,18 @@ class Painter {
     const x = (position % ROW) + radius;
     const y = Math.floor(position / ROW) + radius;
     context.beginPath();
-    context.arc(x, y, radius, 0, 2 * Math.PI);
-    if (ink >= SERVICE_COLOURS) context.arc(x, y, radius / 2, 0, 2 * Math.PI);
+    if (ink === STATUS_INKS.failed) context.rect(x - radius, y - radius, this.#size, this.#size);
+    else context.arc(x, y, radius, 0, 2 * Math.PI);
+    const isRing = ink >= SERVICE_COLOURS && ink < STATUS_INKS.failed;
+    if (isRing) context.arc(x, y, radius / 2, 0, 2 * Math.PI);
     context.fillStyle = this.#colours[ink] ?? "";
     context.fill("evenodd");
   }
 }
 
 function getInk({ status, colour }: TaskDot): number {
-  if (status === "lost" || status === "failed") return LOST;
-  return status === "running" ? colour : SERVICE_COLOURS + colour;
+  if (status === "running") return colour;
+  return status === "starting" ? SERVICE_COLOURS + colour : STATUS_INKS[status];
 }
 
 /** The dots that are not in `others`. Both arrays are sorted. */

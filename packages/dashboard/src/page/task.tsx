@@ -1,55 +1,95 @@
 /** One slot: what its tasks went through, its log, and a terminal in it. */
-import { useState } from "preact/hooks";
-import { formatAge, formatDuration } from "../model/format.ts";
-import { getServiceColour } from "../model/grid.ts";
+import { formatAge, formatDuration, formatRoughAge } from "../model/format.ts";
+import type { NamedRoute } from "../model/route.ts";
+import { getServiceColour } from "../model/service-colour.ts";
 import { findNodeName } from "../model/tables.ts";
 import { buildTaskLifecycles, type TaskLifecycle, type TaskPhase } from "../model/task-history.ts";
+import { formatBytes, formatPercent } from "../model/usage.ts";
+import type { DashboardState } from "../protocol.ts";
+import { ScreenHeader, TabLinks, WarningList } from "./controls.tsx";
 import { formatClockTime } from "./events.tsx";
 import { ExplanationPanel, NotFoundMessage } from "./explanation.tsx";
-import { RouteLink } from "./link.tsx";
-import { LogPanel } from "./logs.tsx";
-import { useQuery } from "./queries.ts";
-import { canChangeCluster, shownState, shownTime } from "./store.ts";
+import { NodeLink, RouteLink } from "./link.tsx";
+import { LogViewer } from "./log-viewer.tsx";
+import { usePolledQuery, useQuery } from "./queries.ts";
+import { accessLevel, shownState, shownTime } from "./store.ts";
+import { formatTaskName, TaskStatus } from "./task-tables.tsx";
 import { TerminalView } from "./terminal.tsx";
+import { UsageTile } from "./usage.tsx";
 
 const TASKS_MAX = 5;
 
-export function TaskScreen({ name }: { readonly name: string }) {
-  const [terminal, setTerminal] = useState(false);
-  const shown = shownState.value;
-  const task = shown?.tasks[name];
-  if (shown === undefined) return null;
+export function TaskScreen({
+  state,
+  route: { name, tab },
+}: {
+  readonly state: DashboardState;
+  readonly route: NamedRoute;
+}) {
+  const task = state.tasks[name];
   if (task === undefined) return <NotFoundMessage what={`task ${name}`} />;
-  const runs = task.state === "running";
+  const { id, node, service, since } = task;
+  const base = { screen: "task", name } as const;
+  const summary = (
+    <>
+      <TaskStatus task={task} /> for {formatRoughAge(shownTime.value - since)}
+      {node !== undefined && " on "}
+      <NodeLink name={node && findNodeName(state.nodes, node)} />, a task of{" "}
+      <RouteLink to={{ screen: "service", name: service }}>{service}</RouteLink>
+    </>
+  );
   return (
     <>
-      <header class="subject">
-        <h2>{name}</h2>
-        <p>
-          {task.state} for {formatAge(shownTime.value - task.since)}
-          {task.node !== undefined && ` on ${findNodeName(shown.nodes, task.node)}`}, a task of{" "}
-          <RouteLink to={{ screen: "service", name: task.service }}>{task.service}</RouteLink>
-          {task.error !== undefined && <span class="bad">: {task.error}</span>}
-        </p>
-        <div class="actions">
-          {(terminal || (runs && canChangeCluster.value)) && (
-            <button type="button" class="action" onClick={() => setTerminal(!terminal)}>
-              {terminal ? "Show its log" : "Open a terminal"}
-            </button>
-          )}
-        </div>
-      </header>
-      <section class={`story tint${getServiceColour(shown.services, task.service)}`}>
-        <h3>
-          Tasks in this slot <small>newest first, time on a logarithmic scale</small>
-        </h3>
-        <SlotHistory name={name} refreshKey={`${task.id} ${task.state}`} />
-      </section>
-      {terminal ? (
-        <TerminalView task={name} />
-      ) : (
-        <LogPanel key={`${task.id} ${runs}`} object={name} />
+      <ScreenHeader title={formatTaskName(name)} summary={summary} />
+      <TabLinks
+        tabs={{
+          Overview: base,
+          Logs: { ...base, tab: "logs" },
+          ...(accessLevel.value === "full" && { Terminal: { ...base, tab: "terminal" } }),
+        }}
+        isCurrent={(to) => "name" in to && to.tab === tab}
+      />
+      {tab === "logs" && <LogViewer object={id} name={name} />}
+      {tab === "terminal" && <TerminalView task={name} />}
+      {tab === undefined && (
+        <>
+          {node !== undefined && task.state === "running" && <Usage key={id} id={id} node={node} />}
+          <h2>History</h2>
+          <section class={`story tint${getServiceColour(service)}`}>
+            <small>The tasks of this replica, newest first. Time is on a logarithmic scale.</small>
+            <SlotHistory name={name} refreshKey={`${id} ${task.state}`} />
+          </section>
+        </>
       )}
+    </>
+  );
+}
+
+function Usage({ id, node }: { readonly id: string; readonly node: string }) {
+  const { value = [], error } = usePolledQuery("usage", { node });
+  const readings = value.map(({ tasks }) => tasks[id] ?? {});
+  const missing = value.at(-1)?.machines[node]?.missing;
+  return (
+    <>
+      <div class="gauges">
+        <UsageTile
+          title="CPU"
+          unit="of a core"
+          format={formatPercent}
+          values={readings.map((row) => row.cores)}
+        />
+        <UsageTile
+          title="Memory"
+          format={formatBytes}
+          values={readings.map((row) => row.memoryBytes)}
+        />
+        <UsageTile
+          title="Disk, without volumes"
+          format={formatBytes}
+          values={readings.map((row) => row.diskBytes)}
+        />
+      </div>
+      <WarningList texts={[error, missing && `No usage from its node: ${missing}`]} />
     </>
   );
 }

@@ -1,48 +1,48 @@
-/** A shell in a task, line by line. Programs that draw on the whole screen need a real terminal. */
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { stripTerminalEscapes } from "../model/terminal.ts";
-import { openServerStream, type ServerStream } from "./connection.ts";
-import { AutoScrollText, appendOutput } from "./logs.tsx";
+/** A shell in a task. */
+import { useEffect, useRef, useState } from "preact/hooks";
+import { openServerStream } from "./connection.ts";
+import { showErrorNotice } from "./store.ts";
+import type * as Emulator from "./xterm.ts";
 
-const SIZE = { columns: 120, rows: 30 };
-const ENDED = "The shell or its task has exited. Show the log, then open a new terminal.";
-const INTERRUPT = "\u0003";
+const EMULATOR_PATH = "/xterm.js";
 
 export function TerminalView({ task }: { readonly task: string }) {
-  const [text, setText] = useState("");
-  const [ended, setEnded] = useState(false);
-  const stream = useRef<ServerStream | undefined>(undefined);
-  const input = useRef<HTMLInputElement>(null);
-  // Opened before the field is painted, so that no keystroke comes too early.
-  useLayoutEffect(() => {
-    const opened = openServerStream("terminal", { task, ...SIZE }, (output, isLast) => {
+  const parent = useRef<HTMLDivElement>(null);
+  const [emulator, setEmulator] = useState<typeof Emulator>();
+  const [session, setSession] = useState(0);
+  const [hasEnded, setEnded] = useState(false);
+  useEffect(() => void import(EMULATOR_PATH).then(setEmulator, showErrorNotice), []);
+  useEffect(() => {
+    if (emulator === undefined || parent.current === null) return undefined;
+    setEnded(false);
+    const terminal = emulator.openEmulator(parent.current);
+    const getSize = () => ({ columns: terminal.cols, rows: terminal.rows });
+    const stream = openServerStream("terminal", { task, ...getSize() }, (output, isLast) => {
+      terminal.write(output);
       setEnded(isLast);
-      setText((old) => appendOutput(old, stripTerminalEscapes(output)));
     });
-    stream.current = opened;
-    input.current?.focus();
-    return opened.close;
-  }, [task]);
+    terminal.onData(stream.send);
+    terminal.onResize(() => stream.resize(getSize()));
+    return () => {
+      stream.close();
+      terminal.dispose();
+    };
+  }, [emulator, task, session]);
   return (
-    <section class="logs terminal" aria-label={`Terminal in ${task}`}>
-      <h3>Terminal, line by line. Full-screen programs need: skein exec {task} sh</h3>
-      <AutoScrollText text={text} />
-      <input
-        ref={input}
-        aria-label="Command"
-        disabled={ended}
-        placeholder={ended ? ENDED : "Type a command and press Enter. Ctrl-C interrupts it."}
-        autocomplete="off"
-        spellcheck={false}
-        onKeyDown={(event) => {
-          const { currentTarget: field, key, ctrlKey } = event;
-          const interrupts = ctrlKey && key === "c" && field.selectionStart === field.selectionEnd;
-          if (key !== "Enter" && !interrupts) return;
-          event.preventDefault();
-          stream.current?.send(interrupts ? INTERRUPT : `${field.value}\r`);
-          field.value = "";
-        }}
-      />
-    </section>
+    <>
+      <section class="emulator" aria-label={`Terminal in ${task}`}>
+        <div ref={parent} />
+      </section>
+      <div class="toolbar">
+        <small role="status">
+          {hasEnded ? "The session has ended." : "Shift-Tab moves the focus out of the terminal."}
+        </small>
+        {hasEnded && (
+          <button type="button" class="tool" onClick={() => setSession(session + 1)}>
+            Reconnect
+          </button>
+        )}
+      </div>
+    </>
   );
 }

@@ -1,5 +1,5 @@
 /** Loads past states while the timeline is dragged: one request at a time, the latest wins. */
-import { batch } from "@preact/signals";
+import { batch, signal } from "@preact/signals";
 import type { ReplaySeekTarget } from "../incident.ts";
 import type { ReplayPosition } from "../model/replay.ts";
 import { withoutPrototypes } from "../model/tables.ts";
@@ -58,8 +58,34 @@ let move: ((shown: ReplayPosition) => ReplaySeekTarget) | undefined;
 
 /** Goes to another step of a replay. `to` gets the step that is shown when the call is sent. */
 export function seekReplay(to: (shown: ReplayPosition) => ReplaySeekTarget): void {
+  pauseReplay();
   move = to;
   if (!isLoading) void seekNext();
+}
+
+const FRAME_MS = 100;
+export const isPlaying = signal(false);
+/** Recorded time for each unit of real time. */
+export const playbackSpeed = signal(1);
+let playTimer: ReturnType<typeof setInterval> | undefined;
+
+/** Plays from the shown step, or from the start if that is the last. A slow server skips frames. */
+export function playReplay({ incident, step }: ReplayPosition): void {
+  pauseReplay();
+  let time = step.number < incident.steps ? step.at : incident.from;
+  isPlaying.value = true;
+  playTimer = setInterval(() => {
+    time += FRAME_MS * playbackSpeed.value;
+    if (time >= incident.until) return seekReplay(() => ({ step: incident.steps }));
+    move = () => ({ time: Math.round(time) });
+    if (!isLoading) void seekNext();
+  }, FRAME_MS);
+}
+
+export function pauseReplay(): void {
+  clearInterval(playTimer);
+  move = undefined;
+  isPlaying.value = false;
 }
 
 async function seekNext(): Promise<void> {
@@ -76,6 +102,7 @@ async function seekNext(): Promise<void> {
       });
     }
   } catch (error) {
+    pauseReplay();
     showErrorNotice(error);
   } finally {
     isLoading = false;

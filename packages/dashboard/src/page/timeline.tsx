@@ -10,6 +10,8 @@ import { clockNow, liveState, pastState, replayPosition } from "./store.ts";
 import { seekReplay, showPastState, showPresentState } from "./time.ts";
 
 const HEIGHT = 40;
+/** A label that ends before this would overlap the caption. Phones show no caption. */
+const CAPTION_WIDTH = 420;
 
 /** What the slider spans. Positions run from 0 to 1. */
 interface Scale extends TimelineChart {
@@ -27,7 +29,7 @@ function liveScale(): Scale {
   const age = pastState.value && clockNow.value - pastState.value.at;
   return {
     ...buildTimelineChart(rates, events, Math.floor(clockNow.value / 1000) * 1000),
-    caption: "All requests. Drag to go back.",
+    caption: "Requests. Red pin: node lost. Blue: new leader. Drag to go back.",
     hand: age === undefined ? undefined : 1 - age / TIMELINE_SPAN_MS,
     range: [-TIMELINE_SPAN_MS / 1000, 0],
     spoken: age === undefined ? "now" : `${formatRoughAge(age)} ago`,
@@ -43,7 +45,7 @@ function replayScale(shown: ReplayPosition): Scale {
   const timeAt = (position: number): number => Math.round(from + position * (until - from));
   return {
     ...buildReplayTimeline(shown.incident),
-    caption: "Blue: elections. Grey: node failures. Red: faults.",
+    caption: "Red: failures and bugs. Blue: elections. Grey: other node changes.",
     hand: (shown.step.at - from) / Math.max(1, until - from),
     range: [0, Math.round((until - from) / 1000)],
     spoken: `step ${shown.step.number}, at ${formatReplayTime(shown)}`,
@@ -124,7 +126,12 @@ function Axis({
         {caption}
       </text>
       {labels.map((label) => (
-        <text key={label.text} x={label.at * width} y={HEIGHT + 18}>
+        <text
+          key={label.text}
+          class={label.at * width < CAPTION_WIDTH ? "covered" : ""}
+          x={label.at * width}
+          y={HEIGHT + 18}
+        >
           {label.text}
         </text>
       ))}

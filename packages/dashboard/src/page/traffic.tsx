@@ -3,7 +3,7 @@
 import { describeTestLoad, STOP_LOAD_TEST_ACTION, startLoadTestAction } from "../model/actions.ts";
 import { type FlowDiagram, type FlowEndpoint, layoutFlowDiagram } from "../model/flow-diagram.ts";
 import { formatCount, formatNumber } from "../model/format.ts";
-import { getServiceColour } from "../model/grid.ts";
+import { getServiceColour } from "../model/service-colour.ts";
 import { compareByName } from "../model/tables.ts";
 import { buildSmoothPath } from "../model/timeline.ts";
 import type { DashboardService, DashboardState, ServiceRate } from "../protocol.ts";
@@ -34,8 +34,9 @@ export function TrafficScreen({ name }: { readonly name: string | undefined }) {
   if (name !== undefined) return <NotFoundMessage what={`published service ${name}`} />;
   return (
     <header class="subject">
-      <h2>No service publishes a port</h2>
+      <h1>Traffic</h1>
       <p>
+        No service publishes a port. For example:{" "}
         <code>skein run --name web -p 8080:3000 -- node server.js</code>
       </p>
     </header>
@@ -56,7 +57,7 @@ function ServiceTraffic({
   return (
     <>
       <header class="subject">
-        <h2>Traffic to {name}</h2>
+        <h1>Traffic to {name}</h1>
         <p>
           port {ports.join(", ")}, {formatRate(live.rates.at(-1)?.services[name])}
         </p>
@@ -68,7 +69,8 @@ function ServiceTraffic({
           />
         )}
       </header>
-      <div class={`flows tint${getServiceColour(live.services, name)}`}>
+      <h2 class="spoken">Requests by node and task</h2>
+      <div class={`flows tint${getServiceColour(name)}`}>
         <small>Entered at</small>
         <span />
         <small>Served by</small>
@@ -129,7 +131,7 @@ function Endpoints({
 function formatRate(rate: ServiceRate | undefined): string {
   if (rate === undefined || rate.requests === 0) return "no HTTP requests now";
   const parts = [`${formatCount(rate.requests, "request")} a second`];
-  if (rate.p99 !== undefined) parts.push(`99 % within ${rate.p99} ms`);
+  if (rate.p99 !== undefined) parts.push(`p99 ${rate.p99} ms`);
   if (rate.failures > 0) parts.push(`${rate.failures} failing`);
   return parts.join(", ");
 }

@@ -233,7 +233,7 @@ describe("problems", () => {
 
   it("names a manager that has no vote", () => {
     const problems = findClusterProblems({ view, raft: { ...healthy, members: [] } });
-    expect(problems[0]).to.include({
+    expect(problems.find(({ kind }) => kind === "manager-without-vote")).to.include({
       object: "node manager-1",
       problem: "it is a manager without a vote: its manager process has not joined",
     });
@@ -281,7 +281,9 @@ describe("problems", () => {
       reachable: new Map([["m1", false]]),
       quorum: { voters: 3, contact: 2 },
     };
-    expect(findClusterProblems({ view, raft: weak })[0]?.problem).to.equal(
+    const problems = findClusterProblems({ view, raft: weak });
+    expect(problems[0]?.kind, "a failure comes before a warning").to.equal("node-down");
+    expect(problems.find(({ object }) => object === "cluster")?.problem).to.equal(
       "2 of 3 managers reachable (unreachable: manager-1). If another fails, changes stop.",
     );
   });

@@ -11,9 +11,14 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, LinkAcceptor, Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
+import type { Node } from "@skein/common/model/node";
 import type { Recorder } from "@skein/common/recording/recorder";
 import { decode, encode } from "@skein/common/wire/codec";
-import { fromNodeSchema, type MessageToWorker } from "@skein/common/wire/dispatch-messages";
+import {
+  DISPATCH_DEFLATE_QUERY,
+  fromNodeSchema,
+  type MessageToWorker,
+} from "@skein/common/wire/dispatch-messages";
 import type { ProposalCallback } from "../replication/proposals.ts";
 import type { ReadCallback } from "../replication/reads.ts";
 import type { StoreClock } from "../replication/store-clock.ts";
@@ -29,19 +34,12 @@ import { createRecordedDispatcher } from "./dispatcher/dispatcher-recording.ts";
 import type { DispatcherEffect, DispatcherInput } from "./dispatcher/protocol.ts";
 import { Lessor } from "./lessor.ts";
 import { LinkFaultReporter } from "./link-faults.ts";
+import { NodeProber } from "./node-prober.ts";
 import { describeColdStart } from "./scheduler/awaited-nodes.ts";
+import { WorkerSendQueue } from "./send-queue.ts";
+import { TableEncoder, type TableEncoderDeps } from "./table-encoder.ts";
 
-/** Dials per probe of a worker. A dying process refuses connections within a few dials. */
-const PROBE_TRIES = 6;
-/** Pause between the dials of one probe. */
-const PROBE_PAUSE_MS = 40;
-/**
- * A probe's dial that takes longer than this to fail is not retried: the worker's host is silent,
- * whereas an exited process refuses at once.
- */
-const PROBE_QUICK_MS = 300;
-
-export interface LeaderRuntimeOptions {
+export interface LeaderRuntimeOptions extends TableEncoderDeps {
   readonly view: ClusterView;
   readonly clock: Clock;
   readonly time: StoreClock;
@@ -58,8 +56,14 @@ export interface LeaderRuntimeOptions {
   /** The longest recent delay of this manager's disk, commits or contact with other managers. */
   readonly delayMs?: () => number;
   linearize(done: ReadCallback): void;
-  readonly signTables?: ((message: MessageToWorker) => MessageToWorker) | undefined;
   propose(command: Command, done: ProposalCallback): void;
+}
+
+interface WorkerLink {
+  readonly link: Link;
+  readonly nodeId: NodeId;
+  /** The worker accepts compressed messages. */
+  readonly inflates: boolean;
 }
 
 export class LeaderRuntime {
@@ -67,14 +71,14 @@ export class LeaderRuntime {
   readonly time: StoreClock;
   readonly #recorded: RecordedDispatcher;
   readonly #dispatcher: StateMachineDriver<DispatcherInput, DispatcherEffect>;
-  readonly #links = new Map<number, Link>();
-  readonly #peers = new WeakMap<Link, NodeId>();
+  readonly #links = new Map<number, WorkerLink>();
+  readonly #queue: WorkerSendQueue;
+  readonly #prober: NodeProber;
+  readonly #tables: TableEncoder;
   readonly #controllers: ControllerRunner;
   readonly #lessor: Lessor;
   readonly #attachments: AttachmentServer;
   readonly #faults: LinkFaultReporter;
-  /** Caches the last encoded message, so that a broadcast to all nodes is encoded once. */
-  #encoded: { readonly message: MessageToWorker; readonly bytes: Uint8Array } | undefined;
   #nextConnection = 1;
   #closed = false;
 
@@ -82,6 +86,9 @@ export class LeaderRuntime {
     this.#options = options;
     const { clock, view, random, managers, time, transferredBy, delayMs = () => 0 } = options;
     this.time = time;
+    this.#queue = new WorkerSendQueue(clock);
+    this.#prober = new NodeProber(options, (result) => this.#dispatcher.submit(result));
+    this.#tables = new TableEncoder(options);
     this.#lessor = new Lessor(options);
     this.#attachments = new AttachmentServer(options);
     this.#faults = new LinkFaultReporter(options, (nodeId) =>
@@ -112,12 +119,14 @@ export class LeaderRuntime {
     if (affectsDispatcher(changes)) this.#dispatcher.submit({ kind: "changed", changes });
     this.#controllers.changed();
     this.#lessor.changed(changes);
-    for (const { table, id } of changes) {
-      if (table === "node") this.#faults.nodeChanged(asNodeId(id));
+    for (const change of changes) {
+      if (change.table !== "node") continue;
+      this.#faults.nodeChanged(asNodeId(change.id));
+      if (isMarkedDown(change)) this.#options.metrics.count("skein_nodes_marked_down_total");
     }
   }
 
-  readonly accept: LinkAcceptor = (peer) => {
+  readonly accept: LinkAcceptor = (peer, query) => {
     const connection = this.#nextConnection;
     this.#nextConnection += 1;
     const { nodeId, role } = peer;
@@ -127,8 +136,7 @@ export class LeaderRuntime {
           link.close("no longer the leader");
           return;
         }
-        this.#links.set(connection, link);
-        this.#peers.set(link, nodeId);
+        this.#links.set(connection, { link, nodeId, inflates: query.has(DISPATCH_DEFLATE_QUERY) });
         this.#dispatcher.submit({ kind: "opened", connection, nodeId, role });
       },
       message: (bytes) => this.#received(connection, nodeId, bytes),
@@ -156,7 +164,9 @@ export class LeaderRuntime {
     this.#faults.close();
     this.#dispatcher.close();
     this.#recorded.close();
-    for (const link of this.#links.values()) link.close(reason);
+    this.#prober.close();
+    this.#queue.close();
+    for (const { link } of this.#links.values()) link.close(reason);
     this.#links.clear();
   }
 
@@ -165,7 +175,8 @@ export class LeaderRuntime {
     const message = decode(fromNodeSchema, bytes);
     if (message.ok) {
       const { value } = message;
-      const respond = (response: object) => this.#links.get(connection)?.send(encode(response));
+      const respond = (response: object) =>
+        this.#links.get(connection)?.link.send(encode(response));
       if (value.kind === "lease") this.#lessor.request(nodeId, value, respond);
       else if (value.kind === "attach" || value.kind === "find-network") {
         this.#attachments.request(nodeId, value, respond);
@@ -175,7 +186,7 @@ export class LeaderRuntime {
     this.#options.metrics.count("skein_frames_refused_total", 1, { path: "/dispatch" });
     const reason = `message refused: ${message.error.reason}`;
     this.#options.log.write("warn", "dispatch message refused", { nodeId, reason });
-    this.#links.get(connection)?.close(reason);
+    this.#links.get(connection)?.link.close(reason);
   }
 
   #perform(effect: DispatcherEffect): void {
@@ -183,11 +194,13 @@ export class LeaderRuntime {
       case "send":
         this.#send(effect.connection, effect.message);
         return;
-      case "close":
-        this.#links.get(effect.connection)?.close(effect.reason);
+      case "close": {
+        const link = this.#links.get(effect.connection)?.link;
+        if (link !== undefined) this.#queue.add({ link, closeReason: effect.reason });
         return;
+      }
       case "probe":
-        this.#probe(effect);
+        this.#prober.probe(effect);
         return;
       case "propose":
         this.#options.propose(effect.command, (result) => {
@@ -200,62 +213,31 @@ export class LeaderRuntime {
     }
   }
 
-  /** A `welcome` tells the node that attachments are served here, and how many it holds. */
   #send(connection: number, message: MessageToWorker): void {
-    const link = this.#links.get(connection);
-    if (link === undefined) return;
-    if (message.kind !== "welcome") return void link.send(this.#encode(message));
-    const nodeId = this.#peers.get(link);
-    const attachments = (nodeId && this.#options.view.nodes.get(nodeId))?.attachments?.length ?? 0;
-    link.send(encode({ ...message, attachments }));
+    const worker = this.#links.get(connection);
+    if (worker === undefined) return;
+    const { link } = worker;
+    const bytes = this.#encode(message, worker);
+    // Timeouts on both sides depend on these two, so they do not wait behind a broadcast.
+    if (message.kind === "heartbeat" || message.kind === "welcome") link.send(bytes);
+    else this.#queue.add({ link, bytes });
   }
 
-  #encode(message: MessageToWorker): Uint8Array {
-    if (this.#encoded?.message !== message)
-      this.#encoded = { message, bytes: encode(this.#options.signTables?.(message) ?? message) };
-    return this.#encoded.bytes;
+  /** A `welcome` tells the node that attachments are served here, and how many it holds. */
+  #encode(message: MessageToWorker, worker: WorkerLink): Uint8Array {
+    if (message.kind === "routes" || message.kind === "members") {
+      return this.#tables.encode(message, worker);
+    }
+    if (message.kind === "welcome") {
+      const attachments = this.#options.view.nodes.get(worker.nodeId)?.attachments?.length ?? 0;
+      return encode({ ...message, attachments });
+    }
+    return encode(message);
   }
+}
 
-  #probe(effect: Extract<DispatcherEffect, { readonly kind: "probe" }>): void {
-    const { nodeId, session, address } = effect;
-    const report = (outcome: "refused" | "answered" | "unknown"): void => {
-      if (this.#closed) return;
-      const base = { kind: "probed", nodeId, outcome } as const;
-      this.#dispatcher.submit(session === undefined ? base : { ...base, session });
-    };
-    this.#dialOnce({ nodeId, address, triesLeft: PROBE_TRIES }, report);
-  }
-
-  /**
-   * A process that is being killed may keep its port open for a moment. A connection that breaks
-   * immediately is therefore inconclusive, and is retried until it is refused or answered.
-   */
-  #dialOnce(
-    probe: { readonly nodeId: NodeId; readonly address: string; readonly triesLeft: number },
-    report: (outcome: "refused" | "answered" | "unknown") => void,
-  ): void {
-    const { clock, network } = this.#options;
-    const { nodeId, address } = probe;
-    const triesLeft = probe.triesLeft - 1;
-    const since = clock.now();
-    let isOpened = false;
-    network.dial(
-      { address, path: "/ping", expect: nodeId },
-      {
-        opened: (link) => {
-          isOpened = true;
-          report("answered");
-          link.close("probe done");
-        },
-        message: () => undefined,
-        closed: (end) => {
-          if (isOpened) return;
-          const quick = clock.now() - since < PROBE_QUICK_MS;
-          if (end.kind === "refused") report("refused");
-          else if (!quick || triesLeft <= 0 || this.#closed) report("unknown");
-          else clock.after(PROBE_PAUSE_MS, () => this.#dialOnce({ ...probe, triesLeft }, report));
-        },
-      },
-    );
-  }
+function isMarkedDown(change: RowChange): boolean {
+  // The table's name determines the type of its rows (store/view.ts).
+  const { before, after } = change as { readonly before?: Node; readonly after?: Node };
+  return before?.status.state === "ready" && after?.status.state === "down";
 }

@@ -62,6 +62,10 @@ export class LogCopyFiles {
     return this.#files.get(`${nodeId}/${taskId}`);
   }
 
+  getOrAdd(nodeId: string, taskId: string): LogCopyFile | undefined {
+    return NAME.test(nodeId) && NAME.test(taskId) ? this.#file(nodeId, taskId) : undefined; // V1
+  }
+
   async writeDeletedTask(file: LogCopyFile, deleted: DeletedTask): Promise<void> {
     await fs.mkdir(join(this.#directory, file.nodeId), { recursive: true, mode: 0o700 });
     await fs.writeFile(`${this.#getPath(file)}${TASK}`, encode(deleted), { mode: 0o600 });
@@ -69,8 +73,8 @@ export class LogCopyFiles {
 
   /** Appends parts of one task, in order. */
   async append(nodeId: NodeId, taskId: TaskId, parts: readonly TaskLogChunk[]): Promise<void> {
-    if (!NAME.test(nodeId) || !NAME.test(taskId)) return; // V1
-    const file = this.#file(nodeId, taskId);
+    const file = this.getOrAdd(nodeId, taskId);
+    if (file === undefined) return;
     const write = (this.#writes.get(file) ?? Promise.resolve()).then(() =>
       this.#write(file, parts),
     );

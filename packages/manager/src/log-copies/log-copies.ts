@@ -8,8 +8,10 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, LinkAcceptor, LinkReceiver } from "@skein/common/io/network";
 import { type Task, taskName } from "@skein/common/model/task";
+import { isTerminal } from "@skein/common/model/task-state";
 import { decode, encode } from "@skein/common/wire/codec";
 import { logCopySchema, type TaskLogChunk } from "@skein/common/wire/log-copy-messages";
+import { getDisplayError } from "../store/display-text.ts";
 import type { ClusterView, RowChange } from "../store/view.ts";
 import { LogCopyFiles } from "./copy-files.ts";
 import { type DeletedTask, type LogCopyFile, pickCopiesToRemove } from "./retention.ts";
@@ -77,8 +79,19 @@ export class LogCopyStore {
       const { id, nodeId, serviceId, serviceName } = task;
       if (nodeId === undefined) continue;
       const nodeName = this.#deps.view.nodes.get(nodeId)?.description.hostname ?? nodeId;
-      const deleted = { serviceId, serviceName, name: taskName(task), nodeName, deletedAt: at };
-      const file = this.#files.get(nodeId, id);
+      const deleted = {
+        serviceId,
+        serviceName,
+        name: taskName(task),
+        nodeName,
+        deletedAt: at,
+        result: describeResult(task, at),
+      };
+      // A job's run is recorded even if it printed nothing.
+      const file =
+        task.iteration === undefined
+          ? this.#files.get(nodeId, id)
+          : this.#files.getOrAdd(nodeId, id);
       if (file !== undefined) this.#markDeleted(file, deleted);
       else this.#awaited.set(`${nodeId}/${id}`, deleted);
     }
@@ -134,6 +147,20 @@ export class LogCopyStore {
   #warn(error: unknown): void {
     this.#deps.log.write("warn", "failed to store log copies", { error: String(error) });
   }
+}
+
+function describeResult(
+  { status, createdAt }: Task,
+  deletedAt: number,
+): NonNullable<DeletedTask["result"]> {
+  if (!isTerminal(status.state)) return { state: "shutdown", createdAt, endedAt: deletedAt };
+  const error = getDisplayError(status);
+  return {
+    state: status.state,
+    createdAt,
+    endedAt: status.at,
+    ...(error !== undefined && { error }),
+  };
 }
 
 /** Receives uploads on one node's link. The link is paused while an upload is being written. */

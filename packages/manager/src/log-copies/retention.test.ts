@@ -32,6 +32,13 @@ describe("the retention of task output", () => {
     expect(removed([live("live", 0), ...crashes])).to.deep.equal(["0", "1"]);
   });
 
+  it("drops the records of silent job runs before any output", () => {
+    const silent = (id: string, at: number) => ({ ...deleted(id, at), bytes: 0, at: 0 });
+    const files = [deleted("output", 1), silent("older", 2), silent("newer", 3)];
+    const dropped = pickCopiesToEvict(files, 0).map(({ taskId }) => taskId);
+    expect(dropped).to.deep.equal(["older", "newer", "output"]);
+  });
+
   it("frees a nearly full disk from the oldest deleted tasks", () => {
     const files = [
       deleted("c", now),

@@ -16,6 +16,15 @@ export const deletedTaskSchema = v.object({
   name: shortText,
   nodeName: shortText,
   deletedAt: count,
+  /** Earlier releases did not record it. */
+  result: v.exactOptional(
+    v.object({
+      state: shortText,
+      error: v.exactOptional(v.string()),
+      createdAt: count,
+      endedAt: count,
+    }),
+  ),
 });
 export type DeletedTask = Decoded<typeof deletedTaskSchema>;
 
@@ -59,8 +68,8 @@ export function pickCopiesToRemove(
 
 /**
  * Picks the files to drop to get under `bytesMax`, always from the node with the most bytes. So a
- * broken or hostile node cannot evict the output of other nodes. Deleted tasks go first, oldest
- * first.
+ * broken or hostile node cannot evict the output of other nodes. Deleted tasks go first: those
+ * without output, then the oldest.
  */
 export function pickCopiesToEvict(
   files: readonly LogCopyFile[],
@@ -68,11 +77,13 @@ export function pickCopiesToEvict(
 ): readonly LogCopyFile[] {
   const size = ({ bytes, deleted }: LogCopyFile): number =>
     deleted === undefined ? bytes : Math.max(bytes, DELETED_TASK_BYTES_MIN);
-  const rank = ({ deleted }: LogCopyFile): number => (deleted === undefined ? 0 : 1);
+  const rank = ({ deleted, bytes }: LogCopyFile): number =>
+    deleted === undefined ? 0 : 1 + Number(bytes === 0);
+  const time = ({ at, deleted }: LogCopyFile): number => at || (deleted?.deletedAt ?? 0);
   // Each node's next file to drop is the last of its list.
   const nodes = new Map<string, { bytes: number; readonly files: LogCopyFile[] }>();
   let sum = 0;
-  for (const file of files.toSorted((a, b) => rank(a) - rank(b) || b.at - a.at)) {
+  for (const file of files.toSorted((a, b) => rank(a) - rank(b) || time(b) - time(a))) {
     const node = nodes.get(file.nodeId) ?? { bytes: 0, files: [] };
     nodes.set(file.nodeId, node);
     node.files.push(file);

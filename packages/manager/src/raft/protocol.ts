@@ -209,6 +209,8 @@ export type RaftInput =
     }
   /** The transfer that `send-snapshot` requested has ended. */
   | { readonly kind: "snapshot-sent"; readonly to: RaftId; readonly delivered: boolean }
+  /** The contact slack is at least this from now on (slack.ts, T4). */
+  | { readonly kind: "base-slack"; readonly slackMs: number }
   /** Hands leadership to `to`, or to the most up-to-date voter. Used for a graceful stop. */
   | { readonly kind: "transfer"; readonly to?: RaftId };
 

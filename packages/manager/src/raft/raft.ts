@@ -170,6 +170,9 @@ function dispatch(state: RaftState, input: RaftInput | Wake): void {
       return snapshotReceived(state, input);
     case "snapshot-sent":
       return withPeer(state, input.to, (peer) => onSnapshotSent(peer, input.delivered));
+    case "base-slack":
+      state.slack.baseMs = input.slackMs;
+      return;
     case "transfer":
       return asLeader(state, (leader) => startLeadershipTransfer(state, leader, input.to));
     default:

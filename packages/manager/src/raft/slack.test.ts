@@ -1,6 +1,6 @@
 import { raftId } from "@skein/common/ids";
 import { expect } from "chai";
-import { RAFT_CONTACT_SLACK_WINDOW_MS } from "./slack.ts";
+import { computeBaseSlackMs, RAFT_CONTACT_SLACK_WINDOW_MS } from "./slack.ts";
 import { ballot, electedMember, grant, heartbeat, TestMember } from "./testing/test-member.ts";
 
 function waitMs(member: TestMember): number {
@@ -117,5 +117,20 @@ describe("contact slack (T2)", () => {
     }
     leader.advance(2500);
     expect(leader.status.role).not.to.equal("leader");
+  });
+});
+
+describe("base slack (T4)", () => {
+  it("grows with the number of nodes, up to its limit", () => {
+    expect([99, 100, 1000, 5000].map(computeBaseSlackMs)).to.deep.equal([0, 300, 3000, 3000]);
+  });
+
+  it("lengthens the wait for a silent leader, but not for one whose process has ended", () => {
+    const member = follower();
+    member.step({ kind: "base-slack", slackMs: 3000 });
+    member.receive("n2", heartbeat(1));
+    expect(waitMs(member)).to.be.within(3500, 4000);
+    member.step({ kind: "peer-gone", peer: raftId("n2") });
+    expect(waitMs(member)).to.be.at.most(50);
   });
 });

@@ -9,6 +9,8 @@
  *       ends within the same term, which shows that the other side was slow and not dead. It ends
  *       RAFT_CONTACT_SLACK_WINDOW_MS after the last such silence.
  *   T3. A crash adds no slack, and no slack delays the first campaign after `peer-gone`.
+ *   T4. A large cluster always has some contact slack. Its leader is busy for longer at a time, and
+ *       a needless election makes every node reconnect.
  */
 import type { Term } from "@skein/common/ids";
 import type { RecentMax } from "@skein/common/recent-max";
@@ -20,9 +22,15 @@ import type { RaftLimits } from "./timing.ts";
 export const RAFT_CONTACT_SLACK_WINDOW_MS = 10_000;
 /** A silence of more election timeouts than this was an outage. It does not lengthen them. */
 const RAFT_OUTAGE_TIMEOUTS = 4;
+/** The base slack grows by RAFT_BASE_SLACK_STEP_MS for each full group of this many nodes. */
+const RAFT_BASE_SLACK_NODES = 100;
+const RAFT_BASE_SLACK_STEP_MS = 300;
+const RAFT_BASE_SLACK_MS_MAX = 3000;
 
 export interface TimeoutSlack {
   electionMs: number;
+  /** The least contact slack (T4). */
+  baseMs?: number;
   /** The latest write of term and vote, while it is not durable. */
   saving: { readonly sequence: number; readonly since: Instant } | undefined;
   /** When the last such write became durable. A candidate's requests leave then. */
@@ -59,7 +67,12 @@ export function recordElectionStep(member: Member, since: Instant | undefined): 
 }
 
 export function contactSlackMs({ slack, now }: Member): number {
-  return recentMaxMs(slack.contact, now);
+  return Math.max(slack.baseMs ?? 0, recentMaxMs(slack.contact, now));
+}
+
+export function computeBaseSlackMs(nodes: number): number {
+  const steps = Math.floor(nodes / RAFT_BASE_SLACK_NODES);
+  return Math.min(steps * RAFT_BASE_SLACK_STEP_MS, RAFT_BASE_SLACK_MS_MAX);
 }
 
 /** Records that the leader of `term` and this member are in contact now (T2). */

@@ -1,5 +1,6 @@
 /** A member's state as plain data, for metrics, the status page and the invariant checks. */
 import type { LogIndex, RaftId, Term } from "@skein/common/ids";
+import { recentMaxMs } from "@skein/common/recent-max";
 import { getQuorumContactAge } from "./check-quorum.ts";
 import {
   configurationAt,
@@ -9,7 +10,6 @@ import {
 import { appendLatencyMs, type PeerProgress, type ProgressState } from "./progress.ts";
 import type { RaftConfiguration, RaftEntry, RaftRole } from "./protocol.ts";
 import { countWaitingReads } from "./read-index.ts";
-import { contactSlackMs } from "./slack.ts";
 import type { LeaderRole, RaftState } from "./state.ts";
 
 export interface RaftStatus {
@@ -93,7 +93,7 @@ export function buildRaftStatus(state: RaftState): RaftStatus {
     readsWaiting: countWaitingReads(state),
     persistsIssued: state.persistsIssued,
     persistsDurable: state.persistsDurable,
-    contactSlackMs: contactSlackMs(state),
+    contactSlackMs: recentMaxMs(state.slack.contact, state.now),
   };
   if (votedFor !== undefined) status.votedFor = votedFor;
   if (leader !== undefined) status.leader = leader;

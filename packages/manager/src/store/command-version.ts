@@ -32,6 +32,9 @@ export const RESERVED_NODES_COMMAND_VERSION = 6;
 /** The command version that holds a service's change for its dependencies, and added `run`. */
 export const HELD_CHANGES_COMMAND_VERSION = 6;
 
+/** The command version that counts the specs that a service's history drops. */
+export const DROPPED_SPECS_COMMAND_VERSION = 6;
+
 /**
  * Command kinds added after the first version, with the version that added each. Older managers
  * cannot decode them, so they are neither proposed nor applied under an earlier version.

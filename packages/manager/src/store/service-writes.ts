@@ -8,7 +8,11 @@ import { ok, type Result } from "@skein/common/result";
 import { SERVICE_HISTORY_MAX } from "../limits.ts";
 import { checkBundleExists } from "./bundle-uses.ts";
 import type { CommandError } from "./command.ts";
-import { FALLBACK_COMMAND_VERSION, HELD_CHANGES_COMMAND_VERSION } from "./command-version.ts";
+import {
+  DROPPED_SPECS_COMMAND_VERSION,
+  FALLBACK_COMMAND_VERSION,
+  HELD_CHANGES_COMMAND_VERSION,
+} from "./command-version.ts";
 import { isDeepEqual } from "./compare.ts";
 import type { StoreDraft } from "./draft.ts";
 import { addressesExhausted, noPreviousSpec, objectNotFound } from "./errors.ts";
@@ -112,14 +116,17 @@ function nextHistory(
   { ctx }: StoreDraft,
   service: Service,
   requested: number | undefined,
-): Pick<Service, "history"> {
+): Pick<Service, "history" | "droppedSpecs"> {
   const historyMax = requested ?? (service.history === undefined ? 0 : SERVICE_HISTORY_MAX);
   if (historyMax === 0) return {};
   const { specIndex, spec } = service;
   // Earlier command versions stored the time of the spec's last write, and their logs must replay.
   const until = ctx.commandVersion < HELD_CHANGES_COMMAND_VERSION ? service.updatedAt : ctx.wall;
   const previous = { specIndex, until, spec };
-  return { history: [previous, ...(service.history ?? [])].slice(0, historyMax) };
+  const history = [previous, ...(service.history ?? [])];
+  const dropped = history.splice(historyMax).length;
+  if (dropped === 0 || ctx.commandVersion < DROPPED_SPECS_COMMAND_VERSION) return { history };
+  return { history, droppedSpecs: (service.droppedSpecs ?? 0) + dropped };
 }
 
 /**

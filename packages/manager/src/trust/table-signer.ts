@@ -12,7 +12,7 @@ export class TableSigner {
   /**
    * Caches signed messages: one message goes to many workers, but must update `#tables` only once.
    */
-  readonly #done = new WeakMap<MessageToWorker, MessageToWorker>();
+  #done = new WeakMap<MessageToWorker, MessageToWorker>();
   #key: KeyObject;
   #certificate: string;
 
@@ -22,6 +22,8 @@ export class TableSigner {
   }
 
   setIdentity(identity: IdentityPems): void {
+    // A complete table is reused while it does not change, and may outlast the old root.
+    this.#done = new WeakMap();
     this.#key = createPrivateKey(identity.privateKeyPem);
     this.#certificate = identity.certificatePem;
   }

@@ -131,6 +131,24 @@ describe("the agent's session", () => {
     expect(talk.now).to.equal(2000);
   });
 
+  it("delays its dials in a large cluster, but follows a redirect at once", () => {
+    const talk = new Talk().running();
+    talk.receive(1, { kind: "heartbeat", reconnectSpreadMs: 8000 });
+    expect(talk.close(1)).to.deep.equal([]);
+    expect([talk.wait(), talk.now]).to.deep.equal([["dial #2 m3"], 4000]);
+    talk.feed({ kind: "opened", link: 2 });
+    expect(talk.receive(2, { ...REDIRECT, leader: "m1" })).to.include("dial #3 m1");
+  });
+
+  it("delays no dial while it has a singleton", () => {
+    const singleton = { process: { labels: { "skein.singleton.lease": "15s" } } };
+    const [earlier, later] = [new Talk().running(singleton), new Talk().live()];
+    for (const talk of [earlier, later])
+      talk.receive(1, { kind: "heartbeat", reconnectSpreadMs: 8000 });
+    later.receive(1, put(1, assignment("t1", singleton)));
+    for (const talk of [earlier, later]) expect(talk.close(1)).to.deep.equal(["dial #2 m3"]);
+  });
+
   it("tries every manager at once, then pauses twice as long each time, up to 2 s", () => {
     const talk = new Talk();
     const times: string[] = [...talk.restore()];

@@ -17,6 +17,7 @@ import type { Machine, Wake } from "@skein/common/host/machine";
 import { compareIds, type TaskId } from "@skein/common/ids";
 import type { LinkCloseInfo } from "@skein/common/io/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import { isSingleton } from "@skein/common/model/singleton";
 import { passThroughValue } from "@skein/common/recording/draws";
 import { earliest, type Instant } from "@skein/common/time";
 import type { Assignment, MessageToWorker } from "@skein/common/wire/dispatch-messages";
@@ -224,10 +225,18 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
       case "trust":
         return ctx.emit({ kind: "trust", notice: message });
       case "heartbeat":
-        return this.session.heartbeatAcked(message.lagMs);
+        return this.heartbeatAcked(message);
       default:
         return unreachable(message);
     }
+  }
+
+  /** A node with a singleton never delays a dial: it must renew the lease in time. */
+  private heartbeatAcked({ lagMs, reconnectSpreadMs }: Received<"heartbeat">): void {
+    this.session.heartbeatAcked(lagMs);
+    if (!this.session.isLive()) return;
+    const spreads = reconnectSpreadMs !== undefined && ![...this.byId.values()].some(needsLease);
+    this.session.spreadReconnects(spreads ? reconnectSpreadMs : undefined);
   }
 
   private redirected(message: Received<"redirect">, ctx: TaskContext): void {
@@ -277,6 +286,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     const task = known ?? new AgentTask(assignment.taskId, ctx.wall);
     this.byId.set(assignment.taskId, task);
     task.assign(assignment);
+    if (needsLease(task)) this.session.spreadReconnects(undefined);
     this.advance(task, ctx);
   }
 
@@ -398,6 +408,11 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     this.session.end({ emit });
     emit({ kind: "left" });
   }
+}
+
+function needsLease(task: AgentTask): boolean {
+  const spec = task.assignment()?.spec;
+  return spec !== undefined && !task.isTerminal() && isSingleton(spec);
 }
 
 /** Returns the tasks that a complete set of assignments does not name. */

@@ -3,9 +3,16 @@ import type { SessionId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, Network } from "@skein/common/io/network";
+import { fail, ok, type Result } from "@skein/common/result";
+import type { DecodeError } from "@skein/common/schema";
 import type { AttachmentCall, AttachmentResponse } from "@skein/common/wire/attachment-messages";
 import { decode, encode } from "@skein/common/wire/codec";
-import { type LeaseRequest, toNodeSchema } from "@skein/common/wire/dispatch-messages";
+import {
+  DISPATCH_DEFLATE_QUERY,
+  type LeaseRequest,
+  toNodeSchema,
+  toWorkerSchema,
+} from "@skein/common/wire/dispatch-messages";
 import type { LeasedEngine } from "./leased-engine.ts";
 import type { AgentInput } from "./protocol.ts";
 import { TableAssembler } from "./table-assembler.ts";
@@ -27,6 +34,8 @@ export interface AttachmentListener {
 export interface LeaderLinksDeps {
   /** Absent in a simulation. */
   readonly attachments?: AttachmentListener;
+  /** Absent in a simulation. The leader then compresses nothing. */
+  readonly inflate?: (bytes: Uint8Array) => Result<Uint8Array, DecodeError>;
   readonly network: Network;
   readonly log: Log;
   readonly metrics: Metrics;
@@ -55,7 +64,8 @@ export class LeaderLinks {
   }
 
   dial(number: number, address: string): void {
-    const target = { address, path: "/dispatch", expectRole: "manager" } as const;
+    const offer = this.#deps.inflate && { query: DISPATCH_DEFLATE_QUERY };
+    const target = { address, path: "/dispatch", expectRole: "manager", ...offer } as const;
     const dial = this.#deps.network.dial(target, {
       opened: (link) => {
         const entry = this.#links.get(number);
@@ -112,7 +122,7 @@ export class LeaderLinks {
   #received(number: number, bytes: Uint8Array): void {
     const entry = this.#links.get(number);
     if (entry === undefined) return;
-    const message = decode(toNodeSchema, bytes);
+    const message = decodeLeaderMessage(bytes, this.#deps.inflate);
     if (message.ok) {
       const { value } = message;
       if (value.kind === "leased") return this.#leases.applyResponse(value);
@@ -131,4 +141,12 @@ export class LeaderLinks {
     this.#deps.log.write("warn", "refused a message", { reason: message.error.reason });
     entry.link?.close(`malformed message: ${message.error.reason}`);
   }
+}
+
+export function decodeLeaderMessage(bytes: Uint8Array, inflate: LeaderLinksDeps["inflate"]) {
+  const message = decode(toNodeSchema, bytes);
+  if (!message.ok) return message;
+  if (message.value.kind !== "deflated") return ok(message.value);
+  const plain = inflate?.(message.value.data) ?? fail({ reason: "compression was not requested" });
+  return plain.ok ? decode(toWorkerSchema, plain.value) : plain;
 }

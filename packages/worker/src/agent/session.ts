@@ -10,7 +10,8 @@
  * Invariants:
  *   L1. At most one link is in use; its number grows, and inputs of older links change nothing.
  *   L2. Nothing but `hello` is sent before the leader's `welcome`.
- *   L3. A lost live session is followed by a dial at once; only repeated failure makes it wait.
+ *   L3. A lost live session is followed by a dial at once; only repeated failure makes it wait. In
+ *       a large cluster, every dial but that after a redirect waits for a part of the spread.
  *   L4. No manager is dialled before `begin`: if a `hello` omitted the tasks that run here, the
  *       leader would replace them elsewhere.
  *   L5. Only silence makes the agent leave a leader, not slow commits. Time during which the agent
@@ -22,6 +23,7 @@
 
 import type { Random } from "@skein/common/io/random";
 import { type Instant, instant, later, untilTickMs } from "@skein/common/time";
+import { RECONNECT_SPREAD_MS_MAX } from "@skein/common/wire/dispatch-messages";
 import type { AgentContext } from "./protocol.ts";
 
 /** First pause after every manager was tried in vain. It doubles with each round. */
@@ -83,6 +85,8 @@ export class AgentSession {
   private greetingMs: number | undefined;
   /** The address of the current link. */
   private address: string | undefined;
+  /** The longest random delay of a dial. Set only in a large cluster. */
+  private spreadMs: number | undefined;
   private linkNumber = 0;
   private state: SessionState = { kind: "unbegun" };
 
@@ -154,6 +158,10 @@ export class AgentSession {
   heartbeatAcked(lagMs = 0): void {
     if (this.state.kind !== "live") return;
     this.state = { ...this.state, answers: true, lagMs: Math.min(lagMs, LEADER_LAG_MS_MAX) };
+  }
+
+  spreadReconnects(spreadMs: number | undefined): void {
+    this.spreadMs = spreadMs ? Math.min(spreadMs, RECONNECT_SPREAD_MS_MAX) : undefined;
   }
 
   /** From now on the leader's silence counts, even if it has never responded to a heartbeat. */
@@ -256,9 +264,17 @@ export class AgentSession {
     if (state.kind === "ended") return;
     if (state.kind === "live" && now - state.since >= SESSION_STEADY_MS) this.failures = 0;
     else if (cause !== "none") this.failures += 1;
-    const pause = cause === "none" ? 0 : this.pause(cause);
+    if (state.kind === "live" && this.spreadMs !== undefined) {
+      // A dial in vain costs another delay, so the lost leader comes last.
+      this.cursor = this.addresses.indexOf(this.address ?? "") + 1;
+    }
+    const pause = cause === "none" ? 0 : this.pause(cause) + this.spread();
     this.state = { kind: "waiting", until: later(now, pause) };
     if (pause === 0) this.dial(now, ctx);
+  }
+
+  private spread(): number {
+    return this.spreadMs === undefined ? 0 : this.random.below(this.spreadMs);
   }
 
   /** The backoff: zero during the first round over all managers (L3), then doubling. */

@@ -4,7 +4,7 @@ import { statfsSync } from "node:fs";
 import { uptime } from "node:os";
 import { basename } from "node:path";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
-import { type MachineInfo, SELF_NODE_ID } from "@skein/common/api/machine-info";
+import { MACHINE_PARTS, type MachineInfo, SELF_NODE_ID } from "@skein/common/api/machine-info";
 import { PACKAGE_BYTES_MAX, UPGRADE_READY_MS } from "@skein/common/limits";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { readBody } from "@skein/common/system/http/http-server";
@@ -21,6 +21,7 @@ import { findPackageRoot } from "@skein/common/system/install/program-package";
 import type { Cgroups } from "../engine/cgroup.ts";
 import { beginUpgrade, findOwnInstallation, readLastUpgrade } from "../upgrade/begin-upgrade.ts";
 import type { ContainerDeps } from "./deps.ts";
+import { MACHINE_PART_READERS } from "./machine-usage.ts";
 
 /** Longest readiness timeout that an upgrade may request. */
 const UPGRADE_READY_MS_MAX = 3_600_000;
@@ -52,7 +53,11 @@ export function readMachineInfo(
 export async function inspectMachine(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
   const describe = requireOwnMachine(deps, request);
   const checks = request.query.get("check") === "1" ? await deps.checkMachine?.() : undefined;
-  return json({ ...describe(), checks });
+  const parts: Record<string, unknown> = {};
+  for (const part of MACHINE_PARTS) {
+    if (request.query.get(part) === "1") parts[part] = await MACHINE_PART_READERS[part](deps);
+  }
+  return json({ ...describe(), checks, ...parts });
 }
 
 export async function upgradeMachine(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {

@@ -33,7 +33,7 @@ import { withTaskImages } from "@skein/common/system/image/task-images";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
 import type { Volume } from "../engine/volumes.ts";
 import { listLocalContainers } from "./containers/lookup.ts";
-import type { ContainerDeps } from "./deps.ts";
+import type { ContainerDeps, LocalContainer } from "./deps.ts";
 import { decodeGoBody, volumeCreateShape } from "./request-shapes.ts";
 
 /** Docker's label for an anonymous volume. */
@@ -174,12 +174,15 @@ function toEngine({ name, path, labels, options, createdAt }: Volume): object {
 
 /** The ids of the containers that hold the volume (V1). */
 function listVolumeUsers(deps: ContainerDeps, name: string): readonly string[] {
+  return listVolumeHolders(deps, name).map(({ taskId }) => containerId(taskId));
+}
+
+export function listVolumeHolders(deps: ContainerDeps, name: string): readonly LocalContainer[] {
   const holds = (mount: { readonly kind: string; readonly source: string }): boolean =>
     mount.kind === "volume" && mount.source === name;
   return listLocalContainers(deps)
     .filter((container) => !isTerminal(container.status.state) || isStandalone(container))
-    .filter(({ spec }) => spec.process.mounts?.some(holds) === true)
-    .map(({ taskId }) => containerId(taskId));
+    .filter(({ spec }) => spec.process.mounts?.some(holds) === true);
 }
 
 /**

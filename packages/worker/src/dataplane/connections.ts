@@ -36,6 +36,7 @@ import {
 } from "../limits.ts";
 import type { Balancer, ClientInfo, PortRoute, RouteKey } from "./balancer.ts";
 import { DeadlineQueue } from "./deadline-queue.ts";
+import { IdMap } from "./id-map.ts";
 import type { RequestTarget } from "./request-rules.ts";
 import type { ServiceCounter, ServiceCounters } from "./service-counters.ts";
 
@@ -124,11 +125,11 @@ export class ProxyConnections {
   readonly #counters: ServiceCounters;
   readonly #resolve: BackendResolver;
   readonly #budget = new RetryBudget();
-  readonly #pending = new Map<number, PendingConnection>();
-  readonly #active = new Map<number, Active>();
+  readonly #pending = new IdMap<PendingConnection>();
+  readonly #active = new IdMap<Active>();
   readonly #usage: RouteUsageTable;
   /** By connection id: when to try the next backend in parallel. */
-  readonly #races = new DeadlineQueue<number>(CONNECT_HEDGE_DELAY_MS);
+  readonly #races = new DeadlineQueue<number>(CONNECT_HEDGE_DELAY_MS, new IdMap());
   /** By "id.attempt": when a slow attempt times out. */
   readonly #overdue = new DeadlineQueue<string>(CONNECT_TIMEOUT_MS - CONNECT_HEDGE_DELAY_MS);
   readonly #waiting = new DeadlineQueue<number>(BACKEND_RETRY_MS);

@@ -12,7 +12,7 @@
  * S3. Order is kept: an end comes after all bytes of its half.
  */
 import { assert } from "@skein/common/assert";
-import type { StreamFrame } from "./stream-frame.ts";
+import type { StreamFrame, StreamPayload } from "./stream-frame.ts";
 
 /** Payload of one stream frame: short enough that no frame holds up another socket for long. */
 export const STREAM_CHUNK_BYTES_MAX = 64 * 1024;
@@ -24,7 +24,7 @@ export const STREAM_FRAME_COST_BYTES = 256;
 export type StreamFlowEffect =
   | { readonly kind: "send"; readonly frame: StreamFrame }
   /** Write to the socket, then call `flushed` once it has taken the bytes. */
-  | { readonly kind: "write"; readonly payload: Uint8Array }
+  | { readonly kind: "write"; readonly payload: StreamPayload }
   | { readonly kind: "end-socket" }
   | { readonly kind: "pause" }
   | { readonly kind: "resume" }
@@ -49,12 +49,14 @@ export class StreamFlow {
   #over = false;
 
   /** The socket gave bytes. */
-  read(payload: Uint8Array): readonly StreamFlowEffect[] {
+  read(payload: StreamPayload): readonly StreamFlowEffect[] {
     if (this.#over) return NO_EFFECTS;
     assert(!this.#sentEnd, "bytes after the end of the socket");
     const effects: StreamFlowEffect[] = [];
     for (let at = 0; at < payload.length; at += STREAM_CHUNK_BYTES_MAX) {
-      const chunk = payload.subarray(at, at + STREAM_CHUNK_BYTES_MAX);
+      const end = at + STREAM_CHUNK_BYTES_MAX;
+      const chunk =
+        typeof payload === "string" ? payload.slice(at, end) : payload.subarray(at, end);
       effects.push({ kind: "send", frame: { kind: "data", payload: chunk } });
       this.#credit -= frameCost(chunk.length);
     }
@@ -111,7 +113,7 @@ export class StreamFlow {
     }
   }
 
-  #data(payload: Uint8Array): readonly StreamFlowEffect[] {
+  #data(payload: StreamPayload): readonly StreamFlowEffect[] {
     if (this.#gotEnd) return this.#violation("data after end of stream");
     this.#unconfirmed += frameCost(payload.length);
     // S1

@@ -15,6 +15,9 @@ import { fail, ok, type Result } from "@skein/common/result";
 export const STREAM_ERROR_CODES = ["unknown-task", "draining", "unreachable", "busy"] as const;
 export type StreamErrorCode = (typeof STREAM_ERROR_CODES)[number];
 
+/** Bytes, or the same as latin1 text, which is cheaper for a short payload. */
+export type StreamPayload = Uint8Array | string;
+
 export type StreamFrame =
   | {
       readonly kind: "open";
@@ -25,7 +28,7 @@ export type StreamFrame =
     }
   | { readonly kind: "accepted" }
   | { readonly kind: "refused"; readonly code: StreamErrorCode; readonly reason: string }
-  | { readonly kind: "data"; readonly payload: Uint8Array }
+  | { readonly kind: "data"; readonly payload: StreamPayload }
   /** The sender's client or task closed its half. */
   | { readonly kind: "end" }
   /** The sender's connection broke: break the other one too. */
@@ -43,7 +46,7 @@ export interface StreamFrameWithId {
   readonly frame: StreamFrame;
 }
 
-const KINDS = {
+export const STREAM_FRAME_KINDS = {
   accepted: 1,
   refused: 2,
   data: 3,
@@ -54,34 +57,37 @@ const KINDS = {
   got: 8,
   ping: 9,
   pong: 10,
+  /** Several frames in one message (stream-batch.ts). */
+  batch: 11,
 } as const;
-const HEAD_BYTES = 5;
+export const STREAM_HEAD_BYTES = 5;
 const TEXT_BYTES_MAX = 1024;
 const TASK = /^[\w.:-]{1,64}$/;
 
-export function encodeStreamFrame(stream: number, frame: StreamFrame): Uint8Array {
+export function encodeStreamFrame(stream: number, frame: StreamFrame): Buffer {
   const body = encodeBody(frame);
-  const bytes = new Uint8Array(HEAD_BYTES + body.length);
-  bytes[0] = KINDS[frame.kind];
+  const bytes = Buffer.allocUnsafe(STREAM_HEAD_BYTES + body.length);
+  bytes[0] = STREAM_FRAME_KINDS[frame.kind];
   bytes[1] = stream >>> 24;
   bytes[2] = stream >>> 16;
   bytes[3] = stream >>> 8;
   bytes[4] = stream;
-  bytes.set(body, HEAD_BYTES);
+  if (typeof body === "string") bytes.write(body, STREAM_HEAD_BYTES, "latin1");
+  else bytes.set(body, STREAM_HEAD_BYTES);
   return bytes;
 }
 
 /** Never throws. The payload is a view of `bytes`, not a copy. */
 export function decodeStreamFrame(bytes: Uint8Array): Result<StreamFrameWithId, string> {
-  if (bytes.length < HEAD_BYTES) return fail(`stream frame of ${bytes.length} bytes`);
+  if (bytes.length < STREAM_HEAD_BYTES) return fail(`stream frame of ${bytes.length} bytes`);
   const stream = readU32(bytes, 1);
-  const frame = decodeBody(bytes[0], bytes.subarray(HEAD_BYTES));
+  const frame = decodeBody(bytes[0], bytes.subarray(STREAM_HEAD_BYTES));
   return frame.ok ? ok({ stream, frame: frame.value }) : frame;
 }
 
 const EMPTY = new Uint8Array();
 
-function encodeBody(frame: StreamFrame): Uint8Array {
+function encodeBody(frame: StreamFrame): StreamPayload {
   switch (frame.kind) {
     case "data":
       return frame.payload;
@@ -99,25 +105,25 @@ function encodeBody(frame: StreamFrame): Uint8Array {
 
 function decodeBody(kind: number | undefined, body: Uint8Array): Result<StreamFrame, string> {
   switch (kind) {
-    case KINDS.accepted:
+    case STREAM_FRAME_KINDS.accepted:
       return empty(body, { kind: "accepted" });
-    case KINDS.refused:
+    case STREAM_FRAME_KINDS.refused:
       return decodeRefused(body);
-    case KINDS.data:
+    case STREAM_FRAME_KINDS.data:
       return ok({ kind: "data", payload: body });
-    case KINDS.end:
+    case STREAM_FRAME_KINDS.end:
       return empty(body, { kind: "end" });
-    case KINDS.reset:
+    case STREAM_FRAME_KINDS.reset:
       return empty(body, { kind: "reset" });
-    case KINDS.window:
+    case STREAM_FRAME_KINDS.window:
       return decodeBytes("window", body);
-    case KINDS.ping:
+    case STREAM_FRAME_KINDS.ping:
       return empty(body, { kind: "ping" });
-    case KINDS.pong:
+    case STREAM_FRAME_KINDS.pong:
       return empty(body, { kind: "pong" });
-    case KINDS.open:
+    case STREAM_FRAME_KINDS.open:
       return decodeOpen(body);
-    case KINDS.got:
+    case STREAM_FRAME_KINDS.got:
       return decodeBytes("got", body);
     default:
       return fail(`unknown stream frame ${String(kind)}`);

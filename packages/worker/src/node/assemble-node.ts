@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { LinkAcceptor } from "@skein/common/io/network";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
+import { inflateMessage } from "@skein/common/system/link/deflate";
 import { systemRandom } from "@skein/common/system/system-random";
 import { mergeMetricsTexts } from "@skein/common/system/telemetry/metrics";
 import { exportNodeRecording } from "@skein/common/system/telemetry/node-recording";
@@ -209,6 +210,7 @@ function buildWorker(
     extraPaths: { "/node": tunnel },
     fatal,
     managersListed: (addresses) => machine.setManagers(addresses),
+    inflate: inflateMessage,
     isSigned: renewer.isSigned,
     trusted: (notice) => {
       machine.setPublishAddresses(notice.publishAddresses);

@@ -28,7 +28,7 @@ const DATA_PLANE_BACKOFF_MS_MAX = 5000;
 /** A data plane that ran at least this long is restarted without a pause. */
 const DATA_PLANE_STABLE_MS = 10_000;
 /** Requests leave little garbage, so parallel GC threads cost more than they save. */
-const GC_FLAG = "--single-threaded-gc";
+export const DATA_PLANE_GC_FLAG = "--single-threaded-gc";
 
 /** The worker's handle on its data plane. */
 export abstract class DataPlaneRunner implements DataPlaneChannel {
@@ -255,7 +255,7 @@ class DataPlaneProcess extends DataPlaneRunner {
   }
 
   #args(): readonly string[] {
-    return [GC_FLAG, this.#program, JSON.stringify(this.#argument)];
+    return [DATA_PLANE_GC_FLAG, this.#program, JSON.stringify(this.#argument)];
   }
 
   #start(): void {

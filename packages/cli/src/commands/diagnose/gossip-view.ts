@@ -1,8 +1,8 @@
 /** Formats the responses of `GET /skein/v1/gossip` as lines of text. */
 import type { GossipMember, GossipResponse } from "@skein/common/api/gossip-response";
+import { compareNames } from "../../output/order.ts";
 import { formatTable } from "../../output/table.ts";
 import { plural } from "../../output/text.ts";
-import { compareNames } from "../shared/requests.ts";
 import { colours } from "../shared/target.ts";
 
 /** `skein gossip` shows a complete ring if it has at most this many members. */

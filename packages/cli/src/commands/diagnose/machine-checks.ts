@@ -89,7 +89,7 @@ export async function checkNodes(
 
 /** Returns the reason if the node ran no checks. */
 async function checkNode(api: ApiClient, id: string): Promise<CheckedNode | string> {
-  const report = await fetchMachineReport(api, id, true);
+  const report = await fetchMachineReport(api, id, "check");
   if (!report.ok) return report.error;
   const { name, checks, clockOffsetMs } = report.value;
   if (checks === undefined) return "it runs an earlier release";

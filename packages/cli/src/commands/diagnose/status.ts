@@ -1,6 +1,5 @@
 /** `skein status`: a summary of the cluster and its problems. Works without a quorum. */
 
-import { stripVTControlCharacters } from "node:util";
 import {
   isNonManagerStatus,
   type ManagerStatusResponse,
@@ -17,12 +16,12 @@ import { findRunningDashboard } from "../../local/dashboard-process.ts";
 import { getLauncherSocketPath } from "../../local/paths.ts";
 import { listLiveClusterPids, listLiveNodePids } from "../../local/processes.ts";
 import { resolveSocketDirectory } from "../../local/state-directory.ts";
-import { formatJob, isJobFailing } from "../../output/job.ts";
+import { compareNames } from "../../output/order.ts";
 import { plural } from "../../output/text.ts";
 import { printProblems } from "../service/last-output.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { CLEAR_SCREEN, refreshOnChange } from "../shared/follow.ts";
-import { callRoute, compareNames, connectApi } from "../shared/requests.ts";
+import { callRoute, connectApi } from "../shared/requests.ts";
 import {
   CommandError,
   colours,
@@ -34,6 +33,7 @@ import {
 } from "../shared/target.ts";
 import { applyLocalRemedies } from "./local-remedies.ts";
 import { formatNonManagerStatus } from "./non-manager-status.ts";
+import { describeServiceState, mayBeOutOfDate, reportsNoMajority } from "./status-text.ts";
 
 const PROBLEMS_TIMEOUT_MS = 40 * READY_POLL_MS;
 
@@ -115,7 +115,8 @@ function showStatus(response: ManagerStatusResponse, isLocal: boolean): void {
   const leader = response.leader?.name ?? "";
   const { contact, voters } = response.quorum;
   const head = leader === "" ? colours.red("no leader") : `leader ${colours.bold(leader)}`;
-  const stale = response.stale ? colours.yellow(" (may be out of date)") : "";
+  const source = response.stale ? ` (reported by ${response.answeredBy.name})` : "";
+  const stale = mayBeOutOfDate(response) ? colours.yellow(" (may be out of date)") : source;
   const { plane } = response.cluster;
   const where = plane === "loopback" ? "" : ` on the ${plane} plane`;
   print(
@@ -124,14 +125,14 @@ function showStatus(response: ManagerStatusResponse, isLocal: boolean): void {
       `${contact} of ${plural(voters, "manager")} in contact${stale}`,
   );
   print("");
-  const isStale = response.problems.some(({ kind }) => kind === "no-majority");
+  const isStale = reportsNoMajority(response);
   if (isStale) print("Without a majority, nodes and services show their last recorded state.\n");
   const nodes = response.nodes.toSorted(compareByRoleAndName).map(isStale ? staleNodeRow : nodeRow);
   printTable(["NODE", "ROLE", "STATE", "AVAILABILITY", "ADDRESS"], nodes);
   print("");
   const services = response.services
     .toSorted((a, b) => compareNames(a.name, b.name))
-    .map(isStale ? staleServiceRow : serviceRow);
+    .map((service) => serviceRow(service, isStale));
   const first = isLocal ? "skein demo" : "skein stack deploy";
   if (services.length === 0) print(colours.dim(`No services. Try: ${first}`));
   else printTable(["SERVICE", "RUNNING", "PORTS", "UPDATE"], services);
@@ -161,21 +162,12 @@ function staleNodeRow(node: StatusNode): readonly string[] {
   return nodeRow(node).with(2, colours.yellow(`unknown (was ${node.state})`));
 }
 
-function staleServiceRow(service: StatusService): readonly string[] {
-  const row = serviceRow(service);
-  return row.with(1, colours.yellow(`unknown (was ${stripVTControlCharacters(row[1] ?? "")})`));
-}
-
-function serviceRow(service: StatusService): readonly string[] {
-  const { running, desired, completed = 0, job } = service;
-  // A manager of an earlier release reports only the counts of a job.
-  const done = completed > 0 ? ` (${completed} completed)` : "";
-  const ratio = job === undefined ? `${running}/${desired}${done}` : formatJob(job, Date.now());
-  const isGood = job === undefined ? running === desired || done !== "" : !isJobFailing(job);
+function serviceRow(service: StatusService, isStale: boolean): readonly string[] {
+  const { text, isGood } = describeServiceState(service, isStale);
   const ports = service.ports.map((port) => `${port.PublishedPort ?? 0}->${port.TargetPort ?? 0}`);
   return [
     service.name,
-    isGood ? colours.green(ratio) : colours.yellow(ratio),
+    isGood ? colours.green(text) : colours.yellow(text),
     ports.join(", "),
     service.held === undefined ? (service.update?.state ?? "").replaceAll("_", " ") : "held",
   ];

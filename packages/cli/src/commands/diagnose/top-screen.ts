@@ -1,9 +1,9 @@
 /** Renders the screen of `skein top` from the status, a selection and log lines. Pure. */
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
-import { formatJob, isJobFailing } from "../../output/job.ts";
+import { compareNames } from "../../output/order.ts";
 import { formatTable } from "../../output/table.ts";
-import { compareNames } from "../shared/requests.ts";
 import { colours } from "../shared/target.ts";
+import { describeServiceState, reportsNoMajority } from "./status-text.ts";
 
 export interface TopRow {
   readonly kind: "service" | "node";
@@ -30,22 +30,23 @@ const PROBLEMS_MAX = 3;
 /** Services, then nodes. */
 export function buildTopRows(status: ManagerStatusResponse | undefined): readonly TopRow[] {
   if (status === undefined) return [];
+  const isStale = reportsNoMajority(status);
   const byName = (a: TopRow, b: TopRow): number => compareNames(a.name, b.name);
   const services = status.services.map((service): TopRow => {
-    const { id, name, running, desired, job, held } = service;
+    const { id, name, desired, held } = service;
     const ports = service.ports.map((port) => String(port.PublishedPort ?? 0));
-    const state = job === undefined ? `${running}/${desired}` : formatJob(job, Date.now());
+    const { text, isGood } = describeServiceState(service, isStale);
     const cells = [
-      state,
+      text,
       ports.join(" "),
       held === undefined ? (service.update?.state ?? "") : "held",
     ];
-    const isGood = job === undefined ? running >= desired : !isJobFailing(job);
     return { kind: "service", id, name, cells, isGood, desired };
   });
   const nodes = status.nodes.map((node): TopRow => {
     const role = node.leader ? "leader" : node.role;
-    const cells = [node.state, role, node.reserved === true ? "reserved" : node.availability];
+    const state = isStale ? `unknown (was ${node.state})` : node.state;
+    const cells = [state, role, node.reserved === true ? "reserved" : node.availability];
     return {
       kind: "node",
       id: node.id,

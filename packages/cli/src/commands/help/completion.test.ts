@@ -4,8 +4,9 @@ import { createProgram } from "../../program.ts";
 import { findCompletion } from "./completion-candidates.ts";
 import { COMPLETION_SCRIPTS } from "./completion-scripts.ts";
 
+const program = await createProgram();
+
 describe("shell completion", () => {
-  const program = createProgram();
   const complete = (line: string) => findCompletion(program, line.split(" "));
   const values = (line: string) => complete(line).candidates.map(({ value }) => value);
 

@@ -1,15 +1,10 @@
 /** `skein network …` manages overlay networks with Docker's commands and flags, plus `doctor`. */
 import { Option } from "commander";
+import { compareNames } from "../../output/order.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues, splitKeyValue } from "../shared/flag-parsers.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
-import {
-  buildFilterQuery,
-  callRoute,
-  compareNames,
-  connectApi,
-  inspectObjects,
-} from "../shared/requests.ts";
+import { buildFilterQuery, callRoute, connectApi, inspectObjects } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, print, printJson, printTable } from "../shared/target.ts";
 import { addListFlags, type ListFlags } from "../shared/tasks.ts";
 

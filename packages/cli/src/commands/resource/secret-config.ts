@@ -5,6 +5,7 @@
 import { readFileSync } from "node:fs";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";
 import { formatAge } from "../../output/age.ts";
+import { compareNames } from "../../output/order.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues, splitKeyValue } from "../shared/flag-parsers.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
@@ -12,7 +13,6 @@ import {
   buildFilterQuery,
   callApi,
   callRoute,
-  compareNames,
   connectApi,
   inspectObjects,
 } from "../shared/requests.ts";

@@ -1,15 +1,9 @@
 /** `skein volume …` shows which node holds a service's data, and moves it to another node. */
 import type { ApiNode } from "@skein/common/api/objects";
 import { parseVolumeClaims } from "@skein/common/model/volume-claims";
+import { compareNames } from "../../output/order.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import {
-  callApi,
-  callRoute,
-  compareNames,
-  connectApi,
-  listTasks,
-  toCommandError,
-} from "../shared/requests.ts";
+import { callApi, callRoute, connectApi, listTasks, toCommandError } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, print, printJson, printTable } from "../shared/target.ts";
 import { backUpVolume, restoreVolume } from "./volume-backup.ts";
 import {

@@ -15,14 +15,9 @@ import { hasMessageCode, readMessageValues } from "@skein/common/model/message-c
 import { PUBLISH_ALL, selectListenAddresses } from "@skein/common/model/publish-addresses";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
+import { compareNames } from "../../output/order.ts";
 import { createProgressLine, type ProgressLine } from "../../output/progress.ts";
-import {
-  callRoute,
-  compareNames,
-  getServiceName,
-  getTaskSlot,
-  listTasks,
-} from "../shared/requests.ts";
+import { callRoute, getServiceName, getTaskSlot, listTasks } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 import { suggestRemedy } from "./advice.ts";
 import { waitForCertificates } from "./certificates.ts";
@@ -434,7 +429,7 @@ export function formatServiceUrls(service: ApiService, host: string): string {
  * Returns an address on which published ports listen, or 127.0.0.1 for a local cluster. Undefined
  * if `--publish-addr` has only prefixes, and none contains the node's address.
  */
-async function fetchPublishedHost(api: ApiClient): Promise<string | undefined> {
+export async function fetchPublishedHost(api: ApiClient): Promise<string | undefined> {
   const info = await tryCallRoute(api, "GET /info");
   const { NodeAddr: own = "", Cluster } = info.ok ? info.value.Swarm : {};
   if (own === "" || own.startsWith("127.0.")) return "127.0.0.1";

@@ -5,10 +5,10 @@ import type { TaskId } from "@skein/common/ids";
 import type { ApiClient } from "../../api/client.ts";
 import { textAt } from "../../api/json-path.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
+import { compareNames } from "../../output/order.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import {
   callRoute,
-  compareNames,
   connectApi,
   getServiceName,
   getTaskSlot,

@@ -8,28 +8,19 @@ import { type BundlePushOptions, pushBundle } from "../image/push-bundle.ts";
 import { addResolveImageFlags, prepareServiceImage } from "../image/resolve-image.ts";
 import { getCommandPath, type SkeinCommand } from "../shared/command.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
-import {
-  buildFilterQuery,
-  callApi,
-  callRoute,
-  connectApi,
-  getServiceName,
-  listAtTime,
-  updateSpec,
-} from "../shared/requests.ts";
+import { callApi, callRoute, connectApi, getServiceName, updateSpec } from "../shared/requests.ts";
 import { CommandError, print, printJson, printNotice } from "../shared/target.ts";
-import { addListFlags, type ListFlags, printTasksByOwner } from "../shared/tasks.ts";
 import { printSpecChanges } from "./changes.ts";
 import type { ServiceCommandFlags } from "./finish.ts";
 import { BUNDLE_OPTION, DETACH_OPTION, finishServiceCommand, QUIET_OPTION } from "./finish.ts";
 import { type NetworkUpdateFlags, resolveNetworkIds } from "./flags/network.ts";
 import { addSecretConfigFlags, resolveSecretConfigFlags } from "./flags/secret-config.ts";
 import { addSpecFlags, applyCreateFlags, applySpecFlags } from "./flags/spec-flags.ts";
+import { ensureServiceCommand } from "./list.ts";
 import { addLogsCommand } from "./logs.ts";
 import { addOneOffCommand } from "./one-off.ts";
 import { addRunCommand } from "./run.ts";
 import { createServiceSpec, ensureObjectAt, getContainerSpec, type SpecJson } from "./spec.ts";
-import { printServiceTable, sortServicesByName } from "./table.ts";
 import { addServiceTopCommand } from "./top.ts";
 
 type UpdateFlags = ServiceCommandFlags & {
@@ -43,7 +34,7 @@ type UpdateFlags = ServiceCommandFlags & {
 } & NetworkUpdateFlags;
 
 export function addServiceCommands(program: SkeinCommand): void {
-  const service = program.subcommand("service", "Manage services");
+  const service = ensureServiceCommand(program);
   addCreate(service);
   for (const parent of [service, program]) {
     addShortVerbs(parent);
@@ -60,18 +51,9 @@ export function addServiceCommands(program: SkeinCommand): void {
   addHints(program);
 }
 
-/** The most common commands also work without `service`: `skein ls` is `skein service ls`. */
+/** The most common commands also work without `service`: `skein rm` is `skein service rm`. */
 function addShortVerbs(parent: SkeinCommand): void {
-  const isShort = parent.name() !== "service";
   const self = getCommandPath(parent);
-  addListFlags(parent.subcommand("ls", "List services"))
-    .examples(`${self} ls`, `${self} ls --filter name=web`)
-    .run(listServices);
-  const wanted = isShort ? "[service...]" : "<service...>";
-  addListFlags(parent.subcommand(`ps ${wanted}`, "List the tasks of services"))
-    .option("--no-trunc", "Do not truncate IDs")
-    .examples(`${self} ps web`, `${self} ps --filter desired-state=running web`)
-    .run((names: string[], flags: ListFlags) => printTasksByOwner("service", names, flags));
   parent
     .subcommand("scale <service=replicas...>", "Set the number of replicas of services")
     .option(...DETACH_OPTION)
@@ -296,20 +278,6 @@ async function scale(pairs: readonly string[], flags: ServiceCommandFlags): Prom
 
 function remove(names: readonly string[], flags: ServiceCommandFlags): Promise<void> {
   return removeObjects({ noun: "service", path: createPathBuilder("/services") }, names, flags);
-}
-
-async function listServices(flags: ListFlags): Promise<void> {
-  const what = "list services";
-  const api = await connectApi(flags, what);
-  const query = { status: "true", ...buildFilterQuery(flags.filter ?? [], what) };
-  const found =
-    flags.at === undefined
-      ? await callRoute(api, "GET /services", what, { query })
-      : await listAtTime(api, { list: "services", time: flags.at }, what);
-  const services = sortServicesByName(found);
-  if (flags.json === true) return printJson(services);
-  if (flags.quiet === true) return services.forEach((service) => print(service.ID));
-  await printServiceTable(api, services);
 }
 
 interface BundleUpdate {

@@ -7,7 +7,8 @@ import { parsePinnedImage } from "@skein/common/image/reference";
 import { PUBLISH_ADVERTISED, PUBLISH_ALL } from "@skein/common/model/publish-addresses";
 import type { ApiClient } from "../../api/client.ts";
 import { formatJob } from "../../output/job.ts";
-import { callRoute, compareNames, getServiceName } from "../shared/requests.ts";
+import { compareNames } from "../../output/order.ts";
+import { callRoute, getServiceName } from "../shared/requests.ts";
 import { printTable } from "../shared/target.ts";
 
 const HEADINGS = ["ID", "NAME", "REPLICAS", "COMMAND", "PORTS"];

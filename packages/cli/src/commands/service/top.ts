@@ -3,20 +3,14 @@ import type { ApiTask } from "@skein/common/api/objects";
 import { Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { TOP_REFRESH_MS } from "../../limits.ts";
+import { compareNames } from "../../output/order.ts";
 import { formatTable } from "../../output/table.ts";
 import type { ServiceTrafficRates, TaskTrafficRates, TrafficRates } from "../../output/traffic.ts";
 import { computeTrafficRates } from "../../output/traffic.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseDurationFlag } from "../shared/flag-parsers.ts";
 import { CLEAR_SCREEN, streamTrafficSamples } from "../shared/follow.ts";
-import {
-  callApi,
-  callRoute,
-  compareNames,
-  connectApi,
-  getServiceName,
-  listTasks,
-} from "../shared/requests.ts";
+import { callApi, callRoute, connectApi, getServiceName, listTasks } from "../shared/requests.ts";
 import { colours, type GlobalFlags, print, printJson } from "../shared/target.ts";
 import { fetchTaskNames, type TaskNameResolver } from "../shared/tasks.ts";
 

@@ -146,11 +146,6 @@ export function getTaskSlot({ Slot = 0, JobIteration, NodeID = "" }: ApiTask): s
   return Slot !== 0 || JobIteration !== undefined ? String(Slot) : NodeID;
 }
 
-/** Compares in natural order: web.2 before web.10. */
-export function compareNames(a: string, b: string): number {
-  return a.localeCompare(b, "en", { numeric: true });
-}
-
 export function isLeaderNode(node: ApiNode): boolean {
   return node.ManagerStatus?.Leader === true;
 }

@@ -6,11 +6,11 @@ import type { ApiTask } from "@skein/common/api/objects";
 import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { formatAge } from "../../output/age.ts";
+import { compareNames } from "../../output/order.ts";
 import { collectValues, parseTimeFlag } from "./flag-parsers.ts";
 import {
   buildFilterQuery,
   callRoute,
-  compareNames,
   connectApi,
   getServiceName,
   getTaskSlot,

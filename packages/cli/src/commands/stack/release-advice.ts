@@ -1,7 +1,8 @@
 /** What to tell a user whose deployment failed while other services wait for it. */
 import type { ApiService } from "@skein/common/api/objects";
 import { DEPENDS_ON_LABEL } from "@skein/common/compose/engine-spec";
-import { compareNames, getServiceName } from "../shared/requests.ts";
+import { compareNames } from "../../output/order.ts";
+import { getServiceName } from "../shared/requests.ts";
 
 /** Returns undefined if nothing waits. The advice for a single service then applies. */
 export function adviseOnStoppedRelease(

@@ -11,16 +11,11 @@ import {
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
+import { compareNames } from "../../output/order.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
 import { updateClusterLabels } from "../shared/cluster-labels.ts";
-import {
-  callApi,
-  callRoute,
-  compareNames,
-  connectApi,
-  toCommandError,
-} from "../shared/requests.ts";
+import { callApi, callRoute, connectApi, toCommandError } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, print, printJson, printTable } from "../shared/target.ts";
 import { hasPassphraseSource, readPassphrase } from "./passphrase.ts";
 

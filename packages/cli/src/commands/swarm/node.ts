@@ -5,13 +5,13 @@ import { explainEvenManagerCount } from "@skein/common/model/manager-count";
 import { isNodeReserved } from "@skein/common/model/node";
 import { Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
+import { compareNames } from "../../output/order.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues, splitKeyValue } from "../shared/flag-parsers.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
 import {
   buildFilterQuery,
   callRoute,
-  compareNames,
   connectApi,
   inspectObjects,
   isLeaderNode,

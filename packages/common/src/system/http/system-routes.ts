@@ -24,9 +24,13 @@ const GO_ARCHITECTURES: Readonly<Record<string, string>> = { x86_64: "amd64", aa
 const OPERATING_SYSTEM = readOperatingSystem();
 
 /** `swarm` is the node's state for the `Swarm` header, such as "active/worker". */
-export function pingReply(method: string | undefined, swarm: string): Reply {
+export function pingReply(
+  method: string | undefined,
+  swarm: string,
+  headers: Readonly<Record<string, string>> = {},
+): Reply {
   const text = method === "HEAD" ? "" : "OK";
-  return { kind: "text", text, headers: { ...PING_HEADERS, Swarm: swarm } };
+  return { kind: "text", text, headers: { ...PING_HEADERS, Swarm: swarm, ...headers } };
 }
 
 export function metricsReply(text: string): Reply {

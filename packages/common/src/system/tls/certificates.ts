@@ -110,14 +110,14 @@ export async function signNodeCertificate(
 ): Promise<SignedCertificate> {
   const x509 = await loadX509();
   const { nodeId, role, clusterId, now, publicKey, lifeMs } = request;
-  const root = new x509.X509Certificate(authority.certificatePem);
+  const root = await loadIssuer(authority);
   const life = validity(now, lifeMs ?? NODE_CERTIFICATE_VALIDITY_MS);
   const certificate = await x509.X509CertificateGenerator.create({
     ...life,
     subject: [{ O: [clusterId] }, { OU: [NODE_ROLE_OUS[role]] }, { CN: [nodeId] }],
     issuer: root.subjectName,
     publicKey,
-    signingKey: await signingKey(authority.privateKeyPem),
+    signingKey: root.key,
     signingAlgorithm: ALGORITHM,
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
@@ -127,7 +127,7 @@ export async function signNodeCertificate(
         x509.ExtendedKeyUsage.clientAuth,
       ]),
       new x509.SubjectAlternativeNameExtension(alternativeNames(request)),
-      await x509.AuthorityKeyIdentifierExtension.create(root.publicKey),
+      root.keyIdentifier,
     ],
   });
   return {
@@ -154,20 +154,20 @@ export async function signClientCertificate(
   { clientId, clusterId, publicKey, now, lifeMs, readOnly }: ClientCertificateRequest,
 ): Promise<string> {
   const x509 = await loadX509();
-  const root = new x509.X509Certificate(authority.certificatePem);
+  const root = await loadIssuer(authority);
   const unit = readOnly === true ? READ_ONLY_CLIENT_OU : API_CLIENT_OU;
   const certificate = await x509.X509CertificateGenerator.create({
     ...validity(now, lifeMs),
     subject: [{ O: [clusterId] }, { OU: [unit] }, { CN: [clientId] }],
     issuer: root.subjectName,
     publicKey,
-    signingKey: await signingKey(authority.privateKeyPem),
+    signingKey: root.key,
     signingAlgorithm: ALGORITHM,
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
       new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.clientAuth]),
-      await x509.AuthorityKeyIdentifierExtension.create(root.publicKey),
+      root.keyIdentifier,
     ],
   });
   return `${certificate.toString("pem")}\n`;
@@ -176,7 +176,7 @@ export async function signClientCertificate(
 /** Signs the root `next` with `old`, so peers that trust only the old root accept the new one. */
 export async function crossSignRootCa(old: RootCa, next: RootCa, now: WallTime): Promise<string> {
   const x509 = await loadX509();
-  const root = new x509.X509Certificate(old.certificatePem);
+  const root = await loadIssuer(old);
   const subject = new x509.X509Certificate(next.certificatePem);
   const publicKey = exportPublic(createPrivateKey(next.privateKeyPem));
   const certificate = await x509.X509CertificateGenerator.create({
@@ -185,7 +185,7 @@ export async function crossSignRootCa(old: RootCa, next: RootCa, now: WallTime):
     subject: subject.subjectName,
     issuer: root.subjectName,
     publicKey,
-    signingKey: await signingKey(old.privateKeyPem),
+    signingKey: root.key,
     signingAlgorithm: ALGORITHM,
     extensions: [
       new x509.BasicConstraintsExtension(true, 0, true),
@@ -194,10 +194,30 @@ export async function crossSignRootCa(old: RootCa, next: RootCa, now: WallTime):
         true,
       ),
       await x509.SubjectKeyIdentifierExtension.create(publicKey),
-      await x509.AuthorityKeyIdentifierExtension.create(root.publicKey),
+      root.keyIdentifier,
     ],
   });
   return `${certificate.toString("pem")}\n`;
+}
+
+interface Issuer extends Pick<X509.X509Certificate, "subjectName" | "notAfter"> {
+  readonly key: webcrypto.CryptoKey;
+  readonly keyIdentifier: X509.Extension;
+}
+
+/** Parsing a root and its key takes as long as signing with it. */
+const issuers = new WeakMap<RootCa, Issuer>();
+
+async function loadIssuer(authority: RootCa): Promise<Issuer> {
+  const known = issuers.get(authority);
+  if (known !== undefined) return known;
+  const x509 = await loadX509();
+  const { subjectName, notAfter, publicKey } = new x509.X509Certificate(authority.certificatePem);
+  const key = await signingKey(authority.privateKeyPem);
+  const keyIdentifier = await x509.AuthorityKeyIdentifierExtension.create(publicKey);
+  const issuer = { subjectName, notAfter, key, keyIdentifier };
+  issuers.set(authority, issuer);
+  return issuer;
 }
 
 async function loadX509(): Promise<typeof X509> {

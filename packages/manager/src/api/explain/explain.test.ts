@@ -1,5 +1,6 @@
 /** Tests explanations, plans, earlier states and the timeline on a small cluster. */
 
+import { must } from "@skein/common/assert";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { storeTime } from "@skein/common/time";
@@ -41,6 +42,15 @@ describe("explain", () => {
     expect(explainLines(cluster, "db.1")[0]).to.match(
       /^pending on no node since 0 ms ago .*no suitable node/,
     );
+  });
+
+  it("explains why a node lacks a capability, with the remedy", () => {
+    const cluster = createCluster();
+    const { id, description, status } = cluster.node("w1");
+    const faults = [{ check: "crun", problem: "crun is not installed", remedy: "Install it." }];
+    const node = { nodeId: id, session: must(status.session, "a session") };
+    cluster.apply({ kind: "describe-node", ...node, description: { ...description, faults } });
+    expect(explainLines(cluster, "w1").join()).to.match(/crun is not installed.*Install it/s);
   });
 
   it("explains why a task was moved, and that its predecessor is history", () => {
@@ -390,6 +400,21 @@ describe("the timeline of a scheduled job", () => {
 });
 
 describe("the history of a service", () => {
+  it("keeps the numbers of versions when older ones are dropped, from command version 6", () => {
+    const listNumbers = (commandVersion: number) => {
+      const cluster = new SmallCluster(5, commandVersion);
+      cluster.create("web");
+      for (const engine of ["2", "3", "4", "5"]) {
+        const { id: serviceId, version, spec } = cluster.service("web");
+        const change = { spec: { ...spec, engine }, rollback: false, historyMax: 2 };
+        cluster.apply({ kind: "update-service", serviceId, version, ...change });
+      }
+      return listServiceVersions(cluster.service("web")).map(({ number }) => number);
+    };
+    expect(listNumbers(6)).to.deep.equal([5, 4, 3]);
+    expect(listNumbers(5)).to.deep.equal([3, 2, 1]);
+  });
+
   it("keeps previous specs, and can restore any of them", () => {
     const cluster = createCluster();
     cluster.create("web", { engine: '{"V":1}' });

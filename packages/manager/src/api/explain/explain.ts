@@ -25,6 +25,7 @@ import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { resolveNode, resolveService, resolveTask } from "../resolve.ts";
+import { countServiceTasks } from "../services.ts";
 import { describeJob } from "../status/job-summary.ts";
 import {
   describeUpdateStatus,
@@ -183,6 +184,12 @@ function findSlot(view: ClusterView, service: Service, task: Task): SlotState | 
   return listSlotStates(view, service).find(({ slot }) => slot.slot === task.slot);
 }
 
+function describeTaskCounts(view: ClusterView, service: Service): string {
+  const { running, desired, completed } = countServiceTasks(view, service);
+  if (service.job === undefined) return `${running} of ${formatCount(desired, "task")} running`;
+  return `${formatCount(running, "task")} running, ${completed} completed`;
+}
+
 function explainService(context: ExplainContext, service: Service): ExplainResponse {
   const { view, now } = context;
   const states = listSlotStates(view, service);
@@ -199,16 +206,13 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
   });
   const missing = explainMissingTasks(view, service);
   const held = describeHeldChange(view, service);
-  const counts = [...phases].map(([kind, names]) => `${names.length} ${kind}`);
   const waiting = states.find(({ task }) => task?.status.state === "pending")?.task;
   return {
     kind: "service",
     id: service.id,
     name: service.spec.name,
     lines: [
-      states.length === 0
-        ? "no tasks are desired"
-        : `${formatCount(states.length, "slot")}: ${counts.join(", ")}`,
+      states.length === 0 ? "no tasks are desired" : describeTaskCounts(view, service),
       ...missing.map(({ problem }) => problem),
       ...(held === undefined ? [] : [`its ${held.text}`]),
       ...(service.job?.restored ? ["a rollback restored its spec without running it"] : []),

@@ -11,12 +11,14 @@ export function listServiceVersions({
   spec,
   specIndex,
   history = [],
+  droppedSpecs = 0,
 }: Service): readonly ServiceVersion[] {
   const all = [{ specIndex, spec, until: undefined }, ...history];
   return all.map(({ specIndex: version, spec: current, until }, index) => {
     const before = all[index + 1]?.spec.engine;
     return {
       version,
+      number: droppedSpecs + all.length - index,
       current: index === 0,
       ...(until === undefined ? {} : { until: formatWallTime(until) }),
       changes: before === undefined ? [] : diffServiceSpecs(before, current.engine),

@@ -1,14 +1,17 @@
-/** Summary rows of nodes, services and trequests the live stream: all at first, then changes. */
+/** Summary rows of nodes, services and tasks for the live stream: all at first, then changes. */
 
 import type { LiveNode, LiveService, LiveStreamLine, LiveTask } from "@skein/common/api/live";
+import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { type NodeId, nodeId, type ServiceId, serviceId } from "@skein/common/ids";
-import { isNodeReserved, type Node } from "@skein/common/model/node";
+import { isNodeReserved } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import { type Slot, slotKey, type Task, taskName } from "@skein/common/model/task";
 import { getDisplayError } from "../../store/display-text.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView, RowChange } from "../../store/view.ts";
 import { countServiceTasks } from "../services.ts";
+import { describeJob } from "../status/job-summary.ts";
+import { listUnreachableTasks } from "../status/unreachable-tasks.ts";
 
 type Rows = Pick<LiveStreamLine, "nodes" | "services" | "tasks">;
 
@@ -17,7 +20,7 @@ export function buildAllLiveRows(view: ClusterView): Rows {
   return {
     nodes: buildRows(
       view.nodes.list().map(({ id }) => id),
-      (id) => nodeRow(view.nodes.get(id)),
+      (id) => nodeRow(view, id),
     ),
     services: buildRows(services, (id) => serviceRow(view, id)),
     tasks: buildRows(
@@ -32,6 +35,8 @@ export class ChangedRowTracker {
   readonly #nodes = new Set<NodeId>();
   readonly #services = new Set<ServiceId>();
   readonly #slots = new Set<string>();
+  /** The nodes of changed tasks. */
+  readonly #hosts = new Set<NodeId>();
 
   get size(): number {
     return this.#nodes.size + this.#services.size + this.#slots.size;
@@ -46,14 +51,16 @@ export class ChangedRowTracker {
       const row = (after ?? before) as Slot | Task;
       this.#services.add(row.serviceId);
       this.#slots.add(slotKey(row.serviceId, row.slot));
+      if ("nodeId" in row) this.#hosts.add(row.nodeId);
     }
   }
 
   /** Returns the touched rows and clears the keys. Untouched tables are left out. */
   take(view: ClusterView): Rows {
+    this.#addDependentRows(view);
     const rows: Rows = {
       ...(this.#nodes.size > 0 && {
-        nodes: buildRows([...this.#nodes], (id) => nodeRow(view.nodes.get(id))),
+        nodes: buildRows([...this.#nodes], (id) => nodeRow(view, id)),
       }),
       ...(this.#services.size > 0 && {
         services: buildRows([...this.#services], (id) => serviceRow(view, id)),
@@ -62,8 +69,18 @@ export class ChangedRowTracker {
         tasks: buildRows([...this.#slots], (key) => taskRow(view, key)),
       }),
     };
-    for (const keys of [this.#nodes, this.#services, this.#slots]) keys.clear();
+    for (const keys of [this.#nodes, this.#services, this.#slots, this.#hosts]) keys.clear();
     return rows;
+  }
+
+  /** A service's count depends on its nodes' states, and a down node's row lists its tasks. */
+  #addDependentRows(view: ClusterView): void {
+    for (const id of this.#nodes) {
+      for (const task of view.tasksOfNode(id)) this.#services.add(task.serviceId);
+    }
+    for (const id of this.#hosts) {
+      if (view.nodes.get(id)?.status.state === "down") this.#nodes.add(id);
+    }
   }
 }
 
@@ -74,14 +91,19 @@ function buildRows<Key extends string, Row>(
   return Object.fromEntries(keys.map((key) => [key, toRow(key)]));
 }
 
-function nodeRow(node: Node | undefined): LiveNode | null {
+function nodeRow(view: ClusterView, id: NodeId): LiveNode | null {
+  const node = view.nodes.get(id);
   if (node === undefined) return null;
   const { spec, status, description, updatedAt: at } = node;
   const { role, availability } = spec;
   const { address } = description;
   const reserved = isNodeReserved(spec) && ({ reserved: true } as const);
   const { state } = status;
-  return { name: nodeName(node), role, address, state, availability, at, ...reserved };
+  const unreachableTasks = listUnreachableTasks(view, node).map((task) => {
+    return { name: taskName(task), id: task.id, service: task.serviceName, slot: task.slot };
+  });
+  const tasks = unreachableTasks.length > 0 && { unreachableTasks };
+  return { name: nodeName(node), role, address, state, availability, at, ...reserved, ...tasks };
 }
 
 function serviceRow(view: ClusterView, id: ServiceId): LiveService | null {
@@ -89,6 +111,7 @@ function serviceRow(view: ClusterView, id: ServiceId): LiveService | null {
   if (service === undefined || service.removed === true) return null;
   const { spec, ports, updateStatus, specIndex: version, taskIndex: taskVersion } = service;
   const { running, desired } = countServiceTasks(view, service);
+  const stack = spec.labels[STACK_LABEL];
   return {
     name: spec.name,
     mode: spec.mode.kind,
@@ -97,6 +120,9 @@ function serviceRow(view: ClusterView, id: ServiceId): LiveService | null {
     ports: ports.map(({ publishedPort }) => publishedPort),
     version,
     taskVersion,
+    image: spec.task.process.image,
+    ...(stack !== undefined && { stack }),
+    ...describeJob(view, service, service.updatedAt),
     ...(updateStatus && {
       update: { state: updateStatus.state, message: updateStatus.message },
     }),
@@ -104,7 +130,7 @@ function serviceRow(view: ClusterView, id: ServiceId): LiveService | null {
 }
 
 function taskRow(view: ClusterView, key: string): LiveTask | null {
-  const id = view.slots.get(key)?.taskId;
+  const { taskId: id, failures = 0, reason = "" } = view.slots.get(key) ?? {};
   const task = id === undefined ? undefined : view.tasks.get(id);
   if (task === undefined) return null;
   const { status, nodeId, slot, serviceName: service, taskIndex: version, updatedAt: at } = task;
@@ -119,5 +145,6 @@ function taskRow(view: ClusterView, key: string): LiveTask | null {
     at,
     ...(nodeId !== undefined && { node: nodeId }),
     ...(error !== undefined && { error }),
+    ...(failures > 0 && { restart: { count: failures, reason } }),
   };
 }

@@ -71,6 +71,12 @@ describe("rows of the live stream", () => {
     expect(rows.nodes?.["w2"]).to.include({ name: "worker-2", state: "down" });
   });
 
+  it("include the services of a changed node, whose counts depend on its state", () => {
+    const touched = new ChangedRowTracker();
+    touched.add([{ index: logIndex(9), table: "node", id: "w1", action: "update" }]);
+    expect(touched.take(scene().view).services).to.have.property("web1");
+  });
+
   it("are returned once after a change touches them", () => {
     const { view } = scene();
     const touched = new ChangedRowTracker();

@@ -71,7 +71,7 @@ export function createApiBackend(options: ApiBackendOptions): ApiBackend {
   };
 }
 
-function replicationStatus(config: NodeConfig, manager: Manager): ReplicationStatus {
+export function replicationStatus(config: NodeConfig, manager: Manager): ReplicationStatus {
   const { raft, leader, ready, applied } = manager.status();
   const members = listMembers(config, manager);
   const reachable = new Map(members.map((member) => [member.nodeId, countsForQuorum(member)]));

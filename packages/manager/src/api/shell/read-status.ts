@@ -1,19 +1,22 @@
 /** The one source of a manager's status. `skein status`, alerts and metrics all read it. */
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { findCertificateProblems } from "../status/certificate-problems.ts";
-import { buildClusterStatus } from "../status/cluster-status.ts";
+import { buildClusterStatus, type RaftSummary } from "../status/cluster-status.ts";
 import type { ApiBackend } from "./backend.ts";
 import { listCertificateValidities } from "./certificate-validity.ts";
+
+export function leadsMajority(backend: ApiBackend, { quorum }: RaftSummary): boolean {
+  return backend.isLeader() && quorum.contact * 2 > quorum.voters;
+}
 
 export function readClusterStatus(backend: ApiBackend): ManagerStatusResponse {
   const { config, view } = backend;
   const raft = backend.status();
-  const isCurrent = backend.isLeader() && raft.quorum.contact * 2 > raft.quorum.voters;
   return buildClusterStatus({
     config,
     view,
     raft,
-    stale: !isCurrent,
+    stale: !leadsMajority(backend, raft),
     missingBundles: backend.bundles?.missing() ?? [],
     now: backend.storeNow(),
     wall: backend.wall(),

@@ -2,6 +2,7 @@
 
 import { NO_LEADER_MESSAGE } from "@skein/common/api/api-version";
 import { displayedContainerState } from "@skein/common/api/container";
+import { LEADER_HEADER } from "@skein/common/api/manager-headers";
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { explainEvenManagerCount } from "@skein/common/model/manager-count";
 import type { Node } from "@skein/common/model/node";
@@ -15,7 +16,7 @@ import { isHostImage, isImageReference } from "../engine/image.ts";
 import { buildSwarmInfo } from "../engine/swarm.ts";
 import type { ApiBackend } from "./backend.ts";
 import type { ApiHandler } from "./handler.ts";
-import { readClusterStatus } from "./read-status.ts";
+import { leadsMajority, readClusterStatus } from "./read-status.ts";
 import { bundleDigestHandler } from "./routes/bundles.ts";
 import {
   gossipHandler,
@@ -26,8 +27,11 @@ import {
 import { metricsHandler } from "./routes/metrics.ts";
 import { getServiceDefaults } from "./routes/services.ts";
 
-const ping: ApiHandler = (backend, request) =>
-  pingReply(request.method, backend.status().leader === undefined ? "error" : "active/manager");
+const ping: ApiHandler = (backend, request) => {
+  const raft = backend.status();
+  const swarm = raft.leader === undefined ? "error" : "active/manager";
+  return pingReply(request.method, swarm, { [LEADER_HEADER]: `${leadsMajority(backend, raft)}` });
+};
 
 const info: ApiHandler = (backend) => {
   const { config, view } = backend;

@@ -73,6 +73,8 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
   const publishAddresses = local ? ["127.0.0.1"] : resolvePublishAddresses(setting, config);
   // A new cluster stores its settings together with its certificate authority.
   const isUnset = !local && view.cluster?.trust !== undefined && setting === undefined;
+  const problems = findClusterProblems({ ...input, isLocal: config.local, now });
+  const worst = new Map(problems.toReversed().map(({ object, kind }) => [object, kind]));
   return {
     cluster: { id, name, plane, publishAddresses },
     answeredBy: { id: config.nodeId, name: config.name, role: raft.role },
@@ -87,12 +89,12 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
     quorum: raft.quorum,
     members: raft.members ?? [],
     nodes: nodes.map((node) => nodeRow(node, raft, messages.get(node.id) ?? "")),
-    services: services.map((service) => serviceRow(view, service, input.wall)),
+    services: services.map((service) => {
+      const problem = worst.get(`service ${service.spec.name}`);
+      return { ...serviceRow(view, service, input.wall), ...(problem && { problem }) };
+    }),
     missingBundles: input.missingBundles,
-    problems: findClusterProblems({ ...input, isLocal: config.local, now }).slice(
-      0,
-      STATUS_PROBLEMS_MAX,
-    ),
+    problems: problems.slice(0, STATUS_PROBLEMS_MAX),
     notes: isUnset ? [PUBLISH_NOTE] : [],
   };
 }

@@ -29,8 +29,8 @@ export interface ClusterProblemInput {
 }
 
 /**
- * Most urgent first: the cluster, its nodes, its services. Without a majority the rows may be
- * stale, and advice based on them could do harm. Only what restores a majority is listed then.
+ * Most serious first. Among equals: the cluster, its nodes, its services. Without a majority the
+ * rows may be stale, and advice based on them could do harm. Only what restores one is listed then.
  */
 export function findClusterProblems(input: ClusterProblemInput): readonly ClusterProblem[] {
   const { view, now = view.time } = input;
@@ -54,7 +54,13 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...services.flatMap((service) => findDomainProblems(view, service)),
     ...(input.otherProblems ?? []),
     ...findWebhookProblems(view),
-  ];
+  ].sort((a, b) => getRank(a) - getRank(b));
+}
+
+/** A job's failure stays until its next run, and must not hide what is failing now. */
+function getRank({ kind, severity }: ClusterProblem): number {
+  if (severity !== "critical") return 2;
+  return kind === "job-failed" ? 1 : 0;
 }
 
 /** A follower that has a leader cannot tell: the leader may reach managers that it does not. */

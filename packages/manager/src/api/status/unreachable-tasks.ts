@@ -24,13 +24,14 @@ export function describeUnreachableTask(view: NodeLookup, task: Task): string | 
   return `may still run: its node is unreachable${lease}`;
 }
 
+export function listUnreachableTasks(view: ClusterView, node: Node): readonly Task[] {
+  if (!isNodeUnresponsive(node.status)) return [];
+  return view.tasksOfNode(node.id).filter((task) => isUnreachable(task, node));
+}
+
 /** Returns the text to append to the node's line in `skein status`. */
 export function describeUnreachableTasks(view: ClusterView, node: Node): string {
-  const names = view
-    .tasksOfNode(node.id)
-    .filter((task) => isUnreachable(task, node))
-    .map(taskName)
-    .sort();
+  const names = listUnreachableTasks(view, node).map(taskName).sort();
   if (names.length === 0) return "";
   const more = names.length > NAMED ? ` and ${names.length - NAMED} more` : "";
   return `; it may only be partitioned, and still run ${names.slice(0, NAMED).join(", ")}${more}`;

@@ -5,8 +5,9 @@
  * - lost: the session closed. The node is probed once. A refused connection proves that the worker
  *   has ended; otherwise the silence timeout decides.
  * - restarting: the worker announced a restart.
- * - returning: this leader is new, so nodes get time to reconnect. The node is probed after 1 s. It
- *   takes two refused dials to prove that the worker has ended, since it may just be starting.
+ * - returning: this leader is new, so nodes get time to reconnect. The node is probed after 1 s, or
+ *   later in a large cluster. It takes two refused dials to prove that the worker has ended, since
+ *   it may just be starting.
  *
  * Invariant D8: every absence has a deadline, and a reason to show the user when it expires.
  */
@@ -71,7 +72,7 @@ export class DisconnectedNodes {
   }
 
   returning(
-    now: Instant,
+    probeFrom: Instant,
     nodeId: NodeId,
     session: SessionId | undefined,
     deadline: NodeDeadline,
@@ -81,7 +82,7 @@ export class DisconnectedNodes {
       session,
       until: deadline.at,
       reason: deadline.reason,
-      probeAt: later(now, DISPATCH_RECONNECT_PROBE_MS),
+      probeAt: later(probeFrom, DISPATCH_RECONNECT_PROBE_MS),
       refusals: 0,
     });
   }

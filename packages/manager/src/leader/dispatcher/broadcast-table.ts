@@ -43,7 +43,7 @@ export class BroadcastTable<Id extends string, Row> {
   /** All changes up to this index of the store have been seen. */
   private index: number;
   private flushedIndex: number;
-  /** Caches the full table's messages until the next flush. */
+  /** Caches the full table's messages until a row changes. */
   private cached: readonly MessageToWorker[] | undefined;
 
   constructor(kind: TableSource<Id, Row>, view: ClusterView) {
@@ -89,8 +89,8 @@ export class BroadcastTable<Id extends string, Row> {
     }
     this.dirty.clear();
     this.flushedIndex = this.index;
-    this.cached = undefined;
     if (put.length === 0 && remove.length === 0) return [];
+    this.cached = undefined;
     this.current += 1;
     return this.messages(false, { put, remove });
   }

@@ -105,7 +105,7 @@ export class DispatcherMachine implements Dispatcher {
     const { view, newId, now, managers, delayMs = () => 0 } = options;
     this.view = view;
     this.newId = newId;
-    this.patience = new NodeTimeouts(getHeartbeatMs(view.cluster), delayMs);
+    this.patience = new NodeTimeouts(getHeartbeatMs(view.cluster), delayMs, view);
     this.managers = managers;
     this.open = options.openSecret ?? (() => undefined);
     this.noted = options.noted ?? passThroughValue;

@@ -44,11 +44,13 @@ export class NodeMonitor {
    */
   begin(now: Instant, transferredBy: RaftId | undefined): void {
     const deadline = this.patience.returning(now);
+    // A probe costs a handshake too, so it waits until most nodes have dialled twice.
+    const probeFrom = later(now, 2 * this.patience.reconnectSpreadMs());
     for (const { id, status, manager } of this.view.nodes.list()) {
       if (status.state !== "ready") continue;
       if (transferredBy !== undefined && manager?.raftId === transferredBy) {
         this.absent.restarting(id, status.session, later(now, DISPATCH_RESTART_MS_MAX));
-      } else this.absent.returning(now, id, status.session, deadline);
+      } else this.absent.returning(probeFrom, id, status.session, deadline);
     }
   }
 
@@ -72,7 +74,7 @@ export class NodeMonitor {
     if (patientUntil !== undefined && patientUntil > now) {
       this.absent.restarting(nodeId, session, patientUntil);
     } else {
-      this.absent.lost(now, nodeId, session, this.patience.silence(heardAt));
+      this.absent.lost(now, nodeId, session, this.patience.disconnected(heardAt));
     }
   }
 
@@ -88,7 +90,7 @@ export class NodeMonitor {
     }
     // A session may be stored after its connection closed. Nothing else would notice that absence.
     if (!this.needsWatch(nodeId) || this.absent.get(nodeId) !== undefined) return;
-    this.absent.lost(now, nodeId, after.status.session, this.patience.silence(now));
+    this.absent.lost(now, nodeId, after.status.session, this.patience.disconnected(now));
   }
 
   markDown(
@@ -156,7 +158,7 @@ export class NodeMonitor {
   }
 
   restartDeadlines(now: Instant): void {
-    this.absent.restartDeadlines(this.patience.silence(now));
+    this.absent.restartDeadlines(this.patience.disconnected(now));
   }
 
   wakeAt(): Instant | undefined {

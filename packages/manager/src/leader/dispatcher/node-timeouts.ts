@@ -6,8 +6,12 @@
 import { HEARTBEAT_MS_DEFAULT } from "@skein/common/limits";
 import { addDelaySample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
 import { type Instant, instant, later } from "@skein/common/time";
-import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
+import {
+  type MessageToWorker,
+  RECONNECT_SPREAD_MS_MAX,
+} from "@skein/common/wire/dispatch-messages";
 import { SLOW_WRITE_MS_MIN, SLOW_WRITE_WINDOW_MS } from "../../limits.ts";
+import type { ClusterView } from "../../store/view.ts";
 
 /** A node is down after this many heartbeat periods of silence, so two may be lost or late. */
 const DISPATCH_SILENCE_PERIODS = 3;
@@ -29,6 +33,12 @@ const DISPATCH_JOINING_MS = 500;
 const DISPATCH_RECONNECT_PERIODS = 5;
 /** Shortest time that nodes have to reconnect to a new leader, however short the period is. */
 const DISPATCH_RECONNECT_MS_MIN = 5000;
+/** This many nodes may reconnect at the same moment. */
+const DISPATCH_SPREAD_NODES_MIN = 50;
+/** Each further node adds this to the time over which reconnects are spread: 33 a second. */
+const DISPATCH_SPREAD_NODE_MS = 30;
+/** A node has time for this many delayed dials: managers may be down, or know no leader yet. */
+const DISPATCH_SPREAD_DIALS = 4;
 
 /** A deadline that has passed is either final, or is checked again later. */
 export type NodeTimeoutDecision =
@@ -43,27 +53,45 @@ export interface NodeDeadline {
 export class NodeTimeouts {
   heartbeatMs: number;
   private readonly managerDelayMs: (() => number) | undefined;
+  /** Absent in the recordings of earlier releases, which did not spread reconnects. */
+  private readonly view: ClusterView | undefined;
   private readonly lag = createRecentMax();
   private readonly roundTrip = createRecentMax();
   /** The delay at the last check. One step may check thousands of deadlines. */
   private measured: { readonly at: Instant; readonly ms: number } | undefined;
 
   /** Without `managerDelayMs` the deadlines are fixed, as in the recordings of earlier releases. */
-  constructor(heartbeatMs: number, managerDelayMs: (() => number) | undefined) {
+  constructor(heartbeatMs: number, managerDelayMs: (() => number) | undefined, view?: ClusterView) {
+    this.view = view;
     this.heartbeatMs = heartbeatMs;
     this.managerDelayMs = managerDelayMs;
   }
 
   /** The deadline of a node that was last heard at `heardAt`. */
   silence(heardAt: Instant): NodeDeadline {
-    const ms = DISPATCH_SILENCE_PERIODS * this.heartbeatMs;
-    return { at: later(heardAt, ms), reason: `silent for ${ms / 1000} s` };
+    return silentFor(heardAt, DISPATCH_SILENCE_PERIODS * this.heartbeatMs);
+  }
+
+  /** The deadline of a node that has lost its session with this leader. */
+  disconnected(heardAt: Instant): NodeDeadline {
+    return silentFor(heardAt, DISPATCH_SILENCE_PERIODS * this.heartbeatMs + this.dialDelaysMs());
+  }
+
+  /**
+   * The workers of a large cluster delay each dial by a random part of this. Their handshakes would
+   * otherwise time out in the managers' queues, and delay Raft until the next election.
+   */
+  reconnectSpreadMs(): number {
+    const nodes = this.view?.nodes.size ?? 0;
+    const ms = Math.max(0, nodes - DISPATCH_SPREAD_NODES_MIN) * DISPATCH_SPREAD_NODE_MS;
+    return Math.min(ms, RECONNECT_SPREAD_MS_MAX);
   }
 
   /** The deadline of a node that must find this new leader. */
   returning(now: Instant): NodeDeadline {
     const ms = Math.max(DISPATCH_RECONNECT_MS_MIN, DISPATCH_RECONNECT_PERIODS * this.heartbeatMs);
-    return { at: later(now, ms), reason: `silent for ${ms / 1000} s after a change of leader` };
+    const { at, reason } = silentFor(now, ms + this.dialDelaysMs());
+    return { at, reason: `${reason} after a change of leader` };
   }
 
   /** Gossip's own timeouts stand for the default silence. A longer period adds the difference. */
@@ -90,7 +118,12 @@ export class NodeTimeouts {
   /** The response to a heartbeat. It reports the lag, so that workers stay with a late leader. */
   response(now: Instant): MessageToWorker {
     const lagMs = Math.ceil(recentMaxMs(this.lag, now));
-    return lagMs === 0 ? { kind: "heartbeat" } : { kind: "heartbeat", lagMs };
+    const reconnectSpreadMs = this.reconnectSpreadMs();
+    return {
+      kind: "heartbeat",
+      ...(lagMs > 0 && { lagMs }),
+      ...(reconnectSpreadMs > 0 && { reconnectSpreadMs }),
+    };
   }
 
   /** Decides on a deadline that has passed. A node that must reconnect needs more round trips. */
@@ -111,9 +144,17 @@ export class NodeTimeouts {
     return { kind: "expired", reason: reason + more };
   }
 
+  private dialDelaysMs(): number {
+    return DISPATCH_SPREAD_DIALS * this.reconnectSpreadMs();
+  }
+
   private delayMs(now: Instant): number {
     if (this.managerDelayMs === undefined) return 0;
     if (this.measured?.at !== now) this.measured = { at: now, ms: this.managerDelayMs() };
     return Math.max(this.measured.ms, recentMaxMs(this.lag, now), recentMaxMs(this.roundTrip, now));
   }
+}
+
+function silentFor(since: Instant, ms: number): NodeDeadline {
+  return { at: later(since, ms), reason: `silent for ${ms / 1000} s` };
 }

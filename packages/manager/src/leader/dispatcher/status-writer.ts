@@ -16,6 +16,11 @@ import { FlushThrottle } from "./throttle.ts";
 
 /** Task statuses that arrive within this interval are stored with one command per node. */
 const DISPATCH_REPORTS_MS = 20;
+/**
+ * Statuses wait while the dispatcher has this many commands in flight. A worker sends no more until
+ * its batch is stored, so a busy leader gets fewer and newer statuses, and applies few at a time.
+ */
+const DISPATCH_PROPOSALS_MAX = 64;
 
 export class TaskStatusWriter {
   private readonly view: ClusterView;
@@ -27,6 +32,8 @@ export class TaskStatusWriter {
   /** Statuses received since the last flush: an upper bound on the number queued. */
   private told = 0;
   private readonly pace = new FlushThrottle(DISPATCH_REPORTS_MS);
+  /** Absent in the recordings of earlier releases, which had no such limit. */
+  private readonly proposalsMax: number | undefined = DISPATCH_PROPOSALS_MAX;
   private retryAt: Instant | undefined;
 
   constructor(
@@ -92,11 +99,12 @@ export class TaskStatusWriter {
 
   flush(ctx: DispatcherContext): void {
     const isFull = this.told >= DISPATCH_REPORTS_WAITING_MAX;
-    if (this.waiting.size > 0 && (isFull || this.pace.isDue(ctx.now))) {
+    if (this.countProposable() > 0 && (isFull || this.pace.isDue(ctx.now))) {
       this.pace.flushed(ctx.now);
       this.told = 0;
-      const ids = [...this.waiting].sort((a, b) => a - b);
-      this.waiting.clear();
+      // Those that have waited longest go first.
+      const ids = [...this.waiting].slice(0, this.countProposable()).sort((a, b) => a - b);
+      for (const id of ids) this.waiting.delete(id);
       for (const connection of this.findLive(ids)) {
         this.propose(ctx, connection, connection.phase.reports.flush());
       }
@@ -105,7 +113,12 @@ export class TaskStatusWriter {
   }
 
   wakeAt(): Instant | undefined {
-    return earliest(this.waiting.size > 0 ? this.pace.dueAt() : undefined, this.retryAt);
+    return earliest(this.countProposable() > 0 ? this.pace.dueAt() : undefined, this.retryAt);
+  }
+
+  private countProposable(): number {
+    const room = (this.proposalsMax ?? Number.POSITIVE_INFINITY) - this.ledger.size;
+    return Math.min(this.waiting.size, room);
   }
 
   private markWaiting(connection: LiveConnection): void {

@@ -21,7 +21,8 @@ export class FlushThrottle {
     return this.dueAt() <= now;
   }
 
-  flushed(now: Instant): void {
-    this.lastAt = now;
+  /** A `pauseMs` that is longer than the usual pause replaces it this once. */
+  flushed(now: Instant, pauseMs = 0): void {
+    this.lastAt = later(now, Math.max(0, pauseMs - this.pauseMs));
   }
 }

@@ -5,8 +5,12 @@
  */
 import type { NodeId, ServiceId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
-import type { Instant } from "@skein/common/time";
-import type { ClusterMember, TaskReport } from "@skein/common/wire/dispatch-messages";
+import { type Instant, instant, later } from "@skein/common/time";
+import type {
+  ClusterMember,
+  MessageToWorker,
+  TaskReport,
+} from "@skein/common/wire/dispatch-messages";
 import type { SecretDecryptor } from "../../store/open-secret.ts";
 import type { ClusterView, RowChange } from "../../store/view.ts";
 import { type DispatcherChangeCallbacks, notifyDispatcherOfChange } from "./affected-by-change.ts";
@@ -20,6 +24,16 @@ import { FlushThrottle } from "./throttle.ts";
 
 /** Changes within this interval are sent to a worker in one message. */
 const DISPATCH_CHANGES_MS = 10;
+/** The pause after a broadcast grows by this for each message to each worker. */
+const DISPATCH_MESSAGE_PAUSE_MS = 0.5;
+/** It also grows by this for each task in the routes that each worker was sent. */
+const DISPATCH_BACKEND_PAUSE_MS = 0.001;
+/** The longest pause after a broadcast, and so the longest delay of an assignment. */
+const DISPATCH_PAUSE_MS_MAX = 5000;
+/** Above this many workers, changes of the member table wait, since no task depends on them yet. */
+const DISPATCH_MEMBERS_WORKERS_MIN = 50;
+/** The pause between two broadcasts of the member table, for each further worker. */
+const DISPATCH_MEMBERS_PAUSE_MS = 10;
 
 export class WorkerUpdateSender {
   private readonly view: ClusterView;
@@ -30,6 +44,9 @@ export class WorkerUpdateSender {
   /** Ids of the connections whose node has changed assignments. */
   private readonly dirty = new Set<number>();
   private readonly pace = new FlushThrottle(DISPATCH_CHANGES_MS);
+  /** Absent in the recordings of earlier releases, whose pause was fixed. */
+  private readonly pauseMsMax: number | undefined = DISPATCH_PAUSE_MS_MAX;
+  private membersDueAt: Instant | undefined;
 
   constructor(view: ClusterView, roster: ConnectionTable, open: SecretDecryptor) {
     this.view = view;
@@ -89,9 +106,10 @@ export class WorkerUpdateSender {
   }
 
   flush(ctx: DispatcherContext): void {
-    if (!this.isWaiting() || !this.pace.isDue(ctx.now)) return;
-    this.pace.flushed(ctx.now);
-    const tables = [...this.routes.flush(this.view), ...this.members.flush(this.view)];
+    const dueAt = this.wakeAt();
+    if (dueAt === undefined || dueAt > ctx.now) return;
+    const tables = this.flushTables(ctx.now);
+    this.pace.flushed(ctx.now, this.limitPause(getBroadcastPauseMs(tables, this.roster.size)));
     for (const message of [...this.certificates.flush(), ...tables]) {
       if (message === undefined) continue;
       for (const { id } of this.roster.live()) {
@@ -110,11 +128,36 @@ export class WorkerUpdateSender {
   }
 
   wakeAt(): Instant | undefined {
-    return this.isWaiting() ? this.pace.dueAt() : undefined;
+    const at = this.pace.dueAt();
+    if (this.dirty.size > 0 || this.routes.isDirty() || this.certificates.isDirty()) return at;
+    return this.members.isDirty() ? instant(Math.max(at, this.membersDueAt ?? at)) : undefined;
   }
 
-  private isWaiting(): boolean {
-    const tables = [this.routes, this.members, this.certificates];
-    return this.dirty.size > 0 || tables.some((table) => table.isDirty());
+  /** Waiting members go with the next routes, which may name tasks on them. */
+  private flushTables(now: Instant): readonly MessageToWorker[] {
+    const routes = this.routes.flush(this.view);
+    if (routes.length === 0 && now < (this.membersDueAt ?? now)) return [];
+    const members = this.members.flush(this.view);
+    const further = this.roster.size - DISPATCH_MEMBERS_WORKERS_MIN;
+    const pauseMs = this.limitPause(further * DISPATCH_MEMBERS_PAUSE_MS);
+    if (members.length > 0 && pauseMs > 0) this.membersDueAt = later(now, pauseMs);
+    return [...routes, ...members];
   }
+
+  private limitPause(pauseMs: number): number {
+    return Math.min(pauseMs, this.pauseMsMax ?? 0);
+  }
+}
+
+/**
+ * A few times what the broadcast costs the leader. Changes during the pause share the next one, so
+ * broadcasts take a bounded share of the leader's time, however fast the tables change.
+ */
+function getBroadcastPauseMs(messages: readonly MessageToWorker[], workers: number): number {
+  const tasks = messages
+    .flatMap((message) => (message.kind === "routes" ? message.put : []))
+    .flatMap(({ backends, expected = [], suspects = [] }) => [backends, expected, suspects])
+    .reduce((sum, { length }) => sum + length, 0);
+  const eachMs = messages.length * DISPATCH_MESSAGE_PAUSE_MS + tasks * DISPATCH_BACKEND_PAUSE_MS;
+  return Math.floor(workers * eachMs);
 }

@@ -1,9 +1,10 @@
-import { type ServiceId, serviceId } from "@skein/common/ids";
+import { type ServiceId, serviceId, sessionId } from "@skein/common/ids";
 import { storeTime } from "@skein/common/time";
 import { expect } from "chai";
 import type { ControllerContext } from "../../store/decision.ts";
 import { createCluster, serviceSpec } from "../../store/testing.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { SmallCluster } from "./small-cluster.test.ts";
 import {
   CONTROLLER_RUN_TASKS_MAX,
   createServiceCache,
@@ -46,6 +47,33 @@ describe("services at rest", () => {
     const context = buildContext(3, 1);
     expect(visit(cache, context)).to.deep.equal({ seen: "0 1 2", again: undefined });
     expect(visit(cache, context)).to.deep.equal({ seen: "", again: undefined });
+  });
+
+  it("visits a service again after any change of a node but a new session", () => {
+    const cache = createServiceCache();
+    const cluster = new SmallCluster();
+    cluster.join("w1");
+    const id = cluster.create("web");
+    const context = { view: cluster.view, now: storeTime(7), wall: 0, newId: () => "x" };
+    const { id: nodeId, description } = cluster.node("w1");
+    const join = {
+      kind: "join-node",
+      nodeId,
+      role: "worker",
+      name: "w1",
+      availability: "active",
+    } as const;
+    expect(visit(cache, context).seen).to.equal(id);
+    cluster.apply({ ...join, description, session: sessionId("second") });
+    expect(visit(cache, context).seen).to.equal("");
+    cluster.apply({
+      ...join,
+      description: { ...description, nanoCpus: 1 },
+      session: sessionId("third"),
+    });
+    expect(visit(cache, context).seen).to.equal(id);
+    cluster.down("w1");
+    expect(visit(cache, context).seen).to.equal(id);
   });
 
   it("visits only some services when there is much work, and resumes from there (Z2)", () => {

@@ -19,6 +19,7 @@ import type { Service } from "@skein/common/model/service";
 import type { Slot, Task } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import type { Command } from "../../store/command.ts";
+import { isDeepEqual } from "../../store/compare.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { earlierDeadline } from "./slot-state.ts";
@@ -29,7 +30,7 @@ export const CONTROLLER_RUN_TASKS_MAX = 2000;
 interface Seen {
   readonly slots: readonly Slot[];
   readonly tasks: readonly Task[];
-  readonly nodes: readonly Node[];
+  readonly nodes: NodesRevision;
   readonly cluster: Cluster | undefined;
   readonly again: StoreTime | undefined;
 }
@@ -53,7 +54,7 @@ export function decideChangedServices(
   decideService: (service: Service) => ControllerDecision,
 ): ControllerDecision {
   const { view, now } = context;
-  const nodes = view.nodes.list();
+  const nodes = getNodesRevision(view);
   const commands: Command[] = [];
   let again: StoreTime | undefined;
   let visited = 0;
@@ -85,6 +86,37 @@ export function decideChangedServices(
   }
   cache.next.delete(view);
   return again === undefined ? { commands } : { commands, again };
+}
+
+/** The same object until a node changes in more than its session. */
+interface NodesRevision {
+  checked: readonly Node[];
+}
+
+const revisions = new WeakMap<ClusterView["nodes"], NodesRevision>();
+
+/**
+ * No service's controller reads a session. After an election every node gets a new one, and each
+ * would make the new leader visit all tasks again.
+ */
+function getNodesRevision(view: ClusterView): NodesRevision {
+  const nodes = view.nodes.list();
+  const last = revisions.get(view.nodes);
+  if (last?.checked === nodes) return last;
+  const isSame =
+    last?.checked.length === nodes.length &&
+    nodes.every((node, at) => isSameButForSession(node, last.checked[at]));
+  const revision = isSame ? last : { checked: nodes };
+  revision.checked = nodes;
+  revisions.set(view.nodes, revision);
+  return revision;
+}
+
+function isSameButForSession(node: Node, before: Node | undefined): boolean {
+  if (node === before || before === undefined) return node === before;
+  const { version, updatedAt, status } = before;
+  const rest = { ...node, version, updatedAt, status: { ...node.status, session: status.session } };
+  return isDeepEqual(rest, before);
 }
 
 /** Counts the commands' items. A new service causes work although it has no tasks yet. */

@@ -44,9 +44,10 @@ export async function serveContainerStats(
     return streamReply(JSON_CONTENT_TYPE, (response) => follow(deps, response, container.taskId));
   }
   const oneShot = hasQueryFlag(request, "one-shot");
-  const before = oneShot || !isRunning(container) ? undefined : await takeSample(deps, container);
+  const before =
+    oneShot || !isRunning(container) ? undefined : await sampleContainer(deps, container);
   if (before !== undefined) await sleep(STATS_PERIOD_MS);
-  const now = isRunning(container) ? await takeSample(deps, container) : undefined;
+  const now = isRunning(container) ? await sampleContainer(deps, container) : undefined;
   return json(toEngine(container, now, before));
 }
 
@@ -60,7 +61,7 @@ async function follow(
   for (;;) {
     const container = getContainer(deps, taskId);
     if (container === undefined || response.destroyed) break;
-    const now = isRunning(container) ? await takeSample(deps, container) : undefined;
+    const now = isRunning(container) ? await sampleContainer(deps, container) : undefined;
     if (response.writableLength === 0) {
       response.write(`${JSON.stringify(toEngine(container, now, before))}\n`);
     }
@@ -70,7 +71,10 @@ async function follow(
   response.end();
 }
 
-async function takeSample(deps: ContainerDeps, container: LocalContainer): Promise<Sample> {
+export async function sampleContainer(
+  deps: ContainerDeps,
+  container: LocalContainer,
+): Promise<Sample> {
   const members = await deps.engine.members(container.taskId);
   const sum = { user: 0, kernel: 0, memoryBytes: 0, readBytes: 0, writtenBytes: 0 };
   for (const { pid } of members) {

@@ -30,11 +30,12 @@ export interface AccessLogRecord {
 
 export function formatCombinedLogLine(record: AccessLogRecord): string {
   const { client, method, target, status, bytes, fields } = record;
-  const request = escapeText(`${method} ${clip(target)} ${formatProtocol(record)}`);
+  const request = `${escapeText(method)} ${escapeText(clip(target))} ${formatProtocol(record)}`;
   const referer = escapeText(findField(fields, "referer"));
   const agent = escapeText(findField(fields, "user-agent"));
   const upstream = record.task === "" ? "-" : record.task;
-  const duration = record.durationMs.toFixed(1);
+  const tenths = Math.round(record.durationMs * 10);
+  const duration = `${Math.floor(tenths / 10)}.${tenths % 10}`;
   const head = `${client || "-"} - - [${ncsaTime(record.at)}] "${request}" ${status} ${bytes}`;
   return `${head} "${referer}" "${agent}" ${upstream} ${duration}ms\n`;
 }
@@ -71,7 +72,7 @@ function clip(text: string): string {
 
 /** Escapes quotes, backslashes and anything but printable ASCII, as Apache does. */
 function escapeText(text: string): string {
-  if (PLAIN.test(text)) return text;
+  if (text === "-" || PLAIN.test(text)) return text;
   return [...text]
     .map((char) => {
       if (char === '"' || char === "\\") return `\\${char}`;

@@ -141,13 +141,14 @@ export class HeaderParser {
 
   /** The lines to forward. Fields that a Connection header names are hop-by-hop too. */
   #forwardedLines(list: readonly HeaderField[], connection: readonly string[]): string {
-    let text = "";
+    const lines: string[] = [];
     for (const { name, lower, value } of list) {
       if (HOP.has(lower) || this.#drops(lower)) continue;
       if (connection.includes(lower) && !NEVER_DROPPED.has(lower)) continue;
-      text += `${name}: ${value}\r\n`;
+      lines.push(name, ": ", value, "\r\n");
     }
-    return text;
+    // `join` gives a flat string. A concatenation would be traversed again at every use.
+    return lines.join("");
   }
 }
 

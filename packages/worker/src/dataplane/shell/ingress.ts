@@ -14,6 +14,7 @@ import { answerDomainRequest } from "../http/domain-response.ts";
 import type { RequestHead } from "../http/http-head.ts";
 import { LargeHeadBudget } from "../http/large-heads.ts";
 import { RequestMetrics } from "../http/request-metrics.ts";
+import { IdMap } from "../id-map.ts";
 import type { ProxyAddress } from "../proxy-header.ts";
 import type { PublishedSocketId } from "../published-ports.ts";
 import type { AccessLogs } from "./access-logs.ts";
@@ -96,7 +97,7 @@ export class Ingress {
   /** Keyed by address and port. */
   readonly #own = new Map<string, TcpListener>();
   readonly #handed = new Map<number, TcpListener>();
-  readonly #requesters = new Map<number, BackendRequester>();
+  readonly #requesters = new IdMap<BackendRequester>();
   readonly #clients = new Set<IngressClient>();
   readonly #pool: HttpConnectionPool;
   readonly #sessions: HttpConnectionPool<TaskSession>;

@@ -1,7 +1,8 @@
 /** Either end of a `/stream` link. Dispatches frames to streams and enforces the link's budget. */
 import type { Link } from "@skein/common/io/network";
 import { LinkFlowWindow } from "../link-budget.ts";
-import { decodeStreamFrame, encodeStreamFrame, type StreamFrame } from "../stream-frame.ts";
+import { decodeStreamMessage, StreamMessageWriter } from "../stream-batch.ts";
+import { STREAM_HEAD_BYTES, type StreamFrame } from "../stream-frame.ts";
 
 /** One stream of a link. */
 export interface StreamReceiver {
@@ -34,11 +35,16 @@ export class MuxLink {
   #aliveWaiters: (() => void)[] = [];
   #isPingPending = false;
   /** Frames batched in this turn of the event loop, to send in one record and one system call. */
-  #unsent: Uint8Array[] = [];
+  readonly #unsent = new StreamMessageWriter();
+  #isTurnEndScheduled = false;
+  #hasReceivedThisTurn = false;
+  #isClosed = false;
 
   constructor(link: Link, events: MuxEvents) {
     this.#link = link;
     this.#events = events;
+    // Announces that this end reads batches. Older nodes ignore it: no stream has number 0.
+    this.send(0, { kind: "accepted" });
   }
 
   add(stream: number, receiver: StreamReceiver): void {
@@ -60,51 +66,51 @@ export class MuxLink {
   }
 
   send(stream: number, frame: StreamFrame): void {
-    const bytes = encodeStreamFrame(stream, frame);
-    this.#send(bytes);
-    if (frame.kind !== "data" || !this.#budget.sent(bytes.length)) return;
+    this.#scheduleTurnEnd();
+    this.#unsent.add(stream, frame);
+    if (frame.kind !== "data" || !this.#budget.sent(STREAM_HEAD_BYTES + frame.payload.length))
+      return;
     for (const receiver of this.#streams.values()) receiver.pauseSending();
   }
 
   message(bytes: Uint8Array): void {
-    const decoded = decodeStreamFrame(bytes);
+    const decoded = decodeStreamMessage(bytes);
     if (!decoded.ok) return this.#link.close(`protocol: ${decoded.error}`);
-    const { stream, frame } = decoded.value;
     this.#events.alive();
-    if (frame.kind === "data") this.#acknowledge(bytes.length);
-    if (frame.kind === "open") this.#events.open(stream, frame);
-    else if (frame.kind === "got") this.#onAck(frame.bytes);
-    else if (frame.kind === "ping") this.#send(encodeStreamFrame(0, { kind: "pong" }));
-    else if (frame.kind === "pong") this.#isPingPending = false;
-    else if (frame.kind === "end" && stream === 0) this.#retiring();
-    else this.#streams.get(stream)?.frame(frame);
-    if (this.#aliveWaiters.length > 0) this.#notifyAlive();
+    this.#hasReceivedThisTurn = true;
+    this.#scheduleTurnEnd();
+    for (const { stream, frame } of decoded.value) {
+      if (!this.#isClosed) this.#dispatch(stream, frame);
+    }
   }
 
-  /** Pings, and calls back when any frame arrives. Never calls back if the link ends first. */
+  /**
+   * Calls back once a frame has arrived in this turn of the event loop or a later one, and pings if
+   * there is none. Never calls back if the link ends first.
+   */
   checkAlive(onAlive: () => void): void {
     this.#aliveWaiters.push(onAlive);
-    if (this.#isPingPending) return;
-    this.#isPingPending = true;
-    this.ping();
+    this.#scheduleTurnEnd();
   }
 
   ping(): void {
-    this.#send(encodeStreamFrame(0, { kind: "ping" }));
+    this.send(0, { kind: "ping" });
   }
 
   /** Asks for no more streams on this link. Older nodes ignore it: no stream has number 0. */
   retire(): void {
-    this.#send(encodeStreamFrame(0, { kind: "end" }));
+    this.send(0, { kind: "end" });
   }
 
   close(reason: string): void {
+    this.#isClosed = true;
     this.#flush();
     this.#link.close(reason);
   }
 
   /** The link ended, and all its streams with it. */
   closed(reason: string): void {
+    this.#isClosed = true;
     const streams = [...this.#streams.values()];
     this.#streams.clear();
     for (const receiver of streams) receiver.linkClosed(reason);
@@ -115,14 +121,36 @@ export class MuxLink {
     this.#events.retiring?.();
   }
 
-  #send(bytes: Uint8Array): void {
-    if (this.#unsent.push(bytes) === 1) setImmediate(() => this.#flush());
+  #dispatch(stream: number, frame: StreamFrame): void {
+    if (frame.kind === "data") this.#acknowledge(STREAM_HEAD_BYTES + frame.payload.length);
+    if (frame.kind === "open") this.#events.open(stream, frame);
+    else if (frame.kind === "got") this.#onAck(frame.bytes);
+    else if (frame.kind === "ping") this.send(0, { kind: "pong" });
+    else if (frame.kind === "pong") this.#isPingPending = false;
+    else if (frame.kind === "end" && stream === 0) this.#retiring();
+    else if (frame.kind === "accepted" && stream === 0) this.#unsent.usesBatches = true;
+    else this.#streams.get(stream)?.frame(frame);
+  }
+
+  #scheduleTurnEnd(): void {
+    if (this.#isTurnEndScheduled) return;
+    this.#isTurnEndScheduled = true;
+    setImmediate(() => this.#endTurn());
+  }
+
+  #endTurn(): void {
+    if (this.#hasReceivedThisTurn && !this.#isClosed) this.#notifyAlive();
+    if (this.#aliveWaiters.length > 0 && !this.#isPingPending) {
+      this.#isPingPending = true;
+      this.ping();
+    }
+    this.#hasReceivedThisTurn = false;
+    this.#isTurnEndScheduled = false;
+    this.#flush();
   }
 
   #flush(): void {
-    const unsent = this.#unsent;
-    this.#unsent = [];
-    for (const bytes of unsent) this.#link.send(bytes);
+    for (const bytes of this.#unsent.take()) this.#link.send(bytes);
   }
 
   #notifyAlive(): void {
@@ -133,7 +161,7 @@ export class MuxLink {
 
   #acknowledge(bytes: number): void {
     const arrived = this.#budget.arrived(bytes);
-    if (arrived !== undefined) this.#send(encodeStreamFrame(0, { kind: "got", bytes: arrived }));
+    if (arrived !== undefined) this.send(0, { kind: "got", bytes: arrived });
   }
 
   #onAck(bytes: number): void {

@@ -35,6 +35,11 @@ class Side implements ConnEvents {
     if (!this.#other.write(bytes)) this.#own.pause();
   }
 
+  text(text: string): boolean {
+    if (!this.#other.writeText(text)) this.#own.pause();
+    return true;
+  }
+
   end(): void {
     this.#ended = true;
     this.#other.end();

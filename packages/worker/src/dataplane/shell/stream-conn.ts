@@ -5,7 +5,7 @@
  */
 import { unreachable } from "@skein/common/assert";
 import { StreamFlow, type StreamFlowEffect } from "../stream-flow.ts";
-import type { StreamFrame } from "../stream-frame.ts";
+import type { StreamFrame, StreamPayload } from "../stream-frame.ts";
 import { type Conn, type ConnEvents, IGNORE_EVENTS } from "./conn.ts";
 import type { MuxLink, StreamReceiver } from "./mux-link.ts";
 
@@ -22,7 +22,7 @@ export class StreamConn implements Conn, StreamReceiver {
   #reportedFull = false;
   /** While reading is paused, `#unread` buffers at most one window. */
   #reading = false;
-  #unread: Uint8Array[] = [];
+  #unread: StreamPayload[] = [];
   #endUnread = false;
   #over: { readonly error: string | undefined } | undefined;
   #closeEmitted = false;
@@ -61,7 +61,7 @@ export class StreamConn implements Conn, StreamReceiver {
     this.#emitClosed();
   }
 
-  write(bytes: Uint8Array): boolean {
+  write(bytes: StreamPayload): boolean {
     if (this.#over !== undefined) return true;
     this.bytesWritten += bytes.length;
     this.#perform(this.#flow.read(bytes));
@@ -70,7 +70,7 @@ export class StreamConn implements Conn, StreamReceiver {
   }
 
   writeText(text: string): boolean {
-    return this.write(Buffer.from(text, "latin1"));
+    return this.write(text);
   }
 
   end(): void {
@@ -155,15 +155,19 @@ export class StreamConn implements Conn, StreamReceiver {
     }
   }
 
-  #received(payload: Uint8Array): void {
+  #received(payload: StreamPayload): void {
     this.bytesRead += payload.length;
     if (this.#reading && this.#unread.length === 0) this.#deliver(payload);
     else this.#unread.push(payload);
   }
 
   /** Delivered bytes count as consumed. A receiver that cannot take more calls `pause`. */
-  #deliver(payload: Uint8Array): void {
-    this.#events.data(Buffer.from(payload.buffer, payload.byteOffset, payload.length));
+  #deliver(payload: StreamPayload): void {
+    if (typeof payload !== "string") {
+      this.#events.data(Buffer.from(payload.buffer, payload.byteOffset, payload.length));
+    } else if (this.#events.text?.(payload) !== true) {
+      this.#events.data(Buffer.from(payload, "latin1"));
+    }
     this.#perform(this.#flow.flushed(payload.length));
   }
 

@@ -10,6 +10,7 @@ import type { TLSSocket } from "node:tls";
 import { getSystemErrorName } from "node:util";
 import { SPLICE_QUEUE_BYTES_MAX } from "../../limits.ts";
 import { type Conn, type ConnEvents, deliverSharedRead, IGNORE_EVENTS } from "./conn.ts";
+import { DeferredText } from "./deferred-text.ts";
 import { END_OF_FILE, type TcpBinding, type TcpHandle } from "./raw-tcp.ts";
 import { SocketConn } from "./socket-tcp.ts";
 
@@ -44,6 +45,7 @@ export class TlsConn implements Conn {
   readonly #handle: TlsHandle;
   readonly #secured: Socket;
   readonly #tcpSocket: Socket;
+  readonly #deferred = new DeferredText((text) => this.#send(text));
   #events: ConnEvents = IGNORE_EVENTS;
   #reading = false;
   /** Bytes that arrived while reading was paused. */
@@ -104,16 +106,19 @@ export class TlsConn implements Conn {
   }
 
   end(): void {
+    this.#deferred.flush();
     if (this.#closed || this.#endRequested) return;
     this.#endRequested = true;
     if (this.#writing === 0) this.#sendEnd();
   }
 
   destroy(): void {
+    this.#deferred.flush();
     this.#finish(undefined);
   }
 
   reset(): void {
+    this.#deferred.flush();
     if (this.#closed) return;
     // TLS has no reset of its own. A reset during a shutdown would leak the handle (raw-tcp.ts).
     if (!this.#isShutdownPending) this.#tcpSocket.resetAndDestroy();
@@ -167,6 +172,8 @@ export class TlsConn implements Conn {
     // Empty writes are skipped, because `#writing` counts bytes and would show no write.
     if (this.#closed || this.#endRequested || data.length === 0) return true;
     this.bytesWritten += data.length;
+    if (typeof data === "string" && this.#writing === 0 && this.#deferred.add(data)) return true;
+    this.#deferred.flush();
     if (this.#writing === 0) this.#send(data);
     else {
       this.#waiting.push(data);
@@ -177,6 +184,7 @@ export class TlsConn implements Conn {
   }
 
   #send(data: Uint8Array | string): void {
+    if (this.#closed) return;
     const request = this.#binding.write();
     this.#binding.writeIsTaken();
     this.#writing = data.length;

@@ -315,7 +315,9 @@ export class HttpConnectionPool<Pooled extends PooledConn = Conn> {
   #drop(idle: Idle<Pooled>): void {
     const list = this.#idle.get(idle.taskId);
     const at = list?.lastIndexOf(idle) ?? -1;
-    if (at >= 0) list?.splice(at, 1);
+    if (at < 0 || list === undefined) return;
+    if (at === list.length - 1) list.pop();
+    else list.splice(at, 1);
   }
 }
 

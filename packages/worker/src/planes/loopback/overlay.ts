@@ -10,7 +10,7 @@ import type { Metrics } from "@skein/common/io/metrics";
 import type { Random } from "@skein/common/io/random";
 import type { PlaneName } from "@skein/common/model/cluster";
 import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
-import type { Instant } from "@skein/common/time";
+import { type Instant, untilTickMs } from "@skein/common/time";
 import {
   getGatewayAddress,
   isInSubnet,
@@ -290,7 +290,7 @@ class ListeningPortWatcher {
     const isStarting = [...this.#tasks.values()].some(
       ({ reported, since }) => reported === "" && now - since < LISTEN_SCAN_FAST_FOR_MS,
     );
-    this.#schedule(isStarting ? LISTEN_SCAN_FAST_MS : LISTEN_SCAN_SLOW_MS);
+    this.#schedule(isStarting ? LISTEN_SCAN_FAST_MS : untilTickMs(now, LISTEN_SCAN_SLOW_MS));
   }
 
   #compare(taskId: TaskId, watched: Watched, found: readonly number[] | undefined): void {

@@ -3,9 +3,11 @@
  * another node. Agents on one host share its addresses. The first to bind an address serves it,
  * and the others retry until it is free.
  */
+
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { RouteBackend } from "@skein/common/model/routes";
+import { untilTickMs } from "@skein/common/time";
 import type { Conn, PendingDial, TcpBackend, TcpListener } from "../../dataplane/shell/conn.ts";
 import { IGNORE_EVENTS } from "../../dataplane/shell/conn.ts";
 import { splice } from "../../dataplane/shell/splice.ts";
@@ -84,7 +86,9 @@ export class VipServer {
         if (!current()) return;
         // A low port stays closed to an ordinary user until someone changes the host's setting.
         const pauseMs = error.includes("EACCES") ? VIP_DENIED_RETRY_MS : OVERLAY_RETRY_MS;
-        socket.retry = clock.after(pauseMs, () => this.#listen(port, socket));
+        socket.retry = clock.after(untilTickMs(clock.now(), pauseMs), () =>
+          this.#listen(port, socket),
+        );
       },
       accepted: (conn) => this.accept(port, conn),
     });

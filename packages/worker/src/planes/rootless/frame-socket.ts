@@ -2,6 +2,7 @@
 import type { Socket } from "node:dgram";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
+import { batchPerTurn } from "../../dataplane/shell/turn-batch.ts";
 import { FRAME_RELAY_PORT } from "../kernel/rules.ts";
 import type { FrameDropReason } from "./frame-links.ts";
 import type { BindAddress } from "./socket-broker.ts";
@@ -28,7 +29,7 @@ export class FrameSocket {
 
   constructor(options: FrameSocketOptions) {
     this.#options = options;
-    const { open, log, metrics, onFrame } = options;
+    const { open, log } = options;
     const warn = ({ message: error }: Error): void =>
       log.write("warn", "cannot tunnel packets to other hosts", { error });
     open({ address: INNER_LOOPBACK, port: FRAME_RELAY_PORT }).then((socket) => {
@@ -36,17 +37,20 @@ export class FrameSocket {
       this.#socket = socket;
       socket.setRecvBufferSize(FRAMES_SOCKET_BYTES);
       socket.on("error", warn);
-      socket.on("message", (frame) => {
-        metrics.count("skein_frames_total", 1, { direction: "out" });
-        onFrame(frame);
-      });
+      socket.on("message", this.#receive);
     }, warn);
   }
 
-  readonly deliver = (frame: Uint8Array): void => {
-    this.#options.metrics.count("skein_frames_total", 1, { direction: "in" });
-    this.#socket?.send(frame, this.#options.port, INNER_LOOPBACK);
-  };
+  readonly deliver = batchPerTurn<Uint8Array>((frames) => {
+    this.#options.metrics.count("skein_frames_total", frames.length, { direction: "in" });
+    for (const frame of frames) this.#socket?.send(frame, this.#options.port, INNER_LOOPBACK);
+  });
+
+  readonly #receive = batchPerTurn<Uint8Array>((frames) => {
+    if (this.#isClosed) return;
+    this.#options.metrics.count("skein_frames_total", frames.length, { direction: "out" });
+    for (const frame of frames) this.#options.onFrame(frame);
+  });
 
   close(): void {
     this.#isClosed = true;

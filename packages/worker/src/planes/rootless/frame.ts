@@ -8,6 +8,10 @@ import { tunnelMac } from "../kernel/names.ts";
 const TO = 8;
 const FROM = 14;
 const MAC_BYTES = 6;
+/** A tunnel's MAC address is these two bytes, then its host's address. */
+const MAC_PREFIX = tunnelMac("0.0.0.0")
+  .split(":", 2)
+  .map((octet) => Number.parseInt(octet, 16));
 
 /**
  * A host's address inside the tasks' networks. Every namespace has its own 127.0.0.0/8, so a
@@ -29,9 +33,6 @@ export function readFrameSource(frame: Uint8Array): string | undefined {
 
 function machineAt(frame: Uint8Array, at: number): string | undefined {
   if (frame.length < FROM + MAC_BYTES) return undefined;
-  const host = frame.subarray(at + 2, at + MAC_BYTES).join(".");
-  const first = frame[at] ?? 0;
-  const second = frame[at + 1] ?? 0;
-  const mac = [first, second].map((octet) => octet.toString(16).padStart(2, "0")).join(":");
-  return tunnelMac(host).startsWith(mac) ? host : undefined;
+  if (frame[at] !== MAC_PREFIX[0] || frame[at + 1] !== MAC_PREFIX[1]) return undefined;
+  return `${frame[at + 2]}.${frame[at + 3]}.${frame[at + 4]}.${frame[at + 5]}`;
 }

@@ -106,6 +106,7 @@ class LiveStream {
   /** The Raft log's last term and index when it was last checked for the client. */
   #end = "";
   #seen: number;
+  #writtenAt = 0;
   #timer: NodeJS.Timeout | undefined;
   /** Something has changed since the state was last checked for the client. */
   #isDirty = false;
@@ -184,9 +185,14 @@ class LiveStream {
     const events = this.#raft.eventsAfter(this.#seen);
     this.#seen = this.#raft.count;
     const line = { ...this.#raftUpdate(events), ...this.#changedRows.take(this.#backend.view) };
-    if (!this.#isDirty || Object.keys(line).length > 0) this.#write(line);
+    if (Object.keys(line).length > 0 || this.#untilHeartbeatMs() === 0) this.#write(line);
     this.#isDirty = false;
-    this.#wait(LIVE_HEARTBEAT_MS);
+    this.#wait(this.#untilHeartbeatMs());
+  }
+
+  /** Counts from the last line. Steps of Raft that change nothing must not delay a heartbeat. */
+  #untilHeartbeatMs(): number {
+    return Math.max(0, Math.floor(this.#writtenAt + LIVE_HEARTBEAT_MS - performance.now()));
   }
 
   #raftUpdate(events: readonly LiveRaftEvent[]): Omit<LiveStreamLine, "at"> {
@@ -205,6 +211,7 @@ class LiveStream {
   }
 
   #write(line: Omit<LiveStreamLine, "at">): void {
+    this.#writtenAt = performance.now();
     this.#response.write(`${JSON.stringify({ at: this.#backend.wall(), ...line })}\n`);
   }
 }

@@ -67,6 +67,23 @@ const historyHandler = skeinHandler("show the history", [], (backend, request) =
   return json(listServiceVersions(service));
 });
 
+/** The newest deleted tasks that are listed: more than a day of a job that runs every minute. */
+const DELETED_TASKS_MAX = 2000;
+
+const deletedTasksHandler = skeinHandler("list deleted tasks", [], (backend, request) => {
+  const service = orThrow(resolveService(backend.view, request.subject));
+  const tasks = (backend.logCopies?.listDeleted() ?? [])
+    .filter(({ deleted }) => deleted.serviceId === service.id)
+    .map(({ taskId: id, at, deleted: { name, nodeName: node, result } }) => ({
+      id,
+      name,
+      node,
+      ...(result ?? { state: "unknown", endedAt: at }),
+    }))
+    .sort((a, b) => b.endedAt - a.endedAt);
+  return typedJson<"GET /skein/v1/services/{id}/deleted-tasks">(tasks.slice(0, DELETED_TASKS_MAX));
+});
+
 const pastStateHandler = skeinHandler("show the past", ["time"], (backend, request) => {
   const wall = Number(getParameter(request, "time"));
   if (!Number.isSafeInteger(wall) || wall <= 0) {
@@ -139,6 +156,7 @@ export const SKEIN_HANDLERS = {
   "skein-explain": explainHandler,
   "skein-plan": planHandler,
   "skein-history": historyHandler,
+  "deleted-tasks": deletedTasksHandler,
   "skein-at": pastStateHandler,
 } as const;
 

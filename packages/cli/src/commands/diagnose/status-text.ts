@@ -1,0 +1,31 @@
+/** How `skein status` and `skein top` word the state of services, and how current it is. */
+import type { ManagerStatusResponse, StatusService } from "@skein/common/api/status-response";
+import { formatJob, isJobFailing } from "../../output/job.ts";
+
+/** Nodes and services then show their last recorded state. */
+export function reportsNoMajority({ problems }: Pick<ManagerStatusResponse, "problems">): boolean {
+  return problems.some(({ kind }) => kind === "no-majority");
+}
+
+/** Every follower sets `stale`. That is no cause for a warning while it follows a leader. */
+export function mayBeOutOfDate({
+  stale,
+  leader,
+  quorum,
+}: Pick<ManagerStatusResponse, "stale" | "leader" | "quorum">): boolean {
+  return stale && (leader === null || quorum.contact * 2 <= quorum.voters);
+}
+
+export function describeServiceState(
+  service: StatusService,
+  isStale: boolean,
+): { readonly text: string; readonly isGood: boolean } {
+  const { running, desired, completed = 0, job, problem } = service;
+  // A manager of an earlier release reports only the counts of a job.
+  const done = completed > 0 ? ` (${completed} completed)` : "";
+  const text = job === undefined ? `${running}/${desired}${done}` : formatJob(job, Date.now());
+  if (isStale) return { text: `unknown (was ${text})`, isGood: false };
+  if (problem === "crash-loop") return { text: `${text} (crash loop)`, isGood: false };
+  const isRunning = job === undefined ? running >= desired || done !== "" : !isJobFailing(job);
+  return { text, isGood: isRunning && problem === undefined };
+}

@@ -1,0 +1,151 @@
+/** A service's configuration, versions and ended tasks. None of them has a variable's value. */
+import type { ApiResources, ApiService, ApiTask } from "@skein/common/api/objects";
+import type { SpecChange } from "@skein/common/api/skein-responses";
+import { tryParseJson } from "@skein/common/json";
+import type { DashboardAccess } from "@skein/dashboard/calls";
+import type {
+  EndedTask,
+  EndedTasks,
+  ServiceConfig,
+  ServiceVersion,
+} from "@skein/dashboard/details";
+import { formatBytes } from "@skein/dashboard/model/usage";
+import type { ApiClient } from "../api/client.ts";
+import { fieldAt, listAt, textAt } from "../api/json-path.ts";
+import { tryCallRoute } from "../api/typed-call.ts";
+import { fetchPublishedHost, formatServiceUrls } from "../commands/service/converge.ts";
+import { callRoute, getTaskSlot, listTasks } from "../commands/shared/requests.ts";
+import { listFileNames } from "./resources.ts";
+import type { ClusterWatch } from "./watch.ts";
+
+/** The newest ended tasks of a service that a page gets. */
+const ENDED_TASKS_MAX = 2000;
+const ENDED_STATES = ["complete", "failed", "rejected", "shutdown", "orphaned"];
+
+export function fetchService(api: ApiClient, id: string): Promise<ApiService> {
+  return callRoute(api, "GET /services/{id}", `inspect service ${id}`, { id });
+}
+
+export async function fetchServiceConfig(
+  api: ApiClient,
+  name: string,
+  access: DashboardAccess,
+): Promise<ServiceConfig> {
+  const [service, host, networks] = await Promise.all([
+    fetchService(api, name),
+    fetchPublishedHost(api),
+    callRoute(api, "GET /networks", `inspect service ${name}`),
+  ]);
+  const { Spec: spec, Endpoint: endpoint } = service;
+  const { ContainerSpec: container = {}, Resources, Placement, Networks } = spec.TaskTemplate ?? {};
+  const { Ports: ports = [] } = endpoint;
+  const Ports = ports.filter(({ Protocol = "tcp" }) => Protocol === "tcp");
+  const urls = host && formatServiceUrls({ ...service, Endpoint: { ...endpoint, Ports } }, host);
+  return {
+    image: container.Image ?? "",
+    command: [...(container.Command ?? []), ...(container.Args ?? [])],
+    schedule: spec.Labels?.["skein.schedule"],
+    urls: urls?.split(", ").filter((url) => /^https?:\/\//.test(url)) ?? [],
+    ports: ports.map(
+      ({ PublishedPort, TargetPort, Protocol = "tcp", PublishMode }) =>
+        `${PublishedPort}:${TargetPort}/${Protocol}${PublishMode === "host" ? " (host mode)" : ""}`,
+    ),
+    mounts: (container.Mounts ?? []).map(formatMount),
+    networks: (Networks ?? []).map(
+      ({ Target = "" }) => networks.find(({ Id }) => Id === Target)?.Name ?? Target,
+    ),
+    constraints: Placement?.Constraints ?? [],
+    limits: formatResources(Resources?.Limits),
+    reservations: formatResources(Resources?.Reservations),
+    secrets: access === "full" ? listFileNames(spec, "Secret") : [],
+    configs: access === "full" ? listFileNames(spec, "Config") : [],
+    variableCount: container.Env?.length ?? 0,
+  };
+}
+
+/** The driver's options are left out, because they may hold a password. */
+function formatMount(mount: object): string {
+  const source = [textAt(mount, "Type"), textAt(mount, "Source")].join(" ").trim();
+  const mode = fieldAt(mount, "ReadOnly") === true ? ", read-only" : "";
+  return `${textAt(mount, "Target")} (${source}${mode})`;
+}
+
+function formatResources({ NanoCPUs, MemoryBytes }: ApiResources = {}): readonly string[] {
+  return [
+    ...(NanoCPUs ? [`${NanoCPUs / 1e9} CPU`] : []),
+    ...(MemoryBytes ? [`${formatBytes(MemoryBytes)} of memory`] : []),
+  ];
+}
+
+export async function fetchServiceVersions(
+  api: ApiClient,
+  id: string,
+  access: DashboardAccess,
+): Promise<readonly ServiceVersion[]> {
+  const what = `show the history of service ${id}`;
+  const found = await callRoute(api, "GET /skein/v1/history/{id}", what, { id });
+  return found.map(({ until, changes, ...version }) => ({
+    ...version,
+    ...(until !== undefined && { until: Date.parse(until) }),
+    changes: changes.map((change) => redactChange(change, access)),
+  }));
+}
+
+/** A read-only link gets the values of these fields only. Labels and options may hold passwords. */
+const PUBLIC_FIELDS =
+  /^(Mode|EndpointSpec|UpdateConfig|TaskTemplate\.(Resources|ContainerSpec\.Image))\b/;
+
+function redactChange(
+  { path, before, after }: SpecChange,
+  access: DashboardAccess,
+): ServiceVersion["changes"][number] {
+  if (access !== "full" && !PUBLIC_FIELDS.test(path)) return { path };
+  if (!path.endsWith(".Env")) return { path, ...(before && { before }), ...(after && { after }) };
+  const [old, now] = [parseVariables(before), parseVariables(after)];
+  const summary = [...new Set([...old.keys(), ...now.keys()])]
+    .filter((name) => old.get(name) !== now.get(name))
+    .map((name) =>
+      now.has(name) ? `${name} ${old.has(name) ? "changed" : "added"}` : `${name} removed`,
+    );
+  return { path, summary: summary.join(", ") };
+}
+
+function parseVariables(json = "[]"): ReadonlyMap<string, string> {
+  const entries = listAt(tryParseJson(json)).map(String);
+  return new Map(entries.map((entry) => [entry.replace(/=.*/s, ""), entry]));
+}
+
+/** Newest first. Includes deleted tasks, such as those of a job's earlier runs. */
+export async function fetchEndedTasks(
+  watch: Pick<ClusterWatch, "api" | "state">,
+  service: string,
+): Promise<EndedTasks> {
+  // In this order, a task that is deleted meanwhile is in at least one of the lists.
+  const stored = await listTasks(
+    watch.api(),
+    [`service=${service}`],
+    `list the tasks of ${service}`,
+  );
+  const deleted = await tryCallRoute(watch.api(), "GET /skein/v1/services/{id}/deleted-tasks", {
+    id: service,
+  });
+  const { nodes } = watch.state();
+  const toRow = (task: ApiTask): EndedTask => ({
+    id: task.ID,
+    name: `${service}.${getTaskSlot(task)}`,
+    node: nodes[task.NodeID ?? ""]?.name ?? "",
+    state: task.Status.State,
+    error: task.Status.Err,
+    createdAt: Date.parse(task.CreatedAt),
+    endedAt: Date.parse(task.Status.Timestamp),
+  });
+  const ended = stored.filter(({ Status }) => ENDED_STATES.includes(Status.State)).map(toRow);
+  const byId = new Map(
+    [...(deleted.ok ? deleted.value : []), ...ended].map((row) => [row.id, row]),
+  );
+  const tasks = [...byId.values()].sort((a, b) => b.endedAt - a.endedAt).slice(0, ENDED_TASKS_MAX);
+  if (deleted.ok) return { tasks, notes: [] };
+  const { status, message } = deleted.error;
+  const reason = status === 404 || status === 403 ? "a manager runs an earlier release" : message;
+  return { tasks, notes: [`Deleted tasks are not listed: ${reason}`] };
+}

@@ -1,0 +1,62 @@
+/** What the dashboard takes from `GET /skein/v1/status`, the source of `skein status`. */
+import type { ManagerStatusResponse } from "@skein/common/api/status-response";
+import type { DashboardNode, DashboardProblem, DashboardService } from "@skein/dashboard/protocol";
+
+export interface StatusReport {
+  /** When it was requested, by this process's clock. */
+  readonly at: number;
+  readonly problems: readonly DashboardProblem[];
+  /** The kind of each service's most serious problem, by the service's id. */
+  readonly serviceProblems: ReadonlyMap<string, string | undefined>;
+  /** Whether the reporting manager reaches each manager, by node id. Absent means unknown. */
+  readonly reachable: ReadonlyMap<string, boolean>;
+  /** The leader that the reporting manager knew. */
+  readonly leader: string | undefined;
+}
+
+export function toStatusReport(status: ManagerStatusResponse, at: number): StatusReport {
+  // A manager of an earlier release names a service's problem only in the list, and without a kind.
+  const listed = new Map(
+    status.problems.toReversed().map(({ object, kind = "other" }) => [object, kind]),
+  );
+  return {
+    at,
+    problems: status.problems.map(({ kind, severity, object, problem: text, remedy }) => {
+      return { object, text, remedy, ...(kind && { kind }), ...(severity && { severity }) };
+    }),
+    serviceProblems: new Map(
+      status.services.map(({ id, name, problem }) => [
+        id,
+        problem ?? listed.get(`service ${name}`),
+      ]),
+    ),
+    reachable: new Map(
+      status.nodes.flatMap(({ id, processes: { manager = "unknown" } }) =>
+        manager === "unknown" ? [] : [[id, manager === "reachable"]],
+      ),
+    ),
+    leader: status.leader?.nodeId,
+  };
+}
+
+/** What the managers' streams show now. They are ahead of the last report. */
+export interface StreamedState {
+  readonly leader: string | undefined;
+  readonly isStale: boolean;
+  readonly nodes: ReadonlyMap<string, DashboardNode>;
+  readonly services: ReadonlyMap<string, DashboardService>;
+}
+
+/** Leaves out the problems that are known to be over, and advice that rests on stale rows. */
+export function listCurrentProblems(
+  report: StatusReport,
+  { leader, isStale, nodes, services }: StreamedState,
+): readonly DashboardProblem[] {
+  const down = [...nodes.values()].filter(({ state }) => state !== "ready");
+  return report.problems.filter(({ kind, object }) => {
+    if (kind === "no-majority") return leader === undefined || leader === report.leader;
+    if (isStale) return kind === "disk-full" || (kind === undefined && object === "cluster");
+    if (kind === "node-down") return down.some(({ name }) => object === `node ${name}`);
+    return !object.startsWith("service ") || services.has(object.slice("service ".length));
+  });
+}

@@ -1,0 +1,220 @@
+/**
+ * The protocol between `skein dashboard` and the browser: JSON messages over one WebSocket.
+ *
+ * The page sends `DashboardAuthMessage` first. The server responds with `InitialStateMessage`,
+ * which holds the whole state, and then sends a `DashboardStateChange` for each change. A row is
+ * sent in full and replaces the one under its key. A response repeats the id of its request.
+ */
+
+import type {
+  AlertWebhook,
+  ClusterUsage,
+  EndedTasks,
+  MembershipViews,
+  NodeMetrics,
+  ResourceKind,
+  ResourceList,
+  ServiceConfig,
+  ServiceVersion,
+  StackRevision,
+  TaskTransition,
+  TestLoadStats,
+  TrafficFlow,
+} from "./details.ts";
+import type { Experiment } from "./experiment.ts";
+import type { DashboardIncident, DashboardReplayStep, ReplaySeekTarget } from "./incident.ts";
+import type {
+  DashboardState,
+  DashboardStateChange,
+  NodeKey,
+  PastClusterState,
+  Time,
+} from "./protocol.ts";
+
+/** `look` is read-only: it allows no changes and no terminal. */
+export type DashboardAccess = "full" | "look";
+
+// ---------------------------------------------------------------- server to page
+
+export type DashboardServerMessage =
+  | InitialStateMessage
+  | DashboardStateChange
+  | DashboardResponse
+  | StreamOutput;
+
+export interface InitialStateMessage {
+  readonly kind: "welcome";
+  readonly rights: DashboardAccess;
+  /** The server's clock, to correct the browser's. */
+  readonly now: Time;
+  readonly state: DashboardState;
+  /** Only from `skein replay --page`. No `Change` follows then, and `seek` is the only call. */
+  readonly replay?: { readonly incident: DashboardIncident; readonly step: DashboardReplayStep };
+}
+
+/** `message` names cause and remedy. */
+export type DashboardResponse =
+  | { readonly kind: "answer"; readonly id: number; readonly ok: true; readonly value: unknown }
+  | { readonly kind: "answer"; readonly id: number; readonly ok: false; readonly message: string };
+
+/** Output of the `logs` or `terminal` request with this id. `end` marks the last one. */
+export interface StreamOutput {
+  readonly kind: "output";
+  readonly id: number;
+  readonly text: string;
+  readonly end?: true;
+}
+
+// ---------------------------------------------------------------- page to server
+
+/**
+ * The first message, within three seconds. A wrong token closes the socket with
+ * `DASHBOARD_CLOSE_CODES.token`.
+ */
+export interface DashboardAuthMessage {
+  readonly token: string;
+}
+
+export const DASHBOARD_CLOSE_CODES = { message: 4400, token: 4401, slow: 4408 } as const;
+
+export type DashboardClientMessage = DashboardAuthMessage | DashboardRequest | StreamInput;
+
+export type DashboardRequest = {
+  [Name in keyof DashboardCalls]: {
+    readonly id: number;
+    readonly do: Name;
+  } & DashboardCalls[Name]["params"];
+}[keyof DashboardCalls];
+
+/** Input for the `logs` or `terminal` stream whose request id is `to`. `close` ends the stream. */
+export interface StreamInput {
+  readonly to: number;
+  readonly text?: string;
+  readonly size?: TerminalDimensions;
+  readonly close?: true;
+}
+
+export interface TerminalDimensions {
+  readonly columns: number;
+  readonly rows: number;
+}
+
+interface NodeParams {
+  readonly node: NodeKey;
+}
+interface ServiceParams {
+  readonly service: string;
+}
+/** One node, the nodes of one service, or else all nodes. */
+export type UsageScope = Partial<NodeParams & ServiceParams>;
+
+export interface LogStreamParams {
+  /** A service, a slot such as "web.3", or a task's id. */
+  readonly object: string;
+  /** The number of lines from the end of each task's log. */
+  readonly tail?: number;
+  /** Takes the place of `tail`, and includes deleted tasks. */
+  readonly since?: Time;
+  /** Only lines that contain this text, ignoring case. */
+  readonly search?: string;
+  /** The access log, as plain text. Other logs are encoded as in model/log-lines.ts. */
+  readonly access?: true;
+}
+
+interface Call<Ask, Value> {
+  readonly params: Ask;
+  readonly value: Value;
+}
+
+/** Each request's parameters, and the `value` of its successful response. */
+export interface DashboardCalls {
+  readonly scale: Call<ServiceParams & { readonly replicas: number }, EquivalentCommand>;
+  /** Rolls a service back to `version`, or else to its previous version. */
+  readonly rollback: Call<ServiceParams & { readonly version?: number }, EquivalentCommand>;
+  /** Replaces all tasks in turn, as an update does, though nothing has changed. */
+  readonly renew: Call<ServiceParams & { readonly blueGreen?: true }, EquivalentCommand>;
+  /** Sends requests to its published port, until `unload` or for some minutes. */
+  readonly load: Call<ServiceParams, EquivalentCommand>;
+  readonly unload: Call<unknown, { readonly load?: TestLoadStats }>;
+  /** Moves tasks of one service, or of all services, to emptier nodes. */
+  readonly spread: Call<Partial<ServiceParams>, EquivalentCommand>;
+  readonly drain: Call<NodeParams, EquivalentCommand>;
+  readonly activate: Call<NodeParams, EquivalentCommand>;
+  readonly promote: Call<NodeParams, EquivalentCommand>;
+  readonly demote: Call<NodeParams, EquivalentCommand>;
+  readonly gossip: Call<unknown, MembershipViews>;
+  readonly flows: Call<ServiceParams, readonly TrafficFlow[]>;
+  readonly vitals: Call<NodeParams, NodeMetrics>;
+  /** Reads the text of a teacher's file. */
+  readonly experiment: Call<{ readonly text: string }, Experiment>;
+  readonly kill: Call<NodeParams, EquivalentCommand>;
+  readonly start: Call<NodeParams, EquivalentCommand>;
+  readonly freeze: Call<NodeParams, EquivalentCommand>;
+  readonly thaw: Call<NodeParams, EquivalentCommand>;
+  /** Cuts it off from all others. */
+  readonly cut: Call<NodeParams, EquivalentCommand>;
+  /** Cuts all workers off from all managers. Each side stays connected in itself. */
+  readonly cutWorkers: Call<unknown, EquivalentCommand>;
+  readonly heal: Call<unknown, EquivalentCommand>;
+  /** `object`: "web", "web.3" or a node's name. */
+  readonly explain: Call<{ readonly object: string }, { readonly lines: readonly string[] }>;
+  readonly versions: Call<ServiceParams, { readonly versions: readonly ServiceVersion[] }>;
+  readonly config: Call<ServiceParams, ServiceConfig>;
+  /** Each is `NAME=value`. No other response has the value of a variable. */
+  readonly variables: Call<ServiceParams, readonly string[]>;
+  readonly endedTasks: Call<ServiceParams, EndedTasks>;
+  /** The disk usage of tasks is measured only for one node or service. */
+  readonly usage: Call<UsageScope, ClusterUsage>;
+  /** Secrets and configs need full access. */
+  readonly resources: Call<{ readonly kind: ResourceKind }, ResourceList>;
+  readonly webhooks: Call<unknown, readonly AlertWebhook[]>;
+  /** Newest first. */
+  readonly revisions: Call<{ readonly stack: string }, readonly StackRevision[]>;
+  readonly rollbackStack: Call<
+    { readonly stack: string; readonly revision: number },
+    EquivalentCommand
+  >;
+  /** Sends a linearizable read to this manager only. */
+  readonly read: Call<NodeParams, { readonly answered: boolean; readonly message: string }>;
+  /** What the tasks of a slot went through, ascending. */
+  readonly story: Call<{ readonly object: string }, { readonly steps: readonly TaskTransition[] }>;
+  /** The cluster as it was. */
+  readonly past: Call<{ readonly time: Time }, PastClusterState>;
+  /** A step of a replay. */
+  readonly seek: Call<
+    ReplaySeekTarget,
+    { readonly state: DashboardState; readonly step: DashboardReplayStep }
+  >;
+  /** `StreamOutput` follows until the stream is closed. */
+  readonly logs: Call<LogStreamParams, unknown>;
+  readonly terminal: Call<{ readonly task: string } & TerminalDimensions, unknown>;
+}
+
+/** These need full access. The others are allowed with any token. */
+export const FULL_ACCESS_CALLS: readonly (keyof DashboardCalls)[] = [
+  "scale",
+  "rollback",
+  "rollbackStack",
+  "variables",
+  "renew",
+  "spread",
+  "load",
+  "unload",
+  "drain",
+  "activate",
+  "promote",
+  "demote",
+  "kill",
+  "start",
+  "freeze",
+  "thaw",
+  "cut",
+  "cutWorkers",
+  "heal",
+  "terminal",
+];
+
+export interface EquivalentCommand {
+  /** The equivalent command: "skein kill manager-2". */
+  readonly command: string;
+}

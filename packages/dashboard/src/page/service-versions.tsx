@@ -1,0 +1,81 @@
+/** The versions of a service: what each changed, and a button to roll back to it. */
+import type { ServiceVersion } from "../details.ts";
+import { rollbackToVersionAction } from "../model/actions.ts";
+import { simplifyChanges } from "../model/versions.ts";
+import { ConfirmButton } from "./confirm.tsx";
+import { RelativeTime, StatusBadge } from "./controls.tsx";
+import { DataTable } from "./table.tsx";
+
+/** A manager of an earlier release does not count versions, so the id stands in. */
+export function getVersionNumber({ number, version }: ServiceVersion): number {
+  return number ?? version;
+}
+
+export function RollbackButton({
+  service,
+  to,
+}: {
+  readonly service: string;
+  readonly to: ServiceVersion;
+}) {
+  const question = `Roll back ${service} to version ${getVersionNumber(to)}?`;
+  return (
+    <ConfirmButton action={rollbackToVersionAction(service, to.version)} question={question} />
+  );
+}
+
+export function VersionTable({
+  service,
+  versions,
+}: {
+  readonly service: string;
+  readonly versions: readonly ServiceVersion[];
+}) {
+  const rows = versions.map((row, at) => ({
+    ...row,
+    id: String(row.version),
+    since: versions[at + 1]?.until,
+  }));
+  return (
+    <DataTable
+      label="Versions"
+      rows={rows}
+      empty=""
+      columns={[
+        { title: "Version", value: getVersionNumber },
+        { title: "Deployed", cell: ({ since }) => <RelativeTime at={since} /> },
+        { title: "Changes", style: "long", cell: (row) => <Changes version={row} /> },
+        {
+          title: "Action",
+          style: "numeric",
+          cell: (row) =>
+            row.current ? (
+              <StatusBadge label="current" tone="neutral" />
+            ) : (
+              <RollbackButton service={service} to={row} />
+            ),
+        },
+      ]}
+    />
+  );
+}
+
+function Changes({ version }: { readonly version: ServiceVersion }) {
+  if (version.number === 1) return <>Created</>;
+  return (
+    <>
+      {simplifyChanges(version.changes).map(({ path, before, after, summary }) => (
+        <p key={path} class="spec-change">
+          <b>{path}</b>{" "}
+          {(before ?? after) === undefined ? (
+            summary || "changed"
+          ) : (
+            <code>
+              <span>{before ?? "unset"} →</span> {after ?? "unset"}
+            </code>
+          )}
+        </p>
+      ))}
+    </>
+  );
+}

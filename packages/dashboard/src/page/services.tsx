@@ -1,0 +1,175 @@
+/** The table of all services, and the screen of one stack. */
+import { useState } from "preact/hooks";
+import type { StackRevision, TaskUsage } from "../details.ts";
+import { rollbackStackAction } from "../model/actions.ts";
+import { formatCount, formatNumber } from "../model/format.ts";
+import {
+  getServiceStatus,
+  listJobTimes,
+  SERVICE_STATUS_KINDS,
+  type ServiceStatus,
+} from "../model/service-status.ts";
+import { sortRows } from "../model/sort.ts";
+import { listRows, listRowsByName } from "../model/tables.ts";
+import { NO_VALUE, sumUsageByService } from "../model/usage.ts";
+import { shortenDigests } from "../model/versions.ts";
+import type { DashboardService, DashboardState } from "../protocol.ts";
+import { ConfirmButton } from "./confirm.tsx";
+import {
+  LabelledCheckbox,
+  RelativeTime,
+  ScreenHeader,
+  SearchField,
+  StatusBadge,
+  WarningList,
+} from "./controls.tsx";
+import { NotFoundMessage } from "./explanation.tsx";
+import { RouteLink, ServiceLink } from "./link.tsx";
+import { useRefreshedQuery } from "./queries.ts";
+import { shownTime } from "./store.ts";
+import { DataTable, type TableColumn } from "./table.tsx";
+import { CPU_COLUMN, MEMORY_COLUMN } from "./usage.tsx";
+
+interface Row extends DashboardService, TaskUsage {
+  readonly status: ServiceStatus;
+  readonly requests: number | undefined;
+}
+
+const COLUMNS: readonly TableColumn<Row>[] = [
+  { title: "Name", value: ({ name }) => name, cell: ({ name }) => <ServiceLink name={name} /> },
+  {
+    title: "Status",
+    value: ({ status }) => SERVICE_STATUS_KINDS.indexOf(status.kind),
+    cell: ({ status }) => <StatusBadge {...status} />,
+  },
+  {
+    title: "Replicas",
+    descending: true,
+    value: ({ mode, desired }) => (mode === "job" ? undefined : desired),
+    cell: (row) =>
+      row.mode === "job" ? (
+        <small>{describeJobTimes(row)}</small>
+      ) : (
+        `${row.running}/${row.desired}${row.mode === "global" ? " global" : ""}`
+      ),
+  },
+  {
+    title: "Image",
+    style: "long",
+    value: ({ image }) => image,
+    cell: ({ image = NO_VALUE }) => <code>{shortenDigests(image)}</code>,
+  },
+  { title: "Ports", value: ({ ports }) => ports[0], cell: ({ ports }) => ports.join(", ") },
+  {
+    title: "Requests/s",
+    style: "numeric",
+    value: ({ requests }) => requests,
+    cell: ({ requests }) => (requests === undefined ? NO_VALUE : formatNumber(requests)),
+  },
+  CPU_COLUMN,
+  MEMORY_COLUMN,
+];
+
+export function describeJobTimes({ job }: DashboardService): string {
+  return ["job", ...(job ? listJobTimes(job, shownTime.value) : [])].join(", ");
+}
+
+const BY_STACK = {
+  by: ({ stack = "" }: Row) => stack,
+  heading: (name: string) =>
+    name === "" ? "No stack" : <RouteLink to={{ screen: "stack", name }}>Stack {name}</RouteLink>,
+};
+
+/** Services with a problem come first. */
+function useRows({ services, tasks, cluster, rates }: DashboardState): readonly Row[] {
+  const usage = sumUsageByService(listRows(tasks), useRefreshedQuery("usage", {}).value);
+  const rows = listRowsByName(services).map((service) => ({
+    ...service,
+    ...usage.get(service.name),
+    status: getServiceStatus(service, cluster),
+    requests: rates.at(-1)?.services[service.name]?.requests,
+  }));
+  const byStack = sortRows(rows, ({ stack }) => stack, false);
+  return sortRows(byStack, ({ status }) => Number(status.tone === "bad"), true);
+}
+
+function summarize(rows: readonly Row[]): string {
+  const bad = rows.filter(({ status }) => status.tone === "bad").length;
+  return formatCount(rows.length, "service") + (bad === 0 ? "" : `, ${bad} with a problem`);
+}
+
+export function ServicesScreen({ state }: { readonly state: DashboardState }) {
+  const [filter, setFilter] = useState("");
+  const [isGrouped, setGrouped] = useState(true);
+  const all = useRows(state);
+  const hasStacks = all.some(({ stack }) => stack !== undefined);
+  const rows = all.filter(({ name, stack, image, status }) =>
+    [name, stack, image?.split("@")[0], status.label]
+      .join(" ")
+      .toLowerCase()
+      .includes(filter.trim().toLowerCase()),
+  );
+  return (
+    <>
+      <ScreenHeader title="Services" summary={summarize(all)}>
+        {hasStacks && (
+          <LabelledCheckbox label="Group by stack" checked={isGrouped} onChange={setGrouped} />
+        )}
+        <SearchField label="Filter services" onInput={setFilter} />
+      </ScreenHeader>
+      <DataTable
+        label="Services"
+        columns={COLUMNS}
+        rows={rows}
+        group={hasStacks && isGrouped ? BY_STACK : undefined}
+        empty={all.length > 0 ? "No service matches." : "No services yet. Run: skein stack deploy"}
+      />
+    </>
+  );
+}
+
+export function StackScreen({
+  state,
+  name,
+}: {
+  readonly state: DashboardState;
+  readonly name: string;
+}) {
+  const rows = useRows(state).filter(({ stack }) => stack === name);
+  const { value, error } = useRefreshedQuery("revisions", { stack: name });
+  if (rows.length === 0) return <NotFoundMessage what={`stack ${name}`} />;
+  const renderAction = ({ number }: StackRevision) =>
+    number === value?.[0]?.number ? (
+      "current"
+    ) : (
+      <ConfirmButton
+        action={rollbackStackAction(name, number)}
+        question={`Roll back stack ${name} to revision ${number}?`}
+      />
+    );
+  return (
+    <>
+      <ScreenHeader title={name} summary={`stack of ${summarize(rows)}`} />
+      <DataTable label="Services" columns={COLUMNS} rows={rows} empty="" />
+      <h2>Revisions</h2>
+      <WarningList texts={[error]} />
+      {value && (
+        <DataTable
+          label="Revisions"
+          rows={value.map((row) => ({ ...row, id: String(row.number) }))}
+          empty="Only skein stack deploy records revisions."
+          columns={[
+            { title: "Revision", value: ({ number }) => number },
+            { title: "Deployed", cell: ({ at }) => <RelativeTime at={at} /> },
+            {
+              title: "Note",
+              style: "long",
+              cell: ({ note, abandoned }) => (abandoned ? "never went live" : note),
+            },
+            { title: "Action", style: "numeric", cell: renderAction },
+          ]}
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,85 @@
+/** The optional parts of a machine's description: what it and its tasks use. */
+import { existsSync } from "node:fs";
+import { cpus, freemem, totalmem } from "node:os";
+import { join } from "node:path";
+import { containerName, isStandalone } from "@skein/common/api/container";
+import { apiImageSchema } from "@skein/common/api/engine-responses";
+import type { MachineInfo, MachinePart } from "@skein/common/api/machine-info";
+import { ApiException } from "@skein/common/system/http/reply";
+import * as v from "valibot";
+import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
+import { isRunning, listLocalContainers } from "./containers/lookup.ts";
+import { sampleContainer } from "./containers/stats.ts";
+import type { ContainerDeps } from "./deps.ts";
+import { listVolumeHolders } from "./volumes.ts";
+
+/** No further directory is measured after this time, because each is read in full. */
+const MEASURE_MS_MAX = 10_000;
+
+type Part<Name extends MachinePart> = NonNullable<MachineInfo[Name]>;
+
+export const MACHINE_PART_READERS: {
+  readonly [Name in MachinePart]: (deps: ContainerDeps) => Promise<Part<Name>>;
+} = { usage: readUsage, taskSizes: measureTasks, volumes: measureVolumes, images: listImages };
+
+async function readUsage(deps: ContainerDeps): Promise<Part<"usage">> {
+  // Concurrent samples share one pass over /proc.
+  const tasks = await Promise.all(
+    listLocalContainers(deps)
+      .filter(isRunning)
+      .map(async (container) => {
+        const { user, kernel, memoryBytes } = await sampleContainer(deps, container);
+        return { id: container.taskId, cpuMs: (user + kernel) / 1e6, memoryBytes };
+      }),
+  );
+  const times = cpus().map((cpu) => cpu.times);
+  return {
+    monotonicMs: performance.now(),
+    cpus: times.length,
+    cpuMs: times.reduce((sum, { user, nice, sys, irq }) => sum + user + nice + sys + irq, 0),
+    memoryBytes: totalmem(),
+    memoryAvailableBytes: freemem(),
+    tasks,
+  };
+}
+
+/** A container's size is that of its writable layer, and a process's that of its directory. */
+async function measureTasks(deps: ContainerDeps): Promise<Part<"taskSizes">> {
+  const measure = createMeasurer(deps);
+  const sizes = [];
+  for (const { taskId } of listLocalContainers(deps).filter(isRunning)) {
+    const directory = deps.engine.directory(taskId);
+    const layer = join(directory, CONTAINER_DIRECTORY, "upper");
+    sizes.push({ id: taskId, bytes: await measure(existsSync(layer) ? layer : directory) });
+  }
+  return sizes;
+}
+
+async function measureVolumes(deps: ContainerDeps): Promise<Part<"volumes">> {
+  const measure = createMeasurer(deps);
+  const volumes = [];
+  for (const { name, path, createdAt, options } of await deps.volumes.list()) {
+    const users = listVolumeHolders(deps, name).map((container) =>
+      isStandalone(container) ? containerName(container) : container.serviceName,
+    );
+    // The files of a volume with options are elsewhere, for example on an NFS server.
+    const bytes = options === undefined ? await measure(path) : undefined;
+    volumes.push({ name, createdAt, bytes, usedBy: [...new Set(users)] });
+  }
+  return volumes;
+}
+
+async function listImages({ images }: ContainerDeps): Promise<Part<"images">> {
+  const usage = await images.usage().catch((error: Error) => {
+    throw new ApiException(503, "images-unavailable", error.message);
+  });
+  return v.parse(v.object({ Images: v.array(apiImageSchema) }), usage).Images;
+}
+
+function createMeasurer({ volumes }: ContainerDeps): (path: string) => Promise<number | undefined> {
+  const deadline = performance.now() + MEASURE_MS_MAX;
+  return async (path) => {
+    const bytes = performance.now() < deadline ? await volumes.size(path) : -1;
+    return bytes < 0 ? undefined : bytes;
+  };
+}

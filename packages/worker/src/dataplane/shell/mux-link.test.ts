@@ -1,0 +1,57 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { clusterId, nodeId } from "@skein/common/ids";
+import type { Link } from "@skein/common/io/network";
+import { expect } from "chai";
+import { decodeStreamMessage } from "../stream-batch.ts";
+import { decodeStreamFrame, encodeStreamFrame } from "../stream-frame.ts";
+import { MuxLink } from "./mux-link.ts";
+
+const ignore = (): void => undefined;
+const PING = encodeStreamFrame(0, { kind: "ping" });
+const PONG = encodeStreamFrame(0, { kind: "pong" });
+
+/** `sent` ends the turn, and returns its messages. */
+async function open() {
+  const messages: Uint8Array[] = [];
+  const link: Link = {
+    peer: { nodeId: nodeId("n"), role: "worker", clusterId: clusterId("c") },
+    remote: "",
+    send: (bytes) => messages.push(bytes) > 0,
+    queuedBytes: () => 0,
+    pause: ignore,
+    resume: ignore,
+    close: (reason) => expect.fail(reason),
+  };
+  const mux = new MuxLink(link, { open: ignore, idle: ignore, alive: ignore });
+  const sent = () => nextTurn().then(() => messages.splice(0));
+  return { mux, sent, announcement: await sent() };
+}
+
+describe("MuxLink", () => {
+  it("sends single frames until the peer announces that it reads batches", async () => {
+    const { mux, sent, announcement } = await open();
+    const sendTwo = () => {
+      for (const stream of [1, 2]) mux.send(stream, { kind: "data", payload: "hello" });
+      return sent();
+    };
+    const singles = [...announcement, ...(await sendTwo())];
+    expect(singles.map((bytes) => decodeStreamFrame(bytes).ok)).to.deep.equal([true, true, true]);
+    for (const bytes of announcement) mux.message(bytes);
+    const value = [1, 2].map((stream) => ({ stream, frame: { kind: "data", payload: "hello" } }));
+    expect((await sendTwo()).map(decodeStreamMessage)).to.deep.equal([{ ok: true, value }]);
+  });
+
+  it("counts a frame as a sign of life only in the turn in which it arrived", async () => {
+    const { mux, sent } = await open();
+    const alive: string[] = [];
+    mux.message(PONG);
+    mux.checkAlive(() => alive.push("same turn"));
+    expect(await sent()).to.deep.equal([]);
+    mux.checkAlive(() => alive.push("next turn"));
+    expect(await sent()).to.deep.equal([PING]);
+    expect(alive).to.deep.equal(["same turn"]);
+    mux.message(PONG);
+    await sent();
+    expect(alive).to.deep.equal(["same turn", "next turn"]);
+  });
+});

@@ -1,0 +1,47 @@
+/** The benchmarks of published ports and networks. */
+import type { Benchmarks } from "./benchmark.ts";
+
+const INGRESS_METHOD = `wrk sends GET requests on 32 connections, or on one, and a task responds
+with five bytes. The paths take turns of one second, after a warm-up. Each proxy has one thread, and
+all processes share the machine. HTTP requests are logged: Skein writes a file, and HAProxy writes
+to \`/dev/null\`. A request to another node passes two data planes with TLS between them, and the
+CPU time is that of both. It is compared with one HAProxy, which has no such hop, and with two that
+use HTTP/2 over TLS between them.`;
+
+const OVERLAY_METHOD = `iperf3 sends one TCP stream through a virtual IP, between tasks with their
+own networks on two nodes. The nodes are network namespaces on one machine, so the CPU limits the
+rate. The planes take turns of two seconds. The loopback plane is the default, and runs in a thread
+of the worker here. It and the rootless plane encrypt this traffic. The kernel plane does not.`;
+
+export const NETWORK_BENCHMARKS: Benchmarks = {
+  ingress: {
+    measures: "Published ports, beside HAProxy",
+    argument: { counts: "rounds", full: 7, short: 7, max: 15 },
+    needs: ["haproxy", "wrk"],
+    page: { title: "Published ports", method: INGRESS_METHOD },
+    run: async (options) => (await import("./ingress.ts")).benchIngress(options),
+  },
+  "ingress-kernel": {
+    measures: "A port that the kernel plane forwards, beside HAProxy",
+    argument: { counts: "rounds", full: 5, short: 3, max: 5 },
+    needs: ["root", "haproxy", "wrk"],
+    run: async ({ rounds }) => (await import("./ingress-kernel.ts")).benchIngressKernel(rounds),
+  },
+  "ingress-soak": {
+    measures: "Failed, late and wrong responses over HTTP and TLS, and memory growth",
+    argument: { counts: "minutes", full: 60, short: 2 },
+    run: async ({ rounds }) => (await import("./ingress-soak.ts")).benchIngressSoak(rounds),
+  },
+  overlay: {
+    measures: "Throughput between containers on two nodes, on each plane",
+    argument: { counts: "rounds", full: 9, short: 5, max: 15 },
+    needs: ["root", "iperf3"],
+    page: { title: "Networks", method: OVERLAY_METHOD },
+    run: async ({ rounds }) => (await import("./overlay.ts")).benchOverlay(rounds),
+  },
+  planes: {
+    measures: "Throughput and latency through a virtual IP, on one machine",
+    argument: { counts: "rounds", full: 5, short: 3, max: 5 },
+    run: async ({ rounds }) => (await import("./planes.ts")).benchPlanes(rounds),
+  },
+};

@@ -1,0 +1,30 @@
+/** The benchmarks of large clusters. */
+import type { Benchmarks } from "./benchmark.ts";
+
+const SCALE_METHOD = `
+Three real managers serve nodes that are hosted in a few processes, as with Kubernetes' kubemark.
+Each node is the real agent. It joins by token, and has its own certificate, loopback address and
+mutual TLS session. Its engine and data plane do nothing, and its disk is in memory. It receives the
+route and member tables in full and discards them, so it does not gossip. The managers run without
+their worker processes. So this measures the managers, and not what a node needs at this size.
+
+Services have 100 replicas. Every tenth service publishes a port and has an overlay network, so its
+routes go to every node. The update replaces tasks of such services, 25 each at a time. The killed
+leader stays down. All processes share the machine's cores, which lengthens every phase. Costs per
+node and task are the growth during their phase, divided by their number. Each figure is one sample.
+`.trim();
+
+export const SCALE_BENCHMARKS: Benchmarks = {
+  scale: {
+    measures: "Three managers with many hosted nodes: joins, tasks, failures and an update",
+    argument: { counts: "nodes", full: 1000, short: 250, max: 2000 },
+    page: { title: "Scale", method: SCALE_METHOD },
+    run: async ({ rounds }) => (await import("./scale.ts")).benchScale(rounds),
+  },
+  large: {
+    measures:
+      "Nodes as separate processes, each with 20 services and 100 tasks, and a killed leader",
+    argument: { counts: "nodes", full: 50, short: 5 },
+    run: async ({ rounds }) => (await import("./large.ts")).benchLarge(rounds),
+  },
+};

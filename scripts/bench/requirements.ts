@@ -1,0 +1,47 @@
+/** The programs and privileges that benchmarks use, and how to get them. */
+import { spawnSync } from "node:child_process";
+
+/** Each program's Debian package, and the argument that prints its version. */
+const PROGRAMS = {
+  buildah: ["buildah", "--version"],
+  busybox: ["busybox-static", "--help"],
+  containerd: ["containerd", "--version"],
+  docker: ["docker.io", "--version"],
+  dockerd: ["docker.io", "--version"],
+  etcd: ["etcd-server", "--version"],
+  haproxy: ["haproxy", "-v"],
+  iperf3: ["iperf3", "--version"],
+  iptables: ["iptables", "--version"],
+  runc: ["runc", "--version"],
+  serf: ["serf", "version"],
+  wrk: ["wrk", "--version"],
+} as const;
+
+export type BenchProgram = keyof typeof PROGRAMS;
+export type BenchRequirement = BenchProgram | "root";
+
+export const SWARM_REQUIREMENTS: readonly BenchRequirement[] = [
+  "root",
+  "dockerd",
+  "docker",
+  "containerd",
+  "runc",
+  "iptables",
+  "busybox",
+];
+
+/** Returns undefined if the program is not on PATH. */
+export function readProgramVersion(program: BenchProgram): string | undefined {
+  const { error, stdout, stderr } = spawnSync(program, [PROGRAMS[program][1]]);
+  if (error !== undefined) return undefined;
+  return /\d+(\.\d+)+/.exec(`${stdout}${stderr}`)?.[0] ?? "unknown";
+}
+
+/** Returns the cause and the remedy for each requirement that is not met. */
+export function listMissingRequirements(all: readonly BenchRequirement[] = []): readonly string[] {
+  return all.flatMap((name) => {
+    if (name === "root") return process.getuid?.() === 0 ? [] : "namespaces need root: use sudo";
+    if (readProgramVersion(name) !== undefined) return [];
+    return `${name} is not on PATH: install Debian's package ${PROGRAMS[name][0]}`;
+  });
+}

@@ -1,0 +1,67 @@
+/** Runs a benchmark in a process of its own, limits its time, and collects its results. */
+import { fileURLToPath } from "node:url";
+import { must } from "@skein/common/assert";
+import type { BenchOptions } from "./benchmark.ts";
+import { runIsolated } from "./isolation.ts";
+import { BENCHMARKS } from "./registry.ts";
+import { type BenchResult, mergeBenchRuns, report } from "./report.ts";
+
+/** With the grace period and the cleanup, a short form ends within three minutes. */
+const SHORT_MS_MAX = 170_000;
+const GRACE_MS = 7000;
+const CHILD = fileURLToPath(new URL("child.ts", import.meta.url));
+
+export interface BenchOutcome {
+  readonly results: readonly BenchResult[];
+  /** Why the results are incomplete or not to be trusted. */
+  readonly failure?: string;
+}
+
+/** Prints the results too. A full form has no time limit unless `fullMsMax` is given. */
+export async function runBenchmark(
+  name: string,
+  { rounds, short }: BenchOptions,
+  interrupt: AbortSignal,
+  fullMsMax?: number,
+): Promise<BenchOutcome> {
+  const { runs = 1 } = must(BENCHMARKS[name], name);
+  const deadline = new AbortController();
+  const limitMs = short ? SHORT_MS_MAX : fullMsMax;
+  const expire = (afterMs: number): void =>
+    deadline.abort(`it was stopped after ${afterMs / 1000} s`);
+  const timer = limitMs === undefined ? undefined : setTimeout(expire, limitMs, limitMs);
+  const signal = AbortSignal.any([interrupt, deadline.signal]);
+  const argv = [
+    process.execPath,
+    "--import=tsx",
+    CHILD,
+    name,
+    `${rounds}`,
+    short ? "short" : "full",
+  ];
+  const printed: BenchResult[] = [];
+  const onLine = (line: string): void => {
+    const result = parseResult(line);
+    if (result === undefined) console.error(line);
+    else printed.push(result);
+    if (result !== undefined && runs === 1) console.log(line);
+  };
+  let isOk = true;
+  for (let run = 0; run < runs && isOk; run += 1) {
+    isOk = await runIsolated({ argv, onLine, signal, graceMs: GRACE_MS });
+  }
+  clearTimeout(timer);
+  const results = runs === 1 ? printed : mergeBenchRuns(printed);
+  if (runs > 1) for (const result of results) report(result);
+  if (signal.aborted) return { results, failure: String(signal.reason) };
+  return isOk ? { results } : { results, failure: "it ended with an error" };
+}
+
+function parseResult(line: string): BenchResult | undefined {
+  try {
+    const value = JSON.parse(line);
+    return "ours" in value ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,73 @@
+/** The screens for daily work in Chromium, with made-up states and hostile names. */
+import { encodeLogViewLine } from "@skein/dashboard/model/log-lines";
+import { expect } from "chai";
+import type { Browser } from "playwright-core";
+import { listViolations, openBrowser, openMoment } from "../browser.ts";
+import type { DashboardFixture } from "../fixtures.ts";
+import { OPERATIONS_FIXTURES } from "../operations-fixtures.ts";
+import { HOSTILE_TEXT } from "../remote-cluster.ts";
+
+const DESKTOP = { width: 1366, height: 768, theme: "light" } as const;
+const PHONE = { width: 390, height: 844, theme: "dark" } as const;
+const OVERFLOWS =
+  '[...document.querySelectorAll("html, main")].some((box) => box.scrollWidth > box.clientWidth)';
+/** They repeat the markup of other states. */
+const REPEATS = /^(many-.*|no-alerts|services|node-down|networks|secrets)$/;
+
+describe("dashboard: the screens for daily work", function () {
+  this.timeout(60_000);
+  let browser: Browser;
+  const open = (name: string, changes: Partial<DashboardFixture> = {}) =>
+    openMoment(
+      browser,
+      { messages: [], now: 0, ...OPERATIONS_FIXTURES[name], ...changes },
+      DESKTOP,
+    );
+
+  before(async () => {
+    browser = await openBrowser();
+  });
+  after(() => browser?.close());
+
+  Object.entries(OPERATIONS_FIXTURES).forEach(([name, fixture], at) => {
+    if (REPEATS.test(name)) return;
+    it(`shows hostile names as text, passes axe and fits the window: ${name}`, async () => {
+      const hostile = JSON.stringify(fixture).replace(/shop|worker-\d/g, `$&${HOSTILE_TEXT}`);
+      const page = await openMoment(browser, JSON.parse(hostile), at % 2 === 0 ? DESKTOP : PHONE);
+      await page
+        .locator("main > :not(.headline, .subject)")
+        .getByText(name === "task-usage" ? "MiB" : HOSTILE_TEXT)
+        .first()
+        .waitFor();
+      expect(await page.locator("img").count()).to.equal(0);
+      expect(await page.locator("h1").count()).to.equal(1);
+      expect(await listViolations(page)).to.deep.equal([]);
+      expect(await page.evaluate(OVERFLOWS)).to.equal(false);
+      await page.close();
+    });
+  });
+
+  it("puts the broken one of 200 services first, and filters and sorts them", async () => {
+    const page = await open("many-services-table");
+    const names = page.locator(".service-link");
+    expect(await names.first().textContent()).to.equal("shop_web");
+    await page.getByRole("searchbox").fill("blog");
+    await page.getByRole("button", { name: "Name" }).dblclick();
+    await names.first().filter({ hasText: "blog_api-25" }).waitFor();
+    expect(await names.count()).to.equal(25);
+    await page.close();
+  });
+
+  it("stops following a log when the reader scrolls up", async () => {
+    const line = (at: number) =>
+      encodeLogViewLine({ time: new Date(at).toISOString(), task: "web.1", text: `line ${at}` });
+    const page = await open("logs", {
+      log: Array.from({ length: 600 }, (_, at) => line(at)).join(""),
+    });
+    await page.getByRole("button", { name: "Show earlier lines" }).click();
+    await page.getByText("line 0", { exact: true }).waitFor();
+    await page.getByRole("checkbox", { name: "Follow", checked: false }).click();
+    await page.getByText("line 0", { exact: true }).waitFor({ state: "detached" });
+    await page.close();
+  });
+});

@@ -1,0 +1,128 @@
+/** The logic behind the screens for daily work. */
+import type { ApiClient, ApiRequest } from "@skein/cli/api/client";
+import { fetchUsage, gatherFromNodes } from "@skein/cli/dashboard/usage";
+import { fail, ok } from "@skein/common/result";
+import {
+  addLogViewLines,
+  decodeLogViewLines,
+  encodeLogViewLine,
+  LOG_VIEW_LINES_MAX,
+  splitAtMatches,
+} from "@skein/dashboard/model/log-lines";
+import { formatRoute, parseRoute } from "@skein/dashboard/model/route";
+import { sortRows } from "@skein/dashboard/model/sort";
+import { simplifyChanges } from "@skein/dashboard/model/versions";
+import { expect } from "chai";
+import fc from "fast-check";
+import { until } from "../support/wait.ts";
+import { scene } from "./scene.ts";
+
+describe("dashboard: daily work", () => {
+  const anyText = fc.string({ unit: fc.constantFrom(..."aA\t\r\n/%.*([\\é😀"), minLength: 1 });
+  const forAnyTexts = (check: (a: string, b: string) => void): void =>
+    fc.assert(fc.property(anyText, anyText, check), { seed: 1 });
+
+  it("lets no text in a log pose as another line or task", () => {
+    forAnyTexts((text) => {
+      const line = { time: "2026", task: "web.1", text };
+      expect(decodeLogViewLines(encodeLogViewLine(line))).to.deep.equal([
+        { ...line, text: text.replaceAll("\n", " ") },
+      ]);
+    });
+  });
+
+  it("searches for any text literally", () => {
+    forAnyTexts((text, search) => {
+      const parts = splitAtMatches(text + search, search);
+      expect(parts.join("")).to.equal(text + search);
+      expect(parts[1]?.toLowerCase()).to.equal(search.toLowerCase());
+    });
+  });
+
+  it("has an address for the log of any task", () => {
+    forAnyTexts((name, task) => {
+      const route = { screen: "service", name, tab: "logs", task } as const;
+      expect(parseRoute(formatRoute(route))).to.deep.equal(route);
+    });
+  });
+
+  it("keeps the newest lines of a log, whatever order they arrive in", () => {
+    const line = (time: string) => ({ time, task: "", text: "" });
+    const full = { lines: Array(LOG_VIEW_LINES_MAX).fill(line("2")), isTruncated: false };
+    const { lines, isTruncated } = addLogViewLines(full, [line("3"), line("1")]);
+    expect([lines.length, lines[0]?.time, lines.at(-1)?.time, isTruncated]).to.deep.equal([
+      LOG_VIEW_LINES_MAX,
+      "2",
+      "3",
+      true,
+    ]);
+  });
+
+  it("sorts rows without a value last", () => {
+    const sort = (isDescending: boolean) =>
+      sortRows([[9], [], [10]], ([value]) => value, isDescending);
+    expect(sort(false)).to.deep.equal([[9], [10], []]);
+    expect(sort(true)).to.deep.equal([[10], [9], []]);
+  });
+
+  it("shows a new image once, with a short digest", () => {
+    const after = `"app:2@sha256:${"ab".repeat(32)}"`;
+    const paths = ["Labels.com.docker.stack.image", "TaskTemplate.ContainerSpec.Image"];
+    expect(simplifyChanges(paths.map((path) => ({ path, after })))).to.deep.equal([
+      { path: "Image", after: "app:2@abababababab" },
+    ]);
+  });
+
+  it("computes CPU rates beside nodes that are older, unreachable or silent", async () => {
+    const old = {
+      name: "",
+      build: "0.2.0",
+      nodeVersion: "",
+      installed: true,
+      connected: true,
+      uptimeMs: 0,
+      wall: 0,
+      diskBytes: 10,
+      diskFreeBytes: 4,
+      plane: "",
+      limits: [],
+      lacks: {},
+    };
+    let ms = 0;
+    const call = async ({ path }: ApiRequest) => {
+      if (path.endsWith("w1")) return ok(old);
+      if (path.endsWith("w2")) return fail({ status: 503, message: "no route" });
+      if (path.endsWith("w3")) return new Promise(() => undefined);
+      ms += 1000;
+      const tasks = [{ id: "t", cpuMs: ms / 2, memoryBytes: 1 }];
+      const usage = {
+        monotonicMs: ms,
+        cpus: 4,
+        cpuMs: 3 * ms,
+        memoryBytes: 8,
+        memoryAvailableBytes: 6,
+        tasks,
+      };
+      return ok({ ...old, usage, volumes: [] });
+    };
+    const watch = { api: () => ({ call }) as ApiClient, state: () => scene({ managers: 1 }) };
+    const volumes = gatherFromNodes(watch, "volumes");
+    const { machines, tasks } = await until(20_000, "two readings", async () => {
+      const usage = await fetchUsage(watch, {});
+      return usage.machines["m1"]?.cpu && usage;
+    });
+    const basics = { build: "0.2.0", disk: { used: 6, total: 10 } };
+    const missing = "earlier release of Skein (run skein upgrade)";
+    expect(machines).to.deep.equal({
+      m1: { ...basics, cpu: { used: 3, total: 4 }, memory: { used: 2, total: 8 } },
+      w1: { ...basics, missing },
+      w2: { missing: "no route" },
+    });
+    expect(tasks["t"]).to.include({ cores: 0.5, memoryBytes: 1 });
+    expect((await volumes).notes).to.deep.equal([
+      `Data is missing from worker-1: ${missing}`,
+      "Data is missing from worker-2: no route",
+      "Data is missing from worker-3: no response yet",
+    ]);
+  }).timeout(30_000);
+});

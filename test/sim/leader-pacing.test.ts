@@ -1,0 +1,67 @@
+/** How a leader limits its writes and its probes in a large cluster. */
+import { nodeId, sessionId } from "@skein/common/ids";
+import { NodeProber, PROBE_BURST_MAX, PROBE_WINDOW_MS } from "@skein/manager/leader/node-prober";
+import { SEND_QUEUE_MAX, WorkerSendQueue } from "@skein/manager/leader/send-queue";
+import { createStore } from "@skein/manager/store/store";
+import { expect } from "chai";
+import { VirtualClock } from "./virtual-clock.ts";
+
+describe("the leader's send queue", () => {
+  function send(count: number, bytes: Uint8Array) {
+    const clock = new VirtualClock();
+    const queue = new WorkerSendQueue(clock);
+    const written: (number | string)[] = [];
+    const link = (at: number) => ({
+      send: () => written.push(at) > 0,
+      close: (reason: string) => void written.push(reason),
+    });
+    for (let at = 0; at < count; at += 1) queue.add({ link: link(at), bytes });
+    queue.add({ link: link(0), closeReason: "closed" });
+    return { clock, queue, written };
+  }
+
+  it("writes a small broadcast at once, without a timer", () => {
+    const { clock, written } = send(50, new Uint8Array(1000));
+    expect(written).to.have.lengthOf(51);
+    expect(clock.step()).to.equal(false);
+  });
+
+  it("yields during a large broadcast, and keeps the order across links", () => {
+    const { clock, written } = send(10, new Uint8Array(2 ** 20));
+    expect(written).to.have.lengthOf(4);
+    clock.step();
+    expect(written).to.have.lengthOf(8);
+    clock.run();
+    expect(written).to.deep.equal([...Array(10).keys(), "closed"]);
+  });
+
+  it("writes the oldest messages at its limit, and none after it is closed", () => {
+    const { clock, queue, written } = send(SEND_QUEUE_MAX + 9, new Uint8Array(2 ** 20));
+    queue.close();
+    clock.run();
+    expect(written).to.deep.equal([...Array(10).keys()]);
+  });
+});
+
+describe("the leader's probes", () => {
+  it("begin at a limited rate, and skip a node whose session has changed", () => {
+    const clock = new VirtualClock();
+    const times: number[] = [];
+    const since = clock.now();
+    const dial = () => {
+      times.push(clock.now() - since);
+      return { cancel: () => undefined };
+    };
+    const prober = new NodeProber(
+      { view: createStore().view, clock, network: { dial } },
+      () => undefined,
+    );
+    const probe = { kind: "probe", address: "w:7946" } as const;
+    for (let at = 0; at <= 2 * PROBE_BURST_MAX; at += 1)
+      prober.probe({ ...probe, nodeId: nodeId(`w${at}`) });
+    prober.probe({ ...probe, nodeId: nodeId("other"), session: sessionId("ended") });
+    clock.run();
+    const burst = (at: number): number[] => Array(PROBE_BURST_MAX).fill(at);
+    expect(times).to.deep.equal([...burst(0), ...burst(PROBE_WINDOW_MS), 2 * PROBE_WINDOW_MS]);
+  });
+});
