@@ -28,6 +28,7 @@ export const RELEASES: readonly Release[] = [
   FIRST_RELEASE,
   { commit: "1810f6bf3773e4255cf2052d0b7596d6aaddb708", commandVersion: 4 },
   { commit: "b35cce49c9f40448aa7680f7b36df60ac53b48d9", commandVersion: 5 },
+  { commit: "2e10f1f1de8b06960b0adfd27bdda92f9f3981c6", commandVersion: 6 },
 ];
 
 export interface BuiltRelease {

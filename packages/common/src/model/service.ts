@@ -277,7 +277,7 @@ export const serviceSchema = v.object({
   history: v.exactOptional(
     v.array(v.object({ specIndex: count, until: count, spec: serviceSpecSchema })),
   ),
-  /** How many older specs `history` has dropped. Versions are numbered from there. */
+  /** How many older specs `history` has dropped, for version numbers. Since command version 7. */
   droppedSpecs: v.exactOptional(count),
   /** `spec.ports` with published ports assigned. */
   ports: v.array(portSpecSchema),

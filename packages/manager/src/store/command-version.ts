@@ -7,7 +7,7 @@ import { isSingleton } from "@skein/common/model/singleton";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. */
-export const COMMAND_VERSION = 6;
+export const COMMAND_VERSION = 7;
 /** The version that every binary supports. A new cluster starts with it. */
 export const COMMAND_VERSION_FIRST = 1;
 
@@ -33,7 +33,7 @@ export const RESERVED_NODES_COMMAND_VERSION = 6;
 export const HELD_CHANGES_COMMAND_VERSION = 6;
 
 /** The command version that counts the specs that a service's history drops. */
-export const DROPPED_SPECS_COMMAND_VERSION = 6;
+export const DROPPED_SPECS_COMMAND_VERSION = 7;
 
 /**
  * Command kinds added after the first version, with the version that added each. Older managers

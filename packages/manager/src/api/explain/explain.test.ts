@@ -400,7 +400,7 @@ describe("the timeline of a scheduled job", () => {
 });
 
 describe("the history of a service", () => {
-  it("keeps the numbers of versions when older ones are dropped, from command version 6", () => {
+  it("keeps the numbers of versions when older ones are dropped, from command version 7", () => {
     const listNumbers = (commandVersion: number) => {
       const cluster = new SmallCluster(5, commandVersion);
       cluster.create("web");
@@ -411,8 +411,8 @@ describe("the history of a service", () => {
       }
       return listServiceVersions(cluster.service("web")).map(({ number }) => number);
     };
-    expect(listNumbers(6)).to.deep.equal([5, 4, 3]);
-    expect(listNumbers(5)).to.deep.equal([3, 2, 1]);
+    expect(listNumbers(7)).to.deep.equal([5, 4, 3]);
+    expect(listNumbers(6)).to.deep.equal([3, 2, 1]);
   });
 
   it("keeps previous specs, and can restore any of them", () => {
