@@ -8,12 +8,14 @@ import { basename, dirname, join } from "node:path";
 import { type BuildOptions, build, type Metafile, type Plugin } from "esbuild";
 
 const COMMAND = "cli/dist/skein";
+const LIST_COMMANDS = "cli/dist/skein-list";
 /** The library for certificates is large, so all programs share it, and load it when needed. */
 const X509 = "worker/dist/x509";
 
 /** The source of each script, by its path below `packages`. */
 const SCRIPTS = {
   [COMMAND]: "packages/cli/src/main.ts",
+  [LIST_COMMANDS]: "packages/cli/src/list-main.ts",
   [X509]: "packages/common/src/system/tls/x509.ts",
   "manager/dist/skein-manager": "packages/manager/src/main.ts",
   "worker/dist/skein-worker": "packages/worker/src/main.ts",
@@ -46,7 +48,8 @@ export async function buildScripts(
     write: false,
   });
   for (const { path, text } of built.outputFiles) replaceFile(path, wrapScript(text));
-  for (const name of Object.keys(SCRIPTS).filter((script) => script !== X509)) {
+  for (const name of Object.keys(SCRIPTS)) {
+    if (name === X509 || name === LIST_COMMANDS) continue;
     replaceFile(join(root, "packages", `${name}.mjs`), formatEntryModule(name));
   }
   return built;

@@ -11,9 +11,12 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runInNewContext } from "node:vm";
+import { flattenCommands, getCommandPath } from "@skein/cli/commands/shared/command";
+import { createProgram } from "@skein/cli/program";
 import { expect } from "chai";
 import { transformSync } from "esbuild";
 
@@ -78,6 +81,38 @@ describe("the npm package", () => {
       (file) => readFileSync(join(directory, file), "utf8").match(/import\("\.[^"]+/g) ?? [],
     );
     expect(late).to.deep.equal([]);
+  });
+
+  describe("the bundle of the list commands", () => {
+    const { selectScript } = createRequire(import.meta.url)(`../${BIN}/command.cjs`);
+    const isSelected = (...args: string[]) => selectScript(args).script === "skein-list.cjs";
+
+    it("is selected after any global option, and for no other command", async () => {
+      const globals = (await createProgram()).options.filter(({ long }) => long !== "--version");
+      for (const { long = "", required } of globals) {
+        expect(isSelected(long, ...(required ? ["x"] : []), "service", "ls"), long).to.equal(true);
+      }
+      for (const line of ["status", "ls -q", "ps web", "--cluster=two service ps web"]) {
+        expect(isSelected(...line.split(" ")), line).to.equal(true);
+      }
+      for (const line of ["", "service", "service lsx", "node ls", "--help ls", "--host ls up"]) {
+        expect(isSelected(...line.split(" ")), line).to.equal(false);
+      }
+      expect(isSelected("service", "ls x")).to.equal(false);
+    });
+
+    it("has the same help as the whole program", async () => {
+      const all = flattenCommands(await createProgram());
+      const lists = all.filter((command) =>
+        isSelected(...getCommandPath(command).split(" ").slice(1)),
+      );
+      expect(lists).to.have.length(5);
+      for (const command of lists) {
+        const [, ...words] = getCommandPath(command).split(" ");
+        const { stdout } = spawnSync(process.execPath, [join(BIN, "skein"), ...words, "--help"]);
+        expect(String(stdout)).to.include(command.helpInformation());
+      }
+    });
   });
 
   describe("the code cache", () => {

@@ -1,6 +1,6 @@
 /** Builds tarballs of this checkout under other version numbers, for upgrade tests. */
+import { createPackageTarball } from "@skein/common/system/install/package-tarball";
 import {
-  createPackageTarball,
   findPackageRoot,
   readPackageDirectory,
   WORKER_BUNDLE_PATH,

@@ -1,7 +1,5 @@
 /** Says which module registers which command, so that a run loads only the module that it needs. */
-import type { SkeinCommand } from "./commands/shared/command.ts";
-
-type AddCommands = (program: SkeinCommand) => Promise<void>;
+import type { AddCommands } from "./root-command.ts";
 
 const MODULES: readonly (readonly [commands: readonly string[], add: AddCommands])[] = [
   [["up", "down"], async (to) => (await import("./commands/local/up.ts")).addUpAndDownCommands(to)],

@@ -1,37 +1,11 @@
 /** The tree of commands with their flags and help. */
-
-import { SKEIN_VERSION } from "@skein/common/api/api-version";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { selectCommandModules } from "./command-modules.ts";
-import { addArgumentHelp } from "./commands/help/arguments.ts";
-import { assignHelpGroups, HELP_LAYOUT } from "./commands/help/groups.ts";
-import { SkeinCommand } from "./commands/shared/command.ts";
+import { createGlobalOptions, createRootCommand } from "./root-command.ts";
 
 /** With `args`, the tree may have only the commands that are needed to run them. */
-export async function createProgram(args: readonly string[] = []): Promise<Command> {
-  const program = new SkeinCommand("skein");
-  program
-    .description(
-      "A cluster orchestrator with Docker Swarm's model that needs neither Docker nor root",
-    )
-    .version(SKEIN_VERSION, "-V, --version", "Print the version")
-    .helpOption("-h, --help", "Show help")
-    .enablePositionalOptions()
-    .configureHelp(HELP_LAYOUT)
-    // main.ts prints all errors, in one format.
-    .configureOutput({ outputError: () => undefined })
-    .exitOverride();
-  for (const add of selectCommandModules(skipGlobalOptions(args))) await add(program);
-  addArgumentHelp(program);
-  assignHelpGroups(program);
-  addGlobalOptions(program);
-  program.examples(
-    "skein up --detach",
-    "skein run --name web --replicas 3 -p 8080:3000 -- node server.js",
-    "skein kill leader",
-    "skein down",
-  );
-  return program;
+export function createProgram(args: readonly string[] = []): Promise<Command> {
+  return createRootCommand(selectCommandModules(skipGlobalOptions(args)));
 }
 
 function skipGlobalOptions(args: readonly string[]): readonly string[] {
@@ -39,25 +13,4 @@ function skipGlobalOptions(args: readonly string[]): readonly string[] {
   const option = createGlobalOptions().find(({ long }) => long === name);
   if (option === undefined) return args;
   return skipGlobalOptions(args.slice(option.required && value === undefined ? 2 : 1));
-}
-
-/** Every command accepts these flags, so that their position does not matter. */
-function createGlobalOptions(): readonly Option[] {
-  return [
-    new Option("--cluster <name>", 'Name of the local cluster (default: "default")'),
-    new Option("--state-dir <dir>", "State directory of the local cluster"),
-    new Option(
-      "--host <url>",
-      "API to connect to: ssh://USER@HOST, tcp://HOST:PORT or unix:///PATH (default: SKEIN_HOST)",
-    ),
-    new Option("--context <name>", "Context to connect to (default: the current context)"),
-    new Option("--json", "Print the output as JSON"),
-  ];
-}
-
-function addGlobalOptions(command: Command): void {
-  for (const option of createGlobalOptions()) {
-    command.addOption(option.hideHelp(command.parent !== null));
-  }
-  for (const child of command.commands) addGlobalOptions(child);
 }

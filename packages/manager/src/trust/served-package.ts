@@ -1,8 +1,8 @@
 /** A tarball of this manager's own program, for joining machines. Built on the first request. */
 import { createHash } from "node:crypto";
 import { fail, ok, type Result } from "@skein/common/result";
+import { createPackageTarball } from "@skein/common/system/install/package-tarball";
 import {
-  createPackageTarball,
   findPackageRoot,
   readPackageDirectory,
 } from "@skein/common/system/install/program-package";

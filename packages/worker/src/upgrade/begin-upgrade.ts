@@ -6,7 +6,8 @@ import { promisify } from "node:util";
 import type { UpgradeState } from "@skein/common/api/machine-info";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { INSTALLATION_ENV_VARIABLE, Installation } from "@skein/common/system/install/installation";
-import { findPackageRoot, readPackageTarball } from "@skein/common/system/install/program-package";
+import { readPackageTarball } from "@skein/common/system/install/package-tarball";
+import { findPackageRoot } from "@skein/common/system/install/program-package";
 
 /** Returns undefined if this worker was started by hand. */
 export function findOwnInstallation(): Installation | undefined {

@@ -6,9 +6,11 @@ import { SELF_NODE_ID } from "@skein/common/api/machine-info";
 import { PACKAGE_BYTES_MAX, UPGRADE_READY_MS } from "@skein/common/limits";
 import {
   createPackageTarball,
+  readPackageTarball,
+} from "@skein/common/system/install/package-tarball";
+import {
   findPackageRoot,
   readPackageDirectory,
-  readPackageTarball,
   type SkeinPackage,
 } from "@skein/common/system/install/program-package";
 import * as v from "valibot";

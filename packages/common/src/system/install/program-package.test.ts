@@ -3,13 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
 import fc from "fast-check";
-import {
-  createPackageTarball,
-  readPackageDirectory,
-  readPackageTarball,
-  WORKER_BUNDLE_PATH,
-  writePackage,
-} from "./program-package.ts";
+import { createPackageTarball, readPackageTarball } from "./package-tarball.ts";
+import { readPackageDirectory, WORKER_BUNDLE_PATH, writePackage } from "./program-package.ts";
 
 const MANIFEST = { name: "skein", version: "1.2.3", files: ["packages/*/dist/*.mjs", "examples"] };
 

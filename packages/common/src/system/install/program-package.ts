@@ -1,18 +1,10 @@
-/** Skein's npm package as a value: read from a directory or a tarball, and written to either. */
+/** Skein's npm package as a value: read from a directory, and written to one. */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { mkdir, open, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { buffer } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { gunzip, gzip } from "node:zlib";
 import * as v from "valibot";
-import { PACKAGE_BYTES_MAX } from "../../limits.ts";
-import { tar } from "../fs/tar.ts";
-
-/** Files in Skein's own package. */
-const PACKAGE_FILES_MAX = 2000;
 
 export interface SkeinPackage {
   /**
@@ -27,8 +19,6 @@ export interface SkeinPackage {
 export const WORKER_BUNDLE_PATH = "packages/worker/dist/skein-worker.mjs";
 export const CLI_SCRIPT_PATH = "packages/cli/bin/skein";
 const MANIFEST = "package.json";
-/** The top directory of an npm tarball. */
-const TOP = "package/";
 
 const manifestSchema = v.object({
   name: v.literal("skein"),
@@ -59,40 +49,6 @@ export function readPackageDirectory(root: string): SkeinPackage {
   return buildPackage(files);
 }
 
-/** Reads the output of `npm pack` or `createPackageTarball`. Throws with a message for the user. */
-export async function readPackageTarball(tarball: Buffer): Promise<SkeinPackage> {
-  const plain = await promisify(gunzip)(tarball, { maxOutputLength: PACKAGE_BYTES_MAX }).catch(
-    () => {
-      throw new Error(`not a complete .tgz file of at most ${PACKAGE_BYTES_MAX} bytes`);
-    },
-  );
-  const extract = tar.extract();
-  extract.end(plain);
-  const files = new Map<string, Buffer>();
-  for await (const entry of extract) {
-    const { name, type } = entry.header;
-    const content = await buffer(entry);
-    if (type === "directory") continue;
-    const isInside = name.startsWith(TOP) && !name.split("/").includes("..");
-    if (type !== "file" || !isInside) throw new Error(`${name} is not a plain file in ${TOP}`);
-    files.set(name.slice(TOP.length), content);
-    if (files.size > PACKAGE_FILES_MAX) throw new Error(`it has over ${PACKAGE_FILES_MAX} files`);
-  }
-  return buildPackage(files);
-}
-
-/** The same files give the same bytes. */
-export async function createPackageTarball({ files }: SkeinPackage): Promise<Buffer> {
-  const pack = tar.pack();
-  // GNU tar warns about a timestamp of 0.
-  const mtime = new Date("2000-01-01T00:00:00Z");
-  for (const [path, content] of files) {
-    pack.entry({ name: TOP + path, mode: chooseMode(content), mtime }, content);
-  }
-  pack.finalize();
-  return promisify(gzip)(await buffer(pack));
-}
-
 /**
  * Writes the files durably. It never blocks the event loop, because a worker that stops responding
  * would count as lost.
@@ -101,7 +57,7 @@ export async function writePackage({ files }: SkeinPackage, root: string): Promi
   const directories = new Set([root]);
   for (const [path, content] of files) {
     await mkdir(dirname(join(root, path)), { recursive: true, mode: 0o755 });
-    await writeFile(join(root, path), content, { mode: chooseMode(content) });
+    await writeFile(join(root, path), content, { mode: choosePackageFileMode(content) });
     for (let at = dirname(path); at !== "."; at = dirname(at)) directories.add(join(root, at));
   }
   for (const path of [...[...files.keys()].map((file) => join(root, file)), ...directories]) {
@@ -110,11 +66,12 @@ export async function writePackage({ files }: SkeinPackage, root: string): Promi
   }
 }
 
-function chooseMode(content: Buffer): number {
+export function choosePackageFileMode(content: Buffer): number {
   return content.toString("latin1", 0, 2) === "#!" ? 0o755 : 0o644;
 }
 
-function buildPackage(found: ReadonlyMap<string, Buffer>): SkeinPackage {
+/** Keeps the files that the manifest lists. Throws with a message for the user. */
+export function buildPackage(found: ReadonlyMap<string, Buffer>): SkeinPackage {
   const patterns = listPatterns(found.get(MANIFEST));
   const listed = [...found].filter(([path]) => isListed(path, patterns));
   const files = new Map(listed.sort(([a], [b]) => (a < b ? -1 : 1)));
