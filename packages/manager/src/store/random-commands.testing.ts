@@ -385,8 +385,8 @@ export function toEnvelope(view: ClusterView, draw: Draw): CommandEnvelope {
   // Sometimes jump far ahead, so that address cool-downs end.
   const at = time > 440 ? view.time + 60_000 + time : time;
   const envelope = { time: at, wall: 1_000_000 + at, command, ...requested };
-  // A leader proposes in the cluster's version.
-  const agreed =
-    version === 1 ? Math.min(requiredCommandVersion(command), clusterVersion) : version;
-  return { version: agreed, ...envelope };
+  // A leader proposes in the cluster's version, which may be raised before the command is applied.
+  const lowest = Math.min(requiredCommandVersion(command), clusterVersion);
+  const agreed = draw.flag ? clusterVersion : lowest;
+  return { version: version === 1 ? agreed : version, ...envelope };
 }

@@ -1,7 +1,7 @@
-/** For tests only: random commands that hold a service's change and release it. */
+/** For tests only: random commands that hold a service's change, release it, or drop old specs. */
 import type { Service } from "@skein/common/model/service";
 import type { Command } from "./command.ts";
-import { HELD_CHANGES_COMMAND_VERSION } from "./command-version.ts";
+import { DROPPED_SPECS_COMMAND_VERSION, HELD_CHANGES_COMMAND_VERSION } from "./command-version.ts";
 import { supportsHeldChanges } from "./held-changes.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -40,4 +40,14 @@ function release(view: ClusterView, { a, b }: Numbers): Command {
   return { kind: "release-service", serviceId: service.id, index };
 }
 
-export const HOLD_MAKERS = [hold, release, release];
+function dropSpecs(view: ClusterView, { a, b }: Numbers): Command {
+  const service = pickService(view.services.list(), a % 2);
+  if (service === undefined || b % 8 === 0) {
+    return { kind: "raise-version", version: DROPPED_SPECS_COMMAND_VERSION };
+  }
+  const { id: serviceId, version } = service;
+  const spec = { ...service.spec, task: { ...service.spec.task, forceUpdate: b } };
+  return { kind: "update-service", serviceId, version, spec, rollback: false, historyMax: 1 };
+}
+
+export const HOLD_MAKERS = [hold, release, release, dropSpecs];
