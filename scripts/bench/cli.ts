@@ -13,6 +13,10 @@ const LISTS_PER_ROUND = 7;
 /** Lets the nodes finish what the previous command started. */
 const SETTLE_MS = 1000;
 const COMMAND_MS_MAX = 120_000;
+/** The least that a client in Node.js can do. As in the CLI, `servername` saves some work. */
+const BARE_REQUEST = `require("node:http").get(
+  { socketPath: process.argv[1], path: "/services?status=true", servername: "", agent: false },
+  (response) => response.pipe(process.stdout))`;
 
 export async function benchCli(rounds: number): Promise<void> {
   const up: number[] = [];
@@ -37,9 +41,13 @@ export async function benchCli(rounds: number): Promise<void> {
 }
 
 async function compareLists(cluster: LocalCluster, rounds: number): Promise<void> {
-  const peers = [{ name: "node -e 0", argv: [process.execPath, "-e", "0"] }];
+  const socket = join(cluster.stateDir, "skein.sock");
+  const peers = [
+    { name: "node -e 0", argv: [process.execPath, "-e", "0"] },
+    { name: "one request from Node.js", argv: [process.execPath, "-e", BARE_REQUEST, socket] },
+  ];
   if (readProgramVersion("docker") !== undefined) {
-    const host = `--host=unix://${join(cluster.stateDir, "skein.sock")}`;
+    const host = `--host=unix://${socket}`;
     peers.push({ name: "docker service ls", argv: ["docker", host, "service", "ls"] });
   }
   const commands = [skein(cluster, "service ls"), ...peers.map(({ argv }) => argv)];

@@ -47,8 +47,10 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
       title: "Command line",
       method: `
         From the start of a command to its exit. \`skein up --detach\` starts a new cluster with its
-        dashboard. \`skein run\` waits for three Node.js servers with a published port. Both CLIs
-        list that service of the same Skein cluster. \`node -e 0\` is the start of Node.js alone.
+        dashboard, which is eleven processes. \`skein run\` waits for three Node.js servers with a
+        published port, and then for 1 s more, to report a program that exits right after its start.
+        Both CLIs list that service of the same Skein cluster. \`node -e 0\` is the start of Node.js
+        alone. The single request prints the raw list, and is the least that a client can do.
         \`NODE_EXTRA_CA_CERTS\` is unset, because it slows every start of Node.js.`,
     },
     run: async ({ rounds }) => (await import("./cli.ts")).benchCli(rounds),
