@@ -151,7 +151,8 @@ function toMarkers(change: RowChange): ReplayMarker[] {
   if (before?.status.state !== after.status.state) {
     const { state } = after.status;
     const isFailure = state === "failed" || state === "rejected";
-    return [{ kind: "task", text: `stores that ${where} is ${state}`, isFailure }];
+    const condition = state === "failed" ? "failed" : `is ${state}`;
+    return [{ kind: "task", text: `stores that ${where} ${condition}`, isFailure }];
   }
   if (before.desired === after.desired) return [];
   return [{ kind: "task", text: `stores that ${where} should be ${after.desired}` }];

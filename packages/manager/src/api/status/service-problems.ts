@@ -122,7 +122,8 @@ function findTaskIssue(task: Task): Issue | undefined {
     return { kind: "task-not-serving", ...describeWarning(task, status.warning) };
   }
   if (status.error === undefined) return undefined;
-  const problem = `${taskName(task)} is ${status.state}: ${getDisplayError(status)}`;
+  const condition = status.state === "failed" ? "failed" : `is ${status.state}`;
+  const problem = `${taskName(task)} ${condition}: ${getDisplayError(status)}`;
   if (status.state === "rejected") {
     // A rejected task never started, so it has no logs.
     const update = `skein service update ${suggestFlag(status.error)}${serviceName}`;
