@@ -1,5 +1,6 @@
 /** The dashboard's server model and page model, fed by the managers of a simulated cluster. */
 import { DashboardModel } from "@skein/cli/dashboard/model";
+import { chooseRowSource, isManagerCurrent } from "@skein/cli/dashboard/row-source";
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { applyStateChange, withoutPrototypes } from "@skein/dashboard/model/tables";
 import type { DashboardState } from "@skein/dashboard/protocol";
@@ -29,35 +30,51 @@ export function readSimStatus({
   });
 }
 
+interface Stream {
+  readonly id: string;
+  readonly node: SimNode;
+}
+
 /** Takes the place of `ClusterWatch` and its sockets. */
 export class SimDashboard {
   /** The page's state. It gets only the changes, as JSON. */
   state: DashboardState;
   /** The managers whose API it can reach. */
   readonly managers: readonly SimNode[];
+  statusSource: SimNode | undefined;
   readonly #model = new DashboardModel({ name: "sim", local: false }, 0);
   readonly #sentRaft = new Map<string, string>();
   #source: { manager: Manager; changed: ChangedRowTracker; cancel: () => void } | undefined;
+  readonly #streams: readonly Stream[];
+  #chosen: Stream | undefined;
+  #committed = 0;
   #polledAt = 0;
 
   constructor(managers: readonly SimNode[]) {
     this.managers = managers;
+    this.#streams = managers.map((node) => ({ id: node.config.nodeId, node }));
     this.state = withoutPrototypes(structuredClone(this.#model.tracker.state()));
+  }
+
+  get rowSource(): Manager | undefined {
+    return this.#chosen?.node.liveManager;
   }
 
   update(now: number): void {
     for (const node of this.managers) this.#streamRaft(node, now);
-    const live = this.managers.filter(({ liveManager }) => liveManager !== undefined);
-    const { leader } = this.#model.tracker.cluster;
-    const source = live.find(({ config }) => config.nodeId === leader) ?? live[0];
-    if (source?.liveManager !== undefined) {
-      this.#model.applyLine(
-        source.config.nodeId,
-        { at: now, ...this.#takeRows(source.liveManager) },
-        now,
-      );
-      this.#pollStatus(source, now);
-    }
+    const { tracker } = this.#model;
+    const input = { tracker, committed: this.#committed };
+    this.#chosen = chooseRowSource(this.#streams, this.#chosen, input);
+    this.#committed = tracker.cluster.commit;
+    const { rowSource } = this;
+    if (this.#chosen !== undefined && rowSource !== undefined)
+      this.#model.applyLine(this.#chosen.id, { at: now, ...this.#takeRows(rowSource) }, now);
+    const live = this.#streams.filter(({ node }) => node.liveManager !== undefined);
+    const asked =
+      live.find(({ id }) => id === tracker.cluster.leader) ??
+      live.find(({ id }) => isManagerCurrent(id, input));
+    this.statusSource = (asked ?? live[0])?.node;
+    if (this.statusSource !== undefined) this.#pollStatus(this.statusSource, now);
     const change = this.#model.tracker.takeChanges(now);
     if (change) this.state = applyStateChange(this.state, JSON.parse(JSON.stringify(change)));
   }

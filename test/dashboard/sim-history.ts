@@ -60,6 +60,15 @@ export class SimHistory {
     return this.world.nodes.filter((node) => this.killed.has(node) || this.isolated.has(node));
   }
 
+  /** Named as in `skein status`. */
+  listBroken(): readonly string[] {
+    return [
+      ...this.lost.map(({ name }) => `node ${name}`),
+      ...(this.isCrashing ? ["service api"] : []),
+      ...(this.jobExitCode === 0 ? [] : ["service migrate"]),
+    ];
+  }
+
   /** The processes of a service that really run on these nodes. */
   listProcesses(service: string, nodes: readonly SimNode[]) {
     return nodes

@@ -10,16 +10,19 @@ import { getServiceStatus } from "@skein/dashboard/model/service-status";
 import type { DashboardService, DashboardState } from "@skein/dashboard/protocol";
 import { expect } from "chai";
 import { listSeeds } from "../sim/seeds.ts";
+import { ConditionClock, listBrokenInStore, listLies, type Moment } from "./every-moment.ts";
 import { readSimStatus, SimDashboard } from "./sim-dashboard.ts";
 import { REPLICAS, SimHistory } from "./sim-history.ts";
 
 const SEEDS = listSeeds({ count: 3, variable: "SKEIN_DASHBOARD_SEEDS" });
+const DASHBOARDS = 4;
 const ROUNDS = 2;
 const FAULTS_PER_ROUND = 3;
 const TICK_MS = 250;
 /** The time to notice a change. A crash loop is over only when a task has run for 10 s. */
 const SETTLE_MS = 15_000;
 const OBSERVE_MS = 2000;
+const GAP_TICKS_MAX = 20;
 
 const SITUATIONS = [
   "healthy with idle jobs",
@@ -32,7 +35,7 @@ const SITUATIONS = [
   "leader known only through a follower",
 ] as const;
 
-/** What the page had at one moment, and what was true. */
+/** What the page had at a settled moment, and what was true. */
 interface Sample {
   readonly where: string;
   readonly now: number;
@@ -40,6 +43,7 @@ interface Sample {
   readonly hadFaults: boolean;
   /** Undefined if no manager that the dashboard reaches is part of a majority. */
   readonly leader: string | undefined;
+  readonly broken: readonly string[];
   readonly lostNodes: readonly string[];
   readonly lostManagers: readonly string[];
   readonly isCrashing: boolean;
@@ -64,6 +68,7 @@ function takeSample(
     now: world.clock.now(),
     state,
     leader: leader?.config.nodeId,
+    broken: history.listBroken(),
     lostNodes: lost.map(({ name }) => name),
     lostManagers: lostManagers.map(({ config }) => config.nodeId),
     isCrashing,
@@ -74,38 +79,69 @@ function takeSample(
   };
 }
 
+/** Returns a function that updates the dashboard, and returns what it shows and what is true. */
+function watchMoments(history: SimHistory, dashboard: SimDashboard): (where: string) => Moment {
+  const { nodes, clock } = history.world;
+  const services = ["api", "web", "migrate", "yearly"].map((name) => `service ${name}`);
+  const objects = [...nodes.map(({ name }) => `node ${name}`), ...services];
+  const [reports, faults] = [new ConditionClock(objects), new ConditionClock(objects)];
+  return (where) => {
+    const now = clock.now();
+    dashboard.update(now);
+    const { state, rowSource, statusSource } = dashboard;
+    const problems = (statusSource && readSimStatus(statusSource)?.problems) ?? [];
+    const reported = reports.read(
+      problems.map(({ object }) => object),
+      now,
+    );
+    const applied = rowSource && listBrokenInStore(rowSource.view);
+    return { where, now, state, applied, reported, real: faults.read(history.listBroken(), now) };
+  };
+}
+
 /** One dashboard reaches every manager. The others reach one each, as on servers. */
-function runHistory(seed: number): readonly Sample[] {
+function runHistory(seed: number) {
   const history = new SimHistory(seed);
   const { world } = history;
   const reached = [world.managers, ...world.managers.map((node) => [node])];
   const dashboards = reached.map((managers) => new SimDashboard(managers));
+  const watchers = dashboards.map((dashboard) => watchMoments(history, dashboard));
+  const locate = (at: number) => `SKEIN_SEED=${seed}, dashboard ${at}, at ${world.clock.now()} ms`;
+  const moments: Moment[] = [];
+  // On the simulated clock, so that the dashboards also run while a write waits for a leader.
+  const tick = (): void => {
+    moments.push(...watchers.map((watch, at) => watch(locate(at))));
+    world.clock.after(TICK_MS, tick);
+  };
+  tick();
   const samples: Sample[] = [];
-  const observe = (hadFaults: boolean): void => {
-    for (let ms = 0; ms < SETTLE_MS + OBSERVE_MS; ms += TICK_MS) {
+  const settle = (hadFaults: boolean): void => {
+    world.run(SETTLE_MS);
+    for (let ms = 0; ms < OBSERVE_MS; ms += TICK_MS) {
       world.run(TICK_MS);
-      for (const [at, dashboard] of dashboards.entries()) {
-        dashboard.update(world.clock.now());
-        const where = `SKEIN_SEED=${seed}, dashboard ${at}, at ${world.clock.now()} ms`;
-        if (ms >= SETTLE_MS) samples.push({ where, hadFaults, ...takeSample(history, dashboard) });
-      }
+      for (const [at, dashboard] of dashboards.entries())
+        samples.push({ where: locate(at), hadFaults, ...takeSample(history, dashboard) });
     }
   };
-  observe(false);
-  for (let round = 0; round < ROUNDS; round += 1) {
+  settle(false);
+  const gaps = world.random.fork("gaps");
+  for (let round = 0; round <= ROUNDS; round += 1) {
     for (let fault = 0; fault < FAULTS_PER_ROUND; fault += 1) {
       history.injectFault();
-      observe(true);
+      // In the last round, a fault or the repair comes before the previous fault has settled.
+      if (round < ROUNDS) settle(true);
+      else world.run(TICK_MS * (1 + gaps.below(GAP_TICKS_MAX)));
     }
     history.repair();
-    observe(true);
+    settle(true);
   }
-  return samples;
+  return { samples, moments };
 }
 
 /** Throws if the page shows something that is not true. */
 function checkSample(sample: Sample): void {
-  const { state, now, where, leader, lostNodes, lostManagers, isCrashing, hasJobFailed } = sample;
+  const { state, now, where, leader, broken } = sample;
+  const { lostNodes, lostManagers, isCrashing, hasJobFailed } = sample;
   const same = (what: string, shown: unknown, real: unknown) =>
     expect(shown, `${what} (${where})`).to.deep.equal(real);
   const headline = buildHeadline({ state, now, link: { is: "live" } });
@@ -131,11 +167,6 @@ function checkSample(sample: Sample): void {
     same("stale advice", problems, []);
     return;
   }
-  const broken = [
-    ...lostNodes.map((name) => `node ${name}`),
-    ...(isCrashing ? ["service api"] : []),
-    ...(hasJobFailed ? ["service migrate"] : []),
-  ];
   same("problems", [...new Set(problems.map(({ object }) => object))].sort(), broken.toSorted());
   same("healthy headline", headline.title === "The cluster is healthy", broken.length === 0);
   if (broken.length === 0) same("problems", state.cluster.problems, []);
@@ -147,6 +178,8 @@ function checkSample(sample: Sample): void {
     [status("yearly"), status("migrate")],
     ["job-waiting", hasJobFailed ? "job-failed" : "job-completed"],
   );
+  for (const { text } of problems.filter(({ kind }) => kind === "job-failed"))
+    expect(text, where).to.match(/^migrate\.\d failed: /);
   same("replicas", state.services["web"]?.running, sample.connected);
   same("web", status("web"), sample.connected < REPLICAS.web ? "degraded" : "healthy");
   const unknown = dots.filter((dot) => dot.status === "unknown").map(({ task }) => task.id);
@@ -223,14 +256,51 @@ const PLANTED_BUGS: readonly PlantedBug[] = [
   ],
 ];
 
+/** Shows a part of the state as it was `ms` earlier. */
+function delay(
+  ms: number,
+  pick: (old: DashboardState, state: DashboardState) => Partial<DashboardState>,
+) {
+  return (moment: Moment, at: number, all: readonly Moment[]): Moment => {
+    const old = all[at - (ms / TICK_MS) * DASHBOARDS];
+    if (old?.now !== moment.now - ms) return moment;
+    return { ...moment, state: { ...moment.state, ...pick(old.state, moment.state) } };
+  };
+}
+
+const oldProblems = (old: DashboardState, { cluster }: DashboardState) => ({
+  cluster: { ...cluster, problems: old.cluster.problems },
+});
+
+/** Each is over before the cluster settles. */
+const PLANTED_LIES = [
+  ["nodes are one tick late", "hides an applied fault", delay(TICK_MS, ({ nodes }) => ({ nodes }))],
+  ["problems are one tick late", "ignores an applied repair", delay(TICK_MS, oldProblems)],
+  ["problems are 2 s late", "keeps a withdrawn problem", delay(2000, oldProblems)],
+  [
+    "services are 2 s late",
+    "hides a reported problem",
+    delay(2000, ({ services }) => ({ services })),
+  ],
+  ["everything is 8 s late", "hides a real fault", delay(8000, (old) => old)],
+  ["problems are 8 s late", "reports a problem that is over", delay(8000, oldProblems)],
+] as const;
+
 describe("dashboard: over simulated histories", function () {
   this.timeout(SEEDS.length * 30_000);
   let samples: readonly Sample[];
+  let moments: readonly Moment[];
   before(() => {
-    samples = SEEDS.flatMap(runHistory);
+    const histories = SEEDS.map(runHistory);
+    samples = histories.flatMap((history) => history.samples);
+    moments = histories.flatMap((history) => history.moments);
   });
 
-  it("shows nothing broken as healthy, and no problem that is over", () => {
+  it("at no moment shows something broken as healthy, or a problem that is over", () => {
+    expect(moments.flatMap(listLies).slice(0, 20)).to.deep.equal([]);
+  });
+
+  it("shows exactly the real state once the cluster has settled", () => {
     for (const sample of samples) checkSample(sample);
   });
 
@@ -243,6 +313,14 @@ describe("dashboard: over simulated histories", function () {
       expect(met.filter((other) => other === name).length, name).to.be.at.least(10);
     }
   });
+
+  for (const [name, failedCheck, plant] of PLANTED_LIES) {
+    it(`finds a planted lie: ${name}`, () => {
+      const isCaught = (moment: Moment) =>
+        listLies(moment).some((lie) => lie.startsWith(failedCheck));
+      expect(moments.map(plant).some(isCaught)).to.equal(true);
+    });
+  }
 
   for (const [name, failedCheck, plant] of PLANTED_BUGS) {
     it(`finds a planted bug: ${name}`, () => {

@@ -8,6 +8,8 @@ export interface StatusReport {
   readonly problems: readonly DashboardProblem[];
   /** The kind of each service's most serious problem, by the service's id. */
   readonly serviceProblems: ReadonlyMap<string, string | undefined>;
+  /** When each job's latest run began or ended, by the service's id. */
+  readonly jobTimes: ReadonlyMap<string, number>;
   /** Whether the reporting manager reaches each manager, by node id. Absent means unknown. */
   readonly reachable: ReadonlyMap<string, boolean>;
   /** The leader that the reporting manager knew. */
@@ -29,6 +31,9 @@ export function toStatusReport(status: ManagerStatusResponse, at: number): Statu
         id,
         problem ?? listed.get(`service ${name}`),
       ]),
+    ),
+    jobTimes: new Map(
+      status.services.flatMap(({ id, job }) => (job?.at ? [[id, Date.parse(job.at)]] : [])),
     ),
     reachable: new Map(
       status.nodes.flatMap(({ id, processes: { manager = "unknown" } }) =>
@@ -57,6 +62,14 @@ export function listCurrentProblems(
     if (kind === "no-majority") return leader === undefined || leader === report.leader;
     if (isStale) return kind === "disk-full" || (kind === undefined && object === "cluster");
     if (kind === "node-down") return down.some(({ name }) => object === `node ${name}`);
-    return !object.startsWith("service ") || services.has(object.slice("service ".length));
+    if (!object.startsWith("service ")) return true;
+    const service = services.get(object.slice("service ".length));
+    return service !== undefined && !(kind === "job-failed" && hasRunAgain(service, report));
   });
+}
+
+function hasRunAgain({ id, job }: DashboardService, { jobTimes }: StatusReport): boolean {
+  if (job?.at === undefined || job.state === "failed" || job.state === "retrying") return false;
+  // The time may also go back, because a new leader has another clock.
+  return job.at !== (jobTimes.get(id) ?? job.at);
 }

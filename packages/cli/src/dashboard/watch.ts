@@ -15,6 +15,7 @@ import { BROADCAST_DELAY_MS, LOCAL_NODE_POLL_MS } from "./limits.ts";
 import { TestLoadSender } from "./load-sender.ts";
 import { DashboardModel } from "./model.ts";
 import { Poller } from "./poller.ts";
+import { chooseRowSource, isManagerCurrent, type RowSourceInput } from "./row-source.ts";
 import { readLocalNodeStates, readSlowNodes, type WatchedCluster } from "./watched-cluster.ts";
 
 /** The first page waits this long for the managers' first reports. */
@@ -122,7 +123,7 @@ export class ClusterWatch {
     const { cluster } = this.#model.tracker;
     const order = (follower: LiveStreamFollower): number => {
       if (follower.id === cluster.leader) return 0;
-      return this.#isHealthy(follower) ? 1 : 2;
+      return isManagerCurrent(follower.id, this.#getSourceInput()) ? 1 : 2;
     };
     const followers = [...this.#followers.values()].sort((a, b) => order(a) - order(b));
     return new ApiClient(followers.map(({ endpoint }) => endpoint));
@@ -209,28 +210,17 @@ export class ClusterWatch {
     this.#scheduleBroadcast();
   }
 
-  /**
-   * One manager streams the nodes, services and tasks. Another takes over when it goes silent, is
-   * cut off, or has not applied what was committed at the previous check.
-   */
   #chooseSourceManager(): void {
     const followers = [...this.#followers.values()];
     const current = followers.find(({ rows }) => rows);
-    if (current !== undefined && this.#isHealthy(current)) return;
-    const { leader } = this.#model.tracker.cluster;
-    const healthy = followers.filter((follower) => this.#isHealthy(follower));
-    // Prefer a follower: the leader is the busiest manager, and the one that people kill.
-    const next = healthy.find(({ id }) => id !== leader) ?? healthy[0];
-    if (next === undefined) return;
+    const next = chooseRowSource(followers, current, this.#getSourceInput());
+    if (next === current) return;
     current?.setRows(false);
-    next.setRows(true);
+    next?.setRows(true);
   }
 
-  #isHealthy({ id = "" }: LiveStreamFollower): boolean {
-    const { tracker } = this.#model;
-    const manager = tracker.rows("managers").get(id);
-    const isCut = tracker.rows("nodes").get(id)?.local === "cut";
-    return manager?.answers === true && manager.applied >= this.#committed && !isCut;
+  #getSourceInput(): RowSourceInput {
+    return { tracker: this.#model.tracker, committed: this.#committed };
   }
 
   async #pollTraffic(): Promise<number> {
