@@ -1,8 +1,9 @@
 /**
- * `npm run pictures [-- NAME...]` takes screenshots of the dashboard in all its states. It uses
+ * `npm run pictures [-- PATTERN...]` takes screenshots of the dashboard in all its states. It uses
  * recorded data and a fixed clock, so that two runs give the same pictures. They go to
  * dist/pictures, and some also to docs. `--record` first makes a new recording, which takes three
- * minutes. `--docs` takes only the pictures for the docs.
+ * minutes. `--docs` takes only the pictures for the docs, and `--desktop` only the light ones of
+ * desktop size. A pattern is a regular expression for a state's name, such as ".*-200-broken".
  */
 import { spawnSync } from "node:child_process";
 import { copyFileSync, mkdirSync } from "node:fs";
@@ -21,10 +22,10 @@ const IN_DOCS: Readonly<Record<string, string>> = {
   "took-over-1440-light.png": "leader-replaced.png",
   "tasks-moved-1440-dark.png": "worker-lost.png",
   "broken-1440-light.png": "problems.png",
-  "many-services-table-1440-light.png": "services.png",
-  "service-crashing-1440-light.png": "service-crashing.png",
-  "logs-1440-dark.png": "logs.png",
-  "nodes-1440-light.png": "nodes.png",
+  "services-200-broken-1440-light.png": "services.png",
+  "service-3-broken-1440-light.png": "service-crashing.png",
+  "logs-3-healthy-1440-dark.png": "logs.png",
+  "nodes-3-broken-1440-light.png": "nodes.png",
   "raft-1440-light.png": "raft.png",
   "gossip-1440-light.png": "gossip.png",
   "traffic-1440-dark.png": "traffic.png",
@@ -38,7 +39,7 @@ const VIEWPORTS: readonly Viewport[] = [
 ];
 
 const { values, positionals: wanted } = parseArgs({
-  options: { record: { type: "boolean" }, docs: { type: "boolean" } },
+  options: { record: { type: "boolean" }, docs: { type: "boolean" }, desktop: { type: "boolean" } },
   allowPositionals: true,
 });
 if (values.record === true) await recordDashboard();
@@ -46,8 +47,10 @@ await buildDashboard();
 mkdirSync(DIRECTORY, { recursive: true });
 const browser = await openBrowser();
 for (const [name, moment] of Object.entries({ ...listFixtures(), ...OPERATIONS_FIXTURES })) {
-  if (wanted.length > 0 && !wanted.includes(name)) continue;
-  for (const viewport of VIEWPORTS) await take(name, moment, viewport);
+  if (wanted.length > 0 && !wanted.some((pattern) => new RegExp(`^(${pattern})$`).test(name)))
+    continue;
+  for (const viewport of values.desktop ? VIEWPORTS.slice(0, 1) : VIEWPORTS)
+    await take(name, moment, viewport);
 }
 await browser.close();
 

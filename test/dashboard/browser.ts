@@ -74,6 +74,8 @@ export async function openMoment(
   for (const name of moment.press ?? []) {
     await page.getByRole("button", { name, exact: true }).click();
   }
+  if (moment.answers?.terminal !== undefined)
+    await page.locator(".xterm-rows").getByText("$").first().waitFor();
   if (moment.past !== undefined) {
     await page.getByRole("slider").press("ArrowLeft");
     await page.locator(".hand").waitFor({ state: "attached" });
@@ -106,7 +108,7 @@ function respondTo(
   const response = { kind: "answer", id: message.id, ok: true, value };
   if (message.do === "kill") return [response, ...(moment.afterKill ?? [])];
   const output = { kind: "output", id: message.id, text: moment.log };
-  return message.do === "logs" ? [response, output] : [response];
+  return message.do === "logs" || message.do === "terminal" ? [response, output] : [response];
 }
 
 /** What axe finds wrong for people who use a screen reader or see poorly. */

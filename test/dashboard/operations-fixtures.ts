@@ -1,91 +1,32 @@
-/** Made-up states of the screens for daily work: healthy and broken, with 3 and 200 services. */
-import type { ClusterUsage, EndedTask, ResourceKind, ResourceRow } from "@skein/dashboard/details";
+/** Every screen of a made-up cluster: healthy and broken, with 3 and with 200 services. */
+import type {
+  ClusterUsage,
+  EndedTask,
+  MembershipViews,
+  ResourceKind,
+  ResourceRow,
+  TrafficFlow,
+} from "@skein/dashboard/details";
 import { encodeLogViewLine } from "@skein/dashboard/model/log-lines";
-import type { DashboardService, DashboardState, RowsByKey } from "@skein/dashboard/protocol";
+import type { DashboardState } from "@skein/dashboard/protocol";
 import type { DashboardFixture } from "./fixtures.ts";
-import { NOW, type SceneOptions, scene } from "./scene.ts";
+import {
+  breakScene,
+  DAY_MS,
+  DIGEST,
+  EXIT,
+  LAST_RUN,
+  mapRows,
+  OLD_DIGEST,
+  productionScene,
+} from "./production-scene.ts";
+import { NOW } from "./scene.ts";
 
 const GIB = 2 ** 30;
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
-const DIGEST = `sha256:${"0c31de9c890d2de0".repeat(4)}`;
-const OLD_DIGEST = `sha256:${"9568b02916c294dd".repeat(4)}`;
-const EXIT = "task: non-zero exit (1)";
-const LAST_RUN = NOW - 12 * HOUR_MS - 520_000;
-const JOB = {
-  state: "complete",
-  completed: 1,
-  total: 1,
-  at: LAST_RUN,
-  next: LAST_RUN + DAY_MS,
-} as const;
 
-function mapRows<Row>(rows: RowsByKey<Row>, change: (row: Row) => Row): RowsByKey<Row> {
-  return Object.fromEntries(Object.entries(rows).map(([key, row]) => [key, change(row)]));
-}
+type Fixtures = Readonly<Record<string, DashboardFixture>>;
 
-function describeService(row: DashboardService): DashboardService {
-  const [stack = "", part] = row.name.split("_");
-  const image =
-    part === "db" || part === undefined
-      ? `postgres:17@${OLD_DIGEST}`
-      : `${stack}-app:1.4@${DIGEST}`;
-  return part === undefined ? { ...row, image, mode: "job", job: JOB } : { ...row, image, stack };
-}
-
-function buildRemoteState(
-  more: NonNullable<SceneOptions["services"]>,
-  workers: number,
-): DashboardState {
-  const state = scene({
-    workers,
-    services: [["backup", 0, 0], ["shop_db", 1, 0], ["shop_web", 3, 38], ...more],
-  });
-  return {
-    ...state,
-    cluster: { ...state.cluster, name: "production", local: false },
-    nodes: mapRows(state.nodes, ({ local: _local, ...node }) => ({
-      ...node,
-      address: node.address.replace("127.0.1", node.role === "manager" ? "10.0.0" : "10.0.1"),
-    })),
-    services: mapRows(state.services, describeService),
-  };
-}
-
-function breakState(state: DashboardState): DashboardState {
-  const problems = [
-    {
-      kind: "crash-loop",
-      severity: "critical",
-      object: "service shop_web",
-      text: `shop_web.1 failed 12 times in a row: ${EXIT}`,
-      remedy: "skein logs shop_web",
-    },
-    {
-      kind: "node-down",
-      severity: "warning",
-      object: "node worker-3",
-      text: "it is down: no heartbeat",
-      remedy: "check the machine and its network",
-    },
-  ];
-  return {
-    ...state,
-    cluster: { ...state.cluster, problems },
-    rates: [],
-    nodes: mapRows(state.nodes, (node) => (node.id === "w3" ? { ...node, state: "down" } : node)),
-    services: mapRows(state.services, (row) =>
-      row.name === "shop_web" ? { ...row, running: 0, problem: "crash-loop" } : row,
-    ),
-    tasks: mapRows(state.tasks, (task) =>
-      task.service === "shop_web"
-        ? { ...task, node: "w1", state: "failed", error: EXIT, since: NOW - 4000 }
-        : task,
-    ),
-  };
-}
-
-function buildUsage({ nodes, tasks }: DashboardState): ClusterUsage {
+function buildUsage({ cluster, nodes, tasks }: DashboardState): ClusterUsage {
   const machines = Object.values(nodes).map(({ id, state }, at) => [
     id,
     state === "down"
@@ -94,7 +35,10 @@ function buildUsage({ nodes, tasks }: DashboardState): ClusterUsage {
           build: "0.2.0",
           cpu: { used: 0.2 + ((at * 0.7) % 3), total: 4 },
           memory: { used: (2 + ((at * 2.3) % 12)) * GIB, total: 16 * GIB },
-          disk: { used: (id === "w2" ? 148 : 20 + ((at * 17) % 90)) * GIB, total: 160 * GIB },
+          disk: {
+            used: (id === "w2" && cluster.problems.length > 0 ? 152 : 20 + ((at * 17) % 90)) * GIB,
+            total: 160 * GIB,
+          },
         },
   ]);
   const running = Object.values(tasks)
@@ -137,7 +81,6 @@ const CONFIG = {
 const ANSWERS: NonNullable<DashboardFixture["answers"]> = {
   logs: {},
   config: CONFIG,
-  explain: { lines: ["3 of 3 running"] },
   variables: ["DATABASE_HOST=db", "NODE_ENV=production"],
   endedTasks: { tasks: [], notes: [] },
   story: {
@@ -197,126 +140,212 @@ function show(
   };
 }
 
-const STACKS = ["billing", "blog", "chat", "crm", "docs", "mail", "search", "wiki"];
-const healthy = buildRemoteState([], 3);
-const broken = breakState(healthy);
-const large = buildRemoteState(
-  Array.from({ length: 197 }, (_, at) => [
-    `${STACKS[at % STACKS.length]}_api-${1 + (at >> 3)}`,
-    1 + (at % 4),
-    at % 9 === 0 ? at : 0,
-  ]),
-  20,
-);
-
-function showResources(
-  kind: ResourceKind,
-  rows: readonly (Partial<ResourceRow> & { name: string })[],
-): DashboardFixture {
-  const resources = {
-    rows: rows.map((row) => ({ id: row.name, at: NOW - 9 * DAY_MS, usedBy: ["shop_web"], ...row })),
-    notes: kind === "volumes" ? ["Data is missing from worker-3: node is down"] : [],
-  };
-  return show(kind === "volumes" ? broken : healthy, `/resources/${kind}`, {
-    answers: { resources },
-  });
+function isBroken({ cluster }: DashboardState): boolean {
+  return cluster.problems.length > 0;
 }
 
-const runs = Array.from(
-  { length: 7 },
-  (_, at): EndedTask => ({
-    id: `run${at}`,
-    name: "backup.0",
+function listRuns(state: DashboardState): readonly EndedTask[] {
+  return Array.from({ length: 7 }, (_, at) => ({
+    id: at === 0 ? "backup.1-task" : `run${at}`,
+    name: "backup.1",
     node: "worker-1",
-    ...(at === 2 ? { state: "failed", error: EXIT } : { state: "complete" }),
+    ...(at === (isBroken(state) ? 0 : 2)
+      ? { state: "failed", error: EXIT }
+      : { state: "complete" }),
     createdAt: LAST_RUN - at * DAY_MS - 46_000,
     endedAt: LAST_RUN - at * DAY_MS - at * 1000,
-  }),
-);
-const crashes = runs.map((run, at) => ({
-  ...run,
+  }));
+}
+
+const CRASHES = Array.from({ length: 7 }, (_, at) => ({
+  id: `crash${at}`,
   name: "shop_web.1",
+  node: "worker-1",
   state: "failed",
   error: EXIT,
-  createdAt: NOW - 4300 - at * 9000,
   endedAt: NOW - 4000 - at * 9000,
 }));
+const CRASH_LINES = [
+  "connecting to the database",
+  "Error: getaddrinfo ENOTFOUND database",
+  "    at connect (/app/db.js:14:9)",
+];
+const REQUEST_LINES = Array.from({ length: 40 }, (_, at) =>
+  at % 9 === 4
+    ? `order ${5200 + at} paid`
+    : `GET /products/${(at * 37) % 500} 200 ${3 + (at % 8)} ms`,
+);
 
-export const OPERATIONS_FIXTURES: Readonly<Record<string, DashboardFixture>> = {
-  services: show(healthy, "/services"),
-  "services-broken": show(broken, "/services"),
-  "many-services-table": show(breakState(large), "/services"),
-  stack: show(healthy, "/stack/shop"),
-  "service-healthy": show(healthy, "/service/shop_web", { press: ["Show 2 variables"] }),
-  "service-scale": show(healthy, "/service/shop_web", { press: ["Scale"] }),
-  "service-crashing": show(broken, "/service/shop_web", {
-    answers: { endedTasks: { tasks: crashes, notes: [] }, explain: { lines: ["0 of 3 running"] } },
-    log: buildLog([
-      "connecting to the database",
-      "Error: getaddrinfo ENOTFOUND database",
-      "    at connect (/app/db.js:14:9)",
-    ]),
-  }),
-  versions: show(healthy, "/service/shop_web/versions"),
-  "job-runs": show(healthy, "/service/backup", {
-    answers: {
-      endedTasks: { tasks: runs, notes: [] },
-      explain: { lines: ["completed 12 hours ago"] },
-      config: {
-        ...CONFIG,
-        command: ["pg_dump", "shop"],
-        schedule: "0 3 * * *",
-        urls: [],
-        ports: [],
+function listServiceScreens(state: DashboardState): Fixtures {
+  const broken = isBroken(state);
+  const log = buildLog(broken ? CRASH_LINES : REQUEST_LINES);
+  const explain = { lines: [`${broken ? 2 : 3} of 3 running`] };
+  const endedTasks = { tasks: broken ? CRASHES : [], notes: [] };
+  const failure = { id: "t", at: NOW - 4000, state: "failed", error: EXIT };
+  const story = { steps: [...(ANSWERS.story?.steps ?? []), ...(broken ? [failure] : [])] };
+  const service = { log, answers: { explain, endedTasks, story } };
+  const job = { command: ["pg_dump", "shop"], schedule: "0 3 * * *", urls: [], ports: [] };
+  return {
+    services: show(state, "/services"),
+    stack: show(state, "/stack/shop"),
+    service: show(state, "/service/shop_web", {
+      ...service,
+      press: broken ? [] : ["Show 2 variables"],
+    }),
+    scale: show(state, "/service/shop_web", { ...service, press: ["Scale"] }),
+    versions: show(state, "/service/shop_web/versions"),
+    logs: show(state, "/service/shop_web/logs", {
+      log: buildLog([...REQUEST_LINES, ...(broken ? CRASH_LINES : [])]),
+    }),
+    job: show(state, "/service/backup", {
+      log: buildLog(["pg_dump: error: connection refused"]),
+      answers: {
+        endedTasks: { tasks: listRuns(state), notes: [] },
+        explain: { lines: [`${broken ? "failed" : "completed"} 12 hours ago`] },
+        config: { ...CONFIG, ...job, image: `postgres:17@${OLD_DIGEST}` },
       },
-    },
+    }),
+    task: show(state, "/task/shop_web.1", service),
+    terminal: show(state, "/task/shop_web.2/terminal", {
+      answers: { terminal: {} },
+      log: "/app $ ls\r\ndb.js  server.js  uploads\r\n/app $ ",
+    }),
+  };
+}
+
+type ResourceLists = Record<ResourceKind, readonly (Partial<ResourceRow> & { name: string })[]>;
+
+function listResources(state: DashboardState): ResourceLists {
+  const users = Object.keys(state.services).filter((name) => name.includes("_api-"));
+  const forEachUser = (row: (name: string, at: number) => Partial<ResourceRow>) =>
+    users.map((name, at) => ({ name, usedBy: [name], ...row(name, at) }));
+  const forEachStack = (row: (stack: string, at: number) => Partial<ResourceRow>) =>
+    [...new Set(users.map((name) => name.replace(/_.*/, "")))].map((stack, at) => ({
+      name: stack,
+      usedBy: users.filter((name) => name.startsWith(stack)),
+      ...row(stack, at),
+    }));
+  return {
+    volumes: [
+      { name: "shop_data", nodes: ["worker-2"], bytes: 31 * GIB, usedBy: ["shop_db", "backup"] },
+      { name: "shop_uploads", nodes: ["worker-3"], ...(!isBroken(state) && { bytes: GIB }) },
+      ...forEachUser((_, at) => ({ nodes: [`worker-${4 + (at % 17)}`], bytes: at * 2 ** 22 })),
+    ],
+    images: [
+      { name: "shop-app:1.4", id: DIGEST, bytes: 0.2 * GIB },
+      { name: "<none>", id: OLD_DIGEST, bytes: 0.1 * GIB, nodes: ["worker-1"], usedBy: [] },
+      ...forEachStack((stack, at) => ({
+        name: `${stack}-app:1.4`,
+        id: DIGEST.replace(":0", `:${at + 1}`),
+        bytes: 0.3 * GIB,
+      })),
+    ],
+    networks: [
+      { name: "shop_default", type: "overlay", subnets: ["10.1.0.0/24"] },
+      ...forEachStack((stack, at) => ({
+        name: `${stack}_default`,
+        type: "overlay",
+        subnets: [`10.1.${at + 1}.0/24`],
+      })),
+    ],
+    secrets: [{ name: "shop_db_password" }, ...forEachStack((stack) => ({ name: `${stack}_key` }))],
+    configs: forEachUser((name) => ({ name: `${name}.conf` })),
+    certificates: [
+      { name: "shop.example", type: "automatic", at: NOW + 61 * DAY_MS },
+      ...(isBroken(state)
+        ? [
+            { name: "www.shop.example", type: "automatic", at: undefined },
+            { name: "intranet", type: "manual" },
+          ]
+        : []),
+      ...forEachStack((stack, at) => ({
+        name: `${stack}.example`,
+        type: "automatic",
+        at: NOW + (40 + at) * DAY_MS,
+      })),
+    ],
+  };
+}
+
+function listResourceScreens(state: DashboardState): Fixtures {
+  const notes = isBroken(state) ? ["Data is missing from worker-3: node is down"] : [];
+  return Object.fromEntries(
+    Object.entries(listResources(state)).map(([kind, list]) => {
+      const rows = list.map((row) => ({
+        id: row.name,
+        at: NOW - 9 * DAY_MS,
+        usedBy: ["shop_web"],
+        ...row,
+      }));
+      const resources = { rows, notes: kind === "volumes" ? notes : [] };
+      return [kind, show(state, `/resources/${kind}`, { answers: { resources } })];
+    }),
+  );
+}
+
+function buildViews({ nodes }: DashboardState): MembershipViews {
+  const all = Object.values(nodes);
+  const row = Object.fromEntries(
+    all.map(({ id, state }) => [
+      id,
+      state === "down" ? { state: "dead" as const } : { state: "alive" as const, rttMs: 1 },
+    ]),
+  );
+  return Object.fromEntries(all.filter(({ state }) => state !== "down").map(({ id }) => [id, row]));
+}
+
+function listFlows({ nodes, tasks }: DashboardState): readonly TrafficFlow[] {
+  const entries = Object.values(nodes).filter(
+    ({ role, state }) => role === "worker" && state === "ready",
+  );
+  const serving = Object.values(tasks).filter(
+    ({ service, state }) => service === "shop_web" && state === "running",
+  );
+  const requests = 38 / entries.length / serving.length;
+  return entries.flatMap((node) =>
+    serving.map(({ id }) => ({ node: node.id, task: id, requests, errors: 0 })),
+  );
+}
+
+function listClusterScreens(state: DashboardState): Fixtures {
+  const firing = state.cluster.problems.map(({ kind = "", object }) => ({
+    kind,
+    subject: object.replace(/.* /, ""),
+  }));
+  const webhooks = [{ name: "team", format: "slack", delayMs: 15_000, firing }];
+  const explain = { lines: [isBroken(state) ? "down since 95 s ago" : "ready since 20 min ago"] };
+  const local: DashboardState = {
+    ...state,
+    cluster: { ...state.cluster, name: "default", local: true },
+    nodes: mapRows(state.nodes, (node) => ({
+      ...node,
+      local: node.state === "down" ? "cut" : "running",
+    })),
+  };
+  return {
+    cluster: show(state, "/"),
+    find: show(state, "/", { press: ["Find"] }),
+    nodes: show(state, "/nodes"),
+    node: show(state, "/node/worker-3", { answers: { explain } }),
+    alerts: show(state, "/alerts", { answers: { webhooks: isBroken(state) ? webhooks : [] } }),
+    traffic: show(state, "/traffic/shop_web", {
+      series: [listFlows(state)],
+      log: `${REQUEST_LINES.filter((line) => line.startsWith("GET")).join("\n")}\n`,
+    }),
+    raft: show(state, "/raft"),
+    gossip: show(state, "/gossip", { series: [buildViews(state)] }),
+    learn: show(local, "/learn/majority"),
+  };
+}
+
+/** By screen, number of services and condition, as in "nodes-200-broken". */
+export const OPERATIONS_FIXTURES: Fixtures = Object.fromEntries(
+  [3, 200].flatMap((count) => {
+    const healthy = productionScene(count);
+    return Object.entries({ healthy, broken: breakScene(healthy) }).flatMap(([condition, state]) =>
+      [listClusterScreens, listServiceScreens, listResourceScreens]
+        .flatMap((list) => Object.entries(list(state)))
+        .map(([screen, fixture]) => [`${screen}-${count}-${condition}`, fixture]),
+    );
   }),
-  logs: show(healthy, "/service/shop_web/logs", {
-    log: buildLog(
-      Array.from({ length: 40 }, (_, at) =>
-        at % 9 === 4
-          ? `order ${5200 + at} paid`
-          : `GET /products/${(at * 37) % 500} 200 ${3 + (at % 8)} ms`,
-      ),
-    ),
-  }),
-  "task-usage": show(healthy, "/task/shop_web.1"),
-  nodes: show(broken, "/nodes"),
-  "many-nodes-table": show(large, "/nodes"),
-  "node-usage": show(healthy, "/node/worker-1", {
-    answers: { explain: { lines: ["ready since 20 min ago"] } },
-  }),
-  "node-down": show(broken, "/node/worker-3", {
-    answers: { explain: { lines: ["down since 20 min ago"] } },
-  }),
-  volumes: showResources("volumes", [
-    { name: "shop_data", nodes: ["worker-2"], bytes: 131 * GIB, usedBy: ["shop_db", "backup"] },
-    { name: "shop_uploads", nodes: ["worker-3"], at: undefined },
-  ]),
-  images: showResources("images", [
-    { name: "shop-app:1.4", id: DIGEST, bytes: 0.2 * GIB },
-    { name: "<none>", id: OLD_DIGEST, bytes: 0.1 * GIB, nodes: ["worker-1"], usedBy: [] },
-  ]),
-  networks: showResources("networks", [
-    { name: "shop_default", type: "overlay", subnets: ["10.1.1.0/24"] },
-  ]),
-  secrets: showResources("secrets", [{ name: "shop_db_password" }]),
-  certificates: showResources("certificates", [
-    { name: "shop.example", type: "automatic", at: NOW + 61 * DAY_MS },
-    { name: "www.shop.example", type: "automatic", at: undefined },
-    { name: "intranet", type: "manual" },
-  ]),
-  "no-alerts": show(healthy, "/alerts"),
-  alerts: show(broken, "/alerts", {
-    answers: {
-      webhooks: [
-        {
-          name: "team",
-          format: "slack",
-          delayMs: 15_000,
-          firing: [{ kind: "crash-loop", subject: "shop_web" }],
-        },
-      ],
-    },
-  }),
-};
+);

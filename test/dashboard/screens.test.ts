@@ -4,8 +4,10 @@ import { describeMembership } from "@skein/dashboard/model/membership";
 import { findLastElection, layoutManagerRing, listLogEntryRows } from "@skein/dashboard/model/raft";
 import { buildTaskLifecycles } from "@skein/dashboard/model/task-history";
 import { stripTerminalEscapes } from "@skein/dashboard/model/terminal";
+import { getTaskStatus } from "@skein/dashboard/model/task-status";
 import { expect } from "chai";
 import { NOW } from "./scene.ts";
+import { breakScene, productionScene } from "./production-scene.ts";
 import { stateAt } from "./state-at.ts";
 
 describe("dashboard: the Raft screen", () => {
@@ -96,10 +98,36 @@ describe("dashboard: the traffic screen", () => {
       requests: 6,
       errors: 0,
     });
-    const readings = [[flow("m1", 1), flow("w40", 30), flow("w41", 31)], [flow("m1", 1)], []];
+    const first = Array.from({ length: 8 }, (_, at) => flow(`w${at + 20}`, at + 10));
+    const readings = [[flow("m1", 1), flow("w40", 30), flow("w41", 31)], [flow("m1", 1)], first];
     const { entries, tasks, edges } = layoutFlowDiagram(stateAt("many"), "auth", readings);
     expect(entries.at(-1)).to.include({ name: "46 more", requests: 4 });
     expect(must(tasks[0], "a task")).to.include({ name: "auth.1", requests: 4 });
-    expect(edges.map(({ requests }) => requests)).to.deep.equal([4, 4]);
+    expect(edges.map(({ requests }) => requests)).to.deep.equal([4, 4, ...first.map(() => 2)]);
+    expect(entries[1], "busy nodes take the rows of idle ones").to.include({ name: "worker-20" });
+  });
+
+  it("tells a down node and a failed task from idle ones", () => {
+    const { entries, tasks } = layoutFlowDiagram(breakScene(productionScene(3)), "shop_web", []);
+    const faults = [...entries, ...tasks].flatMap(({ name, fault }) =>
+      fault ? `${name} ${fault}` : [],
+    );
+    expect(faults).to.deep.equal(["worker-3 down", "shop_web.1 failed"]);
+  });
+});
+
+describe("dashboard: a task's status", () => {
+  const state = breakScene(productionScene(3));
+  const task = must(state.tasks["shop_web.2"], "a task");
+
+  it("is good only if the task runs and nothing casts doubt on that", () => {
+    expect(getTaskStatus(task, state)).to.include({ label: "running", tone: "good" });
+    expect(getTaskStatus({ ...task, restarts: 4 }, state)).to.include({
+      tone: "bad",
+      note: "after 4 failures",
+    });
+    expect(getTaskStatus({ ...task, error: "unhealthy" }, state).tone).to.equal("bad");
+    expect(getTaskStatus({ ...task, node: "w3" }, state).label).to.equal("may still run");
+    expect(getTaskStatus(task, { ...state, cluster: { stale: true } }).label).to.equal("unknown");
   });
 });

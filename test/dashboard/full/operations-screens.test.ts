@@ -11,8 +11,13 @@ const DESKTOP = { width: 1366, height: 768, theme: "light" } as const;
 const PHONE = { width: 390, height: 844, theme: "dark" } as const;
 const OVERFLOWS =
   '[...document.querySelectorAll("html, main")].some((box) => box.scrollWidth > box.clientWidth)';
-/** They repeat the markup of other states. */
-const REPEATS = /^(many-.*|no-alerts|services|node-down|networks|secrets)$/;
+/** The others repeat the markup of these, or of the states in screens.test.ts. */
+const CHECKED = [
+  ...["services", "stack", "service", "scale", "versions", "job", "logs", "task", "nodes", "node"],
+  ...["volumes", "images", "certificates", "alerts", "traffic"],
+]
+  .map((screen) => `${screen}-3-broken`)
+  .concat("service-3-healthy", "task-3-healthy", "node-3-healthy");
 
 describe("dashboard: the screens for daily work", function () {
   this.timeout(60_000);
@@ -29,14 +34,14 @@ describe("dashboard: the screens for daily work", function () {
   });
   after(() => browser?.close());
 
-  Object.entries(OPERATIONS_FIXTURES).forEach(([name, fixture], at) => {
-    if (REPEATS.test(name)) return;
+  CHECKED.forEach((name, at) => {
+    const fixture = OPERATIONS_FIXTURES[name];
     it(`shows hostile names as text, passes axe and fits the window: ${name}`, async () => {
       const hostile = JSON.stringify(fixture).replace(/shop|worker-\d/g, `$&${HOSTILE_TEXT}`);
       const page = await openMoment(browser, JSON.parse(hostile), at % 2 === 0 ? DESKTOP : PHONE);
       await page
         .locator("main > :not(.headline, .subject)")
-        .getByText(name === "task-usage" ? "MiB" : HOSTILE_TEXT)
+        .getByText(HOSTILE_TEXT)
         .first()
         .waitFor();
       expect(await page.locator("img").count()).to.equal(0);
@@ -48,7 +53,7 @@ describe("dashboard: the screens for daily work", function () {
   });
 
   it("puts the broken one of 200 services first, and filters and sorts them", async () => {
-    const page = await open("many-services-table");
+    const page = await open("services-200-broken");
     const names = page.locator(".service-link");
     expect(await names.first().textContent()).to.equal("shop_web");
     await page.getByRole("searchbox").fill("blog");
@@ -58,10 +63,18 @@ describe("dashboard: the screens for daily work", function () {
     await page.close();
   });
 
+  it("lists a silent node's tasks that may still run, and links to other problems", async () => {
+    const page = await open("node-3-broken");
+    await page.getByRole("row", { name: /shop_web.1 may still run.*replaced/ }).waitFor();
+    await page.getByRole("link", { name: "3 more problems" }).click();
+    await page.getByText("4 current problems").waitFor();
+    await page.close();
+  });
+
   it("stops following a log when the reader scrolls up", async () => {
     const line = (at: number) =>
       encodeLogViewLine({ time: new Date(at).toISOString(), task: "web.1", text: `line ${at}` });
-    const page = await open("logs", {
+    const page = await open("logs-3-healthy", {
       log: Array.from({ length: 600 }, (_, at) => line(at)).join(""),
     });
     await page.getByRole("button", { name: "Show earlier lines" }).click();

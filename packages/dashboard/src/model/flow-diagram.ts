@@ -3,13 +3,16 @@
  * answered. Nodes and tasks stand in the order of their names, so only the widths change.
  */
 import type { TrafficFlow } from "../details.ts";
-import type { ClusterTables } from "./grid.ts";
+import { type ClusterTables, isNodeDead } from "./grid.ts";
 import { compareByName, findNodeName } from "./tables.ts";
+import { getTaskStatus } from "./task-status.ts";
 
 export interface FlowEndpoint {
   readonly id: string;
   readonly name: string;
   readonly note: string;
+  /** Why it takes no requests: "down", "failed". */
+  readonly fault?: string | undefined;
   readonly requests: number;
   /** The vertical position, from 0 (top) to 1 (bottom). */
   readonly y: number;
@@ -37,14 +40,22 @@ export function layoutFlowDiagram(
   service: string,
   readings: readonly (readonly TrafficFlow[])[],
 ): FlowDiagram {
-  const nodes = Object.values(tables.nodes).map(({ id, name }) => ({ id, name, note: "" }));
+  const flows = readings.flat();
+  const nodes = Object.values(tables.nodes).map((node) => {
+    return { id: node.id, name: node.name, note: "", fault: isNodeDead(node) ? "down" : undefined };
+  });
   const own = Object.values(tables.tasks).filter((task) => task.service === service);
-  const entries = layoutSide(nodes);
+  const entries = layoutSide(nodes, new Set(flows.map(({ node }) => node)));
   const tasks = layoutSide(
-    own.map(({ id, key, node }) => ({ id, name: key, note: findNodeName(tables.nodes, node) })),
+    own.map((task) => {
+      const { label, tone } = getTaskStatus(task, tables);
+      const fault = tone === "bad" && label !== "running" ? label : undefined;
+      return { id: task.id, name: task.key, note: findNodeName(tables.nodes, task.node), fault };
+    }),
+    new Set(flows.map(({ task }) => task)),
   );
   const edges = new Map<string, FlowEdge>();
-  for (const flow of readings.flat()) {
+  for (const flow of flows) {
     const from = entries.get(flow.node);
     const to = tasks.get(flow.task);
     if (from === undefined || to === undefined) continue;
@@ -69,9 +80,10 @@ export function layoutFlowDiagram(
 
 type Counted = Omit<FlowEndpoint, "requests"> & { requests: number };
 
-/** Maps each id to its row on one side of the diagram. Ids that do not fit share the last row. */
+/** Maps each id to its row on one side. The surplus shares the last row, idle ones first. */
 function layoutSide(
-  all: readonly Pick<FlowEndpoint, "id" | "name" | "note">[],
+  all: readonly Pick<FlowEndpoint, "id" | "name" | "note" | "fault">[],
+  busy: ReadonlySet<string>,
 ): Map<string, Counted> {
   const rows = Math.min(all.length, ENDPOINTS_MAX);
   const named = all.length > ENDPOINTS_MAX ? ENDPOINTS_MAX - 1 : all.length;
@@ -82,12 +94,12 @@ function layoutSide(
     requests: 0,
     y: (rows - 0.5) / rows,
   };
+  const isIdle = ({ id, fault }: (typeof all)[number]) => Number(!busy.has(id) && !fault);
+  const ranked = all.toSorted((a, b) => isIdle(a) - isIdle(b) || compareByName(a, b));
   return new Map(
-    all
-      .toSorted(compareByName)
-      .map((endpoint, at) => [
-        endpoint.id,
-        at < named ? { ...endpoint, requests: 0, y: (at + 0.5) / rows } : rest,
-      ]),
+    [...ranked.slice(0, named).sort(compareByName), ...ranked.slice(named)].map((endpoint, at) => [
+      endpoint.id,
+      at < named ? { ...endpoint, requests: 0, y: (at + 0.5) / rows } : rest,
+    ]),
   );
 }

@@ -11,6 +11,7 @@ import type {
   RowsByKey,
 } from "../protocol.ts";
 import { getServiceColour } from "./service-colour.ts";
+import { getServiceStatus } from "./service-status.ts";
 import { compareByName, listRows, listRowsByName } from "./tables.ts";
 
 export interface GridLayout {
@@ -118,7 +119,7 @@ export function layoutGrid(
 }
 
 /** Tasks whose slots have successors, but that may still run on a node behind a partition. */
-function listReplacedTasks({ nodes, tasks }: ClusterTables): readonly DashboardTask[] {
+export function listReplacedTasks({ nodes, tasks }: ClusterTables): readonly DashboardTask[] {
   return listRows(nodes).flatMap(({ id: node, since, local, unreachableTasks = [] }) =>
     unreachableTasks
       .filter(({ key, id }) => local !== "killed" && tasks[key]?.id !== id)
@@ -134,9 +135,9 @@ export function isNodeDead({ state, local }: DashboardNode): boolean {
 function listServices(table: ClusterTables["services"]): readonly DashboardService[] {
   const services = listRowsByName(table);
   if (services.length <= UNSCROLLED_ROWS_MAX) return services;
-  return services.toSorted(
-    (a, b) => Number(a.problem === undefined) - Number(b.problem === undefined),
-  );
+  const isBad = (service: DashboardService): boolean =>
+    service.problem !== undefined || getServiceStatus(service, {}).tone === "bad";
+  return [...services.filter(isBad), ...services.filter((service) => !isBad(service))];
 }
 
 /** Nodes that take tasks. A drained or reserved one is listed only while it has some. */

@@ -46,6 +46,8 @@ export interface DashboardHeadline {
   readonly result?: { readonly text: string; readonly good: boolean };
   /** One list of actions for each button. A click runs the whole list. */
   readonly actions: readonly (readonly UserAction[])[];
+  /** How many problems there are besides this one. */
+  readonly otherProblems?: number;
   /** The title contains a running clock. */
   readonly hasClock?: true;
 }
@@ -64,8 +66,9 @@ export function buildHeadline(view: HeadlineInput): DashboardHeadline {
   const { cluster } = state;
   if (cluster.answering === 0) return silenceHeadline(state, now);
   if (cluster.leader === undefined) return noLeaderHeadline(state, now);
-  const [problem] = listDashboardProblems(state);
-  if (problem !== undefined) return problemHeadline(state, problem, now);
+  const [problem, ...others] = listDashboardProblems(state);
+  if (problem !== undefined)
+    return { ...problemHeadline(state, problem, now), otherProblems: others.length };
   // The rows are streamed, and can be ahead of the list of problems.
   const down = listRows(state.nodes).find((node) => node.state === "down");
   if (down !== undefined) {
@@ -260,7 +263,8 @@ function serviceHeadline(state: DashboardState, service: DashboardService): Dash
   const isShort = mode !== "job" && running < desired;
   const { label } = getServiceStatus(service, state.cluster);
   const cause = task?.error === undefined ? "." : `: ${task.error}`;
-  const detail = task && `${task.key} is ${task.state}${cause}`;
+  const condition = task?.state === "failed" ? "failed" : `is ${task?.state}`;
+  const detail = task && `${task.key} ${condition}${cause}`;
   return {
     title: `${name}: ${isShort ? count : label}`,
     tone: "warning",

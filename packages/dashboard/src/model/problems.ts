@@ -70,7 +70,10 @@ function addTitle(problem: DashboardProblem): ListedProblem {
     () => name,
   );
   const hasScreen = screen === "node" || screen === "service";
-  const text = problem.text.replace(/^down: /, "");
+  // The node's message is from the moment when it was marked down.
+  const text = problem.text
+    .replace(/^down: /, "")
+    .replace(/^silent for (?=\d)/, "silent for over ");
   return { ...problem, title, text, ...(hasScreen && { subject: { screen, name } }) };
 }
 

@@ -1,6 +1,7 @@
 /** The cluster's current problems, and the webhooks that receive them. */
 import type { AlertWebhook } from "../details.ts";
 import { formatCount, formatRoughAge } from "../model/format.ts";
+import { listDashboardProblems } from "../model/problems.ts";
 import type { DashboardProblem, DashboardState } from "../protocol.ts";
 import { ScreenHeader, StatusBadge, WarningList } from "./controls.tsx";
 import { NodeLink, ServiceLink } from "./link.tsx";
@@ -45,10 +46,11 @@ const WEBHOOK_COLUMNS: readonly TableColumn<AlertWebhook>[] = [
   },
 ];
 
-export function AlertsScreen({ state: { cluster } }: { readonly state: DashboardState }) {
+export function AlertsScreen({ state }: { readonly state: DashboardState }) {
   const { value, error } = useRefreshedQuery("webhooks", {});
-  const problems = cluster.problems.map((row, at) => ({ ...row, id: String(at) }));
-  const summary = formatCount(problems.length, cluster.stale ? "known problem" : "current problem");
+  const problems = listDashboardProblems(state).map((row, at) => ({ ...row, id: String(at) }));
+  const isUnknown = state.cluster.stale ?? state.cluster.unchecked;
+  const summary = formatCount(problems.length, isUnknown ? "known problem" : "current problem");
   return (
     <>
       <ScreenHeader title="Alerts" summary={summary} />
@@ -56,9 +58,7 @@ export function AlertsScreen({ state: { cluster } }: { readonly state: Dashboard
         label="Problems"
         columns={PROBLEM_COLUMNS}
         rows={problems}
-        empty={
-          cluster.stale ? "The cluster's state is unknown." : "The cluster reports no problems."
-        }
+        empty={isUnknown ? "The cluster's state is unknown." : "The cluster reports no problems."}
       />
       <h2>Webhooks</h2>
       <WarningList texts={[error]} />

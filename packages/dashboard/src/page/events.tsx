@@ -79,10 +79,11 @@ export function EventsPanel() {
   const events = all.filter(
     (event) => event.kind !== "crash" || crashes.get(event.service) === event,
   );
-  if (events.length === 0) return null;
+  if (shownState.value === undefined) return null;
   return (
     <section>
       <h2>Events</h2>
+      {events.length === 0 && <p class="waiting">None yet.</p>}
       <ol class="events">
         {events
           .slice(-EVENTS_MAX)

@@ -12,6 +12,8 @@ import { liveState, shownState } from "./store.ts";
 
 /** Beyond this many nodes, cells are too small for text. */
 const LABELLED_MAX = 10;
+/** Beyond this many, the names need a smaller font. */
+const LEGIBLE_MAX = 32;
 const SHOWN_MAX = 64;
 const CHANGES_MAX = 10;
 
@@ -39,15 +41,19 @@ function Matrix({
   readonly nodes: readonly DashboardNode[];
   readonly views: MembershipViews;
 }) {
+  const isFine = nodes.length > LABELLED_MAX;
   return (
     <section
-      class={`matrix ${nodes.length > LABELLED_MAX ? "fine" : ""}`}
+      class={`matrix ${isFine ? "fine" : ""} ${nodes.length > LEGIBLE_MAX ? "tiny" : ""}`}
       aria-label="Membership views"
       tabIndex={0}
     >
       <table>
         <caption>
-          Each row shows how one node sees the others. A time means alive: it is the round trip.
+          Each row shows how one node sees the others.{" "}
+          {isFine
+            ? "Green is alive, yellow is suspect, and red is dead."
+            : "A time means alive: it is the round trip."}
         </caption>
         <thead>
           <tr>

@@ -24,8 +24,10 @@ import { RateSparkline } from "./sparkline.tsx";
 import { isReplay, liveState, shownTables, shownTime } from "./store.ts";
 import { TaskCanvas } from "./task-canvas.tsx";
 
-/** A narrower column has no room for its name. */
+/** A narrower column has its name upright. */
 const NAMED_WIDTH = 56;
+/** A narrower column has no room for its name. */
+const UPRIGHT_WIDTH = 13;
 const LABELS_WIDTH = 132;
 /** A one-line label has its status beside the name. */
 const SHORT_LABELS_WIDTH = 220;
@@ -144,12 +146,12 @@ function renderDecor(layout: GridLayout, narrow: boolean) {
   const { columns, rows } = layout;
   const isNamed = columns.every(({ width }) => width > NAMED_WIDTH);
   return {
-    heads: isNamed ? (
-      columns.map((column) => <ColumnHeader key={column.node.id} column={column} />)
+    heads: columns.every(({ width }) => width >= UPRIGHT_WIDTH) ? (
+      columns.map((column) => (
+        <ColumnHeader key={column.node.id} column={column} isUpright={!isNamed} />
+      ))
     ) : (
-      <small>
-        {formatCount(columns.length, "node")}, one column each. Choose one to see its name.
-      </small>
+      <small>{formatCount(columns.length, "node")}, one column each.</small>
     ),
     ground: (
       <div class="ground">
@@ -213,7 +215,12 @@ function Empty({ hasNodes }: { readonly hasNodes: boolean }) {
   );
 }
 
-function ColumnHeader({ column: { node, width, dead, tasks } }: { readonly column: NodeColumn }) {
+interface HeaderProps {
+  readonly column: NodeColumn;
+  readonly isUpright: boolean;
+}
+
+function ColumnHeader({ column: { node, width, dead, tasks }, isUpright }: HeaderProps) {
   const condition = (): string => {
     if (node.local === "frozen") return "frozen";
     if (node.local === "cut") return "cut off";
@@ -225,7 +232,7 @@ function ColumnHeader({ column: { node, width, dead, tasks } }: { readonly colum
     return node.slow === undefined ? load : `slowed, ${load}`;
   };
   return (
-    <div class={`head ${dead ? "dead" : ""}`} style={{ width }}>
+    <div class={`head ${dead ? "dead" : ""} ${isUpright ? "upright" : ""}`} style={{ width }}>
       <NodeMenu node={node} idPrefix="column">
         <b>{node.name}</b>
         <small>{width > 90 ? condition() : ""}</small>

@@ -1,6 +1,7 @@
+import { formatCount } from "../model/format.ts";
 import { ActionButton } from "./action-button.tsx";
 import { RouteLink } from "./link.tsx";
-import { currentHeadline } from "./store.ts";
+import { currentHeadline, currentRoute } from "./store.ts";
 import { showPresentState } from "./time.ts";
 
 interface Props {
@@ -12,7 +13,16 @@ interface Props {
 
 /** The first line. Screen readers hear it without its running clock. */
 export function HeadlineView({ compact = false, withActions = !compact }: Props) {
-  const { title, tone, detail, command, result, actions, subject } = currentHeadline.value;
+  const {
+    title,
+    tone,
+    detail,
+    command,
+    result,
+    actions,
+    subject,
+    otherProblems = 0,
+  } = currentHeadline.value;
   const text = subject === undefined ? title : <RouteLink to={subject}>{title}</RouteLink>;
   return (
     <header class={`headline ${tone} ${compact ? "compact" : ""}`}>
@@ -24,6 +34,11 @@ export function HeadlineView({ compact = false, withActions = !compact }: Props)
         )}
       </p>
       <div class="actions">
+        {compact && otherProblems > 0 && currentRoute.value.screen !== "alerts" && (
+          <RouteLink class="inline" to={{ screen: "alerts" }}>
+            {formatCount(otherProblems, "more problem")}
+          </RouteLink>
+        )}
         {withActions &&
           actions.map((group) => <ActionButton key={group[0]?.command} actions={group} />)}
         {tone === "past" && (

@@ -1,6 +1,7 @@
 /** One node: its machine's usage, its tasks, and its actions. */
 import { listFaultActions, listNodeUpdateActions } from "../model/actions.ts";
 import { formatNumber, formatRoughAge } from "../model/format.ts";
+import { isNodeDead, listReplacedTasks } from "../model/grid.ts";
 import { listRows } from "../model/tables.ts";
 import { formatBytes, formatPercent, getUsedShare, NO_VALUE } from "../model/usage.ts";
 import type { DashboardNode, DashboardState } from "../protocol.ts";
@@ -50,12 +51,13 @@ export function NodeScreen({
           <ActionButton key={action.label} actions={[action]} />
         ))}
       </ScreenHeader>
-      <Usage key={node.id} state={state} id={node.id} />
+      <Usage key={node.id} state={state} node={node} />
     </>
   );
 }
 
-function Usage({ state, id }: { readonly state: DashboardState; readonly id: string }) {
+function Usage({ state, node }: { readonly state: DashboardState; readonly node: DashboardNode }) {
+  const { id } = node;
   const { value = [], error } = usePolledQuery("usage", { node: id });
   const readings = value.map(({ machines }) => machines[id]);
   const last = readings.at(-1);
@@ -76,13 +78,18 @@ function Usage({ state, id }: { readonly state: DashboardState; readonly id: str
           title="Requests entering here"
           unit="a second"
           format={(rate) => (rate === undefined ? NO_VALUE : formatNumber(rate))}
-          values={state.rates.slice(-SECONDS).map(({ nodes }) => nodes[id] ?? 0)}
+          values={
+            isNodeDead(node) ? [] : state.rates.slice(-SECONDS).map(({ nodes }) => nodes[id] ?? 0)
+          }
         />
       </div>
       <WarningList texts={[error, last?.missing && `Values are missing: ${last.missing}`]} />
       <TaskTable
         isOfNode
-        tasks={listRows(state.tasks).filter(({ node }) => node === id)}
+        state={state}
+        tasks={[...listRows(state.tasks), ...listReplacedTasks(state)].filter(
+          (task) => task.node === id,
+        )}
         usage={value.at(-1)}
       />
     </>

@@ -79,7 +79,9 @@ export function NodesScreen({ state }: { readonly state: DashboardState }) {
   for (const task of listRows(state.tasks)) {
     if (task.state === "running") counts.set(task.node, (counts.get(task.node) ?? 0) + 1);
   }
-  const all = listRowsByName(state.nodes);
+  const byName = listRowsByName(state.nodes);
+  const unready = byName.filter((node) => !["ready", "unknown"].includes(getCondition(node)));
+  const all = [...new Set([...unready, ...byName])];
   const rows = all
     .filter(({ name, address }) =>
       `${name} ${address}`.toLowerCase().includes(filter.toLowerCase()),
@@ -90,8 +92,11 @@ export function NodesScreen({ state }: { readonly state: DashboardState }) {
       tasks: counts.get(node.id) ?? 0,
       isLeader: node.id === state.cluster.leader,
     }));
-  const summary =
-    formatCount(all.length, "node") + (state.cluster.local ? ", all on this machine" : "");
+  const summary = [
+    formatCount(all.length, "node"),
+    ...(unready.length > 0 ? [`${unready.length} not ready`] : []),
+    ...(state.cluster.local ? ["all on this machine"] : []),
+  ].join(", ");
   return (
     <>
       <ScreenHeader title="Nodes" summary={summary}>

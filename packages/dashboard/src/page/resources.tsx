@@ -22,7 +22,7 @@ import { shownState, shownTime } from "./store.ts";
 import { DataTable, type TableColumn } from "./table.tsx";
 
 /** Users that a row names. The filter finds the others. */
-const USERS_MAX = 6;
+const USERS_MAX = 4;
 
 type Column = TableColumn<ResourceRow>;
 

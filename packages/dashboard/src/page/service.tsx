@@ -2,9 +2,11 @@
 import type { EndedTask, ServiceConfig, ServiceVersion } from "../details.ts";
 import { forceUpdateAction, rebalanceAction } from "../model/actions.ts";
 import { formatCount, formatNumber } from "../model/format.ts";
+import { listReplacedTasks } from "../model/grid.ts";
 import type { NamedRoute } from "../model/route.ts";
 import { getServiceStatus } from "../model/service-status.ts";
 import { listRows } from "../model/tables.ts";
+import { isFailedTask } from "../model/task-status.ts";
 import { describeMissingUsage } from "../model/usage.ts";
 import type { DashboardService, DashboardState } from "../protocol.ts";
 import { ConfirmButton, ScaleButton } from "./confirm.tsx";
@@ -24,7 +26,7 @@ import { ServiceConfigList } from "./service-config.tsx";
 import { getVersionNumber, RollbackButton, VersionTable } from "./service-versions.tsx";
 import { describeJobTimes } from "./services.tsx";
 import { shownState } from "./store.ts";
-import { EndedTaskTable, formatTaskName, isFailedTask, TaskTable } from "./task-tables.tsx";
+import { EndedTaskTable, formatTaskName, TaskTable } from "./task-tables.tsx";
 
 interface Props {
   readonly state: DashboardState;
@@ -94,7 +96,7 @@ function Summary({
   const parts = [
     mode === "job" ? describeJobTimes(service) : `${running} of ${formatCount(desired, "replica")}`,
     version && `version ${getVersionNumber(version)}`,
-    rate?.p50 !== undefined && `p50 ${rate.p50} ms`,
+    rate?.p50 !== undefined && `p50: ${rate.p50} ms`,
     rate?.failures && `${formatNumber(rate.failures)} errors/s`,
   ];
   return (
@@ -144,7 +146,7 @@ function Overview({
   const { tasks: ended = [], notes = [] } = history.value ?? {};
   const isJob = mode === "job";
   const hidden = new Set(isJob ? ended.map(({ id }) => id) : []);
-  const tasks = listRows(state.tasks).filter(
+  const tasks = [...listRows(state.tasks), ...listReplacedTasks(state)].filter(
     (task) => task.service === name && !hidden.has(task.id),
   );
   const failed =
@@ -157,7 +159,7 @@ function Overview({
   return (
     <>
       {failed && <LastFailure service={name} task={failed} />}
-      {(!isJob || tasks.length > 0) && <TaskTable tasks={tasks} usage={usage} />}
+      {(!isJob || tasks.length > 0) && <TaskTable state={state} tasks={tasks} usage={usage} />}
       {isJob && history.value && <EndedTaskTable title="Runs" service={name} tasks={ended} />}
       <WarningList texts={[...missing, ...notes, history.error]} />
       {config && <ServiceConfigList service={service} config={config} />}

@@ -34,7 +34,7 @@ export function RateSparkline({ name, colour, published, bare, top }: Props) {
             {rate === undefined ? "–" : formatNumber(rate.requests)}
             <small>{bare ? "/s" : " req/s"}</small>
           </b>
-          {!bare && rate?.p50 !== undefined && <small class="speed">p50 {rate.p50} ms</small>}
+          {!bare && rate?.p50 !== undefined && <small class="speed">p50: {rate.p50} ms</small>}
         </p>
       ) : (
         !bare && (

@@ -2,35 +2,21 @@
 import type { ClusterUsage, EndedTask, TaskUsage } from "../details.ts";
 import { formatAge } from "../model/format.ts";
 import { sortRows } from "../model/sort.ts";
+import { getReportedStatus, getTaskStatus, type TaskStatus } from "../model/task-status.ts";
 import { NO_VALUE } from "../model/usage.ts";
-import type { DashboardTask } from "../protocol.ts";
+import type { DashboardState, DashboardTask } from "../protocol.ts";
 import { formatLocalTime, RelativeTime, StatusBadge } from "./controls.tsx";
 import { NodeLink, RouteLink } from "./link.tsx";
 import { canChangeCluster, shownState } from "./store.ts";
 import { DataTable, type TableColumn } from "./table.tsx";
 import { CPU_COLUMN, DISK_COLUMN, MEMORY_COLUMN } from "./usage.tsx";
 
-export function isFailedTask({ state }: { readonly state: string }): boolean {
-  return state === "failed" || state === "rejected";
-}
-
-function StateBadge({ state, error }: Pick<EndedTask, "state" | "error">) {
-  const tone = state === "running" || state === "complete" ? "good" : "neutral";
+function StateBadge({ label, tone, note }: TaskStatus) {
   return (
     <>
-      <StatusBadge label={state} tone={isFailedTask({ state }) ? "bad" : tone} />{" "}
-      <small>{error}</small>
+      <StatusBadge label={label} tone={tone} /> <small>{note}</small>
     </>
   );
-}
-
-/** A task's last report proves nothing while its node is lost or there is no majority. */
-export function TaskStatus({ task }: { readonly task: DashboardTask }) {
-  const node = shownState.value?.nodes[task.node ?? ""];
-  const isLost = node?.state === "down" || node?.local === "killed";
-  const isUnknown = task.state === "running" && (isLost || shownState.value?.cluster.stale);
-  const state = task.state === "ready" ? "ready to start" : task.state;
-  return <StateBadge state={isUnknown ? "unknown" : state} error={task.error} />;
 }
 
 function getNodeName({ node = "" }: DashboardTask): string | undefined {
@@ -42,7 +28,13 @@ export function formatTaskName(key: string): string {
   return key.replace(/[^.]+$/, (slot) => shownState.peek()?.nodes[slot]?.name ?? slot);
 }
 
-const COLUMNS: readonly TableColumn<DashboardTask & TaskUsage>[] = [
+interface Row extends DashboardTask, TaskUsage {
+  readonly status: TaskStatus;
+  /** Its slot has a successor, which the links would lead to. */
+  readonly isReplaced: boolean;
+}
+
+const COLUMNS: readonly TableColumn<Row>[] = [
   {
     title: "Task",
     value: ({ key }) => key,
@@ -53,8 +45,8 @@ const COLUMNS: readonly TableColumn<DashboardTask & TaskUsage>[] = [
   {
     title: "State",
     style: "long",
-    value: ({ state }) => state,
-    cell: (task) => <TaskStatus task={task} />,
+    value: ({ status }) => status.label,
+    cell: ({ status }) => <StateBadge {...status} />,
   },
   { title: "Node", value: getNodeName, cell: (task) => <NodeLink name={getNodeName(task)} /> },
   {
@@ -68,33 +60,41 @@ const COLUMNS: readonly TableColumn<DashboardTask & TaskUsage>[] = [
   DISK_COLUMN,
   {
     title: "Open",
-    cell: ({ key: name, state }) => (
-      <>
-        <RouteLink class="inline" to={{ screen: "task", name, tab: "logs" }}>
-          Log
-        </RouteLink>
-        {state === "running" && canChangeCluster.value && (
-          <RouteLink class="inline" to={{ screen: "task", name, tab: "terminal" }}>
-            Terminal
+    cell: ({ key: name, state, isReplaced }) =>
+      isReplaced ? (
+        <small>replaced</small>
+      ) : (
+        <>
+          <RouteLink class="inline" to={{ screen: "task", name, tab: "logs" }}>
+            Log
           </RouteLink>
-        )}
-      </>
-    ),
+          {state === "running" && canChangeCluster.value && (
+            <RouteLink class="inline" to={{ screen: "task", name, tab: "terminal" }}>
+              Terminal
+            </RouteLink>
+          )}
+        </>
+      ),
   },
 ];
 
 interface Props {
+  readonly state: DashboardState;
   readonly tasks: readonly DashboardTask[];
   readonly usage: ClusterUsage | undefined;
   /** All tasks are on one node, and the table may fill its screen. */
   readonly isOfNode?: boolean;
 }
 
-export function TaskTable({ tasks, usage, isOfNode }: Props) {
-  const rows = sortRows(tasks, ({ key }) => key, false).map((task) => ({
+/** Tasks with a problem come first, because the table shows only its first rows. */
+export function TaskTable({ state, tasks, usage, isOfNode }: Props) {
+  const byName = sortRows(tasks, ({ key }) => key, false).map((task) => ({
     ...task,
     ...usage?.tasks[task.id],
+    status: getTaskStatus(task, state),
+    isReplaced: state.tasks[task.key]?.id !== task.id,
   }));
+  const rows = sortRows(byName, ({ status }) => Number(status.tone === "bad"), true);
   const columns = COLUMNS.filter(({ title }) => !isOfNode || title !== "Node");
   return (
     <>
@@ -127,7 +127,7 @@ export function EndedTaskTable({ title, service, tasks }: EndedProps) {
       title: "Result",
       style: "long",
       value: ({ state }) => state,
-      cell: (task) => <StateBadge {...task} />,
+      cell: (task) => <StateBadge {...getReportedStatus(task)} />,
     },
     { title: "Task", value: ({ name }) => formatTaskName(name) },
     { title: "Node", value: ({ node }) => node, cell: ({ node }) => <NodeLink name={node} /> },

@@ -4,16 +4,17 @@ import type { NamedRoute } from "../model/route.ts";
 import { getServiceColour } from "../model/service-colour.ts";
 import { findNodeName } from "../model/tables.ts";
 import { buildTaskLifecycles, type TaskLifecycle, type TaskPhase } from "../model/task-history.ts";
+import { getTaskStatus, isFailedTask } from "../model/task-status.ts";
 import { formatBytes, formatPercent } from "../model/usage.ts";
 import type { DashboardState } from "../protocol.ts";
-import { ScreenHeader, TabLinks, WarningList } from "./controls.tsx";
+import { ScreenHeader, StatusBadge, TabLinks, WarningList } from "./controls.tsx";
 import { formatClockTime } from "./events.tsx";
 import { ExplanationPanel, NotFoundMessage } from "./explanation.tsx";
 import { NodeLink, RouteLink } from "./link.tsx";
 import { LogViewer } from "./log-viewer.tsx";
 import { usePolledQuery, useQuery } from "./queries.ts";
 import { accessLevel, shownState, shownTime } from "./store.ts";
-import { formatTaskName, TaskStatus } from "./task-tables.tsx";
+import { formatTaskName } from "./task-tables.tsx";
 import { TerminalView } from "./terminal.tsx";
 import { UsageTile } from "./usage.tsx";
 
@@ -30,12 +31,16 @@ export function TaskScreen({
   if (task === undefined) return <NotFoundMessage what={`task ${name}`} />;
   const { id, node, service, since } = task;
   const base = { screen: "task", name } as const;
+  const status = getTaskStatus(task, state);
+  const hasEnded = isFailedTask(task) || task.state === "complete";
+  const age = formatRoughAge(shownTime.value - since);
   const summary = (
     <>
-      <TaskStatus task={task} /> for {formatRoughAge(shownTime.value - since)}
+      <StatusBadge {...status} /> {hasEnded ? `${age} ago` : `for ${age}`}
       {node !== undefined && " on "}
       <NodeLink name={node && findNodeName(state.nodes, node)} />, a task of{" "}
       <RouteLink to={{ screen: "service", name: service }}>{service}</RouteLink>
+      {status.note !== undefined && <small class="task-note">{status.note}</small>}
     </>
   );
   return (

@@ -114,14 +114,18 @@ function Endpoints({
 }) {
   return (
     <ul class={`of-${screen}`}>
-      {ends.map(({ id, name, note, requests }) => (
+      {ends.map(({ id, name, note, fault, requests }) => (
         <li key={name} class={requests > 0 ? "busy" : ""}>
           {id === "" ? <span>{name}</span> : <RouteLink to={{ screen, name }}>{name}</RouteLink>}
           <small>{note}</small>
-          <b>
-            {requests < 10 ? requests.toFixed(1) : formatNumber(requests)}
-            <small>/s</small>
-          </b>
+          {fault !== undefined ? (
+            <b class="bad">{fault}</b>
+          ) : (
+            <b>
+              {requests > 0 && requests < 10 ? requests.toFixed(1) : formatNumber(requests)}
+              <small>/s</small>
+            </b>
+          )}
         </li>
       ))}
     </ul>
@@ -131,7 +135,7 @@ function Endpoints({
 function formatRate(rate: ServiceRate | undefined): string {
   if (rate === undefined || rate.requests === 0) return "no HTTP requests now";
   const parts = [`${formatCount(rate.requests, "request")} a second`];
-  if (rate.p99 !== undefined) parts.push(`p99 ${rate.p99} ms`);
+  if (rate.p99 !== undefined) parts.push(`p99: ${rate.p99} ms`);
   if (rate.failures > 0) parts.push(`${rate.failures} failing`);
   return parts.join(", ");
 }
@@ -142,7 +146,7 @@ export function TrafficSidebar() {
   return (
     <section>
       <h2>Published services</h2>
-      <ul class="experiments">
+      <ul class="experiments published">
         {listPublished(live).map(({ name }) => (
           <li key={name}>
             <RouteLink to={{ screen: "traffic", name }}>

@@ -54,11 +54,17 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...services.flatMap((service) => findDomainProblems(view, service)),
     ...(input.otherProblems ?? []),
     ...findWebhookProblems(view),
-  ].sort((a, b) => getRank(a) - getRank(b));
+  ].sort(compareProblems);
 }
 
+export function compareProblems(a: RankedProblem, b: RankedProblem): number {
+  return getRank(a) - getRank(b);
+}
+
+type RankedProblem = Pick<ClusterProblem, "kind" | "severity">;
+
 /** A job's failure stays until its next run, and must not hide what is failing now. */
-function getRank({ kind, severity }: ClusterProblem): number {
+function getRank({ kind, severity }: RankedProblem): number {
   if (severity !== "critical") return 2;
   return kind === "job-failed" ? 1 : 0;
 }
