@@ -1,3 +1,5 @@
+import v8 from "node:v8";
+import vm from "node:vm";
 import { expect } from "chai";
 import * as fc from "fast-check";
 import {
@@ -41,6 +43,27 @@ describe("batches of stream frames", () => {
       }),
       { seed: 1 },
     );
+  });
+
+  it("are not kept in memory by a payload that waits for a slow reader", () => {
+    v8.setFlagsFromString("--expose-gc");
+    const collect: () => void = vm.runInNewContext("gc");
+    const heapBytes = (): number => {
+      collect();
+      return process.memoryUsage().heapUsed;
+    };
+    const writer = new StreamMessageWriter();
+    writer.usesBatches = true;
+    for (const [stream, size] of [20, 4000, 4000, 4000, 4000].entries()) {
+      writer.add(stream, { kind: "data", payload: "x".repeat(size) });
+    }
+    const [message = Uint8Array.of()] = writer.take();
+    const before = heapBytes();
+    const waiting = Array.from({ length: 1000 }, () => {
+      const decoded = decodeStreamMessage(message);
+      return decoded.ok ? decoded.value[0] : expect.fail(decoded.error);
+    });
+    expect((heapBytes() - before) / waiting.length).to.be.below(message.length / 8);
   });
 
   for (const [name, bytes, error] of [

@@ -13,7 +13,7 @@ import {
   type StreamFrameWithId,
 } from "./stream-frame.ts";
 
-/** Size of a batch that is sent. A payload keeps its whole batch in memory. */
+/** Size of a batch: about one TLS record, which is decrypted as a whole. */
 export const STREAM_BATCH_BYTES_MAX = 16 * 1024;
 /** A longer payload gets a message of its own. */
 const BATCHED_PAYLOAD_BYTES_MAX = 4 * 1024;
@@ -66,7 +66,6 @@ export function decodeStreamMessage(
 function decodeBatch(message: Uint8Array): Result<readonly StreamFrameWithId[], string> {
   if (message.length > STREAM_BATCH_BYTES_MAX) return fail(`batch of ${message.length} bytes`);
   const bytes = Buffer.isBuffer(message) ? message : Buffer.from(message);
-  const text = bytes.toString("latin1");
   const frames: StreamFrameWithId[] = [];
   for (let end = EMPTY_BATCH.length; end < bytes.length; ) {
     const start = end + LENGTH_BYTES;
@@ -76,7 +75,9 @@ function decodeBatch(message: Uint8Array): Result<readonly StreamFrameWithId[], 
     if (end < body || end > bytes.length) return fail("invalid frame length in a batch");
     if (bytes[start] === DATA_KIND) {
       const stream = bytes.readUInt32BE(start + 1);
-      frames.push({ stream, frame: { kind: "data", payload: text.slice(body, end) } });
+      // A copy. A slice of one string would keep the whole batch in memory while its reader waits.
+      const payload = bytes.toString("latin1", body, end);
+      frames.push({ stream, frame: { kind: "data", payload } });
       continue;
     }
     const decoded = decodeStreamFrame(bytes.subarray(start, end));
