@@ -1,4 +1,4 @@
-/** Runs the command in the process's arguments, and turns its errors into messages and exit codes. */
+/** Runs the command in the process's arguments, and turns errors into messages and exit codes. */
 
 import { errorMessage } from "@skein/common/error-message";
 import { type Command, CommanderError } from "commander";
