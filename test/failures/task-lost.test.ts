@@ -75,18 +75,17 @@ describe("machine lost", function machineLost() {
 
   it("a task that always crashes is restarted at once, then with growing backoff", async () => {
     await cluster().skein("run", "-d", "--name", "crash", "--", "sh", "-c", "echo tried; exit 1");
-    const starts = await until(15_000, "six tries", async () => {
-      const tasks = await cluster().tasks("crash");
-      const ended = tasks.filter((task) => textAt(task, "Status", "State") === "failed");
-      return (
-        ended.length >= 5 && ended.map((task) => Date.parse(textAt(task, "Status", "Timestamp")))
-      );
+    // The history keeps only four ended tasks, so the exit times are collected over the polls.
+    const endedAt = new Map<string, number>();
+    await until(15_000, "five tries", async () => {
+      for (const task of await cluster().tasks("crash")) {
+        if (textAt(task, "Status", "State") !== "failed") continue;
+        endedAt.set(textAt(task, "ID"), Date.parse(textAt(task, "Status", "Timestamp")));
+      }
+      return endedAt.size >= 5;
     });
-    // The exit times are sorted newest first.
-    const gaps = starts
-      .slice(1)
-      .map((later, at) => (starts[at] ?? later) - later)
-      .toReversed();
+    const ends = [...endedAt.values()].sort((a, b) => a - b);
+    const gaps = ends.slice(1).map((end, at) => end - (ends[at] ?? end));
     recordMeasurement("crash loop -> ms between the ends of the last tries", gaps.join(", "));
     for (const [at, gap] of gaps.entries()) {
       expect(gap, `pause ${at}`).to.be.above(0.9 * (PAUSES_MS[at] ?? 0) - 1);
