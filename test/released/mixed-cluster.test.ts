@@ -90,7 +90,11 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
   }
 
   it("upgrades a worker", () => upgradeNext("worker"));
-  if (hasPeers(release)) it("relays between old and new own networks", () => cluster.expectRelay());
+  if (hasPeers(release) && release.carriesPackets) {
+    it("carries packets between old and new own networks", () => cluster.expectPackets());
+  } else if (hasPeers(release)) {
+    it("relays between old and new own networks", () => cluster.expectRelay());
+  }
   it("upgrades a follower", () => upgradeNext("manager"));
   it("upgrades the other follower", () => upgradeNext("manager"));
   it("works with an old leader and new followers", () => expectToWork(release.commandVersion));

@@ -17,6 +17,8 @@ export interface Release {
   readonly commit: string;
   /** The highest command version that its managers support. */
   readonly commandVersion: number;
+  /** Its nodes carry the packets of tasks' own networks. Earlier ones relay TCP connections. */
+  readonly carriesPackets?: true;
 }
 
 export const FIRST_RELEASE: Release = {
@@ -28,7 +30,7 @@ export const RELEASES: readonly Release[] = [
   FIRST_RELEASE,
   { commit: "1810f6bf3773e4255cf2052d0b7596d6aaddb708", commandVersion: 4 },
   { commit: "b35cce49c9f40448aa7680f7b36df60ac53b48d9", commandVersion: 5 },
-  { commit: "2e10f1f1de8b06960b0adfd27bdda92f9f3981c6", commandVersion: 6 },
+  { commit: "2e10f1f1de8b06960b0adfd27bdda92f9f3981c6", commandVersion: 6, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
