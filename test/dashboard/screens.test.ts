@@ -3,11 +3,11 @@ import { layoutFlowDiagram } from "@skein/dashboard/model/flow-diagram";
 import { describeMembership } from "@skein/dashboard/model/membership";
 import { findLastElection, layoutManagerRing, listLogEntryRows } from "@skein/dashboard/model/raft";
 import { buildTaskLifecycles } from "@skein/dashboard/model/task-history";
-import { stripTerminalEscapes } from "@skein/dashboard/model/terminal";
 import { getTaskStatus } from "@skein/dashboard/model/task-status";
+import { stripTerminalEscapes } from "@skein/dashboard/model/terminal";
 import { expect } from "chai";
-import { NOW } from "./scene.ts";
 import { breakScene, productionScene } from "./production-scene.ts";
+import { NOW } from "./scene.ts";
 import { stateAt } from "./state-at.ts";
 
 describe("dashboard: the Raft screen", () => {
