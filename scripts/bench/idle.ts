@@ -1,6 +1,7 @@
 /** The CPU time and memory of an idle cluster of 3 managers and 3 workers, and of idle tasks. */
 import { LocalCluster } from "../../test/support/local-cluster.ts";
 import { pause } from "../../test/support/wait.ts";
+import { BareCluster } from "./bare-cluster.ts";
 import type { BenchOptions } from "./benchmark.ts";
 import { report, reportSamples, summarizeSamples } from "./report.ts";
 import { takeSamples } from "./turns.ts";
@@ -14,13 +15,16 @@ const CPU = { bench: "idle", unit: "% of a core", better: "lower" } as const;
 
 export async function benchIdle({ rounds, short }: BenchOptions): Promise<void> {
   const cluster = new LocalCluster("bench");
+  const bare = new BareCluster();
   try {
+    await bare.startIdlers();
     await cluster.up(3, 3);
     await pause(SETTLE_MS);
     reportMemory(cluster);
-    await reportCpu(cluster, rounds);
+    await reportCpu(cluster, bare, rounds);
     if (!short) await reportQuietTasks(cluster, rounds);
   } finally {
+    await bare.stop();
     await cluster.down();
   }
 }
@@ -37,13 +41,14 @@ function reportMemory(cluster: LocalCluster): void {
   }
 }
 
-async function reportCpu(cluster: LocalCluster, rounds: number): Promise<void> {
+async function reportCpu(cluster: LocalCluster, bare: BareCluster, rounds: number): Promise<void> {
   const all = cluster.nodes().flatMap(({ pids }) => Object.values(pids));
   const managers = cluster.nodes().flatMap(({ pids }) => pids.manager ?? []);
   const groups = [
     { name: "all nine processes", pids: all },
     { name: "the three manager processes among them", pids: managers },
     { name: "the launcher of the local cluster", pids: [cluster.launcherPid()] },
+    { name: "nine bare Node.js processes that send as many messages", pids: bare.pids },
   ];
   const windows = await takeSamples(rounds, async () => {
     const before = readWakeUps(all);

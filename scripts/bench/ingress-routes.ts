@@ -77,8 +77,9 @@ export async function setUpIngressRoutes(
   return [
     { ...via("direct", TASK_PORT, [server]), host: taskAt(9101) },
     via("HAProxy, TCP", 9102, [haproxy]),
-    via("TCP", 9201, first, ["HAProxy, TCP"]),
-    via("TCP, task on another node", 9204, both, ["HAProxy, TCP"]),
+    // Forwarding bytes is the least that a request costs, so it also stands beside HAProxy's HTTP.
+    via("TCP", 9201, first, ["HAProxy, TCP", "HAProxy"]),
+    via("TCP, task on another node", 9204, both, ["HAProxy, TCP", "HAProxy"]),
     via("HAProxy, no log", 9103, [haproxy]),
     via("HTTP, no log", 9202, first, ["HAProxy, no log"]),
     ...(nginx === undefined ? [] : [via("nginx", 9105, [nginx])]),

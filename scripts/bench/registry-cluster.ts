@@ -56,7 +56,7 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
     run: async ({ rounds }) => (await import("./cli.ts")).benchCli(rounds),
   },
   writes: {
-    measures: "Durable replicated writes per second, beside etcd",
+    measures: "Durable replicated writes per second, beside etcd and bare Node.js",
     argument: { counts: "rounds", full: 3, short: 3, max: 3 },
     peers: ["etcd"],
     page: {
@@ -67,7 +67,11 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         Skein gets \`POST /configs/create\` on unix sockets, and always uses TLS between managers.
         etcd gets \`POST /v3/kv/put\` over TCP. That is its JSON gateway, which costs it more CPU
         time than gRPC clients would. The ratios depend on the disk: the faster it syncs, the more
-        CPU time counts.`,
+        CPU time counts.
+
+        Bare Node.js shows the limit of the runtime. Its leader takes every request, sends the body
+        to two followers over TLS, and responds after its own synced write and one follower's. It
+        does not parse, check or apply anything.`,
     },
     run: async (options) => (await import("./writes.ts")).benchWrites(options),
   },
@@ -80,7 +84,10 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         3 managers and 3 workers without services, a minute after their start. A manager's node has
         a worker process too, which makes nine. CPU time comes from the kernel's \`schedstat\`, in
         windows of 10 s. PSS divides shared pages among the processes, so a node that has a machine
-        to itself shows more.`,
+        to itself shows more.
+
+        The bare processes show the limit of the runtime. They only exchange small TLS messages at
+        the rates of Raft's heartbeats, the nodes' heartbeats and gossip's probes.`,
     },
     run: async (options) => (await import("./idle.ts")).benchIdle(options),
   },

@@ -6,7 +6,8 @@ with five bytes. The paths take turns of one second, after a warm-up. Each proxy
 all processes share the machine. HTTP requests are logged: Skein writes a file, and HAProxy writes
 to \`/dev/null\`. A request to another node passes two data planes with TLS between them, and the
 CPU time is that of both. It is compared with one HAProxy, which has no such hop, and with two that
-use HTTP/2 over TLS between them.`;
+use HTTP/2 over TLS between them. The TCP rows forward the same requests without parsing them.
+Beside HAProxy in HTTP mode, they show the highest ratio that Skein's HTTP rows could reach.`;
 
 const OVERLAY_METHOD = `iperf3 sends one TCP stream through a virtual IP, between tasks with their
 own networks on two nodes. The nodes are network namespaces on one machine, so the CPU limits the

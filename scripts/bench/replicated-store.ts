@@ -25,11 +25,15 @@ export interface StoreLeader extends KillableMember {
   readonly target: string;
 }
 
-export interface ReplicatedStore {
+export interface WritableStore {
   readonly name: string;
   /** The members' APIs, as for `runLoad`. */
   readonly targets: readonly string[];
   readonly write: WriteRequest;
+  findLeader(): Promise<{ readonly target: string }>;
+}
+
+export interface ReplicatedStore extends WritableStore {
   findLeader(): Promise<StoreLeader>;
 }
 

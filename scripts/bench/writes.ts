@@ -1,9 +1,10 @@
-/** Durable replicated writes over HTTP with three members, beside etcd. */
+/** Durable replicated writes over HTTP with three members, beside etcd and bare Node.js. */
 import { LocalCluster } from "../../test/support/local-cluster.ts";
+import { BareCluster } from "./bare-cluster.ts";
 import type { BenchOptions } from "./benchmark.ts";
 import { EtcdCluster } from "./etcd.ts";
 import { type LoadOptions, type LoadResult, runLoad, summarizeLoads } from "./load.ts";
-import { asReplicatedStore, type ReplicatedStore } from "./replicated-store.ts";
+import { asReplicatedStore, type WritableStore } from "./replicated-store.ts";
 import { reportSamples } from "./report.ts";
 import { takeTurns } from "./turns.ts";
 
@@ -12,31 +13,31 @@ type WriteLoad = Pick<LoadOptions, "connections" | "durationMs" | "requests" | "
 const CONNECTIONS = [1, 16, 64, 256];
 /** JIT compilation takes a third of a leader's CPU time after 8 s of load, a twelfth after 40 s. */
 export const WARM_UP = { connections: 64, durationMs: 25_000 };
-/** etcd is compiled ahead of time. */
+/** etcd is compiled ahead of time, and the bare processes have little code. */
 const PEER_WARM_UP = { connections: 64, durationMs: 3000 };
 
 export async function benchWrites({ rounds, short }: BenchOptions): Promise<void> {
   const cluster = new LocalCluster("bench");
-  const peers = (["http", "https"] as const).flatMap((links) => EtcdCluster.create(links) ?? []);
+  const bare = new BareCluster();
+  const etcds = (["http", "https"] as const).flatMap((links) => EtcdCluster.create(links) ?? []);
   try {
     await cluster.up(3, 1);
-    for (const peer of peers) {
-      await peer.start();
-      await runWrites(peer, PEER_WARM_UP, "warm");
-    }
+    for (const etcd of etcds) await etcd.start();
+    const peers = [...etcds, await bare.startWriters()];
+    for (const peer of peers) await runWrites(peer, PEER_WARM_UP, "warm");
     await ourWrites(cluster, WARM_UP, "warm");
     for (const connections of CONNECTIONS) {
-      await compare(cluster, peers, { connections, durationMs: short ? 2000 : 5000 }, rounds);
+      await compare(cluster, peers, { connections, durationMs: short ? 1500 : 5000 }, rounds);
     }
   } finally {
-    for (const peer of peers) await peer.stop();
+    for (const peer of [...etcds, bare]) await peer.stop();
     await cluster.down();
   }
 }
 
 async function compare(
   cluster: LocalCluster,
-  peers: readonly ReplicatedStore[],
+  peers: readonly WritableStore[],
   load: WriteLoad,
   rounds: number,
 ): Promise<void> {
@@ -48,10 +49,9 @@ async function compare(
   const name = load.connections === 1 ? "1 connection" : `${load.connections} connections`;
   const about = { bench: "writes", case: name, unit: "1/s", better: "higher", p50, p99 } as const;
   if (errors > 0) console.error(`${name}: ${errors} writes failed`);
-  if (peers.length === 0) reportSamples(about, rates);
   for (const [at, peer] of peers.entries()) {
     const other = summarizeLoads(theirs[at] ?? []);
-    const detail = `${errors} of Skein's and ${other.errors} of etcd's writes failed`;
+    const detail = `${errors} of Skein's and ${other.errors} of the peer's writes failed`;
     const samples = { name: peer.name, values: other.rates, p99: other.p99 };
     reportSamples({ ...about, ...(errors + other.errors > 0 && { detail }) }, rates, samples);
   }
@@ -70,11 +70,7 @@ export function configName(run: string, n: number): string {
 }
 
 /** A single client writes to the leader. More clients are spread over all members. */
-async function runWrites(
-  store: ReplicatedStore,
-  load: WriteLoad,
-  run: string,
-): Promise<LoadResult> {
+async function runWrites(store: WritableStore, load: WriteLoad, run: string): Promise<LoadResult> {
   const { target: leader } = await store.findLeader();
   return runLoad({
     ...load,
