@@ -150,6 +150,18 @@ describe("signed tables in gossip", () => {
     );
   });
 
+  it("signs a complete table without reading the rows that it has signed before", () => {
+    const signer = new TableSigner(identities.manager);
+    const first = members(3, "ab");
+    signer.sign(first);
+    const [kept] = first.put;
+    const added = members(5, "c");
+    Object.defineProperty(kept, "name", { get: () => expect.fail("the row was read again") });
+    const { signed } = signer.sign({ ...added, put: [kept, ...added.put] } as StoreTableMessage);
+    const source = new Member({ ...members(5, "ac"), signed });
+    expect(behind().hear(source.since(0)).names()).to.equal("ac");
+  });
+
   it("pass from member to member, as an increment or whole", () => {
     const second = behind().hear(ahead().since(3));
     expect(second.names()).to.equal("ac");

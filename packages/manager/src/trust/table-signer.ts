@@ -6,6 +6,11 @@ import type { IdentityPems } from "@skein/common/system/tls/identity";
 import { decode, encode } from "@skein/common/wire/codec";
 import { type MessageToWorker, toWorkerSchema } from "@skein/common/wire/dispatch-messages";
 
+interface HashedRow {
+  readonly key: string;
+  readonly hash: string;
+}
+
 export class TableSigner {
   /** The hash of each row that a worker holds after the messages sent so far. */
   readonly #tables = { routes: new Map<string, string>(), members: new Map<string, string>() };
@@ -13,6 +18,8 @@ export class TableSigner {
    * Caches signed messages: one message goes to many workers, but must update `#tables` only once.
    */
   #done = new WeakMap<MessageToWorker, MessageToWorker>();
+  /** Each new session may need a new complete table, most of whose rows were sent before. */
+  readonly #hashed = new WeakMap<object, HashedRow>();
   #key: KeyObject;
   #certificate: string;
 
@@ -40,13 +47,21 @@ export class TableSigner {
   };
 
   #apply(message: StoreTableMessage): MessageToWorker {
+    const rows: readonly object[] = message.put;
+    const fresh = rows.filter((row) => !this.#hashed.has(row));
     // Encode and decode, so each row's keys are hashed in the order that a worker sees them.
-    const read = decode(toWorkerSchema, encode(message));
+    const read = decode(toWorkerSchema, encode({ ...message, put: fresh }));
     if (!read.ok || read.value.kind !== message.kind) return message;
     const { owner, put } = encodeTableEntries(read.value);
+    for (const [at, { key, value }] of put.entries()) {
+      const row = fresh[at];
+      if (row !== undefined) this.#hashed.set(row, { key, hash: hashTableRow(key, value) });
+    }
     const hashes = this.#tables[message.kind];
     if (message.complete) hashes.clear();
-    for (const { key, value } of put) hashes.set(key, hashTableRow(key, value));
+    for (const { key, hash } of rows.flatMap((row) => this.#hashed.get(row) ?? [])) {
+      hashes.set(key, hash);
+    }
     for (const key of message.remove) hashes.delete(key);
     const { index, more } = message;
     if (more || index === undefined) return message;

@@ -35,7 +35,7 @@ export interface TableSource<Id, Row> {
   message(update: TableUpdate<Id, Row>): MessageToWorker;
 }
 
-export class BroadcastTable<Id extends string, Row> {
+export class BroadcastTable<Id extends string, Row extends object> {
   private readonly kind: TableSource<Id, Row>;
   private readonly rows = new Map<Id, Row>();
   private readonly dirty = new Set<Id>();
@@ -122,13 +122,17 @@ export class BroadcastTable<Id extends string, Row> {
   }
 }
 
+/** Each new session may need a new complete table, most of whose rows were measured before. */
+const encodedLengths = new WeakMap<object, number>();
+
 /** Splits rows into message-sized parts, at least one. An oversized row gets its own part. */
-function splitRows<Row>(rows: readonly Row[]): readonly Row[][] {
+function splitRows<Row extends object>(rows: readonly Row[]): readonly Row[][] {
   let part: Row[] = [];
   const parts = [part];
   let bytes = 0;
   for (const row of rows) {
-    const length = encode(row).length;
+    const length = encodedLengths.get(row) ?? encode(row).length;
+    encodedLengths.set(row, length);
     if (part.length > 0 && bytes + length > DISPATCH_BATCH_BYTES) {
       part = [];
       parts.push(part);
