@@ -39,6 +39,8 @@ export interface IngressRoute {
   readonly name: string;
   readonly port: number;
   readonly host: string;
+  /** Gets half of the connections, from a second client. */
+  readonly secondUrl?: string;
   readonly scheme?: "https";
   /** The processes whose CPU time is counted. */
   readonly pids: readonly number[];
@@ -85,6 +87,7 @@ export async function setUpIngressRoutes(
     ...(nginx === undefined ? [] : [via("nginx", 9105, [nginx])]),
     via("HTTP", 9203, first, ["HAProxy"]),
     via("HAProxy", 9104, [haproxy]),
+    { ...via("HTTP, on two cores", 9203, both, ["HAProxy"]), secondUrl: `http://${NET}.2:9205/` },
     via("HTTP, task on another node", 9205, both, ["HAProxy", "two HAProxies"]),
     via("two HAProxies", 9107, [haproxy, second]),
     { ...via("HAProxy, TLS", 9106, [haproxy]), scheme: "https" },
@@ -181,7 +184,7 @@ function publish(planes: readonly ChildProcess[], pid: number, pem: string): voi
       const own = { hostAddress, ...its, pid, draining: false };
       send({ kind: "task", task: { ...own, taskId: backend.taskId, name: "web" } });
     }
-    if (at > 0) return;
+    if (at > 0) return send({ kind: "routes", routes: [route(9205, 2, logged)] });
     send({ kind: "certificate", name: "site.pem", data: Buffer.from(pem) });
     send({ kind: "routes", routes });
   });

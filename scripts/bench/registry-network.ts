@@ -7,7 +7,9 @@ all processes share the machine. HTTP requests are logged: Skein writes a file, 
 to \`/dev/null\`. A request to another node passes two data planes with TLS between them, and the
 CPU time is that of both. It is compared with one HAProxy, which has no such hop, and with two that
 use HTTP/2 over TLS between them. The TCP rows forward the same requests without parsing them.
-Beside HAProxy in HTTP mode, they show the highest ratio that Skein's HTTP rows could reach.`;
+Beside HAProxy in HTTP mode, they show the highest ratio that Skein's HTTP rows could reach.
+"On two cores" splits the connections between two data planes that each have a local task. It shows
+the most that a second proxy thread could gain on this machine.`;
 
 const OVERLAY_METHOD = `iperf3 sends one TCP stream through a virtual IP, between tasks with their
 own networks on two nodes. The nodes are network namespaces on one machine, so the CPU limits the

@@ -18,7 +18,7 @@ export const SCALE_BENCHMARKS: Benchmarks = {
   scale: {
     measures: "Three managers with many hosted nodes: joins, tasks, failures and an update",
     argument: { counts: "nodes", full: 1000, short: 250, max: 2000 },
-    page: { title: "Scale", method: SCALE_METHOD },
+    page: { title: "Scale", method: SCALE_METHOD, options: { rounds: 500, short: false } },
     run: async ({ rounds }) => (await import("./scale.ts")).benchScale(rounds),
   },
   large: {

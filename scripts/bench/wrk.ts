@@ -22,12 +22,28 @@ export interface WrkSample {
 
 export async function runWrk(route: IngressRoute, how: WrkOptions): Promise<WrkSample> {
   const url = `${route.scheme ?? "http"}://${route.host}:${route.port}/`;
+  const urls = [url, route.secondUrl ?? []].flat().slice(0, how.connections);
+  const each = { ...how, connections: how.connections / urls.length };
   const before = cpuMillis(route.pids);
-  const { stdout } = await promisify(execFile)("wrk", wrkArguments(url, how));
+  const runs = await Promise.all(
+    urls.map((one) => promisify(execFile)("wrk", wrkArguments(one, each))),
+  );
   const spent = cpuMillis(route.pids) - before;
-  const failed = failures(stdout);
+  const failed = failures(runs.map(({ stdout }) => stdout).join("\n"));
   if (failed !== "" && how.keepAlive) throw new Error(`${route.name}: ${failed}`);
-  return parseWrkOutput(stdout, spent);
+  return runs.map(({ stdout }) => parseWrkOutput(stdout, spent)).reduce(addSamples);
+}
+
+/** Adds two runs that took place at the same time, and so share their processor time. */
+function addSamples(a: WrkSample, b: WrkSample): WrkSample {
+  const requests = a.requests + b.requests;
+  return {
+    rate: a.rate + b.rate,
+    p50: Math.max(a.p50, b.p50),
+    p99: Math.max(a.p99, b.p99),
+    requests,
+    cpuMicros: (a.cpuMicros * a.requests) / requests,
+  };
 }
 
 export function wrkArguments(url: string, how: WrkOptions): readonly string[] {
