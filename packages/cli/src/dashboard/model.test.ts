@@ -130,6 +130,15 @@ describe("the dashboard's model", () => {
     expect(model.tracker.loss).to.include({ at: T + 100, leader: "m2", gapMs: 200 });
   });
 
+  it("does not date a kill from the time when the node became ready", () => {
+    const opened = T + 86_400_000;
+    const model = new DashboardModel({ name: "one", local: true }, opened);
+    model.setLocals(locals({ w1: "killed" }), opened);
+    model.applyLine("m2", { at: opened, whole: true, raft: raft("m2"), log: LOG, ...ROWS }, opened);
+    const nodes = model.tracker.rows("nodes");
+    expect([nodes.get("w1")?.since, nodes.get("w2")?.since]).to.deep.equal([opened, T]);
+  });
+
   it("follows tasks to where they run again", () => {
     const model = started();
     model.setLocals(locals({ w1: "frozen" }), T + 10);

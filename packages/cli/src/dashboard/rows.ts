@@ -33,7 +33,8 @@ export function toDashboardNode(
   const hasFault = local !== undefined && local !== "running";
   const isSame =
     before !== undefined && before.local === local && (hasFault || before.state === state);
-  const since = before === undefined ? at : now;
+  // Until the managers notice a fault, `at` is the time when the node became ready.
+  const since = before === undefined && (!hasFault || state === "down") ? at : now;
   return {
     id,
     name,
