@@ -157,8 +157,9 @@ describe("signed tables in gossip", () => {
     const [kept] = first.put;
     const added = members(5, "c");
     Object.defineProperty(kept, "name", { get: () => expect.fail("the row was read again") });
-    const { signed } = signer.sign({ ...added, put: [kept, ...added.put] } as StoreTableMessage);
-    const source = new Member({ ...members(5, "ac"), signed });
+    const table = { ...added, put: [kept, ...added.put] } as StoreTableMessage;
+    const { signed } = signer.sign(table) as StoreTableMessage;
+    const source = new Member({ ...members(5, "ac"), ...(signed && { signed }) });
     expect(behind().hear(source.since(0)).names()).to.equal("ac");
   });
 
