@@ -230,12 +230,15 @@ for (const mode of ["loopback", "own-network", "rootless", "kernel"] as const) {
     it("reaches every task through every host's published port", async () => {
       for (const { address } of machines) {
         const seen = new Set<string>();
-        // On a busy machine, a faster task may take a slower task's turn, and routes arrive late.
-        const deadline = performance.now() + 10_000;
-        while (seen.size < 3 && performance.now() < deadline) {
+        const visitRound = async (): Promise<boolean> => {
           const responses = await Promise.all([1, 2, 3, 4, 5, 6].map(() => visit(address)));
           for (const response of responses) seen.add(parseName(response));
-        }
+          return seen.size >= 3;
+        };
+        await until(DEADLINE_MS, `${address} has a route to every task`, visitRound);
+        seen.clear();
+        // On a busy machine, a faster task may take a slower task's turn.
+        for (let round = 0; round < 10 && seen.size < 3; round += 1) await visitRound();
         expect([...seen].toSorted(), address).to.deep.equal(["web.1", "web.2", "web.3"]);
       }
     });
