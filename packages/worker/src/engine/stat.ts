@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import type { SignalName } from "@skein/common/model/signals";
 import { killProcess } from "@skein/common/system/process/kill";
 import { readProcText } from "@skein/common/system/process/proc-file";
@@ -81,18 +82,29 @@ export function readStartPhase(wrapper: number): ProcessStartPhase {
   if (all.reduce((sum, { cpuMs }) => sum + cpuMs, 0) >= START_CPU_MS_MAX) return "settled";
   if (all.some(({ state }) => state === "R")) return "runnable";
   // The first thread of Node.js or Java sleeps while others load the program.
-  const states = all.flatMap(({ pid }) => threadStates(pid));
-  if (states.includes("R")) return "runnable";
-  return states.includes("D") ? "blocked" : "settled";
+  const threads = all.flatMap(readThreads);
+  if (threads.some(({ state }) => state === "R")) return "runnable";
+  if (threads.some(({ state }) => state === "D")) return "blocked";
+  // Threads are read one by one, so one may have woken another and gone to sleep in between.
+  const again = (children ?? []).flatMap(readProcessTree).flatMap(readThreads);
+  return isDeepStrictEqual(threads, again) ? "settled" : "runnable";
 }
 
-function threadStates(pid: number): readonly (string | undefined)[] {
+interface ThreadSample {
+  readonly state: string;
+  /** How often the thread has gone to sleep. */
+  readonly sleeps: number;
+}
+
+function readThreads({ pid }: ProcessStat): readonly ThreadSample[] {
   try {
-    const threads = readdirSync(`/proc/${pid}/task`);
-    const stats = threads.map((thread) => readProcText(`/proc/${pid}/task/${thread}/stat`));
-    return stats.map((text) => text[text.lastIndexOf(")") + 2]);
+    return readdirSync(`/proc/${pid}/task`).map((thread) => {
+      const status = readProcText(`/proc/${pid}/task/${thread}/status`);
+      const state = /^State:\s(.)/m.exec(status)?.[1] ?? "";
+      return { state, sleeps: Number(/^voluntary_ctxt_switches:\s(\d+)/m.exec(status)?.[1] ?? 0) };
+    });
   } catch {
-    return ["R"]; // A thread has just ended, so the program is not idle.
+    return [{ state: "R", sleeps: 0 }]; // A thread has just ended, so the program is not idle.
   }
 }
 
