@@ -387,7 +387,7 @@ describe("a local cluster", function () {
       ["upload", "2"],
     ] as const) {
       await done(["run", "-d", "--name", name, ...job, ...stack, "-e", `RUN=${run}`, ...script]);
-      await shows(/complete/i, ["ps", name]);
+      await shows(/Complete +Complete /, ["ps", name]);
     }
     const between = new Date().toISOString();
     await done(["service", "update", "-d", "--env-add", "RUN=3", "dump"]);
