@@ -54,6 +54,14 @@ describe("a cluster of three managers that loses nodes", function () {
     expect(await done("start", leader)).to.equal(`${leader} is already running\n`);
   });
 
+  it("shows the new leader in a status that follows the kill at once", async () => {
+    await shows(/3 of 3 managers in contact\n/, "status");
+    const leader = textAt(await status(), "leader", "name");
+    await done("kill", "leader");
+    expect(await done("status")).to.match(/: leader manager-\d, term \d+, 2 of 3 .* contact\n/);
+    await done("start", leader);
+  });
+
   it("refuses a write without a quorum, at once and with the remedy", async () => {
     await done("kill", "manager-1", "manager-2");
     for (const args of [

@@ -239,6 +239,20 @@ describe("problems", () => {
     });
   });
 
+  it("does not suggest a new cluster while a majority elects a leader", () => {
+    const { leader: _leader, ...leaderless } = healthy;
+    const raft = {
+      ...leaderless,
+      reachable: new Map([["m1", false]]),
+      quorum: { voters: 3, contact: 2 },
+      members: [{ raftId: "r1", nodeId: "m1", address: "10.0.0.1", voter: true, answers: false }],
+    };
+    expect(findClusterProblems({ view, raft })[0]).to.deep.include({
+      problem: "no leader: 2 of 3 managers are electing one; missing: manager-1 (10.0.0.1)",
+      remedy: "if it takes more than a few seconds: skein start manager-1",
+    });
+  });
+
   it("puts a lost quorum first", () => {
     const { leader: _leader, ...leaderless } = healthy;
     const raft = {

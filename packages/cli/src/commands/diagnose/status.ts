@@ -1,5 +1,6 @@
 /** `skein status`: a summary of the cluster and its problems. Works without a quorum. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   isNonManagerStatus,
   type ManagerStatusResponse,
@@ -36,6 +37,10 @@ import { formatNonManagerStatus } from "./non-manager-status.ts";
 import { describeServiceState, mayBeOutOfDate, reportsNoMajority } from "./status-text.ts";
 
 const PROBLEMS_TIMEOUT_MS = 40 * READY_POLL_MS;
+/** How long the summary waits for the result of an election, which usually takes under a second. */
+const ELECTION_WAIT_MS = 3000;
+
+type StatusResponse = ManagerStatusResponse | NonManagerStatusResponse;
 
 interface Local {
   readonly stateDir: string;
@@ -67,7 +72,12 @@ async function status(flags: StatusFlags): Promise<void> {
   const local = findLocalCluster(flags);
   try {
     const api = await connectApi(flags, what);
-    const response = await fetchBestStatus(api, local, what);
+    const until = flags.json || flags.watch ? 0 : performance.now() + ELECTION_WAIT_MS;
+    let response = await fetchBestStatus(api, local, what);
+    while (isElecting(response, local) && performance.now() < until) {
+      await sleep(READY_POLL_MS);
+      response = await fetchBestStatus(api, local, what);
+    }
     const notices = local === undefined ? [] : await fetchLauncherNotices(local);
     const dashboard = local && findRunningDashboard(local.stateDir)?.url;
     if (flags.json === true) {
@@ -92,12 +102,19 @@ async function status(flags: StatusFlags): Promise<void> {
   }
 }
 
+/** In a local cluster every manager was queried, so a stale response means that none leads yet. */
+function isElecting(response: StatusResponse, local: Local | undefined): boolean {
+  if (isNonManagerStatus(response) || !response.stale) return false;
+  const { leader, quorum } = response;
+  return quorum.contact * 2 > quorum.voters && (leader === null || local !== undefined);
+}
+
 /** If the first manager reports stale state, the other local managers are queried. */
 async function fetchBestStatus(
   api: ApiClient,
   local: Local | undefined,
   what: string,
-): Promise<ManagerStatusResponse | NonManagerStatusResponse> {
+): Promise<StatusResponse> {
   const first = await callRoute(api, "GET /skein/v1/status", what);
   if (!first.stale || local === undefined) return first;
   for (const node of local.file.nodes.filter((manager) => manager.role === "manager")) {

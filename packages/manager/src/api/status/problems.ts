@@ -96,8 +96,14 @@ function quorumProblems(
   if (raft.leader === undefined) {
     const start =
       names === "" ? "start the managers that are down" : suggestRecovery(unreachable, input);
-    const problem = `no leader: changes wait until ${majority} of ${voters} managers are reachable`;
     const missing = missingMembers(nodes, raft);
+    if (contact >= majority) {
+      const problem = `no leader: ${contact} of ${voters} managers are electing one${missing}`;
+      const next = names === "" ? "skein doctor" : start;
+      const remedy = `if it takes more than a few seconds: ${next}`;
+      return [{ ...aboutCluster("no-majority"), problem, remedy }];
+    }
+    const problem = `no leader: changes wait until ${majority} of ${voters} managers are reachable`;
     const remedy =
       missing === ""
         ? start
