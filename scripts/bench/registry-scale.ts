@@ -8,7 +8,7 @@ mutual TLS session. Its engine and data plane do nothing, and its disk is in mem
 route and member tables in full and discards them, so it does not gossip. The managers run without
 their worker processes. So this measures the managers, and not what a node needs at this size.
 
-Services have 100 replicas. Every tenth service publishes a port and has an overlay network, so its
+The address pool is a /13. Services have 100 replicas. Every tenth service publishes a port and has an overlay network, so its
 routes go to every node. The update replaces tasks of such services, 25 each at a time. The killed
 leader stays down. All processes share the machine's cores, which lengthens every phase. Costs per
 node and task are the growth during their phase, divided by their number. Each figure is one sample.

@@ -6,6 +6,7 @@ import { fieldAt, listAt, numberAt, textAt } from "@skein/cli/api/json-path";
 import { killProcess } from "@skein/common/system/process/kill";
 import { LocalCluster } from "../local-cluster.ts";
 import { pause, until, WaitTimeoutError, within } from "../wait.ts";
+import { createManagers } from "./create-managers.ts";
 import { buildNodeHost, NodeHost } from "./node-host.ts";
 import type { HostCounts } from "./protocol.ts";
 
@@ -49,6 +50,7 @@ export class ScaleCluster {
   async up(): Promise<void> {
     const { nodes, lost, limitMs } = this.#options;
     const program = await within(limitMs, "the hosts' program is built", buildNodeHost());
+    await createManagers(this.local);
     await within(limitMs, "the managers start", this.local.up(3, 0));
     // Servers have no launcher, which requests the cluster's status every second.
     killProcess(this.local.launcherPid(), "SIGKILL");

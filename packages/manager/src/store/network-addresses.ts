@@ -22,12 +22,12 @@ import { ADDRESS_COOLDOWN_MS } from "../limits.ts";
 
 /** How many addresses of the network are available at `now`, given that `held` are in use. */
 export function countFreeAddresses(network: OverlayNetwork, held: number, now: number): number {
-  return Math.max(
-    0,
-    countAddresses(getNetworkAllocatableRange(network)) -
-      held -
-      listQuarantinedAddresses(network, now).length,
-  );
+  const resting = listQuarantinedAddresses(network, now).length;
+  return Math.max(0, countNetworkAddresses(network) - held - resting);
+}
+
+export function countNetworkAddresses(network: OverlayNetwork): number {
+  return countAddresses(getNetworkAllocatableRange(network));
 }
 
 /** When the next released address may be reused, or undefined if no address is waiting for that. */

@@ -44,7 +44,6 @@ import type { RowWrite, TableWrite } from "./write.ts";
 export interface StoreView extends ClusterView {
   /** Where the search for a free task address resumes. */
   readonly addressCursor: number;
-  readonly addressesHeld: number;
   addressHolder(address: string): TaskId | ServiceId | undefined;
   /** The task, service or container's node that holds an address of an overlay network. */
   networkAddressHolder(address: string): string | undefined;

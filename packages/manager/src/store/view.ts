@@ -66,6 +66,8 @@ export interface ClusterView {
   secretByName(name: string): Secret | undefined;
   /** Does not find a removed network. */
   networkByName(name: string): OverlayNetwork | undefined;
+  /** How many addresses of the cluster's pool tasks and services hold. */
+  readonly addressesHeld: number;
   /** How many of the network's addresses tasks, services and containers hold. */
   networkHeld(id: NetworkId): number;
 }

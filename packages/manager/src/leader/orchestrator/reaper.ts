@@ -125,25 +125,26 @@ function clearService(
  * limit includes the slot's current task, so the default of 5 keeps four ended tasks.
  */
 function findExcessHistory(view: ClusterView, service: Service): readonly TaskId[] {
+  const limit = Math.max(0, (view.cluster?.taskHistoryLimit ?? 0) - 1);
+  return listSpareHistory(view, service, limit).flatMap((tasks) => tasks.map(({ id }) => id));
+}
+
+/** For each slot, the ended tasks before the newest `keep` that no decision needs (O14). */
+export function listSpareHistory(
+  view: ClusterView,
+  service: Service,
+  keep = 0,
+): readonly (readonly Task[])[] {
   const tasks = view.tasksOfService(service.id).length;
   if (tasks <= view.slotsOfService(service.id).length) return [];
-  const keepMax = retentionLimit(view, service);
-  return [...groupPreviousTasks(view, service).values()].flatMap((left) => {
+  // Restart attempts are counted from the history.
+  const keepMax = Math.max(keep, getMaxAttempts(service.spec.task));
+  return [...groupPreviousTasks(view, service).values()].map((left) => {
     const dead = left.filter((task) => isTerminal(task.status.state) && task.desired !== "remove");
     if (dead.length <= keepMax) return [];
     const evidence = [updateEvidence(service, dead), healthEvidence(service, dead)];
-    return dead
-      .slice(0, dead.length - keepMax)
-      .filter((task) => !evidence.includes(task))
-      .map(({ id }) => id);
+    return dead.slice(0, dead.length - keepMax).filter((task) => !evidence.includes(task));
   });
-}
-
-/** Restart attempts are counted from the history, so at least `maxAttempts` tasks are kept. */
-function retentionLimit({ cluster }: ClusterView, service: Service): number {
-  const limit = Math.max(0, (cluster?.taskHistoryLimit ?? 0) - 1);
-  const attemptsMax = getMaxAttempts(service.spec.task);
-  return attemptsMax === 0 ? limit : Math.max(limit, attemptsMax);
 }
 
 /**

@@ -39,14 +39,14 @@ export class SmallCluster {
   changes: RowChange[] = [];
   coldStart: ColdStart | undefined;
 
-  constructor(taskHistoryLimit = 5, commandVersion = COMMAND_VERSION) {
+  constructor(taskHistoryLimit = 5, commandVersion = COMMAND_VERSION, taskPool = "10.64.0.0/16") {
     this.#version = commandVersion;
     this.#store.onChange((changes) => this.changes.push(...changes));
     const cluster = {
       id: clusterId("cluster"),
       name: "default",
       plane: "loopback" as const,
-      taskPool: "10.64.0.0/16",
+      taskPool,
       taskHistoryLimit,
     };
     this.apply({ kind: "init-cluster", cluster, managers: [] });

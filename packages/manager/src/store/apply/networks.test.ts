@@ -122,7 +122,7 @@ describe("networks", () => {
     bench.run(report("t1", "n1", "failed"));
     bench.run(fillSlots(bench.store, "web", { 1: "t6" }));
     bench.run(setDesired("t5", "shutdown"));
-    expect(decide(bench, 50).commands).to.deep.equal([]);
+    expect(decide(bench, 50).commands).to.deep.equal([{ kind: "delete-tasks", taskIds: ["t1"] }]);
     const freedAt = 1000;
     bench.run({ kind: "delete-tasks", taskIds: [taskId("t1")] }, { time: freedAt });
     expect(task(bench, "t6")?.status.state).to.equal("new");
