@@ -8,17 +8,18 @@ mutual TLS session. Its engine and data plane do nothing, and its disk is in mem
 route and member tables in full and discards them, so it does not gossip. The managers run without
 their worker processes. So this measures the managers, and not what a node needs at this size.
 
-The address pool is a /13. Services have 100 replicas. Every tenth service publishes a port and has an overlay network, so its
+Services have 100 replicas. Every tenth service publishes a port and has an overlay network, so its
 routes go to every node. The update replaces tasks of such services, 25 each at a time. The killed
 leader stays down. All processes share the machine's cores, which lengthens every phase. Costs per
 node and task are the growth during their phase, divided by their number. Each figure is one sample.
+The address pool is a /13, because the default has no room to replace the tasks of 100 nodes.
 `.trim();
 
 export const SCALE_BENCHMARKS: Benchmarks = {
   scale: {
     measures: "Three managers with many hosted nodes: joins, tasks, failures and an update",
     argument: { counts: "nodes", full: 1000, short: 250, max: 2000 },
-    page: { title: "Scale", method: SCALE_METHOD, options: { rounds: 500, short: false } },
+    page: { title: "Scale", method: SCALE_METHOD, options: { rounds: 1000, short: false } },
     run: async ({ rounds }) => (await import("./scale.ts")).benchScale(rounds),
   },
   large: {
