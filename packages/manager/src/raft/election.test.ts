@@ -171,6 +171,32 @@ describe("raft vote lease", () => {
     }
   });
 
+  it("ends with one candidate when the survivors' pre-votes cross", () => {
+    const cluster = new TestCluster(["n1", "n2", "n3"]);
+    cluster.elect("n1");
+    cluster.advance(250);
+    cluster.members.delete("n1");
+    for (const id of ["n2", "n3"]) {
+      cluster.member(id).step({ kind: "peer-gone", peer: raftId("n1") });
+      cluster.member(id).advance(50);
+      expect(cluster.member(id).status.role).to.equal("pre-candidate");
+    }
+    cluster.now = cluster.member("n2").now;
+    cluster.settle();
+    expect(cluster.leaders()).to.deep.equal(["n2"]);
+    expect(cluster.leader().status.term).to.equal(2);
+  });
+
+  it("ends with another campaign soon if the preferred survivor does not win", () => {
+    const member = new TestMember({ id: "n2" });
+    member.receive("n1", heartbeat(1));
+    member.step({ kind: "peer-gone", peer: raftId("n1") });
+    member.advance(50);
+    member.receive("n3", ballot("pre-vote", 2, [1, 1], true));
+    expect(member.status.role).to.equal("follower");
+    expect(timeUntil(member, () => member.status.role === "pre-candidate")).to.be.within(100, 150);
+  });
+
   it("does not delay the retry after a split vote: it comes within 300 ms", () => {
     const member = new TestMember({ id: "n2" });
     member.receive("n1", heartbeat(1));

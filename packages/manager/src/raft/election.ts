@@ -25,7 +25,7 @@
  * A vote needs two disk syncs in a row, the candidate's and the voter's. Where they are slow, the
  * wait for an outcome starts when the member's own vote is durable, and grows (slack.ts).
  */
-import type { RaftId, Term } from "@skein/common/ids";
+import { compareIds, type RaftId, type Term } from "@skein/common/ids";
 import { later } from "@skein/common/time";
 import { getQuorumContactAge } from "./check-quorum.ts";
 import type { RaftMessageOf } from "./protocol.ts";
@@ -124,6 +124,21 @@ export function receivePreVote(
     message: { kind: "pre-vote-response", term, granted },
     timing: "now",
   });
+  if (granted && yieldsTo(state, from, message)) {
+    becomeFollower(state, state.term, undefined);
+    retrySoonIfLeaderGone(state, heartbeatMs);
+  }
+}
+
+/**
+ * Busy survivors miss their time slots. If their pre-votes cross, each grants the other's, and both
+ * would become candidates. So the one with the shorter log, or else the higher id, withdraws.
+ */
+function yieldsTo(state: RaftState, from: RaftId, request: RaftMessageOf<"pre-vote">): boolean {
+  const { role, log, limits } = state;
+  if (role.kind !== "pre-candidate" || !role.force || limits.breaksTies !== true) return false;
+  const isEqual = request.lastTerm === log.lastTerm && request.lastIndex === log.last;
+  return request.force && (!isEqual || compareIds(from, state.id) < 0);
 }
 
 export function receivePreVoteResponse(
