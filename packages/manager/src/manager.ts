@@ -193,7 +193,7 @@ export class Manager {
       if (this.#ready && (this.#electedAt ?? since) <= since) this.#slowness.record(since);
       done(result);
     });
-    this.#batcher.add({ token, data: data.value });
+    this.#batcher.add({ token, data: data.value }, this.#proposals.count === 1);
   }
 
   /** When `done` reports success, the view holds every write acknowledged before this call. */

@@ -5,6 +5,7 @@
  */
 
 import type { ControllerFunction } from "../store/decision.ts";
+import type { RowChange } from "../store/view.ts";
 import { allocateAddresses } from "./orchestrator/allocator.ts";
 import { claimVolumes } from "./orchestrator/claim-volumes.ts";
 import { runScheduledJobs } from "./orchestrator/cron.ts";
@@ -47,3 +48,8 @@ export const controllers: readonly Controller[] = [
   { name: "scheduler", decide: scheduleTasks },
   { name: "rotate-root", decide: finishRootRotation },
 ];
+
+/** No controller reads configs. */
+export function affectsControllers(changes: readonly RowChange[]): boolean {
+  return changes.some(({ table }) => table !== "config");
+}

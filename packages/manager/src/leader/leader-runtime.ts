@@ -27,7 +27,7 @@ import type { SecretDecryptor } from "../store/open-secret.ts";
 import type { ClusterView, RowChange } from "../store/view.ts";
 import { AttachmentServer } from "./attachment-server.ts";
 import { ControllerRunner } from "./controller-runner.ts";
-import { controllers } from "./controllers.ts";
+import { affectsControllers, controllers } from "./controllers.ts";
 import { affectsDispatcher } from "./dispatcher/affected-by-change.ts";
 import type { RecordedDispatcher } from "./dispatcher/dispatcher-recording.ts";
 import { createRecordedDispatcher } from "./dispatcher/dispatcher-recording.ts";
@@ -117,7 +117,7 @@ export class LeaderRuntime {
   changed(changes: readonly RowChange[]): void {
     if (this.#closed || changes.length === 0) return;
     if (affectsDispatcher(changes)) this.#dispatcher.submit({ kind: "changed", changes });
-    this.#controllers.changed();
+    if (affectsControllers(changes)) this.#controllers.changed();
     this.#lessor.changed(changes);
     for (const change of changes) {
       if (change.table !== "node") continue;

@@ -13,15 +13,16 @@ export class Batcher<Item> {
     this.#deliver = deliver;
   }
 
-  add(item: Item): void {
+  /** An item that is alone is delivered at once: there is nothing to wait for. */
+  add(item: Item, isAlone = false): void {
     this.#items.push(item);
-    if (this.#soon === undefined) this.#flush();
+    if (this.#soon === undefined || isAlone) this.#flush();
     else if (this.#items.length === 1) this.#soon(() => this.#flush());
   }
 
   #flush(): void {
     const items = this.#items;
     this.#items = [];
-    this.#deliver(items);
+    if (items.length > 0) this.#deliver(items);
   }
 }

@@ -42,7 +42,8 @@ export interface ManagerDeps {
   roleChanged?(status: ManagerStatus): void;
   /**
    * Runs the callback in this event loop turn, after pending socket input, so that writes that
-   * arrive together are proposed together. If absent, each write is proposed immediately.
+   * arrive together are proposed together. A write is proposed immediately if no other is pending,
+   * or if this is absent.
    */
   soon?(what: () => void): void;
   /** How often the log is compacted. Defaults to this package's limits. */

@@ -13,7 +13,15 @@ export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
 /** The command version from which a label may be named `constructor` or `prototype`. */
 const ANY_LABEL_NAME_VERSION = 6;
 
+/** What the leader decoded to check its own entries, until it applies them. */
+const checked = new WeakMap<Uint8Array, CommandEnvelope>();
+
 export function decodeEnvelope(bytes: Uint8Array): Result<CommandEnvelope, DecodeError> {
+  const known = checked.get(bytes);
+  if (known !== undefined) {
+    checked.delete(bytes);
+    return ok(known);
+  }
   const decoded = decode(commandEnvelopeSchema, bytes);
   if (decoded.ok && decoded.value.version < ANY_LABEL_NAME_VERSION) dropObjectKeys(decoded.value);
   return decoded;
@@ -39,7 +47,9 @@ export function encodeCheckedEnvelope(envelope: CommandEnvelope): Result<Uint8Ar
     return fail({ code: "malformed", reason: String(error) });
   }
   const decoded = decodeEnvelope(bytes);
-  return decoded.ok ? ok(bytes) : decoded;
+  if (!decoded.ok) return decoded;
+  checked.set(bytes, decoded.value);
+  return ok(bytes);
 }
 
 /** The part of an envelope that every version can read. */
