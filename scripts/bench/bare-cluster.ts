@@ -1,4 +1,4 @@
-/** The floors of the writes and idle benchmarks: clusters of bare processes (bare-node.ts). */
+/** The floors of the writes, idle and overlay benchmarks: bare processes (bare-node.ts). */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -53,6 +53,15 @@ export class BareCluster {
       });
       nodes.push(await start([`${leader}:${HEARTBEAT_MS_DEFAULT}:0`, ...probes]));
     }
+  }
+
+  /** Starts two processes with TLS between them. Returns the port that leads to `target`. */
+  async startTunnel(target: number): Promise<number> {
+    const exit = await findFreePort();
+    await this.#start("decrypt", exit, target);
+    const entry = await findFreePort();
+    await this.#start("encrypt", entry, exit);
+    return entry;
   }
 
   async stop(): Promise<void> {

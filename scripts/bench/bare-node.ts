@@ -1,13 +1,18 @@
 /**
- * A Node.js process that does only what a durable write or a heartbeat needs. It shows how much of
- * Skein's cost is the runtime's and the machine's. It validates nothing and survives no failure.
+ * A Node.js process that does only what a durable write, a heartbeat or a tunnel needs. It shows
+ * how much of Skein's cost is the runtime's and the machine's. It validates nothing and survives no
+ * failure.
  *
  *   echo PORT [PEER:PERIOD:OFFSET ...]   answers pings, and pings each peer's port periodically
  *   follower PORT FILE                   writes what it receives, then acknowledges it
  *   leader SOCKET FILE PEER...           responds to a request once its body is on two disks
+ *   encrypt PORT PEER                    forwards TCP connections to the peer's port over TLS
+ *   decrypt PORT TARGET                  forwards TLS connections to the target port over TCP
  */
 import { constants, openSync, write, writeFileSync } from "node:fs";
 import { createServer as createHttpServer, type ServerResponse } from "node:http";
+import { connect as connectTcp, createServer as createTcpServer } from "node:net";
+import { type Duplex, pipeline } from "node:stream";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { instant, untilTickMs } from "@skein/common/time";
 
@@ -20,7 +25,19 @@ const LOG_BYTES = 16 * 1024 * 1024;
 const [role, where = "", ...rest] = process.argv.slice(2);
 if (role === "echo") runEcho(rest);
 else if (role === "follower") runFollower(rest[0] ?? "");
+else if (role === "encrypt") runEncrypt(Number(rest[0]));
+else if (role === "decrypt") listen((link) => splice(link, connectTcp(Number(rest[0]), HOST)));
 else runLeader(rest[0] ?? "", rest.slice(1));
+
+function runEncrypt(peer: number): void {
+  const server = createTcpServer((client) => splice(client, dial(peer)));
+  server.listen(Number(where), HOST, () => console.log("ready"));
+}
+
+function splice(a: Duplex, b: Duplex): void {
+  pipeline(a, b, () => undefined);
+  pipeline(b, a, () => undefined);
+}
 
 function runEcho(beats: readonly string[]): void {
   listen((link) => link.on("data", (bytes) => link.write(bytes)));

@@ -14,7 +14,10 @@ the most that a second proxy thread could gain on this machine.`;
 const OVERLAY_METHOD = `iperf3 sends one TCP stream through a virtual IP, between tasks with their
 own networks on two nodes. The nodes are network namespaces on one machine, so the CPU limits the
 rate. The planes take turns of two seconds. The loopback plane is the default, and runs in a thread
-of the worker here. It and the rootless plane encrypt this traffic. The kernel plane does not.`;
+of the worker here. It and the rootless plane encrypt this traffic. The kernel plane does not.
+
+Bare Node.js shows the limit of the runtime: two processes on loopback that pipe the stream through
+TLS, without packets, routing or namespaces.`;
 
 export const NETWORK_BENCHMARKS: Benchmarks = {
   ingress: {
