@@ -10,6 +10,7 @@
  *
  * At the end, `matchesSpec` checks that each service runs as specified or shows why it does not.
  */
+import { isDeepStrictEqual } from "node:util";
 import { assert } from "@skein/common/assert";
 import type { Service } from "@skein/common/model/service";
 import { getReplicas } from "@skein/common/model/service-mode";
@@ -191,10 +192,18 @@ function runs(view: ClusterView, service: Service, task: Task): boolean {
   return (
     task.status.state === "running" &&
     task.desired === "running" &&
-    task.taskIndex === service.taskIndex &&
+    hasSpec(service, task) &&
     (service.ports.length === 0 || task.status.inRotation === true) &&
     node?.status.state === "ready"
   );
+}
+
+/** A rollback keeps a serving task of an earlier version whose spec it restores. */
+function hasSpec({ taskIndex, spec, ports }: Service, task: Task): boolean {
+  if (task.taskIndex === taskIndex) return true;
+  // The content of a secret or config may have changed since.
+  if (task.spec.process.files?.length) return false;
+  return isDeepStrictEqual([task.spec, task.ports], [spec.task, ports]);
 }
 
 function isExplained({ status }: Task): boolean {
