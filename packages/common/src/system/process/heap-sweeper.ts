@@ -5,12 +5,13 @@
 import { getHeapStatistics } from "node:v8";
 import type { Clock, Timer } from "../../io/clock.ts";
 
-/** Garbage of a snapshot is collected after this time, unless another snapshot follows. */
-export const GC_DELAY_MS = 5000;
 /**
- * The garbage of a smaller snapshot is left to V8. A forced collection also drops compiled code,
- * and compiling it again costs about a second.
+ * Garbage of a snapshot is collected after this time, unless another snapshot follows. A forced
+ * collection drops compiled code, which halves the write rate for many seconds. So a short pause
+ * between two bursts of writes must not cause one.
  */
+export const GC_DELAY_MS = 60_000;
+/** The garbage of a smaller snapshot is left to V8. */
 export const GC_WORK_BYTES_MIN = 8 * 1024 * 1024;
 /** A process that uses more of a core is not held up to collect garbage. It tries again later. */
 const GC_BUSY_SHARE_MAX = 0.2;
