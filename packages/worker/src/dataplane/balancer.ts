@@ -170,6 +170,13 @@ export class Balancer {
     this.#health.succeeded(task);
   }
 
+  /** True if the route has a backend other than `task` whose node is not silent. */
+  hasOtherReachable(key: RouteKey, task: TaskId, now: Instant): boolean {
+    return (this.route(key)?.backends ?? []).some(
+      (backend) => backend.taskId !== task && this.#health.get(backend, now) !== "silent",
+    );
+  }
+
   nodeSilent(node: NodeId): void {
     this.#health.nodeSilent(node);
   }

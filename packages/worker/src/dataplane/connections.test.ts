@@ -16,8 +16,8 @@ import {
   CONNECT_TIMEOUT_MS_MAX,
   type ConnectionEffect,
   ProxyConnections,
-  RETRY_BUDGET_MAX,
 } from "./connections.ts";
+import { RETRY_BUDGET_MAX } from "./retry-budget.ts";
 import { ServiceCounters } from "./service-counters.ts";
 
 /** Deadlines are rounded up to a multiple of this many milliseconds. */
@@ -200,8 +200,60 @@ describe("client connections", () => {
   });
 
   it("keeps nothing of connections that ended, and decides each exactly once", () => {
-    const events = fc.array(fc.tuple(fc.nat(6), fc.nat(7)), { maxLength: 120 });
+    const events = fc.array(fc.tuple(fc.nat(8), fc.nat(7)), { maxLength: 120 });
     fc.assert(fc.property(events, (all) => soak(all)));
+  });
+});
+
+describe("a request whose node is silent", () => {
+  /** Request 1 is active on task `a`. */
+  function serving(...others: readonly string[]): Port {
+    const port = new Port("a", ...others);
+    port.accept(1);
+    port.connections.connected(port.now, 1, 1);
+    return port;
+  }
+
+  it("keeps its task until another accepts", () => {
+    const port = serving("b");
+    expect(port.hedge(1)).to.deep.equal(["connect 1.2 b"]);
+    expect(port.hedge(1)).to.deep.equal([]);
+    expect(port.connections.serving(1)).to.equal("a");
+    expect(port.text(port.connections.connected(port.now, 1, 2))).to.deep.equal(["pipe 1.2"]);
+    expect(port.connections.serving(1)).to.equal("b");
+    expect([port.balancer.load(taskId("a")), port.balancer.load(taskId("b"))]).to.eql([0, 1]);
+  });
+
+  it("is not rejected if no other task accepts, and takes a later replacement", () => {
+    const port = serving("b");
+    port.hedge(1);
+    expect(port.after(2 * BACKEND_WAIT_MS)).to.deep.equal(["abort 1.2"]);
+    expect(port.connections.counts()).to.deep.equal({ waiting: 0, connecting: 0, active: 1 });
+    expect(port.meters.list()[0]?.failures).to.equal(0);
+    port.table("c");
+    expect(port.hedge(1)).to.deep.equal(["connect 1.2 c"]);
+  });
+
+  it("stays if the other tasks are on silent nodes, or the budget is used up", () => {
+    expect(serving().hedge(1)).to.deep.equal([]);
+    const port = serving("b");
+    port.balancer.nodeSilent(nodeId("n1"));
+    expect(port.hedge(1)).to.deep.equal([]);
+    port.balancer.nodeResponsive(nodeId("n1"));
+    for (let count = 0; count < RETRY_BUDGET_MAX; count += 1) {
+      expect(port.hedge(1)).to.deep.equal(["connect 1.2 b"]);
+      expect(port.text(port.connections.stopConnecting(1))).to.deep.equal(["abort 1.2"]);
+    }
+    expect(port.hedge(1)).to.deep.equal([]);
+    expect(port.connections.serving(1)).to.equal("a");
+  });
+
+  it("is retried by the same attempt if its task fails meanwhile", () => {
+    const port = serving("b");
+    port.hedge(1);
+    expect(port.connections.lost(port.now, 1)).to.deep.equal([]);
+    expect(port.fail(1, 2)).to.deep.equal([]);
+    expect(port.connections.counts()).to.deep.equal({ waiting: 1, connecting: 0, active: 0 });
   });
 });
 
@@ -210,6 +262,7 @@ function soak(events: readonly (readonly [number, number])[]): void {
   const port = new Port("a", "b");
   const decided = new Map<number, string>();
   const attempts = new Map<number, number>();
+  const hedged = new Set<number>();
   let accepted = 0;
   function take(texts: readonly string[]): void {
     for (const text of texts) {
@@ -218,7 +271,9 @@ function soak(events: readonly (readonly [number, number])[]): void {
       if (kind !== "pipe" && kind !== "reject") continue;
       // Only a reject may follow an earlier decision: a piped request can still lose its backend.
       expect(decided.get(Number(id)) === "reject", text).to.equal(false);
-      if (kind === "pipe") expect(decided.has(Number(id)), text).to.equal(false);
+      // A hedged request is piped once more, and is not rejected while it has a task.
+      if (kind === "reject") expect(port.connections.serving(Number(id))).to.equal(undefined);
+      else if (!hedged.delete(Number(id))) expect(decided.has(Number(id)), text).to.equal(false);
       decided.set(Number(id), kind);
     }
   }
@@ -235,7 +290,17 @@ function soak(events: readonly (readonly [number, number])[]): void {
       take(port.text(port.connections.lost(port.now, id)));
     } else if (what === 3) take(port.after(which * 200));
     else if (what === 4) take(port.table(...["a", "b", "c"].slice(0, which % 4)));
+    else if (what === 7) {
+      const effects = port.hedge(id);
+      if (effects.length > 0) hedged.add(id);
+      take(effects);
+    } else if (what === 8) port.connections.stopConnecting(id);
     else port.connections.closed(id);
+  }
+  for (const task of ["a", "b", "c"].map(taskId)) {
+    const ids = Array.from({ length: accepted }, (_, at) => at + 1);
+    const served = ids.filter((id) => port.connections.serving(id) === task);
+    expect(port.balancer.load(task), task).to.equal(served.length);
   }
   for (let id = 1; id <= accepted; id += 1) port.connections.closed(id);
   expect(port.connections.counts()).to.deep.equal({ waiting: 0, connecting: 0, active: 0 });
@@ -264,6 +329,10 @@ class Port {
 
   fail(id: number, attempt: number): readonly string[] {
     return this.text(this.connections.connectFailed(this.now, id, attempt));
+  }
+
+  hedge(id: number): readonly string[] {
+    return this.text(this.connections.hedge(this.now, id));
   }
 
   table(...tasks: readonly string[]): readonly string[] {

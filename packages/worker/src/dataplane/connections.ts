@@ -17,6 +17,8 @@
  * C4. A port's units, and its waiting units, are limited in number. Any excess is rejected.
  * C5. An active unit is retried (`lost`) only within a budget, so that a service that fails every
  *     request does not get twice as many.
+ * C6. An active request whose node is silent may also be `connecting` (`hedge`), for one round and
+ *     within the same budget. It keeps its task until another accepts, and is never rejected.
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { RouteBackend, Transport } from "@skein/common/model/routes";
@@ -38,6 +40,7 @@ import type { Balancer, ClientInfo, PortRoute, RouteKey } from "./balancer.ts";
 import { DeadlineQueue } from "./deadline-queue.ts";
 import { IdMap } from "./id-map.ts";
 import type { RequestTarget } from "./request-rules.ts";
+import { RetryBudget } from "./retry-budget.ts";
 import type { ServiceCounter, ServiceCounters } from "./service-counters.ts";
 
 /** Connections of a port that wait for a task in rotation. Further ones are reset. */
@@ -50,10 +53,6 @@ export const BACKEND_RETRY_MS = 100;
 export const CONNECT_TIMEOUT_MS_MAX = 4000;
 /** How long a slow connection lengthens the deadlines of its route. */
 export const CONNECT_SLOW_WINDOW_MS = 10_000;
-/** Retry budget: how many of every ten requests may be retried after their task failed. */
-const RETRY_BUDGET_TENTHS = 2;
-/** Retries that the budget can save up: a task that dies fails many requests at once. */
-export const RETRY_BUDGET_MAX = 100;
 
 /** Where a backend is reached from this node. */
 export type ConnectTarget =
@@ -170,6 +169,7 @@ export class ProxyConnections {
       if (slow < attempt) this.#balancer.failed(slowTask, now);
     }
     const losers = this.#losers(pending, attempt);
+    this.#endActive(id); // C6
     this.#settle(pending);
     const { route, client } = pending;
     const usage = this.#usage.get(route);
@@ -203,7 +203,12 @@ export class ProxyConnections {
 
   /** The client disconnected, or its request is complete. */
   closed(id: number): readonly ConnectionEffect[] {
-    if (this.#endActive(id) !== undefined) return [];
+    this.#endActive(id);
+    return this.stopConnecting(id);
+  }
+
+  /** Aborts the attempts of a client. An active request keeps its task. */
+  stopConnecting(id: number): readonly ConnectionEffect[] {
     const pending = this.#pending.get(id);
     if (pending === undefined) return [];
     const losers = this.#losers(pending, undefined);
@@ -215,15 +220,18 @@ export class ProxyConnections {
   lost(now: Instant, id: number): readonly ConnectionEffect[] {
     const active = this.#endActive(id);
     if (active === undefined) return [];
-    const { route, client, task, attempt } = active;
-    this.#balancer.failed(task, now);
-    if (!this.#budget.spend(route)) return [rejected(id, "down", "retry budget exhausted")]; // C5
-    this.#count(route, "retries");
-    this.#usage.get(route).pending += 1;
-    const pending = createPendingConnection(id, route, client);
-    pending.last = task;
-    pending.attempt = attempt;
-    return this.#enqueue(now, pending);
+    this.#balancer.failed(active.task, now);
+    if (this.#pending.get(id) !== undefined) return []; // Its hedge goes on as a retry.
+    if (this.#budget.spend(active.route)) return this.#retry(now, id, active); // C5
+    return [rejected(id, "down", "retry budget exhausted")];
+  }
+
+  /** Looks for another task for an active request whose node is silent (C6). */
+  hedge(now: Instant, id: number): readonly ConnectionEffect[] {
+    const active = this.#active.get(id);
+    if (active === undefined || this.#pending.get(id) !== undefined) return [];
+    if (!this.#balancer.hasOtherReachable(active.route, active.task, now)) return [];
+    return this.#budget.spend(active.route) ? this.#retry(now, id, active) : [];
   }
 
   /** Retries waiting clients after a table change, or rejects them if their route is gone. */
@@ -258,6 +266,15 @@ export class ProxyConnections {
   counts(): { readonly waiting: number; readonly connecting: number; readonly active: number } {
     const waiting = this.#waiting.size();
     return { waiting, connecting: this.#pending.size - waiting, active: this.#active.size };
+  }
+
+  #retry(now: Instant, id: number, active: Active): readonly ConnectionEffect[] {
+    this.#count(active.route, "retries");
+    this.#usage.get(active.route).pending += 1;
+    const pending = createPendingConnection(id, active.route, active.client);
+    pending.last = active.task;
+    pending.attempt = active.attempt;
+    return this.#enqueue(now, pending);
   }
 
   #enqueue(now: Instant, pending: PendingConnection): readonly ConnectionEffect[] {
@@ -366,6 +383,7 @@ export class ProxyConnections {
   }
 
   #wait(now: Instant, pending: PendingConnection): readonly ConnectionEffect[] {
+    if (this.#active.get(pending.id) !== undefined) return this.stopConnecting(pending.id); // C6
     const usage = this.#usage.get(pending.route);
     usage.downSince ??= now;
     const isBusy = this.#balancer.route(pending.route)?.backends[0]?.suspect === "busy";
@@ -560,30 +578,4 @@ function isTimeoutDue(now: Instant, usage: RouteUsage, pending: PendingConnectio
 
 function slowestMs(now: Instant, { connectTimes }: RouteUsage): number {
   return connectTimes === undefined ? 0 : recentMaxMs(connectTimes, now);
-}
-
-/**
- * Limits a route's retries to a share of its requests (Finagle's retry budget), so that a service
- * that fails every request does not get each one twice.
- */
-class RetryBudget {
-  /** Counted in tenths of a request, to keep the values integers. */
-  readonly #saved = new Map<RouteKey, number>();
-
-  earn(key: RouteKey): void {
-    const saved = this.#saved.get(key) ?? RETRY_BUDGET_MAX * 10;
-    if (saved < RETRY_BUDGET_MAX * 10) this.#saved.set(key, saved + RETRY_BUDGET_TENTHS);
-  }
-
-  /** Takes one retry from the budget. False if the budget is used up. */
-  spend(key: RouteKey): boolean {
-    const saved = this.#saved.get(key) ?? RETRY_BUDGET_MAX * 10;
-    if (saved < 10) return false;
-    this.#saved.set(key, saved - 10);
-    return true;
-  }
-
-  retain(isKnown: (key: RouteKey) => boolean): void {
-    for (const key of this.#saved.keys()) if (!isKnown(key)) this.#saved.delete(key);
-  }
 }

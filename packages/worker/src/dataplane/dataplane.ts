@@ -43,6 +43,10 @@ export type DataPlaneInput =
   | { readonly kind: "closed"; readonly id: number }
   /** The backend failed before the client got a byte from it, and the request is retryable. */
   | { readonly kind: "lost"; readonly id: number }
+  /** A safe request waits for a response from a silent node. Repeated while that lasts. */
+  | { readonly kind: "hedge"; readonly id: number }
+  /** The task of a hedged request has responded after all. */
+  | { readonly kind: "cancel-hedge"; readonly id: number }
   /** A linked node stopped responding, or responds again. */
   | { readonly kind: "node-silent"; readonly nodeId: NodeId }
   | { readonly kind: "node-answers"; readonly nodeId: NodeId }
@@ -174,15 +178,16 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
         return this.#connections.closed(input.id);
       case "lost":
         return this.#lost(now, input.id);
+      case "hedge":
+        return this.#connections.hedge(now, input.id);
+      case "cancel-hedge":
+        return this.#connections.stopConnecting(input.id);
       case "turn":
         this.#balancer.setPosition(input.publishedPort, input.turn);
         return [];
       case "node-silent":
-        this.#balancer.nodeSilent(input.nodeId);
-        return [];
       case "node-answers":
-        this.#balancer.nodeResponsive(input.nodeId);
-        return [];
+        return this.#setResponsive(input.nodeId, input.kind === "node-answers");
       case "carried":
         return this.#countBytes(input);
       case "probed":
@@ -235,6 +240,12 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     const connections = this.#connections.wake(now);
     const ports = [...this.#ports.wake(now), ...this.#udpPorts.wake(now)];
     return [...connections, ...this.#prober.wake(now), ...ports];
+  }
+
+  #setResponsive(node: NodeId, responds: boolean): readonly DataPlaneEffect[] {
+    if (responds) this.#balancer.nodeResponsive(node);
+    else this.#balancer.nodeSilent(node);
+    return [];
   }
 
   #connectFailed(now: Instant, id: number, attempt: number): readonly DataPlaneEffect[] {

@@ -57,16 +57,14 @@ export function isKeepAlive(head: RequestHead): boolean {
 
 /** Whether a request may be retried when its outcome is unknown (RFC 9110, 9.2.2). */
 export function isIdempotent(method: string): boolean {
-  return IDEMPOTENT.has(method);
+  return isSafe(method) || method === "PUT" || method === "DELETE";
 }
-const IDEMPOTENT: ReadonlySet<string> = new Set([
-  "GET",
-  "HEAD",
-  "OPTIONS",
-  "TRACE",
-  "PUT",
-  "DELETE",
-]);
+
+/** Whether a request only reads, so that a late copy of it does no harm (RFC 9110, 9.2.1). */
+export function isSafe(method: string): boolean {
+  return SAFE.has(method);
+}
+const SAFE: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "TRACE"]);
 
 /** The value of a cookie in a Cookie field; undefined when it is not there. */
 export function findCookie(cookies: string, name: string): string | undefined {

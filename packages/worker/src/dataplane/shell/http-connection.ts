@@ -127,6 +127,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
     } else if (exchange.awaitsResponse()) {
       const timeoutMs = this.context.options(exchange.service).answerWithinMs;
       if (timeoutMs > 0 && waited > timeoutMs) exchange.timedOut();
+      else exchange.hedgeIfSilent();
     }
   }
 

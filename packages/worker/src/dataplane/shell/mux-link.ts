@@ -27,6 +27,8 @@ export interface MuxEvents {
 export class MuxLink {
   /** The other end has called `retire`. */
   isRetiring = false;
+  /** A ping has timed out, and no frame has arrived since. Only the end that dialled sets it. */
+  isSilent = false;
   readonly #link: Link;
   readonly #events: MuxEvents;
   readonly #streams = new Map<number, StreamReceiver>();
@@ -76,6 +78,7 @@ export class MuxLink {
   message(bytes: Uint8Array): void {
     const decoded = decodeStreamMessage(bytes);
     if (!decoded.ok) return this.#link.close(`protocol: ${decoded.error}`);
+    this.isSilent = false;
     this.#events.alive();
     this.#hasReceivedThisTurn = true;
     this.#scheduleTurnEnd();

@@ -41,6 +41,10 @@ export class StreamConn implements Conn, StreamReceiver {
     return this.#mux.isRetiring;
   }
 
+  isSilent(): boolean {
+    return this.#mux.isSilent;
+  }
+
   pause(): void {
     this.#reading = false;
   }

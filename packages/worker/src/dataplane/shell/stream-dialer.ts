@@ -232,10 +232,15 @@ class DialledLink implements LinkReceiver {
       this.#hasResponded = false;
       this.#mux?.ping();
       this.#pingTimer = this.#clock.after(STREAM_PING_TIMEOUT_MS, () => {
-        if (!this.#hasResponded) this.#events.responsive(false);
+        if (!this.#hasResponded) this.#onSilent();
         this.#schedulePing(STREAM_PING_MS - STREAM_PING_TIMEOUT_MS);
       });
     });
+  }
+
+  #onSilent(): void {
+    if (this.#mux !== undefined) this.#mux.isSilent = true;
+    this.#events.responsive(false);
   }
 
   #onAlive(): void {
