@@ -17,11 +17,22 @@ const COMMAND_MS_MAX = 120_000;
 const BARE_REQUEST = `require("node:http").get(
   { socketPath: process.argv[1], path: "/services?status=true", servername: "", agent: false },
   (response) => response.pipe(process.stdout))`;
+/** Starts servers at once, and exits when all listen. A server exits when its input closes. */
+const BARE_START = `const [module, count] = process.argv.slice(1);
+  const server = \`require("node:\${module}").createServer().listen(0, "127.0.0.1", console.log);
+    process.stdin.on("end", process.exit).resume()\`;
+  Promise.all(Array.from({ length: count }, () => require("node:events").once(
+    require("node:child_process").spawn(process.execPath, ["-e", server]).stdout, "data")))
+    .then(() => process.exit())`;
 
 export async function benchCli(rounds: number): Promise<void> {
   const up: number[] = [];
   const run: number[] = [];
+  const bareUp: number[] = [];
+  const bareRun: number[] = [];
   await takeSamples(rounds, async (round) => {
+    bareUp.push(await timeBareStart("https", 11));
+    bareRun.push(await timeBareStart("http", 3));
     const cluster = new LocalCluster("bench");
     try {
       // `LocalCluster.up` would leave out the dashboard, which users get by default.
@@ -36,8 +47,15 @@ export async function benchCli(rounds: number): Promise<void> {
       await cluster.down();
     }
   });
-  reportTimes("cli", "skein up, 3 managers and 3 workers", up);
-  reportTimes("cli", "skein run, 3 replicas", run);
+  const name = "bare Node.js";
+  reportTimes("cli", "skein up, 3 managers and 3 workers", up, { name, times: bareUp });
+  reportTimes("cli", "skein run, 3 replicas", run, { name, times: bareRun });
+}
+
+async function timeBareStart(module: string, count: number): Promise<number> {
+  const tookMs = await timeCommand([process.execPath, "-e", BARE_START, module, String(count)]);
+  await pause(SETTLE_MS);
+  return tookMs;
 }
 
 async function compareLists(cluster: LocalCluster, rounds: number): Promise<void> {

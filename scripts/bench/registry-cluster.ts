@@ -51,6 +51,7 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         published port, and then for 1 s more, to report a program that exits right after its start.
         Both CLIs list that service of the same Skein cluster. \`node -e 0\` is the start of Node.js
         alone. The single request prints the raw list, and is the least that a client can do.
+        Bare Node.js starts as many empty servers at once, and waits only until they listen.
         \`NODE_EXTRA_CA_CERTS\` is unset, because it slows every start of Node.js.`,
     },
     run: async ({ rounds }) => (await import("./cli.ts")).benchCli(rounds),
