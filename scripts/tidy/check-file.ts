@@ -8,6 +8,7 @@ import {
   FUNCTION_LINES_MAX,
   KILL_FILE,
   LINE_COLUMNS_MAX,
+  LOCAL_TIME_METHOD,
   LONG_FILES,
   PARAMETERS_MAX,
   TEST_FILE_LINES_MAX,
@@ -136,13 +137,24 @@ function checkPurity({ add }: Context, node: ts.Node): void {
   if (node.kind === ts.SyntaxKind.AsyncKeyword || ts.isAwaitExpression(node)) {
     add(node, "pure-core", "the core never waits: return an effect, take its outcome as an input");
   }
-  if (!ts.isIdentifier(node) || !isReference(node)) return;
+  if (ts.isPropertyAccessExpression(node) && LOCAL_TIME_METHOD.test(node.name.text)) {
+    add(node, "pure-core", `${node.name.text} depends on the machine's time zone: use UTC`);
+  }
+  if (!ts.isIdentifier(node) || !isReference(node) || isDateOfNumber(node)) return;
   if (CORE_BANNED_GLOBALS.has(node.text) && !isDeclaredHere(node)) {
     add(node, "pure-core", `${node.text} is a port: take it as an argument`);
   }
   if (node.text === "Math" && /^Math\.random\b/.test(node.parent.getText())) {
     add(node, "pure-core", "Math.random is a port: take a Random as an argument");
   }
+}
+
+/** `new Date(milliseconds)` reads no clock. A text or several parts would be read as local time. */
+function isDateOfNumber({ text, parent }: ts.Identifier): boolean {
+  if (text !== "Date" || !ts.isNewExpression(parent)) return false;
+  const [time, ...more] = parent.arguments ?? [];
+  if (time === undefined || more.length > 0) return false;
+  return !(ts.isStringLiteral(time) || ts.isTemplateLiteral(time) || ts.isSpreadElement(time));
 }
 
 /** A use of a name as a value, not a property, key, import or type member of that name. */

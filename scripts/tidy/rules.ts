@@ -26,6 +26,10 @@ export const CORE_BANNED_GLOBALS: ReadonlySet<string> = new Set([
   "Promise",
 ]);
 
+/** The core may use `new Date(number)` as a calendar, but none of these methods. */
+export const LOCAL_TIME_METHOD =
+  /^([gs]et(FullYear|Month|Date|Day|Hours|Minutes|TimezoneOffset)|to(Locale)?(Date|Time)String)$/;
+
 /**
  * Files that may be longer than the limit, with the reason: tables of data, which do not get
  * clearer by being cut in two.

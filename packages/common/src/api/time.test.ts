@@ -7,6 +7,10 @@ describe("time", () => {
     { at: 0, text: "1970-01-01T00:00:00Z" },
     { at: 1_795_372_023_616, text: "2026-11-22T18:27:03.616Z" },
     { at: 951_827_696_500, text: "2000-02-29T12:34:56.5Z" },
+    { at: -1500, text: "1969-12-31T23:59:58.5Z" },
+    { at: -62_135_596_800_000, text: "0001-01-01T00:00:00Z" },
+    { at: 9e15, text: "9999-12-31T23:59:59Z" },
+    { at: -9e15, text: "0000-01-01T00:00:00Z" },
   ];
   for (const row of walls) {
     it(`writes ${row.text}`, () => expect(formatWallTime(row.at)).to.equal(row.text));

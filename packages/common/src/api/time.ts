@@ -1,9 +1,8 @@
-/**
- * Times and durations of the Engine API: RFC 3339 in UTC, nanoseconds as integers. Calendar
- * arithmetic is done here, since core code names no `Date`.
- */
+/** Times and durations of the Engine API: RFC 3339 in UTC, nanoseconds as integers. */
 
-const MS_PER_DAY = 86_400_000;
+/** The first and the last second of RFC 3339, whose years have four digits. */
+const UNIX_SECONDS_MIN = -62_167_219_200;
+const UNIX_SECONDS_MAX = 253_402_300_799;
 const NS_PER_MS = 1_000_000;
 
 /** Wall milliseconds -> "2026-11-22T18:27:03.616Z", zeros at the end of the fraction left out. */
@@ -41,38 +40,9 @@ export function toNanoseconds(milliseconds: number): number {
   return milliseconds * NS_PER_MS;
 }
 
+/** A time outside the range is clamped: a file or an image may claim any time. */
 function seconds(unixSeconds: number, fraction: string): string {
-  const days = Math.floor((unixSeconds * 1000) / MS_PER_DAY);
-  const second = unixSeconds - days * 86_400;
-  const { year, month, day } = civil(days);
-  const two = (value: number): string => String(value).padStart(2, "0");
-  const date = `${String(year).padStart(4, "0")}-${two(month)}-${two(day)}`;
-  const time = [Math.floor(second / 3600), Math.floor(second / 60) % 60, second % 60];
-  return `${date}T${time.map(two).join(":")}${fraction === "" ? "" : `.${fraction}`}Z`;
-}
-
-/**
- * Days since 1970 -> proleptic Gregorian date (Hinnant, "chrono-compatible low-level date
- * algorithms").
- */
-function civil(days: number): { year: number; month: number; day: number } {
-  const shifted = days + 719_468;
-  const era = Math.floor(shifted / 146_097);
-  const dayOfEra = shifted - era * 146_097;
-  const yearOfEra = Math.floor(
-    (dayOfEra -
-      Math.floor(dayOfEra / 1460) +
-      Math.floor(dayOfEra / 36_524) -
-      Math.floor(dayOfEra / 146_096)) /
-      365,
-  );
-  const leapDays = Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100);
-  const dayOfYear = dayOfEra - (365 * yearOfEra + leapDays);
-  const monthFromMarch = Math.floor((5 * dayOfYear + 2) / 153);
-  const month = monthFromMarch < 10 ? monthFromMarch + 3 : monthFromMarch - 9;
-  return {
-    year: yearOfEra + era * 400 + (month <= 2 ? 1 : 0),
-    month,
-    day: dayOfYear - Math.floor((153 * monthFromMarch + 2) / 5) + 1,
-  };
+  const clamped = Math.min(Math.max(unixSeconds || 0, UNIX_SECONDS_MIN), UNIX_SECONDS_MAX);
+  const time = new Date(clamped * 1000).toISOString().slice(0, 19);
+  return `${time}${fraction === "" ? "" : `.${fraction}`}Z`;
 }

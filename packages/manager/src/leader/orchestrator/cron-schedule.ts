@@ -3,8 +3,6 @@
  * UTC, which is the same on every manager and never skips or repeats an hour. Lists, ranges, steps,
  * names of months and days, and shortcuts such as `@hourly` are supported. As in cron, if both day
  * fields are restricted, a day matches when either field does.
- *
- * Calendar arithmetic is Howard Hinnant's `civil_from_days`: integers only, no clock, no zone.
  */
 import { fail, ok, type Result } from "@skein/common/result";
 
@@ -109,30 +107,11 @@ function search(schedule: CronSchedule, from: number, step: 1 | -1): number | un
 }
 
 function matchesDay(schedule: CronSchedule, dayNumber: number): boolean {
-  const { month, day } = civil(dayNumber);
-  if (!schedule.months.has(month)) return false;
-  // 1 January 1970 was a Thursday.
-  const byWeekday = schedule.weekdays.has((dayNumber + 4) % 7);
-  const byDay = schedule.days.has(day);
+  const date = new Date(dayNumber * DAY_MS);
+  if (!schedule.months.has(date.getUTCMonth() + 1)) return false;
+  const byWeekday = schedule.weekdays.has(date.getUTCDay());
+  const byDay = schedule.days.has(date.getUTCDate());
   return schedule.eitherDay ? byDay || byWeekday : byDay && byWeekday;
-}
-
-/** Converts days since 1970 to Gregorian month and day. Internally, years begin in March. */
-function civil(days: number): { readonly month: number; readonly day: number } {
-  const shifted = days + 719_468;
-  const dayOfEra = shifted % 146_097;
-  const yearOfEra = Math.floor(
-    (dayOfEra -
-      Math.floor(dayOfEra / 1460) +
-      Math.floor(dayOfEra / 36_524) -
-      Math.floor(dayOfEra / 146_096)) /
-      365,
-  );
-  const before = 365 * yearOfEra + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100);
-  const dayOfYear = dayOfEra - before;
-  const monthFromMarch = Math.floor((5 * dayOfYear + 2) / 153);
-  const day = dayOfYear - Math.floor((153 * monthFromMarch + 2) / 5) + 1;
-  return { month: monthFromMarch < 10 ? monthFromMarch + 3 : monthFromMarch - 9, day };
 }
 
 function parseField(text: string, field: Field): Result<ReadonlySet<number>, string> {

@@ -83,55 +83,24 @@ function escapeText(text: string): string {
 }
 const PLAIN = /^[\x20\x21\x23-\x5b\x5d-\x7e]*$/;
 
-const MONTHS = "JanFebMarAprMayJunJulAugSepOctNovDec";
-const DAY_SECONDS = 86_400;
-let lastSecond = -1;
-let lastText = "";
+/** The texts of the last second that was logged. Most requests share it with the one before. */
+let cached = { second: Number.NaN, ncsa: "", iso: "" };
 
-/** Formats as "22/Nov/2026:23:30:01 +0000". The text is cached for the current second. */
-function ncsaTime(at: number): string {
+function formatSecond(at: number): typeof cached {
   const second = Math.floor(at / 1000);
-  if (second === lastSecond) return lastText;
-  const { year, month, day, clock } = toCivilDate(second);
-  const name = MONTHS.slice(month * 3 - 3, month * 3);
-  lastSecond = second;
-  lastText = `${pad(day)}/${name}/${year}:${clock} +0000`;
-  return lastText;
+  if (second === cached.second) return cached;
+  const date = new Date(second * 1000);
+  const [, day, month, year, clock] = date.toUTCString().split(" ");
+  const ncsa = `${day}/${month}/${year}:${clock} +0000`;
+  cached = { second, ncsa, iso: date.toISOString().slice(0, 19) };
+  return cached;
+}
+
+/** Formats as "22/Nov/2026:23:30:01 +0000". */
+function ncsaTime(at: number): string {
+  return formatSecond(at).ncsa;
 }
 
 function isoTime(at: number): string {
-  const { year, month, day, clock } = toCivilDate(Math.floor(at / 1000));
-  return `${year}-${pad(month)}-${pad(day)}T${clock}.${String(at % 1000).padStart(3, "0")}Z`;
-}
-
-/** Hinnant's civil_from_days, which computes the date without the global `Date`. */
-function toCivilDate(second: number): {
-  readonly year: number;
-  readonly month: number;
-  readonly day: number;
-  readonly clock: string;
-} {
-  const days = Math.floor(second / DAY_SECONDS) + 719_468;
-  const era = Math.floor(days / 146_097);
-  const ofEra = days - era * 146_097;
-  const yearOfEra = Math.floor(
-    (ofEra - Math.floor(ofEra / 1460) + Math.floor(ofEra / 36_524) - Math.floor(ofEra / 146_096)) /
-      365,
-  );
-  const ofYear =
-    ofEra - (365 * yearOfEra + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100));
-  const shifted = Math.floor((5 * ofYear + 2) / 153);
-  const month = shifted < 10 ? shifted + 3 : shifted - 9;
-  const rest = second % DAY_SECONDS;
-  const clock = [Math.floor(rest / 3600), Math.floor(rest / 60) % 60, rest % 60].map(pad).join(":");
-  return {
-    year: yearOfEra + era * 400 + (month <= 2 ? 1 : 0),
-    month,
-    day: ofYear - Math.floor((153 * shifted + 2) / 5) + 1,
-    clock,
-  };
-}
-
-function pad(value: number): string {
-  return String(value).padStart(2, "0");
+  return `${formatSecond(at).iso}.${String(at % 1000).padStart(3, "0")}Z`;
 }
