@@ -5,6 +5,7 @@
 import * as v from "valibot";
 import { assert } from "./assert.ts";
 import { type LogIndex, logIndex, type Term, term } from "./ids.ts";
+import { tryParseJson } from "./json.ts";
 import { fail, ok, type Result } from "./result.ts";
 
 export type DeepReadonly<T> = T extends string | number | boolean | bigint | undefined | Uint8Array
@@ -145,4 +146,14 @@ function flat(options: readonly Option[]): readonly Option[] {
   return options.flatMap((option) =>
     option.type === "variant" ? flat(option.options ?? []) : option,
   );
+}
+
+/** Never throws. Returns undefined if the text is not JSON or does not match the schema. */
+export function decodeJson<S extends v.GenericSchema>(
+  valueSchema: S,
+  text: string,
+): v.InferOutput<S> | undefined {
+  const decoded = decodeWith(valueSchema, tryParseJson(text));
+  // The cast removes the read-only view of `Decoded`.
+  return decoded.ok ? (decoded.value as v.InferOutput<S>) : undefined;
 }

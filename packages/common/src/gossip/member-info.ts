@@ -1,8 +1,7 @@
 /** Encodes and decodes a member's value in the store's members namespace. */
 import * as v from "valibot";
 import type { NodeId } from "../ids.ts";
-import { tryParseJson } from "../json.ts";
-import { decodeWith, shortText } from "../schema.ts";
+import { decodeJson, shortText } from "../schema.ts";
 import type { GossipEntry, MemberInfo } from "./protocol.ts";
 
 const schema = v.strictTuple([shortText, v.picklist(["manager", "worker"]), shortText]);
@@ -20,14 +19,4 @@ export function decodeMemberInfo(value: string): MemberInfo | undefined {
   if (info === undefined) return undefined;
   const [name, role, address] = info;
   return { name, role, address };
-}
-
-/** Never throws. Returns undefined if the text is not JSON or does not match the schema. */
-export function decodeJson<S extends v.GenericSchema>(
-  valueSchema: S,
-  text: string,
-): v.InferOutput<S> | undefined {
-  const decoded = decodeWith(valueSchema, tryParseJson(text));
-  // The cast removes the read-only view of `Decoded`.
-  return decoded.ok ? (decoded.value as v.InferOutput<S>) : undefined;
 }

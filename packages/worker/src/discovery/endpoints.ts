@@ -8,9 +8,8 @@
  * Invariant W1. An ended task is gossiped as out of rotation while the newest table lists it. Its
  * key is deleted only after that, because other nodes serve a listed task that has no key.
  */
-import { decodeJson } from "@skein/common/gossip/member-info";
 import type { TaskId } from "@skein/common/ids";
-import { count } from "@skein/common/schema";
+import { count, decodeJson } from "@skein/common/schema";
 import * as v from "valibot";
 import type {
   FramedReport,

@@ -2,11 +2,10 @@
  * Saves the latest members and routes on disk. A worker that starts while no manager responds then
  * knows which peers to dial, and what to serve until they respond.
  */
-import { decodeJson } from "@skein/common/gossip/member-info";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Disk, DiskError, DiskFile } from "@skein/common/io/disk";
 import type { Log } from "@skein/common/io/log";
-import { count, text } from "@skein/common/schema";
+import { count, decodeJson, text } from "@skein/common/schema";
 import { tableSignatureSchema } from "@skein/common/wire/gossip-messages";
 import * as v from "valibot";
 

@@ -19,12 +19,12 @@
  *       this one identify them. A frame names its two hosts by address.
  */
 import type { Gossip } from "@skein/common/gossip/gossip";
-import { decodeJson } from "@skein/common/gossip/member-info";
 import { ROUTES_NAMESPACE } from "@skein/common/gossip/protocol";
 import { compareIds, type NodeId, type TaskId } from "@skein/common/ids";
 import type { BackendSuspicion, RouteBackend, ServiceRoute } from "@skein/common/model/routes";
 import { getSuspicionRank, serviceRouteSchema } from "@skein/common/model/routes";
 import { isIpv4Address, parseNodeHost } from "@skein/common/relay/node-address";
+import { decodeJson } from "@skein/common/schema";
 import type { DataPlanePeer, ServedTable } from "../dataplane/protocol.ts";
 import { decodeTaskEndpoint, isTaskFramed } from "./endpoints.ts";
 

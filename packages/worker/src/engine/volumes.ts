@@ -15,7 +15,6 @@ import { existsSync, promises as fs, mkdtempSync, readdirSync, renameSync } from
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
-import { decodeJson } from "@skein/common/gossip/member-info";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import {
   getVolumeStorage,
@@ -23,7 +22,7 @@ import {
   validateVolumeOptions,
 } from "@skein/common/model/volume-options";
 import { fail, ok, type Result } from "@skein/common/result";
-import { count, type Decoded, stringMap } from "@skein/common/schema";
+import { count, type Decoded, decodeJson, stringMap } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";

@@ -9,9 +9,9 @@ import { apiError, badRequest, notFound, unsupported } from "@skein/common/api/a
 import { deriveHexId } from "@skein/common/api/container";
 import type { EngineNetworkCreate } from "@skein/common/api/network-request";
 import { readAddressRange, validateNetworkName } from "@skein/common/api/network-request";
-import { decodeJson } from "@skein/common/gossip/member-info";
 import { MTU_OPTION, validateNetworkMtu } from "@skein/common/model/network-options";
 import { ok } from "@skein/common/result";
+import { decodeJson } from "@skein/common/schema";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
 import { chooseBridgeIpv6 } from "./bridge-ipv6.ts";

@@ -6,7 +6,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { must } from "@skein/common/assert";
-import { decodeJson } from "@skein/common/gossip/member-info";
 import { taskId as asTaskId, type TaskId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
@@ -18,7 +17,7 @@ import {
 import { type AttachedNetwork, attachedNetworkSchema } from "@skein/common/model/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import type { Result } from "@skein/common/result";
-import { count, type Decoded, id as idSchema } from "@skein/common/schema";
+import { count, type Decoded, decodeJson, id as idSchema } from "@skein/common/schema";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import { systemRandom } from "@skein/common/system/system-random";
 import type { AttachableNetwork } from "@skein/common/wire/attachment-messages";

@@ -3,11 +3,18 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bridgeEndpointSchema, portBindingSchema } from "@skein/common/api/container-standalone";
-import { decodeJson } from "@skein/common/gossip/member-info";
 import type { TaskId } from "@skein/common/ids";
 import { taskSpecSchema } from "@skein/common/model/service";
 import { taskStatusSchema } from "@skein/common/model/task";
-import { count, type Decoded, decodeWith, flag, id, shortText } from "@skein/common/schema";
+import {
+  count,
+  type Decoded,
+  decodeJson,
+  decodeWith,
+  flag,
+  id,
+  shortText,
+} from "@skein/common/schema";
 import * as v from "valibot";
 import { containerResourcesSchema } from "../engine/resources.ts";
 
