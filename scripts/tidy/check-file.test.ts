@@ -85,6 +85,16 @@ const rows: readonly Row[] = [
     text: 'import { a } from "../page/loom.tsx";',
     rules: ["import"],
   },
+  ...[
+    'import type { A } from "../page/store.ts";',
+    'export const a = () => import("../page/store.ts");',
+    'export type A = import("@skein/dashboard/page/store").A;',
+  ].map((text) => ({
+    name: `the dashboard's model to its page: ${text}`,
+    path: "packages/dashboard/src/model/grid.ts",
+    text,
+    rules: ["import"],
+  })),
   {
     name: "node: in a page",
     path: "packages/dashboard/src/page/grid.tsx",

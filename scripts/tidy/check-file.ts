@@ -71,15 +71,23 @@ function checkHeader({ source, text, add }: Context): void {
 function checkNode(context: Context, node: ts.Node): void {
   checkBans(context, node);
   checkFunction(context, node);
-  if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) {
-    const specifier = node.moduleSpecifier;
-    if (specifier !== undefined && ts.isStringLiteral(specifier)) {
-      const advice = checkImport(context.path, specifier.text);
-      if (advice !== undefined) context.add(node, "import", advice);
-    }
+  const specifier = findSpecifier(node);
+  if (specifier !== undefined && ts.isStringLiteralLike(specifier)) {
+    const advice = checkImport(context.path, specifier.text);
+    if (advice !== undefined) context.add(node, "import", advice);
   }
   if (context.zone === "core") checkPurity(context, node);
   else checkKill(context, node);
+}
+
+/** What a node imports: by a declaration, by `import("…")`, or by the same in a type. */
+function findSpecifier(node: ts.Node): ts.Node | undefined {
+  if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) return node.moduleSpecifier;
+  if (ts.isImportTypeNode(node) && ts.isLiteralTypeNode(node.argument)) {
+    return node.argument.literal;
+  }
+  const isCall = ts.isCallExpression(node) && node.expression.kind === ts.SyntaxKind.ImportKeyword;
+  return isCall ? node.arguments[0] : undefined;
 }
 
 /** Bans raw `process.kill`: a pid of 0 would signal our own group, and -1 every process. */
