@@ -1,4 +1,6 @@
 /** Collects the errors in a Compose file, and the keys that are accepted but have no effect. */
+
+import { parseDuration } from "../duration.ts";
 import type { ComposeDiagnostic, YamlMap, YamlTree } from "./tree.ts";
 import {
   describeYamlValue,
@@ -8,7 +10,7 @@ import {
   parseYamlBoolean,
   scalarText,
 } from "./tree.ts";
-import { parseComposeDuration, parseComposeSize } from "./units.ts";
+import { parseComposeSize } from "./units.ts";
 
 /**
  * Findings beyond this many are dropped. They are usually caused by the first ones, or the file is
@@ -96,7 +98,7 @@ export class ComposeField {
   duration(): number | undefined {
     const found = this.text();
     if (found === undefined) return undefined;
-    const value = parseComposeDuration(found);
+    const value = parseDuration(found, "ns");
     return value ?? this.reject(`must be a duration such as 10s or 1m30s, not ${found}`);
   }
 

@@ -1,26 +1,8 @@
 import { expect } from "chai";
 import { splitShellWords } from "./shell-words.ts";
-import { parseComposeDuration, parseComposeSize, parseNanoCpus } from "./units.ts";
+import { parseComposeSize, parseNanoCpus } from "./units.ts";
 
 describe("compose units", () => {
-  const durations: readonly (readonly [string, number | undefined])[] = [
-    ["10s", 10e9],
-    ["1m30s", 90e9],
-    ["500ms", 5e8],
-    ["1.5h", 5400e9],
-    ["2us", 2000],
-    ["0", 0],
-    ["10", undefined],
-    ["s", undefined],
-    ["-1s", undefined],
-    ["1d", 86_400e9],
-    ["1y", undefined],
-    ["9999999h", undefined],
-  ];
-  for (const [text, expected] of durations) {
-    it(`duration ${text}`, () => expect(parseComposeDuration(text)).to.equal(expected));
-  }
-
   const sizes: readonly (readonly [string, number | undefined])[] = [
     ["512", 512],
     ["50M", 50 * 1024 ** 2],

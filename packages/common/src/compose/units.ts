@@ -1,34 +1,8 @@
-/** Parses amounts in Compose files into integers. Durations follow Go, and sizes follow Docker. */
+/** Parses amounts in Compose files into integers. Sizes follow Docker. */
 
 /** As YAML writes it: 5, 0.5, .5, 1e3. */
 const DECIMAL = "(?:\\d+\\.?\\d*|\\.\\d+)(?:e[+-]?\\d+)?";
 const ONLY_DECIMAL = new RegExp(`^${DECIMAL}$`, "i");
-
-const NANOSECONDS: Readonly<Record<string, number>> = {
-  ns: 1,
-  us: 1e3,
-  µs: 1e3,
-  ms: 1e6,
-  s: 1e9,
-  m: 60e9,
-  h: 3600e9,
-  d: 86_400e9,
-  w: 604_800e9,
-};
-
-/** Converts `1m30s`, `500ms` or `1.5h` to nanoseconds. Returns undefined for invalid text. */
-export function parseComposeDuration(text: string): number | undefined {
-  if (text === "0") return 0;
-  if (!/^(\d+(\.\d+)?(ns|us|µs|ms|s|m|h|d|w))+$/.test(text)) return undefined;
-  let sum = 0;
-  for (const [, amount = "", unit = ""] of text.matchAll(
-    /(\d+(?:\.\d+)?)(ns|us|µs|ms|s|m|h|d|w)/g,
-  )) {
-    sum += Number(amount) * (NANOSECONDS[unit] ?? 0);
-  }
-  const rounded = Math.round(sum);
-  return Number.isSafeInteger(rounded) ? rounded : undefined;
-}
 
 const POWERS: Readonly<Record<string, number>> = { "": 0, b: 0, k: 1, m: 2, g: 3, t: 4, p: 5 };
 

@@ -1,5 +1,5 @@
 /** The instructions that change an image's configuration. Throws `BuildError`. */
-import { parseComposeDuration } from "../compose/units.ts";
+import { parseDuration } from "../duration.ts";
 import { normalizeSignal } from "../model/signals.ts";
 import { BuildError } from "./build-error.ts";
 import {
@@ -162,7 +162,7 @@ function parseHealthcheck({ rest, flags }: DockerfileInstruction): object {
       if (/^\d{1,9}$/.test(value)) return ["Retries", Number(value)];
       throw new BuildError(`--retries=${value} is not an integer`);
     }
-    const nanoseconds = parseComposeDuration(value);
+    const nanoseconds = parseDuration(value, "ns");
     if (nanoseconds !== undefined) return [HEALTH_TIMES[name], nanoseconds];
     throw new BuildError(`--${name}=${value} is not a duration such as 30s`);
   });

@@ -66,10 +66,10 @@ describe("an image's name", () => {
 
 describe("the filter until", () => {
   it("takes a duration, Unix seconds or a date", () => {
-    const read = ["1h30m", "12", "1970-01-02", "soon", ""].map((text) =>
+    const read = ["1h30m", "1.5m", "0", "12", "1970-01-02", "soon", ""].map((text) =>
       parseUntilFilter(text, 6_000_000),
     );
-    expect(read).to.deep.equal([600_000, 12_000, 86_400_000, undefined, undefined]);
+    expect(read).to.deep.equal([600_000, 5_910_000, 0, 12_000, 86_400_000, undefined, undefined]);
   });
 });
 

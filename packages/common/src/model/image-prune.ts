@@ -1,6 +1,6 @@
 /** The cluster's setting for the automatic pruning of images. */
 import { fail, ok, type Result } from "../result.ts";
-import { parseLabelDuration } from "./duration-label.ts";
+import { readStoredDuration, toStoredDuration } from "./duration-label.ts";
 
 /** A label of the cluster's spec: how long an image may be unused, or `off`. Absent means off. */
 export const IMAGE_PRUNE_LABEL = "skein.images.prune-after";
@@ -13,7 +13,7 @@ const IMAGE_PRUNE_MS_MIN = 60_000;
 /** Returns the delay in milliseconds, or undefined if images are not pruned. */
 export function parseImagePruneDelay(text = "off"): Result<number | undefined, string> {
   if (text === "off") return ok(undefined);
-  const delayMs = parseLabelDuration(text);
+  const delayMs = readStoredDuration(toStoredDuration(text));
   if (delayMs !== undefined && delayMs >= IMAGE_PRUNE_MS_MIN) return ok(delayMs);
   return fail("the delay must be off, or a duration of at least 1m, such as 24h");
 }

@@ -6,6 +6,7 @@ import * as v from "valibot";
 import { SERVICE_CERTIFICATES_MAX } from "../limits.ts";
 import { fail, ok, type Result } from "../result.ts";
 import { count, type Decoded, flag, shortText, strings } from "../schema.ts";
+import { INGRESS_DURATION_FORM, readStoredDuration } from "./duration-label.ts";
 
 export const INGRESS_PROTOCOLS = ["auto", "http", "tcp"] as const;
 export const BALANCING_POLICIES = [
@@ -144,11 +145,9 @@ function pick<T extends string>(
   return undefined;
 }
 
-const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000 };
-
 function duration(value: string, take: (found: number) => void): string | undefined {
-  const [, number, unit] = /^(\d{1,6})(ms|s|m)$/.exec(value) ?? [];
-  if (number === undefined || unit === undefined) return 'a duration such as "10s"';
-  take(Number(number) * (UNITS[unit] ?? 1));
+  const found = readStoredDuration(value, INGRESS_DURATION_FORM);
+  if (found === undefined) return 'a duration such as "10s"';
+  take(found);
   return undefined;
 }

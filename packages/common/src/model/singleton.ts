@@ -1,7 +1,7 @@
 /**
  * A singleton service runs at most one task at a time, under a lease (docs/internals/singleton.md).
  */
-import { parseLabelDuration } from "./duration-label.ts";
+import { readStoredDuration } from "./duration-label.ts";
 import type { TaskSpec } from "./service.ts";
 
 /** On a service: "true" or "false". */
@@ -13,8 +13,7 @@ export const LEASES_CAPABILITY = "leases";
 
 /** Returns undefined if the task is not a singleton. */
 export function getLeaseMs({ process }: TaskSpec): number | undefined {
-  const text = process.labels[LEASE_LABEL];
-  return text === undefined ? undefined : parseLabelDuration(text);
+  return readStoredDuration(process.labels[LEASE_LABEL]);
 }
 
 export function isSingleton(spec: TaskSpec): boolean {

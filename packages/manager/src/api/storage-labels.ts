@@ -6,6 +6,7 @@ import {
   BACKUP_SCHEDULE_LABEL,
 } from "@skein/common/model/backup-schedule";
 import type { Cluster } from "@skein/common/model/cluster";
+import { toStoredDuration } from "@skein/common/model/duration-label";
 import { IMAGE_PRUNE_LABEL, parseImagePruneDelay } from "@skein/common/model/image-prune";
 import { ok } from "@skein/common/result";
 import { parseBackupSettings } from "../backups/schedule.ts";
@@ -24,6 +25,8 @@ export function mergeStorageLabels(cluster: Cluster, sent: Labels): Checked<Labe
   const current = cluster.labels ?? {};
   const kept = Object.entries(current).filter(([key]) => KEYS.includes(key));
   const labels = { ...Object.fromEntries(kept), ...sent };
+  const pruneAfter = sent[IMAGE_PRUNE_LABEL];
+  if (pruneAfter !== undefined) labels[IMAGE_PRUNE_LABEL] = toStoredDuration(pruneAfter);
   const isKept = (key: string): boolean => labels[key] === current[key];
   const delay = parseImagePruneDelay(labels[IMAGE_PRUNE_LABEL]);
   if (!delay.ok && !isKept(IMAGE_PRUNE_LABEL)) {

@@ -56,7 +56,8 @@ describe("the automatic pruning of images", () => {
   it("is off without the label, and refuses a delay under a minute", () => {
     expect(parseImagePruneDelay(undefined)).to.deep.equal({ ok: true, value: undefined });
     expect(parseImagePruneDelay("24h")).to.deep.equal({ ok: true, value: 86_400_000 });
-    for (const text of ["59s", "", "on", "1d"])
+    expect(parseImagePruneDelay("1d")).to.deep.equal({ ok: true, value: 86_400_000 });
+    for (const text of ["59s", "", "on", "1y"])
       expect(parseImagePruneDelay(text).ok).to.equal(false);
   });
 });

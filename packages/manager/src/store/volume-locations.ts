@@ -1,5 +1,5 @@
 /** Finds the nodes that hold a task's volumes, and whether its service must stay on them. */
-import { parseLabelDuration } from "@skein/common/model/duration-label";
+import { readStoredDuration } from "@skein/common/model/duration-label";
 import type { Node } from "@skein/common/model/node";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { type Task, taskName } from "@skein/common/model/task";
@@ -41,7 +41,7 @@ export function isPinnedToVolumes(spec: ServiceSpec): boolean {
 }
 
 export function getDownNodeWaitMs(spec: ServiceSpec): number {
-  const configured = parseLabelDuration(spec.labels[NODE_WAIT_LABEL]);
+  const configured = readStoredDuration(spec.labels[NODE_WAIT_LABEL]);
   return configured ?? (isPinnedToVolumes(spec) ? VOLUME_WAIT_MS_DEFAULT : 0);
 }
 

@@ -1,12 +1,11 @@
 /** Decides which containers or networks a `prune` may remove. */
 
 import { matchesLabels } from "@skein/common/api/filters";
+import { parseDuration } from "@skein/common/duration";
 import { ApiException } from "@skein/common/system/http/reply";
 import { type RouteRequest, requireFilters } from "@skein/common/system/http/router";
 
 type PruneFilter = (labels: Readonly<Record<string, string>>, createdAt: number) => boolean;
-
-const UNIT_MS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 
 export function parsePruneFilter(request: RouteRequest): PruneFilter {
   const filters = requireFilters(request, ["label", "label!", "until"]);
@@ -25,10 +24,5 @@ export function parsePruneFilter(request: RouteRequest): PruneFilter {
 function parseUntil(text: string): number {
   if (/^[\d.]+$/.test(text)) return Number(text) * 1000;
   if (/^\d{4}-/.test(text)) return Date.parse(text);
-  if (!/^([\d.]+(ms|[hms]))+$/.test(text)) return Number.NaN;
-  const parts = [...text.matchAll(/([\d.]+)(ms|[hms])/g)];
-  return parts.reduce(
-    (at, [, amount, unit = ""]) => at - Number(amount) * (UNIT_MS[unit] ?? 0),
-    Date.now(),
-  );
+  return Date.now() - (parseDuration(text, "ms") ?? Number.NaN);
 }

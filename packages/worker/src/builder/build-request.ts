@@ -1,9 +1,9 @@
 /** Reads the parameters and headers of `POST /build` and `/build/prune`. Throws `BuildError`. */
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
-import { parseComposeDuration } from "@skein/common/compose/units";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { BUILD_SECRETS_HEADER } from "@skein/common/dockerfile/request";
+import { parseDuration } from "@skein/common/duration";
 import { formatImageTag, parseImageReference } from "@skein/common/image/reference";
 import { encodeRegistryHeader, findRegistryLogin } from "@skein/common/system/image/registry-login";
 import * as v from "valibot";
@@ -112,8 +112,7 @@ export function parseBuildPruneRequest(request: IncomingMessage) {
     throw new BuildError("the only supported filter is until");
   if (until === undefined) return { keepBytes };
   const [text = ""] = Array.isArray(until) ? until : Object.keys(until);
-  const nanoseconds = parseComposeDuration(text);
-  if (nanoseconds === undefined)
-    throw new BuildError(`until=${text} is not a duration such as 24h`);
-  return { keepBytes, keepSinceMs: Date.now() - nanoseconds / 1e6 };
+  const ageMs = parseDuration(text, "ms");
+  if (ageMs === undefined) throw new BuildError(`until=${text} is not a duration such as 24h`);
+  return { keepBytes, keepSinceMs: Date.now() - ageMs };
 }

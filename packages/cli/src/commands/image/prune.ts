@@ -1,4 +1,5 @@
 /** `skein image prune` removes unused images now, or sets when the cluster does so itself. */
+import { toStoredDuration } from "@skein/common/model/duration-label";
 import { IMAGE_PRUNE_LABEL, parseImagePruneDelay } from "@skein/common/model/image-prune";
 import { Option } from "commander";
 import * as v from "valibot";
@@ -53,7 +54,8 @@ async function setPruneDelay(delay: string, flags: GlobalFlags): Promise<void> {
   const what = "set the pruning of images";
   // A manager of an earlier release would store any text.
   const delayMs = orFail(parseImagePruneDelay(delay), what);
-  await updateClusterLabels(await connectApi(flags, what), what, { [IMAGE_PRUNE_LABEL]: delay });
+  const labels = { [IMAGE_PRUNE_LABEL]: toStoredDuration(delay) };
+  await updateClusterLabels(await connectApi(flags, what), what, labels);
   if (flags.json === true) return printJson({ delayMs: delayMs ?? null });
   if (delayMs === undefined) return print("Images are no longer pruned automatically.");
   print(`Pulled and nameless images are removed when they have been unused for ${delay}.`);

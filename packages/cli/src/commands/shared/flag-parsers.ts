@@ -1,4 +1,5 @@
 /** Parsers for flag values. An invalid value is refused with an example of a valid one. */
+import { parseDuration } from "@skein/common/duration";
 import { InvalidArgumentError } from "commander";
 
 export function parseCountFlag(value: string): number {
@@ -9,13 +10,9 @@ export function parseCountFlag(value: string): number {
 
 /** Parses "10s", "1m30s" or "500ms" into milliseconds. */
 export function parseDurationFlag(value: string): number {
-  const parts = [...value.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g)];
-  if (parts.length === 0 || parts.map((part) => part[0]).join("") !== value) {
-    throw new InvalidArgumentError("it must be a duration such as 10s, 1m30s or 500ms.");
-  }
-  const unit: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
-  const sum = parts.reduce((all, part) => all + Number(part[1]) * (unit[part[2] ?? ""] ?? 0), 0);
-  return Math.round(sum);
+  const milliseconds = parseDuration(value, "ms");
+  if (milliseconds !== undefined) return milliseconds;
+  throw new InvalidArgumentError("it must be a duration such as 10s, 1m30s or 500ms.");
 }
 
 /** Parses "512m", "1.5g" or "1024" into bytes. */
@@ -108,7 +105,9 @@ export function splitKeyValue(text: string): readonly [string, string] {
 
 /** Parses a timestamp, or a duration ago such as "5m", into milliseconds since 1970. */
 export function parseTimeFlag(text: string): number {
-  if (/^\d+(\.\d+)?(ms|s|m|h)/.test(text)) return Math.floor(Date.now() - parseDurationFlag(text));
+  // As in Docker, 0 is no duration here: `--since 0` shows everything.
+  const agoMs = text === "0" ? undefined : parseDuration(text, "ms");
+  if (agoMs !== undefined) return Date.now() - agoMs;
   const time = Date.parse(text);
   if (!Number.isNaN(time)) return time;
   throw new InvalidArgumentError(

@@ -1,5 +1,7 @@
 /** Values of the filters of `docker images` and `docker image prune`. */
+
 import { parseUnixSeconds } from "../../api/time.ts";
+import { parseDuration } from "../../duration.ts";
 
 /** "nginx", "nginx:latest" or "ngi*". A pattern without a tag matches any tag. */
 export function matchesReferenceFilter(name: string, pattern: string): boolean {
@@ -22,9 +24,7 @@ function matchesGlob(text: string, pattern: string): boolean {
 
 /** Parses "24h" or "1h30m" (before `now`), Unix seconds or a date to wall-clock milliseconds. */
 export function parseUntilFilter(text: string, now: number): number | undefined {
-  const ago = /^(?=.)(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(text);
-  if (ago === null)
-    return /^\d{4}-/.test(text) ? Date.parse(text) || undefined : parseUnixSeconds(text);
-  const [, hours = 0, minutes = 0, seconds = 0] = ago;
-  return now - ((Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)) * 1000;
+  const agoMs = text === "0" ? undefined : parseDuration(text, "ms");
+  if (agoMs !== undefined) return now - agoMs;
+  return /^\d{4}-/.test(text) ? Date.parse(text) || undefined : parseUnixSeconds(text);
 }

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { SKEIN_VERSION } from "../../api/api-version.ts";
 import type { NodeRecording } from "../../api/skein-responses.ts";
-import { parseComposeDuration } from "../../compose/units.ts";
+import { parseDuration } from "../../duration.ts";
 import type { Log } from "../../io/log.ts";
 import { Recorder } from "../../recording/recorder.ts";
 import { Redactor } from "../../recording/redact.ts";
@@ -41,7 +41,7 @@ export function parseRecordingRetention(
   const text = written?.trim().toLowerCase() ?? "";
   if (text === "") return ok(RECORDING_RETENTION_MS);
   if (text === "off" || text === "0") return ok(0);
-  const ms = (parseComposeDuration(text) ?? 0) / 1e6;
+  const ms = parseDuration(text, "ms") ?? 0;
   if (ms >= MINUTE_MS && ms <= RECORDING_RETENTION_MS_MAX) return ok(ms);
   const maxMinutes = RECORDING_RETENTION_MS_MAX / MINUTE_MS;
   const expected = `expected off, or a duration from 1m to ${maxMinutes}m`;

@@ -32,6 +32,31 @@ describe("labels for settings that Docker has no flag for", () => {
     expect(standbyMs).to.equal(120_000);
   });
 
+  it("take any duration, and store it in the form that older nodes read", () => {
+    const sent = {
+      "skein.update.standby": "1h30m",
+      "skein.update.deadline": "1.5m",
+      "skein.placement.wait": "2w",
+      "skein.lb.slow-start": "1m30s",
+      "skein.http.answer-within": "1h",
+      "skein.singleton": "true",
+      "skein.singleton.lease": "1m30s",
+      own: "1h30m",
+    };
+    const result = read(sent);
+    if (!result.ok) throw new Error(result.error.message);
+    const { spec } = result.value;
+    expect(spec).to.include({ standbyMs: 5_400_000, updateDeadlineMs: 90_000 });
+    expect(spec.labels).to.include({
+      "skein.placement.wait": "1209600s",
+      "skein.lb.slow-start": "90000ms",
+      "skein.http.answer-within": "3600s",
+      own: "1h30m",
+    });
+    expect(spec.task.process.labels).to.deep.equal({ "skein.singleton.lease": "90000ms" });
+    expect(JSON.parse(spec.engine).Labels).to.deep.equal(sent);
+  });
+
   it("keep the update settings that are given explicitly", () => {
     const config = { Parallelism: 3, FailureAction: "rollback", Order: "stop-first" };
     const result = read({ "skein.update.order": "blue-green" }, { UpdateConfig: config });

@@ -4,7 +4,11 @@
  */
 
 import { badRequest, type Checked } from "@skein/common/api/api-error";
-import { parseLabelDuration } from "@skein/common/model/duration-label";
+import {
+  INGRESS_DURATION_FORM,
+  readStoredDuration,
+  toStoredDuration,
+} from "@skein/common/model/duration-label";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { UPDATE_STANDBY_MS_MAX } from "../../limits.ts";
@@ -31,7 +35,23 @@ const KNOWN = [
   ...["skein.schedule", "skein.schedule.missed", "skein.schedule.overlap"],
 ];
 
-export function validateServiceLabels(labels: Labels, what: string): Checked<never> | undefined {
+const DURATION_LABELS = [DEADLINE_LABEL, STANDBY_LABEL, NODE_WAIT_LABEL];
+const INGRESS_DURATION_LABELS = ["skein.lb.slow-start", "skein.http.answer-within"];
+
+/** The labels with their durations in the stored form. Inspect still shows what the client sent. */
+export function toStoredLabels(sent: Labels = {}): Labels {
+  const convert = (name: string, text: string): string => {
+    if (DURATION_LABELS.includes(name)) return toStoredDuration(text);
+    const isIngress = INGRESS_DURATION_LABELS.includes(name);
+    return isIngress ? toStoredDuration(text, INGRESS_DURATION_FORM) : text;
+  };
+  return Object.fromEntries(
+    Object.entries(sent).map(([name, text]) => [name, convert(name, text)]),
+  );
+}
+
+export function validateServiceLabels(sent: Labels, what: string): Checked<never> | undefined {
+  const labels = toStoredLabels(sent);
   const unknown = Object.keys(labels).find(
     (name) => /^skein\.(update|placement|schedule)\b/.test(name) && !KNOWN.includes(name),
   );
@@ -55,12 +75,12 @@ export function validateServiceLabels(labels: Labels, what: string): Checked<nev
     const orders = UPDATE_ORDERS.join(", ");
     return badRequest(`${what}: label ${ORDER_LABEL} must be one of ${orders}, not ${order}`);
   }
-  for (const name of [DEADLINE_LABEL, STANDBY_LABEL, NODE_WAIT_LABEL]) {
+  for (const name of DURATION_LABELS) {
     const text = labels[name];
-    if (text === undefined || parseLabelDuration(text) !== undefined) continue;
+    if (text === undefined || readStoredDuration(text) !== undefined) continue;
     return badRequest(`${what}: label ${name} must be a duration such as 30s, not ${text}`);
   }
-  const standbyMs = parseLabelDuration(labels[STANDBY_LABEL]) ?? 0;
+  const standbyMs = readStoredDuration(labels[STANDBY_LABEL]) ?? 0;
   if (standbyMs <= UPDATE_STANDBY_MS_MAX) return undefined;
   return badRequest(`${what}: label ${STANDBY_LABEL} must not be longer than 24h`);
 }
@@ -71,7 +91,7 @@ export function readUpdateOrder(labels: Labels): UpdateOrder | undefined {
 }
 
 export function readUpdateStandbyLabel(labels: Labels): Pick<ServiceSpec, "standbyMs"> {
-  const standbyMs = parseLabelDuration(labels[STANDBY_LABEL]);
+  const standbyMs = readStoredDuration(labels[STANDBY_LABEL]);
   return standbyMs === undefined ? {} : { standbyMs };
 }
 
@@ -80,7 +100,7 @@ export function readPlacementStrategyLabel(labels: Labels): Pick<TaskSpec, "stra
 }
 
 export function readUpdateDeadlineLabel(labels: Labels): Pick<ServiceSpec, "updateDeadlineMs"> {
-  const updateDeadlineMs = parseLabelDuration(labels[DEADLINE_LABEL]);
+  const updateDeadlineMs = readStoredDuration(labels[DEADLINE_LABEL]);
   return updateDeadlineMs === undefined ? {} : { updateDeadlineMs };
 }
 
@@ -89,7 +109,7 @@ export function validateIngressLabels(
   { Labels: labels = {}, EndpointSpec: endpoint }: EngineServiceSpec,
   what: string,
 ): Checked<never> | undefined {
-  const options = parseIngressOptions(labels);
+  const options = parseIngressOptions(toStoredLabels(labels));
   if (!options.ok) return badRequest(`${what}: ${options.error}`);
   const inHostMode = endpoint?.Ports?.some((port) => port.PublishMode === "host") === true;
   if (options.value.certificates === undefined || !inHostMode) return undefined;

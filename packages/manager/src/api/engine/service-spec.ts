@@ -53,6 +53,7 @@ import {
   readUpdateDeadlineLabel,
   readUpdateOrder,
   readUpdateStandbyLabel,
+  toStoredLabels,
 } from "./service-labels.ts";
 import { normalizeServiceMode, readServiceMode } from "./service-mode.ts";
 import { readRestartPolicy, readUpdateConfig, type UpdateOrder } from "./service-policies.ts";
@@ -188,19 +189,20 @@ function toServiceSpec({ engine, attachments, isOnHost }: SpecWithNetworks): Ser
   const { UpdateConfig: update, RollbackConfig: rollback } = engine;
   const container = withServiceLabels(engine);
   const onHost = isOnHost && { Labels: { ...container?.Labels, [TASK_NETWORK_LABEL]: "host" } };
+  const labels = toStoredLabels(engine.Labels);
   return {
     name: engine.Name ?? "",
-    labels: engine.Labels ?? {},
+    labels,
     task: {
       ...toTaskSpec({ ...engine.TaskTemplate, ContainerSpec: { ...container, ...onHost } }),
-      ...readPlacementStrategyLabel(engine.Labels ?? {}),
+      ...readPlacementStrategyLabel(labels),
       ...(attachments === undefined ? {} : { networks: attachments }),
     },
     mode: readServiceMode(engine),
-    ...readUpdate(update, readUpdateOrder(engine.Labels ?? {})),
+    ...readUpdate(update, readUpdateOrder(labels)),
     ...(rollback === undefined ? {} : { rollback: readUpdateConfig(rollback) }),
-    ...readUpdateDeadlineLabel(engine.Labels ?? {}),
-    ...readUpdateStandbyLabel(engine.Labels ?? {}),
+    ...readUpdateDeadlineLabel(labels),
+    ...readUpdateStandbyLabel(labels),
     endpointMode: engine.EndpointSpec?.Mode === "dnsrr" ? "dnsrr" : "vip",
     ports: (engine.EndpointSpec?.Ports ?? []).map(toPort),
     engine: formatGoJson(engine),

@@ -3,7 +3,8 @@
  * length of its lease on to its tasks as a label.
  */
 import { badRequest, type Checked } from "@skein/common/api/api-error";
-import { parseLabelDuration } from "@skein/common/model/duration-label";
+import { parseDuration } from "@skein/common/duration";
+import { toStoredDuration } from "@skein/common/model/duration-label";
 import { LEASE_LABEL, SINGLETON_LABEL } from "@skein/common/model/singleton";
 import { LEASE_MS_DEFAULT } from "../../leader/dispatcher/limits.ts";
 import { readUpdateOrder } from "./service-labels.ts";
@@ -26,7 +27,7 @@ export function validateSingleton(
 /** Copies the lease's length into the task's labels, so changing it replaces the task. */
 export function singletonLeaseLabels(spec: EngineServiceSpec): Pick<EngineContainerSpec, "Labels"> {
   if (!wantsSingleton(spec)) return {};
-  const lease = spec.Labels?.[LEASE_LABEL] ?? `${LEASE_MS_DEFAULT}ms`;
+  const lease = toStoredDuration(spec.Labels?.[LEASE_LABEL] ?? `${LEASE_MS_DEFAULT}ms`);
   return { Labels: { ...spec.TaskTemplate?.ContainerSpec?.Labels, [LEASE_LABEL]: lease } };
 }
 
@@ -52,7 +53,7 @@ function validateLabels({ Labels = {}, TaskTemplate }: EngineServiceSpec): strin
   if (enabled === undefined && lease === undefined) return undefined;
   if (enabled !== "true" && enabled !== "false")
     return `label ${SINGLETON_LABEL} must be true or false`;
-  const leaseMs = lease === undefined ? LEASE_MS_DEFAULT : (parseLabelDuration(lease) ?? 0);
+  const leaseMs = lease === undefined ? LEASE_MS_DEFAULT : (parseDuration(lease, "ms") ?? 0);
   if (leaseMs >= LEASE_MS_MIN && leaseMs <= LEASE_MS_MAX) return undefined;
   const range = `${LEASE_MS_MIN / 1000}s to ${LEASE_MS_MAX / 1000}s`;
   return `label ${LEASE_LABEL} must be a duration from ${range}, not ${lease}`;
