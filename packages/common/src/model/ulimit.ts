@@ -6,7 +6,7 @@ export const ULIMITS: readonly string[] = [
 /** Stands for Docker's -1. No system has a finite limit this large. */
 export const ULIMIT_UNLIMITED = Number.MAX_SAFE_INTEGER;
 
-interface EngineUlimit {
+export interface EngineUlimit {
   readonly Name?: string | undefined;
   readonly Soft?: number | undefined;
   readonly Hard?: number | undefined;

@@ -11,13 +11,12 @@ import {
   invalidArgument,
 } from "@skein/common/api/api-error";
 import { validateHealthcheck } from "@skein/common/api/container-health";
+import { validateProcessSettings } from "@skein/common/api/container-process";
 import { validateFieldSizes } from "@skein/common/api/store-bounds";
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { parseConstraint } from "@skein/common/model/constraint";
-import { readListenEnvLabel } from "@skein/common/model/listen-env";
 import type { ProcessSpec, TaskSpec } from "@skein/common/model/service";
-import { normalizeSignal } from "@skein/common/model/signals";
-import { readUlimit, ULIMITS } from "@skein/common/model/ulimit";
+import { readUlimit } from "@skein/common/model/ulimit";
 import { SPEC_SHORT_TEXT_MAX } from "../../limits.ts";
 import { isHostImage, isImageReference } from "./image.ts";
 import { readUpdateOrder, validateIngressLabels, validateServiceLabels } from "./service-labels.ts";
@@ -58,7 +57,8 @@ export function validateServiceSpec(spec: EngineServiceSpec, verb: string): Inva
     validateConstraints(task) ??
     validatePorts(spec.EndpointSpec?.Ports ?? []) ??
     validateContainer(task.ContainerSpec ?? {}, what) ??
-    validateProcessSettings(task, what) ??
+    validatePids(task) ??
+    validateGeneric(task, what) ??
     validateServiceLabels(spec.Labels ?? {}, what) ??
     validateBlueGreen(spec, what) ??
     validateSingleton(spec, what) ??
@@ -197,12 +197,10 @@ function validateContainer(container: EngineContainerSpec, what: string): Invali
     return invalidArgument(`ContainerSpec: ${JSON.stringify(image)} is not a valid repository/tag`);
   }
   if (grace < 0) return invalidArgument("ContainerSpec: stop-grace-period cannot be negative");
-  const listenEnv = readListenEnvLabel(container.Labels ?? {});
-  if (!listenEnv.ok) return badRequest(`${what}: ${listenEnv.error}`);
   const isBundle = parseBundleReference(image) !== undefined;
   if (isBundle && container.Dir !== undefined) return badRequest(`${what}: ${DIRECTORY_REASON}`);
   // Only the image `host` and bundles need a command. A container image has its own.
-  if (!isHostImage(image) && !isBundle) return validateStrings(container, what);
+  if (!isHostImage(image) && !isBundle) return validateProcess(container, what);
   const command = [...(container.Command ?? []), ...(container.Args ?? [])];
   if (command[0] === undefined || command[0] === "") {
     return badRequest(
@@ -210,59 +208,32 @@ function validateContainer(container: EngineContainerSpec, what: string): Invali
         "as in docker service create --name web host node server.js",
     );
   }
-  return validateStrings(container, what);
+  return validateProcess(container, what);
 }
 
 const DIRECTORY_REASON =
   "a bundle's tasks run in the bundle's directory\nRemove --workdir, or set it to an empty string.";
 
-/** Rejects NUL characters, which no process can be given, and texts too long for the store. */
-function validateStrings(container: EngineContainerSpec, what: string): Invalid {
-  const { Command = [], Args = [], Env = [], Dir = "", User = "", Hostname = "" } = container;
+/** Rejects texts too long for the store, and what no container may have. */
+function validateProcess(container: EngineContainerSpec, what: string): Invalid {
+  const { User = "", Hostname = "" } = container;
   const short = { user: User, hostname: Hostname, "stop signal": container.StopSignal ?? "" };
   for (const [name, value] of Object.entries(short)) {
     if (value.length > SPEC_SHORT_TEXT_MAX) {
       return badRequest(`${what}: its ${name} is longer than ${SPEC_SHORT_TEXT_MAX} characters`);
     }
   }
-  const texts = [...Command, ...Args, ...Env, Dir, User, Hostname];
-  if (!texts.some((value) => value.includes("\0"))) return undefined;
-  return badRequest(`${what}: command, environment or directory contain a NUL character`);
+  const reason = validateProcessSettings(container);
+  return reason === undefined ? undefined : badRequest(`${what}: ${reason}`);
 }
 
 type Ulimits = NonNullable<EngineContainerSpec["Ulimits"]>;
 type Amounts = NonNullable<NonNullable<EngineTaskSpec["Resources"]>["Reservations"]>;
 type GenericResources = NonNullable<Amounts["GenericResources"]>;
 
-function validateProcessSettings(task: EngineTaskSpec, what: string): Checked<never> | undefined {
-  const { Ulimits = [], OomScoreAdj = 0, StopSignal: signal = "" } = task.ContainerSpec ?? {};
-  // Docker notices a bad signal only when a task starts, and then retries forever.
-  if (signal !== "" && normalizeSignal(signal) === undefined) {
-    return badRequest(
-      `${what}: invalid stop signal ${signal}\nUse a name such as SIGTERM or SIGINT.`,
-    );
-  }
-  for (const ulimit of Ulimits) {
-    const { name, soft, hard } = readUlimit(ulimit);
-    if (!ULIMITS.includes(name)) {
-      return badRequest(
-        `${what}: ulimit ${name} cannot be set: must be one of ${ULIMITS.join(", ")}`,
-      );
-    }
-    if (hard < 0 || soft < 0 || soft > hard) {
-      const { Soft = 0, Hard = 0 } = ulimit;
-      return badRequest(
-        `${what}: ulimit ${name}: soft ${Soft} and hard ${Hard} are not a valid range`,
-      );
-    }
-  }
-  if (Math.abs(OomScoreAdj) > 1000) {
-    return badRequest(`${what}: --oom-score-adj ${OomScoreAdj} is not between -1000 and 1000`);
-  }
-  if ((task.Resources?.Limits?.Pids ?? 0) < 0) {
-    return invalidArgument("invalid pids value: must not be negative");
-  }
-  return validateGeneric(task, what);
+function validatePids({ Resources }: EngineTaskSpec): Invalid {
+  const { Pids = 0 } = Resources?.Limits ?? {};
+  return Pids < 0 ? invalidArgument("invalid pids value: must not be negative") : undefined;
 }
 
 function validateGeneric({ Resources }: EngineTaskSpec, what: string): Checked<never> | undefined {

@@ -335,8 +335,8 @@ describe("service-spec: errors", () => {
       sent: container({ StopSignal: "SIGFOO" }),
       status: 400,
       message:
-        "Cannot create service web: invalid stop signal SIGFOO\n" +
-        "Use a name such as SIGTERM or SIGINT.",
+        "Cannot create service web: invalid signal: SIGFOO\n" +
+        "Give --stop-signal a name such as SIGTERM or SIGINT.",
     },
     { name: "a NUL", sent: container({ Args: ["a\0b"] }), status: 400, part: "NUL" },
     {

@@ -9,6 +9,7 @@ import { readHealthcheck, validateHealthcheck } from "@skein/common/api/containe
 import { readMountSettings, validateMountSettings } from "@skein/common/api/container-mounts";
 import { readContainerOptions } from "@skein/common/api/container-options";
 import { readPrivileges, validatePrivileges } from "@skein/common/api/container-privileges";
+import { validateProcessSettings } from "@skein/common/api/container-process";
 import type {
   EngineMount,
   EngineMountSettings,
@@ -19,8 +20,7 @@ import { parseGoJson } from "@skein/common/api/go-json";
 import { MOUNT_OPTIONS, PROPAGATION_OPTION, TMPFS_DEFAULTS } from "@skein/common/api/mount-options";
 import { getLogRetentionBytes, type LogDriver } from "@skein/common/model/log-options";
 import type { TaskSpec } from "@skein/common/model/service";
-import { normalizeSignal } from "@skein/common/model/signals";
-import { readUlimit, ULIMITS } from "@skein/common/model/ulimit";
+import { readUlimit } from "@skein/common/model/ulimit";
 import { fail, ok, type Result } from "@skein/common/result";
 import { runsOnHost } from "../../agent/run-spec.ts";
 import { pickContainerResources, validateContainerResources } from "../../engine/resources.ts";
@@ -64,12 +64,11 @@ export function parseCreateRequest(body: Buffer): Checked<ContainerCreateRequest
 
 /** Expects the image's defaults to be merged into the request already (image-defaults.ts). */
 export function buildContainerRecord(request: ContainerCreateRequest): Checked<NewContainerRecord> {
-  const { HostConfig: host = {}, StopSignal: signal = "" } = request;
+  const { HostConfig: host = {} } = request;
   const args = [request.Entrypoint, request.Cmd].flatMap(toCommandArgs);
   if (args.length === 0) return badRequest("no command specified");
-  if (signal !== "" && normalizeSignal(signal) === undefined) {
-    return badRequest(`invalid signal: ${signal}`);
-  }
+  const reason = validateProcess(request, args);
+  if (reason !== undefined) return badRequest(`Cannot create the container: ${reason}`);
   const restart = validateHealthcheck(request.Healthcheck) ?? parseRestartPolicy(host);
   if (!restart.ok) return restart;
   const options = translateHostConfig(request);
@@ -88,6 +87,20 @@ export function buildContainerRecord(request: ContainerCreateRequest): Checked<N
     stdin: request.OpenStdin === true,
     autoRemove: host.AutoRemove === true,
     ...(restart.value.restart?.policy === "no" ? {} : restart.value),
+  });
+}
+
+function validateProcess(request: ContainerCreateRequest, args: readonly string[]) {
+  const { Ulimits = [], OomScoreAdj } = request.HostConfig ?? {};
+  return validateProcessSettings({
+    ...request,
+    Args: args,
+    Dir: request.WorkingDir,
+    // Only an image's container reads its labels.
+    Labels: runsOnHost(request.Image ?? "") ? {} : request.Labels,
+    // An unlimited soft limit gives the hard one.
+    Ulimits: Ulimits.map((limit) => (limit.Soft === -1 ? { ...limit, Soft: limit.Hard } : limit)),
+    OomScoreAdj,
   });
 }
 
@@ -149,8 +162,6 @@ function findUnsupportedValue({
   HostConfig: host = {},
 }: ContainerCreateRequest): string | undefined {
   const { Type: log = "local" } = host.LogConfig ?? {};
-  const limit = host.Ulimits?.find(({ Name = "" }) => !ULIMITS.includes(Name));
-  if (limit !== undefined) return `ulimit ${limit.Name}: supported are ${ULIMITS.join(", ")}`;
   if (!RUNTIMES.test(host.Runtime ?? "crun"))
     return `--runtime ${host.Runtime} is not supported: containers run with crun`;
   if ((host.VolumeDriver ?? "local") !== "local")
