@@ -7,8 +7,6 @@ import { findMetrics, readSource } from "./reference/names.ts";
 const DIRECTORY = "examples/prometheus";
 
 describe("the example rules for Prometheus", function () {
-  this.timeout(60_000);
-
   it("use only metrics that exist", () => {
     const used = readFileSync(`${DIRECTORY}/rules.yml`, "utf8").match(/\bskein_\w+/g) ?? [];
     const names = new Set(used.map((name) => name.replace(/_bucket$/, "")));

@@ -6,8 +6,7 @@ import { findErrorCodes, findLabels, findVariables } from "./names.ts";
 import { generatePages } from "./pages.ts";
 import { findUndescribed, updateRows } from "./table-page.ts";
 
-describe("the reference pages", function () {
-  this.timeout(60_000);
+describe("the reference pages", () => {
   let pages: ReadonlyMap<string, string>;
   before(() => {
     pages = generatePages();

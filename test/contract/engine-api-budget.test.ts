@@ -7,8 +7,7 @@ import { FakeCluster } from "../support/fake-cluster.ts";
 
 const COST_MS = 40;
 
-describe("engine-api: the budget", function () {
-  this.timeout(60_000);
+describe("engine-api: the budget", () => {
   let cluster: FakeCluster;
   const socket = (index: number): string => cluster.managers[index]?.socket ?? "";
   beforeEach(async () => {

@@ -56,8 +56,7 @@ const NOT_HERE: readonly string[] = [
 /** Fields where Docker allows extra content and Skein adds its own. */
 const OURS: ReadonlySet<string> = new Set(["Network.Options"]);
 
-describe("engine-api: fields", function () {
-  this.timeout(20_000);
+describe("engine-api: fields", () => {
   let cluster: FakeCluster;
   let socket = "";
   before(async () => {

@@ -52,7 +52,7 @@ describe("engine-api: leadership", () => {
     const twice = responses.filter(({ status }) => status === 409).map(({ message }) => message);
     expect(new Set(twice).size, "names refused").to.equal(20);
     expect(cluster.dials).to.equal(1);
-  }).timeout(15_000);
+  });
 
   it("forwards a long body and a malformed body unchanged", async () => {
     const body = { Name: "long", Data: Buffer.alloc(200_000, "x").toString("base64") };
@@ -90,7 +90,7 @@ describe("engine-api: leadership", () => {
     expect(info.body).to.have.nested.property("Swarm.Error", NO_LEADER_MESSAGE);
     const status = await requestApi(socket(0), "GET /skein/v1/status");
     expect(status.body).to.include({ stale: true, leader: null });
-  }).timeout(10_000);
+  });
 
   it("says in the response to a ping whether it leads", async () => {
     const pings = await Promise.all([0, 1].map((n) => requestApi(socket(n), "GET /_ping")));

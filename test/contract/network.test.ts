@@ -151,8 +151,7 @@ const text = (value: string) => new Uint8Array(Buffer.from(value));
 for (const makeWorld of [realWorld, simulatedWorld]) {
   const world = makeWorld();
 
-  describe(`network: ${world.name}`, function () {
-    this.timeout(60_000);
+  describe(`network: ${world.name}`, () => {
     after(() => world.close());
 
     const serve = async (party: Party, accept: Partial<Record<LinkPath, LinkAcceptor>>) => {

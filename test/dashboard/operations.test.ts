@@ -20,7 +20,7 @@ import { scene } from "./scene.ts";
 describe("dashboard: daily work", () => {
   const anyText = fc.string({ unit: fc.constantFrom(..."aA\t\r\n/%.*([\\é😀"), minLength: 1 });
   const forAnyTexts = (check: (a: string, b: string) => void): void =>
-    fc.assert(fc.property(anyText, anyText, check), { seed: 1 });
+    fc.assert(fc.property(anyText, anyText, check));
 
   it("lets no text in a log pose as another line or task", () => {
     forAnyTexts((text) => {
@@ -124,5 +124,5 @@ describe("dashboard: daily work", () => {
       "Data is missing from worker-2: no route",
       "Data is missing from worker-3: no response yet",
     ]);
-  }).timeout(30_000);
+  });
 });

@@ -9,8 +9,7 @@ import { expect } from "chai";
 import { WebSocket } from "ws";
 import { failover } from "./incident.ts";
 
-describe("dashboard: the steps of a replay", function () {
-  this.timeout(60_000);
+describe("dashboard: the steps of a replay", () => {
   let run: ReturnType<typeof failover>;
   let replay: IncidentReplay;
   let steps: ReplayDashboardSteps;

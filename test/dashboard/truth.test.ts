@@ -287,7 +287,7 @@ const PLANTED_LIES = [
 ] as const;
 
 describe("dashboard: over simulated histories", function () {
-  this.timeout(SEEDS.length * 30_000);
+  this.timeout(SEEDS.length * this.timeout());
   let samples: readonly Sample[];
   let moments: readonly Moment[];
   before(() => {

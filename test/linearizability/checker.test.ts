@@ -217,8 +217,7 @@ describe("linearizability checker", () => {
     expect(check([...rows, [300, 301, read(97)]])).to.equal("violation");
   });
 
-  it("agrees with a search through all orders", function () {
-    this.timeout(60_000);
+  it("agrees with a search through all orders", () => {
     const seen = { linearizable: 0, violation: 0, undecided: 0 };
     const time = fc.integer({ min: 0, max: 12 });
     const value = fc.integer({ min: 0, max: 2 });

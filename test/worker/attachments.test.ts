@@ -202,6 +202,6 @@ describe("attachments of standalone containers", () => {
       expect(stored).to.have.deep.members([...world.used]);
       expect(findStoreViolations(world.bench.store.view)).to.deep.equal([]);
     });
-    fc.assert(check, { seed: 1, numRuns: 300 });
+    fc.assert(check, { numRuns: 300 });
   });
 });

@@ -119,8 +119,7 @@ class Bench {
   }
 }
 
-describe("logs of a task", function () {
-  this.timeout(20_000);
+describe("logs of a task", () => {
   let bench: Bench;
   beforeEach(() => {
     bench = new Bench();

@@ -88,9 +88,7 @@ function contents(database: TaskDatabase): string {
   return rows.toSorted().join(" ");
 }
 
-describe("the task database", function () {
-  this.timeout(20_000);
-
+describe("the task database", () => {
   it("gives back the latest of each task, and the managers", () => {
     const bench = new Bench();
     const database = bench.opened();

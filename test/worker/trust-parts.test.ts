@@ -5,8 +5,7 @@ import { TableAssembler } from "@skein/worker/agent/table-assembler";
 import { expect } from "chai";
 
 describe("a trust notice with 200,000 removed nodes", () => {
-  it("travels in parts that fit a message, and counts once it is whole", function parts() {
-    this.timeout(60_000);
+  it("travels in parts that fit a message, and counts once it is whole", () => {
     const removed = Array.from({ length: 200_000 }, (_, at) => String(at).padStart(25, "n"));
     const notice = { kind: "trust", role: "worker", roots: "", signer: "", removed } as const;
     const sent = splitCaUpdate(notice);

@@ -24,7 +24,7 @@ describe("a network's address range", () => {
       expect(given).to.deep.equal(wanted);
       expect(countAddresses(span)).to.equal(wanted.length);
     });
-    fc.assert(property, { seed: 1, numRuns: 100 });
+    fc.assert(property, { numRuns: 100 });
   });
 
   for (const [rules, reason] of [

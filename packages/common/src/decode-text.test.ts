@@ -37,9 +37,6 @@ describe("text files as people save them", () => {
   }
 
   it("(property) never throws on any bytes", () => {
-    fc.assert(
-      fc.property(fc.uint8Array(), (bytes) => void decodeText(bytes)),
-      { seed: 1 },
-    );
+    fc.assert(fc.property(fc.uint8Array(), (bytes) => void decodeText(bytes)));
   });
 });

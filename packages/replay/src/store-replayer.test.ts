@@ -38,9 +38,7 @@ function recordStore(retentionMs = Infinity) {
   return { store, tape: recorder, apply, run, save };
 }
 
-describe("the store's history, redacted and replayed", function () {
-  this.timeout(120_000);
-
+describe("the store's history, redacted and replayed", () => {
   it("has the real store's digest after every command, from any starting point", () => {
     const draws = fc.array(drawArbitrary, { minLength: 1, maxLength: 150, size: "max" });
     fc.assert(
@@ -56,7 +54,7 @@ describe("the store's history, redacted and replayed", function () {
         const marks = commands.flatMap(({ markers }) => markers);
         expect(marks.find(({ kind }) => kind === "fault")?.text).to.equal(undefined);
       }),
-      { seed: 1, endOnFailure: true, numRuns: Number(process.env["SKEIN_REPLAY_SEEDS"] ?? 40) },
+      { endOnFailure: true, numRuns: Number(process.env["SKEIN_REPLAY_SEEDS"] ?? 40) },
     );
   });
 

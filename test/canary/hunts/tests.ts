@@ -1,3 +1,4 @@
+import "../../support/property-seed.ts";
 import Mocha from "mocha";
 import { type Catch, classifyResult } from "../planted-bug.ts";
 import { reportAndExit } from "./report.ts";

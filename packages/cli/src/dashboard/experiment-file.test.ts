@@ -45,6 +45,6 @@ describe("a teacher's experiment file", () => {
         .to.have.property("error")
         .that.matches(/\w/);
     });
-    fc.assert(rejects, { seed: 1, numRuns: 200 });
+    fc.assert(rejects, { numRuns: 200 });
   });
 });

@@ -1,4 +1,5 @@
 /** The server's defences: one test for each threat. */
+import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import type { DashboardServerMessage } from "@skein/dashboard/calls";
 import { DASHBOARD_CLOSE_CODES, FULL_ACCESS_CALLS } from "@skein/dashboard/calls";
@@ -146,9 +147,9 @@ describe("the dashboard's server", () => {
   }
 
   it("closes a socket that sends no token in time", async () => {
-    const code = await new Promise((resolve) => open().on("close", resolve));
+    const [code] = await once(open(), "close", { signal: AbortSignal.timeout(5000) });
     expect(code).to.equal(DASHBOARD_CLOSE_CODES.slow);
-  }).timeout(5000);
+  });
 
   it("rejects every change for the read-only link", async () => {
     const node = {

@@ -80,7 +80,6 @@ describe("JSON with JavaScript syntax", () => {
         const read = parseLooseJson(text);
         expect(read.ok && asTexts(read.value)).to.deep.equal(asTexts(JSON.parse(text)));
       }),
-      { seed: 1 },
     );
   });
 });

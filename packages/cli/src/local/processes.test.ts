@@ -9,8 +9,7 @@ import { expect } from "chai";
 import { cleanUpTasks } from "./processes.ts";
 
 describe("taking a cluster down", () => {
-  it("ends the process that holds the networks of a killed node's containers", async function () {
-    this.timeout(60_000);
+  it("ends the process that holds the networks of a killed node's containers", async () => {
     const id = nodeId(randomBytes(12).toString("hex"));
     const stateDir = join(tmpdir(), id);
     const env = { ...process.env, SKEIN_NODE_ID: standaloneNodeId(join(stateDir, "worker-1")) };

@@ -102,7 +102,6 @@ describe("handwritten YAML", () => {
         const tree = JSON.parse(JSON.stringify(value)) as YamlTree;
         expect(texts(read(stringify(tree)))).to.deep.equal(texts(tree));
       }),
-      { seed: 1 },
     );
   });
 
@@ -113,7 +112,6 @@ describe("handwritten YAML", () => {
         fc.pre(!/^null$/i.test(written) && !written.startsWith("- "));
         expect(scalarText((read(`a: ${written}`) as { a: YamlTree }).a)).to.equal(written);
       }),
-      { seed: 1 },
     );
   });
 
@@ -159,7 +157,7 @@ describe("handwritten YAML", () => {
         const file = parseYamlFile(written);
         if (!file.ok) expect(file.error).to.match(/^\d+: \S/);
       }),
-      { seed: 1, numRuns: 300 },
+      { numRuns: 300 },
     );
   });
 });

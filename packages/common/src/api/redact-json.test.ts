@@ -47,6 +47,6 @@ describe("redacting JSON", () => {
     const property = fc.property(value, fc.integer({ min: 1, max: 20 }), (json, size) => {
       expect(redact(JSON.stringify(json), size)).to.equal(JSON.stringify(redactParsed(json)));
     });
-    fc.assert(property, { seed: 1, numRuns: 500 });
+    fc.assert(property, { numRuns: 500 });
   });
 });

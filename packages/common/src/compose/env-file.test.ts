@@ -51,7 +51,6 @@ describe("compose env files", () => {
         });
         expect(read(quoted.join("\n"))).to.deep.equal(values);
       }),
-      { seed: 1 },
     );
   });
 
@@ -77,7 +76,7 @@ describe("compose env files", () => {
     );
     fc.assert(
       fc.property(text, (written) => void parseEnvFile(written, OUTER)),
-      { seed: 1, numRuns: 1000 },
+      { numRuns: 1000 },
     );
   });
 

@@ -87,7 +87,6 @@ describe("compose interpolation", () => {
         const doubled = interpolateText(text.replaceAll("$", "$$$$"), VARIABLES);
         expect(doubled.ok && doubled.value.value).to.equal(text);
       }),
-      { seed: 1 },
     );
   });
 });

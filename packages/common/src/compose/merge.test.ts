@@ -135,7 +135,6 @@ describe("compose merge", () => {
           finishComposeMerge(mergeComposeFiles(a, mergeComposeFiles(b, c))),
         );
       }),
-      { seed: 1 },
     );
   });
 

@@ -656,7 +656,7 @@ describe("errors in a stack", () => {
         if (first === undefined || second === undefined) return;
         expect(toServiceSpec(second, NAMES)).to.deep.equal(toServiceSpec(first, NAMES));
       }),
-      { seed: 1, numRuns: 200 },
+      { numRuns: 200 },
     );
   });
 });

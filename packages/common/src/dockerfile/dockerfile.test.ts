@@ -7,7 +7,7 @@ import { parseDockerignore } from "./dockerignore.ts";
 import { createNameMatcher } from "./wildcard.ts";
 import { expandHereDocument, expandShellWord, splitShellWords } from "./words.ts";
 
-const SEEDED = { seed: 19, numRuns: 500 };
+const RUNS = { numRuns: 500 };
 const toText = (...units: string[]) =>
   fc.string({ unit: fc.constantFrom(...units), maxLength: 14 });
 
@@ -60,7 +60,7 @@ describe("the Dockerfile reader", () => {
         "y",
       ]);
     });
-    fc.assert(property, SEEDED);
+    fc.assert(property, RUNS);
   });
 
   it("keeps any text in a here-document as it is", () => {
@@ -68,7 +68,7 @@ describe("the Dockerfile reader", () => {
       const steps = parseSteps(`FROM a\nCOPY <<END b\n${text}\nEND`);
       expect(steps.map(({ documents }) => documents[0]?.text)).to.deep.equal([`${text}\n`]);
     });
-    fc.assert(property, SEEDED);
+    fc.assert(property, RUNS);
   });
 
   it("names a line for whatever it refuses", () => {
@@ -77,7 +77,7 @@ describe("the Dockerfile reader", () => {
       const read = parseDockerfile(`FROM a\n${text}`);
       return read.ok || /^line \d+: /.test(read.error);
     });
-    fc.assert(property, SEEDED);
+    fc.assert(property, RUNS);
   });
 });
 
@@ -121,7 +121,7 @@ describe("a word of a Dockerfile", () => {
         words,
       );
     });
-    fc.assert(property, SEEDED);
+    fc.assert(property, RUNS);
   });
 });
 
@@ -149,7 +149,7 @@ describe(".dockerignore", () => {
         return createNameMatcher(pattern)(name) === new RegExp(`^${source}$`).test(name);
       },
     );
-    fc.assert(property, SEEDED);
+    fc.assert(property, RUNS);
   });
 
   it("never skips a directory that holds a kept file", () => {
@@ -163,6 +163,6 @@ describe(".dockerignore", () => {
         return !ignores(parent) || mayKeepBelow(parent) || ignores(`${parent}/${child}`);
       },
     );
-    fc.assert(property, SEEDED);
+    fc.assert(property, RUNS);
   });
 });

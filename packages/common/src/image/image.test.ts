@@ -38,7 +38,7 @@ describe("an image's name", () => {
         );
       },
     );
-    fc.assert(same, { seed: 1, numRuns: 5000 });
+    fc.assert(same, { numRuns: 5000 });
   });
 
   it("matches a pattern whose wildcards stop at slashes", () => {
@@ -50,7 +50,7 @@ describe("an image's name", () => {
         expect(matchesReferenceFilter(name, glob)).to.equal(pattern.test(name));
       },
     );
-    fc.assert(same, { seed: 1, numRuns: 1000 });
+    fc.assert(same, { numRuns: 1000 });
   });
 
   for (const wrong of ["", "Nginx", "a//b", "-a", "a@sha256:1", "a..b", "x/../y", "-a.io/b"]) {

@@ -40,6 +40,6 @@ describe("the settings of a webhook", () => {
       if (parsed.ok) expect(parsed.value.url).to.match(/^https?:\/\/[!-~]+$/);
       else expect(parsed.error).to.not.contain("token");
     });
-    fc.assert(property, { seed: 1, numRuns: 500 });
+    fc.assert(property, { numRuns: 500 });
   });
 });

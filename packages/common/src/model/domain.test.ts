@@ -38,7 +38,7 @@ describe("the label skein.domain", () => {
         expect(parseDomainLabel(host)).to.deep.equal({ ok: true, value });
       }
     });
-    fc.assert(property, { seed: 1, numRuns: 2000 });
+    fc.assert(property, { numRuns: 2000 });
   });
 });
 

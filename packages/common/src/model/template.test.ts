@@ -136,7 +136,7 @@ describe("templates", () => {
     const property = fc.property(sample, ([text, value]) => {
       expect(expandTemplate(text, TASK)).to.deep.equal({ ok: true, value });
     });
-    fc.assert(property, { seed: 1 });
+    fc.assert(property);
   });
 
   it("name a volume of each slot", () => {

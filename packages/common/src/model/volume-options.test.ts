@@ -75,7 +75,7 @@ describe("the options of a volume", () => {
       const expected = [device, "/at", "xfs", `${o},nosuid,nodev`, "0", "0"];
       expect(fields.map(decode)).to.deep.equal(expected);
     });
-    fc.assert(property, { seed: 1 });
+    fc.assert(property);
   });
 
   it("can be shown without their password", () => {

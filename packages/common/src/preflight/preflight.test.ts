@@ -241,6 +241,6 @@ describe("preflight: other findings", () => {
         expect(fault.problem + fault.remedy).to.not.include("\n");
       }
     };
-    fc.assert(fc.property(text, check), { seed: 1, numRuns: 100 });
+    fc.assert(fc.property(text, check), { numRuns: 100 });
   });
 });

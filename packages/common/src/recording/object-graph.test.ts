@@ -29,7 +29,7 @@ describe("a machine's saved state", () => {
     const data = fc.anything({ withMap: true, withSet: true, values });
     fc.assert(
       fc.property(data, (value) => void expect(throughDisk({ value })).to.deep.equal({ value })),
-      { seed: 1, numRuns: 200 },
+      { numRuns: 200 },
     );
   });
 

@@ -150,7 +150,7 @@ describe("reading a recording", () => {
         expect(decodeRecordingSegment(bytes).ok).to.be.a("boolean");
         expect(decodeIncident(bytes).ok).to.equal(false);
       }),
-      { seed: 1, numRuns: 300 },
+      { numRuns: 300 },
     );
   });
 

@@ -24,7 +24,7 @@ describe("a flat list of steps", () => {
           ]),
         );
       }),
-      { seed: 1, numRuns: 200 },
+      { numRuns: 200 },
     );
   });
 

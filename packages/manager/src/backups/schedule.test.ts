@@ -42,7 +42,7 @@ describe("the settings of scheduled backups", () => {
       });
       return !parsed.ok || (parsed.value?.keep ?? 1) >= 1;
     });
-    fc.assert(property, { seed: 1, numRuns: 500 });
+    fc.assert(property, { numRuns: 500 });
   });
 
   it("need every manager's support, and survive an update that omits them", () => {

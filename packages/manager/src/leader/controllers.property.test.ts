@@ -211,7 +211,7 @@ describe("controllers (property)", () => {
       }),
       { numRuns: 150 },
     );
-  }).timeout(30_000);
+  });
 
   it("bring every service to rest: running, waiting with a reason, or ended for good", () => {
     fc.assert(
@@ -233,7 +233,7 @@ describe("controllers (property)", () => {
       }),
       { numRuns: 150 },
     );
-  }).timeout(30_000);
+  });
 });
 
 const NODE_STATES = ["ready", "down", "drain", "removed"] as const;
@@ -283,7 +283,7 @@ describe("controllers (every small model)", () => {
           checkSettled(cluster, tasks, condition);
         }
       }
-    }).timeout(30_000);
+    });
   }
 });
 

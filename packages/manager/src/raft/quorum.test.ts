@@ -25,7 +25,7 @@ describe("quorum", () => {
       }
     }
     expect(wrong).to.deep.equal([]);
-  }).timeout(20_000);
+  });
 
   it("agrees with brute force about the vote, over all responses", () => {
     const wrong: string[] = [];
@@ -42,7 +42,7 @@ describe("quorum", () => {
       }
     }
     expect(wrong).to.deep.equal([]);
-  }).timeout(20_000);
+  });
 
   it("needs both majorities while joint, for every set of acknowledgements", () => {
     const joint = configuration(["a", "b", "c"], { outgoing: ["c", "d", "e"] });

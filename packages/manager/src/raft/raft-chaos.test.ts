@@ -12,8 +12,7 @@ const TRANSCRIPT_LINES = 80;
 describe("raft under random faults", () => {
   const chosen = process.env["SKEIN_SEED"];
 
-  it("keeps every invariant and recovers", function () {
-    this.timeout(120_000);
+  it("keeps every invariant and recovers", () => {
     const first = chosen === undefined ? 1 : Number(chosen);
     const last = chosen === undefined ? SEEDS : first;
     const reports: ChaosReport[] = [];

@@ -22,7 +22,7 @@ describe("the hash of a row", () => {
         hash.add("what", row);
         expect(hash.hex()).to.equal(hashHex(`what\n${canonicalJson(row)}\n`));
       }),
-      { numRuns: 500, seed: 4 },
+      { numRuns: 500 },
     );
   });
 });

@@ -90,8 +90,7 @@ describe("a restored state", () => {
     expect(said(planFor(old, "10.65.0.0/16", { index: old.view.index }))).to.match(/not below/);
   });
 
-  it("keeps the store's invariants, whatever the old state was", function () {
-    this.timeout(30_000);
+  it("keeps the store's invariants, whatever the old state was", () => {
     const history = fc.array(drawArbitrary, { minLength: 1, maxLength: 120, size: "max" });
     let rebased = 0;
     fc.assert(

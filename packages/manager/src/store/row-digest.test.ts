@@ -45,8 +45,7 @@ function digested(store: Store, rowsMax = Number.POSITIVE_INFINITY): string | un
   }
 }
 
-describe("the incremental digest", function () {
-  this.timeout(30_000);
+describe("the incremental digest", () => {
   const runs = { numRuns: 15, seed: Number(process.env["SEED"] ?? 20_261_124) };
 
   it("is that of all rows, whatever was written in between (G1)", () => {

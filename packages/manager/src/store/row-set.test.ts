@@ -11,9 +11,7 @@ interface Row {
 
 const make = () => new RowSet<string, Row>((row) => row.id, compareIds);
 
-describe("RowSet", function () {
-  this.timeout(20_000);
-
+describe("RowSet", () => {
   it("lists like a sorted map, whatever was listed between the writes", () => {
     const step = fc.record({
       id: fc.nat({ max: 300 }).map(String),
@@ -37,7 +35,7 @@ describe("RowSet", function () {
           expect(rows.size).to.equal(oracle.size);
         }
       }),
-      { numRuns: 25, seed: 7 },
+      { numRuns: 25 },
     );
   });
 
@@ -84,7 +82,7 @@ describe("RowSet", function () {
           expect(runWorkToCompletion(steps)).to.deep.equal(expected);
         expect(rows.list()).to.deep.equal(sorted());
       }),
-      { numRuns: 15, seed: 11 },
+      { numRuns: 15 },
     );
   });
 

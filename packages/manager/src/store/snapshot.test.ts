@@ -28,9 +28,7 @@ function restored(bytes: Uint8Array, index = 100) {
   return { store, said: result.ok ? "restored" : result.error.reason };
 }
 
-describe("a snapshot", function () {
-  this.timeout(20_000);
-
+describe("a snapshot", () => {
   it("gives the tasks of a service one spec again, not a copy each", () => {
     const tasks = restored(grown().store.snapshot()).store.view.tasks.list();
     expect(tasks.length).to.be.above(1);

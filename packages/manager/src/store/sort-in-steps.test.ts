@@ -25,7 +25,7 @@ describe("sorting in steps", () => {
           return;
         }
       }),
-      { numRuns: 20, seed: 3 },
+      { numRuns: 20 },
     );
   });
 });

@@ -38,9 +38,7 @@ function apply(store: Store, { index, bytes }: Step): Result<CommandResult, Comm
   return store.apply(index, deepFreeze(envelope.value));
 }
 
-describe(`store, over random commands (SEED=${RUNS.seed})`, function () {
-  this.timeout(30_000);
-
+describe(`store, over random commands (SEED=${RUNS.seed})`, () => {
   it("applies every decodable command without a bug, and keeps its invariants", () => {
     const accepted = new Map<string, number>();
     fc.assert(

@@ -10,8 +10,7 @@ import { StatusOutbox } from "./status-outbox.ts";
 import { AgentTask } from "./task.ts";
 
 describe("the hello of a full node whose tasks have long errors", () => {
-  it("names every task, and each status arrives in a message that a leader reads", function full() {
-    this.timeout(60_000);
+  it("names every task, and each status arrives in a message that a leader reads", () => {
     const status = {
       state: "failed",
       at: 1,

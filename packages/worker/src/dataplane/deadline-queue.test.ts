@@ -20,7 +20,6 @@ describe("DeadlineQueue", () => {
           expect([queue.size(), queue.first()]).to.deep.equal([model.length, model[0]?.at]);
         }
       }),
-      { seed: 1 },
     );
   });
 });

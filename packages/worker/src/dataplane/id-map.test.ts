@@ -17,7 +17,6 @@ describe("IdMap", () => {
         expect(ids.map((id) => map.get(id))).to.deep.equal(ids.map((id) => model.get(id)));
         expect(map.values()).to.deep.equal(ids.flatMap((id) => model.get(id) ?? []));
       }),
-      { seed: 1 },
     );
   });
 });

@@ -41,7 +41,6 @@ describe("batches of stream frames", () => {
           .flatMap((decoded) => (decoded.ok ? decoded.value : expect.fail(decoded.error)));
         expect(received.map(toHex)).to.deep.equal(sent.map(toHex));
       }),
-      { seed: 1 },
     );
   });
 
@@ -82,9 +81,6 @@ describe("batches of stream frames", () => {
 
   it("never make the decoder throw", () => {
     const bytes = fc.array(fc.oneof(fc.constant(0), fc.nat(12)), { maxLength: 40, size: "max" });
-    fc.assert(
-      fc.property(bytes, (body) => void decodeStreamMessage(batch(body))),
-      { seed: 1 },
-    );
+    fc.assert(fc.property(bytes, (body) => void decodeStreamMessage(batch(body))));
   });
 });

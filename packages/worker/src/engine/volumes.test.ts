@@ -80,7 +80,7 @@ describe("replacing a volume", () => {
     await store.receive("data", Readable.from([archive]), replace);
     expect(files()).to.deep.equal(["saved"]);
     expect(readdirSync(root)).to.deep.equal(["data"]);
-  }).timeout(120_000);
+  });
 
   it("loses nothing if the archive is cut, its sender aborts, or a task has started", async () => {
     async function* aborted() {
@@ -100,7 +100,7 @@ describe("replacing a volume", () => {
       expect(files()).to.deep.equal(["later", "saved"]);
       expect(readdirSync(root)).to.deep.equal(["data"]);
     }
-  }).timeout(120_000);
+  });
 
   it("is undone after a crash between the renames", async () => {
     mkdirSync(join(root, ".replaced-x"));

@@ -6,8 +6,7 @@ import { expect } from "chai";
 import { unpackLayer } from "./unpack-layer.ts";
 import { readPasswdFiles } from "./user-files.ts";
 
-describe("an image's user files", function () {
-  this.timeout(60_000);
+describe("an image's user files", () => {
   let directory: string;
   before(() => {
     directory = mkdtempSync(join(tmpdir(), "skein-user-files-"));

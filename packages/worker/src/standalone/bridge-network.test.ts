@@ -26,7 +26,7 @@ describe("addresses of bridge networks", () => {
       }
       expect(taken.size).to.equal(2 ** (32 - bits) - 3);
     });
-    fc.assert(property, { seed: 1, numRuns: 30 });
+    fc.assert(property, { numRuns: 30 });
   });
 
   it("chooses within the range, and grants a wish anywhere but on a kept address", () => {

@@ -50,6 +50,6 @@ describe("Skein's own package", () => {
     const complete = await tarball();
     const isRejected = async (length: number): Promise<boolean> =>
       (await buildOrReason(complete.subarray(0, length))).startsWith("Error: not a ");
-    await fc.assert(fc.asyncProperty(fc.nat(complete.length - 1), isRejected), { seed: 1 });
+    await fc.assert(fc.asyncProperty(fc.nat(complete.length - 1), isRejected));
   });
 });

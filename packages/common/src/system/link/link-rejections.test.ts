@@ -68,8 +68,7 @@ interface Hostile {
   readonly end?: true;
 }
 
-describe("the listener refuses", function () {
-  this.timeout(30_000);
+describe("the listener refuses", () => {
   const metrics = createMetrics();
   const networks: TlsNetwork[] = [];
   const sockets: Socket[] = [];

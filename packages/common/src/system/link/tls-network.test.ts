@@ -82,8 +82,7 @@ async function until(what: string, done: () => boolean): Promise<void> {
   }
 }
 
-describe("createTlsNetwork", function () {
-  this.timeout(60_000);
+describe("createTlsNetwork", () => {
   const networks: TlsNetwork[] = [];
   const metrics = createMetrics();
   let authority: RootCa;

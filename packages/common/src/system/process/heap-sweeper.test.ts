@@ -56,8 +56,7 @@ describe("the heap sweeper", () => {
     expect(wait()).to.equal(0);
   });
 
-  it("shrinks the heap of a real process, which then exits", function () {
-    this.timeout(20_000);
+  it("shrinks the heap of a real process, which then exits", () => {
     const program = `
       const { IdleGarbageCollector } = require("@skein/common/system/process/heap-sweeper");
       let litter = Array.from({ length: 300_000 }, (_, at) => ({ text: "x" + at }));

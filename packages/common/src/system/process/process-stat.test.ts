@@ -33,5 +33,5 @@ describe("a process's kernel status", () => {
       await once(next, "listening");
       next.close();
     }
-  }).timeout(20_000);
+  });
 });

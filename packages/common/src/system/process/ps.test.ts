@@ -10,13 +10,10 @@ describe("a line of ps", () => {
       expect(row).to.include({ pid, command: command.trimStart() });
       expect([row?.fields.slice(0, 4), row?.fields[19]].join()).to.equal("S,7,9,9,86401");
     });
-    fc.assert(holds, { seed: 1 });
+    fc.assert(holds);
   });
 
   it("is undefined for any other text", () => {
-    fc.assert(
-      fc.property(fc.string(), (line) => parsePsRow(line) === undefined),
-      { seed: 1 },
-    );
+    fc.assert(fc.property(fc.string(), (line) => parsePsRow(line) === undefined));
   });
 });

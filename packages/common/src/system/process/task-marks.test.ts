@@ -75,7 +75,7 @@ describe("marks of a task's process", () => {
     await once(shell.stdout, "data");
     expect(search()).to.include("SKEIN_TASK_ID=next");
     expect([...known.keys()].filter((key) => key.startsWith(`${shell.pid} `))).to.have.length(1);
-  }).timeout(60_000);
+  });
 
   it("are empty for a process that does not exist", () => {
     expect([...readTaskMarkers(2 ** 30)].filter((mark) => mark !== "")).to.deep.equal([]);

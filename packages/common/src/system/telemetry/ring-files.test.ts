@@ -36,14 +36,10 @@ describe("a ring on disk", () => {
   const contents = async (lastMs = Infinity) =>
     (await readRingSegments(directory, lastMs)).map(({ bytes }) => String(bytes));
 
-  it("never outgrows its bound, also across restarts (B1)", async function () {
-    this.timeout(60_000);
+  it("never outgrows its bound, also across restarts (B1)", async () => {
     const moves = fc.sample(
       fc.oneof(fc.nat(400), fc.nat(1200), fc.constantFrom("begin", "again")),
-      {
-        seed: 1,
-        numRuns: 200,
-      },
+      { numRuns: 200 },
     );
     let ring = openRing();
     let most = 0;

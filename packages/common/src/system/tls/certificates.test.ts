@@ -29,15 +29,11 @@ function issue(authority: RootCa, id: string): Promise<NodeIdentity> {
   });
 }
 
-describe("certificates", function () {
-  // These tests load and compile the X.509 library, which is slow on a busy machine.
-  this.timeout(30_000);
+describe("certificates", () => {
   let authority: RootCa;
   let identity: NodeIdentity;
   let directory: string;
   before(async function makeCertificates() {
-    // Generating keys and signatures can take seconds on a busy machine.
-    this.timeout(30_000);
     authority = await createRootCa({ clusterId: CLUSTER, now: NOW });
     identity = await issue(authority, "node1");
   });

@@ -24,8 +24,7 @@ const CLUSTER = clusterId("cluster1");
 const HOUR_MS = 3_600_000;
 const now = wallTime(Date.now());
 
-describe("the API over TCP", function () {
-  this.timeout(10_000);
+describe("the API over TCP", () => {
   const metrics = createMetrics();
   const http = createServer((incoming, response) => {
     response.end(formatApiCaller(getApiCaller(incoming.socket)));

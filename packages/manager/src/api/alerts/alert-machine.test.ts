@@ -191,6 +191,6 @@ describe("the alert machine under random problems, slow failures and leader chan
         expect(play([...phases, quiet])).to.deep.equal(present);
       },
     );
-    fc.assert(property, { seed: 1, numRuns: 150 });
+    fc.assert(property, { numRuns: 150 });
   });
 });

@@ -74,6 +74,6 @@ describe("the payloads of alerts", () => {
       expect(plain).to.not.match(/\r|\u202e|^Click|\p{Cs}/mu);
       expect(plain).to.contain("\nRemedy: ");
     });
-    fc.assert(property, { seed: 1, numRuns: 200 });
+    fc.assert(property, { numRuns: 200 });
   });
 });

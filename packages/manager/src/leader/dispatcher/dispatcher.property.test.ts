@@ -180,7 +180,7 @@ describe("dispatcher (property)", () => {
       }),
       { numRuns: 100 },
     );
-  }).timeout(30_000);
+  });
 
   it("is deterministic: equal inputs give equal effects", () => {
     fc.assert(
@@ -191,7 +191,7 @@ describe("dispatcher (property)", () => {
       }),
       { numRuns: 20 },
     );
-  }).timeout(30_000);
+  });
 
   it("a worker model notices a lost increment", () => {
     const play = new Play();

@@ -42,7 +42,7 @@ describe("node cache", () => {
       }),
       { numRuns: 100 },
     );
-  }).timeout(20_000);
+  });
 
   it("forgets placements that a run booked but the store did not accept", () => {
     const cluster = new SmallCluster();

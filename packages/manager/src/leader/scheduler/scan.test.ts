@@ -76,5 +76,5 @@ describe("Scan", () => {
       }),
       { numRuns: 500 },
     );
-  }).timeout(10_000);
+  });
 });

@@ -173,7 +173,7 @@ describe("schedule (property)", () => {
       }),
       { numRuns: 150 },
     );
-  }).timeout(30_000);
+  });
 
   it("holds for every cluster of up to 3 nodes and 3 tasks", () => {
     const states = ["small", "large", "paused", "down"] as const;
@@ -182,7 +182,7 @@ describe("schedule (property)", () => {
         for (const maxReplicas of [0, 1]) checkAgainstOracle(enumerated(names, tasks, maxReplicas));
       }
     }
-  }).timeout(30_000);
+  });
 });
 
 /** Runs everything but the scheduler, so that the last service's tasks are there and pending. */

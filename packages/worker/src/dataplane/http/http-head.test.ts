@@ -122,7 +122,7 @@ describe("HTTP heads", () => {
         }
       },
     );
-    fc.assert(property, { seed: 33, numRuns: 500 });
+    fc.assert(property, { numRuns: 500 });
   });
 
   it("never throws", () => {

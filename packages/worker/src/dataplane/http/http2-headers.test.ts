@@ -34,6 +34,6 @@ describe("an HTTP/2 request as HTTP/1.1", () => {
       expect(parsed.head.fields.list.map(({ lower }) => lower)).to.not.include("b");
       expect(parsed.head.framing.kind === "chunked").to.equal(request?.isChunked);
     });
-    fc.assert(property, { seed: 1, numRuns: 500 });
+    fc.assert(property, { numRuns: 500 });
   });
 });

@@ -11,8 +11,7 @@ import { buildNegativeResponse } from "../resolve.ts";
 import { DnsForwarder } from "./forwarder.ts";
 import { DnsServer } from "./server.ts";
 
-describe("a DNS server that forwards with a fallback", function () {
-  this.timeout(30_000);
+describe("a DNS server that forwards with a fallback", () => {
   const servers: DnsServer[] = [];
   after(() => {
     for (const server of servers) server.close();

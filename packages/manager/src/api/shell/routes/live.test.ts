@@ -30,5 +30,5 @@ describe("the live stream", () => {
     } finally {
       response.destroy();
     }
-  }).timeout(30_000);
+  });
 });
