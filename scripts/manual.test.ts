@@ -1,10 +1,10 @@
 /** Checks the manual against the code. test/cli/full/manual.test.ts runs its examples. */
-import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { createProgram } from "@skein/cli/program";
 import { expect } from "chai";
 import { findCommandLines, findUsageError } from "./manual/command-lines.ts";
+import { findFiles } from "./test/find-files.ts";
 
 const UNITS: Readonly<Record<string, number>> = {
   "": 1,
@@ -19,23 +19,18 @@ const UNITS: Readonly<Record<string, number>> = {
 
 const read = (path: string): string => readFileSync(path, "utf8");
 
-function listFiles(...patterns: readonly string[]): readonly string[] {
-  const args = ["ls-files", "-co", "--exclude-standard", "--", ...patterns];
-  return execFileSync("git", args, { encoding: "utf8" }).trim().split("\n");
-}
-
 const program = await createProgram();
 
 describe("the manual", () => {
   const usageErrors = (markdown: string): readonly string[] =>
     findCommandLines(markdown).flatMap((args) => findUsageError(program, args) ?? []);
-  const userPages = listFiles(
+  const userPages = findFiles(
     "README.md",
     "CONTRIBUTING.md",
-    "examples/*.md",
+    "examples/**/*.md",
     "docs/tutorial.md",
-    "docs/guides",
-    "docs/operations",
+    "docs/guides/**",
+    "docs/operations/**",
     "docs/reference/swarm-differences.md",
   );
 
@@ -72,12 +67,12 @@ describe("the manual", () => {
 
   it("lists every page in its index", () => {
     const index = read("docs/README.md");
-    const pages = listFiles("docs/*.md").map((path) => path.slice("docs/".length));
+    const pages = findFiles("docs/**/*.md").map((path) => path.slice("docs/".length));
     expect(pages.filter((page) => !index.includes(`](${page})`))).to.deep.equal(["README.md"]);
   });
 
   it("gives the limits that the code has", async () => {
-    const files = listFiles("packages/*limits.ts");
+    const files = findFiles("packages/**/*limits.ts");
     const modules: Record<string, unknown>[] = await Promise.all(
       files.map((path) => import(resolve(path))),
     );

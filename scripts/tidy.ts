@@ -2,15 +2,14 @@
  * `npm run tidy`: the style guide as a program. Prints one line per finding and exits 1 if there is
  * any.
  */
-import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { findFiles } from "./test/find-files.ts";
 import { checkFile } from "./tidy/check-file.ts";
 import { checkPages } from "./tidy/check-pages.ts";
 import { checkCircles, checkLabels, checkNames } from "./tidy/check-tree.ts";
 import { type Finding, printFinding } from "./tidy/finding.ts";
 
-const listed = spawnSync("git", ["ls-files", "-co", "--exclude-standard"], { encoding: "utf8" });
-const files = listed.stdout.split("\n").filter((path) => path !== "" && existsSync(path));
+const files = findFiles("**");
 const read = (path: string): string => readFileSync(path, "utf8");
 
 const pages = new Map(

@@ -1,14 +1,11 @@
 /** Finds the labels, environment variables, error codes and metrics in the product's source. */
-import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import { findFiles } from "../test/find-files.ts";
 
 /** Returns all source files except tests as one text, without comment lines. */
 export function readSource(): string {
-  const patterns = ["packages/*/src/*.ts", "packages/worker/preload"];
-  const args = ["ls-files", "-co", "--exclude-standard", "--", ...patterns];
-  return execFileSync("git", args, { encoding: "utf8" })
-    .split("\n")
-    .filter((path) => !path.endsWith(".test.ts") && existsSync(path))
+  return findFiles("packages/*/src/**/*.ts", "packages/worker/preload/**")
+    .filter((path) => !path.endsWith(".test.ts"))
     .map((path) => readFileSync(path, "utf8"))
     .join("\n")
     .replace(/^\s*(\/\/|\/\*|\*).*\n/gm, "");
