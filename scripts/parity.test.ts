@@ -1,12 +1,14 @@
 /**
  * Checks that docs/reference/swarm-features.md matches its table, whose tests must exist and run.
  */
+
 import { existsSync, readFileSync } from "node:fs";
 import { expect } from "chai";
 import { parityPage } from "./parity/page.ts";
 import { notShown } from "./parity/shown.ts";
 import { PARITY, type ParityRow } from "./parity/table.ts";
 import { SUITES } from "./suites.ts";
+import { listSuiteFiles } from "./test/select.ts";
 
 const ROOT = new URL("../", import.meta.url);
 const STORIES = "test/scenarios/transcripts.test.ts";
@@ -45,16 +47,11 @@ function before(text: string, title: string): string {
   return at < 0 ? "" : text.slice(Math.max(0, at - 20), at);
 }
 
-/** Whether some suite includes the file. */
+const GATE_FILES = SUITES.filter(({ tier }) => tier !== "long").flatMap(listSuiteFiles);
+
+/** Whether the file runs on every commit. */
 function isRun(file: string): boolean {
-  const patterns = SUITES.flatMap(({ mocha = [] }) => mocha);
-  return patterns.some((pattern) => {
-    const parts = pattern.split(/(\*\*\/|\*)/).map((part) => {
-      if (part === "**/") return "(?:.*/)?";
-      return part === "*" ? "[^/]*" : part.replaceAll(".", "\\.");
-    });
-    return new RegExp(`^${parts.join("")}$`).test(file);
-  });
+  return GATE_FILES.includes(file);
 }
 
 describe("the page of parity with Swarm", () => {

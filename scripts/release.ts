@@ -1,8 +1,8 @@
 /**
- * `npm run release` writes the package's tarball, its checksums and notes to `dist/release`. It
- * publishes nothing.
+ * `npm run release` runs the long tier, then writes the package's tarball, its checksums and notes
+ * to `dist/release`. It publishes nothing.
  */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +12,13 @@ const DIRECTORY = "dist/release";
 
 if (run("git", ["status", "--porcelain"]) !== "") {
   console.error("Cannot make a release: files are not committed: see git status");
+  process.exit(1);
+}
+const env = { ...process.env, SKEIN_TEST_STRICT: "1" };
+if (spawnSync("npm", ["run", "test:long"], { stdio: "inherit", env }).status !== 0) {
+  console.error(
+    "Cannot make a release: the long tier failed or skipped tests: see its output above",
+  );
   process.exit(1);
 }
 rmSync(DIRECTORY, { recursive: true, force: true });

@@ -1,136 +1,183 @@
-/** The suites of both tiers: what runs, where it runs, and what it needs. */
+/** The suites of all tiers: what runs, where it runs, and what it needs. */
+import { randomInt } from "node:crypto";
 
-export type Capability = "root" | "docker" | "namespaces" | "nftables" | "python" | "chromium";
+export const TIERS = ["quick", "full", "long"] as const;
+export type Tier = (typeof TIERS)[number];
+export type Capability = "root" | "docker" | "namespaces" | "nftables" | "chromium";
 
 export interface Suite {
   readonly name: string;
-  readonly tier: "quick" | "full";
+  readonly tier: Tier;
   /** A command counts as one test. A `mocha` suite counts each of its tests. */
   readonly command?: readonly string[];
   readonly mocha?: readonly string[];
   /** Files that match `mocha`, but run in another suite. */
   readonly except?: readonly string[];
+  /** Only the files that contain this text. */
+  readonly containing?: string;
   readonly needs?: readonly Capability[];
+  /** Defaults. A variable that the user has set wins. */
   readonly env?: Readonly<Record<string, string>>;
+  /** Its files share one process, because they are small or share a cluster. */
+  readonly oneProcess?: true;
   /** Pure computation: bundled first, since it runs twice as fast then. */
-  readonly computes?: true;
-  /** Runs alongside the other suites. In the full tier it gets only the CPU that they leave. */
-  readonly beside?: true;
-  /** As root it runs in its own network namespace, at the same time as one other suite. */
-  readonly apart?: true;
+  readonly bundled?: true;
+  /** Uses no network. Outside the quick tier it runs at a low priority. */
+  readonly background?: true;
   /** Uses real processes and real time, so a file that only timed out is retried once. */
   readonly realProcesses?: true;
+  /** The command line chose only some files of its one process. */
+  readonly isPartial?: true;
 }
 
-const QUICK: readonly Omit<Suite, "tier">[] = [
-  { name: "format", beside: true, command: ["npx", "biome", "check", "."] },
-  { name: "lint", beside: true, command: ["npx", "oxlint", "--quiet", "."] },
+type Definition = Omit<Suite, "tier">;
+
+/** The seed of the property tests in the long tier. The other tiers always use the same one. */
+export const PROPERTY_SEED = process.env["SEED"] || String(randomInt(2 ** 31));
+
+const SMALL = { oneProcess: true } as const;
+const PURE = { oneProcess: true, background: true } as const;
+const REAL = { realProcesses: true } as const;
+const SIMULATED = { bundled: true, background: true } as const;
+
+const QUICK: readonly Definition[] = [
+  { name: "format", background: true, command: ["npx", "biome", "check", "."] },
+  { name: "lint", background: true, command: ["npx", "oxlint", "--quiet", "."] },
   // Not `npx tsc`: that may be the older TypeScript version, which tidy uses as its parser.
-  { name: "types", beside: true, command: ["npm", "run", "--silent", "typecheck"] },
-  { name: "tidy", beside: true, command: [process.execPath, "--import", "tsx", "scripts/tidy.ts"] },
+  { name: "types", background: true, command: ["npm", "run", "--silent", "typecheck"] },
   {
-    name: "unit",
+    name: "tidy",
+    background: true,
+    command: [process.execPath, "--import", "tsx", "scripts/tidy.ts"],
+  },
+  { name: "unit: common", ...SMALL, mocha: ["packages/common/src/**/*.test.ts"] },
+  { name: "unit: manager", ...SMALL, mocha: ["packages/manager/src/**/*.test.ts"] },
+  {
+    name: "unit: worker",
+    ...SMALL,
+    mocha: ["packages/worker/src/**/*.test.ts", "test/worker/*.test.ts"],
+  },
+  {
+    name: "unit: others",
+    ...SMALL,
     mocha: [
       "packages/*/src/**/*.test.ts",
-      "test/worker/*.test.ts",
       "test/dashboard/*.test.ts",
+      "test/canary/bugs.test.ts",
       "scripts/**/*.test.ts",
     ],
+    except: ["packages/common/**", "packages/manager/**", "packages/worker/**"],
   },
-  { name: "linearizability", beside: true, mocha: ["test/linearizability/*.test.ts"] },
-  { name: "paper", beside: true, mocha: ["test/paper/**/*.test.ts"] },
-  { name: "scenarios", beside: true, mocha: ["test/scenarios/*.test.ts"] },
-  { name: "contract", mocha: ["test/contract/**/*.test.ts"] },
-  { name: "fuzz", beside: true, mocha: ["test/fuzz/*.test.ts"] },
+  { name: "linearizability", ...PURE, mocha: ["test/linearizability/*.test.ts"] },
+  { name: "paper", ...PURE, mocha: ["test/paper/**/*.test.ts"] },
+  { name: "scenarios", ...PURE, mocha: ["test/scenarios/*.test.ts"] },
+  { name: "contract", ...SMALL, mocha: ["test/contract/**/*.test.ts"] },
+  { name: "fuzz", ...PURE, mocha: ["test/fuzz/*.test.ts"] },
 ];
 
-const FULL: readonly Omit<Suite, "tier">[] = [
-  // In the machine's own network, one at a time.
-  { name: "integration", realProcesses: true, mocha: ["test/integration/*.test.ts"] },
-  {
-    name: "five hosts",
-    realProcesses: true,
-    mocha: ["test/hosts/*.test.ts"],
-    needs: ["root", "namespaces"],
-  },
-  { name: "gossip of real processes", realProcesses: true, mocha: ["test/gossip/*.test.ts"] },
-  {
-    name: "page",
-    realProcesses: true,
-    mocha: ["test/dashboard/full/*.test.ts"],
-    needs: ["chromium"],
-  },
+/** Each repeats, at a larger size or with more faults, what the test in its comment shows. */
+const ONLY_LONG = [
+  "test/failures/random.test.ts", // test/chaos, and a test for each of its faults
+  "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
+  "test/failures/upgrade.test.ts", // test/released
+  "test/machines/releases.test.ts", // test/released
+  "test/integration/scale.test.ts", // test/failures/{leader,task}-lost.test.ts
+];
+
+const FULL: readonly Definition[] = [
+  { name: "integration", ...REAL, mocha: ["test/integration/*.test.ts"], except: ONLY_LONG },
+  { name: "five hosts", ...REAL, mocha: ["test/hosts/*.test.ts"], needs: ["root", "namespaces"] },
+  { name: "gossip of real processes", ...REAL, mocha: ["test/gossip/*.test.ts"] },
+  { name: "page", ...REAL, mocha: ["test/dashboard/full/*.test.ts"], needs: ["chromium"] },
   {
     name: "kernel plane",
-    realProcesses: true,
+    ...REAL,
     mocha: ["test/kernel/*.test.ts"],
     needs: ["root", "namespaces", "nftables"],
   },
-  { name: "ingress, bad cases", realProcesses: true, mocha: ["test/ingress/*.test.ts"] },
+  { name: "ingress, bad cases", ...REAL, mocha: ["test/ingress/*.test.ts"] },
   // Never retried: a timeout would hide the history, which is checked at the end.
   { name: "chaos", mocha: ["test/chaos/*.test.ts"] },
-
-  // Longest first, so that both lanes end together. `failures` mostly waits, so it leaves the CPU
-  // to the suites above.
-  { name: "failures", realProcesses: true, apart: true, mocha: ["test/failures/*.test.ts"] },
-  {
-    name: "docker CLI",
-    realProcesses: true,
-    apart: true,
-    mocha: ["test/docker/*.test.ts"],
-    needs: ["docker"],
-  },
-  {
-    name: "cli, life and failures",
-    realProcesses: true,
-    apart: true,
-    mocha: ["test/cli/full/*.test.ts"],
-  },
-  { name: "cli", realProcesses: true, apart: true, mocha: ["test/cli/*.test.ts"] },
-  { name: "images", realProcesses: true, apart: true, mocha: ["test/images/*.test.ts"] },
+  { name: "failures", ...REAL, mocha: ["test/failures/*.test.ts"], except: ONLY_LONG },
+  { name: "docker CLI", ...REAL, mocha: ["test/docker/*.test.ts"], needs: ["docker"] },
+  { name: "cli, life and failures", ...REAL, mocha: ["test/cli/full/*.test.ts"] },
+  { name: "cli", ...REAL, mocha: ["test/cli/*.test.ts"] },
+  { name: "images", ...REAL, mocha: ["test/images/*.test.ts"] },
   {
     name: "differential",
-    realProcesses: true,
-    apart: true,
+    ...REAL,
     mocha: ["test/differential/*.test.ts"],
     needs: ["root", "namespaces", "docker"],
   },
   {
     name: "production",
-    realProcesses: true,
-    apart: true,
+    ...REAL,
     mocha: ["test/production/*.test.ts"],
     needs: ["root", "namespaces", "docker"],
   },
-  { name: "machines", realProcesses: true, apart: true, mocha: ["test/machines/*.test.ts"] },
-  { name: "upgrades", realProcesses: true, apart: true, mocha: ["test/released/*.test.ts"] },
-
-  // The planted bugs come last, because they alone can use several cores.
+  { name: "machines", ...REAL, mocha: ["test/machines/*.test.ts"], except: ONLY_LONG },
+  { name: "upgrades", ...REAL, mocha: ["test/released/*.test.ts"] },
   {
-    name: "simulators, more seeds",
-    computes: true,
-    beside: true,
-    mocha: ["test/sim/cluster.test.ts", "test/sim/raft/*.test.ts"],
-    env: { SKEIN_SIM_SEEDS: "50", SKEIN_RAFT_SEEDS: "60", SKEIN_SIM_TWICE: "all" },
+    name: "simulators",
+    ...SIMULATED,
+    mocha: ["test/sim/**/*.test.ts"],
+    // The fewest seeds with which every kind of fault must occur.
+    env: { SKEIN_SIM_SEEDS: "12", SKEIN_RAFT_SEEDS: "24" },
   },
-  {
-    name: "gossip, more seeds",
-    computes: true,
-    beside: true,
-    mocha: ["test/sim/gossip/*.test.ts"],
-    env: { SKEIN_SIM_SEEDS: "50" },
-  },
-  {
-    name: "simulator",
-    computes: true,
-    beside: true,
-    mocha: ["test/sim/*.test.ts", "test/sim/wal/*.test.ts"],
-    except: ["test/sim/cluster.test.ts"],
-  },
-  { name: "planted bugs", beside: true, mocha: ["test/canary/*.test.ts"] },
 ];
 
-export const SUITES: readonly Suite[] = [
-  ...QUICK.map((suite) => ({ ...suite, tier: "quick" as const })),
-  ...FULL.map((suite) => ({ ...suite, tier: "full" as const })),
+/** `test/support/tier.ts` reads it. */
+const LONG_ENV = { SKEIN_TEST_LONG: "1" };
+
+const LONG: readonly Definition[] = [
+  { name: "planted bugs", background: true, mocha: ["test/canary/planted-bugs.test.ts"] },
+  {
+    name: "properties",
+    ...SMALL,
+    mocha: ["packages/*/src/**/*.test.ts", "scripts/**/*.test.ts"].concat(
+      ["worker", "dashboard", "linearizability", "sim"].map((name) => `test/${name}/*.test.ts`),
+    ),
+    containing: 'from "fast-check"',
+    env: { SEED: PROPERTY_SEED },
+  },
+  {
+    name: "more seeds",
+    ...SIMULATED,
+    mocha: [
+      "test/sim/cluster.test.ts",
+      "test/sim/raft/raft-only.test.ts",
+      "test/sim/gossip/large.test.ts",
+      "test/sim/gossip/properties.test.ts",
+    ],
+    env: { ...LONG_ENV, SKEIN_SIM_SEEDS: "50", SKEIN_RAFT_SEEDS: "60" },
+  },
+  {
+    name: "older upgrades",
+    ...REAL,
+    mocha: ["test/released/mixed-cluster.test.ts"],
+    env: LONG_ENV,
+  },
+  {
+    name: "more failures",
+    ...REAL,
+    mocha: [...ONLY_LONG, "test/failures/singleton.test.ts", "test/failures/large-specs.test.ts"],
+    env: LONG_ENV,
+  },
+  {
+    name: "more pages",
+    ...REAL,
+    mocha: ["test/dashboard/full/*screens.test.ts"],
+    needs: ["chromium"],
+    env: LONG_ENV,
+  },
 ];
+
+const DEFINITIONS: Readonly<Record<Tier, readonly Definition[]>> = {
+  quick: QUICK,
+  full: FULL,
+  long: LONG,
+};
+
+export const SUITES: readonly Suite[] = TIERS.flatMap((tier) =>
+  DEFINITIONS[tier].map((suite) => ({ ...suite, tier })),
+);

@@ -2,15 +2,19 @@
  * Prints Mocha's dots, and writes the outcome as JSON to the file in SKEIN_TEST_OUTCOME.
  * `scripts/test.ts` uses it to count, summarise and retry tests.
  */
+
 import { writeFileSync } from "node:fs";
 import Mocha from "mocha";
 import type { FailedTest, PassedTest, TestId, TestRun } from "./test/retry.ts";
 import { isTimeout } from "./test/retry.ts";
+import type { Times } from "./test/times.ts";
 
 const SLOWEST_MAX = 5;
 
 export interface MochaOutcome extends TestRun {
   readonly slowest: readonly { readonly title: string; readonly ms: number }[];
+  /** Of each file's tests and hooks in this process, without the time to load it. */
+  readonly fileTimes: readonly (Times & { readonly file: string })[];
 }
 
 class OutcomeReporter extends Mocha.reporters.Dot {
@@ -20,6 +24,7 @@ class OutcomeReporter extends Mocha.reporters.Dot {
     const pending: TestId[] = [];
     const failures: FailedTest[] = [];
     const times: { title: string; ms: number }[] = [];
+    const fileTimes = measureFiles(runner);
     runner.on("pass", (test) => {
       passes.push({ ...identify(test), title: test.title });
       times.push({ title: test.fullTitle(), ms: test.duration ?? 0 });
@@ -34,10 +39,38 @@ class OutcomeReporter extends Mocha.reporters.Dot {
     runner.once("end", () => {
       const slowest = times.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_MAX);
       const file = process.env["SKEIN_TEST_OUTCOME"];
-      const outcome: MochaOutcome = { passes, pending, failures, slowest };
+      const outcome: MochaOutcome = {
+        passes,
+        pending,
+        failures,
+        slowest,
+        fileTimes: [...fileTimes.values()],
+      };
       if (file !== undefined) writeFileSync(file, JSON.stringify(outcome));
     });
   }
+}
+
+function measureFiles(
+  runner: Mocha.Runner,
+): ReadonlyMap<string, MochaOutcome["fileTimes"][number]> {
+  const totals = new Map<string, MochaOutcome["fileTimes"][number]>();
+  let start = readClocks();
+  runner.on("suite", (suite) => {
+    if (suite.parent?.root) start = readClocks();
+  });
+  runner.on("suite end", ({ parent, file = "" }) => {
+    if (!parent?.root) return;
+    const end = readClocks();
+    const { wall, cpu } = totals.get(file) ?? { wall: 0, cpu: 0 };
+    totals.set(file, { file, wall: wall + end.wall - start.wall, cpu: cpu + end.cpu - start.cpu });
+  });
+  return totals;
+}
+
+function readClocks(): Times {
+  const { user, system } = process.cpuUsage();
+  return { wall: process.uptime(), cpu: (user + system) / 1e6 };
 }
 
 function identify(test: Mocha.Test): TestId {

@@ -14,8 +14,13 @@ concurrency:
 
 jobs:
   test:
+    name: shard ${{ matrix.shard }}
+    # A shard that fails cancels the others.
+    strategy:
+      matrix:
+        shard: [1, 2, 3, 4]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 30
     # .ci/run installs Debian's packages. The tests create namespaces and mounts, and need an init
     # process that reaps the processes they kill.
     container:
@@ -29,10 +34,15 @@ jobs:
           persist-credentials: false
       - name: Give the checkout to root, or git refuses to read it
         run: chown -R root:root .
-      - run: .ci/run
+      - name: Install micromamba, which fetches Compose 2 and the newest Node.js
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
-          name: incidents
+          name: incidents-${{ matrix.shard }}
           path: /tmp/*.incident
           if-no-files-found: ignore

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [seeds, systemd, userland, real-images, real-programs]
+        job: [long, seeds, systemd, userland, real-images, real-programs]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
@@ -27,6 +27,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
+          # The upgrade tests build earlier releases from the history.
+          fetch-depth: 0
           persist-credentials: false
       - name: Give the checkout to root, or git refuses to read it
         run: chown -R root:root .

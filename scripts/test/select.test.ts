@@ -15,7 +15,7 @@ describe("the selection of suites", () => {
     expect(selectSuites(ALL, "full", [])).to.deep.equal({ suites: [images, hosts] });
   });
 
-  it("leaves no test file out of both tiers", () => {
+  it("leaves no test file out of every tier", () => {
     const covered = new Set(SUITES.flatMap(listSuiteFiles));
     const files = findFiles("**/*.test.ts");
     expect(files).to.include("scripts/test/select.test.ts");
@@ -23,13 +23,13 @@ describe("the selection of suites", () => {
     expect(missed, "add them to scripts/suites.ts").to.deep.equal([]);
   });
 
-  it("finds named suites in either tier", () => {
+  it("finds named suites in any tier", () => {
     expect(selectSuites(ALL, "quick", ["images"])).to.deep.equal({ suites: [images] });
     expect(selectSuites(ALL, "full", ["images", "unit"])).to.deep.equal({ suites: [unit, images] });
   });
 
-  it("runs no test file twice", () => {
-    const files = SUITES.flatMap(listSuiteFiles);
+  it("runs no test file twice on a commit", () => {
+    const files = SUITES.filter(({ tier }) => tier !== "long").flatMap(listSuiteFiles);
     expect(files.filter((file, at) => files.indexOf(file) !== at)).to.deep.equal([]);
   });
 
@@ -49,9 +49,24 @@ describe("the selection of suites", () => {
     });
   });
 
+  it("takes a file of two tiers from the tier that was asked for", () => {
+    const tiers = (["quick", "full", "long"] as const).flatMap((tier) => {
+      const selection = selectSuites(SUITES, tier, ["test/failures/singleton.test.ts"]);
+      return "suites" in selection ? selection.suites.map((suite) => suite.tier) : [];
+    });
+    expect(tiers).to.deep.equal(["full", "full", "long"]);
+  });
+
+  it("finds the parts of a suite by their common name", () => {
+    const parts = ["unit: a", "unit: b"].map((name) => ({ ...unit, name }));
+    expect(selectSuites([...parts, images], "full", ["unit"])).to.deep.equal({ suites: parts });
+  });
+
   it("lists all suites if one name is unknown", () => {
     expect(selectSuites(ALL, "quick", ["unit", "imags"]))
       .to.have.property("error")
-      .that.includes('no suite "imags".\nQuick tier: unit\nFull tier: images, "five hosts"\n');
+      .that.includes(
+        'no suite "imags".\nThe quick tier: unit\nThe full tier: images, "five hosts"\n',
+      );
   });
 });

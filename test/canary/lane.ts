@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { readProcStatFields } from "@skein/common/system/process/process-stat";
 import { bundle } from "../support/bundle.ts";
 import { orderSeeds } from "./first-seeds.ts";
-import type { Catch, Hunt, PlantedBug } from "./planted-bug.ts";
+import { applyEdit, type Catch, type Hunt, type PlantedBug } from "./planted-bug.ts";
 import { listShortRunFlags } from "./v8-flags.ts";
 
 const ROOT = process.cwd();
@@ -60,16 +60,13 @@ export class Lane {
 
   /** Returns the edit that does not fit the sources, if there is one. */
   async #plant(bug: PlantedBug, originals: Map<string, string>): Promise<string | undefined> {
-    for (const { file, from, to } of bug.edits) {
-      const path = join(this.#directory, file);
+    for (const edit of bug.edits) {
+      const path = join(this.#directory, edit.file);
       const text = await readFile(path, "utf8");
       if (!originals.has(path)) originals.set(path, text);
-      const places = text.split(from).length - 1;
-      if (places !== 1) return `${file} has it ${places} times: ${from}`;
-      await writeFile(
-        path,
-        text.replace(from, () => to),
-      );
+      const edited = applyEdit(text, edit);
+      if (!edited.ok) return edited.error;
+      await writeFile(path, edited.value);
     }
     return undefined;
   }

@@ -1,4 +1,5 @@
 /** A bug that is put into a copy of the sources on purpose, to see which check finds it. */
+import { fail, ok, type Result } from "@skein/common/result";
 
 export interface PlantedBug {
   /** Describes the bug. It is used in the title of the bug's test and must be unique. */
@@ -36,6 +37,12 @@ export type Catch =
   | { readonly kind: "survived" }
   /** The check itself could not run, or the patched code crashed before a check could fail. */
   | { readonly kind: "broken"; readonly message: string };
+
+export function applyEdit(text: string, { file, from, to }: Edit): Result<string, string> {
+  const parts = text.split(from);
+  if (parts.length === 2) return ok(parts.join(to));
+  return fail(`${file} has it ${parts.length - 1} times: ${from}`);
+}
 
 /** Built-in errors. They mean that the patched code is broken, not that a check caught the bug. */
 const ACCIDENTS = ["SyntaxError", "ReferenceError", "TypeError", "RangeError"];

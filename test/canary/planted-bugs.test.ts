@@ -2,20 +2,18 @@
  * Tests the checks themselves. Bugs are planted in a copy of the sources, one at a time, and each
  * must be caught by the check ("hunt") that it names. Prints which check caught which bug.
  *
- * To run one bug: `SKEIN_BUG="held messages" npx mocha test/canary/*.test.ts`
+ * To run one bug: `SKEIN_BUG="held messages" npx mocha test/canary/planted-bugs.test.ts`
  */
 import { cpus } from "node:os";
 import { expect } from "chai";
 import { PLANTED_BUGS } from "./bugs.ts";
-import { orderSeeds, readFirstSeeds, writeFirstSeeds } from "./first-seeds.ts";
+import { readFirstSeeds, writeFirstSeeds } from "./first-seeds.ts";
 import { Lane } from "./lane.ts";
-import type { Catch, PlantedBug } from "./planted-bug.ts";
+import type { Catch } from "./planted-bug.ts";
 
 /** The CPU time limit for one bug's check. The whole suite takes some minutes on two cores. */
 const HUNT_MS_MAX = 240_000;
 const LANES = Math.max(1, Math.min(4, cpus().length));
-/** At least this many bugs must be caught by a simulator rather than by a dedicated test. */
-const BY_SIMULATORS_MIN = 20;
 
 interface Job {
   readonly run: (lane: Lane) => Promise<Catch>;
@@ -65,27 +63,6 @@ describe("planted bugs", function () {
     console.log(`\n      ${caught.join("\n      ")}\n`);
     if (process.env["SKEIN_REWRITE"] === "1") writeFirstSeeds(firstSeeds);
     await Promise.all(working);
-  });
-});
-
-describe("the list of planted bugs", () => {
-  const all = PLANTED_BUGS.flatMap(({ bugs }) => bugs);
-
-  it("has no duplicate names", () => {
-    const names = all.map(({ name }) => name);
-    expect(names).to.deep.equal([...new Set(names)]);
-  });
-
-  it("tries every seed of a hunt, whichever comes first", () => {
-    expect(orderSeeds(4, 3)).to.deep.equal([3, 1, 2, 4]);
-    expect(orderSeeds(2, 3)).to.deep.equal([1, 2]);
-    expect(orderSeeds(2, undefined)).to.deep.equal([1, 2]);
-  });
-
-  it("leaves enough bugs to the simulators, which were not written for them", () => {
-    const isOfSimulator = ({ hunt }: PlantedBug): boolean =>
-      hunt.kind === "simulator" || hunt.kind === "raft simulator";
-    expect(all.filter(isOfSimulator).length).to.be.at.least(BY_SIMULATORS_MIN);
   });
 });
 

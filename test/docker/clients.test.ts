@@ -32,11 +32,15 @@ describe("clients", function () {
   });
 
   it("docker-py", async function () {
-    if (spawnSync("python3", ["-c", "import docker"]).status !== 0) {
+    // Debian's package is for Debian's Python, which need not be the first on PATH.
+    const python = ["python3", "/usr/bin/python3"].find(
+      (program) => spawnSync(program, ["-c", "import docker"]).status === 0,
+    );
+    if (python === undefined) {
       console.log("    skipped: python3 has no module docker (Debian: python3-docker)");
       this.skip();
     }
-    const { code, out } = await run(cluster, "python3", "docker_py.py");
+    const { code, out } = await run(cluster, python, "docker_py.py");
     const lines = out.trimEnd().split("\n");
     expect(lines.filter((line) => line !== "output: in a task")).to.deep.equal(EXPECTED_OUTPUT);
     expect(lines).to.include("output: in a task");

@@ -31,6 +31,7 @@ describe("agent lost", function agentLost() {
     const victim = await nodeWithTask(cluster(), web.name);
     const old = await tasksOn(cluster(), web.name, victim);
     const killedAt = performance.now();
+    load.avoid(victim.address);
     killAgent(victim);
     const kill = { from: killedAt, to: performance.now() };
     await waitForAllReplicas(cluster(), web, 3, { except: victim.id });

@@ -1,12 +1,13 @@
 /**
  * A node's assignments exceed one message: 5 MB of specs and 20 configs of 1 MB. A new worker
- * session must stop no task, whatever caused it. SKEIN_LARGE_SPECS=full uses 50 MB of specs and 500
+ * session must stop no task, whatever caused it. The long tier adds 50 MB of specs and 500
  * configs.
  */
 
 import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
 import type { LocalCluster } from "../support/local-cluster.ts";
+import { IS_LONG } from "../support/tier.ts";
 import { pause, until } from "../support/wait.ts";
 import { failures } from "./support/load.ts";
 import { useCluster } from "./support/suite.ts";
@@ -14,7 +15,6 @@ import { getPid, loadOn, runWeb, WEB, type Web, waitForAllReplicas } from "./sup
 
 /** More than twice the time needed to mark a silent node down. */
 const MARKED_DOWN_MS = 7000;
-const IS_FULL = process.env["SKEIN_LARGE_SPECS"] === "full";
 const REPLICAS = 12;
 const LONG = "x".repeat(120_000);
 const FLAGS = [
@@ -23,7 +23,7 @@ const FLAGS = [
 ];
 
 describe("a node with more specs and configs than a message holds", function largeSpecs() {
-  this.timeout(IS_FULL ? 900_000 : 90_000);
+  this.timeout(IS_LONG ? 900_000 : 90_000);
   const cluster = useCluster(3, 2);
   let web: Web;
 
@@ -62,42 +62,39 @@ describe("a node with more specs and configs than a message holds", function lar
     });
   });
 
-  (IS_FULL ? it : it.skip)(
-    "keeps 50 MB of specs and 500 configs running through new sessions",
-    async () => {
-      const Data = Buffer.alloc(20_000, "x").toString("base64");
-      const configs = Array.from({ length: 500 }, (_, at) => `many${at}`);
-      for (const Name of configs)
-        await cluster().request("POST /configs/create", { body: { Name, Data } });
-      const names = Array.from({ length: 60 }, (_, at) => `heavy${at}`);
-      // The label `skein.placement.wait` keeps the tasks in their slots while their agent restarts.
-      const placement = [
-        "--constraint",
-        "node.hostname==worker-2",
-        "--label",
-        "skein.placement.wait=1m",
-      ];
-      for (const name of names) {
-        const files = configs.splice(0, 9).flatMap((config) => ["--config", config]);
-        const flags = ["--name", name, ...FLAGS, ...placement, ...files];
-        await cluster().skein("run", ...flags, "--", "sleep", "9999");
-      }
-      const all = async () =>
-        (await Promise.all(names.map((name) => pids(cluster(), name)))).flat();
-      const before = await all();
-      expect(before.length).to.equal(60);
-      killProcess((await cluster().leader()).pids.manager, "SIGKILL");
-      await pause(MARKED_DOWN_MS);
-      await restart(cluster(), "worker-2");
-      await pause(MARKED_DOWN_MS);
-      expect(await all()).to.deep.equal(before);
-      expect(cluster().taskPids(cluster().node("worker-2"))).to.include.members(before);
-      expect((await cluster().request("GET /nodes/worker-2")).body).to.have.nested.property(
-        "Status.State",
-        "ready",
-      );
-    },
-  );
+  if (!IS_LONG) return;
+  it("keeps 50 MB of specs and 500 configs running through new sessions", async () => {
+    const Data = Buffer.alloc(20_000, "x").toString("base64");
+    const configs = Array.from({ length: 500 }, (_, at) => `many${at}`);
+    for (const Name of configs)
+      await cluster().request("POST /configs/create", { body: { Name, Data } });
+    const names = Array.from({ length: 60 }, (_, at) => `heavy${at}`);
+    // The label `skein.placement.wait` keeps the tasks in their slots while their agent restarts.
+    const placement = [
+      "--constraint",
+      "node.hostname==worker-2",
+      "--label",
+      "skein.placement.wait=1m",
+    ];
+    for (const name of names) {
+      const files = configs.splice(0, 9).flatMap((config) => ["--config", config]);
+      const flags = ["--name", name, ...FLAGS, ...placement, ...files];
+      await cluster().skein("run", ...flags, "--", "sleep", "9999");
+    }
+    const all = async () => (await Promise.all(names.map((name) => pids(cluster(), name)))).flat();
+    const before = await all();
+    expect(before.length).to.equal(60);
+    killProcess((await cluster().leader()).pids.manager, "SIGKILL");
+    await pause(MARKED_DOWN_MS);
+    await restart(cluster(), "worker-2");
+    await pause(MARKED_DOWN_MS);
+    expect(await all()).to.deep.equal(before);
+    expect(cluster().taskPids(cluster().node("worker-2"))).to.include.members(before);
+    expect((await cluster().request("GET /nodes/worker-2")).body).to.have.nested.property(
+      "Status.State",
+      "ready",
+    );
+  });
 });
 
 async function restart(cluster: LocalCluster, name: string): Promise<void> {

@@ -70,6 +70,7 @@ describe("every manager gone", function managersGone() {
   it("a worker is killed: its task leaves every node's routes and DNS", async () => {
     const load = loadOn(cluster(), web);
     const from = performance.now();
+    load.avoid(victim?.address ?? "");
     killProcess(victim?.pids.worker, "SIGKILL");
     const kill = { from, to: performance.now() };
     await follow("a worker killed", idsWithout(victim?.id));

@@ -34,7 +34,9 @@ describe("random failures", function randomFailures() {
   const cluster = useCluster(3, 4);
 
   it(`seed ${SEED}, ${SECONDS} s: no write is lost, no request fails`, async () => {
-    console.log(`      again: SKEIN_FAILURES_SEED=${SEED} npm run test:full -- failures`);
+    console.log(
+      `      again: SKEIN_FAILURES_SEED=${SEED} npm test -- test/failures/random.test.ts`,
+    );
     const web = await runWeb(cluster(), { replicas: REPLICAS });
     const turmoil = new Turmoil(cluster(), web);
     const load = new Load({ port: web.port, perSecond: 30, addresses: () => turmoil.addresses() });

@@ -1,8 +1,9 @@
 /**
  * A singleton appends its fencing token and pid to a file every 50 ms while its node is cut off,
- * frozen and killed. Each fault occurs once; SKEIN_SINGLETON_ROUNDS=100 picks 100 faults at random.
+ * frozen and killed. The long tier has every fault once, and three managers. With
+ * SKEIN_SINGLETON_ROUNDS=100 it adds 100 faults, drawn from SKEIN_SINGLETON_SEED.
  */
-import { randomInt } from "node:crypto";
+
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +11,9 @@ import { getNodeDirectory } from "@skein/cli/local/paths";
 import { must } from "@skein/common/assert";
 import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
+import { SimRandom } from "../sim/sim-random.ts";
 import type { LocalCluster, LocalClusterNode } from "../support/local-cluster.ts";
+import { IS_LONG } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 import { recordMeasurement, useCluster } from "./support/suite.ts";
 
@@ -52,16 +55,22 @@ const MORE_FAULTS: Readonly<Record<string, Fault>> = {
 };
 
 const ROUNDS = Number(process.env["SKEIN_SINGLETON_ROUNDS"] ?? 0);
-const ALL = Object.entries({ ...FAULTS, ...MORE_FAULTS });
-const drawn = Array.from({ length: ROUNDS }, () => must(ALL[randomInt(ALL.length)], "a fault"));
+const SEED = Number(process.env["SKEIN_SINGLETON_SEED"] ?? 1);
+const HAS_ALL_FAULTS = IS_LONG || ROUNDS > 0;
+const EACH = Object.entries({ ...FAULTS, ...(HAS_ALL_FAULTS && MORE_FAULTS) });
+const random = new SimRandom(SEED);
+const drawn = Array.from({ length: ROUNDS }, () =>
+  must(EACH[random.below(EACH.length)], "a fault"),
+);
+const REPEAT = ROUNDS > 0 ? ` (SKEIN_SINGLETON_SEED=${SEED} SKEIN_SINGLETON_ROUNDS=${ROUNDS})` : "";
 
 /** The writer runs under setsid, outside the task's process group, and ignores SIGTERM. */
 const WRITER = `trap '' TERM
 while :; do echo "$SKEIN_FENCING_TOKEN $$ $ON $SKEIN_TASK_ID" >>"$0"; sleep 0.05; done`;
 
-describe("a singleton", function singleton() {
+describe(`a singleton${REPEAT}`, function singleton() {
   this.timeout(120_000);
-  const cluster = useCluster(ROUNDS === 0 ? 1 : 3, 2);
+  const cluster = useCluster(HAS_ALL_FAULTS ? 3 : 1, 2);
   let directory: string;
 
   function lines() {
@@ -108,7 +117,7 @@ describe("a singleton", function singleton() {
     expect(err).to.contain("a singleton runs at most one task");
   });
 
-  for (const [what, fault] of ROUNDS === 0 ? Object.entries(FAULTS) : drawn) {
+  for (const [what, fault] of [...EACH, ...drawn]) {
     it(`has ended before its successor writes when ${what}`, async () => {
       const { node } = await nextLine();
       const heal = await fault(cluster(), cluster().node(node));

@@ -2,6 +2,7 @@
  * Takes five hosts with separate addresses from `swarm init` to the removal and rejoining of a
  * host, while requests go through every host.
  */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,6 +10,7 @@ import { fieldAt, listAt, numberAt, textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { failures, Load, send, withoutCaughtBy } from "../failures/support/load.ts";
 import { Machine } from "../support/machine.ts";
+import { waitForRoutes } from "../support/routes.ts";
 import { eventually, pause, timeUntil, until } from "../support/wait.ts";
 import { BridgedHosts } from "./network.ts";
 
@@ -75,11 +77,7 @@ describe("five hosts", function fiveHosts() {
   it("a service on every host's published port", async () => {
     const created = await first.request("POST /services/create", { body: web(5) });
     expect(created.status, String(created.message)).to.equal(201);
-    for (const machine of machines) {
-      await until(DEADLINE_MS, `${machine.name} serves`, async () => {
-        return (await send(machine.address, PORT)).error === undefined;
-      });
-    }
+    await waitForRoutes(machines, { port: PORT, limitMs: DEADLINE_MS });
     await until(DEADLINE_MS, "five tasks run", async () => (await running(first)) === 5);
     // A host learns of the last task slightly later than the managers do.
     await until(DEADLINE_MS, "all of them answer through one host", async () => {

@@ -1,4 +1,5 @@
 /** Two hosts whose addresses, names, roles and disks change under running processes. */
+
 import { execFileSync, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { appendFileSync, readFileSync, rmSync } from "node:fs";
@@ -20,6 +21,7 @@ import type { GossipCache } from "@skein/worker/discovery/gossip-cache";
 import { expect } from "chai";
 import { send } from "../failures/support/load.ts";
 import { Machine } from "../support/machine.ts";
+import { waitForRoutes } from "../support/routes.ts";
 import { until } from "../support/wait.ts";
 import { BridgedHosts } from "./network.ts";
 
@@ -223,12 +225,8 @@ describe("machines that change", function machinesChange() {
     });
   }
 
-  async function bothServe(): Promise<void> {
-    for (const machine of [second, first]) {
-      await until(DEADLINE_MS, `${machine.address} serves`, async () => {
-        return (await send(machine.address, PORT)).error === undefined;
-      });
-    }
+  function bothServe(): Promise<void> {
+    return waitForRoutes([second, first], { port: PORT, limitMs: DEADLINE_MS });
   }
 });
 

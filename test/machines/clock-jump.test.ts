@@ -4,16 +4,18 @@
  * A preload shifts `Date`, which dates certificates but does not check them. To shift OpenSSL's
  * clock too, set SKEIN_TEST_FAKETIME to the path of libfaketimeMT.so.1.
  */
+
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { fieldAt, listAt, textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
-import { failures, Load, send } from "../failures/support/load.ts";
+import { failures, Load } from "../failures/support/load.ts";
 import type { ApiRequestOptions } from "../support/api-client.ts";
 import { findFreePort } from "../support/free-port.ts";
 import { Machine } from "../support/machine.ts";
+import { waitForRoutes } from "../support/routes.ts";
 import { until } from "../support/wait.ts";
 
 const DEADLINE_MS = 60_000;
@@ -53,10 +55,8 @@ describe("a leader whose wall clock jumps", function () {
     return body;
   }
 
-  async function serves(machine: Machine): Promise<void> {
-    await until(DEADLINE_MS, `${machine.name} serves the port`, async () => {
-      return (await send(machine.address, port)).error === undefined;
-    });
+  function serves(machine: Machine): Promise<void> {
+    return waitForRoutes([machine], { port, limitMs: DEADLINE_MS });
   }
 
   async function replaceTasks(): Promise<void> {

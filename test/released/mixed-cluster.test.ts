@@ -1,7 +1,8 @@
 /**
  * Upgrades a cluster of each release to this checkout, node by node and under load. The releases
- * are built from the repository's history.
+ * are built from the repository's history. The full tier has the newest, the long tier the others.
  */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,13 +16,15 @@ import {
 import { DIGEST_EVERY_ENTRIES } from "@skein/manager/replication/state-audit";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
-import { failures, Load, send } from "../failures/support/load.ts";
+import { failures, Load } from "../failures/support/load.ts";
 import { commandProgram, PORT, PROGRAM } from "../kernel/program.ts";
 import { findFreePort } from "../support/free-port.ts";
 import type { BuiltRelease, Release } from "../support/last-release.ts";
 import { buildRelease, FIRST_RELEASE, hasRelease, RELEASES } from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
+import { waitForRoutes } from "../support/routes.ts";
 import { taskDirectory } from "../support/task-directory.ts";
+import { IS_LONG } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 
 const DEADLINE_MS = 120_000;
@@ -44,7 +47,7 @@ describe("an upgrade, node by node", function upgrade() {
   });
   after(() => rmSync(scratch, { recursive: true }));
 
-  for (const release of RELEASES) {
+  for (const release of IS_LONG ? RELEASES.slice(0, -1) : RELEASES.slice(-1)) {
     describe(`from ${release.commit.slice(0, 7)}`, function from() {
       this.bail(true);
       describeUpgrade(release, (name) => join(scratch, name));
@@ -363,12 +366,8 @@ class MixedCluster {
   }
 
   async #waitForPorts(): Promise<void> {
-    for (const { address } of this.#machines) {
-      for (const port of this.#ports) {
-        await until(DEADLINE_MS, `${address} serves port ${port}`, async () => {
-          return (await send(address, port)).error === undefined;
-        });
-      }
+    for (const port of this.#ports) {
+      await waitForRoutes(this.#machines, { port, limitMs: DEADLINE_MS });
     }
   }
 

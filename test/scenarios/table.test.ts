@@ -2,7 +2,6 @@
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { PLANTED_BUGS } from "../canary/bugs.ts";
-import type { Edit } from "../canary/planted-bug.ts";
 
 const SCENARIOS = 70;
 
@@ -45,15 +44,5 @@ describe("the table of Raft scenarios", () => {
     const known = new Set(PLANTED_BUGS.flatMap(({ bugs }) => bugs.map((bug) => bug.name)));
     const unknown = rows.map((row) => row.bug).filter((bug) => bug !== "" && !known.has(bug));
     expect(unknown).to.deep.equal([]);
-  });
-});
-
-describe("planted bugs", () => {
-  // Planted bugs are tested only in the full tier. This check reports a stale patch much earlier.
-  it("each match exactly one place in their source file", () => {
-    const edits = PLANTED_BUGS.flatMap(({ bugs }) => bugs.flatMap((bug) => bug.edits));
-    const places = ({ file, from }: Edit): number =>
-      readFileSync(file, "utf8").split(from).length - 1;
-    expect(edits.filter((edit) => places(edit) !== 1)).to.deep.equal([]);
   });
 });

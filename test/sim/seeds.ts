@@ -1,4 +1,5 @@
 /** Reads from the environment which seeds a simulator suite runs, and which it runs twice. */
+import { IS_LONG } from "../support/tier.ts";
 
 interface Wanted {
   /** The default number of seeds. */
@@ -14,7 +15,7 @@ export function listSeeds({ count, variable }: Wanted): readonly number[] {
   return Array.from({ length: Number(process.env[variable] ?? count) }, (_, at) => at + 1);
 }
 
-/** The runs to repeat as a check of determinism: the first `few`, or all in the full tier. */
+/** The runs to repeat as a check of determinism: the first `few`, or all in the long tier. */
 export function runTwice<T>(reports: readonly T[], few: number): readonly T[] {
-  return process.env["SKEIN_SIM_TWICE"] === "all" ? reports : reports.slice(0, few);
+  return IS_LONG ? reports : reports.slice(0, few);
 }

@@ -1,7 +1,9 @@
 /** The screens for daily work in Chromium, with made-up states and hostile names. */
+
 import { encodeLogViewLine } from "@skein/dashboard/model/log-lines";
 import { expect } from "chai";
 import type { Browser } from "playwright-core";
+import { isCaseOfTier } from "../../support/tier.ts";
 import { listViolations, openBrowser, openMoment } from "../browser.ts";
 import type { DashboardFixture } from "../fixtures.ts";
 import { OPERATIONS_FIXTURES } from "../operations-fixtures.ts";
@@ -35,6 +37,7 @@ describe("dashboard: the screens for daily work", function () {
   after(() => browser?.close());
 
   CHECKED.forEach((name, at) => {
+    if (!isCaseOfTier(at, 3)) return;
     const fixture = OPERATIONS_FIXTURES[name];
     it(`shows hostile names as text, passes axe and fits the window: ${name}`, async () => {
       const hostile = JSON.stringify(fixture).replace(/shop|worker-\d/g, `$&${HOSTILE_TEXT}`);

@@ -1,6 +1,8 @@
 /** Every state of the page in a real Chromium: nothing breaks, and a screen reader can read it. */
+
 import { expect } from "chai";
 import type { Browser, Page } from "playwright-core";
+import { isCaseOfTier } from "../../support/tier.ts";
 import { listViolations, openBrowser, openMoment, type Viewport } from "../browser.ts";
 import { type FixtureName, getFixture } from "../fixtures.ts";
 import { listFixtures } from "../recorded.ts";
@@ -25,6 +27,7 @@ describe("dashboard: the page in Chromium", function () {
   Object.entries(listFixtures()).forEach(([name, moment], at) => {
     // These states repeat the markup of smaller ones in thousands of elements, and axe checks each.
     if (name === "many-gossip" || name.startsWith("200-")) return;
+    if (!isCaseOfTier(at, 5)) return;
     it(`passes axe and fits the window: ${name}`, async () => {
       const page = await openMoment(browser, moment, at % 2 === 0 ? DESKTOP : PHONE);
       expect(await listViolations(page)).to.deep.equal([]);

@@ -25,6 +25,7 @@ export class Load {
   readonly #options: LoadOptions;
   readonly #sent: Promise<SentRequest>[] = [];
   readonly #running: Promise<void>;
+  readonly #avoided = new Set<string>();
   #wanted = Number.POSITIVE_INFINITY;
 
   constructor(options: LoadOptions) {
@@ -39,6 +40,11 @@ export class Load {
     return Promise.all(this.#sent);
   }
 
+  /** Call it before a node's worker is killed: `addresses` learns of that only later. */
+  avoid(address: string): void {
+    this.#avoided.add(address);
+  }
+
   /** The number of requests sent so far. */
   count(): number {
     return this.#sent.length;
@@ -47,7 +53,7 @@ export class Load {
   async #run(): Promise<void> {
     const began = performance.now();
     for (let at = 0; at < this.#wanted; at += 1) {
-      const addresses = this.#options.addresses();
+      const addresses = this.#options.addresses().filter((one) => !this.#avoided.has(one));
       const address = addresses[at % addresses.length];
       if (address !== undefined) this.#sent.push(send(address, this.#options.port));
       // Schedule by absolute time, so that a slow machine does not reduce the rate.

@@ -1,10 +1,12 @@
 /** The web service that the tests put under load, and helpers to see which tasks answer. */
+
 import { Resolver } from "node:dns/promises";
 import { textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { chooseDnsPort } from "../../../packages/worker/src/dns/shell/port.ts";
 import { findFreePort } from "../../support/free-port.ts";
 import type { LocalCluster, LocalClusterNode } from "../../support/local-cluster.ts";
+import { waitForRoutes } from "../../support/routes.ts";
 import { until } from "../../support/wait.ts";
 import { Load, send } from "./load.ts";
 
@@ -15,7 +17,7 @@ export interface Web {
   readonly port: number;
 }
 
-/** Creates a service, then waits until all replicas answer and every node serves it. */
+/** Creates a service, then waits until all replicas answer through every node. */
 export async function runWeb(
   cluster: LocalCluster,
   options: {
@@ -31,17 +33,13 @@ export async function runWeb(
   const size = ["--replicas", `${replicas}`];
   await cluster.skein("run", "--name", name, ...size, ...publish, ...flags, "--", ...command);
   await waitForAllReplicas(cluster, { name, port }, replicas);
-  await waitForEveryNode(cluster, { name, port });
+  await waitForEveryNode(cluster, { name, port }, replicas);
   return { name, port };
 }
 
-/** Waits until each node serves the port. A response on 127.0.0.1 shows that for only one node. */
-export async function waitForEveryNode(cluster: LocalCluster, web: Web): Promise<void> {
-  for (const { address } of cluster.nodes()) {
-    await until(20_000, `${address} serves ${web.name}`, async () => {
-      return (await send(address, web.port)).error === undefined;
-    });
-  }
+/** Waits until each node routes the port to this many tasks. */
+export function waitForEveryNode(cluster: LocalCluster, web: Web, tasks = 1): Promise<void> {
+  return waitForRoutes(cluster.nodes(), { port: web.port, tasks, limitMs: 20_000 });
 }
 
 /** Waits until `count` wanted tasks run and each of them answers on 127.0.0.1 (or `address`). */

@@ -2,14 +2,14 @@
  * Behaviour that only a large cluster shows: the broadcast tree (Plumtree), the loss of many
  * members at once, and an isolated member that suspects itself instead of the others.
  */
+
 import { computeRootHash } from "@skein/common/gossip/state";
 import { GOSSIP_TREE_THRESHOLD } from "@skein/common/limits";
 import { expect } from "chai";
+import { IS_LONG } from "../../support/tier.ts";
 import { GossipWorld } from "./gossip-world.ts";
 
 const SEED = 3;
-/** The slower tests run only in the full tier. */
-const FULL = Number(process.env["SKEIN_SIM_SEEDS"] ?? "1") > 5;
 
 function settled(size: number): GossipWorld {
   const world = new GossipWorld(SEED, size);
@@ -40,7 +40,7 @@ describe("gossip above a hundred members", function () {
     expect(lazy.filter((count) => count > 0).length).to.be.above(world.members.length / 2);
   });
 
-  if (FULL) {
+  if (IS_LONG) {
     it("repairs the tree when members die, and reaches all members meanwhile", () => {
       const world = settled(GOSSIP_TREE_THRESHOLD + 10);
       copies(world, 10);

@@ -1,15 +1,15 @@
 /**
- * Checks the properties of gossip at several cluster sizes. SKEIN_SIM_SEEDS above 5 (the full tier)
- * adds a run with 100 members. A run with 1,000 takes minutes: `SKEIN_GOSSIP_MEMBERS=1000 npm test
- * -- simulator`. A run with 5,000 uses one process per property: `npm run bench --
- * gossip-sim-5000`.
+ * Checks the properties of gossip at several cluster sizes. The long tier adds a run with 100
+ * members. A run with 1,000 takes minutes: `SKEIN_GOSSIP_MEMBERS=1000 npm test -- FILE`. A run with
+ * 5,000 uses one process per property: `npm run bench -- gossip-sim-5000`.
  */
+
 import { expect } from "chai";
+import { IS_LONG } from "../../support/tier.ts";
 import { PROPERTIES, settledWorld } from "./properties.ts";
 
-const FULL = Number(process.env["SKEIN_SIM_SEEDS"] ?? "1") > 5;
 const LARGE = Number(process.env["SKEIN_GOSSIP_MEMBERS"] ?? "0");
-const USUAL = FULL ? [3, 25, 100] : [3, 25];
+const USUAL = IS_LONG ? [3, 25, 100] : [3, 25];
 const SIZES = LARGE > 0 ? [LARGE] : USUAL;
 const SEED = Number(process.env["SKEIN_SIM_SEED"] ?? "1");
 

@@ -1,0 +1,9 @@
+/** `npm run test:times` stores the times that the latest test runs in this checkout measured. */
+import { SUITES } from "./suites.ts";
+import { listJobs } from "./test/jobs.ts";
+import { storeMeasuredTimes } from "./test/times.ts";
+
+const names = SUITES.flatMap(listJobs).map(({ name }) => name);
+console.log(
+  `scripts/test/times.json: updated ${storeMeasuredTimes(names)} of ${names.length} jobs`,
+);

@@ -1,0 +1,78 @@
+/**
+ * Measures the CPU time of a command. Daemons detach, so only a cgroup counts them. The meter uses
+ * one only where `cpuacct` is a hierarchy of its own: any other would change how the tests'
+ * processes are scheduled, or which controllers their nodes may use. Elsewhere it counts the
+ * processes that were waited for.
+ */
+import { accessSync, constants, mkdtempSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
+
+const MOUNT = "/sys/fs/cgroup/cpuacct";
+/** Helpers such as esbuild's service end a moment after the process that started them. */
+const EXIT_POLLS_MAX = 100;
+const EXIT_POLL_MS = 20;
+const PARENT = findParentCgroup();
+
+export const COUNTS_DAEMONS = PARENT !== undefined;
+
+export class CpuMeter {
+  readonly #cgroup = PARENT === undefined ? undefined : mkdtempSync(join(PARENT, "test-"));
+  readonly #timesFile: string;
+
+  /** `directory` holds the meter's file until `stop`. */
+  constructor(directory: string) {
+    this.#timesFile = join(directory, "times");
+  }
+
+  wrap(command: readonly string[]): readonly string[] {
+    if (this.#cgroup !== undefined) {
+      return ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', this.#cgroup, ...command];
+    }
+    return ["sh", "-c", '"$@"; code=$?; times >>"$0"; exit $code', this.#timesFile, ...command];
+  }
+
+  /** Returns the seconds that all wrapped commands have used. */
+  async stop(): Promise<number> {
+    if (this.#cgroup === undefined) {
+      return sumShellTimes(readFileSync(this.#timesFile, { encoding: "utf8", flag: "a+" }));
+    }
+    const processes = join(this.#cgroup, "cgroup.procs");
+    for (let polls = 0; polls < EXIT_POLLS_MAX && readFileSync(processes).length > 0; polls += 1) {
+      await setTimeout(EXIT_POLL_MS);
+    }
+    const nanoseconds = Number(readFileSync(join(this.#cgroup, "cpuacct.usage"), "utf8"));
+    removeCgroup(this.#cgroup);
+    return nanoseconds / 1e9;
+  }
+}
+
+/** Adds up the output of the shell's `times`, such as `0m0.01s 1m2.50s`. */
+export function sumShellTimes(text: string): number {
+  return [...text.matchAll(/(\d+)m(\d+)[.,](\d+)s/g)]
+    .map(([, minutes, whole, fraction]) => 60 * Number(minutes) + Number(`${whole}.${fraction}`))
+    .reduce((sum, seconds) => sum + seconds, 0);
+}
+
+function findParentCgroup(): string | undefined {
+  try {
+    const own = /^\d+:cpuacct:(.*)$/m.exec(readFileSync("/proc/self/cgroup", "utf8"))?.[1];
+    if (own === undefined) return undefined;
+    accessSync(join(MOUNT, own), constants.W_OK);
+    return join(MOUNT, own);
+  } catch {
+    // The system has no cgroups, or this user may not create one.
+    return undefined;
+  }
+}
+
+function removeCgroup(directory: string): void {
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    if (entry.isDirectory()) removeCgroup(join(directory, entry.name));
+  }
+  try {
+    rmdirSync(directory);
+  } catch (error) {
+    console.log(`A process outlived its test file: ${String(error)}`);
+  }
+}

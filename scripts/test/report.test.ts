@@ -1,0 +1,92 @@
+/** When a skip fails a run, and the rules that keep the quick tier independent of luck and load. */
+import { readFileSync } from "node:fs";
+import { expect } from "chai";
+import fc from "fast-check";
+import { SUITES } from "../suites.ts";
+import { sumShellTimes } from "./cpu-meter.ts";
+import { printReport } from "./report.ts";
+import type { JobOutcome } from "./run-job.ts";
+import { listSuiteFiles } from "./select.ts";
+import { LISTED_SKIPS } from "./skips.ts";
+
+const DEFAULT_TIMEOUT_MS = 120_000;
+const PASSED: JobOutcome = {
+  job: { name: "a", files: [], suite: { name: "a", tier: "full" } },
+  times: { wall: 1, cpu: 1 },
+  passes: [{ file: "a", title: "works", fullTitle: "works" }],
+  pending: [],
+  failures: [],
+  passedOnRetry: [],
+  fileTimes: [],
+};
+
+/** Returns the lines about failures, and the last line. */
+function report(changes: Partial<JobOutcome>, isStrict: boolean): readonly string[] {
+  const lines: string[] = [];
+  const { log } = console;
+  console.log = (line: string) => lines.push(line);
+  try {
+    const hasPassed = printReport([PASSED, { ...PASSED, passes: [], ...changes }], { isStrict });
+    expect(hasPassed).to.equal(lines.at(-1)?.endsWith(", 0 failed"));
+  } finally {
+    console.log = log;
+  }
+  return lines.filter((line) => /^(failed|\d+ passed)/.test(line));
+}
+
+describe("a skipped test", () => {
+  const pending = ["one", "two"].map((fullTitle) => ({ file: "b", fullTitle }));
+
+  it("fails a strict run, which names each", () => {
+    expect(report({ pending }, false)).to.deep.equal(["1 passed, 0 failed"]);
+    expect(report({ pending }, true)).to.deep.equal([
+      "failed: skipped, and not listed in scripts/test/skips.ts: one (b)",
+      "failed: skipped, and not listed in scripts/test/skips.ts: two (b)",
+      "1 passed, 2 failed",
+    ]);
+  });
+
+  it("fails a strict run if its whole file could not run", () => {
+    expect(report({ skipped: "no chromium" }, true).at(-1)).to.equal("1 passed, 1 failed");
+  });
+
+  it("is allowed only by both its file and its title", () => {
+    const { file, title } = LISTED_SKIPS[0] ?? expect.fail("no skip is listed");
+    const last = (skip: JobOutcome["pending"][number]) => report({ pending: [skip] }, true).at(-1);
+    expect(last({ file, fullTitle: `a suite ${title}` })).to.equal("1 passed, 0 failed");
+    expect(last({ file, fullTitle: "another" })).to.equal("1 passed, 1 failed");
+    expect(last({ file: "b", fullTitle: title })).to.equal("1 passed, 1 failed");
+  });
+
+  it("is listed only while it exists", () => {
+    const stale = LISTED_SKIPS.filter(
+      ({ file, title }) => !readFileSync(file, "utf8").includes(title),
+    );
+    expect(stale).to.deep.equal([]);
+  });
+});
+
+describe("the quick tier", () => {
+  it("gives every property test a fixed seed", () => {
+    const draw = () => fc.sample(fc.nat(), 20);
+    expect(draw()).to.deep.equal(draw());
+  });
+
+  it("has no file that lowers the timeout, which a busy machine would exceed", () => {
+    const lowering = SUITES.filter(({ tier }) => tier === "quick")
+      .flatMap(listSuiteFiles)
+      .filter((file) => file !== "scripts/test/reporter.test.ts")
+      .filter((file) =>
+        [...readFileSync(file, "utf8").matchAll(/(?:this|\))\.timeout\(([\d_]+)\)/g)].some(
+          ([, ms = ""]) => Number(ms.replaceAll("_", "")) < DEFAULT_TIMEOUT_MS,
+        ),
+      );
+    expect(lowering, "remove their calls of timeout").to.deep.equal([]);
+  });
+});
+
+describe("CPU time without a cgroup", () => {
+  it("is the sum of the shell's times, with a decimal point or comma", () => {
+    expect(sumShellTimes("0m0.250000s 0m0,25s\n1m2.5s 0m1.000s\n")).to.equal(64);
+  });
+});

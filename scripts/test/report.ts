@@ -1,0 +1,87 @@
+/** What a test run prints: times, skips, failures and the final count. */
+import { notShown } from "../parity/shown.ts";
+import { COUNTS_DAEMONS } from "./cpu-meter.ts";
+import type { FailedTest } from "./retry.ts";
+import type { JobOutcome } from "./run-job.ts";
+import { findSkipReason, listAllowedSkips, listSkips } from "./skips.ts";
+import type { Times } from "./times.ts";
+
+/** Of the files that share a process, only those that take this long get a row. */
+const LISTED_SECONDS_MIN = 1;
+
+/** Prints a job's failures as soon as it has ended. */
+export function printFailures({ job, failures, passedOnRetry }: JobOutcome): void {
+  printTests("FAILED", job.suite.name, failures);
+  printTests("PASSED ONLY WHEN RUN AGAIN", job.suite.name, passedOnRetry);
+}
+
+/** Returns whether the run has passed. */
+export function printReport(
+  outcomes: readonly JobOutcome[],
+  options: { isStrict: boolean },
+): boolean {
+  printTimes(outcomes);
+  const passes = outcomes.flatMap((outcome) => outcome.passes);
+  const ranFiles = outcomes.flatMap(({ job, skipped }) => (skipped === undefined ? job.files : []));
+  for (const feature of notShown(ranFiles, passes)) {
+    console.log(`docs/reference/swarm-features.md: not shown by this run: ${feature}`);
+  }
+  let failed = printSkips(outcomes, options.isStrict);
+  for (const { job, failures, passedOnRetry } of outcomes) {
+    printTests("failed", job.suite.name, failures);
+    printTests("passed only when run again", job.suite.name, passedOnRetry);
+    failed += failures.length;
+  }
+  if (passes.length + failed === 0) {
+    console.log("failed: no test ran: none was selected, or all were skipped on this machine");
+    failed = 1;
+  }
+  console.log(`${passes.length} passed, ${failed} failed`);
+  return failed === 0;
+}
+
+function printTimes(outcomes: readonly JobOutcome[]): void {
+  const printRow = ({ wall, cpu }: Times, counts: readonly unknown[], name: string): void => {
+    const cells = [wall.toFixed(1), cpu.toFixed(1), ...[0, 1, 2].map((at) => counts[at] ?? "")];
+    console.log(`${cells.map((cell) => String(cell).padStart(8)).join("")}  ${name}`);
+  };
+  const byWall = (a: Times, b: Times): number => b.wall - a.wall;
+  console.log("\n  wall s   CPU s  passed  failed skipped");
+  for (const outcome of outcomes.toSorted((a, b) => byWall(a.times, b.times))) {
+    const { job, times, passes, failures, pending, fileTimes } = outcome;
+    if (outcome.skipped !== undefined) continue;
+    printRow(times, [passes.length, failures.length, pending.length], job.name);
+    if (job.suite.oneProcess !== true) continue;
+    const listed = fileTimes.filter(({ wall }) => wall >= LISTED_SECONDS_MIN);
+    for (const one of listed.sort(byWall)) printRow(one, [], `  ${one.file}`);
+  }
+  const cpu = outcomes.reduce((sum, { times }) => sum + times.cpu, 0);
+  printRow({ wall: process.uptime(), cpu }, [], "the whole run");
+  if (!COUNTS_DAEMONS) {
+    console.log("CPU times leave out daemons: counting them needs root and cgroup v1's cpuacct.");
+  }
+}
+
+/** Returns how many skips count as failures. */
+function printSkips(outcomes: readonly JobOutcome[], isStrict: boolean): number {
+  const allowed = listAllowedSkips();
+  let failed = 0;
+  for (const skip of outcomes.flatMap(listSkips)) {
+    const reason = findSkipReason(skip, allowed);
+    const test = `${skip.fullTitle} (${skip.file})`;
+    if (reason !== undefined) console.log(`skipped: ${test}: ${reason}`);
+    else if (!isStrict) console.log(`skipped: ${test}`);
+    else {
+      console.log(`failed: skipped, and not listed in scripts/test/skips.ts: ${test}`);
+      failed += 1;
+    }
+  }
+  return failed;
+}
+
+function printTests(label: string, suite: string, tests: readonly FailedTest[]): void {
+  for (const { fullTitle, file, message } of tests) {
+    const line = message.replace(/\s+/g, " ").slice(0, 500);
+    console.log(`${label}: ${suite}: ${fullTitle} (${file}): ${line}`);
+  }
+}

@@ -1,0 +1,158 @@
+/** Runs one job: in its own session and, as root, in its own network namespace. */
+import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { join, relative, resolve } from "node:path";
+import { bundle } from "../../test/support/bundle.ts";
+import type { MochaOutcome } from "../test-reporter.ts";
+import type { Capabilities } from "./capabilities.ts";
+import { CpuMeter } from "./cpu-meter.ts";
+import { findFiles } from "./find-files.ts";
+import type { Job } from "./jobs.ts";
+import type { SuiteResult, TestId } from "./retry.ts";
+import { filesToRetry, mergeRuns } from "./retry.ts";
+import { startSession } from "./session.ts";
+import type { Times } from "./times.ts";
+
+export interface JobOutcome extends SuiteResult {
+  readonly job: Job;
+  readonly times: Times;
+  readonly fileTimes: MochaOutcome["fileTimes"];
+  /** Why this machine cannot run the job. */
+  readonly skipped?: string;
+}
+
+export interface JobOptions {
+  readonly capabilities: Capabilities;
+  /** The only job of a run prints as it goes. Others print when they have ended. */
+  readonly isAlone: boolean;
+}
+
+interface JobContext extends JobOptions {
+  readonly job: Job;
+  readonly directory: string;
+  readonly meter: CpuMeter;
+}
+
+type JobResult = Omit<JobOutcome, "job" | "times">;
+
+const NOTHING: JobResult = {
+  passes: [],
+  pending: [],
+  failures: [],
+  passedOnRetry: [],
+  fileTimes: [],
+};
+/** 192.0.2.7 stands in for an outside host, which tasks must be able to reach. */
+const SET_UP_NETWORK = 'ip link set lo up && ip address add 192.0.2.7/32 dev lo && exec "$@"';
+
+export async function runJob(job: Job, options: JobOptions): Promise<JobOutcome> {
+  const skipped = job.suite.needs?.map((need) => options.capabilities.get(need)).find(Boolean);
+  if (skipped !== undefined) return { job, times: { wall: 0, cpu: 0 }, skipped, ...NOTHING };
+  mkdirSync("dist", { recursive: true });
+  const directory = mkdtempSync(join("dist", "test-"));
+  const meter = new CpuMeter(directory);
+  const context = { job, directory, meter, ...options };
+  const startedAt = performance.now();
+  const running = job.suite.command === undefined ? runFiles(context) : runCommand(context);
+  const result = await running.catch((error: unknown) => failedRun(job.name, String(error)));
+  const times = { wall: (performance.now() - startedAt) / 1000, cpu: await meter.stop() };
+  rmSync(directory, { recursive: true });
+  return { job, times, ...result };
+}
+
+async function runCommand(context: JobContext): Promise<JobResult> {
+  const command = context.job.suite.command ?? [];
+  const title = command.join(" ");
+  if ((await execute(command, {}, context)) !== 0) return failedRun(title, "see its output above");
+  return { ...NOTHING, passes: [{ title, fullTitle: title, file: "" }] };
+}
+
+function failedRun(fullTitle: string, message: string): JobResult {
+  const failure = { fullTitle, file: "", message, timedOut: false, isHook: false };
+  return { ...NOTHING, failures: [failure] };
+}
+
+async function runFiles(context: JobContext): Promise<JobResult> {
+  const { suite, files, name } = context.job;
+  const unmatched = suite.mocha?.find((pattern) => findFiles(pattern).length === 0);
+  if (unmatched !== undefined) return failedRun(unmatched, "no file matches");
+  const first = await runMocha(files, context);
+  const retried = suite.realProcesses === true ? filesToRetry(first) : [];
+  if (retried.length === 0) return first;
+  console.log(`\n== ${name}: timed out, running again`);
+  return { ...first, ...mergeRuns(first, await runMocha(retried, context)) };
+}
+
+async function runMocha(files: readonly string[], context: JobContext): Promise<JobResult> {
+  const { directory, job } = context;
+  const { suite } = job;
+  const outcomeFile = resolve(directory, "outcome.json");
+  rmSync(outcomeFile, { force: true });
+  const sources = ["scripts/test-reporter.ts", "test/support/property-seed.ts", ...files];
+  const isBundled = suite.bundled === true;
+  const [reporter = "", seed = "", ...tests] = isBundled
+    ? await bundle({ root: process.cwd(), sources, directory })
+    : sources.map((source) => resolve(source));
+  const node = isBundled ? ["--enable-source-maps"] : ["--import", "tsx"];
+  const command = [process.execPath, ...node, "node_modules/mocha/bin/mocha.js"];
+  // At a low priority a computation may take many times as long.
+  const timeout = suite.background === true ? "900000" : "120000";
+  const options = ["--no-config", "--reporter", reporter, "--timeout", timeout, "--require", seed];
+  options.push("--exit", "--forbid-only", "--fail-zero");
+  const hasClusters = suite.realProcesses === true || suite.name === "chaos";
+  if (hasClusters) options.push("--require", "./test/support/offer-incidents.ts");
+  const env = { SKEIN_TEST_OUTCOME: outcomeFile };
+  const code = await execute([...command, ...options, ...tests], env, context);
+  try {
+    const outcome = readOutcome(outcomeFile, isBundled ? directory : ".");
+    if (code === 0 || outcome.failures.length > 0) return outcome;
+    const count = outcome.passes.length + outcome.pending.length;
+    return failedRun(job.name, count === 0 ? "it has no test" : `exit code ${code}`);
+  } catch {
+    // A crash before the end is a failure, whatever was counted.
+    return failedRun(job.name, `ended with ${code} before its last test`);
+  }
+}
+
+/** `root` is the directory of the tests that ran. Each has the path of its source below it. */
+function readOutcome(file: string, root: string): JobResult {
+  const outcome = JSON.parse(readFileSync(file, "utf8")) as MochaOutcome;
+  const local = <Item extends Pick<TestId, "file">>(item: Item): Item => ({
+    ...item,
+    file: relative(root, item.file || root).replace(/\.mjs$/, ".ts"),
+  });
+  if (process.env["SKEIN_TEST_SLOWEST"] !== undefined) {
+    for (const { title, ms } of outcome.slowest) console.log(`  slow: ${ms} ms: ${title}`);
+  }
+  return {
+    passes: outcome.passes.map(local),
+    pending: outcome.pending.map(local),
+    failures: outcome.failures.map(local),
+    passedOnRetry: [],
+    fileTimes: outcome.fileTimes.map(local),
+  };
+}
+
+async function execute(
+  command: readonly string[],
+  env: Readonly<Record<string, string>>,
+  { job, directory, meter, capabilities, isAlone }: JobContext,
+): Promise<number> {
+  const { background = false, tier, env: defaults } = job.suite;
+  const hasOwnNetwork = !background && capabilities.get("namespaces") === undefined;
+  const prefix = hasOwnNetwork ? ["unshare", "--net", "sh", "-c", SET_UP_NETWORK, "sh"] : [];
+  // A file, because a pipe would stay open for as long as any process that the test left.
+  const log = join(directory, "output");
+  const output = openSync(log, "w");
+  const child = startSession(meter.wrap([...prefix, ...command]), {
+    stdio: isAlone ? ["ignore", "inherit", "inherit"] : ["ignore", output, output],
+    env: { ...defaults, ...process.env, ...env },
+    // The quick tier has no cluster to make way for.
+    isBackground: background && tier !== "quick",
+  });
+  closeSync(output);
+  const code = await new Promise<number | null>((resolve, reject) => {
+    child.once("error", reject).once("exit", resolve);
+  });
+  if (!isAlone) process.stdout.write(`\n== ${job.name}\n${readFileSync(log, "utf8")}`);
+  return code ?? 1;
+}

@@ -1,0 +1,60 @@
+/** Decides in which order, in which shard and in which lane the jobs run. */
+import type { Job } from "./jobs.ts";
+import type { StoredTimes } from "./times.ts";
+
+export interface Shard {
+  /** From 1 to `count`. */
+  readonly index: number;
+  readonly count: number;
+}
+
+export interface Lanes {
+  /** Besides these, one lane runs only background jobs. */
+  readonly lanes: number;
+  /** How many of `lanes` may run jobs that use the network. */
+  readonly networkLanes: number;
+}
+
+/** Longer than most files, so that a new file starts early and cannot prolong the end. */
+const UNKNOWN_SECONDS = 60;
+
+export function sortLongestFirst(jobs: readonly Job[], times: StoredTimes): readonly Job[] {
+  return jobs.toSorted((a, b) => estimateSeconds(b, times) - estimateSeconds(a, times));
+}
+
+/** Gives each job, in order, to the shard with the least work. All machines agree on it. */
+export function selectShard(
+  jobs: readonly Job[],
+  shard: Shard,
+  times: StoredTimes,
+): readonly Job[] {
+  const totals = Array.from({ length: shard.count }, () => 0);
+  return jobs.filter((job) => {
+    const least = Math.min(...totals);
+    const at = totals.indexOf(least);
+    totals[at] = least + estimateSeconds(job, times);
+    return at + 1 === shard.index;
+  });
+}
+
+/** Runs the jobs in their order. A lane takes background jobs once it has no others left. */
+export async function runInLanes(
+  jobs: readonly Job[],
+  { lanes, networkLanes }: Lanes,
+  run: (job: Job) => Promise<void>,
+): Promise<void> {
+  const network = jobs.filter(({ suite }) => suite.background !== true);
+  const background = jobs.filter(({ suite }) => suite.background === true);
+  async function drain(_: unknown, lane: number): Promise<void> {
+    const next = () => (lane < networkLanes ? network.shift() : undefined) ?? background.shift();
+    for (let job = next(); job !== undefined; job = next()) await run(job);
+  }
+  await Promise.all(Array.from({ length: lanes + 1 }, drain));
+}
+
+/** The wall time of a background job says only how long it waited for the CPU. */
+function estimateSeconds({ name, suite }: Job, times: StoredTimes): number {
+  const stored = times[name];
+  if (stored === undefined) return UNKNOWN_SECONDS;
+  return Math.max(1, suite.background === true ? stored.cpu : stored.wall);
+}

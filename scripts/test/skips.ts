@@ -1,0 +1,82 @@
+/** The only tests that CI may skip. Any other skip means that something was not installed. */
+import { existsSync } from "node:fs";
+import { succeeds } from "./capabilities.ts";
+import type { TestId } from "./retry.ts";
+import type { JobOutcome } from "./run-job.ts";
+
+export interface AllowedSkip {
+  readonly file: string;
+  /** A part of the test's full title. */
+  readonly title: string;
+  readonly reason: string;
+}
+
+const ALWAYS: readonly AllowedSkip[] = [
+  {
+    file: "test/integration/engine.test.ts",
+    title: "rejects another user when it is not root",
+    reason: "CI runs as root",
+  },
+  {
+    file: "test/integration/images.test.ts",
+    title: "with 32-bit programs",
+    reason: "not every kernel and CPU runs them",
+  },
+];
+
+const WITHOUT_MICROMAMBA: readonly AllowedSkip[] = [
+  {
+    file: "test/images/standalone-containers.test.ts",
+    title: "serves docker compose",
+    reason: "Debian 12 lacks Compose 2, and there is no micromamba to install it",
+  },
+];
+
+const WITH_CGROUP_V2: readonly AllowedSkip[] = [
+  {
+    file: "test/images/priority.test.ts",
+    title: "before the larger agent",
+    reason: "it needs cgroup v1",
+  },
+  {
+    file: "test/images/priority.test.ts",
+    title: "under a small CPU quota",
+    reason: "it needs cgroup v1",
+  },
+  {
+    file: "test/images/container-states.test.ts",
+    title: "takes CPU shares, CPUs and swap",
+    reason: "a container with cgroup v2 may not delegate this controller",
+  },
+  {
+    file: "test/integration/engine.test.ts",
+    title: "killed for lack of memory",
+    reason: "a container with cgroup v2 may not delegate this controller",
+  },
+  {
+    file: "test/integration/images.test.ts",
+    title: "with their memory limit",
+    reason: "a container with cgroup v2 may not delegate this controller",
+  },
+];
+
+/** Every entry, also those that do not apply to this machine. */
+export const LISTED_SKIPS = [...ALWAYS, ...WITHOUT_MICROMAMBA, ...WITH_CGROUP_V2];
+
+export function listAllowedSkips(): readonly AllowedSkip[] {
+  return [
+    ...ALWAYS,
+    ...(succeeds("micromamba", "--version") ? [] : WITHOUT_MICROMAMBA),
+    ...(existsSync("/sys/fs/cgroup/cgroup.controllers") ? WITH_CGROUP_V2 : []),
+  ];
+}
+
+/** A job that could not run at all counts as one skip. */
+export function listSkips({ job, skipped, pending }: JobOutcome): readonly TestId[] {
+  return skipped === undefined ? pending : [{ fullTitle: `all tests: ${skipped}`, file: job.name }];
+}
+
+export function findSkipReason(skip: TestId, allowed: readonly AllowedSkip[]): string | undefined {
+  return allowed.find(({ file, title }) => file === skip.file && skip.fullTitle.includes(title))
+    ?.reason;
+}

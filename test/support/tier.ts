@@ -1,0 +1,8 @@
+/** Lets one test file run some cases on every commit, and the others in `npm run test:long`. */
+
+export const IS_LONG = process.env["SKEIN_TEST_LONG"] === "1";
+
+/** Whether the case at this index runs in this tier. The full tier has every `every`th case. */
+export function isCaseOfTier(index: number, every: number): boolean {
+  return (index % every !== 0) === IS_LONG;
+}
