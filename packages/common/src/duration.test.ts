@@ -26,7 +26,7 @@ function released(amount: fc.Arbitrary<string>, units: Record<string, number>, m
 }
 
 function check<T>(values: fc.Arbitrary<T>, test: (value: T) => void): void {
-  fc.assert(fc.property(values, test), { seed: 1, numRuns: 500 });
+  fc.assert(fc.property(values, test), { numRuns: 500 });
 }
 
 describe("durations", () => {
