@@ -84,6 +84,9 @@ const ONLY_LONG = [
   "test/integration/scale.test.ts", // test/failures/{leader,task}-lost.test.ts
 ];
 
+/** These call `useSharedCluster`. */
+const SHARING = ["test/failures/availability.test.ts", "test/failures/service-changed.test.ts"];
+
 const FULL: readonly Definition[] = [
   { name: "integration", ...REAL, mocha: ["test/integration/*.test.ts"], except: ONLY_LONG },
   { name: "five hosts", ...REAL, mocha: ["test/hosts/*.test.ts"], needs: ["root", "namespaces"] },
@@ -98,7 +101,13 @@ const FULL: readonly Definition[] = [
   { name: "ingress, bad cases", ...REAL, mocha: ["test/ingress/*.test.ts"] },
   // Never retried: a timeout would hide the history, which is checked at the end.
   { name: "chaos", mocha: ["test/chaos/*.test.ts"] },
-  { name: "failures", ...REAL, mocha: ["test/failures/*.test.ts"], except: ONLY_LONG },
+  {
+    name: "failures",
+    ...REAL,
+    mocha: ["test/failures/*.test.ts"],
+    except: [...ONLY_LONG, ...SHARING],
+  },
+  { name: "failures: shared cluster", ...REAL, oneProcess: true, mocha: SHARING },
   { name: "docker CLI", ...REAL, mocha: ["test/docker/*.test.ts"], needs: ["docker"] },
   { name: "cli, life and failures", ...REAL, mocha: ["test/cli/full/*.test.ts"] },
   { name: "cli", ...REAL, mocha: ["test/cli/*.test.ts"] },

@@ -5,12 +5,12 @@ import { expect } from "chai";
 import type { LocalCluster, LocalClusterNode } from "../support/local-cluster.ts";
 import { pause, timeUntil } from "../support/wait.ts";
 import { failures, slowest } from "./support/load.ts";
-import { recordMeasurement, useCluster } from "./support/suite.ts";
+import { recordMeasurement, useSharedCluster } from "./support/suite.ts";
 import { loadOn, nodeWithTask, runWeb, type Web, waitForAllReplicas } from "./support/web.ts";
 
 describe("availability of a node", function availability() {
   this.timeout(60_000);
-  const cluster = useCluster(1, 3);
+  const cluster = useSharedCluster();
   let web: Web;
   let node: LocalClusterNode;
 

@@ -5,12 +5,12 @@ import { expect } from "chai";
 import type { LocalCluster } from "../support/local-cluster.ts";
 import { pause, timeUntil, until } from "../support/wait.ts";
 import { failures, send, slowest } from "./support/load.ts";
-import { recordMeasurement, useCluster } from "./support/suite.ts";
+import { recordMeasurement, useSharedCluster } from "./support/suite.ts";
 import { loadOn, runWeb, type Web, waitForAllReplicas } from "./support/web.ts";
 
 describe("service changed", function serviceChanged() {
   this.timeout(60_000);
-  const cluster = useCluster(1, 3);
+  const cluster = useSharedCluster();
   let web: Web;
 
   it("a rolling update replaces every task; no request fails", async () => {

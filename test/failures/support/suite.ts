@@ -4,12 +4,16 @@
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { textAt } from "@skein/cli/api/json-path";
+import { must } from "@skein/common/assert";
 import { expect } from "chai";
 import { LocalCluster, REPOSITORY } from "../../support/local-cluster.ts";
+import { until } from "../../support/wait.ts";
 
 const LOG_LINES_SHOWN = 25;
 
 const measurements: string[] = [];
+let shared: LocalCluster | undefined;
 
 before(function build() {
   this.timeout(180_000);
@@ -19,6 +23,8 @@ before(function build() {
   });
   expect(built.status, "exit code of the build").to.equal(0);
 });
+
+after("the shared cluster goes down", () => shared && takeDown(shared));
 
 after("figures", () => {
   if (measurements.length > 0)
@@ -49,13 +55,43 @@ export function useCluster(managers: number, workers: number): () => LocalCluste
   afterEach("logs of a failure", function logs() {
     if (this.currentTest?.state === "failed") showLogs(get());
   });
-  after("down", async function down() {
+  after("down", function down() {
     this.timeout(60_000);
-    await get().down();
-    expect(get().leftBehind(), "processes left behind").to.deep.equal([]);
-    expect(existsSync(get().stateDir), "state directory left behind").to.equal(false);
+    return takeDown(get());
   });
   return get;
+}
+
+/**
+ * Like `useCluster(1, 3)`, but one cluster serves all files of this process. It is for tests that
+ * leave every node running and active. Their services are removed after each `describe`.
+ */
+export function useSharedCluster(): () => LocalCluster {
+  const get = (): LocalCluster => must(shared, "the shared cluster");
+  before("up", async function up() {
+    this.timeout(90_000);
+    if (shared !== undefined) return;
+    shared = new LocalCluster();
+    await shared.up(1, 3);
+  });
+  afterEach("logs of a failure", function logs() {
+    if (this.currentTest?.state === "failed") showLogs(get());
+  });
+  after("remove the services", async () => {
+    for (const service of await get().get("/services")) {
+      await get().skein("service", "rm", textAt(service, "ID"));
+    }
+    await until(30_000, "no task is left", async () => {
+      return get().taskPids().length + (await get().get("/tasks")).length === 0;
+    });
+  });
+  return get;
+}
+
+async function takeDown(cluster: LocalCluster): Promise<void> {
+  await cluster.down();
+  expect(cluster.leftBehind(), "processes left behind").to.deep.equal([]);
+  expect(existsSync(cluster.stateDir), "state directory left behind").to.equal(false);
 }
 
 function showLogs(cluster: LocalCluster): void {
