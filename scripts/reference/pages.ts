@@ -3,7 +3,10 @@ import { readFileSync } from "node:fs";
 import { createProgram } from "@skein/cli/program";
 import { renderCliPage } from "./cli-page.ts";
 import { findErrorCodes, findLabels, findMetrics, findVariables, readSource } from "./names.ts";
+import { updateReleaseTable } from "./releases-page.ts";
 import { updateRows } from "./table-page.ts";
+
+const UPGRADE_PAGE = "docs/operations/upgrade.md";
 
 const program = await createProgram();
 
@@ -16,6 +19,7 @@ export function generatePages(): ReadonlyMap<string, string> {
   };
   return new Map([
     ["docs/reference/cli.md", renderCliPage(program)],
+    [UPGRADE_PAGE, updateReleaseTable(readFileSync(UPGRADE_PAGE, "utf8"))],
     tablePage("labels", findLabels(source)),
     tablePage("environment", findVariables(source)),
     tablePage("errors", findErrorCodes(source)),

@@ -19,7 +19,12 @@ import { systemClock } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { issueNodeCertificate } from "@skein/common/system/tls/certificates";
 import { writeNodeIdentity } from "@skein/common/system/tls/identity";
-import { type BackupHeader, RESTORE_FILE, type RestorePlan } from "@skein/common/wire/backup";
+import {
+  type BackupHeader,
+  RESTORE_FILE,
+  RESTORE_PLAN_FORMAT,
+  type RestorePlan,
+} from "@skein/common/wire/backup";
 import { encodeJsonHeader } from "@skein/common/wire/json-header";
 import { compareNames } from "../output/order.ts";
 import { claimFreeAddresses } from "./address-claim.ts";
@@ -194,7 +199,7 @@ export function buildRestorePlan(
     };
   });
   return {
-    format: 1,
+    format: RESTORE_PLAN_FORMAT,
     at,
     nodes,
     index: logIndex(head.index + RESTORE_INDEX_AHEAD),

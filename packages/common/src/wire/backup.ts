@@ -21,9 +21,11 @@ export type BackupSource = Decoded<typeof backupSourceSchema>;
 /** The digest is also used as a file name, so it is checked strictly. */
 const archiveDigest = v.pipe(v.string(), v.regex(/^sha256:[0-9a-f]{64}$/));
 
+export const BACKUP_FORMAT = 2;
+
 export const backupHeaderSchema = v.object({
   /** In format 2, bundle archives come between this head and the state. */
-  format: v.picklist([1, 2]),
+  format: v.picklist([1, BACKUP_FORMAT]),
   /** Wall time of the backup. */
   at: count,
   /** Index of the last command in the state. */
@@ -56,9 +58,11 @@ export const backupHeaderSchema = v.object({
 });
 export type BackupHeader = Decoded<typeof backupHeaderSchema>;
 
+export const RESTORE_PLAN_FORMAT = 1;
+
 /** How a restored state is adapted to the new cluster. All its managers get the same plan. */
 export const restorePlanSchema = v.object({
-  format: v.literal(1),
+  format: v.literal(RESTORE_PLAN_FORMAT),
   /** Wall time of the restore. */
   at: count,
   /** The new log starts after this index. */

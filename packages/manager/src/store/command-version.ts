@@ -3,10 +3,13 @@
  * newer version only when all its managers support it (docs/internals/store.md).
  */
 
+import type { Mount } from "@skein/common/model/mount";
+import type { NetworkSpec } from "@skein/common/model/network";
+import type { ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
 import type { Command, CommandOf } from "./command.ts";
 
-/** The highest command version that this binary supports. */
+/** The highest command version that this binary supports. Raising it needs a new release. */
 export const COMMAND_VERSION = 7;
 /** The version that every binary supports. A new cluster starts with it. */
 export const COMMAND_VERSION_FIRST = 1;
@@ -49,10 +52,10 @@ const LATER_KINDS: Partial<Record<Command["kind"], number>> = {
 };
 
 /** The command version that added IPv6 networks. Older managers would ignore the new fields. */
-const IPV6_VERSION = 2;
+const IPV6_COMMAND_VERSION = 2;
 
 /** The command version that added singleton services. An older leader would start a second task. */
-const SINGLETON_VERSION = 3;
+const SINGLETON_COMMAND_VERSION = 3;
 
 /**
  * The command version that added virtual addresses on `ingress`, and a network's address range and
@@ -61,10 +64,10 @@ const SINGLETON_VERSION = 3;
 export const ADDRESSES_COMMAND_VERSION = 4;
 
 /** The command version that added `slave` to a bind mount. Older managers would drop the field. */
-const SLAVE_MOUNT_VERSION = 4;
+const SLAVE_MOUNT_COMMAND_VERSION = 4;
 
 /** The command version that added `forceUpdateHigh`. Older managers would drop the field. */
-const FORCE_UPDATE_VERSION = 5;
+const FORCE_UPDATE_COMMAND_VERSION = 5;
 
 /** The command version that added the heartbeat period. Older managers would drop the field. */
 export const HEARTBEAT_COMMAND_VERSION = 5;
@@ -73,22 +76,25 @@ export const HEARTBEAT_COMMAND_VERSION = 5;
 export const DOCKER_DEFAULTS_COMMAND_VERSION = 6;
 
 /** The command version that added `publishAddresses`. Older managers would drop the field. */
-const PUBLISH_ADDRESSES_VERSION = 6;
+const PUBLISH_ADDRESSES_COMMAND_VERSION = 6;
 
 /** The command version that added `subnetBits` and `snapshots`. Older managers would drop them. */
-const TUNING_VERSION = 6;
+const TUNING_COMMAND_VERSION = 6;
 
-/** The settings of `set-trust` that later versions added. */
-export type NewerSettings = Pick<
-  CommandOf<"set-trust">,
-  "heartbeatMs" | "publishAddresses" | "subnetBits" | "snapshots"
->;
+/** The settings of `set-trust` that later versions added, with the version that added each. */
+const LATER_SETTINGS = [
+  ["heartbeatMs", HEARTBEAT_COMMAND_VERSION],
+  ["publishAddresses", PUBLISH_ADDRESSES_COMMAND_VERSION],
+  ["subnetBits", TUNING_COMMAND_VERSION],
+  ["snapshots", TUNING_COMMAND_VERSION],
+] as const;
+
+export type NewerSettings = Pick<CommandOf<"set-trust">, (typeof LATER_SETTINGS)[number][0]>;
 
 /** The minimum cluster version for a change of these settings. */
 export function getSettingsCommandVersion(settings: NewerSettings): number {
-  if ((settings.subnetBits ?? settings.snapshots) !== undefined) return TUNING_VERSION;
-  if (settings.publishAddresses !== undefined) return PUBLISH_ADDRESSES_VERSION;
-  return settings.heartbeatMs === undefined ? COMMAND_VERSION_FIRST : HEARTBEAT_COMMAND_VERSION;
+  const used = LATER_SETTINGS.filter(([name]) => settings[name] !== undefined);
+  return Math.max(COMMAND_VERSION_FIRST, ...used.map(([, version]) => version));
 }
 
 /** The command version that added a service's `domain`. Older managers would drop the field. */
@@ -101,70 +107,100 @@ export const HOST_NETWORK_COMMAND_VERSION = 6;
 export const UNCONFINED_COMMAND_VERSION = 6;
 
 /** The command version that added a volume's `options` and a network's `mtu`. */
-const DRIVER_OPTIONS_VERSION = 6;
+const DRIVER_OPTIONS_COMMAND_VERSION = 6;
 
 /** The command version that added a client's `readOnly`. Older managers would drop the field. */
-const READ_ONLY_CLIENT_VERSION = 6;
+const READ_ONLY_CLIENT_COMMAND_VERSION = 6;
 
-function hasDriverOptions(command: Command): boolean {
-  if (command.kind === "create-network") return command.spec.mtu !== undefined;
-  if (command.kind !== "create-service" && command.kind !== "update-service") return false;
-  return command.spec.task.process.mounts?.some(({ options }) => options !== undefined) === true;
+interface LaterField {
+  readonly version: number;
+  readonly isUsedBy: (command: Command) => boolean;
 }
 
-/** The minimum cluster version that a command needs. */
+function serviceField(version: number, isSet: (spec: ServiceSpec) => boolean): LaterField {
+  return { version, isUsedBy: (command) => isServiceWrite(command) && isSet(command.spec) };
+}
+
+function mountField(version: number, isSet: (mount: Mount) => boolean): LaterField {
+  return serviceField(version, ({ task }) => task.process.mounts?.some(isSet) === true);
+}
+
+function networkField(version: number, isSet: (spec: NetworkSpec) => boolean): LaterField {
+  return {
+    version,
+    isUsedBy: (command) => command.kind === "create-network" && isSet(command.spec),
+  };
+}
+
+function isServiceWrite(
+  command: Command,
+): command is CommandOf<"create-service" | "update-service"> {
+  return command.kind === "create-service" || command.kind === "update-service";
+}
+
+/** Fields added after the first version, with the version that added each, in any order. */
+const LATER_FIELDS: readonly LaterField[] = [
+  networkField(IPV6_COMMAND_VERSION, ({ ipv6 }) => ipv6 === true),
+  networkField(ADDRESSES_COMMAND_VERSION, ({ range, reserved }) => Boolean(range ?? reserved)),
+  networkField(DRIVER_OPTIONS_COMMAND_VERSION, ({ mtu }) => mtu !== undefined),
+  mountField(SLAVE_MOUNT_COMMAND_VERSION, ({ slave }) => slave === true),
+  mountField(DRIVER_OPTIONS_COMMAND_VERSION, ({ options }) => options !== undefined),
+  serviceField(IMAGES_COMMAND_VERSION, ({ task }) => task.platforms !== undefined),
+  serviceField(FORCE_UPDATE_COMMAND_VERSION, ({ task }) => task.forceUpdateHigh !== undefined),
+  serviceField(DOMAIN_COMMAND_VERSION, ({ domain }) => domain !== undefined),
+  serviceField(HOST_NETWORK_COMMAND_VERSION, ({ task }) => task.hostNetwork === true),
+  serviceField(UNCONFINED_COMMAND_VERSION, ({ task }) => task.process.rights?.unconfined === true),
+  {
+    version: HELD_CHANGES_COMMAND_VERSION,
+    isUsedBy: (command) => isServiceWrite(command) && command.run !== undefined,
+  },
+  {
+    version: FALLBACK_COMMAND_VERSION,
+    isUsedBy: (command) =>
+      command.kind === "fill-slots" && command.items.some((item) => item.keepsFallback),
+  },
+  {
+    version: READ_ONLY_CLIENT_COMMAND_VERSION,
+    isUsedBy: (command) => command.kind === "add-client" && command.client.readOnly === true,
+  },
+];
+
+/** The minimum cluster version that a command needs: the highest of its kind, fields and steps. */
 export function requiredCommandVersion(command: Command): number {
-  if (hasDriverOptions(command)) return DRIVER_OPTIONS_VERSION;
-  if (command.kind === "fill-slots" && command.items.some((item) => item.keepsFallback)) {
-    return FALLBACK_COMMAND_VERSION;
+  let version = LATER_KINDS[command.kind] ?? COMMAND_VERSION_FIRST;
+  for (const field of LATER_FIELDS) {
+    if (field.isUsedBy(command)) version = Math.max(version, field.version);
   }
-  if (command.kind === "add-client" && command.client.readOnly) return READ_ONLY_CLIENT_VERSION;
-  if (command.kind === "set-trust") return getSettingsCommandVersion(command);
-  const isService = command.kind === "create-service" || command.kind === "update-service";
-  if (isService && command.run !== undefined) return HELD_CHANGES_COMMAND_VERSION;
-  if (isService && command.spec.domain !== undefined) return DOMAIN_COMMAND_VERSION;
-  if (isService && command.spec.task.hostNetwork === true) return HOST_NETWORK_COMMAND_VERSION;
-  if (isService && command.spec.task.process.rights?.unconfined) return UNCONFINED_COMMAND_VERSION;
-  if (isService && command.spec.task.forceUpdateHigh !== undefined) return FORCE_UPDATE_VERSION;
-  if (isService && command.spec.task.process.mounts?.some(({ slave }) => slave === true)) {
-    return SLAVE_MOUNT_VERSION;
-  }
-  if (isService && command.spec.task.platforms !== undefined) return IMAGES_COMMAND_VERSION;
-  if (command.kind === "create-network" && (command.spec.range ?? command.spec.reserved)) {
-    return ADDRESSES_COMMAND_VERSION;
-  }
-  const isLater = command.kind === "create-network" && command.spec.ipv6 === true;
-  const own = isLater ? IPV6_VERSION : (LATER_KINDS[command.kind] ?? COMMAND_VERSION_FIRST);
-  return command.kind === "write-stack"
-    ? Math.max(own, ...command.steps.map(requiredCommandVersion))
-    : own;
+  if (command.kind === "set-trust") return Math.max(version, getSettingsCommandVersion(command));
+  if (command.kind !== "write-stack") return version;
+  return Math.max(version, ...command.steps.map(requiredCommandVersion));
 }
 
 /** The command version that added `diskFull` to a node's description. */
 export const DISK_FULL_COMMAND_VERSION = 3;
 
 /** The command version that added `failedTask` to the status of an update. */
-const FAILED_TASK_VERSION = 6;
+const FAILED_TASK_COMMAND_VERSION = 6;
 
 /** The command version that added `diskLow` and `faults` to a node's description. */
 export const MACHINE_FAULTS_COMMAND_VERSION = 6;
 
 /** The command version that added a health check's output to a task's status. */
-const HEALTH_OUTPUT_VERSION = 6;
+const HEALTH_OUTPUT_COMMAND_VERSION = 6;
 
 /**
  * Strips what older versions do not know about a node or a task. Rejecting it would lose the whole
  * change.
  */
 export function stripNewerFields(command: Command, version: number): Command {
-  if (command.kind === "report-tasks" && version < HEALTH_OUTPUT_VERSION) {
+  if (command.kind === "report-tasks" && version < HEALTH_OUTPUT_COMMAND_VERSION) {
     const items = command.items.map(({ taskId, status: { output: _output, ...status } }) => ({
       taskId,
       status,
     }));
     return { ...command, items };
   }
-  if (command.kind === "set-update-status" && version < FAILED_TASK_VERSION) {
+  if (command.kind === "set-update-status" && version < FAILED_TASK_COMMAND_VERSION) {
     const { failedTask: _failedTask, ...status } = command.status;
     return { ...command, status };
   }
@@ -187,13 +223,9 @@ export function stripNewerFields(command: Command, version: number): Command {
  */
 export function versionToPropose(command: Command): number {
   const steps = command.kind === "write-stack" ? command.steps : [command];
-  const hasSingleton = steps.some(
-    (step) =>
-      (step.kind === "create-service" || step.kind === "update-service") &&
-      isSingleton(step.spec.task),
-  );
+  const hasSingleton = steps.some((step) => isServiceWrite(step) && isSingleton(step.spec.task));
   return Math.max(
     requiredCommandVersion(command),
-    hasSingleton ? SINGLETON_VERSION : COMMAND_VERSION_FIRST,
+    hasSingleton ? SINGLETON_COMMAND_VERSION : COMMAND_VERSION_FIRST,
   );
 }

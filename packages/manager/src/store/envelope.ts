@@ -11,7 +11,7 @@ export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
 }
 
 /** The command version from which a label may be named `constructor` or `prototype`. */
-const ANY_LABEL_NAME_VERSION = 6;
+const ANY_LABEL_NAME_COMMAND_VERSION = 6;
 
 /** What the leader decoded to check its own entries, until it applies them. */
 const checked = new WeakMap<Uint8Array, CommandEnvelope>();
@@ -23,7 +23,8 @@ export function decodeEnvelope(bytes: Uint8Array): Result<CommandEnvelope, Decod
     return ok(known);
   }
   const decoded = decode(commandEnvelopeSchema, bytes);
-  if (decoded.ok && decoded.value.version < ANY_LABEL_NAME_VERSION) dropObjectKeys(decoded.value);
+  if (decoded.ok && decoded.value.version < ANY_LABEL_NAME_COMMAND_VERSION)
+    dropObjectKeys(decoded.value);
   return decoded;
 }
 

@@ -35,13 +35,13 @@ const SNAPSHOT_JOIN_BYTES = 4 * 1024 * 1024;
 export const SNAPSHOT_SLICE_ROWS = 250;
 /** Bytes in one slice of a snapshot: a config or a task's spec can be a megabyte long. */
 export const SNAPSHOT_SLICE_BYTES = 1024 * 1024;
-const FORMAT = 1;
+const SNAPSHOT_FORMAT = 1;
 const LENGTH_BYTES = 4;
 
 const partSchema = variant("part", [
   v.object({
     part: v.literal("head"),
-    format: v.literal(FORMAT),
+    format: v.literal(SNAPSHOT_FORMAT),
     index: indexNumber,
     time: count,
     addressCursor: count,
@@ -95,7 +95,7 @@ export function snapshotSlices(
   const { index, time, addressCursor } = view;
   const cluster: { cluster?: Cluster } =
     view.cluster === undefined ? {} : { cluster: view.cluster };
-  const head = { part: "head", format: FORMAT, index, time, addressCursor, ...cluster };
+  const head = { part: "head", format: SNAPSHOT_FORMAT, index, time, addressCursor, ...cluster };
   return encodeParts(head, [
     ["node", view.nodes.listInSteps()],
     ["service", view.services.listInSteps()],

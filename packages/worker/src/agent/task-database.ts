@@ -30,9 +30,9 @@ const JOURNAL_RETRY_MS = 1000;
 /** A journal longer than this is refused: it cannot be ours. */
 const JOURNAL_BYTES_MAX = 256 * 1024 * 1024;
 const PATH = "tasks.db";
-const FORMAT = 1;
+const TASK_DATABASE_FORMAT = 1;
 /** "SKTD", then the format as one byte, then three zero bytes. */
-const HEADER = Uint8Array.of(0x53, 0x4b, 0x54, 0x44, FORMAT, 0, 0, 0);
+const HEADER = Uint8Array.of(0x53, 0x4b, 0x54, 0x44, TASK_DATABASE_FORMAT, 0, 0, 0);
 const FRAME_HEADER_BYTES = 8;
 
 export interface TaskDatabaseDeps {
@@ -243,8 +243,10 @@ function load(
   if (HEADER.subarray(0, 4).some((byte, at) => bytes[at] !== byte)) {
     return done(`Cannot read ${PATH}: it is not a task database`);
   }
-  if (bytes[4] !== FORMAT) {
-    return done(`Cannot read ${PATH}: it has format ${bytes[4]}, this version reads ${FORMAT}`);
+  if (bytes[4] !== TASK_DATABASE_FORMAT) {
+    return done(
+      `Cannot read ${PATH}: it has format ${bytes[4]}, this version reads ${TASK_DATABASE_FORMAT}`,
+    );
   }
   const { live, end } = replay(bytes);
   if (end === bytes.length) {

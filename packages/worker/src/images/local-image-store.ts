@@ -16,8 +16,10 @@ import { ImageError } from "@skein/common/system/image/image-error";
 import type { ImageStore, StoredImages } from "@skein/common/system/image/image-store";
 import * as v from "valibot";
 
+const IMAGE_STORE_FORMAT = 1;
+
 const fileSchema = v.object({
-  format: v.literal(1),
+  format: v.literal(IMAGE_STORE_FORMAT),
   images: v.array(imageSchema),
   registries: registrySettingsSchema,
 });
@@ -27,7 +29,11 @@ export class LocalImageStore implements ImageStore {
   readonly files: BlobStore;
   readonly #path: string;
   readonly #usersOf: UsersOf;
-  #state: Decoded<typeof fileSchema> = { format: 1, images: [], registries: NO_REGISTRY_SETTINGS };
+  #state: Decoded<typeof fileSchema> = {
+    format: IMAGE_STORE_FORMAT,
+    images: [],
+    registries: NO_REGISTRY_SETTINGS,
+  };
 
   private constructor(files: BlobStore, path: string, usersOf: UsersOf) {
     this.files = files;

@@ -16,7 +16,7 @@ import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
 import { systemClock } from "@skein/common/system/system-clock";
 import { writeNodeIdentity } from "@skein/common/system/tls/identity";
 import type { BackupHeader, BackupSource, RestorePlan } from "@skein/common/wire/backup";
-import { RESTORE_FILE } from "@skein/common/wire/backup";
+import { RESTORE_FILE, RESTORE_PLAN_FORMAT } from "@skein/common/wire/backup";
 import { encodeJsonHeader } from "@skein/common/wire/json-header";
 
 export function openBackupSource({
@@ -78,7 +78,7 @@ function planRestore(config: NodeConfig, head: BackupHeader, at: number): Restor
         ({ ...node, nodeId: id, from: id, role: "worker", address: "" }) as const,
     );
   return {
-    format: 1,
+    format: RESTORE_PLAN_FORMAT,
     at,
     index: logIndex(head.index + RESTORE_INDEX_AHEAD),
     cluster: { id: config.clusterId, name: config.clusterName, taskPool },

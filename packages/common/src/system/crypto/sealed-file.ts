@@ -43,7 +43,7 @@ export interface SealedFileError {
 }
 
 const MAGIC = Buffer.from("SKEINBAK");
-const VERSION = 1;
+const SEALED_FILE_FORMAT = 1;
 const KEY_BYTES = 32;
 const SALT_BYTES = 16;
 const PREFIX_BYTES = 7;
@@ -65,7 +65,7 @@ export async function createSealedFileKey(
 ): Promise<SealedFileKey> {
   const header = Buffer.alloc(SEALED_FILE_HEADER_BYTES);
   MAGIC.copy(header);
-  header.writeUInt32LE(VERSION, AT.version);
+  header.writeUInt32LE(SEALED_FILE_FORMAT, AT.version);
   header.set([logN, R, P], AT.logN);
   randomBytes(SALT_BYTES).copy(header, AT.salt);
   randomBytes(PREFIX_BYTES).copy(header, AT.prefix);
@@ -100,10 +100,10 @@ export function checkSealedFileHeader(header: Uint8Array): Result<Buffer, Sealed
     return failWith("damaged", "the file is truncated in its header");
   const version = bytes.readUInt32LE(AT.version);
   const isIntact = computeChecksum(bytes).equals(bytes.subarray(AT.sum, AT.mac));
-  if (isIntact && version !== VERSION) {
+  if (isIntact && version !== SEALED_FILE_FORMAT) {
     return failWith(
       "version",
-      `the file has format ${version}, but this version reads format ${VERSION}`,
+      `the file has format ${version}, but this version reads format ${SEALED_FILE_FORMAT}`,
     );
   }
   const logN = bytes[AT.logN] ?? 0;

@@ -3,7 +3,7 @@ import type { Cluster } from "@skein/common/model/cluster";
 import { fail, ok, type Result } from "@skein/common/result";
 import { type SealedFileKey, StreamEncryptor } from "@skein/common/system/crypto/sealed-file";
 import { storeKeyToJson } from "@skein/common/system/crypto/store-key";
-import type { BackupHeader } from "@skein/common/wire/backup";
+import { BACKUP_FORMAT, type BackupHeader } from "@skein/common/wire/backup";
 import { encodeJsonHeader } from "@skein/common/wire/json-header";
 import type { BundleBackend } from "../../bundles/bundle-store.ts";
 import { nodeName } from "../../store/node-name.ts";
@@ -46,7 +46,7 @@ function buildHead(deps: BackupSourceDeps, cluster: Cluster): Result<BackupHeade
   const { certificatePem, privateKeyPem } = keys.value.authority;
   const missing = deps.bundles?.missing().map((bundle) => bundle.name) ?? [];
   return ok({
-    format: 2,
+    format: BACKUP_FORMAT,
     archives: [...(deps.bundles?.archives() ?? [])],
     ...(missing.length === 0 ? {} : { missingBundles: [...new Set(missing)] }),
     at: deps.wall(),

@@ -1,0 +1,135 @@
+/**
+ * Every release, with its stored and wire formats and the features that depend on them. A row does
+ * not change once it is released. A new format needs a new row, and a new version in package.json.
+ */
+
+/** Format numbers, by the name of the constant that has the number in the source. */
+export type Formats = Readonly<Record<string, number>>;
+
+export interface Release {
+  /** The version in package.json. */
+  readonly version: string;
+  /** Distinguishes the releases before 0.3.0 that reported the same version. */
+  readonly build?: number;
+  /** The formats that this release added or raised. */
+  readonly formats: Formats;
+  /** What is available only once all managers run this release, in Markdown. */
+  readonly features: readonly string[];
+}
+
+/** Oldest first. */
+export const RELEASES: readonly Release[] = [
+  {
+    version: "0.1.0",
+    build: 1,
+    formats: {
+      COMMAND_VERSION: 2,
+      WAL_FORMAT_VERSION: 1,
+      SNAPSHOT_FORMAT: 1,
+      TASK_DATABASE_FORMAT: 1,
+      SEALED_FILE_FORMAT: 1,
+      BACKUP_FORMAT: 2,
+      RESTORE_PLAN_FORMAT: 1,
+      LINK_PROTOCOL_VERSION: 1,
+      DISPATCH_VERSION: 1,
+      GOSSIP_VERSION: 1,
+    },
+    features: ["IPv6 networks"],
+  },
+  {
+    version: "0.1.0",
+    build: 2,
+    formats: { COMMAND_VERSION: 4, IMAGE_STORE_FORMAT: 1, RECORDING_FORMAT: 2, INCIDENT_FORMAT: 1 },
+    features: [
+      "Images and `Placement.Platforms`",
+      "singletons",
+      "`--ip-range` and `--aux-address`",
+      "addresses on `ingress`, which existing services get at the switch",
+      "`rslave` bind mounts, which existing services get at their next update, with new tasks",
+    ],
+  },
+  {
+    version: "0.2.0",
+    build: 1,
+    formats: { COMMAND_VERSION: 5 },
+    features: [
+      "[Keeping tasks that are suspect](failures.md), and the related changes to updates",
+      "changing `--dispatcher-heartbeat`",
+      "a `ForceUpdate` above 2^53 - 1",
+    ],
+  },
+  {
+    version: "0.2.0",
+    build: 2,
+    formats: { COMMAND_VERSION: 6, STEP_FORMAT: 2 },
+    features: [
+      "Domains",
+      "alerts",
+      "scheduled backups",
+      "read-only certificates",
+      "`skein service run`",
+      "updates that wait for `depends_on`",
+      "reserved nodes",
+      "`--publish-addr`, `--snapshot-interval` and `--default-addr-pool-mask-length`",
+      "standalone containers on overlay networks",
+      "`--network host` and `seccomp=unconfined` for services",
+      "volume options and the MTU option",
+      "labels named `constructor` or `prototype`",
+      "Docker's rules for `HOST`, `PORT` and the owners of secrets in new services",
+      "a job's last success",
+      "low disk space and failed machine checks in `skein status`",
+      "a starting task's health check output",
+    ],
+  },
+  {
+    version: "0.2.0",
+    build: 3,
+    formats: { COMMAND_VERSION: 7 },
+    features: ["A service's versions keep their numbers when its history drops old ones"],
+  },
+  { version: "0.3.0", formats: {}, features: [] },
+];
+
+/** The formats of the last of these releases. */
+export function getFormats(releases: readonly Release[]): Formats {
+  return Object.assign({}, ...releases.map(({ formats }) => formats));
+}
+
+/** Returns what is wrong with the table, given the package's version and the source's formats. */
+export function checkReleases(
+  releases: readonly Release[],
+  version: string,
+  formats: Formats,
+): readonly string[] {
+  const problems: string[] = [];
+  const last = releases.at(-1)?.version;
+  if (last !== version) problems.push(`the package is ${version}, but the last release is ${last}`);
+  const listed = getFormats(releases);
+  for (const name of Object.keys({ ...listed, ...formats })) {
+    if (listed[name] === formats[name]) continue;
+    const [now = "missing", then = "missing"] = [formats[name], listed[name]];
+    problems.push(`${name} is ${now} in the source, but ${then} in ${last}`);
+  }
+  for (const [at, release] of releases.entries()) {
+    const previous = releases[at - 1];
+    if (previous !== undefined && !mayFollow(previous, release)) {
+      problems.push(`the release after ${previous.version} needs a higher version`);
+    }
+  }
+  return problems;
+}
+
+/** The only versions that several builds share. */
+const REUSED_VERSIONS = ["0.1.0", "0.2.0"];
+
+function mayFollow(previous: Release, next: Release): boolean {
+  const order = next.version.localeCompare(previous.version, "en", { numeric: true });
+  return order > 0 || (order === 0 && REUSED_VERSIONS.includes(next.version));
+}
+
+/** Finds the format constants. A feature's first command version is not a format of its own. */
+export function findFormats(source: string): Formats {
+  const constants = source.matchAll(/\bconst (\w+_(?:FORMAT|VERSION)) = (\d+)\b/g);
+  const formats = [...constants].filter(([, name = ""]) => !name.endsWith("_COMMAND_VERSION"));
+  return Object.fromEntries(formats.map(([, name, value]) => [name, Number(value)]));
+}
