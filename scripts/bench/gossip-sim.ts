@@ -1,11 +1,9 @@
 /**
- * Compares our gossip with memberlist's rules in the simulator, on the same clock and under the
- * same faults. Measures how long it takes until all members know of an update, a kill, a freeze, an
- * update under churn, and the state of members that were cut off for 30 s. Also counts live members
- * declared dead while 4 % are starved of processor time.
+ * Measures gossip in the simulator: how long it takes until all members know of an update, a kill,
+ * a freeze, an update under churn, and the state of members that were cut off for 30 s. Also counts
+ * live members declared dead while 4 % are starved of processor time.
  */
 import { churn, type Strategy, starve, untilAll } from "../../test/sim/gossip/strategy.ts";
-import { memberlistStrategy } from "../../test/sim/gossip/strategy-memberlist.ts";
 import { ourStrategy } from "../../test/sim/gossip/strategy-ours.ts";
 import { report, reportTimes } from "./report.ts";
 
@@ -36,14 +34,10 @@ interface SimResults {
 export function benchGossipSim(sizes: readonly number[], rounds: number): Promise<void> {
   for (const size of sizes) {
     const began = Date.now();
-    const ours = measure(ourStrategy(SEED, size), rounds);
-    const theirs = measure(memberlistStrategy(SEED, size), rounds);
-    reportGossipTimes(size, ours.times, theirs.times);
-    reportCase(size, "false failures in 60 s with 4% of them short of CPU", "times", {
-      ours: ours.falseDeaths,
-      theirs: theirs.falseDeaths,
-    });
-    reportIdleTraffic(size, ours.idleBytes, theirs.idleBytes);
+    const { times, falseDeaths, idleBytes } = measure(ourStrategy(SEED, size), rounds);
+    reportGossipTimes(size, times);
+    reportCase(size, "false failures in 60 s with 4% of them short of CPU", "times", falseDeaths);
+    reportIdleTraffic(size, idleBytes);
     console.error(`${size} members: ${Math.round((Date.now() - began) / 1000)} s of real time`);
   }
   return Promise.resolve();
@@ -158,31 +152,17 @@ function starved(strategy: Strategy): number {
 }
 
 /** Reports the cases that have samples. */
-export function reportGossipTimes(size: number, ours: GossipTimes, theirs?: GossipTimes): void {
-  for (const what of TIMES) if (ours[what].length > 0) reportTime(size, what, ours, theirs);
+export function reportGossipTimes(size: number, times: GossipTimes): void {
+  for (const what of TIMES.filter((name) => times[name].length > 0)) {
+    reportTimes("gossip-sim", `${size} members, ${what} known to all`, times[what]);
+  }
 }
 
-function reportTime(
-  size: number,
-  what: Timed,
-  ours: GossipTimes,
-  theirs: GossipTimes | undefined,
-): void {
-  const peer = theirs && { name: "memberlist's rules", times: theirs[what] };
-  reportTimes("gossip-sim", `${size} members, ${what} known to all`, ours[what], peer);
+export function reportIdleTraffic(size: number, bytes: number): void {
+  reportCase(size, "an idle one sends", "B/s", bytes);
 }
 
-export function reportIdleTraffic(size: number, ours: number, theirs?: number): void {
-  reportCase(size, "an idle one sends", "B/s", { ours, theirs });
-}
-
-function reportCase(
-  size: number,
-  what: string,
-  unit: string,
-  { ours, theirs }: { readonly ours: number; readonly theirs: number | undefined },
-): void {
-  const peer = theirs === undefined ? null : { name: "memberlist's rules", value: theirs };
+function reportCase(size: number, what: string, unit: string, ours: number): void {
   const base = { bench: "gossip-sim", case: `${size} members, ${what}`, unit } as const;
-  report({ ...base, better: "lower", ours, peer });
+  report({ ...base, better: "lower", ours, peer: null });
 }

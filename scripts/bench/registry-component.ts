@@ -9,21 +9,20 @@ export const COMPONENT_BENCHMARKS: Benchmarks = {
     run: async ({ rounds }) => (await import("./gossip.ts")).benchGossip(rounds),
   },
   "gossip-sim": {
-    measures: "Gossip among 3 to 100 simulated members, beside a model of memberlist",
+    measures: "Gossip among 3 to 100 simulated members",
     argument: { counts: "rounds", full: 20, short: 3 },
     page: {
       title: "Gossip",
       method: `
         These are virtual times. The production code runs in the simulator, with latencies of 0.2 to
-        1 ms. It is compared with a model of memberlist's LAN rules under the same faults, not with
-        memberlist itself. Churn is 20 writes a second, a member that keeps restarting and 1% loss.
+        1 ms. Churn is 20 writes a second, a member that keeps restarting and 1% loss.
         A partition lasts 30 s.`,
     },
     run: async ({ rounds }) =>
       (await import("./gossip-sim.ts")).benchGossipSim([3, 25, 100], rounds),
   },
   "gossip-sim-1000": {
-    measures: "Gossip among 1,000 simulated members, beside a model of memberlist",
+    measures: "Gossip among 1,000 simulated members",
     shortForm: "200 members",
     argument: { counts: "rounds", full: 3, short: 1, max: 3 },
     run: async ({ rounds, short }) =>

@@ -54,7 +54,7 @@ export const PARITY: readonly ParitySection[] = [
       "follow constraints on labels",
     ],
     [
-      "rm, also while it drains",
+      "rm, also of a draining node",
       "yes",
       "packages/manager/src/leader/orchestrator/drain.test.ts",
       "may be removed while it drains: its task is given up in the same step",
@@ -68,13 +68,13 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "generic resources",
-      "yes, by the node label `skein.generic.KIND` instead of a daemon flag: set by managers, without a restart",
+      "yes: set the node label `skein.generic.KIND` instead of a daemon flag; it needs no restart",
       "packages/manager/src/leader/scheduler/schedule.test.ts",
       "are given by name or by number, and to nobody twice",
     ],
     [
-      "a drained node without room elsewhere",
-      "more: its task serves 600 s at most, whoever leads, then the node is empty",
+      "draining a node when the others are full",
+      "more: its tasks serve for up to 10 minutes, and then stop",
       "test/scenarios/transcripts.test.ts",
       "leader changes in a drain",
     ],
@@ -107,7 +107,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "image",
-      "more: pulled once for all nodes, loaded or built; also `host`, a program of the node itself, and `bundle:NAME`, a directory that every node gets",
+      "more: an image is pulled, loaded or built once for all nodes; `host` runs a program on the node, and `bundle:NAME` runs an uploaded directory",
       "test/cli/cluster.test.ts",
       "runs a service of a bundle that was pushed by name",
     ],
@@ -125,25 +125,25 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "group, cap-add, cap-drop, sysctl",
-      "yes, when the worker runs as root; sysctls of networks on the kernel plane alone",
+      "yes; a plain process needs a worker that runs as root, and network sysctls need a task with its own network",
       "test/integration/namespaces.test.ts",
       "has the groups and capabilities it asks for, and no others",
     ],
     [
       "docker volume create, ls, inspect, rm, prune",
-      "yes, of the driver `local`",
+      "yes, with the driver `local`",
       "test/integration/containers.test.ts",
       "has the volumes of its own node",
     ],
     [
       "tty, open standard input",
-      "yes, where the node has `script` of util-linux",
+      "yes, if the node has `script` from util-linux",
       "test/docker/containers.test.ts",
       "gives tasks of a service a terminal, or an input to type into",
     ],
     [
       "isolation, credential-spec",
-      "no: a task is a plain process; rejected",
+      "no: they exist only on Windows, and are rejected",
       "packages/manager/src/api/engine/service-unsupported.test.ts",
       "refuses by name what cannot apply to a plain process",
     ],
@@ -161,7 +161,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "mounts: bind, volume, tmpfs",
-      "yes, on nodes with mount namespaces; others get no such task",
+      "yes: such tasks run only on nodes with mount namespaces",
       "test/docker/services.test.ts",
       "gives a task files, volumes and names of its own",
     ],
@@ -173,7 +173,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "init",
-      "yes: orphans of a task are reaped in any case",
+      "yes: a task's orphaned processes are always reaped",
       "test/docker/services.test.ts",
       "gives a task files, volumes and names of its own",
     ],
@@ -185,13 +185,13 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "limits of CPU, memory, pids",
-      "yes, by cgroups 1 and 2; a node that cannot enforce one gets no such task",
+      "yes, with cgroup v1 and v2: such tasks run only on nodes that can enforce the limits",
       "test/integration/engine.test.ts",
       "keeps a limit, or refuses the task with the system's words",
     ],
     [
       "health checks",
-      "yes: they gate `running`, rotation and updates",
+      "yes: a task must pass to be `running`, to get traffic and to continue an update",
       "test/docker/services.test.ts",
       "waits for a health check, and replaces what stops passing it",
     ],
@@ -239,7 +239,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "networks with IPv6 (--ipv6)",
-      "yes, where tasks have networks of their own: not on the loopback plane",
+      "yes, on the rootless and kernel planes",
       "test/kernel/planes.test.ts",
       "supports names, balancing and isolation over IPv6",
     ],
@@ -269,7 +269,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "a missing image",
-      "more: refused if it cannot be pulled, and the service runs on",
+      "more: the update is rejected if the image cannot be pulled, and the service keeps running",
       "test/scenarios/transcripts.test.ts",
       "another image",
     ],
@@ -305,7 +305,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "logs",
-      "more: those of a node that is lost are kept",
+      "more: the managers keep the end of a lost node's logs",
       "test/docker/docker.test.ts",
       "leaves the lines of its tasks, those of an ended one complete",
     ],
@@ -318,7 +318,7 @@ export const PARITY: readonly ParitySection[] = [
     ["rename", "no: rejected, with instructions", "test/scenarios/transcripts.test.ts", "renamed"],
     [
       "scale to 0 and back",
-      "yes: specs and their history stay",
+      "yes: the spec and its history are kept",
       "test/scenarios/transcripts.test.ts",
       "scaled to nothing and back",
     ],
@@ -338,7 +338,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "start-first with host-mode ports",
-      "more: stops first instead of waiting for ever",
+      "more: the old task stops first, so the update does not hang",
       "packages/manager/src/leader/orchestrator/host-ports.test.ts",
       "stop first, whatever the update asks",
     ],
@@ -368,7 +368,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "a change of placement alone",
-      "more: what still fits runs on",
+      "more: tasks that still fit keep running",
       "packages/manager/src/leader/orchestrator/enforce.test.ts",
       "leaves a task alone that still fits new constraints",
     ],
@@ -380,7 +380,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "every update ends",
-      "more: deadlines until placed, started, in rotation",
+      "more: a task has deadlines to be placed, to start and to be ready",
       "packages/manager/src/leader/controllers.property.test.ts",
       "bring every service to rest: running, waiting with a reason, or ended for good",
     ],
@@ -391,14 +391,14 @@ export const PARITY: readonly ParitySection[] = [
       "scales, updates and rolls back, each until it converged",
     ],
     [
-      "rollback deeper than one",
-      "more: ten versions with differences",
+      "rollback by more than one version",
+      "more: ten versions are kept, and their differences shown",
       "packages/manager/src/api/explain/explain.test.ts",
       "keeps previous specs, and can restore any of them",
     ],
     [
       "blue-green",
-      "more: a second set beside the first, one switch, instant rollback",
+      "more: new tasks start beside the old ones, and traffic switches or rolls back at once",
       "packages/manager/src/leader/orchestrator/blue-green.test.ts",
       "switches the traffic in one step, when the last task is in rotation (B1, O16)",
     ],
@@ -410,7 +410,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "deadlines across a change of leader",
-      "more: they are stored, and every manager counts",
+      "more: they are stored, so a new leader continues them",
       "test/scenarios/transcripts.test.ts",
       "leader changes in an update",
     ],
@@ -442,7 +442,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "max replicas per node in a start-first update",
-      "more: of a slot's two tasks one counts, so that no node need be free",
+      "more: an update needs no spare node",
       "packages/manager/src/leader/orchestrator/host-ports.test.ts",
       "are no reason for a start-first update to wait where replicas are limited",
     ],
@@ -459,19 +459,19 @@ export const PARITY: readonly ParitySection[] = [
       "moves tasks to a node that joined, one for one, and serves meanwhile",
     ],
     [
-      "why a task waits",
+      "why a task is pending",
       "more: the reason for each node, with numbers",
       "packages/manager/src/api/explain/explain.test.ts",
       "explains a pending task for every node, with numbers",
     ],
     [
-      "a plan before anything is done",
+      "a preview of a change",
       "more",
       "packages/manager/src/api/explain/explain.test.ts",
       "shows what an update changes, restarts and adds",
     ],
     [
-      "events with reasons, timeline, the past",
+      "events with reasons, a timeline, and past states",
       "more",
       "packages/manager/src/api/explain/explain.test.ts",
       "is printed line by line, with the reasons",

@@ -20,6 +20,10 @@ export interface Command {
   readonly flags?: Readonly<Record<string, readonly string[] | true>>;
   /** Setup commands by flag. The survey runs them after `before` and before it tests that flag. */
   readonly flagBefore?: Readonly<Record<string, readonly (readonly string[])[]>>;
+  /** Replaces `args` for these flags. */
+  readonly flagArgs?: Readonly<Record<string, readonly string[]>>;
+  /** Replaces `args` in a second attempt with the image `host`, if the first is refused. */
+  readonly hostArgs?: readonly string[];
   /** The expected exit code, if not 0. */
   readonly code?: number;
   readonly input?: string;
@@ -38,10 +42,9 @@ const OWN = {
   before: [["create", "--name", "r{n}", "host", "true"]],
   after: [["rm", "-f", "r{n}"]],
 };
-const WITH_IMAGE = {
-  ...OWN,
-  before: [["create", "--name", "r{n}", "--network", "none", "tools:v1"]],
-};
+/** Creates the standalone container `stopped`, which has an image and a volume. */
+export const CREATE_STOPPED = ["create", "--name", "stopped", "--volume", "/data", "tools:v1"];
+const LOAD_IMAGE = ["load", "-i", "{image}"];
 const FORMAT = { "--format": ["{{json .}}"] };
 const FILTER_NAME = { "--filter": ["name=web"] };
 
@@ -152,6 +155,7 @@ const UPDATE_FLAGS: Command["flags"] = {
   "--image": ["host"],
   "--label-add": ["a=b"],
   "--label-rm": ["a"],
+  "--max-concurrent": ["1"],
   "--mount-add": ["type=bind,source=/tmp,target=/mnt"],
   "--mount-rm": ["/mnt"],
   "--network-add": ["survey"],
@@ -203,7 +207,7 @@ const RUN_FLAGS: Command["flags"] = {
   "--dns-option": ["ndots:2"],
   "--dns-search": ["example.org"],
   "--domainname": ["example.org"],
-  "--entrypoint": ["true"],
+  "--entrypoint": ["env"],
   "--env": ["A=1"],
   "--env-file": ["/dev/null"],
   "--expose": ["80"],
@@ -218,12 +222,13 @@ const RUN_FLAGS: Command["flags"] = {
   "--hostname": ["box"],
   "--init": true,
   "--interactive": true,
-  "--ip": ["10.0.0.9"],
-  "--ip6": ["fd00::9"],
+  "--ip": ["172.30.0.9", "--network", "fixed"],
+  "--ip6": ["fd00:30::9", "--network", "fixed"],
   "--ipc": ["host"],
   "--isolation": ["default"],
+  "--kernel-memory": ["64M"],
   "--label": ["a=b"],
-  "--link": ["web.1"],
+  "--link": ["linked"],
   "--link-local-ip": ["169.254.1.1"],
   "--log-driver": ["json-file"],
   "--log-opt": ["max-size=1m"],
@@ -233,8 +238,8 @@ const RUN_FLAGS: Command["flags"] = {
   "--memory-swap": ["128M", "--memory", "64M"],
   "--memory-swappiness": ["10"],
   "--mount": ["type=bind,source=/tmp,target=/mnt"],
-  "--network": ["side"],
-  "--network-alias": ["x", "--network", "side"],
+  "--network": ["fixed"],
+  "--network-alias": ["x", "--network", "fixed"],
   "--no-healthcheck": true,
   "--oom-kill-disable": true,
   "--oom-score-adj": ["100"],
@@ -264,9 +269,12 @@ const RUN_FLAGS: Command["flags"] = {
   "--uts": ["host"],
   "--volume": ["/tmp:/mnt"],
   "--volume-driver": ["other"],
-  "--volumes-from": ["web.1"],
+  "--volumes-from": ["stopped"],
   "--workdir": ["/"],
 };
+
+const FIXED_SUBNETS = ["--subnet", "172.30.0.0/24", "--ipv6", "--subnet", "fd00:30::/64"];
+const CREATE_FIXED = [["network", "create", "--driver", "bridge", ...FIXED_SUBNETS, "fixed"]];
 
 const CLUSTER_VOLUME = ["--type", "block"];
 /** Omits `--detach`, because the next CA rotation is refused until this one is done. */
@@ -391,11 +399,11 @@ export const COMMANDS: readonly Command[] = [
     name: "swarm ca",
     args: [],
     flags: {
-      "--ca-cert": [PEM, ...ROTATE],
+      "--ca-cert": [PEM, "--ca-key", PEM, ...ROTATE],
       "--ca-key": [PEM, "--ca-cert", PEM, ...ROTATE],
       "--cert-expiry": ["720h", ...ROTATE],
       "--detach": ["--rotate"],
-      "--external-ca": ["protocol=cfssl,url=https://127.0.0.1:1", ...ROTATE],
+      "--external-ca": ["protocol=cfssl,url=https://127.0.0.1:1", "--ca-cert", PEM, ...ROTATE],
       "--quiet": true,
       "--rotate": ["--quiet"],
     },
@@ -422,6 +430,7 @@ export const COMMANDS: readonly Command[] = [
     input: "a=1",
     after: [["secret", "rm", "c{n}"]],
     flags: { "--driver": ["vault"], "--label": ["a=b"], "--template-driver": ["golang"] },
+    flagArgs: { "--driver": ["c{n}"] },
   },
   {
     name: "secret ls",
@@ -526,19 +535,27 @@ export const COMMANDS: readonly Command[] = [
   { name: "restart", args: ["r{n}"], ...OWN },
   { name: "pause", args: ["web.1"] },
   { name: "unpause", args: ["web.1"] },
-  { name: "rename", args: ["web.1", "x"] },
-  { name: "update", always: ["--restart", "always"], args: ["r{n}"], ...OWN },
-  { name: "diff", args: ["r{n}"], ...WITH_IMAGE },
-  { name: "export", args: ["r{n}"], ...WITH_IMAGE },
-  { name: "commit", args: ["r{n}"], ...WITH_IMAGE },
+  { name: "rename", args: ["r{n}", "s{n}"], before: OWN.before, after: [["rm", "s{n}"]] },
+  { name: "update", always: ["--restart", "no"], args: ["stopped"] },
+  { name: "diff", args: ["stopped"] },
+  { name: "export", args: ["stopped"] },
+  { name: "commit", args: ["stopped"] },
   { name: "rm", args: ["r{n}"], before: [["create", "--name", "r{n}", "host", "true"]] },
   { name: "create", always: ["--name", "s{n}"], args: ["host", "true"], after: [["rm", "s{n}"]] },
   {
     name: "run",
     always: ["--name", "s{n}"],
-    args: ["host", "true"],
-    after: [["rm", "-f", "s{n}"]],
+    args: ["tools:v1", "id"],
+    hostArgs: ["host", "id"],
+    after: [["rm", "-f", "s{n}", "linked"]],
     flags: RUN_FLAGS,
+    flagBefore: {
+      "--ip": CREATE_FIXED,
+      "--ip6": CREATE_FIXED,
+      "--network": CREATE_FIXED,
+      "--network-alias": CREATE_FIXED,
+      "--link": [["run", "-d", "--name", "linked", "tools:v1", "sleep", "600"]],
+    },
   },
   { name: "container prune", always: ["--force"], args: [], flags: { "--filter": ["label=x"] } },
   {
@@ -556,7 +573,7 @@ export const COMMANDS: readonly Command[] = [
   { name: "pull", args: ["{registry}/team/tools:v1"] },
   { name: "push", args: ["{registry}/team/tools:v1"] },
   { name: "tag", args: ["tools:v1", "x"] },
-  { name: "rmi", args: ["tools:v1"], after: [["load", "-i", "{image}"]] },
+  { name: "rmi", args: ["tools:v1"], after: [LOAD_IMAGE] },
   { name: "history", args: ["tools:v1"] },
   { name: "save", args: ["tools:v1"] },
   { name: "load", args: ["-i", "{image}"] },
@@ -564,7 +581,7 @@ export const COMMANDS: readonly Command[] = [
     name: "image prune",
     always: ["--force"],
     args: [],
-    after: [["load", "-i", "{image}"]],
+    after: [LOAD_IMAGE],
     flags: { "--all": true, "--filter": ["label=x"] },
   },
   { name: "search", args: ["nginx"] },
@@ -624,6 +641,7 @@ export const COMMANDS: readonly Command[] = [
     name: "system prune",
     always: ["--force"],
     args: [],
+    after: [LOAD_IMAGE],
     flags: { "--all": true, "--filter": ["label=x"], "--volumes": true },
   },
 ];

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { API_VERSION } from "@skein/common/api/api-version";
 import { API_ROUTES } from "@skein/common/api/routes";
 import { REPOSITORY } from "../../support/local-cluster.ts";
-import { LIMITED } from "./endpoints.ts";
+import { LIMITED } from "./limitations.ts";
 import { renderOpenApi } from "./openapi.ts";
 import { renderPage } from "./page.ts";
 

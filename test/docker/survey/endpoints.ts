@@ -1,6 +1,5 @@
 /**
- * A sample request for each endpoint of Docker's API, to find out whether it is supported, and
- * notes on limitations. A parameter without a note is fully supported.
+ * A sample request for each endpoint of Docker's API, to find out whether it is supported.
  */
 
 export interface Sample {
@@ -68,7 +67,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   "GET /containers/{id}/export": { subject: "{created}" },
   "POST /commit": { query: "container=nosuch", also: [404] },
   "GET /containers/{id}/stats": { subject: "web.1", query: "stream=0&one-shot=1" },
-  "GET /containers/{id}/attach/ws": { subject: "web.1" },
+  "GET /containers/{id}/attach/ws": { subject: "plain" },
   "GET /containers/{id}/archive": { subject: "web.1", query: "path=package.json" },
   "HEAD /containers/{id}/archive": { subject: "web.1", query: "path=package.json" },
   "PUT /containers/{id}/archive": { subject: "web.1", query: "path=package.json", also: [400] },
@@ -78,7 +77,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   "POST /containers/{id}/restart": { subject: "plain" },
   "POST /containers/{id}/kill": { subject: "web.1", query: "signal=CONT" },
   "POST /containers/{id}/update": { subject: "plain", body: {} },
-  "POST /containers/{id}/rename": { subject: "web.1", query: "name=x" },
+  "POST /containers/{id}/rename": { subject: "{created}", query: "name=renamed" },
   "POST /containers/{id}/pause": { subject: "web.1" },
   "POST /containers/{id}/unpause": { subject: "web.1" },
   "POST /containers/{id}/attach": { subject: "web.1", query: "logs=1&stdout=1" },
@@ -112,60 +111,4 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   "POST /plugins/{name}/upgrade": { subject: "p" },
   "POST /plugins/{name}/push": { subject: "p" },
   "POST /plugins/{name}/set": { subject: "p" },
-};
-
-/** Known limitations, keyed by "METHOD /path" or "METHOD /path parameter". */
-export const LIMITED: Readonly<Record<string, string>> = {
-  "POST /swarm/leave": "of a machine that joined one; a local cluster ends with `skein down`",
-  "GET /info": "a manager counts the cluster's tasks as containers; plugins are not supported",
-  "GET /system/df": "containers have `SizeRw`, but no `SizeRootFs`",
-  "GET /volumes": "those of the node that gets the request, as everywhere below",
-  "GET /plugins": "always empty: plugins are not supported",
-  "POST /containers/create":
-    "on the node that gets the request: `docker run` below says which of its flags have a meaning",
-  "POST /containers/prune": "standalone containers of this node: the cluster removes its tasks",
-  "POST /build": "the classic protocol, not BuildKit's; limits of resources have no effect",
-  "POST /session":
-    "accepted for clients that send `version=2` with a context; nothing is read from it",
-  "POST /build remote": "refused: send the files",
-  "POST /build networkmode": "`host` or `none`",
-  "POST /build cachefrom": "ignored: the cache is the node's own",
-  "POST /build squash": "ignored",
-  "POST /build outputs": "ignored: the image goes to the store",
-  "POST /build/prune": "the cache of the node that gets the request",
-  "POST /build/prune min-free-space": "ignored",
-  "GET /containers/{id}/archive": "of an image's files, or the directory of a process",
-  "HEAD /containers/{id}/archive": "of an image's files, or the directory of a process",
-  "PUT /containers/{id}/archive": "into an image's files, or the directory of a process",
-  "POST /containers/{id}/resize": "of what has a terminal",
-  "POST /containers/{id}/start": "of standalone containers; a task is not started again",
-  "POST /containers/{id}/stop": "a task is replaced by the cluster",
-  "POST /containers/{id}/kill": "a task that ends is replaced by the cluster",
-  "DELETE /containers/{id}": "of standalone containers; a task that runs ends with `force`",
-  "GET /containers/{id}/stats": "no network statistics: processes of a node share its interfaces",
-  "POST /containers/{id}/restart": "a task is replaced by the cluster",
-  "GET /containers/{id}/changes": "of containers with an image",
-  "GET /containers/{id}/export": "of containers with an image",
-  "POST /commit": "of containers with an image, on the node that gets the request",
-  "POST /containers/{id}/update": "limits and restart policy of standalone containers",
-  "POST /networks/{id}/connect": "standalone containers only",
-  "POST /networks/{id}/disconnect": "standalone containers only",
-  "GET /events": "of everything but what `exec` does",
-  "GET /containers/json size": "sizes are 0: a process has no layers",
-  "GET /containers/{id}/json size": "sizes are 0: a process has no layers",
-  "POST /containers/{id}/attach detachKeys": "of what has a terminal",
-  "POST /containers/{id}/attach stdin": "of what was given a standard input",
-  "POST /containers/{id}/start detachKeys": "ignored: nothing is attached",
-  "DELETE /containers/{id} v": "of standalone containers with an image",
-  "DELETE /containers/{id} link": "refused",
-  "PUT /containers/{id}/archive copyUIDGID":
-    "ignored: the archive's owners, or the user of a process",
-  "POST /images/create fromSrc": "only `-`: the archive is the request's body",
-  "POST /images/load platform": "ignored: every platform in the archive is loaded",
-  "DELETE /images/{name} platforms": "ignored: an image goes with all its platforms",
-  "GET /images/json manifests": "ignored: one platform of each image is listed",
-  "DELETE /images/{name} force": "an image in use loses its name and stays",
-  "GET /plugins filters": "ignored: the list is empty",
-  "POST /services/{id}/update registryAuthFrom":
-    "ignored: the cluster has the image, and keeps no login",
 };

@@ -9,8 +9,9 @@ import { makeImage } from "../../support/image.ts";
 import { serveRegistry } from "../../support/image-registry.ts";
 import { type LocalCluster, REPOSITORY } from "../../support/local-cluster.ts";
 import { until } from "../../support/wait.ts";
-import { COMMANDS, type Command, STANDALONE } from "./commands.ts";
-import { LIMITED, SAMPLES } from "./endpoints.ts";
+import { COMMANDS, type Command, CREATE_STOPPED, STANDALONE } from "./commands.ts";
+import { SAMPLES } from "./endpoints.ts";
+import { LIMITED, REFUSED_HERE } from "./limitations.ts";
 
 /** `untried` marks a flag that has no sample value. */
 export type Support = "yes" | "limited" | "no" | "untried";
@@ -48,7 +49,7 @@ export async function survey(cluster: LocalCluster, options: SurveyOptions): Pro
   await prepare(cluster, docker);
   const commands: Finding[] = [];
   for (const command of COMMANDS) {
-    commands.push(finding(command.name, await tryOnce(command, docker, [])));
+    commands.push(await tryCommand(command, docker, []));
     if (withFlags(command.name)) commands.push(...(await tryFlags(command, docker)));
   }
   for (const args of STANDALONE.before) await docker(args);
@@ -91,6 +92,7 @@ async function prepare(cluster: LocalCluster, run: Docker): Promise<void> {
   await docker(["network", "create", "-d", "overlay", "survey"]);
   await docker(["volume", "create", "survey"]);
   await docker(["load", "-i", "{image}"]);
+  await docker(CREATE_STOPPED);
   await until(30_000, "the survey's tasks", async () => {
     const ended = await docker(["ps", "-aq", "--filter", "name=over.1", "--filter", "exited=0"]);
     return (await cluster.running("web")).length === 2 && ended.out !== "";
@@ -111,7 +113,7 @@ async function tryFlags(command: Command, docker: Docker): Promise<readonly Find
       continue;
     }
     const args = sample === true ? [flag] : [flag, ...sample];
-    found.push(finding(what, await tryOnce(command, docker, args)));
+    found.push(await tryCommand(command, docker, args));
   }
   return found;
 }
@@ -121,6 +123,21 @@ const OF_THE_CLIENT: ReadonlySet<string> = new Set([
   ...["--help", "--follow", "--no-stdin", "--sig-proxy", "--follow-link", "--no-resolve-image"],
   ...["--cidfile", "--disable-content-trust", "--label-file", "--use-api-socket", "--tree"],
 ]);
+
+/** `flags` is empty, or one flag with its sample arguments. */
+async function tryCommand(
+  command: Command,
+  docker: Docker,
+  flags: readonly string[],
+): Promise<Finding> {
+  const what = [command.name, ...flags.slice(0, 1)].join(" ");
+  const args = command.flagArgs?.[flags[0] ?? ""] ?? command.args;
+  const first = finding(what, await tryOnce({ ...command, args }, docker, flags));
+  if (first.verdict !== "no" || command.hostArgs === undefined) return first;
+  const second = await tryOnce({ ...command, args: command.hostArgs }, docker, flags);
+  if (second.code !== second.expected) return first;
+  return { what, verdict: "limited", reason: `Only with the image \`host\`. ${first.reason}` };
+}
 
 let number = 0;
 
@@ -142,18 +159,25 @@ async function tryOnce(
 }
 
 function finding(what: string, ran: Ran & { readonly expected: number }): Finding {
-  if (ran.code === ran.expected) return { what, verdict: "yes", reason: "" };
+  if (ran.code === ran.expected) return supported(what);
+  const { message, note } = REFUSED_HERE[what] ?? {};
+  if (note !== undefined && message?.test(ran.err)) return { what, verdict: "limited", reason: note };
   const lines = ran.err.split("\n").filter((text) => text.trim() !== "");
   const line = lines.find((text) => text.includes("Error")) ?? lines[0] ?? `exit ${ran.code}`;
   const reason = line.replace(/^.*?(Error response from daemon|Error): /, "").replace(ID, "ID");
   return { what, verdict: "no", reason: reason.replace(NAME, "NAME") };
 }
 
+function supported(what: string): Finding {
+  const reason = LIMITED[what] ?? "";
+  return { what, verdict: reason === "" ? "yes" : "limited", reason };
+}
+
 /** Ids and paths differ from run to run. */
 const ID = /\b[0-9a-z]{25}\b|\b[0-9a-f]{64}\b/g;
 
 /** Names that the survey generated. */
-const NAME = /\b[scn]\d+\b/g;
+const NAME = /\b[scnv]\d+\b/g;
 
 /** Reads the long names of a command's flags from its help. */
 async function listFlags(name: string, docker: Docker): Promise<readonly string[]> {
@@ -185,9 +209,7 @@ async function tryEndpoints(cluster: LocalCluster): Promise<readonly Finding[]> 
     const { status, message } = response;
     const isThere = status < 400 || sample.also?.includes(status) === true;
     const reason = String(message ?? status).replace(ID, "ID");
-    if (!isThere) found.push({ what, verdict: "no", reason });
-    else if (LIMITED[what] === undefined) found.push({ what, verdict: "yes", reason: "" });
-    else found.push({ what, verdict: "limited", reason: LIMITED[what] });
+    found.push(isThere ? supported(what) : { what, verdict: "no", reason });
   }
   return found;
 }

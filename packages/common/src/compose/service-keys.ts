@@ -25,7 +25,7 @@ const ignored = (note: string): ComposeKeySupport => ({ support: "ignored", note
 const no = (note: string): ComposeKeySupport => ({ support: "no", note });
 
 const UNSET = "services have no such setting, as in Swarm";
-const PULLED = "an image is pulled only if it is missing; use skein image pull to update it";
+const PULLED = "a deployment pulls an image that is missing or whose tag has moved; see --resolve-image";
 const AS_ROOT = "without an image, only when the node's agent runs as root";
 const MOUNTS = "on nodes with mount namespaces";
 
@@ -125,7 +125,7 @@ export const COMPOSE_SERVICE_KEYS: Readonly<Record<string, ComposeKeySupport>> =
   stop_signal: yes(),
   storage_opt: no(UNSET),
   sysctls: limited(
-    "message queue and shared memory parameters; network parameters on the kernel plane",
+    "message queue and shared memory parameters; network parameters if the task has its own network",
   ),
   tmpfs: limited(`${MOUNTS}; options size, mode and ro, others cause a warning`),
   tty: yes("if the node has `script` from util-linux"),
