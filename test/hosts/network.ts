@@ -75,6 +75,15 @@ export class BridgedHosts {
     await this.#run(this.#space(at), "nft", rules);
   }
 
+  /** Translates the source of the connections that the host receives, as their sender's NAT would. */
+  async translateSource(at: number, { from, to }: { from: string; to: string }): Promise<void> {
+    const rules = `
+      add table ip router
+      add chain ip router in { type nat hook input priority 100; }
+      add rule ip router in ip saddr ${from} snat to ${to}`;
+    await this.#run(this.#space(at), "nft", rules);
+  }
+
   /** The command prefix that runs a program on this host. */
   inside(at: number): readonly string[] {
     return ["nsenter", `--net=/var/run/netns/${this.#space(at)}`];

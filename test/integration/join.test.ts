@@ -52,13 +52,16 @@ describe("joining by token", function () {
   it("rejects an unusable address, and accepts another attempt", async () => {
     const rows = [
       ["999.1.1.1", "Cannot listen on 999.1.1.1:2377: it is not an address of this machine"],
-      ["203.0.113.9", "Cannot listen on 203.0.113.9:2377: it is not an address of this machine"],
       [`${first.address}:99999`, "invalid port"],
     ] as const;
     for (const [AdvertiseAddr, part] of rows) {
       const rejected = await first.request("POST /swarm/init", { body: { AdvertiseAddr } });
       expect(rejected.message).to.include(part);
     }
+    const body = { AdvertiseAddr: first.address, ListenAddr: "203.0.113.9" };
+    expect((await first.request("POST /swarm/init", { body })).message).to.include(
+      "Cannot listen on 203.0.113.9:2377: it is not an address of this machine",
+    );
     const taken = createServer().listen(7946, first.address);
     await once(taken, "listening");
     expect((await first.init()).message).to.include(":7946: the address is already in use");

@@ -44,7 +44,7 @@ export const GOSSIP_PROBE_MS = 1000;
 export const GOSSIP_HEALTH_MAX = 7;
 
 // Gossip: namespaces
-/** Longest value of one gossip key. It must fit a service's route with its backends. */
+/** Longest value that a member publishes under one gossip key. */
 export const GOSSIP_VALUE_CHARACTERS_MAX = 256 * 1024;
 /** Gossip keys of one publisher, deleted keys included. Writes of further keys are refused. */
 export const GOSSIP_KEYS_MAX = 20_000;
@@ -71,6 +71,13 @@ export const GOSSIP_ANTI_ENTROPY_MS = 30_000;
 export const GOSSIP_HOUSEKEEPING_MS = 1000;
 
 // Published ports
+/**
+ * Ingress ports of a cluster, and host-mode ports of a service, for each protocol. Each is a
+ * listening socket on each address of a node.
+ */
+export const PUBLISHED_PORTS_MAX = 1000;
+/** Listening ports of one task that other tasks can find. Every node's table lists them. */
+export const TASK_LISTEN_PORTS_MAX = 256;
 /** Entries of the cluster's `--publish-addr` setting. Every node gets them at each session. */
 export const PUBLISH_ENTRIES_MAX = 64;
 /** Addresses of one host on which published ports listen. Each port has a socket on each. */

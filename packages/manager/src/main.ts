@@ -8,6 +8,7 @@ import { BugError } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
 import { type NodeConfig, nodeConfigSchema } from "@skein/common/model/node-config";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
+import { withOwnAddress } from "@skein/common/relay/own-address";
 import { RelayNetwork } from "@skein/common/relay/relay-network";
 import { RelayServer } from "@skein/common/relay/relay-server";
 import { decodeWith } from "@skein/common/schema";
@@ -198,9 +199,10 @@ function createAdapters(directory: string): Adapters {
       Promise.resolve(caErrorResponse(503, "unreachable", "this manager is starting: try again")),
   });
   const random = systemRandom();
-  const relayServer = new RelayServer({ network: tls, clock, metrics });
+  const direct = withOwnAddress(tls, { ...config, isManager: () => true });
+  const relayServer = new RelayServer({ network: direct, clock, metrics });
   const network = new RelayNetwork({
-    network: tls,
+    network: direct,
     clock,
     random,
     relayServer,

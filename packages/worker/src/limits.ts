@@ -1,8 +1,6 @@
 /** Limits that several files of this package use. Other limits stand beside their use. */
 
 // Data plane: ingress
-/** Published ports one node serves: each is a listening socket. */
-export const PUBLISHED_PORTS_MAX = 1000;
 /** Open connections on one published port. Further ones are reset. */
 export const PORT_CONNECTIONS_MAX = 10_000;
 /** A backend that does not accept within this is skipped for the next. */
@@ -37,15 +35,13 @@ export const UDP_CLIENTS_MAX = 4096;
 /** Default pause between health checks until a task has been healthy once. */
 export const HEALTH_START_INTERVAL_MS = 500;
 
-// Data plane: probes
-/** Target ports probed per task; a service that publishes more is refused by the API. */
-export const TARGET_PORTS_MAX = 64;
-
 // DNS
 /** Largest UDP answer to a client without EDNS. */
 export const DNS_UDP_BYTES_MIN = 512;
 /** Largest message over TCP. */
 export const DNS_TCP_BYTES_MAX = 65_535;
+/** Listening sockets that one host opens on the virtual addresses of services. */
+export const VIP_PORTS_MAX = 2000;
 /** Retry interval for a DNS or virtual address that is in use: its holder may have died. */
 export const OVERLAY_RETRY_MS = 250;
 

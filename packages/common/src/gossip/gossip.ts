@@ -21,6 +21,7 @@ import {
 } from "../limits.ts";
 import { earliest, type Instant, later, untilTickMs } from "../time.ts";
 import type { GossipMessage } from "../wire/gossip-messages.ts";
+import { selectWithinLimit } from "../within-limit.ts";
 import {
   flushUpdates,
   handleDeltas,
@@ -202,9 +203,13 @@ export class Gossip implements Machine<GossipInput, GossipEffect> {
     const state = this.state;
     if (!state.changedOwners.has(MEMBERS_NAMESPACE)) return;
     const listed = new Set<NodeId>();
-    for (const [key, value] of state.spaces.values(MEMBERS_NAMESPACE)) {
+    const rows = state.spaces.values(MEMBERS_NAMESPACE);
+    const admitted = {
+      has: ([key]: readonly [string, string]) => state.members.get(nodeId(key)) !== undefined,
+    };
+    for (const [key, value] of selectWithinLimit(rows, admitted, GOSSIP_MEMBERS_MAX)) {
       const info = decodeMemberInfo(value);
-      if (info === undefined || listed.size >= GOSSIP_MEMBERS_MAX) continue;
+      if (info === undefined) continue;
       const id = nodeId(key);
       listed.add(id);
       const known = state.members.get(id);

@@ -32,6 +32,9 @@ export type MachineCheck =
   | "clock"
   | "ports";
 
+/** The `check` of a fault that says that the node has exceeded a limit. `skein status` lists it. */
+export const LIMIT_CHECK = "limit";
+
 /** The checks that a machine must pass to run any container. */
 export const IMAGE_CHECKS: readonly MachineCheck[] = ["namespaces", "crun", "overlay"];
 

@@ -77,12 +77,14 @@ describe("publish addresses", () => {
     expect(both).to.deep.equal(["10.0.0.1", "127.0.0.1"]);
   });
 
-  it("follow the listen address behind NAT, but only with the setting", () => {
+  it("follow the listen address behind NAT", () => {
     const node = { address: "203.0.113.1", listenAddress: "10.0.0.1" };
     const host = { ...HOST, nodes: [node.address] };
     expect(selectListenAddresses(["all"], node, host)).to.have.members(INTERFACES);
     expect(selectListenAddresses(["advertised"], node, host)).to.deep.equal(["10.0.0.1"]);
-    expect(selectListenAddresses(undefined, node, host)).to.deep.equal([node.address]);
+    expect(selectListenAddresses(undefined, node, host)).to.deep.equal(["10.0.0.1"]);
+    const onInterface = { address: "198.51.100.1", listenAddress: "10.0.0.1" };
+    expect(selectListenAddresses(undefined, onInterface, host)).to.deep.equal(["198.51.100.1"]);
   });
 
   it("leave the host's addresses alone on a node at another loopback address", () => {
@@ -96,5 +98,11 @@ describe("publish addresses", () => {
     const interfaces = Array.from({ length: 300 }, (_, at) => `1.0.${at >> 8}.${at & 255}`);
     const selected = selectListenAddresses(["all"], NODE, { interfaces, nodes: [] });
     expect(selected).to.have.length(PUBLISH_ADDRESSES_MAX).and.include(NODE.address);
+    const host = {
+      interfaces: ["1.0.0.0", "0.9.0.1", ...interfaces],
+      nodes: [],
+      listening: selected,
+    };
+    expect(selectListenAddresses(["all"], NODE, host)).to.deep.equal(selected);
   });
 });

@@ -3,13 +3,14 @@
  * are `all`, `advertised`, IP addresses and prefixes.
  *
  * Invariant:
- * A1. Without the setting a node listens on its advertised address only, as earlier releases do. So
- *     an upgrade exposes no port.
+ * A1. Without the setting a node listens only where clients of its advertised address arrive, as in
+ *     earlier releases. So an upgrade exposes no port on another address.
  */
 import { formatAddress, formatSubnet, parseSubnet, subnetContains } from "../ipv4.ts";
 import { formatIpv6, formatIpv6Subnet, ipv6Overlaps, parseIpv6Subnet } from "../ipv6.ts";
 import { PUBLISH_ADDRESSES_MAX, PUBLISH_ENTRIES_MAX } from "../limits.ts";
 import { fail, ok, type Result } from "../result.ts";
+import { selectWithinLimit } from "../within-limit.ts";
 import { getListenHost, type NodeConfig } from "./node-config.ts";
 
 export type PublishAddresses = readonly string[];
@@ -65,18 +66,34 @@ export interface HostAddresses {
   readonly interfaces: readonly string[];
   /** The advertised addresses of the cluster's nodes. Several nodes may be on this host. */
   readonly nodes: readonly string[];
+  /** The addresses on which the ports listen now. At the limit, these stay. */
+  readonly listening?: readonly string[];
+}
+
+/** Where clients of the advertised address arrive. Behind NAT, that is the listen address. */
+export function selectOwnAddress(node: PublishingNode, interfaces: readonly string[]): string {
+  return interfaces.includes(node.address) ? node.address : getListenHost(node);
 }
 
 /** The addresses on which a node's published ports listen, its own first. */
 export function selectListenAddresses(
   setting: PublishAddresses | undefined,
   node: PublishingNode,
+  host: HostAddresses,
+): readonly string[] {
+  const matching = listMatchingAddresses(setting, node, host);
+  return selectWithinLimit(matching, new Set(host.listening), PUBLISH_ADDRESSES_MAX);
+}
+
+/** The addresses that the setting selects, without regard to their limit. */
+export function listMatchingAddresses(
+  setting: PublishAddresses | undefined,
+  node: PublishingNode,
   { interfaces, nodes }: HostAddresses,
 ): readonly string[] {
-  if (setting === undefined || node.local === true) return [node.address]; // A1
+  const host = selectOwnAddress(node, interfaces);
+  if (setting === undefined || node.local === true) return [host]; // A1
   const entries = resolvePublishAddresses(setting, node);
-  // Behind NAT, clients of the advertised address arrive at the listen address.
-  const host = interfaces.includes(node.address) ? node.address : getListenHost(node);
   const own = toCanonicalPrefix(host) ?? host;
   // Tasks reach their node at a link-local address, even those of an internal network.
   const others = interfaces.filter((address) => !isLinkLocal(address) && !nodes.includes(address));
@@ -84,7 +101,7 @@ export function selectListenAddresses(
     entries.some((entry) =>
       entry === PUBLISH_ADVERTISED ? address === own : containsAddress(entry, address),
     );
-  return [...new Set([own, ...others.toSorted()])].filter(isChosen).slice(0, PUBLISH_ADDRESSES_MAX);
+  return [...new Set([own, ...others.toSorted()])].filter(isChosen);
 }
 
 /** True for 127.x.y.z, except 127.0.0.1. */

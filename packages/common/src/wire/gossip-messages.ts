@@ -11,7 +11,7 @@
  */
 import * as v from "valibot";
 import type { NodeId } from "../ids.ts";
-import { GOSSIP_DELTA_CHARACTERS_MAX, GOSSIP_VALUE_CHARACTERS_MAX } from "../limits.ts";
+import { GOSSIP_DELTA_CHARACTERS_MAX } from "../limits.ts";
 import { count, type Decoded, flag, id, shortText, text, variant } from "../schema.ts";
 
 /** Items in one list of a gossip message: liveness statements, data updates or version rows. */
@@ -38,8 +38,8 @@ export type MemberStateUpdate = Decoded<typeof memberStateUpdateSchema>;
 
 export const gossipRecordSchema = v.object({
   key: shortText,
-  /** Absent: deleted. */
-  value: v.exactOptional(v.pipe(v.string(), v.maxLength(GOSSIP_VALUE_CHARACTERS_MAX))),
+  /** Absent: deleted. The route of a large service is as long as a message allows. */
+  value: v.exactOptional(text),
   seq: count,
 });
 export type GossipRecord = Decoded<typeof gossipRecordSchema>;

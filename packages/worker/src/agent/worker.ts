@@ -23,6 +23,7 @@ import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
 import type { LogRequest } from "@skein/common/wire/log-messages";
 import type {
   FramedReport,
+  LimitReport,
   MessageFromDataPlane,
   MessageToDataPlane,
   ServedTable,
@@ -68,6 +69,7 @@ export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps {
   readonly trusted?: (notice: CaUpdate) => void;
   /** The published ports this node serves have changed. */
   readonly published: (ports: readonly number[]) => void;
+  readonly limitReported?: (report: LimitReport) => void;
   /** Absent in a simulation. */
   readonly images?: { readonly sendLayer: LinkAcceptor };
   /** Paths that only the real process serves, such as `/node`. */
@@ -415,6 +417,8 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
         if (message.kind === "listening") this.#published.add(message.publishedPort);
         else this.#published.delete(message.publishedPort);
         return published([...this.#published].toSorted((a, b) => a - b));
+      case "limit":
+        return this.#deps.limitReported?.(message);
       case "listen-failed":
         return log.write("warn", "cannot serve a published port", {
           port: message.publishedPort,

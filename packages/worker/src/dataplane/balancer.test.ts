@@ -1,4 +1,5 @@
 import { nodeId, serviceId, type TaskId, taskId } from "@skein/common/ids";
+import { PUBLISHED_PORTS_MAX } from "@skein/common/limits";
 import { type BalancingPolicy, DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { instant } from "@skein/common/time";
@@ -13,6 +14,24 @@ describe("balancer", () => {
   it("gives each task its turn, in order of ids", () => {
     const balancer = balancing("c", "a", "b");
     expect(pickMany(balancer, 7).join("")).to.equal("abcabca");
+  });
+
+  it("keeps the ports that it serves when a table exceeds the limit (B6)", () => {
+    const ports = Array.from({ length: PUBLISHED_PORTS_MAX }, (_, at) => {
+      return { publishedPort: 2000 + at, targetPort: 3000 };
+    });
+    const web = { ...route("web", ["a"]), udpPorts: [{ publishedPort: 8080, targetPort: 53 }] };
+    const range = { ...route("range", ["b"]), ports, udpPorts: ports };
+    const balancer = new Balancer();
+    balancer.replace([web], T0);
+    for (const served of [balancer.replace([range, web], T0), balancer.udpPorts()]) {
+      expect(served).to.have.length(PUBLISHED_PORTS_MAX).and.include(8080).and.not.include(2999);
+    }
+    expect(balancer.replace([range], T0)).to.include(2999);
+    // After an upgrade it opens the ports that the earlier release had open.
+    expect(new Balancer().replace([range, web], T0).at(-1)).to.equal(2999);
+    const both = new Balancer().replace([{ ...range, hostMode: true }, web], T0);
+    expect(both).to.have.length(PUBLISHED_PORTS_MAX + 1);
   });
 
   it("starts at a different task on each node, so that a few requests spread (B5)", () => {

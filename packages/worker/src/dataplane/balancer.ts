@@ -12,8 +12,10 @@
  *     all are overloaded. Ejections are then ignored (panic mode), so that the remaining few do not
  *     get all the load.
  * B5. Nodes start their round robin at different backends.
+ * B6. A port that is served stays served while it is in the table, however many ports are added.
  */
 import { compareIds, type NodeId, type ServiceId, type TaskId } from "@skein/common/ids";
+import { PUBLISHED_PORTS_MAX } from "@skein/common/limits";
 import { getCertificateSecretName, HTTP_PORT, HTTPS_PORT } from "@skein/common/model/domain";
 import {
   type BalancingPolicy,
@@ -27,7 +29,7 @@ import {
   type Transport,
 } from "@skein/common/model/routes";
 import { type Instant, later } from "@skein/common/time";
-import { PUBLISHED_PORTS_MAX } from "../limits.ts";
+import { selectWithinLimit } from "@skein/common/within-limit";
 import { resolveHostModeOptions } from "./host-mode.ts";
 import { findCookie } from "./http/http-rewrite.ts";
 import { matchRoutingRule, type RequestTarget } from "./request-rules.ts";
@@ -96,8 +98,8 @@ export class Balancer {
   /** Replaces the whole serving table. Returns the published TCP ports, sorted. */
   replace(routes: readonly ServiceRoute[], now: Instant): readonly number[] {
     const previous = this.#routes;
-    this.#ports = portRoutes(routes, "tcp");
-    this.#udpPorts = portRoutes(routes, "udp");
+    this.#ports = limitPorts(portRoutes(routes, "tcp"), this.#ports);
+    this.#udpPorts = limitPorts(portRoutes(routes, "udp"), this.#udpPorts);
     this.#routes = new Map();
     for (const route of [...this.#ports.values(), ...this.#udpPorts.values()].flat()) {
       const before = previous.get(route.key);
@@ -330,8 +332,29 @@ function portRoutes(
         before.push(portRoute);
     }
   }
-  const sorted = [...found].toSorted(([a], [b]) => a - b);
-  return new Map(sorted.slice(0, PUBLISHED_PORTS_MAX));
+  return new Map([...found].toSorted(([a], [b]) => a - b));
+}
+
+/**
+ * Applies the limit as the API does: to all ingress ports, and to each service's host-mode ports.
+ * Only services from an earlier release exceed it, and the manager reports those (B6).
+ */
+function limitPorts(
+  wanted: Map<number, readonly PortRoute[]>,
+  served: ReadonlyMap<number, unknown>,
+): Map<number, readonly PortRoute[]> {
+  if (wanted.size <= PUBLISHED_PORTS_MAX) return wanted;
+  const groups = new Map<string, number[]>();
+  for (const [port, [route]] of wanted) {
+    const name = route?.isHostMode === true ? route.serviceName : "";
+    const ports = groups.get(name) ?? [];
+    ports.push(port);
+    groups.set(name, ports);
+  }
+  const kept = new Set(
+    [...groups.values()].flatMap((ports) => selectWithinLimit(ports, served, PUBLISHED_PORTS_MAX)),
+  );
+  return new Map([...wanted].filter(([port]) => kept.has(port)));
 }
 
 /** Each domain is a routing rule on ports 80 and 443. Only the second has TLS. */

@@ -24,6 +24,12 @@ describe("prober", () => {
     expect(probes.prober.wakeAt()).to.equal(undefined);
   });
 
+  it("puts a task into rotation that listens only on the last of 1,000 target ports", () => {
+    const targetPorts = Array.from({ length: 1000 }, (_, at) => 4000 + at);
+    const [report] = new Probes({ targetPorts }).with(OPEN, 4999).until(1100);
+    expect(report).to.include(`in without ${targetPorts.slice(0, -1).join()} web.1 serves`);
+  });
+
   it("probes every 50 ms until the port is open, then on every full second (P4)", () => {
     const probes = new Probes();
     expect(probes.until(120)).to.deep.equal([]);

@@ -18,7 +18,6 @@
  */
 import { compareIds, type TaskId } from "@skein/common/ids";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
-import { TARGET_PORTS_MAX } from "../limits.ts";
 import {
   formatClosedPorts,
   formatEndpoint,
@@ -118,7 +117,7 @@ export class ReadinessProber {
       known.task = task;
       return this.#finish([]);
     }
-    const ports = [...new Set(task.targetPorts)].slice(0, TARGET_PORTS_MAX);
+    const ports = [...new Set(task.targetPorts)];
     const probed: ProbedTask = {
       task,
       targets: ports.map((port) => new TargetPortState(port)),
@@ -229,11 +228,13 @@ function beginProbe(now: Instant, probed: ProbedTask): PortProbe {
 }
 
 function recordReadings(now: Instant, probed: ProbedTask, { ports }: ProbeResult): void {
+  const targets = new Map(probed.targets.map((target) => [target.port, target]));
+  const verified = new Set(probed.probe?.verify);
   for (const reading of ports) {
-    const target = probed.targets.find(({ port }) => port === reading.port);
+    const target = targets.get(reading.port);
     if (target === undefined) continue;
     target.record(now, reading);
-    if (probed.probe?.verify.includes(target.port)) {
+    if (verified.has(target.port)) {
       target.needsConnection = reading.state === "refused";
     }
     if (target.isOpen()) probed.openedAt ??= now;

@@ -120,7 +120,15 @@ export type MessageToDataPlaneHost =
   /** Nodes removed from the cluster: no stream with them. */
   | { readonly kind: "removed"; readonly nodes: readonly string[] };
 
+/** The node leaves something unserved because of a limit, or no longer does. */
+export interface LimitReport {
+  readonly kind: "limit";
+  readonly name: "listen-addresses" | "virtual-ports";
+  readonly exceeded: boolean;
+}
+
 export type MessageFromDataPlane =
+  | LimitReport
   | { readonly kind: "ready" }
   | { readonly kind: "failed"; readonly error: string }
   /** The task serves its target ports, except `closedPorts`, which `warning` names. */

@@ -18,8 +18,8 @@ import type {
   PublishedPortId,
 } from "../dataplane/protocol.ts";
 
-/** Ports of one task that are gossiped to other nodes. */
-const ENDPOINT_PORTS_MAX = 64;
+/** Listening ports in `task/<id>`. Earlier releases reject more, so the rest are in `more/<id>`. */
+const TASK_KEY_PORTS_MAX = 64;
 /** A state is gossiped as its index. Earlier releases read every index but 1 as `out`. */
 const STATES = ["out", "in", "unhealthy", "busy"] as const;
 
@@ -37,7 +37,7 @@ export interface EndpointWrite {
   readonly value?: string;
 }
 
-const ports = v.pipe(v.array(count), v.maxLength(ENDPOINT_PORTS_MAX));
+const ports = v.array(count);
 const schema = v.union([v.strictTuple([count, count]), v.strictTuple([count, count, ports])]);
 
 function taskKey(taskId: TaskId): string {
@@ -46,6 +46,10 @@ function taskKey(taskId: TaskId): string {
 
 function closedKey(taskId: TaskId): string {
   return `closed/${taskId}`;
+}
+
+function moreKey(taskId: TaskId): string {
+  return `more/${taskId}`;
 }
 
 function framedKey(taskId: TaskId): string {
@@ -70,12 +74,14 @@ export function decodeTaskEndpoint(
   const decoded = value === undefined ? undefined : decodeJson(schema, value);
   if (decoded === undefined) return undefined;
   const [state, draining, listens] = decoded;
-  const closed = read(closedKey(taskId));
-  const closedPorts = closed === undefined ? undefined : decodeJson(ports, closed);
+  const [closedPorts, more = []] = [closedKey(taskId), moreKey(taskId)].map((key) => {
+    const list = read(key);
+    return list === undefined ? undefined : decodeJson(ports, list);
+  });
   return {
     state: STATES[state] ?? "out",
     draining: draining === 1,
-    ...(listens && { listens }),
+    ...(listens && { listens: [...listens, ...more] }),
     ...(closedPorts && { closedPorts }),
   };
 }
@@ -138,32 +144,41 @@ export class EndpointPublisher {
     this.#unhealthy.delete(taskId);
     if (this.#unexposed.delete(taskId)) return [];
     const isListed = this.#listed?.has(taskId) ?? true;
-    if (!isListed && !this.#tasks.has(taskId)) return [];
+    if (!isListed && !this.#tasks.has(taskId)) return this.#setListens(taskId, undefined);
     if (!isListed) return this.#forget(taskId);
     this.#gone.add(taskId); // W1
-    this.#listens.delete(taskId);
-    return this.#put(taskId, OUT);
+    return [...this.#setListens(taskId, undefined), ...this.#put(taskId, OUT)];
   }
 
   #listening(taskId: TaskId, found: readonly number[]): readonly EndpointWrite[] {
-    this.#listens.set(taskId, found.slice(0, ENDPOINT_PORTS_MAX));
+    const more = this.#setListens(taskId, found);
     const known = this.#tasks.get(taskId);
-    return known === undefined ? [] : this.#put(taskId, known);
+    return known === undefined ? more : [...more, ...this.#put(taskId, known)];
+  }
+
+  /** Returns the write of `more/<id>`, if that key changes. */
+  #setListens(taskId: TaskId, found: readonly number[] | undefined): readonly EndpointWrite[] {
+    const before = this.#listens.get(taskId)?.slice(TASK_KEY_PORTS_MAX) ?? [];
+    const more = found?.slice(TASK_KEY_PORTS_MAX) ?? [];
+    if (found === undefined) this.#listens.delete(taskId);
+    else this.#listens.set(taskId, found);
+    if (more.join() === before.join()) return [];
+    const key = moreKey(taskId);
+    return [more.length === 0 ? { key } : { key, value: JSON.stringify(more) }];
   }
 
   #forget(taskId: TaskId): readonly EndpointWrite[] {
     const closed = this.#closedWrites(taskId, undefined);
     this.#gone.delete(taskId);
     this.#tasks.delete(taskId);
-    this.#listens.delete(taskId);
-    return [{ key: taskKey(taskId) }, ...closed];
+    return [{ key: taskKey(taskId) }, ...closed, ...this.#setListens(taskId, undefined)];
   }
 
   #put(taskId: TaskId, endpoint: TaskEndpoint): readonly EndpointWrite[] {
     const closed = this.#closedWrites(taskId, endpoint.closedPorts);
     this.#tasks.set(taskId, endpoint);
     const isUnhealthy = endpoint.state === "in" && this.#unhealthy.has(taskId);
-    const listens = this.#listens.get(taskId);
+    const listens = this.#listens.get(taskId)?.slice(0, TASK_KEY_PORTS_MAX);
     const state = [
       STATES.indexOf(isUnhealthy ? "unhealthy" : endpoint.state),
       endpoint.draining ? 1 : 0,

@@ -7,7 +7,7 @@ import type { ServiceRoute } from "@skein/common/model/routes";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
 import type { ServedTable } from "../dataplane/protocol.ts";
-import { EndpointPublisher } from "./endpoints.ts";
+import { decodeTaskEndpoint, EndpointPublisher } from "./endpoints.ts";
 import { ServingTable } from "./serving-table.ts";
 
 const NOW = instant(0);
@@ -287,6 +287,22 @@ describe("the endpoints of a node", () => {
     ]);
     const deleted = [{ key: "task/t1" }, { key: "closed/t1" }];
     expect(own.onAgentMessage({ kind: "task-gone", taskId: t1 })).to.deep.equal(deleted);
+  });
+
+  it("tell any number of ports, and no more in the task's key than earlier releases accept", () => {
+    const own = new EndpointPublisher();
+    own.setListedTasks(new Set());
+    const ports = Array.from({ length: 200 }, (_, at) => 4000 + at);
+    const writes = [
+      ...own.onDataPlaneReport({ kind: "listens", taskId: t1, ports }),
+      ...own.onDataPlaneReport({ kind: "in-rotation", taskId: t1, closedPorts: ports }),
+    ];
+    const keys = new Map(writes.map(({ key, value }) => [key, value]));
+    expect(keys.get("task/t1")).to.equal(JSON.stringify([1, 0, ports.slice(0, 64)]));
+    const endpoint = decodeTaskEndpoint((key) => keys.get(key), t1);
+    expect(endpoint).to.deep.include({ listens: ports, closedPorts: ports });
+    const deleted = own.onAgentMessage({ kind: "task-gone", taskId: t1 });
+    expect(deleted).to.have.deep.members([...keys.keys()].map((key) => ({ key })));
   });
 
   it("tell the ports a task was found listening on", () => {

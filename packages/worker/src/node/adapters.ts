@@ -6,9 +6,11 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type NodeConfig, nodeConfigSchema } from "@skein/common/model/node-config";
 import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
+import { type OwnAddresses, toDialAddress } from "@skein/common/relay/own-address";
 import { decodeWith } from "@skein/common/schema";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { parseApiPortFlag, saveApiPort } from "@skein/common/system/config/api-port";
+import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
 import { systemClock, watchEventLoopLag } from "@skein/common/system/system-clock";
@@ -22,6 +24,7 @@ import { getGatewayAddress } from "../agent/address.ts";
 import type { TaskDefaults } from "../agent/run-spec.ts";
 import { ImageBuilder } from "../builder/builder.ts";
 import { BundleCache } from "../bundles/bundle-cache.ts";
+import { findOwnAddress } from "../dataplane/shell/listen-addresses.ts";
 import { chooseDnsPort } from "../dns/shell/port.ts";
 import { Cgroups } from "../engine/cgroup.ts";
 import { createDockerPathResolver } from "../engine/docker-paths.ts";
@@ -49,6 +52,7 @@ export class WorkerStartError extends Error {
 
 export interface WorkerAdapters {
   readonly config: NodeConfig;
+  readonly own: OwnAddresses;
   readonly identity: NodeIdentity;
   readonly clock: ReturnType<typeof systemClock>;
   readonly log: JsonLog;
@@ -89,7 +93,7 @@ export interface AdapterOptions {
 }
 
 export function createWorkerAdapters(options: AdapterOptions): WorkerAdapters {
-  const { directory, entry, managers } = options;
+  const { directory, entry } = options;
   applyApiPortFlag(directory);
   const config = readConfig(directory);
   const identity = readNodeIdentity(join(directory, "identity"));
@@ -116,6 +120,8 @@ export function createWorkerAdapters(options: AdapterOptions): WorkerAdapters {
   const shared = { cgroups, namespaces, volumes, hidden, resolveMounts, spawner };
   const common = { clock, log: journal, metrics };
   const network = createTlsNetwork({ identity: identity.value, ...common, host: config.address });
+  const own = followOwnAddresses(directory, config);
+  const managers = () => options.managers().map((address) => toDialAddress(own, address));
   const bundleDir = resolveBundleDirectory(directory, config.nodeId);
   const bundles = new BundleCache({ directory: bundleDir, network, managers, ...common });
   const cluster = { network, managers, managerSocket: () => findManagerSocket(directory) };
@@ -123,7 +129,7 @@ export function createWorkerAdapters(options: AdapterOptions): WorkerAdapters {
   const images = openNodeImageService({ ...imageDirectories, cluster, ...common });
   const tasksDirectory = join(directory, TASKS_DIRECTORY);
   return {
-    config,
+    ...{ config, own },
     identity: identity.value,
     ...common,
     recording: openRecording(directory, "worker", journal),
@@ -144,6 +150,11 @@ export function createWorkerAdapters(options: AdapterOptions): WorkerAdapters {
     startLimit,
     ...openPlanes(options, { config, log: journal, metrics }),
   };
+}
+
+/** A promotion changes the role in `node.json` while the worker runs. */
+function followOwnAddresses(directory: string, config: NodeConfig): OwnAddresses {
+  return { ...config, isManager: () => readNodeConfigFile(directory)?.role === "manager" };
 }
 
 function applyApiPortFlag(directory: string): void {
@@ -205,7 +216,9 @@ export function buildTaskDefaults(
     hasOneAddress: usesSharedLoopback(config),
     // In its own network namespace a task can use port 53.
     dns:
-      plane === "loopback" ? `${address}:${chooseDnsPort()}` : `${getGatewayAddress(address)}:53`,
+      plane === "loopback"
+        ? `${findOwnAddress(config)}:${chooseDnsPort()}`
+        : `${getGatewayAddress(address)}:53`,
   };
 }
 

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import type { LinkAcceptor } from "@skein/common/io/network";
+import { toDialAddress, withOwnAddress } from "@skein/common/relay/own-address";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
 import { inflateMessage } from "@skein/common/system/link/deflate";
@@ -25,6 +26,7 @@ import { describeNode } from "./describe-node.ts";
 import { NodeRoleReconciler } from "./follow-role.ts";
 import { HostWatcher } from "./host-watcher.ts";
 import { sendToLauncher } from "./launcher-channel.ts";
+import { LimitFaults } from "./limit-faults.ts";
 import { WorkerApiListener } from "./node-api.ts";
 import { createOverlayAttachments, openStandaloneRuntime } from "./open-standalone.ts";
 import type { RunningNode } from "./running-node.ts";
@@ -131,6 +133,7 @@ function knownManagers(host: WorkerProcess, { config }: WorkerAdapters): readonl
 function createReach(host: WorkerProcess, adapters: WorkerAdapters): WorkerRelay {
   return new WorkerRelay({
     ...adapters,
+    network: withOwnAddress(adapters.network, adapters.own),
     random: systemRandom(),
     managers: () => knownManagers(host, adapters),
     changed: () => host.node()?.worker.identityChanged(false),
@@ -145,7 +148,7 @@ function createRenewer(host: WorkerProcess, adapters: WorkerAdapters): Certifica
     directory: join(host.stateDir, "identity"),
     address: config.address,
     random: systemRandom(),
-    managers: () => knownManagers(host, adapters),
+    managers: () => knownManagers(host, adapters).map((at) => toDialAddress(adapters.own, at)),
     changed: (identity, isNewCertificate) => {
       network.setIdentity(identity);
       dataPlane.post({ kind: "identity" });
@@ -180,10 +183,11 @@ function buildWorker(
   tunnel: LinkAcceptor,
 ): Worker {
   const { config, reach, machine, overlays, cgroups, namespaces, diagnosis } = adapters;
+  const limits = new LimitFaults();
   const capabilities = () => ({
     limits: cgroups.kinds(),
     namespaces: namespaces.kinds(),
-    faults: diagnosis.faults(),
+    faults: [...diagnosis.faults(), ...limits.list()],
   });
   const fatal = (reason: string): never => host.stop(`Cannot continue: ${reason}`);
   return createWorker({
@@ -215,6 +219,9 @@ function buildWorker(
     trusted: (notice) => {
       machine.setPublishAddresses(notice.publishAddresses);
       onTrustNotice(host, adapters, renewer, notice);
+    },
+    limitReported: (report) => {
+      if (limits.record(report)) host.node()?.worker.identityChanged(false);
     },
     published: (ports) => sendToLauncher({ kind: "published", ports: [...ports] }),
   });

@@ -19,6 +19,11 @@ export async function checkCanListen(
   return ok(undefined);
 }
 
+/** True for an address that no interface has, and for a name that resolves to such an address. */
+export async function isForeignAddress(host: string): Promise<boolean> {
+  return (await tryListen(host, 0)) === "EADDRNOTAVAIL";
+}
+
 function tryListen(host: string, port: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const server = createServer();

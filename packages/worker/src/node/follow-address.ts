@@ -10,6 +10,7 @@ import type { Log } from "@skein/common/io/log";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { detectAdvertiseAddress, findLocalAddressFor, parseHostPort } from "./advertise.ts";
+import { isForeignAddress } from "./can-listen.ts";
 import { writeNodeConfig } from "./membership.ts";
 
 export interface AddressChangeOptions {
@@ -28,6 +29,7 @@ export async function handleAddressChange(options: AddressChangeOptions): Promis
   if (before === undefined || before.local) return false;
   const to = await wantedAddress(before, options);
   if (to === undefined || to === before.address) return false;
+  const listen = await keepListenAddress(before, to);
   // The role may have changed during the search, or the node may have left.
   const config = readNodeConfigFile(stateDir);
   if (config?.nodeId !== before.nodeId) return false;
@@ -35,9 +37,18 @@ export async function handleAddressChange(options: AddressChangeOptions): Promis
   const managers = config.managers.map((address) =>
     address === `${from}:${managerPort}` ? `${to}:${managerPort}` : address,
   );
-  writeNodeConfig(stateDir, { ...config, address: to, managers });
+  writeNodeConfig(stateDir, { ...config, ...listen, address: to, managers });
   log?.write("warn", "node address changed", { from, to });
   return true;
+}
+
+/** A node that is told to advertise a translated address goes on listening where it did. */
+async function keepListenAddress(
+  { address, listenAddress }: NodeConfig,
+  advertised: string,
+): Promise<Pick<NodeConfig, "listenAddress">> {
+  if (listenAddress !== undefined || !(await isForeignAddress(advertised))) return {};
+  return (await isForeignAddress(address)) ? {} : { listenAddress: address };
 }
 
 export function findInterfaceByAddress(address: string): string | undefined {

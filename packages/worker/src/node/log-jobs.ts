@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type { TaskId } from "@skein/common/ids";
 import type { Network } from "@skein/common/io/network";
 import { getLogRetentionBytes } from "@skein/common/model/log-options";
+import { toDialAddress } from "@skein/common/relay/own-address";
 import type { Worker } from "../agent/worker.ts";
 import { type OutputStreamName, TASKS_DIRECTORY } from "../logs/log-files.ts";
 import { LogShipper, type LogShipperTask } from "../logs/shell/log-shipper.ts";
@@ -14,7 +15,7 @@ import { SyslogForwarder } from "../logs/shell/syslog-forwarder.ts";
 import type { WorkerAdapters } from "./adapters.ts";
 
 export function startLogMaintenance(
-  adapters: Pick<WorkerAdapters, "config" | "clock" | "log" | "metrics"> & {
+  adapters: Pick<WorkerAdapters, "config" | "own" | "clock" | "log" | "metrics"> & {
     readonly stateDir: string;
     readonly network: Pick<Network, "dial">;
   },
@@ -47,7 +48,7 @@ export function startLogMaintenance(
   const handover = new LogShipper({
     ...deps,
     tasks: () => worker.tasks().flatMap((task) => toLogCopy(task)),
-    managers: () => worker.info().managers,
+    managers: () => worker.info().managers.map((at) => toDialAddress(adapters.own, at)),
   });
   handover.start();
   worker.watchTasks((id) => handover.changed(worker.task(id)?.isTerminal() === true));

@@ -41,8 +41,13 @@ import {
   chooseNetworkMode,
   listUnsupportedNetworkModes,
 } from "../planes/open-plane.ts";
-import { detectAdvertiseAddress, findLocalAddressFor, parseHostPort } from "./advertise.ts";
-import { checkCanListen } from "./can-listen.ts";
+import {
+  detectAdvertiseAddress,
+  findLocalAddressFor,
+  type HostPort,
+  parseHostPort,
+} from "./advertise.ts";
+import { checkCanListen, isForeignAddress } from "./can-listen.ts";
 import { openBackupSource, writeRestoredState } from "./from-backup.ts";
 import { checkAddressPool } from "./init-settings.ts";
 
@@ -157,9 +162,10 @@ async function buildFirstNodeConfig(
   options: WorkerProcessOptions,
   request: SwarmInitRequest,
 ): Promise<Result<NodeConfig, string>> {
-  const advertised = chooseAddress(request.advertise, detectAdvertiseAddress());
+  const detected = detectAdvertiseAddress();
+  const advertised = chooseAddress(request.advertise, detected);
   if (!advertised.ok) return advertised;
-  const listen = listenAddress(request.listen, advertised.value.host);
+  const listen = await chooseListenAddress(request.listen, advertised.value.host, detected);
   if (!listen.ok) return listen;
   const managerPort = advertised.value.port ?? listen.value.port ?? MANAGER_PORT;
   const free = await checkCanListen(listen.value.host, nodePorts(options, managerPort));
@@ -213,8 +219,8 @@ async function joinAt(options: WorkerProcessOptions, request: SwarmJoinRequest, 
   const localAddress = await findLocalAddressFor(remote);
   if (localAddress === undefined) return joinError(noManager(remote), true);
   const advertised = chooseAddress(request.advertise, ok(localAddress));
-  const listen = advertised.ok ? listenAddress(request.listen, advertised.value.host) : advertised;
   if (!advertised.ok) return joinError(advertised.error);
+  const listen = await chooseListenAddress(request.listen, advertised.value.host, ok(localAddress));
   if (!listen.ok) return joinError(listen.error);
   const managerPort = advertised.value.port ?? listen.value.port ?? MANAGER_PORT;
   const free = await checkCanListen(listen.value.host, nodePorts(options, managerPort));
@@ -346,13 +352,19 @@ function chooseAddress(requested: string, fallback: Result<string, string>) {
   return fallback.ok ? ok({ host: fallback.value, port: undefined }) : fallback;
 }
 
-/** A wildcard, as in Docker's default 0.0.0.0:2377, means the advertised address only. */
-function listenAddress(requested: string, advertised: string) {
-  if (requested === "") return ok({ host: advertised, port: undefined });
-  const listen = parseHostPort(requested, "listen address");
-  if (!listen.ok) return listen;
-  const isAny = listen.value.host === "0.0.0.0" || listen.value.host === "::";
-  return ok({ host: isAny ? advertised : listen.value.host, port: listen.value.port });
+/**
+ * A wildcard, as in Docker's default 0.0.0.0:2377, means the advertised address only. If that is
+ * not an address of this machine, NAT is assumed, and the node listens on `detected`.
+ */
+async function chooseListenAddress(
+  requested: string,
+  advertised: string,
+  detected: Result<string, string>,
+): Promise<Result<HostPort, string>> {
+  const listen = parseHostPort(requested || "0.0.0.0", "listen address");
+  if (!listen.ok || !["0.0.0.0", "::"].includes(listen.value.host)) return listen;
+  const isTranslated = detected.ok && (await isForeignAddress(advertised));
+  return ok({ host: isTranslated ? detected.value : advertised, port: listen.value.port });
 }
 
 function withPort(remote: string): string {

@@ -62,7 +62,7 @@ export function createApiBackend(options: ApiBackendOptions): ApiBackend {
       relay.report();
       return metrics.text();
     },
-    checkPort: (port) => checkPortIsFree(config, port),
+    checkPort: (port) => checkPortIsFree(config, manager.view.cluster?.publishAddresses, port),
     findResult: (request) => manager.store.requests.find(request),
     snapshot: () => manager.store.snapshotSlices(),
     changes: () => manager.store.changes(),

@@ -13,6 +13,7 @@ import { findWebhookProblems } from "../alerts/webhooks.ts";
 import { formatShortDuration } from "../explain/traffic.ts";
 import { findBackupProblems } from "./backup-problems.ts";
 import type { RaftSummary } from "./cluster-status.ts";
+import { findLimitProblems } from "./limit-problems.ts";
 import { findPastFailures } from "./past-failures.ts";
 import { findServiceProblems } from "./service-problems.ts";
 import { describeUnreachableTasks } from "./unreachable-tasks.ts";
@@ -52,6 +53,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...services.flatMap((service) => findServiceProblems(view, service, now)),
     ...services.flatMap((service) => findPastFailures(view, service, now)),
     ...services.flatMap((service) => findDomainProblems(view, service)),
+    ...findLimitProblems(view, services),
     ...(input.otherProblems ?? []),
     ...findWebhookProblems(view),
   ].sort(compareProblems);

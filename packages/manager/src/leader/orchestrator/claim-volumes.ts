@@ -7,6 +7,7 @@ import {
   RESTORED_VOLUME_SLOT,
   withVolumeClaims,
 } from "@skein/common/model/volume-claims";
+import { VOLUME_CLAIMS_MAX } from "../../limits.ts";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -16,12 +17,6 @@ import {
   listTaskVolumes,
 } from "../../store/volume-locations.ts";
 import { listActiveServices, listSlotStates } from "./slot-state.ts";
-
-/**
- * Volume claims (records that a slot's data is on a node) per node: as many as a node holds tasks.
- * Further slots are not tied to the node.
- */
-const VOLUME_CLAIMS_MAX = 10_000;
 
 export function claimVolumes({ view }: ControllerContext): ControllerDecision {
   const added = new Map<Node, VolumeClaim[]>();

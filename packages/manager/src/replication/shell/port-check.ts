@@ -4,8 +4,13 @@
  * failing later on every node.
  */
 import { createServer } from "node:net";
+import { networkInterfaces } from "node:os";
 import { dirname, resolve } from "node:path";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import {
+  type PublishAddresses,
+  selectListenAddresses,
+} from "@skein/common/model/publish-addresses";
 import type { SocketOwner } from "@skein/common/system/process/socket-owner";
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
 
@@ -14,12 +19,13 @@ export const PRIVILEGED_PORT_TEXT = "reserved for root";
 /** Returns why the port is unavailable, or undefined if it is free or held by this cluster. */
 export async function checkPortIsFree(
   config: NodeConfig,
+  setting: PublishAddresses | undefined,
   port: number,
 ): Promise<string | undefined> {
-  const addresses = config.local ? [config.address, "127.0.0.1"] : [config.address];
-  for (const address of addresses) {
+  for (const address of listCheckedAddresses(config, setting)) {
     const code = await tryListen(address, port);
-    if (code === undefined) continue;
+    // An address that this machine has lost says nothing about the port, or about other nodes.
+    if (code === undefined || code === "EADDRNOTAVAIL") continue;
     if (code === "EACCES") return `${PRIVILEGED_PORT_TEXT} (${address}:${port}: ${code})`;
     if (code !== "EADDRINUSE") return `not available on ${address} (${code})`;
     const owners = await findPortListeners(address, port);
@@ -29,6 +35,18 @@ export async function checkPortIsFree(
     return `in use on ${address} by ${owners.map(describeOwner)[0] ?? "another program"}`;
   }
   return undefined;
+}
+
+/** The first address on which the port will listen. A conflict on another leaves it usable. */
+function listCheckedAddresses(
+  config: NodeConfig,
+  setting: PublishAddresses | undefined,
+): readonly string[] {
+  if (config.local) return [config.address, "127.0.0.1"];
+  const interfaces = Object.values(networkInterfaces()).flatMap((all = []) =>
+    all.map(({ address }) => address),
+  );
+  return selectListenAddresses(setting, config, { interfaces, nodes: [] }).slice(0, 1);
 }
 
 function tryListen(host: string, port: number): Promise<string | undefined> {

@@ -103,7 +103,7 @@ export class DataPlaneHost {
       options.clock,
     );
     const changed = (hosts: readonly string[]): void => shared.submit({ kind: "addresses", hosts });
-    this.#addresses = new ListenAddressWatcher({ config, clock, log, changed });
+    this.#addresses = new ListenAddressWatcher({ ...options, changed });
     this.#overlay = this.#extension.overlay?.(this.#dialer);
     this.#listener = this.#listen();
   }

@@ -7,16 +7,19 @@
 import { networkInterfaces } from "node:os";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
+import { PUBLISH_ADDRESSES_MAX } from "@skein/common/limits";
 import {
+  listMatchingAddresses,
   PUBLISH_ADVERTISED,
   type PublishAddresses,
   type PublishingNode,
   resolvePublishAddresses,
   selectListenAddresses,
+  selectOwnAddress,
 } from "@skein/common/model/publish-addresses";
 import { hasPublishedPorts } from "@skein/common/model/routes";
 import { untilTickMs } from "@skein/common/time";
-import type { MessageToDataPlane } from "../protocol.ts";
+import type { LimitReport, MessageToDataPlane } from "../protocol.ts";
 
 /** How often the host's addresses are read while a port is published on more than one. */
 const ADDRESS_POLL_MS = 1000;
@@ -26,11 +29,18 @@ export function listInterfaceAddresses(): readonly string[] {
   return Object.values(networkInterfaces()).flatMap((all = []) => all.map((one) => one.address));
 }
 
+/** The address of this host at which clients of the node's advertised address arrive. */
+export function findOwnAddress(node: PublishingNode): string {
+  if (node.listenAddress === undefined) return node.address;
+  return selectOwnAddress(node, listInterfaceAddresses());
+}
+
 export interface ListenAddressDeps {
   readonly config: PublishingNode;
   readonly clock: Clock;
   readonly log: Log;
   readonly changed: (hosts: readonly string[]) => void;
+  readonly post: (report: LimitReport) => void;
 }
 
 export class ListenAddressWatcher {
@@ -38,7 +48,8 @@ export class ListenAddressWatcher {
   #setting: PublishAddresses | undefined;
   #nodes: readonly string[] = [];
   #interfaces: readonly string[] = [];
-  #hosts: string | undefined;
+  #hosts: readonly string[] | undefined;
+  #isOverLimit: boolean | undefined;
   #hasPorts = false;
   #hasFailed = false;
   #isClosed = false;
@@ -64,16 +75,29 @@ export class ListenAddressWatcher {
   }
 
   #refresh(): void {
-    if (!this.#hasPorts || this.#isClosed) return;
+    if (this.#isClosed) return;
+    if (!this.#hasPorts) return this.#reportLimit(false);
     const { config, log, changed } = this.#deps;
+    const needsInterfaces = this.#setting !== undefined || config.listenAddress !== undefined;
     // Tables can be frequent. While the timer runs, it keeps the list fresh.
-    if (this.#setting !== undefined && this.#timer === undefined) this.#poll();
-    const host = { interfaces: this.#interfaces, nodes: this.#nodes };
+    if (needsInterfaces && this.#timer === undefined) this.#poll();
+    const host = { interfaces: this.#interfaces, nodes: this.#nodes, listening: this.#hosts ?? [] };
     const hosts = selectListenAddresses(this.#setting, config, host);
-    if (hosts.join() === this.#hosts) return;
-    this.#hosts = hosts.join();
+    this.#reportLimit(
+      hosts.length === PUBLISH_ADDRESSES_MAX &&
+        listMatchingAddresses(this.#setting, config, host).length > hosts.length,
+    );
+    if (hosts.join() === this.#hosts?.join()) return;
+    this.#hosts = hosts;
     if (this.#setting !== undefined) log.write("info", "published ports listen", { hosts });
     changed(hosts);
+  }
+
+  /** The first report also replaces that of a previous data plane. */
+  #reportLimit(exceeded: boolean): void {
+    if (exceeded === this.#isOverLimit) return;
+    this.#isOverLimit = exceeded;
+    this.#deps.post({ kind: "limit", name: "listen-addresses", exceeded });
   }
 
   #poll(): void {

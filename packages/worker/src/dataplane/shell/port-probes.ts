@@ -38,6 +38,15 @@ const FOREIGN_SEARCHES = 2;
 
 type Reading = PortProbeReading & { readonly stopped?: boolean };
 
+interface ProbeSources {
+  readonly tables: SocketTables;
+  readonly processes: TaskProcesses;
+}
+
+/** The holders of each socket that has any. Undefined if /proc hides them. */
+type SocketHolders = ReadonlyMap<number, readonly number[]> | undefined;
+type ProcessesState = "running" | "stopped" | "ended";
+
 export class PortProbes {
   readonly #connect: TcpBackend["connect"];
   readonly #proc: string;
@@ -55,7 +64,10 @@ export class PortProbes {
     const { taskId } = probe;
     const tables = this.#getTables(probe);
     if (!this.#holders.has(taskId)) this.#holders.set(taskId, new Map());
-    const ports = await Promise.all(probe.ports.map((port) => this.#read(probe, port, tables)));
+    const processes = new TaskProcesses(probe, tables);
+    const ports = await Promise.all(
+      probe.ports.map((port) => this.#read(probe, port, { tables, processes })),
+    );
     const found = probe.inspect ? await findListeners(probe.pid, tables) : undefined;
     return { taskId, ports, stopped: ports.some(({ stopped }) => stopped), found };
   }
@@ -73,15 +85,16 @@ export class PortProbes {
     return tables;
   }
 
-  async #read(probe: PortProbe, port: number, tables: SocketTables): Promise<Reading> {
+  async #read(
+    probe: PortProbe,
+    port: number,
+    { tables, processes }: ProbeSources,
+  ): Promise<Reading> {
     const { address } = probe;
-    const all = await tables.listeningOn(address, port);
-    if (all === undefined) return { port, state: await this.#tryConnection(address, port) };
-    // The kernel prefers a socket bound to the address itself.
-    const exact = all.filter((socket) => socket.address === address);
-    const sockets = exact.length > 0 ? exact : all;
+    const sockets = await findPortSockets(tables, address, port);
+    if (sockets === undefined) return { port, state: await this.#tryConnection(address, port) };
     if (sockets.length === 0) return { port, state: "closed" };
-    const state = await this.#holderState(probe, port, sockets);
+    const state = await this.#holderState(probe, port, sockets, processes);
     if (state === "foreign") return { port, state };
     const mayRefuse =
       probe.verify.includes(port) && sockets.every((entry) => entry.address === "::");
@@ -98,18 +111,23 @@ export class PortProbes {
   }
 
   /** Searches for the holders again only if the sockets have changed or a holder has exited. */
-  async #holderState(probe: PortProbe, port: number, sockets: readonly ListenSocket[]) {
+  async #holderState(
+    probe: PortProbe,
+    port: number,
+    sockets: readonly ListenSocket[],
+    task: TaskProcesses,
+  ) {
     const byPort = this.#holders.get(probe.taskId);
     const key = sockets.map(({ inode }) => inode).join();
     const cached = byPort?.get(port);
     const known = cached?.sockets === key ? cached : { processes: [], searches: 0 };
     if (known.processes.length > 0) {
-      const state = await readProcessesState(known.processes);
+      const state = await task.readState(known.processes);
       if (state !== "ended") return state;
     } else if (known.searches >= FOREIGN_SEARCHES) return "foreign";
-    const processes = await findHolders(probe, sockets);
+    const processes = await task.findHolders(sockets);
     byPort?.set(port, { sockets: key, processes, searches: known.searches + 1 });
-    return processes.length === 0 ? "foreign" : readProcessesState(processes);
+    return processes.length === 0 ? "foreign" : task.readState(processes);
   }
 
   #tryConnection(host: string, port: number): Promise<"open" | "closed" | "silent"> {
@@ -131,22 +149,62 @@ export class PortProbes {
   }
 }
 
-/**
- * The task's processes that hold the sockets. Empty if the sockets belong to another program: one
- * on 0.0.0.0 accepts at every task's address. If /proc hides the holders, the task is trusted.
- */
-async function findHolders(
-  { pid, address }: PortProbe,
-  sockets: readonly ListenSocket[],
-): Promise<readonly number[]> {
-  const inodes = new Set(sockets.map(({ inode }) => inode));
-  let holders = await findSocketHolders(await listDescendants(pid), inodes);
-  if (holders?.size === 0) {
+/** The sockets that get the connections to a port. Undefined without a socket table. */
+async function findPortSockets(
+  tables: SocketTables,
+  address: string,
+  port: number,
+): Promise<readonly ListenSocket[] | undefined> {
+  const all = await tables.listeningOn(address, port);
+  // The kernel prefers a socket bound to the address itself.
+  const exact = all?.filter((socket) => socket.address === address) ?? [];
+  return exact.length > 0 ? exact : all;
+}
+
+/** One probe's view of a task's processes. Each is read once, however many ports the task has. */
+class TaskProcesses {
+  readonly #probe: PortProbe;
+  readonly #tables: SocketTables;
+  readonly #states = new Map<string, Promise<ProcessesState>>();
+  #descendants: Promise<SocketHolders> | undefined;
+  #group: Promise<SocketHolders> | undefined;
+
+  constructor(probe: PortProbe, tables: SocketTables) {
+    this.#probe = probe;
+    this.#tables = tables;
+  }
+
+  /**
+   * The task's processes that hold the sockets. Empty if the sockets belong to another program: one
+   * on 0.0.0.0 accepts at every task's address. If /proc hides the holders, the task is trusted.
+   */
+  async findHolders(sockets: readonly ListenSocket[]): Promise<readonly number[]> {
+    const { pid, address } = this.#probe;
+    const select = (holders: SocketHolders): readonly number[] =>
+      holders ? [...new Set(sockets.flatMap(({ inode }) => holders.get(inode) ?? []))] : [pid];
+    this.#descendants ??= this.#search(listDescendants);
+    const found = select(await this.#descendants);
+    if (found.length > 0) return found;
     // Only the task has this address, so a socket bound to it needs no search of the machine.
     if (sockets.some((socket) => socket.address === address)) return [pid];
-    holders = await findSocketHolders(await listProcessGroup(pid), inodes);
+    this.#group ??= this.#search(listProcessGroup);
+    return select(await this.#group);
   }
-  return holders === undefined ? [pid] : [...new Set([...holders.values()].flat())];
+
+  readState(processes: readonly number[]): Promise<ProcessesState> {
+    const state = this.#states.get(processes.join()) ?? readProcessesState(processes);
+    this.#states.set(processes.join(), state);
+    return state;
+  }
+
+  async #search(list: (pid: number) => Promise<readonly number[]>): Promise<SocketHolders> {
+    const { pid, address, ports } = this.#probe;
+    const all = await Promise.all(
+      ports.map((port) => findPortSockets(this.#tables, address, port)),
+    );
+    const inodes = all.flatMap((sockets = []) => sockets.map(({ inode }) => inode));
+    return findSocketHolders(await list(pid), new Set(inodes));
+  }
 }
 
 /** All listening sockets of the task's processes. */
@@ -192,7 +250,7 @@ async function listProcessGroup(pid: number): Promise<readonly number[]> {
 async function findSocketHolders(
   processes: readonly number[],
   inodes: ReadonlySet<number>,
-): Promise<ReadonlyMap<number, readonly number[]> | undefined> {
+): Promise<SocketHolders> {
   const holders = new Map<number, number[]>();
   for (const pid of processes) {
     const held = await listHeldSockets(pid, inodes);
@@ -203,9 +261,7 @@ async function findSocketHolders(
 }
 
 /** `running` if one of the processes can run. Otherwise `ended` if one has exited. */
-async function readProcessesState(
-  processes: readonly number[],
-): Promise<"running" | "stopped" | "ended"> {
+async function readProcessesState(processes: readonly number[]): Promise<ProcessesState> {
   let hasEnded = false;
   for (const pid of processes) {
     const stat = await readOrEmpty(`/proc/${pid}/stat`);

@@ -5,15 +5,7 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Service } from "@skein/common/model/service";
 import { FILE_MODE_EXECUTE, isWorldAccessible } from "@skein/common/system/fs/file-access";
 import type { Reply } from "@skein/common/system/http/reply";
-import {
-  empty,
-  errorReply,
-  json,
-  jsonList,
-  orThrow,
-  typedJson,
-} from "@skein/common/system/http/reply";
-import { PRIVILEGED_PORT_TEXT } from "../../../replication/shell/port-check.ts";
+import { empty, json, jsonList, orThrow, typedJson } from "@skein/common/system/http/reply";
 import type { CommandResult } from "../../../store/command.ts";
 import { type ServiceRenderOptions, serviceToEngine } from "../../engine/service.ts";
 import type { ServiceSpecContext } from "../../engine/service-spec.ts";
@@ -30,6 +22,7 @@ import {
 } from "../../services.ts";
 import type { ApiBackend } from "../backend.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
+import { withAdmittedPorts } from "../port-admission.ts";
 import { getParameter, jsonBody, readFilters, restoreExactSpec } from "../request.ts";
 
 const serviceList = linearizable((backend, request) => {
@@ -68,13 +61,14 @@ const serviceCreate = idempotentWrite(createdReply, async (backend, request) => 
   const { command, warnings, newPorts } = created;
   orThrow(validateFileReferences(backend.view, command.spec));
   countUnknown(backend, warnings);
-  const busy = await rejectPortsInUse(backend, newPorts);
-  if (busy !== undefined) return busy;
-  const operation = `creation of service ${command.spec.name}`;
-  const written = await proposeWrite(backend, request, { command, operation });
-  if (!written.ok) return written.error;
-  const id = written.value.id ?? command.serviceId;
-  return createdReply({ ...written.value, id }, warnings);
+  const what = `Cannot create service ${command.spec.name}`;
+  return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
+    const operation = `creation of service ${command.spec.name}`;
+    const written = await proposeWrite(backend, request, { command, operation });
+    if (!written.ok) return written.error;
+    const id = written.value.id ?? command.serviceId;
+    return createdReply({ ...written.value, id }, warnings);
+  });
 });
 
 const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => {
@@ -94,12 +88,12 @@ const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => 
   const { command, warnings, newPorts } = adaptDirectUpdate(backend.view, service, update);
   orThrow(validateFileReferences(backend.view, command.spec));
   countUnknown(backend, update.warnings);
-  const busy = await rejectPortsInUse(backend, newPorts);
-  if (busy !== undefined) return busy;
-  const operation = `update of service ${service.spec.name}`;
-  const written = await proposeWrite(backend, request, { command, operation });
-  if (!written.ok) return written.error;
-  return updatedReply(written.value, warnings);
+  const what = `Cannot ${command.rollback ? "roll back" : "update"} service ${service.spec.name}`;
+  return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
+    const operation = `update of service ${service.spec.name}`;
+    const written = await proposeWrite(backend, request, { command, operation });
+    return written.ok ? updatedReply(written.value, warnings) : written.error;
+  });
 });
 
 /**
@@ -155,32 +149,6 @@ function listOptions(
 
 function countUnknown(backend: ApiBackend, warnings: readonly string[]): void {
   if (warnings.length > 0) backend.metrics.count("skein_api_unknown_fields_total", warnings.length);
-}
-
-/**
- * Rejects ports that other programs hold. A port that another service publishes is left to the
- * store, which rejects it with Docker's message.
- */
-export async function rejectPortsInUse(
-  backend: ApiBackend,
-  newPorts: readonly number[],
-): Promise<Reply | undefined> {
-  const published = new Set(
-    backend.view.services
-      .list()
-      .flatMap((service) => service.ports.map((row) => row.publishedPort)),
-  );
-  for (const port of newPorts) {
-    if (published.has(port)) continue;
-    const reason = await backend.checkPort(port);
-    if (reason === undefined) continue;
-    const remedy = reason.startsWith(PRIVILEGED_PORT_TEXT)
-      ? "Publish a port from 1024 up, or lower the sysctl net.ipv4.ip_unprivileged_port_start."
-      : "Stop that program, or publish another port.";
-    const message = `Cannot publish port ${port}: it is ${reason}\n${remedy}`;
-    return errorReply(400, "port-in-use", message);
-  }
-  return undefined;
 }
 
 /**

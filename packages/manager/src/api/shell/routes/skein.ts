@@ -1,7 +1,7 @@
 /** /skein/v1: routes that Docker does not have. An unknown parameter is rejected by name. */
 
 import { createHash } from "node:crypto";
-import { requestId } from "@skein/common/ids";
+import { requestId, serviceId } from "@skein/common/ids";
 import { getReplicas } from "@skein/common/model/service-mode";
 import {
   errorReply,
@@ -22,6 +22,7 @@ import { reconstructStateAt } from "../../history/past-state.ts";
 import { listServiceVersions } from "../../history/service-history.ts";
 import { buildTimeline } from "../../history/timeline.ts";
 import { planServiceChange } from "../../plan.ts";
+import { validatePortLimit } from "../../port-limit.ts";
 import { planRebalance } from "../../rebalance.ts";
 import { resolveService } from "../../resolve.ts";
 import { createNameResolvers } from "../../services.ts";
@@ -56,6 +57,8 @@ const planHandler = skeinHandler("plan", ["service"], (backend, request) => {
   const context = { view: backend.view, now: backend.storeNow() };
   const parsed = orThrow(read);
   const spec = withVolumePolicy(parsed.spec, current?.value.spec);
+  const writes = [{ serviceId: current?.value.id ?? serviceId("planned"), ports: spec.ports }];
+  orThrow(validatePortLimit(backend.view, { what: `Cannot plan service ${spec.name}`, writes }));
   const taken = current === undefined && backend.view.serviceByName(spec.name) !== undefined;
   if (!taken) return json(planServiceChange(context, spec, current?.value));
   const text = `it already exists\nUse --service ${spec.name} to plan an update.`;

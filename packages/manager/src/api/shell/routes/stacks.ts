@@ -9,6 +9,7 @@ import { ok, type Result } from "@skein/common/result";
 import { json, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
 import { encode } from "@skein/common/wire/codec";
 import type { CommandOf } from "../../../store/command.ts";
+import { listPortWrites, validatePortLimit } from "../../port-limit.ts";
 import { planStackDeployment, planStackRemoval, type StackDeployment } from "../../stack/deploy.ts";
 import { listStacks, stackToJson } from "../../stack/list.ts";
 import {
@@ -19,9 +20,10 @@ import {
 } from "../../stack/types.ts";
 import type { ApiBackend } from "../backend.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
+import { withAdmittedPorts } from "../port-admission.ts";
 import { type ApiRequest, getParameter, jsonBody } from "../request.ts";
 import { createSecretCipher, getKeyring } from "./secrets.ts";
-import { getServiceDefaults, rejectPortsInUse } from "./services.ts";
+import { getServiceDefaults } from "./services.ts";
 
 /** Largest stack written as one log entry. A larger one's configs and secrets go separately. */
 const STACK_ENTRY_BYTES_MAX = 1024 * 1024;
@@ -104,23 +106,26 @@ async function deploy(
   const deployment = planStackDeployment(stackRequest, buildContext(backend));
   if (!deployment.ok) return { kind: "error", error: deployment.error };
   const { command, newPorts } = deployment.value;
-  if (command === undefined || dry)
-    return json(deploymentToJson(backend, stackRequest, deployment.value));
-  const busy = await rejectPortsInUse(backend, newPorts);
-  if (busy !== undefined) return busy;
-  const operation = `deployment of stack ${stackRequest.name}`;
-  const ahead = await writeFilesAhead(backend, request, { command, operation });
-  if (!ahead.ok) return ahead.error;
-  // If configs and secrets were written in advance, plan again: they now match by their contents.
-  const rest = orThrow(
-    ahead.value ? planStackDeployment(stackRequest, buildContext(backend)) : deployment,
-  );
-  if (rest.command !== undefined) {
-    const main = { command: rest.command, operation };
-    const written = await proposeWrite(backend, request, main);
-    if (!written.ok) return written.error;
+  const done = (): Reply => json(deploymentToJson(backend, stackRequest, deployment.value));
+  if (command === undefined) return done();
+  const verb = stackRequest.revision === undefined ? "deploy" : "roll back";
+  const what = `Cannot ${verb} stack ${stackRequest.name}`;
+  if (dry) {
+    orThrow(validatePortLimit(backend.view, { what, writes: listPortWrites(command) }));
+    return done();
   }
-  return json(deploymentToJson(backend, stackRequest, deployment.value));
+  return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
+    const operation = `deployment of stack ${stackRequest.name}`;
+    const ahead = await writeFilesAhead(backend, request, { command, operation });
+    if (!ahead.ok) return ahead.error;
+    // If configs and secrets were written in advance, plan again: they now match by their contents.
+    const rest = orThrow(
+      ahead.value ? planStackDeployment(stackRequest, buildContext(backend)) : deployment,
+    );
+    if (rest.command === undefined) return done();
+    const written = await proposeWrite(backend, request, { command: rest.command, operation });
+    return written.ok ? done() : written.error;
+  });
 }
 
 /**
