@@ -87,6 +87,18 @@ describe("tcp", () => {
         await second.recorder.until(() => second.recorder.closed !== undefined);
       });
 
+      it("notices a reset while it is not reading", async () => {
+        const { conn, client, recorder } = await pair();
+        conn.closeIfBroken?.();
+        expect(recorder.closed).to.equal(undefined);
+        client.resetAndDestroy();
+        await until(5000, "the connection closes", () => {
+          conn.closeIfBroken?.();
+          return recorder.closed;
+        });
+        expect(recorder.closed?.error).to.be.a("string");
+      });
+
       itWritesAndCloses(pair);
 
       it("signals backpressure, and then drain", async () => {

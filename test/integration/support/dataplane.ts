@@ -15,6 +15,7 @@ import { createMetrics } from "@skein/common/system/telemetry/metrics";
 import type { RootCa } from "@skein/common/system/tls/certificates";
 import { createRootCa, issueNodeCertificate } from "@skein/common/system/tls/certificates";
 import type { NodeIdentity } from "@skein/common/system/tls/identity";
+import { later } from "@skein/common/time";
 import { DataPlaneHost } from "@skein/worker/dataplane/shell/dataplane-host";
 import { expect } from "chai";
 import type {
@@ -60,7 +61,10 @@ export class TestNode {
   readonly messages: MessageFromDataPlane[] = [];
   readonly #plane: DataPlaneHost;
   readonly #network: TlsNetwork;
+  /** The data plane has closed everything. */
+  hasEnded = false;
   #waiting: (() => void)[] = [];
+  #skippedMs = 0;
 
   /** Passing `random` enables overlay networks. */
   constructor(
@@ -82,7 +86,7 @@ export class TestNode {
       config: { nodeId: this.id, address: this.address, dataPort: DATA_PORT },
       network: this.#network,
       tcp,
-      clock,
+      clock: { ...clock, now: () => later(clock.now(), this.#skippedMs) },
       log: silentLog,
       metrics,
       post: (message: MessageFromDataPlane) => this.#posted(message),
@@ -91,7 +95,9 @@ export class TestNode {
       ...ports,
       ...(random !== undefined && { extension: createPlaneExtension({ ...ports, random }) }),
       accessDirectory: this.accessDirectory,
-      ended: () => undefined,
+      ended: () => {
+        this.hasEnded = true;
+      },
     });
   }
 
@@ -123,6 +129,15 @@ export class TestNode {
   /** Drops all frames to and from these hosts. An empty list heals the cut. */
   cut(addresses: readonly string[]): void {
     this.#network.setCut(addresses);
+  }
+
+  /** Moves the data plane's clock forward. Its timers see that when they next fire. */
+  skip(milliseconds: number): void {
+    this.#skippedMs += milliseconds;
+  }
+
+  retire(): void {
+    this.#plane.retire();
   }
 
   links(): number {

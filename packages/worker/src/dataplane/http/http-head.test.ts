@@ -96,7 +96,7 @@ describe("HTTP heads", () => {
     expect(framing("HTTP/1.1 304 x\r\nContent-Length: 5\r\n\r\n").kind).to.equal("none");
     expect(framing(`${ok}Transfer-Encoding: chunked\r\n\r\n`).kind).to.equal("chunked");
     expect(framing("HTTP/1.0 200 OK\r\n\r\n").kind).to.equal("until-close");
-    expect(framing(`${ok}Content-Length: 1\r\nContent-Length: 1\r\n\r\n`).kind).to.equal("bad");
+    expect(framing(`${ok}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`).kind).to.equal("bad");
     expect(framing("HTTP/2 200\r\n\r\n").kind).to.equal("bad");
   });
 

@@ -9,8 +9,11 @@
  *   H2. Every line ends in CRLF; no other control character but tab, no folded line, no space
  *       before a colon.
  *   H3. A head is bounded in bytes and in fields.
+ *
+ * A response head that breaks H1 or H2 may be rewritten to keep them (head-repair.ts).
  */
 import { HTTP_HEAD_BYTES_MAX } from "../../limits.ts";
+import { repairResponseHead } from "./head-repair.ts";
 import type { BodyFraming, HeaderFields, HttpHeadError } from "./http-fields.ts";
 import {
   HeaderParser,
@@ -102,11 +105,36 @@ export function parseResponseHead(
   checked = 0,
 ): HeadParseResult<ResponseHead> {
   const end = findEnd(bytes, checked);
-  if (typeof end !== "number") return end;
-  return parseResponseHeadText(bytes.toString("latin1", 0, end + 2), method);
+  const strict =
+    typeof end === "number"
+      ? parseResponseHeadText(bytes.toString("latin1", 0, end + 2), method)
+      : end;
+  return strict.kind === "head" ? strict : parseRepairedHead(bytes, method, checked);
 }
 
-/** `text`: a whole head without the empty line at its end. */
+/** Here a line may also end in LF alone. */
+function parseRepairedHead(
+  bytes: Buffer,
+  method: string,
+  checked: number,
+): HeadParseResult<ResponseHead> {
+  const from = Math.max(0, checked - END.length);
+  const text = bytes.toString("latin1", from, HTTP_HEAD_BYTES_MAX);
+  const end = /\r?\n\r?\n/.exec(text);
+  if (end === null) {
+    if (bytes.length > HTTP_HEAD_BYTES_MAX) {
+      return httpHeadError(502, `headers exceed ${HTTP_HEAD_BYTES_MAX} bytes`);
+    }
+    const isBad = hasControlCharacter(text.replaceAll(/\r?\n|\r$/g, ""));
+    return isBad ? httpHeadError(502, "control character in headers") : MORE;
+  }
+  const repaired = repairResponseHead(bytes.toString("latin1", 0, from + end.index));
+  if (repaired === undefined) return httpHeadError(502, "malformed or ambiguous header line");
+  const parsed = parseResponseHeadText(repaired, method);
+  return parsed.kind === "head" ? { ...parsed, length: from + end.index + end[0].length } : parsed;
+}
+
+/** `text`: a whole head without the empty line at its end. It is not repaired. */
 export function parseResponseHeadText(text: string, method: string): HeadParseResult<ResponseHead> {
   const lineEnd = text.indexOf("\r");
   if (text[lineEnd + 1] !== "\n") return httpHeadError(502, "control character in headers");

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { parseRequestHeadText } from "./http-head.ts";
-import { translateRequest } from "./http2-headers.ts";
+import { parseRequestHeadText, parseResponseHeadText } from "./http-head.ts";
+import { translateRequest, translateResponse } from "./http2-headers.ts";
 
 const PSEUDO = [":method", "POST", ":path", "/x", ":authority", "shop.example"];
 
@@ -36,4 +36,22 @@ describe("an HTTP/2 request as HTTP/1.1", () => {
     });
     fc.assert(property, { numRuns: 500 });
   });
+});
+
+describe("a repeated response field in HTTP/2", () => {
+  const cases = [
+    ["location", ["/a", "/a"], "/a"],
+    ["etag", ['"1"', '"2"'], '"1"'],
+    ["content-type", ["text/plain", "text/html"], "text/html"],
+    ["content-encoding", ["gzip", "gzip"], "gzip, gzip"],
+    ["content-disposition", ["inline", "inline"], ["inline", "inline"]],
+    ["set-cookie", ["a=1", "b=2"], ["a=1", "b=2"]],
+  ] as const;
+  for (const [name, values, sent] of cases) {
+    it(`keeps the meaning of ${name}`, () => {
+      const lines = values.map((value) => `${name}: ${value}\r\n`).join("");
+      const parsed = parseResponseHeadText(`HTTP/1.1 200 OK\r\n${lines}`, "GET");
+      expect(parsed.kind === "head" && translateResponse(parsed.head)[name]).to.deep.equal(sent);
+    });
+  }
 });

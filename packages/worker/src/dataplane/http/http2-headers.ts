@@ -19,6 +19,31 @@ const NOT_IN_HTTP2: ReadonlySet<string> = new Set([
   "upgrade",
 ]);
 
+/** Response fields whose values may contain commas, and that Node.js can send more than once. */
+const KEPT_APART: ReadonlySet<string> = new Set([
+  "content-disposition",
+  "proxy-authenticate",
+  "refresh",
+  "set-cookie",
+  "www-authenticate",
+]);
+/** Response fields that are not lists, and that Node.js refuses to send more than once. */
+const SINGLE_VALUED: ReadonlySet<string> = new Set([
+  "access-control-allow-credentials",
+  "access-control-max-age",
+  "age",
+  "content-location",
+  "content-md5",
+  "content-range",
+  "date",
+  "etag",
+  "expires",
+  "last-modified",
+  "location",
+  "retry-after",
+  "x-content-type-options",
+]);
+
 export interface TranslatedRequest {
   /** The head without its final empty line. */
   readonly text: string;
@@ -52,17 +77,24 @@ export function translateRequest(
   return { text: `${text}Connection: close\r\n`, method, isChunked, isGrpc };
 }
 
-/** Repeated fields are joined, because Node.js refuses to send some of them twice. */
 export function translateResponse({ status, fields }: ResponseHead): Http2Headers {
   const headers = groupFields([
     [":status", String(status)],
     ...fields.list.map(({ lower, value }) => [lower, value] as const),
   ]);
   for (const [name, value] of Object.entries(headers)) {
-    if (Array.isArray(value) && name !== "set-cookie") headers[name] = value.join(", ");
+    if (Array.isArray(value)) headers[name] = mergeRepeatedField(name, value);
   }
   if (status === 204 || status < 200) delete headers["content-length"];
   return headers;
+}
+
+/** Only a list keeps its meaning when it is joined (RFC 9110, 5.3). */
+function mergeRepeatedField(name: string, values: string[]): string | string[] {
+  if (KEPT_APART.has(name)) return values;
+  // Browsers take the last type.
+  if (name === "content-type") return values.at(-1) ?? "";
+  return SINGLE_VALUED.has(name) ? (values[0] ?? "") : values.join(", ");
 }
 
 /** The headers of a gRPC call for its task, with the same forwarding fields as any request. */

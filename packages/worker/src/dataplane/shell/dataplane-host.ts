@@ -28,6 +28,9 @@ import { dialUdp } from "./udp-conn.ts";
 
 /** The old data plane serves its open connections this long, with routes that grow stale. */
 const RETIRED_DRAIN_MS = 60_000;
+/** It stays this long after it last saw a download in progress, up to `RETIRED_DRAIN_MS_MAX`. */
+const RETIRED_DOWNLOAD_MS = 10_000;
+const RETIRED_DRAIN_MS_MAX = 60 * 60_000;
 /**
  * How often a replaced data plane checks for open connections. It also waits this long before the
  * first check, for streams that arrive late.
@@ -134,15 +137,23 @@ export class DataPlaneHost {
     this.#ingress.retire();
     this.#streams.retire();
     this.#extension.retire?.();
-    this.#drain(RETIRED_DRAIN_MS);
+    const now = this.#options.clock.now();
+    this.#drain(now, now + RETIRED_DRAIN_MS);
   }
 
-  #drain(leftMs: number): void {
+  #drain(since: number, until: number): void {
     const { clock, log, ended } = this.#options;
     clock.after(RETIRED_POLL_MS, () => {
       const inner = this.#extension.connections?.() ?? 0;
       const open = this.#ingress.connections() + this.#streams.connections() + inner;
-      if (open > 0 && leftMs > RETIRED_POLL_MS) return this.#drain(leftMs - RETIRED_POLL_MS);
+      const now = clock.now();
+      // This process no longer learns which nodes and tasks are gone.
+      if (now - since >= RETIRED_DRAIN_MS) this.#streams.refuseNewStreams();
+      const isSending = this.#ingress.isSending() || this.#streams.isSending();
+      const next = isSending ? Math.max(until, now + RETIRED_DOWNLOAD_MS) : until;
+      if (open > 0 && now < Math.min(next, since + RETIRED_DRAIN_MS_MAX)) {
+        return this.#drain(since, next);
+      }
       this.#ingress.shut();
       this.#streams.shut();
       this.#accessLogs.close();

@@ -9,6 +9,7 @@ import type { RequestHead } from "../http/http-head.ts";
 import { buildGrpcError, buildGrpcRequest, copyHeaders } from "../http/http2-headers.ts";
 import { encodeProxyHeader, type ProxyAddress } from "../proxy-header.ts";
 import { IGNORE_EVENTS } from "./conn.ts";
+import { isSentInFull } from "./http2-stream-conn.ts";
 import type { IngressContext } from "./ingress.ts";
 import { TaskSession } from "./task-session.ts";
 import {
@@ -46,7 +47,10 @@ export class GrpcCall implements BackendRequester {
   #retries = 0;
   #bytesIn = 0;
   #bytesOut = 0;
+  /** The part of `#bytesOut` that the client's stream has not sent. */
+  #queuedBytes = 0;
   #isOver = false;
+  #isLogged = false;
 
   constructor(context: IngressContext, client: ServerHttp2Stream, request: GrpcRequest) {
     this.#context = context;
@@ -61,8 +65,12 @@ export class GrpcCall implements BackendRequester {
       this.#isRequestComplete = !client.aborted;
       if (this.#isRequestComplete) this.#upstream?.end();
     });
-    client.on("drain", () => this.#upstream?.resume());
-    client.once("aborted", () => this.#finish()).once("close", () => this.#finish());
+    client.once("aborted", () => this.#finish());
+    client.once("close", () => {
+      if (isSentInFull(client)) this.#queuedBytes = 0;
+      this.#finish();
+      this.#log();
+    });
   }
 
   begin(): void {
@@ -157,8 +165,18 @@ export class GrpcCall implements BackendRequester {
   #forwardResponse(upstream: ClientHttp2Stream, bytes: Buffer): void {
     if (this.#upstream !== upstream || !this.#client.writable) return;
     this.#bytesOut += bytes.length;
-    if (!this.#client.write(bytes) && this.#trailers === undefined) upstream.pause();
+    this.#queuedBytes += bytes.length;
+    if (!this.#client.write(bytes, this.#written) && this.#trailers === undefined) upstream.pause();
   }
+
+  /** Node.js also calls back for the writes that a closed stream has dropped. */
+  readonly #written = (): void => {
+    if (this.#client.closed) return;
+    this.#queuedBytes = this.#client.writableLength;
+    if (this.#queuedBytes > 0) return;
+    if (this.#isOver) this.#log();
+    else this.#upstream?.resume();
+  };
 
   #forwardRequest(bytes: Buffer): void {
     if (this.#isOver) return;
@@ -238,8 +256,15 @@ export class GrpcCall implements BackendRequester {
     this.#attempts.abortAll();
     context.forget(this.#id);
     context.submit({ kind: "closed", id: this.#id });
+    if (this.#queuedBytes === 0) this.#log();
+  }
+
+  #log(): void {
+    if (this.#isLogged) return;
+    this.#isLogged = true;
+    const context = this.#context;
     const { service = "", taskId: task = "" } = this.#connect ?? {};
-    const [bytesIn, bytesOut] = [this.#bytesIn, this.#bytesOut];
+    const [bytesIn, bytesOut] = [this.#bytesIn, this.#bytesOut - this.#queuedBytes];
     if (service !== "") context.submit({ kind: "carried", service, bytesIn, bytesOut });
     const { head, peer } = this.#request;
     const durationMs = performance.now() - this.#startedAt;

@@ -1,5 +1,6 @@
 /** One client of a published port that speaks HTTP: its requests, one after the other. */
 
+import { HTTP_HEAD_FREE_BYTES } from "../../limits.ts";
 import { parseRequestHead, parseRequestHeadText, type RequestHead } from "../http/http-head.ts";
 import {
   buildErrorResponse,
@@ -8,23 +9,25 @@ import {
   type OwnResponse,
 } from "../http/http-rewrite.ts";
 import { HeadBuffer, HeadReservation } from "../http/large-heads.ts";
+import { getLingerMs } from "../http/linger.ts";
 import type { ProxyAddress } from "../proxy-header.ts";
-import type { Conn } from "./conn.ts";
+import type { Conn, ConnEvents } from "./conn.ts";
 import { type ExchangeOwner, HttpExchange } from "./http-exchange.ts";
 import type { IngressClient, IngressContext } from "./ingress.ts";
 import { splice } from "./splice.ts";
 
 /** Time from the first byte of a request's head to its last, which cuts off slow senders. */
 const HTTP_HEAD_WITHIN_MS = 10_000;
-/** Longest pause in a request's body. */
-const HTTP_BODY_PAUSE_MS = 30_000;
 /** A client's connection without a request is closed after this long. */
 export const HTTP_IDLE_MS = 60_000;
-/** A client that does not read its last response is disconnected after this long. */
-const HTTP_LINGER_MS = 2000;
+/**
+ * A client that has ended its half has left, unless a write shows otherwise. So its request is
+ * cancelled once there was nothing to send to it for this long.
+ */
+const HTTP_HALF_CLOSED_MS = 2000;
 const EMPTY = Buffer.alloc(0);
 
-export class HttpConnection implements IngressClient, ExchangeOwner {
+export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents {
   readonly context: IngressContext;
   readonly conn: Conn;
   readonly server: ProxyAddress;
@@ -35,17 +38,22 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
   /** Holds `#unread` while it is a long part of a head. */
   #partial: HeadBuffer | undefined;
   #exchange: HttpExchange | undefined;
-  /** The client is not reading its responses, so its next request waits until it does. */
-  #full = false;
-  /** When the current wait began: for a head, for more of a body, or for a response. */
+  /** A complete response that is still queued. Its log line and the next request wait for it. */
+  #sending: HttpExchange | undefined;
+  /** When the current wait began: for a head, for a response, or for the client's close. */
   #since: number;
   #ended = false;
   #closing = false;
   #closed = false;
-  #tunnelled = false;
+  /** The connection to the task after an upgrade. */
+  #tunnel: Conn | undefined;
   #service = "";
   #reportedIn = 0;
   #reportedOut = 0;
+  #loggedOut = 0;
+  #lastResponseBytes = 0;
+  /** `bytesWritten` at the last tick after the client's end. */
+  #seenOut = 0;
 
   constructor(context: IngressContext, conn: Conn, server: ProxyAddress) {
     this.context = context;
@@ -55,19 +63,13 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
     this.heads = new HeadReservation(context.largeHeads);
     this.#since = context.now();
     context.add(this);
-    conn.listen({
-      data: (bytes) => this.#data(bytes),
-      text: (text) => this.#text(text),
-      end: () => this.#end(),
-      drained: () => this.#drained(),
-      closed: () => this.#close(),
-    });
+    conn.listen(this);
   }
 
   /** Starts reading. `bytes` are those already read while detecting the protocol. */
   start(bytes: Buffer): void {
     this.conn.resume();
-    if (bytes.length > 0) this.#data(bytes);
+    if (bytes.length > 0) this.data(bytes);
   }
 
   setService(service: string): void {
@@ -77,15 +79,13 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
   }
 
   done(keep: boolean): void {
-    this.#log();
-    this.#full = this.#exchange?.clientIsFull === true;
+    const exchange = this.#exchange;
     this.#exchange = undefined;
     this.#since = this.context.now();
-    if (!keep || this.#ended) return this.#closeGracefully();
-    if (this.#full) return this.conn.pause();
-    this.heads.release();
-    this.conn.resume();
-    this.#next();
+    if (this.#isQueued()) this.#sending = exchange;
+    else this.#log(exchange);
+    if (!keep) this.#closeGracefully();
+    else if (this.#sending === undefined) this.#resume();
   }
 
   respond(response: OwnResponse): void {
@@ -94,41 +94,50 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
     const method = exchange?.head.method ?? "GET";
     // The connection must close if body bytes remain: they would be parsed as the next request.
     const keep = exchange !== undefined && status !== 400 && !exchange.wantsBody() && !this.#ended;
-    const close = !keep || !isKeepAlive(exchange.head);
+    const close = !keep || !isKeepAlive(exchange.head) || this.context.isRetired();
     const { head, body } = formatOwnResponse(response, { close, method });
-    const hasRoom = this.conn.writeText(head + body);
-    if (exchange === undefined) return this.#closeGracefully();
-    exchange.headBytes += head.length;
-    exchange.clientIsFull = !hasRoom;
+    if (exchange !== undefined) exchange.headBytes += head.length;
+    this.conn.writeText(head + body);
     this.done(!close);
   }
 
   tunnel(upstream: Conn, early: Buffer): void {
-    this.#tunnelled = true;
-    if (early.length > 0) this.conn.write(early);
-    if (this.#unread.length > 0) upstream.write(this.#unread);
+    if (this.#closed) return upstream.reset();
+    this.#tunnel = upstream;
+    const fromA = { bytes: this.#unread, ended: this.#ended };
+    const fromB = { bytes: early, ended: false };
     this.#unread = EMPTY;
-    splice(this.conn, upstream, { onClosed: () => this.#close() });
+    splice(this.conn, upstream, { fromA, fromB, onClosed: () => this.closed() });
   }
 
+  /** No timeout runs while bytes wait for the client: a slow reader looks like a stalled one. */
   tick(now: number): void {
+    this.conn.closeIfBroken?.();
+    if (this.#closed || this.#tunnel !== undefined) return;
+    if (this.#isQueued()) this.#since = now;
     const waited = now - this.#since;
-    const exchange = this.#exchange;
-    if (this.#tunnelled) return;
-    if (this.#closing) {
-      if (waited > HTTP_LINGER_MS) this.conn.destroy();
-    } else if (exchange === undefined) {
-      if (this.#full) return;
-      if (this.#unread.length === 0) {
-        if (waited > HTTP_IDLE_MS) this.#closeGracefully();
-      } else if (waited > HTTP_HEAD_WITHIN_MS) this.#reject(408, "timed out reading the request");
-    } else if (exchange.wantsBody()) {
-      if (waited > HTTP_BODY_PAUSE_MS && !exchange.awaitsResponse()) this.conn.reset();
-    } else if (exchange.awaitsResponse()) {
-      const timeoutMs = this.context.options(exchange.service).answerWithinMs;
-      if (timeoutMs > 0 && waited > timeoutMs) exchange.timedOut();
-      else exchange.hedgeIfSilent();
+    if (this.#exchange !== undefined) this.#tickRequest(this.#exchange, now);
+    else if (this.#closing) {
+      if (waited > getLingerMs(this.#lastResponseBytes)) this.conn.destroy();
+    } else if (this.#unread.length === 0) {
+      if (waited > HTTP_IDLE_MS) this.#closeGracefully();
+    } else if (waited > HTTP_HEAD_WITHIN_MS) this.#reject(408, "timed out reading the request");
+  }
+
+  #tickRequest(exchange: HttpExchange, now: number): void {
+    if (this.#ended) {
+      if (this.conn.bytesWritten > this.#seenOut) this.#since = now;
+      this.#seenOut = this.conn.bytesWritten;
+      if (now - this.#since > HTTP_HALF_CLOSED_MS) return this.conn.reset();
     }
+    if (exchange.wantsBody() || !exchange.awaitsResponse()) return;
+    const timeoutMs = this.context.options(exchange.service).answerWithinMs;
+    if (timeoutMs > 0 && now - this.#since > timeoutMs) exchange.timedOut();
+    else exchange.hedgeIfSilent();
+  }
+
+  isSending(): boolean {
+    return this.#isQueued() || this.#closing || this.#exchange?.hasLength === true;
   }
 
   reportBytes(): void {
@@ -141,22 +150,29 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
   }
 
   shut(): void {
-    this.conn.reset();
+    // A reset would discard the end of a complete response that the kernel still holds.
+    if (this.#exchange === undefined && !this.#isQueued()) this.conn.destroy();
+    else this.conn.reset();
+    this.#tunnel?.reset();
   }
 
-  #drained(): void {
-    if (this.#exchange !== undefined) return this.#exchange.clientDrained();
-    if (this.#full) this.heads.release();
-    this.#full = false;
+  drained(): void {
+    this.#exchange?.clientDrained();
+  }
+
+  flushed(): void {
+    const sent = this.#sending;
+    if (sent === undefined) return;
+    this.#sending = undefined;
     this.#since = this.context.now();
-    this.conn.resume();
-    this.#next();
+    this.#log(sent);
+    if (!this.#closing) this.#resume();
   }
 
-  #data(bytes: Buffer): void {
+  data(bytes: Buffer): void {
     if (this.#closing) return;
     const exchange = this.#exchange;
-    if (exchange === undefined) {
+    if (this.#isBetweenRequests()) {
       if (this.#unread.length === 0) this.#since = this.context.now();
       const unread = this.#unread;
       this.#unread =
@@ -166,16 +182,14 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
       return this.#next();
     }
     this.#since = this.context.now();
-    const consumed = this.#unread.length > 0 ? 0 : exchange.body(bytes);
+    const consumed = this.#unread.length > 0 ? 0 : (exchange?.body(bytes) ?? 0);
     if (consumed === bytes.length || this.#closing) return;
-    // A pipelined request waits until the current one is answered. Reading pauses until then.
-    this.#unread = Buffer.concat([this.#unread, bytes.subarray(consumed)]);
-    this.conn.pause();
+    this.#hold(Buffer.concat([this.#unread, bytes.subarray(consumed)]));
   }
 
   /** Fast path for the common read that holds exactly one complete head. */
-  #text(text: string): boolean {
-    if (this.#exchange !== undefined || this.#closing || this.#unread.length > 0) return false;
+  text(text: string): boolean {
+    if (!this.#isBetweenRequests() || this.#unread.length > 0) return false;
     const end = text.indexOf("\r\n\r\n");
     if (end < 0 || end + 4 < text.length) return false;
     const parsed = parseRequestHeadText(text.slice(0, end + 2));
@@ -184,9 +198,30 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
     return true;
   }
 
+  #isQueued(): boolean {
+    return (this.conn.queuedBytes ?? 0) > 0;
+  }
+
+  #isBetweenRequests(): boolean {
+    return this.#exchange === undefined && this.#sending === undefined && !this.#closing;
+  }
+
+  /** Holds pipelined requests. Reading goes on behind short ones, to notice the client's end. */
+  #hold(unread: Buffer): void {
+    this.#unread = unread;
+    if (unread.length > HTTP_HEAD_FREE_BYTES) this.conn.pause();
+  }
+
+  #resume(): void {
+    this.heads.release();
+    this.conn.resume();
+    this.#next();
+    if (this.#ended && this.#isBetweenRequests()) this.#closeGracefully();
+  }
+
   /** Starts the next buffered request. Any later ones wait for its response. */
   #next(): void {
-    if (this.#exchange !== undefined || this.#closing || this.#unread.length === 0) return;
+    if (!this.#isBetweenRequests() || this.#unread.length === 0) return;
     const bytes = skipEmptyLines(this.#unread);
     const parsed = parseRequestHead(bytes, this.#partial?.checkedBytes);
     if (parsed.kind === "bad") return this.#reject(parsed.status, parsed.reason);
@@ -210,8 +245,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
     this.#exchange = exchange;
     this.#since = this.context.now();
     const consumed = rest.length === 0 ? 0 : exchange.body(rest);
-    this.#unread = bytesFrom(rest, consumed);
-    if (this.#unread.length > 0) this.conn.pause();
+    this.#hold(bytesFrom(rest, consumed));
     if (!exchange.isOver()) exchange.begin();
   }
 
@@ -231,27 +265,33 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
     this.conn.end();
   }
 
-  #end(): void {
+  end(): void {
     this.#ended = true;
-    if (this.#exchange === undefined) return this.#closeGracefully();
-    if (!this.#exchange.wantsBody()) return;
-    this.conn.reset();
+    const exchange = this.#exchange;
+    if (this.#isBetweenRequests()) return this.#closeGracefully();
+    if (exchange?.wantsBody() === true && !exchange.hasResponseBegun()) return this.conn.reset();
+    this.#since = this.context.now();
+    this.#seenOut = this.conn.bytesWritten;
   }
 
-  #close(): void {
+  closed(): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#closing = true;
     this.#exchange?.abandon();
-    if (this.#exchange !== undefined) this.#log();
+    this.#log(this.#exchange ?? this.#sending);
     this.#exchange = undefined;
+    this.#sending = undefined;
     this.heads.release();
     this.reportBytes();
     this.context.remove(this);
   }
 
-  #log(): void {
-    const exchange = this.#exchange;
+  #log(exchange: HttpExchange | undefined): void {
     if (exchange === undefined) return;
+    const sentBytes = this.conn.bytesWritten - (this.conn.queuedBytes ?? 0);
+    this.#lastResponseBytes = sentBytes - this.#loggedOut;
+    this.#loggedOut = sentBytes;
     const { head, status, service, task, retries } = exchange;
     const durationMs = performance.now() - exchange.startedAt;
     this.context.finished({
@@ -264,15 +304,13 @@ export class HttpConnection implements IngressClient, ExchangeOwner {
       host: head.host,
       fields: head.fields.list,
       status,
-      bytes: this.conn.bytesWritten - this.#loggedOut - exchange.headBytes,
+      bytes: Math.max(0, this.#lastResponseBytes - exchange.headBytes),
       service,
       task,
       durationMs,
       retries,
     });
-    this.#loggedOut = this.conn.bytesWritten;
   }
-  #loggedOut = 0;
 }
 
 /** Shares one empty buffer: usually no bytes remain, and even an empty view is an allocation. */

@@ -8,16 +8,17 @@ import type { TLSSocket } from "node:tls";
 import { HTTP_FIELDS_MAX, HTTP_HEAD_BYTES_MAX } from "../../limits.ts";
 import { parseRequestHeadText } from "../http/http-head.ts";
 import { translateRequest } from "../http/http2-headers.ts";
+import { HTTP2_HEAD_BYTES_MAX } from "../http/limits.ts";
+import { getLingerMs } from "../http/linger.ts";
 import type { ProxyAddress } from "../proxy-header.ts";
 import { GrpcCall } from "./grpc-call.ts";
 import { HTTP_IDLE_MS, HttpConnection } from "./http-connection.ts";
 import { Http2StreamConn } from "./http2-stream-conn.ts";
 import type { IngressClient, IngressContext } from "./ingress.ts";
+import type { TcpHandle } from "./raw-tcp.ts";
 
 /** Requests in progress on one connection. */
 const HTTP2_STREAMS_MAX = 128;
-/** Size of a request's headers. Browsers send far less. */
-const HTTP2_HEAD_BYTES_MAX = 64 * 1024;
 /** Unread bytes of one request's body. The default of 64 KiB would slow uploads from far away. */
 const HTTP2_STREAM_WINDOW_BYTES = 256 * 1024;
 const HTTP2_CONNECTION_WINDOW_BYTES = 1024 * 1024;
@@ -33,6 +34,8 @@ export class Http2Connection implements IngressClient {
   /** Streams whose response has not been sent in full. */
   readonly #open = new Set<ServerHttp2Stream>();
   #activeAt: number;
+  /** When the session ended our half of the connection. */
+  #endedAt: number | undefined;
 
   constructor(context: IngressContext, socket: TLSSocket, server: ProxyAddress) {
     this.#context = context;
@@ -59,8 +62,9 @@ export class Http2Connection implements IngressClient {
     this.#session.on("stream", (stream, _headers, _flags, raw: readonly string[] = []) =>
       this.#begin(stream, raw),
     );
-    // The session may stop reading its socket, which then never reports the client's end.
-    socket.once("finish", () => socket.destroy());
+    // The session ignores the client's end. HTTP/2 has no use for a half-closed connection.
+    socket.once("end", () => this.shut());
+    socket.once("finish", () => this.#linger());
     socket.once("close", () => context.remove(this));
     context.add(this);
   }
@@ -73,13 +77,28 @@ export class Http2Connection implements IngressClient {
   tick(now: number): void {
     if (this.#open.size > 0) this.#activeAt = now;
     const idleMs = now - this.#activeAt;
-    if (idleMs > 2 * HTTP_IDLE_MS) this.shut();
+    const lingerMs = getLingerMs(this.#socket.bytesWritten);
+    if (this.#endedAt !== undefined) {
+      if (now - this.#endedAt > lingerMs) this.shut();
+    } else if (idleMs > 2 * HTTP_IDLE_MS + lingerMs) this.shut();
     else if (idleMs > HTTP_IDLE_MS || this.#context.isRetired()) this.#session.close();
   }
 
+  isSending(): boolean {
+    return this.#endedAt !== undefined || [...this.#open].some((it) => it.writableLength > 0);
+  }
+
+  /** The session then cancels its streams. Destroying it would close them without an error. */
   shut(): void {
-    this.#session.destroy();
     this.#socket.destroy();
+  }
+
+  /** Waits for the client's end, and discards what comes before it. */
+  #linger(): void {
+    this.#endedAt = this.#context.now();
+    // The session has stopped the handle, and the socket does not know. The cast: it has no type.
+    (Reflect.get(this.#socket, "_handle") as TcpHandle | null)?.readStart();
+    this.#socket.resume();
   }
 
   #begin(stream: ServerHttp2Stream, raw: readonly string[]): void {

@@ -2,7 +2,7 @@
  * Presents an HTTP/2 stream as an HTTP/1.1 connection with one request. So routing, retries,
  * timeouts and logs are the same for both versions, and tasks need not speak HTTP/2.
  */
-import type { ServerHttp2Stream } from "node:http2";
+import { constants, type ServerHttp2Stream } from "node:http2";
 import { HttpBodyReader } from "../http/http-body.ts";
 import { parseResponseHead, type ResponseHead } from "../http/http-head.ts";
 import { type TranslatedRequest, translateResponse } from "../http/http2-headers.ts";
@@ -12,11 +12,18 @@ import { type Conn, type ConnEvents, IGNORE_EVENTS } from "./conn.ts";
 const CRLF = Buffer.from("\r\n");
 const LAST_CHUNK = Buffer.from("0\r\n\r\n");
 
+/** For a stream that has closed. That can happen before the callback of its last write. */
+export function isSentInFull(stream: ServerHttp2Stream): boolean {
+  return !stream.aborted && stream.rstCode === constants.NGHTTP2_NO_ERROR;
+}
+
 export class Http2StreamConn implements Conn {
   readonly isSecure = true;
   readonly isHttp2 = true;
   bytesRead: number;
+  /** Without the framing of chunks, which the client does not get. */
   bytesWritten = 0;
+  queuedBytes = 0;
   readonly #stream: ServerHttp2Stream;
   readonly #method: string;
   readonly #peer: ProxyAddress;
@@ -41,8 +48,11 @@ export class Http2StreamConn implements Conn {
     stream.on("end", () => {
       if (request.isChunked && !stream.aborted) this.#events.data(LAST_CHUNK);
     });
-    stream.on("drain", () => this.#events.drained());
-    stream.once("aborted", () => this.reset()).once("close", () => this.#close("closed"));
+    stream.once("aborted", () => this.reset());
+    stream.once("close", () => {
+      if (!this.#isOver && isSentInFull(stream)) this.queuedBytes = 0;
+      this.#close("closed");
+    });
   }
 
   listen(events: ConnEvents): void {
@@ -60,15 +70,20 @@ export class Http2StreamConn implements Conn {
   /** A head always arrives in one piece, at the start of a write. */
   write(data: Uint8Array): boolean {
     if (this.#isOver || this.#stream.destroyed) return true;
-    this.bytesWritten += data.length;
     let bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
     if (this.#body === undefined) {
       const parsed = parseResponseHead(bytes, this.#method);
       if (parsed.kind !== "head" || !this.#sendHead(parsed.head)) this.reset();
-      else bytes = bytes.subarray(parsed.length);
+      else {
+        this.bytesWritten += parsed.length;
+        bytes = bytes.subarray(parsed.length);
+      }
     }
     this.#body?.feed(bytes, (part) => {
-      if (!this.#stream.writableEnded) this.#stream.write(part);
+      if (this.#stream.writableEnded || part.length === 0) return;
+      this.bytesWritten += part.length;
+      this.queuedBytes += part.length;
+      this.#stream.write(part, this.#written);
     });
     return !this.#stream.writableNeedDrain;
   }
@@ -83,7 +98,7 @@ export class Http2StreamConn implements Conn {
     if (this.#body?.ended() !== true) return this.reset();
     this.#stream.end();
     this.#stream.resume();
-    this.#close(undefined);
+    if (this.queuedBytes === 0) this.#close(undefined);
   }
 
   destroy(): void {
@@ -100,6 +115,15 @@ export class Http2StreamConn implements Conn {
   peer(): ProxyAddress {
     return this.#peer;
   }
+
+  /** Node.js also calls back for the writes that a closed stream has dropped. */
+  readonly #written = (): void => {
+    if (this.#isOver || this.#stream.closed) return;
+    this.queuedBytes = this.#stream.writableLength;
+    if (this.queuedBytes > 0) return;
+    if (this.#stream.writableEnded) this.#close(undefined);
+    else this.#events.drained();
+  };
 
   /** False if HTTP/2 cannot express the head, such as one with status 700. */
   #sendHead(head: ResponseHead): boolean {

@@ -58,6 +58,8 @@ export interface IngressClient {
   reportBytes(): void;
   /** Called once a second to enforce timeouts. */
   tick(now: number): void;
+  /** True while bytes wait for the client, or a response with a known end is on its way. */
+  isSending?(): boolean;
   shut(): void;
 }
 
@@ -262,6 +264,10 @@ export class Ingress {
 
   connections(): number {
     return this.#clients.size;
+  }
+
+  isSending(): boolean {
+    return [...this.#clients].some((client) => client.isSending?.() === true);
   }
 
   /** Stops accepting clients. */

@@ -39,6 +39,8 @@ export const socketTcp: TcpBackend = {
 };
 
 export class SocketConn implements Conn {
+  bytesWritten = 0;
+  queuedBytes = 0;
   readonly #socket: Socket;
   #events: ConnEvents = IGNORE_EVENTS;
   /** The underlying TCP socket. It is needed for resets, which TLS lacks. */
@@ -75,10 +77,6 @@ export class SocketConn implements Conn {
     return this.#socket.bytesRead;
   }
 
-  get bytesWritten(): number {
-    return this.#socket.bytesWritten;
-  }
-
   listen(events: ConnEvents): void {
     if (this.#events === IGNORE_EVENTS) {
       this.#socket.on("data", (chunk: Buffer) => this.#events.data(chunk));
@@ -97,7 +95,13 @@ export class SocketConn implements Conn {
 
   write(bytes: Uint8Array): boolean {
     if (this.#socket.destroyed || this.#socket.writableEnded) return true;
-    this.#socket.write(bytes);
+    this.bytesWritten += bytes.length;
+    this.queuedBytes += bytes.length;
+    this.#socket.write(bytes, (error) => {
+      if (error || this.#socket.destroyed) return;
+      this.queuedBytes -= bytes.length;
+      if (this.queuedBytes === 0) this.#events.flushed?.();
+    });
     return this.#socket.writableLength <= SPLICE_QUEUE_BYTES_MAX;
   }
 
@@ -119,6 +123,13 @@ export class SocketConn implements Conn {
     const isShutdownPending = writableEnded && writableLength === 0 && !writableFinished;
     if (!isShutdownPending) this.#tcpSocket.resetAndDestroy();
     this.#socket.destroy();
+  }
+
+  /** An empty write fails on a connection that the kernel has lost. */
+  closeIfBroken(): void {
+    const socket = this.#socket;
+    const isUnread = socket.isPaused() || socket.readableEnded;
+    if (isUnread && socket.writable && socket.writableLength === 0) socket.write("");
   }
 
   peer(): { readonly address: string; readonly port: number } {

@@ -4,31 +4,50 @@
  */
 import type { Conn, ConnEvents } from "./conn.ts";
 
+/** What a connection has delivered before the splice. */
+export interface EarlyInput {
+  readonly bytes: Buffer;
+  readonly ended: boolean;
+}
+
 export interface SpliceOptions {
-  /** `a` has already ended its half. */
-  readonly ended?: boolean;
-  /** Called when `a` has closed. */
+  readonly fromA?: EarlyInput;
+  readonly fromB?: EarlyInput;
+  /** Called once: when both have closed, or when one broke and the other was reset. */
   readonly onClosed: () => void;
 }
 
-export function splice(a: Conn, b: Conn, { ended = false, onClosed }: SpliceOptions): void {
-  a.listen(new Side(a, b, { ended, onClosed }));
-  b.listen(new Side(b, a, { ended: false, onClosed: () => undefined }));
+export function splice(a: Conn, b: Conn, { fromA, fromB, onClosed }: SpliceOptions): void {
+  const shared = { open: 2, onClosed };
+  const [sideA, sideB] = [new Side(a, b, shared), new Side(b, a, shared)];
+  a.listen(sideA);
+  b.listen(sideB);
+  if (fromB !== undefined) sideB.replay(fromB);
+  if (fromA !== undefined) sideA.replay(fromA);
   a.resume();
   b.resume();
+}
+
+interface SharedState {
+  open: number;
+  readonly onClosed: () => void;
 }
 
 class Side implements ConnEvents {
   readonly #own: Conn;
   readonly #other: Conn;
-  readonly #onClosed: () => void;
-  #ended: boolean;
+  readonly #shared: SharedState;
+  #ended = false;
 
-  constructor(own: Conn, other: Conn, { ended, onClosed }: Required<SpliceOptions>) {
+  constructor(own: Conn, other: Conn, shared: SharedState) {
     this.#own = own;
     this.#other = other;
-    this.#onClosed = onClosed;
-    this.#ended = ended;
+    this.#shared = shared;
+  }
+
+  replay({ bytes, ended }: EarlyInput): void {
+    if (bytes.length > 0) this.#other.write(bytes);
+    if (ended) this.end();
   }
 
   data(bytes: Buffer): void {
@@ -50,8 +69,13 @@ class Side implements ConnEvents {
   }
 
   closed(error: string | undefined): void {
-    // After an unclean close, reset the other side so that it knows the data is incomplete.
-    if (error !== undefined || !this.#ended) this.#other.reset();
-    this.#onClosed();
+    const shared = this.#shared;
+    if (shared.open === 0) return;
+    // After a clean close the other side still writes its queue. After any other it is reset, so
+    // that it knows the data is incomplete.
+    const isClean = error === undefined && this.#ended;
+    shared.open = isClean ? shared.open - 1 : 0;
+    if (!isClean) this.#other.reset();
+    if (shared.open === 0) shared.onClosed();
   }
 }

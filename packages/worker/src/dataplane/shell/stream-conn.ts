@@ -14,6 +14,7 @@ export class StreamConn implements Conn, StreamReceiver {
   bytesWritten = 0;
   readonly #mux: MuxLink;
   readonly #stream: number;
+  readonly #isToTask: boolean;
   readonly #flow = new StreamFlow();
   #events: ConnEvents = IGNORE_EVENTS;
   /** Writing waits for the other side's reader, or for the link. */
@@ -27,7 +28,9 @@ export class StreamConn implements Conn, StreamReceiver {
   #over: { readonly error: string | undefined } | undefined;
   #closeEmitted = false;
 
-  constructor(mux: MuxLink, stream: number) {
+  /** `peer` is who the stream leads to. */
+  constructor(mux: MuxLink, stream: number, peer: "task" | "client") {
+    this.#isToTask = peer === "task";
     this.#mux = mux;
     this.#stream = stream;
     mux.add(stream, this);
@@ -39,6 +42,11 @@ export class StreamConn implements Conn, StreamReceiver {
 
   isRetiring(): boolean {
     return this.#mux.isRetiring;
+  }
+
+  /** True while the peer or the link takes no more bytes. */
+  isFull(): boolean {
+    return this.#noCredit || this.#isLinkFull;
   }
 
   isSilent(): boolean {
@@ -69,7 +77,7 @@ export class StreamConn implements Conn, StreamReceiver {
     if (this.#over !== undefined) return true;
     this.bytesWritten += bytes.length;
     this.#perform(this.#flow.read(bytes));
-    this.#reportedFull = this.#isFull();
+    this.#reportedFull = this.isFull();
     return !this.#reportedFull;
   }
 
@@ -118,14 +126,23 @@ export class StreamConn implements Conn, StreamReceiver {
     this.#unread = [];
     this.#reading = true;
     this.#perform(this.#flow.broken(reason));
+    this.#emitClosed();
   }
 
-  #isFull(): boolean {
-    return this.#noCredit || this.#isLinkFull;
+  /**
+   * What a task has sent may be its whole response, so a slow client still gets it, as from a
+   * socket. A client's failure must reach the task at once, and a blocked writer must be woken.
+   */
+  #broken(reason: string): void {
+    if (!this.#isToTask || this.#reportedFull) {
+      this.#unread = [];
+      this.#reading = true;
+    }
+    this.#end(reason);
   }
 
   #emitDrained(): void {
-    if (!this.#reportedFull || this.#isFull()) return;
+    if (!this.#reportedFull || this.isFull()) return;
     this.#reportedFull = false;
     this.#events.drained();
   }
@@ -151,9 +168,7 @@ export class StreamConn implements Conn, StreamReceiver {
       case "finish":
         return this.#end(undefined);
       case "break":
-        this.#unread = [];
-        this.#reading = true;
-        return this.#end(effect.reason);
+        return this.#broken(effect.reason);
       default:
         unreachable(effect);
     }

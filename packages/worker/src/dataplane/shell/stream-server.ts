@@ -24,6 +24,7 @@ export class StreamServer {
   readonly #options: StreamServerOptions;
   readonly #links = new Set<MuxLink>();
   readonly #streams = new Map<number, ServedStream>();
+  #isRefusing = false;
 
   constructor(options: StreamServerOptions) {
     this.#options = options;
@@ -45,6 +46,16 @@ export class StreamServer {
 
   connections(): number {
     return this.#streams.size;
+  }
+
+  /** True while a task's bytes wait for a client on another node. */
+  isSending(): boolean {
+    return [...this.#streams.values()].some((stream) => stream.conn?.isFull() === true);
+  }
+
+  /** Open streams go on. */
+  refuseNewStreams(): void {
+    this.#isRefusing = true;
   }
 
   retire(): void {
@@ -71,6 +82,9 @@ export class StreamServer {
     { taskId, port, transport }: Extract<StreamFrame, { kind: "open" }>,
   ): void {
     if (mux.has(stream)) return mux.close("protocol: a stream opened twice");
+    if (this.#isRefusing) {
+      return mux.send(stream, { kind: "refused", code: "busy", reason: "the process is exiting" });
+    }
     const id = this.#options.nextId();
     const ended = (): void => {
       if (this.#streams.delete(id)) this.#options.submit({ kind: "stream-closed", id });
@@ -108,6 +122,8 @@ class ServedLink implements LinkReceiver {
 
 /** A stream that waits for its task to accept. It is then spliced with the task's connection. */
 class ServedStream implements StreamReceiver {
+  /** Set once the task has accepted. */
+  conn: StreamConn | undefined;
   readonly #mux: MuxLink;
   readonly #stream: number;
   readonly #ended: () => void;
@@ -134,7 +150,8 @@ class ServedStream implements StreamReceiver {
       if (this.#over) return result.destroy();
       this.#over = true;
       this.#mux.send(this.#stream, { kind: "accepted" });
-      splice(wrap(new StreamConn(this.#mux, this.#stream)), result, { onClosed: this.#ended });
+      this.conn = new StreamConn(this.#mux, this.#stream, "client");
+      splice(wrap(this.conn), result, { onClosed: this.#ended });
     });
   }
 

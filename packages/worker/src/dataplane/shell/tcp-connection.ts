@@ -91,10 +91,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
     if (!this.#sniffs) return this.#splice(EMPTY);
     upstream.conn.listen({
       data: (bytes) => this.#splice(bytes),
-      end: () => {
-        this.#splice(EMPTY);
-        this.#conn.end();
-      },
+      end: () => this.#splice(EMPTY, true),
       drained: () => undefined,
       closed: () => this.#lost(),
     });
@@ -116,11 +113,17 @@ export class TcpConnection implements BackendRequester, IngressClient {
 
   tick(): void {
     // Plain TCP connections have no idle timeout.
+    this.#conn.closeIfBroken?.();
+  }
+
+  isSending(): boolean {
+    return (this.#conn.queuedBytes ?? 0) > 0;
   }
 
   shut(): void {
     this.#attempts.abortAll();
     this.#conn.reset();
+    this.#upstream?.conn.reset();
   }
 
   #requestBackend(): void {
@@ -155,17 +158,16 @@ export class TcpConnection implements BackendRequester, IngressClient {
     if (this.#upstream !== undefined) this.#splice(EMPTY);
   }
 
-  #splice(fromTask: Buffer): void {
+  #splice(fromTask: Buffer, hasTaskEnded = false): void {
     const upstream = this.#upstream;
     if (upstream === undefined) return;
     clearTimeout(this.#sniffTimer);
     this.#sniffs = false;
-    if (fromTask.length > 0) this.#conn.write(fromTask);
-    if (this.#early.length > 0) upstream.conn.write(this.#early);
+    const fromA = { bytes: this.#early, ended: this.#earlyEnd };
     this.#early = EMPTY;
-    if (this.#earlyEnd) upstream.conn.end();
     splice(this.#conn, upstream.conn, {
-      ended: this.#earlyEnd,
+      fromA,
+      fromB: { bytes: fromTask, ended: hasTaskEnded },
       onClosed: () => this.#onClosed(),
     });
   }

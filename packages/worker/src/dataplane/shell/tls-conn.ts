@@ -79,6 +79,10 @@ export class TlsConn implements Conn {
     secured.once("close", () => this.#finish("closed"));
   }
 
+  get queuedBytes(): number {
+    return this.#writing + this.#waitingBytes;
+  }
+
   listen(events: ConnEvents): void {
     this.#events = events;
   }
@@ -130,6 +134,11 @@ export class TlsConn implements Conn {
     return { address: remoteAddress.replace(/^::ffff:/, ""), port: remotePort };
   }
 
+  closeIfBroken(): void {
+    if ((this.#reading && !this.#gotEnd) || this.#closed || this.#endRequested) return;
+    if (this.#handle.getpeername({}) !== 0) this.#finish("ENOTCONN");
+  }
+
   #read(): void {
     if (this.#closed) return;
     const count = this.#binding.lastRead();
@@ -179,7 +188,7 @@ export class TlsConn implements Conn {
       this.#waiting.push(data);
       this.#waitingBytes += data.length;
     }
-    this.#full ||= this.#writing + this.#waitingBytes > SPLICE_QUEUE_BYTES_MAX;
+    this.#full ||= this.queuedBytes > SPLICE_QUEUE_BYTES_MAX;
     return !this.#full;
   }
 
@@ -197,18 +206,20 @@ export class TlsConn implements Conn {
   }
 
   #sent(status: number): void {
-    this.#writing = 0;
     if (this.#closed) return;
     if (status !== 0) return this.#finish(getSystemErrorName(status));
+    this.#writing = 0;
     const waiting = this.#waiting;
     if (waiting.length > 0) {
       this.#waiting = [];
       this.#waitingBytes = 0;
       this.#send(concatParts(waiting));
     } else if (this.#endRequested) this.#sendEnd();
-    if (!this.#full || this.#closed || this.#writing > SPLICE_QUEUE_BYTES_MAX / 2) return;
-    this.#full = false;
-    this.#events.drained();
+    if (this.#full && this.#writing <= SPLICE_QUEUE_BYTES_MAX / 2) {
+      this.#full = false;
+      this.#events.drained();
+    }
+    if (this.#writing === 0) this.#events.flushed?.();
   }
 
   /** Call only after the last write completed, or the shutdown would overtake part of it. */

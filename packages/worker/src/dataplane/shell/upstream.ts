@@ -222,7 +222,7 @@ class StreamDial implements PendingDial, StreamReceiver {
   #accepted(): void {
     const opened = this.#opened;
     this.#opened = undefined;
-    if (opened !== undefined) this.#finish(new StreamConn(opened.mux, opened.stream));
+    if (opened !== undefined) this.#finish(new StreamConn(opened.mux, opened.stream, "task"));
   }
 
   #closeStream(how: "reset" | undefined): void {
