@@ -4,7 +4,7 @@ import { errorMessage } from "@skein/common/error-message";
 import { type Command, CommanderError } from "commander";
 import { getCommandPath } from "./commands/shared/command.ts";
 import { CommandError } from "./commands/shared/target.ts";
-import { escapeControls } from "./output/text.ts";
+import { renderText } from "./output/terminal.ts";
 
 /** Exit codes: 1 for a failure, 2 for an invalid command line, 70 for a bug in Skein. */
 const FAILED = 1;
@@ -56,11 +56,11 @@ function checkWorkingDirectory(): void {
 function report(error: unknown): number {
   if (error instanceof CommanderError) return reportUsage(error);
   if (error instanceof CommandError) {
-    process.stderr.write(`${escapeControls(error.message)}\n`);
+    process.stderr.write(`${renderText(error.message)}\n`);
     return FAILED;
   }
   const command = findCommandName();
-  const message = errorMessage(error);
+  const message = renderText(errorMessage(error));
   process.stderr.write(`Cannot finish ${command}: ${message} (this is a bug in Skein)\n`);
   if (process.env["SKEIN_DEBUG"] !== undefined && error instanceof Error) {
     process.stderr.write(`${error.stack}\n`);

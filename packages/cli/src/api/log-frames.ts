@@ -17,6 +17,8 @@ export interface TaskLogLine {
   readonly deletedTask?: string;
   /** The line without its newline. */
   readonly text: string;
+  /** The line as the task wrote it, if it is not valid UTF-8. */
+  readonly bytes?: Uint8Array;
 }
 
 const HEADER_BYTES = 8;
@@ -40,11 +42,19 @@ export async function* readLogLines(
       }
       const end = HEADER_BYTES + length;
       if (pending.length < end) break;
-      yield parseLogLine(pending.subarray(HEADER_BYTES, end).toString("utf8"), pending[0] === 2);
+      yield parseLogFrame(pending.subarray(HEADER_BYTES, end), pending[0] === 2);
       pending = pending.subarray(end);
     }
   }
   return ok(undefined);
+}
+
+function parseLogFrame(payload: Buffer, isError: boolean): TaskLogLine {
+  const line = parseLogLine(payload.toString("utf8"), isError);
+  if (!line.text.includes("\ufffd")) return line;
+  // Latin-1 maps each byte to one character and back.
+  const { text } = parseLogLine(payload.toString("latin1"), isError);
+  return { ...line, bytes: Buffer.from(text, "latin1") };
 }
 
 /**
@@ -52,7 +62,7 @@ export async function* readLogLines(
  * `details` add the prefixes.
  */
 export function parseLogLine(line: string, isError: boolean): TaskLogLine {
-  const match = /^(?:(\d{4}-\S+Z) )?(com\.docker\.swarm\.\S*) ?(.*)$/s.exec(line);
+  const match = /^(?:(\d{4}-[\dT:.-]+Z) )?(?:(com\.docker\.swarm\.\S*) ?)?(.*)$/s.exec(line);
   const [, time = "", details = "", text = line] = match ?? [];
   const ids = new Map(
     details.split(",").map((pair) => {

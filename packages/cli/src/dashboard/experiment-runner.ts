@@ -1,4 +1,5 @@
 /** Leads a reader through one experiment, line by line. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type {
   Experiment,
@@ -19,6 +20,7 @@ import {
 import { formatDuration } from "@skein/dashboard/model/format";
 import type { DashboardState } from "@skein/dashboard/protocol";
 import { CommandError, colours } from "../commands/shared/target.ts";
+import { renderText } from "../output/terminal.ts";
 import { type DashboardContext, handleDashboardCall } from "./handlers.ts";
 import { BROADCAST_DELAY_MS } from "./limits.ts";
 
@@ -107,7 +109,7 @@ export class ExperimentRunner {
   async #prompt(prompt: string): Promise<string | undefined> {
     const { input } = this.#options;
     if (input === undefined) return undefined;
-    process.stderr.write(colours.dim(prompt));
+    process.stderr.write(renderText(colours.dim(prompt)));
     const line = await input.next();
     if (line.done !== true) return line.value;
     throw new CommandError("\nCannot continue: end of input\nAdd --yes to run without prompts.");

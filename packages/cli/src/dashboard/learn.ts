@@ -16,6 +16,7 @@ import {
   print,
   printJson,
   printNotice,
+  printText,
 } from "../commands/shared/target.ts";
 import { formatSystemError } from "../local/paths.ts";
 import { formatTable } from "../output/table.ts";
@@ -48,7 +49,7 @@ function listExperiments({ json }: LearnFlags): void {
   if (json === true) return printJson(EXPERIMENTS);
   const rows = EXPERIMENTS.map(({ name, question }) => [name, question]);
   for (const line of formatTable(["EXPERIMENT", "QUESTION"], rows)) print(line);
-  print("\nStart with: skein learn majority");
+  printText("\nStart with: skein learn majority");
 }
 
 async function loadExperiment(name: string): Promise<Experiment> {
@@ -88,7 +89,7 @@ async function learn(experiment: Experiment, flags: LearnFlags): Promise<void> {
   const runner = new ExperimentRunner({
     ctx: { watch, cluster, access: "full" },
     input: input?.[Symbol.asyncIterator](),
-    print: flags.json === true ? printNotice : print,
+    print: flags.json === true ? printNotice : printText,
   });
   const { results, findings } = await runner.run(experiment).finally(cleanUp);
   if (flags.json === true) printJson({ experiment, results, findings });

@@ -1,4 +1,5 @@
 /** A progress line that updates in place. It prints nothing unless the stream is a terminal. */
+import { renderLine } from "./terminal.ts";
 
 export interface ProgressLine {
   update(line: string): void;
@@ -11,7 +12,8 @@ export function createProgressLine(stream: NodeJS.WriteStream, isEnabled: boolea
     return { update: () => undefined, done: () => undefined };
   let shown = "";
   return {
-    update: (line) => {
+    update: (given) => {
+      const line = renderLine(given);
       const width = Math.max(10, (stream.columns || 80) - 1);
       const text = line.length > width ? `${line.slice(0, width - 1)}…` : line;
       if (text === shown) return;

@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import { formatTable } from "./table.ts";
+import { createColours, renderLine } from "./terminal.ts";
 
 describe("table", () => {
   it("pads every column but the last by three spaces or more", () => {
@@ -19,7 +20,8 @@ describe("table", () => {
 
   it("ignores colour codes when it measures a cell", () => {
     const [, plain = ""] = formatTable(["A", "B"], [["ok", "x"]]);
-    const [, coloured = ""] = formatTable(["A", "B"], [["\u001b[32mok\u001b[39m", "x"]]);
+    const [, marked = ""] = formatTable(["A", "B"], [[createColours(true).green("ok"), "x"]]);
+    const coloured = renderLine(marked);
     expect(coloured.indexOf("x") - coloured.indexOf("\u001b[39m")).to.equal(
       plain.indexOf("x") - plain.indexOf("ok") + 3,
     );

@@ -1,11 +1,14 @@
 /** Formats columns as Docker's CLI does, separated by at least three spaces. */
 import { stripVTControlCharacters } from "node:util";
+import { escapeLine } from "./terminal.ts";
 
 export function formatTable(
   headings: readonly string[],
   rows: readonly (readonly string[])[],
 ): readonly string[] {
-  const all = [headings, ...rows];
+  const all = [headings, ...rows].map((row) =>
+    row.map((cell) => escapeLine(cell).replaceAll("\t", "\\t")),
+  );
   const widths = headings.map((_, column) =>
     Math.max(...all.map((row) => visibleLength(row[column] ?? ""))),
   );

@@ -1,8 +1,7 @@
 import { explainEvenManagerCount } from "@skein/common/model/manager-count";
 import { expect } from "chai";
-import * as fc from "fast-check";
 import { formatAge } from "./age.ts";
-import { escapeControls, plural, shellQuote } from "./text.ts";
+import { plural, shellQuote } from "./text.ts";
 
 describe("age", () => {
   const cases = [
@@ -57,33 +56,5 @@ describe("an even number of managers", () => {
 
   it("is not remarked on when it is odd, or none", () => {
     expect([0, 1, 3, 5].map(explainEvenManagerCount)).to.deep.equal(Array(4).fill(undefined));
-  });
-});
-
-describe("text that others wrote", () => {
-  const cases = {
-    "\u001b]0;title\u0007ok": "\\x1b]0;title\\x07ok",
-    "\u001b[2Jgone": "\\x1b[2Jgone",
-    "a\rb\u009b5m": "a\\x0db\\x9b5m",
-    "\u001b[8mhidden\u001b[0m": "\\x1b[8mhidden\u001b[0m",
-    "\u001b[31mred\u001b[39m\tKäse 🧀": "\u001b[31mred\u001b[39m\tKäse 🧀",
-  };
-  for (const [text, shown] of Object.entries(cases)) {
-    it(`is shown, not obeyed: ${JSON.stringify(text)}`, () => {
-      expect(escapeControls(text)).to.equal(shown);
-    });
-  }
-
-  it("(property) leaves no control character but those of colours, tabs and line ends", () => {
-    const text = fc.string({
-      unit: fc.constantFrom("\u001b", "[", "3", "8", "m", "J", "\u0007", "a"),
-    });
-    fc.assert(
-      fc.property(text, (written) => {
-        const shown = escapeControls(written);
-        expect(shown).not.to.include("\u0007");
-        expect(escapeControls(shown)).to.equal(shown);
-      }),
-    );
   });
 });

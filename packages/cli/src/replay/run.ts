@@ -3,7 +3,7 @@ import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import { IncidentReplay } from "@skein/replay/replay";
 import { readIncident } from "../commands/diagnose/incident.ts";
-import { CommandError, type GlobalFlags, print, printJson } from "../commands/shared/target.ts";
+import { CommandError, type GlobalFlags, printJson, printText } from "../commands/shared/target.ts";
 import { ReplayDashboardSteps } from "./dashboard-steps.ts";
 import { ReplayPrompt } from "./prompt.ts";
 import { formatReplaySummary, summarizeReplay } from "./summary.ts";
@@ -16,7 +16,7 @@ export async function runReplay(
 ): Promise<void> {
   const replay = await openReplay(file);
   const prompt = new ReplayPrompt(replay);
-  const show = (line: string): void => print(replay.named(line));
+  const show = (line: string): void => printText(replay.named(line));
   for (const command of commands) {
     const result = prompt.run(command);
     if (!result.ok) throw new CommandError(`Cannot replay ${file}: ${result.error}`);

@@ -128,6 +128,9 @@ const NEWLINE = 10;
 /** The attribute of a deleted task's lines that holds "web.1@worker-2". */
 export const DELETED_TASK_ATTRIBUTE = "skein.task";
 
+/** Asks a service's or task's log for the attributes that identify the task, and no others. */
+export const LOG_ORIGIN_PARAMETER = "origin";
+
 /** The attributes that identify the task of a line in a service's log. */
 export function listOriginAttributes(origin: LogOrigin): readonly LogAttribute[] {
   return [

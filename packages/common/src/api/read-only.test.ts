@@ -27,12 +27,12 @@ describe("what a read-only client may do", () => {
     expect(isAllowed("GET", "/volumes/../secrets")).to.equal(false);
   });
 
-  it("drops the details of log lines, and the checks of a machine", () => {
+  it("keeps only the origin in the details of log lines, and drops the checks of a machine", () => {
     const machine = "/skein/v1/machines/n1";
     expect(authorizeReadOnly("GET", `${machine}?check=1`)).to.include({ value: machine });
     expect(authorizeReadOnly("GET", "/services/web/logs?stdout=1&%64etails=1")).to.deep.equal({
       ok: true,
-      value: "/services/web/logs?stdout=1",
+      value: "/services/web/logs?stdout=1&origin=1",
     });
   });
 });

@@ -3,7 +3,9 @@
  * closed until it is added.
  */
 import { fail, ok, type Result } from "../result.ts";
+import { LOG_ORIGIN_PARAMETER } from "./log-frame.ts";
 import { matchRoute } from "./match-route.ts";
+import { isTruthyParameter } from "./query.ts";
 import type { Endpoint } from "./routes.ts";
 
 /**
@@ -79,7 +81,9 @@ export function authorizeReadOnly(method: string, url: string): Result<string, s
     return fail(`the client certificate is read-only, and does not allow ${endpoint}\n${remedy}`);
   }
   const query = new URLSearchParams(at < 0 ? "" : url.slice(at + 1));
-  // The details of a log line can hold values of variables (`--log-opt env`).
+  // The details of a log line can hold values of variables (`--log-opt env`). A manager that does
+  // not know the replacement sends no details at all.
+  if (isTruthyParameter(query.get("details") ?? undefined)) query.set(LOG_ORIGIN_PARAMETER, "1");
   query.delete("details");
   // A machine's checks start processes and create network interfaces.
   query.delete("check");

@@ -1,4 +1,5 @@
 /** `skein audit`: who changed what through any node's API, from the nodes' audit trails. */
+import { escapeLine } from "../../output/terminal.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseCountFlag } from "../shared/flag-parsers.ts";
 import { callRoute, connectApi } from "../shared/requests.ts";
@@ -36,7 +37,7 @@ async function audit(flags: AuditFlags): Promise<void> {
   ]);
   printTable(["TIME (UTC)", "NODE", "CLIENT", "ACTION", "RESULT"], rows);
   const failed = nodes.filter((node) => node.error !== undefined);
-  for (const node of failed) printNotice(`${node.name}: ${node.error}`);
+  for (const node of failed) printNotice(escapeLine(`${node.name}: ${node.error}`));
 }
 
 function formatResult(status: number): string {

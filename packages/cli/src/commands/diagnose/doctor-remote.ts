@@ -7,6 +7,7 @@ import { isNonManagerStatus } from "@skein/common/api/status-response";
 import { explainEvenManagerCount, quorumSize } from "@skein/common/model/manager-count";
 import type { ApiClient } from "../../api/client.ts";
 import type { ClusterFile } from "../../local/cluster-file.ts";
+import { escapeLine } from "../../output/terminal.ts";
 import { plural } from "../../output/text.ts";
 import { defaultDataDirectory, findInstallation } from "../../server/paths.ts";
 import { printProblems } from "../service/last-output.ts";
@@ -19,6 +20,7 @@ import {
   orFail,
   print,
   printJson,
+  printText,
   tryConnectApi,
 } from "../shared/target.ts";
 import {
@@ -60,7 +62,7 @@ export async function printDiagnosis(
   const findings = [...problems, ...machines.findings];
   setDoctorExitCode(flags, quorum.hasQuorum, findings);
   if (flags.json === true) return printJson({ quorum, findings, notes: machines.notes });
-  print(quorum.text);
+  printText(quorum.text);
   await printProblems(api, problems);
   for (const line of formatMachineFindings(machines)) print(line);
   if (findings.length === 0 && quorum.hasQuorum) print(colours.green("No problems found."));
@@ -171,7 +173,10 @@ export function summarizeQuorum({ quorum, leader }: ManagerStatusResponse, hasQu
   const head = `${contact} of ${plural(voters, "manager")} in contact, ${needed} ${verb} needed`;
   const state = hasQuorum ? `led by ${leader?.name}, ${more}` : "no leader, changes are rejected";
   const even = explainEvenManagerCount(voters);
-  return { hasQuorum, text: `${head}: ${state}${even === undefined ? "" : `\n${even}`}` };
+  return {
+    hasQuorum,
+    text: `${head}: ${escapeLine(state)}${even === undefined ? "" : `\n${even}`}`,
+  };
 }
 
 /** Managers fetch missing bundles from each other. A bundle is lost only if all of them lack it. */

@@ -8,7 +8,14 @@ import { createServiceSpec } from "../service/spec.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseCountFlag } from "../shared/flag-parsers.ts";
 import { callRoute, connectApi, getServiceName } from "../shared/requests.ts";
-import { CommandError, type GlobalFlags, print, printJson, printTable } from "../shared/target.ts";
+import {
+  CommandError,
+  type GlobalFlags,
+  print,
+  printJson,
+  printTable,
+  printText,
+} from "../shared/target.ts";
 import { addTimelineCommand } from "./timeline.ts";
 
 export function addExplainCommands(program: SkeinCommand): void {
@@ -80,7 +87,7 @@ async function rebalance(service: string | undefined, flags: RebalanceFlags): Pr
   const rows = moves.map(({ task, from, to }) => [task, from, to]);
   printTable(["TASK", "FROM", "TO"], rows);
   if (flags.apply !== true)
-    print(`${plural(moves.length, "move")} planned\nRun: skein rebalance --apply`);
+    printText(`${plural(moves.length, "move")} planned\nRun: skein rebalance --apply`);
 }
 
 interface PlanFlags extends GlobalFlags {

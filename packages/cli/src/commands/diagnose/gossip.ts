@@ -3,11 +3,13 @@
  * node's view. It works without managers: on any node's socket, and in a local cluster, where it
  * queries every node's socket directly.
  */
+
 import { setTimeout as pause } from "node:timers/promises";
 import type { GossipResponse } from "@skein/common/api/gossip-response";
 import { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { type ClusterFile, toSocketPath } from "../../local/cluster-file.ts";
+import { renderLine } from "../../output/terminal.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callRoute, connectApi } from "../shared/requests.ts";
 import type { GlobalFlags } from "../shared/target.ts";
@@ -52,7 +54,9 @@ async function gossip(node: string | undefined, flags: GossipFlags): Promise<voi
   if (flags.watch !== true) return formatGossipReport(own, views).forEach(print);
   process.stdout.write(`${HOME}${ERASE_BELOW}`);
   for (let now = snapshot; ; now = await fetchViews(node, flags)) {
-    const lines = formatGossipReport(now.own, now.views).map((line) => `${line}${ERASE_LINE}\n`);
+    const lines = formatGossipReport(now.own, now.views).map(
+      (line) => `${renderLine(line)}${ERASE_LINE}\n`,
+    );
     process.stdout.write(`${HOME}${lines.join("")}${ERASE_BELOW}`);
     await pause(GOSSIP_WATCH_MS);
   }

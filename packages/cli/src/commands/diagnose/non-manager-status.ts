@@ -1,5 +1,7 @@
 /** Describes the status of a machine that is not a manager. */
+
 import type { NonManagerStatusResponse } from "@skein/common/api/status-response";
+import { escapeLine } from "../../output/terminal.ts";
 import { plural } from "../../output/text.ts";
 
 export type { ManagerStatusResponse } from "@skein/common/api/status-response";
@@ -12,7 +14,7 @@ export function formatNonManagerStatus(status: NonManagerStatusResponse): string
   const role = node.role === "worker" ? "a worker" : "a node without a manager process";
   const contact = connected ? "in contact with the leader" : "not in contact with a leader";
   return (
-    `${node.name} (${node.address}) is ${role}, ${contact}, ` +
+    `${escapeLine(`${node.name} (${node.address})`)} is ${role}, ${contact}, ` +
     `and runs ${plural(running, "task")}.\n` +
     `Run this command on a manager to see the cluster: ${managers.join(", ")}`
   );

@@ -31,6 +31,7 @@ import {
   print,
   printJson,
   printTable,
+  printText,
 } from "../shared/target.ts";
 import { applyLocalRemedies } from "./local-remedies.ts";
 import { formatNonManagerStatus } from "./non-manager-status.ts";
@@ -83,15 +84,16 @@ async function status(flags: StatusFlags): Promise<void> {
     if (flags.json === true) {
       return printJson({ ...response, launcher: notices, ...(dashboard && { dashboard }) });
     }
-    if (isNonManagerStatus(response)) return print(formatNonManagerStatus(response));
+    if (isNonManagerStatus(response)) return printText(formatNonManagerStatus(response));
     const problems = await applyLocalRemedies(local?.stateDir, response.problems);
     beginScreen(flags);
     showStatus(response, local !== undefined);
     if (problems.length + notices.length > 0) print("");
-    for (const line of notices) print(`${colours.yellow("!")} ${line}`);
+    for (const line of notices) printText(`${colours.yellow("!")} ${line}`);
     await printProblems(api, problems);
-    for (const { note, remedy } of response.notes ?? []) print(`\nNote: ${note}\n  ${remedy}`);
-    if (dashboard !== undefined) print(`\nDashboard: ${dashboard}`);
+    for (const { note, remedy } of response.notes ?? [])
+      ["", `Note: ${note}`, `  ${remedy}`].forEach(print);
+    if (dashboard !== undefined) printText(`\nDashboard: ${dashboard}`);
   } catch (error) {
     // No manager responds, so show what this machine knows about its local cluster.
     if (!(error instanceof CommandError) || local === undefined) throw error;
@@ -143,7 +145,8 @@ function showStatus(response: ManagerStatusResponse, isLocal: boolean): void {
   );
   print("");
   const isStale = reportsNoMajority(response);
-  if (isStale) print("Without a majority, nodes and services show their last recorded state.\n");
+  if (isStale)
+    printText("Without a majority, nodes and services show their last recorded state.\n");
   const nodes = response.nodes.toSorted(compareByRoleAndName).map(isStale ? staleNodeRow : nodeRow);
   printTable(["NODE", "ROLE", "STATE", "AVAILABILITY", "ADDRESS"], nodes);
   print("");

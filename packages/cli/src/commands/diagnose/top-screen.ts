@@ -1,7 +1,9 @@
 /** Renders the screen of `skein top` from the status, a selection and log lines. Pure. */
+
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { compareNames } from "../../output/order.ts";
 import { formatTable } from "../../output/table.ts";
+import { escapeLine, removeColours } from "../../output/terminal.ts";
 import { colours } from "../shared/target.ts";
 import { describeServiceState, reportsNoMajority } from "./status-text.ts";
 
@@ -64,7 +66,7 @@ export function renderTopScreen(
   { status, selected, logs, message }: TopScreenState,
   size: { readonly columns: number; readonly rows: number },
 ): readonly string[] {
-  const cut = (line: string): string => line.slice(0, size.columns);
+  const cut = (line: string): string => escapeLine(line).slice(0, size.columns);
   const rows = buildTopRows(status);
   const cells = rows.map((row) => [`${row.id === selected ? ">" : " "} ${row.name}`, ...row.cells]);
   const [heading = "", ...lines] = formatTable(["  NAME", "STATE", "PORTS/ROLE", ""], cells).map(
@@ -83,7 +85,7 @@ export function renderTopScreen(
   const height = Math.max(0, size.rows - 4 - problems.length);
   const top = shown.slice(0, Math.max(1, height - Math.min(logs.length, Math.floor(height / 2))));
   const rest = height - top.length;
-  const output = rest > 0 ? logs.slice(-rest).map(cut) : [];
+  const output = rest > 0 ? logs.slice(-rest).map(removeColours).map(cut) : [];
   const gap = Array.from({ length: rest - output.length }, () => "");
   const last = colours.dim(cut(KEYS));
   return [cut(title), heading, ...top, ...problems, ...output, ...gap, cut(message), last];

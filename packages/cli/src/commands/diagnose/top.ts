@@ -5,7 +5,7 @@ import { isNonManagerStatus } from "@skein/common/api/status-response";
 import type { ApiClient } from "../../api/client.ts";
 import { LOG_TAIL_TIMEOUT_MS, TOP_REFRESH_MS } from "../../limits.ts";
 import { killNode, startNode } from "../../local/nodes.ts";
-import { escapeControls } from "../../output/text.ts";
+import { renderLine } from "../../output/terminal.ts";
 import { streamLogs } from "../service/logs.ts";
 import { applyUpdateFlags } from "../service/service.ts";
 import type { SkeinCommand } from "../shared/command.ts";
@@ -39,9 +39,7 @@ async function top(flags: GlobalFlags): Promise<void> {
   const show = (change: Partial<TopScreenState>): void => {
     screen = { ...screen, ...change };
     const lines = renderTopScreen(screen, { columns: stdout.columns, rows: stdout.rows });
-    stdout.write(
-      `${HOME}${lines.map((line) => `${escapeControls(line)}${TO_LINE_END}`).join("\r\n")}`,
-    );
+    stdout.write(`${HOME}${lines.map((line) => `${renderLine(line)}${TO_LINE_END}`).join("\r\n")}`);
   };
   let end = (): void => undefined;
   const ended = new Promise<void>((resolve) => {

@@ -1,4 +1,5 @@
 /** Sends a directory to a node's builder, and shows the steps as they run. */
+
 import type { IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
@@ -10,7 +11,8 @@ import { readBuildContext } from "../../build/context.ts";
 import type { ImageBuildOptions } from "../../build/request.ts";
 import { buildImageBuildPath, buildSecretHeaders } from "../../build/request.ts";
 import { createProgressLine } from "../../output/progress.ts";
-import { escapeControls, formatSize } from "../../output/text.ts";
+import { escapeControls } from "../../output/terminal.ts";
+import { formatSize } from "../../output/text.ts";
 import { toCommandError } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 import { LoginHeaders } from "./login-headers.ts";
@@ -78,7 +80,7 @@ async function followBuild(response: IncomingMessage, isQuiet: boolean): Promise
   })) {
     const { stream = "", status, error, aux } = v.parse(messageSchema, JSON.parse(line));
     if (status === undefined) progress.done();
-    else progress.update(escapeControls(status));
+    else progress.update(status);
     const shown = escapeControls(stripVTControlCharacters(stream).replaceAll(/\r+\n?/g, "\n"));
     if (isQuiet) held = (held + shown).slice(-QUIET_TAIL);
     else process.stderr.write(shown);

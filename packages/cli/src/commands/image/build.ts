@@ -10,7 +10,14 @@ import { readBoundedFile } from "../../stack/read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues } from "../shared/flag-parsers.ts";
 import { callApi, connectApi } from "../shared/requests.ts";
-import { CommandError, type GlobalFlags, orFail, print, printJson } from "../shared/target.ts";
+import {
+  CommandError,
+  type GlobalFlags,
+  orFail,
+  print,
+  printJson,
+  printText,
+} from "../shared/target.ts";
 import { buildImage, prepareBuild } from "./build-image.ts";
 import { deriveNameFromDirectory } from "./push-bundle.ts";
 
@@ -72,7 +79,7 @@ async function build(directory: string, flags: Flags): Promise<void> {
   };
   if (flags.print === true) {
     const { dockerfile } = prepareBuild(options).context;
-    return flags.json === true ? printJson({ dockerfile }) : print(dockerfile.trimEnd());
+    return flags.json === true ? printJson({ dockerfile }) : printText(dockerfile.trimEnd());
   }
   const { ID, Pinned } = await buildImage(
     await connectApi(flags, `build ${tags[0]}`),

@@ -27,8 +27,8 @@ import {
   colours,
   type GlobalFlags,
   orFail,
-  print,
   printJson,
+  printText,
   resolveStateDir,
 } from "../shared/target.ts";
 import { startLoadTest } from "./load-runner.ts";
@@ -64,7 +64,7 @@ interface Demo {
 async function demo(flags: DemoFlags): Promise<void> {
   const stateDir = resolveStateDir(flags, WHAT);
   const log = (line: string): void => {
-    if (flags.json !== true) print(line);
+    if (flags.json !== true) printText(line);
   };
   const it: Demo = {
     api: await connectApi(flags, WHAT),

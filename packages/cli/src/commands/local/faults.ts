@@ -20,7 +20,14 @@ import type { SkeinCommand } from "../shared/command.ts";
 import { parseDurationFlag } from "../shared/flag-parsers.ts";
 import { callRoute, connectApi, isLeaderNode } from "../shared/requests.ts";
 import type { GlobalFlags } from "../shared/target.ts";
-import { CommandError, orFail, print, printJson, resolveStateDir } from "../shared/target.ts";
+import {
+  CommandError,
+  orFail,
+  print,
+  printJson,
+  printText,
+  resolveStateDir,
+} from "../shared/target.ts";
 import { describeKillRecovery, watchKillRecovery } from "./kill-recovery.ts";
 
 /**
@@ -319,5 +326,5 @@ async function callLauncher(
 
 function report(flags: GlobalFlags, messages: readonly string[]): void {
   if (flags.json === true) printJson({ messages });
-  else for (const message of messages) print(message);
+  else for (const message of messages) printText(message);
 }

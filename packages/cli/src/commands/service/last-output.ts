@@ -1,7 +1,9 @@
 /** The last output of a failed program, to show beside the failure. Reading it never throws. */
+
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import type { ApiClient } from "../../api/client.ts";
 import { LOG_TAIL_TIMEOUT_MS } from "../../limits.ts";
+import { removeColours } from "../../output/terminal.ts";
 import { listTasks } from "../shared/requests.ts";
 import { colours, print } from "../shared/target.ts";
 import { streamLogs } from "./logs.ts";
@@ -24,7 +26,7 @@ export async function fetchLastOutput(
     const query = { follow: "0", timestamps: "0", tail: String(LINES) };
     const options = { query, what, timeoutMs: LOG_TAIL_TIMEOUT_MS };
     for await (const line of streamLogs(api, task ?? ended.at(-1)?.ID ?? service, options)) {
-      lines.push(line.text);
+      lines.push(removeColours(line.text));
     }
   } catch {
     // The failure is still reported, without the output.

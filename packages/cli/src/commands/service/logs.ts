@@ -1,11 +1,14 @@
 /** `skein logs` and `skein service logs`: what tasks print, each line with its task and node. */
 import { once, setMaxListeners } from "node:events";
+import { setFlagsFromString } from "node:v8";
 import { errorMessage } from "@skein/common/error-message";
+import { escapeJsonText } from "@skein/common/json";
 import { InvalidArgumentError } from "commander";
 import { type ApiClient, parseErrorMessage } from "../../api/client.ts";
 import { readLogLines, type TaskLogLine } from "../../api/log-frames.ts";
 import { mergeLogs } from "../../api/merge-logs.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
+import { escapeLine, renderLine, renderProgramLine } from "../../output/terminal.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseCountFlag, parseTimeFlag } from "../shared/flag-parsers.ts";
 import {
@@ -66,6 +69,8 @@ function parseLogTime(value: string): string {
 }
 
 function parsePattern(value: string): RegExp {
+  // V8 then finishes a match that backtracks too much with its linear-time engine, where it can.
+  setFlagsFromString("--enable-experimental-regexp-engine-on-excessive-backtracks");
   try {
     return new RegExp(value);
   } catch (error) {
@@ -88,8 +93,7 @@ export async function printLogs(given: string | readonly string[], flags: LogFla
   setMaxListeners(0, stop.signal);
   const streams = [...names].map(async function* (name) {
     for await (const line of streamLogs(api, name, { query, what, signal: stop.signal })) {
-      // A line without a task reports missing output.
-      if (pattern?.test(line.text) !== false || line.taskId === "") yield line;
+      if (isNotice(line) || pattern?.test(line.text) !== false) yield line;
     }
   });
   try {
@@ -132,13 +136,33 @@ async function expandStack(api: ApiClient, name: string): Promise<readonly strin
   return services.length === 0 ? [name] : services.map(getServiceName);
 }
 
+/** True for the manager's own report of missing output. */
+function isNotice({ taskId, time }: TaskLogLine): boolean {
+  return taskId === "" && time === "";
+}
+
+/** A terminal shows a line's colours and obeys nothing else. A pipe gets the program's bytes. */
+function renderLogText(line: TaskLogLine, isTerminal: boolean): string | Uint8Array {
+  if (isNotice(line)) return renderLine(line.text);
+  if (isTerminal) return renderProgramLine(line.text);
+  // Only a manager's notice about a node can hold a line break.
+  return line.bytes ?? line.text.replaceAll("\n", "\\n");
+}
+
 async function printLine(line: TaskLogLine, flags: LogFlags, prefix: string): Promise<void> {
   const isJson = flags.json === true;
   const to = line.stream === "stderr" && !isJson ? process.stderr : process.stdout;
   const when = flags.timestamps === true ? `${line.time} ` : "";
-  const text = isJson ? JSON.stringify(line) : `${when}${prefix}${line.text}`;
+  const head = isJson ? "" : `${when}${prefix}`;
+  const text = isJson
+    ? escapeJsonText(JSON.stringify({ ...line, bytes: undefined }))
+    : renderLogText(line, to.isTTY === true);
+  const whole =
+    typeof text === "string"
+      ? `${head}${text}\n`
+      : Buffer.concat([Buffer.from(head), text, Buffer.from("\n")]);
   // A paused pager must slow the stream down, and not fill this process.
-  if (!to.write(`${text}\n`)) await once(to, "drain");
+  if (!to.write(whole)) await once(to, "drain");
 }
 
 interface LogStreamOptions {
@@ -198,8 +222,8 @@ async function createPrefixer(api: ApiClient): Promise<(line: TaskLogLine) => Pr
       }
       if (!known.has(taskId)) known.set(taskId, taskId.slice(0, 12));
     }
-    const text = known.get(taskId) ?? "";
+    const text = escapeLine(known.get(taskId) ?? "");
     width = Math.max(width, text.length);
-    return colours.cyan(`${text.padEnd(width)} | `);
+    return renderLine(colours.cyan(`${text.padEnd(width)} | `));
   };
 }

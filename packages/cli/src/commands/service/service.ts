@@ -9,7 +9,7 @@ import { addResolveImageFlags, prepareServiceImage } from "../image/resolve-imag
 import { getCommandPath, type SkeinCommand } from "../shared/command.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
 import { callApi, callRoute, connectApi, getServiceName, updateSpec } from "../shared/requests.ts";
-import { CommandError, print, printJson, printNotice } from "../shared/target.ts";
+import { CommandError, print, printJson, printJsonText, printNotice } from "../shared/target.ts";
 import { printSpecChanges } from "./changes.ts";
 import type { ServiceCommandFlags } from "./finish.ts";
 import { BUNDLE_OPTION, DETACH_OPTION, finishServiceCommand, QUIET_OPTION } from "./finish.ts";
@@ -167,7 +167,7 @@ function addShow(parent: SkeinCommand): void {
         const path = `/services/${encodeURIComponent(name)}?insertDefaults=true`;
         found.push(await callApi(api, { method: "GET", path, isExact: true }, what));
       }
-      print(formatGoJson(found, 2));
+      printJsonText(formatGoJson(found, 2));
     });
 }
 

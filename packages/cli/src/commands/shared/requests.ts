@@ -7,7 +7,7 @@ import type { Result } from "@skein/common/result";
 import type { ApiCallError, ApiClient, ApiRequest } from "../../api/client.ts";
 import { simplifyErrorMessage } from "../../api/client.ts";
 import { type RouteCallOptions, tryCallRoute } from "../../api/typed-call.ts";
-import { CommandError, type GlobalFlags, orFail, print, tryConnectApi } from "./target.ts";
+import { CommandError, type GlobalFlags, orFail, printJsonText, tryConnectApi } from "./target.ts";
 
 /** The most attempts at an update that conflicts with concurrent changes. */
 const UPDATE_ATTEMPTS_MAX = 5;
@@ -45,7 +45,7 @@ export async function inspectObjects(
     const path = `/${noun}s/${encodeURIComponent(name)}`;
     found.push(await callApi(await connectApi(flags, what), { method: "GET", path, query }, what));
   }
-  print(JSON.stringify(found, null, 2));
+  printJsonText(JSON.stringify(found, null, 2));
 }
 
 export function unwrapResponse<T>(response: Result<T, ApiCallError>, what: string): T {

@@ -1,7 +1,7 @@
 /** Shared by all commands: printing, and choosing the target cluster. */
 
+import { escapeJsonText } from "@skein/common/json";
 import { fail, ok, type Result } from "@skein/common/result";
-import pc from "picocolors";
 import { ApiClient } from "../../api/client.ts";
 import { findClientContext, readCurrentContextName } from "../../api/contexts.ts";
 import { parseApiHost } from "../../api/host.ts";
@@ -15,7 +15,7 @@ import {
 } from "../../local/paths.ts";
 import { isClusterDirectory } from "../../local/state-directory.ts";
 import { formatTable } from "../../output/table.ts";
-import { escapeControls } from "../../output/text.ts";
+import { colours, renderLine, renderText } from "../../output/terminal.ts";
 import { findInstallation } from "../../server/paths.ts";
 
 export interface GlobalFlags {
@@ -32,23 +32,30 @@ export class CommandError extends Error {
   override readonly name = "CommandError";
 }
 
+/** Prints one line. A line break in it, as in a name, is shown as `\n`. */
 export function print(line: string): void {
-  process.stdout.write(`${escapeControls(line)}\n`);
+  process.stdout.write(`${renderLine(line)}\n`);
+}
+
+/** Prints several lines. A name in them must pass `escapeLine` first. */
+export function printText(text: string): void {
+  process.stdout.write(`${renderText(text)}\n`);
 }
 
 /** Prints progress and notices to stderr, so that they never mix with what a script reads. */
-export function printNotice(line: string): void {
-  process.stderr.write(`${escapeControls(line)}\n`);
+export function printNotice(text: string): void {
+  process.stderr.write(`${renderText(text)}\n`);
 }
 
 export function printJson(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value)}\n`);
+  printJsonText(String(JSON.stringify(value)));
 }
 
-/** Colours on a terminal, or with FORCE_COLOR. picocolors alone colours pipes where CI is set. */
-export const colours = pc.createColors(
-  pc.isColorSupported && (process.stdout.isTTY === true || Boolean(process.env["FORCE_COLOR"])),
-);
+export function printJsonText(json: string): void {
+  process.stdout.write(`${escapeJsonText(json)}\n`);
+}
+
+export { colours };
 
 type Target = { readonly kind: "local"; readonly stateDir: string } | RemoteApi;
 

@@ -124,5 +124,6 @@ function printSchedule(response: BackupScheduleResponse, flags: GlobalFlags): vo
       : [`${formatAge(Date.now() - saved.at)} ago`, formatSize(saved.bytes), saved.file]),
   ]);
   printTable(["MANAGER", "STATE", "LATEST", "SIZE", "FILE"], rows);
-  for (const { name, error } of managers) if (error !== undefined) print(`\n${name}: ${error}`);
+  for (const { name, error } of managers)
+    if (error !== undefined) ["", `${name}: ${error}`].forEach(print);
 }

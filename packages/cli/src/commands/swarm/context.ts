@@ -22,6 +22,7 @@ import {
   print,
   printJson,
   printTable,
+  printText,
 } from "../shared/target.ts";
 import { addSavedContextCommands, deleteSavedContext, listSavedContexts } from "./saved-context.ts";
 
@@ -78,7 +79,7 @@ async function create(name: string, flags: CreateFlags): Promise<void> {
   });
   const until = new Date(issued.until).toISOString();
   if (flags.json === true) return printJson({ ...context, until });
-  print(formatUsage(context, until));
+  printText(formatUsage(context, until));
   const access = readOnly ? "read-only" : "full";
   print(`These files grant ${access} access. To revoke them, run: skein context rm ${name}`);
 }

@@ -3,7 +3,7 @@ import { createInterface } from "node:readline/promises";
 import type { ApiClient } from "../../api/client.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callApi, callRoute, connectApi } from "../shared/requests.ts";
-import { CommandError, type GlobalFlags, print, printJson } from "../shared/target.ts";
+import { CommandError, type GlobalFlags, print, printJson, printText } from "../shared/target.ts";
 
 type KeyFlags = GlobalFlags & { readonly rotate?: boolean; readonly quiet?: boolean };
 
@@ -35,8 +35,10 @@ async function storeKey(flags: KeyFlags): Promise<void> {
 }
 
 export async function printUnlockKey(api: ApiClient): Promise<void> {
-  print("Managers need this key after a restart of their machine. Keep it outside the cluster:\n");
-  print(`    ${await fetchUnlockKey(api)}\n`);
+  printText(
+    "Managers need this key after a restart of their machine. Keep it outside the cluster:\n",
+  );
+  printText(`    ${await fetchUnlockKey(api)}\n`);
   print("    skein swarm unlock");
 }
 

@@ -24,6 +24,7 @@ import {
   printJson,
   printNotice,
   printTable,
+  printText,
 } from "../shared/target.ts";
 
 const CONTEXT_NAME = /^[a-zA-Z0-9][\w.+-]{0,62}$/;
@@ -72,7 +73,7 @@ async function add(
   writeClientContext(context);
   if (flags.use === true) use(name, flags);
   else if (flags.json === true) printJson(context);
-  else print(`Added context ${name}.\nRun: skein context use ${name}`);
+  else printText(`Added context ${name}.\nRun: skein context use ${name}`);
 }
 
 function use(name: string, flags: GlobalFlags): void {

@@ -11,7 +11,14 @@ import { checkOwnNode, formatMachineFindings } from "../diagnose/machine-checks.
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseCountFlag, parseDurationFlag } from "../shared/flag-parsers.ts";
 import { callApi, callRoute, connectApi } from "../shared/requests.ts";
-import { CommandError, type GlobalFlags, print, printJson, printNotice } from "../shared/target.ts";
+import {
+  CommandError,
+  type GlobalFlags,
+  print,
+  printJson,
+  printNotice,
+  printText,
+} from "../shared/target.ts";
 import { type AcmeFlags, addAcmeOptions, toAcmeLabels } from "./acme.ts";
 import { PASSPHRASE_FILE_OPTION, prepareRestoreRequest } from "./backup.ts";
 import { addLockCommands, printUnlockKey } from "./lock.ts";
@@ -176,7 +183,7 @@ async function init(flags: JoinFlags): Promise<void> {
   );
   if (flags.publishAddr !== undefined) await checkPublishAddressesStored(api);
   if (flags.json === true) return printJson({ nodeId: id });
-  print(
+  printText(
     `This machine is now a manager (node ${String(id)}). To add a worker, run on its machine:\n`,
   );
   await printToken(api, "worker");
@@ -267,7 +274,7 @@ async function ca(flags: CaFlags): Promise<void> {
   }
   const swarm = await callRoute(api, "GET /swarm", "show the root CA");
   if (flags.json === true) return printJson(swarm.TLSInfo);
-  print(swarm.TLSInfo.TrustRoot?.trimEnd() ?? "");
+  printText(swarm.TLSInfo.TrustRoot?.trimEnd() ?? "");
   if (swarm.RootRotationInProgress) {
     printNotice(
       "Root CA rotation is in progress. skein swarm ca shows the new root once all nodes have renewed.",
@@ -334,7 +341,7 @@ async function printToken(api: ApiClient, role: (typeof ROLES)[number]): Promise
     id: info.Swarm.NodeID,
   });
   const remote = node.ManagerStatus?.Addr ?? "";
-  print(`    skein swarm join --token ${token} ${remote}\n`);
+  printText(`    skein swarm join --token ${token} ${remote}\n`);
   const served = await tryCallRoute(api, "GET /skein/v1/package");
   // An older manager serves no package.
   if (!served.ok) return;

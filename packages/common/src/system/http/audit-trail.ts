@@ -13,7 +13,7 @@ import { matchRoute, type RouteMatch } from "../../api/match-route.ts";
 import type { RouteName } from "../../api/routes.ts";
 import { type AuditLine, auditLineSchema } from "../../api/skein-responses.ts";
 import type { Log } from "../../io/log.ts";
-import { tryParseJson } from "../../json.ts";
+import { escapeJsonText, tryParseJson } from "../../json.ts";
 import { AUDIT_BYTES_MAX } from "../../limits.ts";
 import { decodeWith } from "../../schema.ts";
 import { formatApiCaller, getApiCaller } from "./caller.ts";
@@ -113,7 +113,7 @@ export class AuditTrail {
     const lines = this.#lines;
     this.#lines = [];
     try {
-      const text = lines.map((line) => `${JSON.stringify(line)}\n`).join("");
+      const text = lines.map((line) => `${escapeJsonText(JSON.stringify(line))}\n`).join("");
       const open = this.#openFile();
       appendFileSync(open.file, text);
       open.bytes += text.length;

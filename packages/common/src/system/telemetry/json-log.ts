@@ -2,8 +2,10 @@
  * A log of JSON lines: `{time, level, node, role, term, message, ...fields}`. It never throws, so a
  * failure to log cannot fail the operation being logged.
  */
+
 import { closeSync, openSync, writeSync } from "node:fs";
 import type { Log, LogLevel } from "../../io/log.ts";
+import { escapeJsonText } from "../../json.ts";
 
 /** Longest string in a log line. A longer string is truncated and its length is logged. */
 const LOG_VALUE_CHARACTERS_MAX = 4096;
@@ -77,12 +79,12 @@ function toLine(
   const line = stringify(safe);
   if (line !== undefined && line.length <= LOG_LINE_CHARACTERS_MAX) return `${line}\n`;
   const reason = line === undefined ? "not JSON" : `${line.length} characters`;
-  return `${JSON.stringify({ ...head, fieldsDropped: reason })}\n`;
+  return `${escapeJsonText(JSON.stringify({ ...head, fieldsDropped: reason }))}\n`;
 }
 
 function stringify(value: unknown): string | undefined {
   try {
-    return JSON.stringify(value, (_key, item: unknown) => toJsonValue(item));
+    return escapeJsonText(JSON.stringify(value, (_key, item: unknown) => toJsonValue(item)));
   } catch {
     return undefined; // A cycle, or a toJSON that throws.
   }

@@ -18,6 +18,7 @@ import {
   formatLogFrame,
   formatLogLine,
   getStreamContentType,
+  LOG_ORIGIN_PARAMETER,
   type LogLine,
   type LogQuery,
   listOriginAttributes,
@@ -115,16 +116,25 @@ interface Options {
   readonly isOver: () => boolean;
   /** The tasks run in terminals. Docker's clients then expect raw output, without frames. */
   readonly tty: boolean;
+  /** The details leave out what log options add, which can be values of variables. */
+  readonly isOriginOnly?: boolean;
 }
 
 function streamLogs(backend: ApiBackend, request: ApiRequest, options: Options): Reply {
   // Our own CLI requests frames even then, because it needs them to tell tasks apart.
   const tty = options.tty && !isTruthyParameter(request.query.get("framed") ?? undefined);
+  const isOriginOnly = isTruthyParameter(request.query.get(LOG_ORIGIN_PARAMETER) ?? undefined);
+  const query = isOriginOnly ? { ...options.query, details: true } : options.query;
   return {
     kind: "stream",
     contentType: tty ? RAW_STREAM_TYPE : getStreamContentType(request.apiVersion),
     run: (response) =>
-      new LogStream(backend, request.budget, response, { ...options, tty }).start(),
+      new LogStream(backend, request.budget, response, {
+        ...options,
+        query,
+        tty,
+        isOriginOnly,
+      }).start(),
   };
 }
 
@@ -205,7 +215,11 @@ class LogStream {
     for (const task of this.#options.tasks()) {
       if (task.nodeId === undefined || this.#tasks.has(task.id)) continue;
       this.#tasks.set(task.id, task);
-      this.#details.set(task.id, listTaskAttributes(task, this.#backend.view));
+      const { id: taskId, nodeId, serviceId } = task;
+      const added = this.#options.isOriginOnly
+        ? []
+        : listOptionAttributes(task, this.#backend.view);
+      this.#details.set(taskId, [...listOriginAttributes({ nodeId, serviceId, taskId }), ...added]);
       byNode.set(task.nodeId, [...(byNode.get(task.nodeId) ?? []), task]);
     }
     this.#sources += byNode.size;
@@ -290,15 +304,16 @@ class LogStream {
   }
 }
 
-function listTaskAttributes(task: Task, { services }: ApiBackend["view"]): readonly LogAttribute[] {
-  const { id, nodeId = "", serviceId, spec } = task;
+/** The attributes that the log options `tag`, `labels` and `env` add. */
+function listOptionAttributes(
+  task: Task,
+  { services }: ApiBackend["view"],
+): readonly LogAttribute[] {
+  const { id, serviceId, spec } = task;
   const serviceName = services.get(serviceId)?.spec.name ?? serviceId;
   const name = `${taskName({ ...task, serviceName })}.${id}`;
   const source = { id: containerId(id), name, process: spec.process };
-  return [
-    ...listOriginAttributes({ nodeId, serviceId, taskId: id }),
-    ...listLogAttributes(spec.log?.options ?? {}, source),
-  ];
+  return listLogAttributes(spec.log?.options ?? {}, source);
 }
 
 export interface AccessLogOptions {
