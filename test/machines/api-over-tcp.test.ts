@@ -131,7 +131,15 @@ describe("the API over TCP", function () {
       await machine.request("POST /configs/create", { body: { Name: "web", Data } });
       const admin = ["--context", "laptop", "service"];
       const flags = ["--detach", "--name", "web", "--log-opt", "env=DB", "-e", `DB=${PASSWORD}`];
-      await skein(...admin, "create", ...flags, "host", "sh", "-c", "echo hello; exec sleep 600");
+      await skein(
+        ...admin,
+        "create",
+        ...flags,
+        "host",
+        "sh",
+        "-c",
+        "printf 'hello\\n\\033[2Jbye\\n'; exec sleep 600",
+      );
       await skein(...admin, "update", "--detach", "--env-add", `OTHER=${PASSWORD}`, "web");
       const task = await until(60_000, "the updated task runs", async () => {
         const { bytes } = await machine.request("GET /tasks");
@@ -188,6 +196,42 @@ describe("the API over TCP", function () {
       expect((await viewer("audit", "--json")).text).to.match(
         /"who":"client viewer","method":"POST","action":"service-update","name":"\w+","status":403/,
       );
+    });
+
+    it("filters logs and names their tasks, and passes a program's bytes to a pipe", async () => {
+      const logs = (...args: string[]) => skein("--context", "viewer", "logs", ...args, "web");
+      expect((await logs("--grep", "^hel")).text).to.match(/^(web\.1\S*@host-1 +\| hello\n)+$/);
+      expect((await logs("--raw", "--grep", "bye")).text).to.include("\u001b[2Jbye\n");
+    });
+
+    it("cannot forge a line of the audit log, nor can a node's name one of the status", async () => {
+      const forged = "x\nFORGED\u001b[31m\u009b\u202e";
+      const path = `/configs/${encodeURIComponent(forged)}`;
+      expect(await send({ method: "DELETE", path })).to.match(/^403 /);
+      const node = `/nodes/${subjects["nodes"]}`;
+      const rename = async (Name: string | undefined) => {
+        const { Spec, Version } = JSON.parse(
+          (await machine.request(`GET ${node}`)).bytes.toString(),
+        );
+        const options = { body: { ...Spec, Name }, query: { version: Version.Index } };
+        expect((await machine.request(`POST ${node}/update`, options)).status).to.equal(200);
+      };
+      await rename(forged);
+      const commands = [
+        "audit",
+        "audit --json",
+        "status",
+        "node inspect self",
+        "logs --grep hello web",
+      ];
+      const shown = await Promise.all(commands.map((one) => machine.skein(...one.split(" "))));
+      await rename(undefined);
+      expect(shown[0]?.text).to.include("x\\nFORGED\\x1b[31m\\x9b\\u202e");
+      expect(shown[2]?.text).to.include("x\\nFORGED");
+      const file = readFileSync(join(machine.directory, "audit.log"), "utf8");
+      for (const text of [...shown.map((one) => one.text), file, machine.output()]) {
+        expect(text).not.to.match(/^FORGED|[^\P{Cc}\n]|\p{Bidi_Control}/mu);
+      }
     });
 
     it("has a subject that releases without read-only clients refuse", () => {

@@ -150,7 +150,12 @@ function openTrust(adapters: Adapters, manager: Manager): ApiBackend {
     },
     seed: () => readCaBootstrap(directory),
     seeded: () => removeCaBootstrap(directory),
+    lastLeader: () => manager.lastLeaderNode,
     denyListChanged: (standing) => tls.setDenyList(standing),
+  });
+  tls.setDirectory({
+    network: adapters.network,
+    addressOf: (id) => manager.view.nodes.get(id)?.description.controlAddress,
   });
   trustService = trust;
   issuer = new CertificateIssuer(base, trust.keyring, adapters.clock);
@@ -203,6 +208,7 @@ function createAdapters(directory: string): Adapters {
   const relayServer = new RelayServer({ network: direct, clock, metrics });
   const network = new RelayNetwork({
     network: direct,
+    demoted: tls.demoted,
     clock,
     random,
     relayServer,

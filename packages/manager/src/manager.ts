@@ -64,6 +64,7 @@ export class Manager {
   readonly storeNow = () => this.#state.time.now();
   #ready = false;
   #isColdStart = true;
+  #lastLeaderNode: string | undefined;
   #leader: RaftId | undefined;
   #addresses: RaftConfiguration["addresses"] = {};
   #baseSlackMs = 0;
@@ -133,6 +134,11 @@ export class Manager {
 
   get leader(): ManagerStatus["leader"] {
     return this.#addresses[this.#leader ?? ""];
+  }
+
+  /** The node of the latest leader, even if the configuration here does not list it yet. */
+  get lastLeaderNode(): string | undefined {
+    return this.#lastLeaderNode;
   }
 
   /** Listens and joins Raft. `ready` gets the system's error text if the port cannot be bound. */
@@ -313,6 +319,7 @@ export class Manager {
     if (leads && this.#electedAt !== undefined) this.#slowness.record(this.#electedAt);
     this.#ready = leads;
     this.#leader = effect.leader;
+    if (effect.leader !== undefined) this.#lastLeaderNode = this.#peers.nodeOf(effect.leader);
     if (!leads || this.#duties !== undefined) {
       this.#duties?.close("no longer the leader");
       this.#duties = undefined;

@@ -28,6 +28,7 @@ import {
   resolveRelayCaller,
   toRelayedPath,
 } from "../wire/relay-messages.ts";
+import { type DemotedNodes, needsManager } from "./demoted-nodes.ts";
 import { parseNodeAddress } from "./node-address.ts";
 import { bindReceiver, OutgoingRelayCall, relayedReceiver } from "./outgoing-call.ts";
 import type { RelayServer } from "./relay-server.ts";
@@ -55,6 +56,8 @@ export interface RelayNetworkDeps {
   readonly isUnreachable: () => boolean;
   /** The service that relays links for other nodes. Only a manager has it. */
   readonly relayServer?: RelayServer;
+  /** Applies demotions to the callers of relayed links. Absent in the simulator. */
+  readonly demoted?: DemotedNodes;
 }
 
 type Target = Parameters<Network["dial"]>[0];
@@ -70,6 +73,7 @@ interface Callee {
 
 export class RelayNetwork implements Network {
   readonly #deps: RelayNetworkDeps;
+  /** The acceptors for callers that a manager names. */
   readonly #accept: Partial<Record<LinkPath, LinkAcceptor>> = {};
   readonly #calls = new Map<string, OutgoingRelayCall>();
   /** Addresses that recently did not respond, with the time each entry expires. Oldest first. */
@@ -86,13 +90,16 @@ export class RelayNetwork implements Network {
     accept: Partial<Record<LinkPath, LinkAcceptor>>,
     ready: (error: string | undefined) => void,
   ): Listener {
-    Object.assign(this.#accept, accept);
     this.#ownAddress = `${this.#deps.host}${address.slice(address.lastIndexOf(":"))}`;
     const wrapped: Partial<Record<LinkPath, LinkAcceptor>> = { "/back": this.#acceptDialBack };
     // The cast restores the key type that `Object.keys` loses.
     for (const path of Object.keys(accept) as LinkPath[]) {
       const serve = accept[path];
-      if (serve !== undefined) wrapped[path] = withRelayedCallers(serve);
+      if (serve === undefined) continue;
+      const relayed =
+        this.#deps.demoted?.guard(serve, (query) => needsManager(path, query)) ?? serve;
+      this.#accept[path] = relayed;
+      wrapped[path] = withRelayedCallers(serve, relayed);
     }
     return this.#deps.network.listen(address, wrapped, ready);
   }
@@ -230,14 +237,13 @@ export class RelayNetwork implements Network {
   }
 }
 
-function withRelayedCallers(accept: LinkAcceptor): LinkAcceptor {
+function withRelayedCallers(direct: LinkAcceptor, relayed: LinkAcceptor): LinkAcceptor {
   return (peer, query) => {
     const caller = resolveRelayCaller(peer, query);
     if (caller === undefined) return "only a manager may relay a link for another node";
-    const receiver = accept(caller, query);
-    return caller === peer || typeof receiver === "string"
-      ? receiver
-      : relayedReceiver(receiver, caller);
+    if (caller === peer) return direct(peer, query);
+    const receiver = relayed(caller, query);
+    return typeof receiver === "string" ? receiver : relayedReceiver(receiver, caller);
   };
 }
 

@@ -80,6 +80,11 @@ export function addRelayCaller(query: string, { nodeId, role }: RelayCall["calle
   return all.toString();
 }
 
+/** True if a manager dialled on behalf of another node. */
+export function hasRelayCaller(query: URLSearchParams): boolean {
+  return query.has(ON_BEHALF);
+}
+
 /** The node that wants the link: the peer itself, or the node that a manager speaks for. */
 export function resolveRelayCaller(
   peer: PeerIdentity,

@@ -97,6 +97,11 @@ export class RaftPeers {
     return new Map(this.#versions).set(this.#options.self, COMMAND_VERSION);
   }
 
+  /** The node of another member, which need not be in the configuration. */
+  nodeOf(id: RaftId): NodeId | undefined {
+    return this.#peers.get(id)?.nodeId;
+  }
+
   /** The leader that transferred its leadership to this member for `term`, if one did. */
   transferredBy(term: number): RaftId | undefined {
     return this.#transfer?.term === term - 1 ? this.#transfer.from : undefined;

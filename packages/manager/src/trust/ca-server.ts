@@ -62,6 +62,8 @@ export interface CaServerDeps {
   readonly seed: () => CaBootstrap | undefined;
   /** Called once the store has the authority. The seed file can then be deleted. */
   readonly seeded: () => void;
+  /** The node of the latest leader that this manager has known. */
+  readonly lastLeader?: () => string | undefined;
   readonly denyListChanged: (denyList: NodeDenyList) => void;
 }
 
@@ -98,7 +100,7 @@ export class CaServer {
   /** Call when the store or this manager's role has changed. */
   changed(): void {
     const { backend, seeded, denyListChanged } = this.#deps;
-    const next = buildDenyList(backend.view);
+    const next = buildDenyList(backend.view, this.#deps.lastLeader?.());
     if (this.#denyList === undefined || !isSameDenyList(this.#denyList, next)) {
       this.#denyList = next;
       denyListChanged(next);
@@ -392,11 +394,15 @@ interface NodeDenyList {
   readonly demoted: ReadonlySet<string>;
 }
 
-/** The nodes that the store lists as removed or as workers, whatever their certificates claim. */
-function buildDenyList(view: ClusterView): NodeDenyList {
+/**
+ * The nodes that the store lists as removed or as workers, whatever their certificates claim. A
+ * manager that catches up passes through states in which its leader was a worker. Closing that
+ * leader's link would keep it in such a state for good.
+ */
+function buildDenyList(view: ClusterView, leader: string | undefined): NodeDenyList {
   const removed = new Set<string>((view.cluster?.removed ?? []).map(({ nodeId }) => nodeId));
   const workers = view.nodes.list().filter((node) => {
-    return node.spec.role === "worker" && node.manager === undefined;
+    return node.spec.role === "worker" && node.manager === undefined && node.id !== leader;
   });
   return { removed, demoted: new Set<string>(workers.map(({ id }) => id)) };
 }

@@ -117,8 +117,13 @@ export type MessageToDataPlaneHost =
   | { readonly kind: "identity" }
   | InnerNetworkMessage
   | DnsClientMessage
-  /** Nodes removed from the cluster: no stream with them. */
-  | { readonly kind: "removed"; readonly nodes: readonly string[] };
+  /** The removed nodes, the nodes that are workers, and each node's control address by its id. */
+  | {
+      readonly kind: "peers";
+      readonly removed: readonly string[];
+      readonly demoted: readonly string[];
+      readonly addresses: readonly (readonly [string, string])[];
+    };
 
 /** The node leaves something unserved because of a limit, or no longer does. */
 export interface LimitReport {

@@ -61,6 +61,8 @@ export interface GossipHostDeps {
   readonly recording?: { readonly recorder: Recorder } | undefined;
   /** Checks a manager's signature. Absent in the simulator, which has no keys. */
   readonly isSigned?: (table: SignedTable) => boolean;
+  /** Receives the members table, by node id, whenever it changes. */
+  readonly membersListed?: (members: ReadonlyMap<string, MemberInfo>) => void;
 }
 
 export interface GossipCallbacks {
@@ -253,6 +255,7 @@ export class GossipHost {
       if (info !== undefined) members.set(id, info);
     }
     this.moves.update(members);
+    this.#deps.membersListed?.(members);
     this.#listener.hosts([...members.values()].map(({ address }) => parseNodeHost(address)));
   }
 

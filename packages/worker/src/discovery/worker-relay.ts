@@ -8,6 +8,7 @@ import type { Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
 import type { NodeDescription } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import type { DemotedNodes } from "@skein/common/relay/demoted-nodes";
 import { formatNodeAddress } from "@skein/common/relay/node-address";
 import { RelayClient } from "@skein/common/relay/relay-client";
 import { RelayNetwork } from "@skein/common/relay/relay-network";
@@ -21,6 +22,7 @@ const RELAY_MANAGERS_POLL_MS = 1000;
 export interface WorkerRelayDeps {
   readonly config: NodeConfig;
   readonly network: Network;
+  readonly demoted?: DemotedNodes;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

@@ -9,8 +9,7 @@ import { inflateMessage } from "@skein/common/system/link/deflate";
 import { systemRandom } from "@skein/common/system/system-random";
 import { mergeMetricsTexts } from "@skein/common/system/telemetry/metrics";
 import { exportNodeRecording } from "@skein/common/system/telemetry/node-recording";
-import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
-import { createWorker, type Worker } from "../agent/worker.ts";
+import { createWorker, type Worker, type WorkerDeps } from "../agent/worker.ts";
 import { ContainerApi } from "../api/container-api.ts";
 import { readMachineInfo } from "../api/machine.ts";
 import { createApiTunnel } from "../api/tunnel.ts";
@@ -29,6 +28,7 @@ import { sendToLauncher } from "./launcher-channel.ts";
 import { LimitFaults } from "./limit-faults.ts";
 import { WorkerApiListener } from "./node-api.ts";
 import { createOverlayAttachments, openStandaloneRuntime } from "./open-standalone.ts";
+import { PeerAccess } from "./peer-access.ts";
 import type { RunningNode } from "./running-node.ts";
 import type { SocketHolder } from "./socket-holder.ts";
 
@@ -134,6 +134,7 @@ function createReach(host: WorkerProcess, adapters: WorkerAdapters): WorkerRelay
   return new WorkerRelay({
     ...adapters,
     network: withOwnAddress(adapters.network, adapters.own),
+    demoted: adapters.network.demoted,
     random: systemRandom(),
     managers: () => knownManagers(host, adapters),
     changed: () => host.node()?.worker.identityChanged(false),
@@ -159,16 +160,29 @@ function createRenewer(host: WorkerProcess, adapters: WorkerAdapters): Certifica
   });
 }
 
-function onTrustNotice(
+/** The worker's callbacks that decide whom this node trusts. */
+function connectTrust(
   host: WorkerProcess,
-  adapters: WorkerAdapters,
+  adapters: WorkerAdapters & { readonly reach: WorkerRelay; readonly machine: HostWatcher },
   renewer: CertificateRenewer,
-  notice: CaUpdate,
-): void {
-  adapters.network.setDenyList({ removed: new Set(notice.removed), demoted: new Set() });
-  adapters.dataPlane.post({ kind: "removed", nodes: notice.removed });
-  host.node()?.api.onTrustNotice(notice);
-  renewer.onTrustNotice(notice);
+): Pick<WorkerDeps, "isSigned" | "membersListed" | "trusted"> {
+  const { network, reach, machine } = adapters;
+  const peers = new PeerAccess({ ...adapters, directory: join(host.stateDir, "identity") });
+  network.setDirectory({ network: reach.network, addressOf: peers.addressOf });
+  // Without a session, a signer that is listed as a worker may have been promoted since.
+  const isDenied = (node: string): boolean =>
+    peers.isRemoved(node) ||
+    (network.demoted.has(node) && host.node()?.worker.info().connected === true);
+  return {
+    isSigned: (table) => renewer.isSigned(table, isDenied),
+    membersListed: (members) => peers.setMembers(members),
+    trusted: (notice) => {
+      machine.setPublishAddresses(notice.publishAddresses);
+      peers.setRemoved(notice.removed);
+      host.node()?.api.onTrustNotice(notice);
+      renewer.onTrustNotice(notice);
+    },
+  };
 }
 
 function buildWorker(
@@ -215,11 +229,7 @@ function buildWorker(
     fatal,
     managersListed: (addresses) => machine.setManagers(addresses),
     inflate: inflateMessage,
-    isSigned: renewer.isSigned,
-    trusted: (notice) => {
-      machine.setPublishAddresses(notice.publishAddresses);
-      onTrustNotice(host, adapters, renewer, notice);
-    },
+    ...connectTrust(host, adapters, renewer),
     limitReported: (report) => {
       if (limits.record(report)) host.node()?.worker.identityChanged(false);
     },

@@ -76,7 +76,9 @@ export class CertificateRenewer {
     this.#renewIn(isOtherRole ? 0 : this.#options.random.below(RENEW_SPREAD_MS));
   }
 
-  readonly isSigned = (table: SignedTable): boolean => isSignedByManager(table, this.#identity);
+  isSigned(table: SignedTable, isDenied: (node: string) => boolean): boolean {
+    return isSignedByManager(table, this.#identity, isDenied);
+  }
 
   /** The details of the node's current certificate. */
   tls(): NodeTls {

@@ -8,7 +8,7 @@ import {
 } from "@skein/common/model/shared-loopback";
 import { RelayNetwork } from "@skein/common/relay/relay-network";
 import { fail, ok, type Result } from "@skein/common/result";
-import { createTlsNetwork } from "@skein/common/system/link/tls-network";
+import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
 import { systemClock, watchEventLoopLag } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { createJsonLog } from "@skein/common/system/telemetry/json-log";
@@ -56,6 +56,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   let reach: Extract<MessageToDataPlaneHost, { kind: "reach" }> | undefined;
   const relayNetwork = new RelayNetwork({
     network,
+    demoted: network.demoted,
     clock,
     random,
     self: config,
@@ -89,11 +90,20 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     else if (message.kind === "placed") extension.setDnsClient?.(message);
     else if (message.kind === "reach") reach = message;
     else if (message.kind === "call") relayNetwork.acceptCall(message.call, message.manager);
-    else if (message.kind === "removed") {
-      network.setDenyList({ removed: new Set(message.nodes), demoted: new Set() });
-    } else plane.handle(message);
+    else if (message.kind === "peers") setPeers(network, relayNetwork, message);
+    else plane.handle(message);
   };
   return ok({ handle, retire: () => plane.retire() });
+}
+
+function setPeers(
+  tls: TlsNetwork,
+  network: RelayNetwork,
+  { removed, demoted, addresses }: Extract<MessageToDataPlaneHost, { kind: "peers" }>,
+): void {
+  const byId = new Map(addresses);
+  tls.setDenyList({ removed: new Set(removed), demoted: new Set(demoted) });
+  tls.setDirectory({ network, addressOf: (node) => byId.get(node) });
 }
 
 /** The data plane's sockets where all nodes and tasks share 127.0.0.1. */

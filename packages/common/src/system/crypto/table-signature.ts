@@ -25,14 +25,20 @@ export function signTable(table: HashedTable, key: KeyLike): string {
 
 /**
  * True if a manager of this node's cluster signed the table. The certificate's validity dates are
- * ignored, because a table may stay unchanged for any length of time.
+ * ignored, because a table may stay unchanged for any length of time. `isDenied` names
+ * the nodes whose signatures no longer count.
  */
-export function isSignedByManager(table: SignedTable, own: NodeIdentity): boolean {
+export function isSignedByManager(
+  table: SignedTable,
+  own: NodeIdentity,
+  isDenied: (node: string) => boolean = () => false,
+): boolean {
   try {
     const certificate = new X509Certificate(table.signed.certificate);
     const { CN, OU, O } = certificate.toLegacyObject().subject;
     const signer = parseNodeSubject({ CN, OU, O });
     if (signer?.role !== "manager" || signer.clusterId !== own.clusterId) return false;
+    if (isDenied(signer.nodeId)) return false;
     const roots = splitPemCertificates(own.caPem);
     if (!roots.some((root) => certificate.verify(new X509Certificate(root).publicKey)))
       return false;

@@ -7,7 +7,8 @@ import type { NodeId } from "../../ids.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { LinkCloseInfo, LinkPath, PeerIdentity } from "../../io/network.ts";
 import { DIAL_TIMEOUT_MS, LINK_REJECTION_BYTES_MAX } from "../../limits.ts";
-import { type NodeIdentity, parseNodeSubject } from "../tls/identity.ts";
+import { formatDemotion } from "../../relay/demoted-nodes.ts";
+import { type NodeIdentity, type PeerCertificate, readPeerCertificate } from "../tls/identity.ts";
 import { WEBSOCKET_OPTIONS } from "./ws-link.ts";
 
 export const LINK_PROTOCOL_HEADER = "x-skein-protocol";
@@ -25,11 +26,11 @@ export interface DialTarget {
 
 /**
  * A TLS session to resume, which saves both sides the costly half of a handshake. A resumed
- * handshake presents no certificate, so the verified peer is stored with the session.
+ * handshake presents no certificate, so the verified one is stored with the session.
  */
 export interface CachedTlsSession {
   readonly ticket: Buffer;
-  readonly peer: PeerIdentity;
+  readonly certificate: PeerCertificate;
 }
 
 export interface LinkDialOptions {
@@ -48,7 +49,10 @@ export interface LinkDialOptions {
   /** Calls `start` at once, or later on a simulated slow link. The deadline runs meanwhile. */
   readonly delay: (start: () => void) => void;
   readonly clock: Clock;
-  readonly opened: (socket: TLSSocket, ws: WebSocket, peer: PeerIdentity) => void;
+  readonly isDemoted: (node: NodeId) => boolean;
+  /** Called after the handshake, even if the peer then refuses the link. */
+  readonly verified: (certificate: PeerCertificate) => void;
+  readonly opened: (socket: TLSSocket, ws: WebSocket, certificate: PeerCertificate) => void;
   readonly failed: (end: LinkCloseInfo) => void;
 }
 
@@ -60,6 +64,7 @@ export class LinkDial {
   #timer: Timer | undefined;
   #ws: WebSocket | undefined;
   #socket: TLSSocket | undefined;
+  #certificate: PeerCertificate | undefined;
   #done = false;
 
   constructor(options: LinkDialOptions) {
@@ -123,10 +128,14 @@ export class LinkDial {
     });
     socket.setNoDelay(true);
     socket.once("connect", () => this.#restartDeadline());
-    socket.once("secureConnect", () => this.#restartDeadline());
+    socket.once("secureConnect", () => {
+      this.#restartDeadline();
+      const certificate = this.#identifyPeer(socket);
+      if (certificate !== undefined) this.#options.verified(certificate);
+    });
     socket.on("session", (ticket) => {
-      const peer = this.#identifyPeer(socket);
-      if (peer !== undefined) cacheSession({ ticket, peer });
+      const certificate = this.#identifyPeer(socket);
+      if (certificate !== undefined) cacheSession({ ticket, certificate });
     });
     this.#socket = socket;
     return socket;
@@ -137,24 +146,27 @@ export class LinkDial {
     const ws = this.#ws;
     const socket = this.#socket;
     if (this.#done || ws === undefined || socket === undefined) return;
-    const peer = this.#identifyPeer(socket);
+    const certificate = this.#identifyPeer(socket);
     const mismatch =
-      peer === undefined ? "its certificate is not a node certificate" : checkPeer(peer, target);
-    if (peer === undefined || mismatch !== undefined) {
+      certificate === undefined
+        ? "its certificate is not a node certificate"
+        : checkPeer(certificate.peer, this.#options);
+    if (certificate === undefined || mismatch !== undefined) {
       // The cached identity may be stale. Make the next dial do a full handshake.
       this.#options.cacheSession(undefined);
       this.#fail("forbidden", `${target.address}: ${mismatch}`);
-    } else if (peer.clusterId !== identity.clusterId) {
-      this.#fail("forbidden", `${target.address} belongs to cluster ${peer.clusterId}`);
+    } else if (certificate.peer.clusterId !== identity.clusterId) {
+      this.#fail("forbidden", `${target.address} belongs to cluster ${certificate.peer.clusterId}`);
     } else {
       this.#finish();
-      this.#options.opened(socket, ws, peer);
+      this.#options.opened(socket, ws, certificate);
     }
   }
 
-  #identifyPeer(socket: TLSSocket): PeerIdentity | undefined {
-    if (socket.isSessionReused()) return this.#options.session?.peer;
-    return parseNodeSubject(socket.getPeerCertificate().subject ?? {});
+  #identifyPeer(socket: TLSSocket): PeerCertificate | undefined {
+    if (socket.isSessionReused()) return this.#options.session?.certificate;
+    this.#certificate ??= readPeerCertificate(socket);
+    return this.#certificate;
   }
 
   #rejected(request: ClientRequest, response: IncomingMessage): void {
@@ -178,8 +190,10 @@ export class LinkDial {
   #isRemoval(response: IncomingMessage): boolean {
     if (response.headers[LINK_REJECTION_HEADER] !== "removed" || this.#socket === undefined)
       return false;
-    const peer = this.#identifyPeer(this.#socket);
-    return peer?.role === "manager" && peer.clusterId === this.#options.identity.clusterId;
+    const { identity, isDemoted } = this.#options;
+    const peer = this.#identifyPeer(this.#socket)?.peer;
+    if (peer?.role !== "manager" || isDemoted(peer.nodeId)) return false;
+    return peer.clusterId === identity.clusterId;
   }
 
   #onError(error: Error): void {
@@ -203,14 +217,21 @@ export class LinkDial {
   }
 }
 
-function checkPeer(peer: PeerIdentity, target: DialTarget): string | undefined {
+/**
+ * A node learns of promotions over these paths. If they refused a demoted peer, a node that missed
+ * the promotion of today's leader could never catch up.
+ */
+const CATCH_UP_PATHS: ReadonlySet<LinkPath> = new Set(["/dispatch", "/members"]);
+
+function checkPeer(peer: PeerIdentity, { target, isDemoted }: LinkDialOptions): string | undefined {
   if (target.expect !== undefined && peer.nodeId !== target.expect) {
     return `the node at this address is ${peer.nodeId}, not ${target.expect}`;
   }
   if (target.expectRole !== undefined && peer.role !== target.expectRole) {
     return `node ${peer.nodeId} is a ${peer.role}, not a ${target.expectRole}`;
   }
-  return undefined;
+  const needsManager = target.expectRole === "manager" && !CATCH_UP_PATHS.has(target.path);
+  return needsManager && isDemoted(peer.nodeId) ? formatDemotion(peer.nodeId) : undefined;
 }
 
 const STATUS_KINDS: Readonly<Record<number, LinkCloseInfo["kind"]>> = {

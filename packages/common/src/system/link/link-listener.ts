@@ -24,7 +24,7 @@ import { DIAL_TIMEOUT_MS, HANDSHAKES_MAX, LINK_REJECTION_BYTES_MAX } from "../..
 import { fail, ok, type Result } from "../../result.ts";
 import { readBody } from "../http/http-server.ts";
 import { HandshakeLimiter } from "../tls/handshake-limiter.ts";
-import { type NodeIdentity, parseNodeSubject } from "../tls/identity.ts";
+import { type NodeIdentity, type PeerCertificate, readPeerCertificate } from "../tls/identity.ts";
 import { LINK_ADDRESS_HEADER, LINK_PROTOCOL_HEADER, LINK_REJECTION_HEADER } from "./link-dial.ts";
 import { truncateUtf8, WEBSOCKET_OPTIONS } from "./ws-link.ts";
 
@@ -40,6 +40,7 @@ const LINKS_PER_PEER_MAX = 4096;
 
 export interface AcceptedLink {
   readonly peer: PeerIdentity;
+  readonly certificate: PeerCertificate;
   readonly peerHost: string;
   readonly remote: string;
   readonly path: LinkPath;
@@ -77,15 +78,16 @@ export interface PeerDenyList {
   readonly demoted: ReadonlySet<string>;
 }
 
-export const EMPTY_DENY_LIST: PeerDenyList = { removed: new Set(), demoted: new Set() };
-
 export type ListenAddress =
   | { readonly host: string; readonly port: number }
   | { readonly fd: number };
 
 export interface LinkListenerOptions {
   readonly identity: NodeIdentity;
-  readonly denyList: () => PeerDenyList;
+  readonly isRemoved: (node: string) => boolean;
+  /** Returns the peer with its current role. */
+  readonly resolve: (peer: PeerIdentity) => PeerIdentity;
+  readonly wall: () => number;
   /** If undefined, `/ca` is not served. */
   readonly ca: CaRequestHandler | undefined;
   readonly accept: Partial<Record<LinkPath, LinkAcceptor>>;
@@ -123,6 +125,12 @@ const STATUS_TEXT: Readonly<Record<Rejection["status"], string>> = {
   404: "Not Found",
   426: "Upgrade Required",
   503: "Service Unavailable",
+};
+
+const NOT_UPGRADE: Rejection = {
+  status: 426,
+  cause: "not-upgrade",
+  reason: "This port accepts only WebSocket connections from cluster nodes.",
 };
 
 export class LinkListener {
@@ -201,11 +209,8 @@ export class LinkListener {
       void this.#respondCa(this.#options.ca, request, response);
       return;
     }
-    const rejection = this.#authorize(request) ?? {
-      status: 426,
-      cause: "not-upgrade",
-      reason: "This port accepts only WebSocket connections from cluster nodes.",
-    };
+    const authorized = this.#authorize(request);
+    const rejection = authorized.ok ? NOT_UPGRADE : authorized.error;
     this.#options.rejected(rejection.cause, { remote: formatRemote(request.socket) });
     response.writeHead(rejection.status, {
       "Content-Type": "text/plain; charset=utf-8",
@@ -229,20 +234,14 @@ export class LinkListener {
     try {
       const body = await readBody(request, CA_REQUEST_BYTES_MAX);
       if (!body.ok) return send(caErrorResponse(body.error.status, "refused", body.error.message));
-      const peer = this.#authorize(request) === undefined ? this.#identifyPeer(request) : undefined;
+      const authorized = this.#authorize(request);
+      const peer = authorized.ok ? this.#options.resolve(authorized.value.peer) : undefined;
       const [path] = splitOnce(request.url ?? "/", "?");
       const remote = formatRemote(request.socket);
       send(await ca({ method: request.method ?? "", path, body: body.value, peer, remote }));
     } finally {
       this.#caCalls -= 1;
     }
-  }
-
-  #identifyPeer(request: IncomingMessage): PeerIdentity | undefined {
-    if (!(request.socket instanceof TLSSocket)) return undefined;
-    const peer = readPeer(request.socket);
-    const isDemoted = peer !== undefined && this.#options.denyList().demoted.has(peer.nodeId);
-    return isDemoted ? { ...peer, role: "worker" } : peer;
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
@@ -273,10 +272,11 @@ export class LinkListener {
     request: IncomingMessage,
   ): Result<Omit<AcceptedLink, "ws" | "released">, Rejection> {
     const socket = request.socket;
-    const rejection = this.#authorize(request);
-    if (rejection !== undefined) return fail(rejection);
-    const peer = this.#identifyPeer(request);
-    if (peer === undefined || !(socket instanceof TLSSocket)) return fail(notANode());
+    const authorized = this.#authorize(request);
+    if (!authorized.ok) return authorized;
+    if (!(socket instanceof TLSSocket)) return fail(notANode());
+    const certificate = authorized.value;
+    const peer = this.#options.resolve(certificate.peer);
     const header = request.headers[LINK_ADDRESS_HEADER];
     const peerHost = typeof header === "string" ? header : (socket.remoteAddress ?? "");
     if (this.#options.isCut(peerHost)) return fail({ ...notANode(), cause: "cut" });
@@ -295,7 +295,15 @@ export class LinkListener {
     if (typeof receiver === "string") {
       return fail({ status: 403, cause: "accept", reason: receiver });
     }
-    return ok({ peer, peerHost, remote: formatRemote(socket), path, socket, receiver });
+    return ok({
+      peer,
+      certificate,
+      peerHost,
+      remote: formatRemote(socket),
+      path,
+      socket,
+      receiver,
+    });
   }
 
   #checkRequest(request: IncomingMessage, peer: PeerIdentity): Rejection | undefined {
@@ -311,24 +319,25 @@ export class LinkListener {
   }
 
   /** The only authentication check: a node certificate of our cluster, signed by our root. */
-  #authorize(request: IncomingMessage): Rejection | undefined {
+  #authorize(request: IncomingMessage): Result<PeerCertificate, Rejection> {
     const socket = request.socket;
-    if (!(socket instanceof TLSSocket)) return notANode();
-    if (!socket.authorized) {
-      const code = errorMessage(socket.authorizationError ?? "none");
-      const reason = `Cannot trust the client certificate: ${code}.`;
-      return { status: 403, cause: "certificate", reason };
-    }
-    const peer = readPeer(socket);
-    if (peer === undefined) return notANode();
+    if (!(socket instanceof TLSSocket)) return fail(notANode());
+    if (!socket.authorized)
+      return fail(untrusted(errorMessage(socket.authorizationError ?? "none")));
+    const certificate = readPeerCertificate(socket);
+    if (certificate === undefined) return fail(notANode());
+    // OpenSSL does not verify the certificate of a resumed session again.
+    if (socket.isSessionReused() && this.#options.wall() > certificate.notAfter)
+      return fail(untrusted("CERT_HAS_EXPIRED"));
+    const { peer } = certificate;
     const own = this.#identity.clusterId;
-    if (this.#options.denyList().removed.has(peer.nodeId)) {
+    if (this.#options.isRemoved(peer.nodeId)) {
       const reason = `Node ${peer.nodeId} was removed from the cluster.`;
-      return { status: 403, cause: "removed", reason };
+      return fail({ status: 403, cause: "removed", reason });
     }
-    if (peer.clusterId === own) return undefined;
+    if (peer.clusterId === own) return ok(certificate);
     const reason = `This node belongs to cluster ${own}, not ${peer.clusterId}.`;
-    return { status: 403, cause: "cluster", reason };
+    return fail({ status: 403, cause: "cluster", reason });
   }
 
   #open(
@@ -381,8 +390,9 @@ export function buildTlsServerOptions(identity: NodeIdentity) {
   } as const;
 }
 
-function readPeer(socket: TLSSocket): PeerIdentity | undefined {
-  return parseNodeSubject(socket.getPeerCertificate().subject ?? {});
+function untrusted(code: string): Rejection {
+  const reason = `Cannot trust the client certificate: ${code}.`;
+  return { status: 403, cause: "certificate", reason };
 }
 
 function notANode(): Rejection {

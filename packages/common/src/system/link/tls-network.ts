@@ -15,8 +15,11 @@ import type {
   Network,
 } from "../../io/network.ts";
 import { LINK_QUEUE_BYTES_MAX } from "../../limits.ts";
+import { DemotedNodes, needsManager } from "../../relay/demoted-nodes.ts";
 import { untilTickMs } from "../../time.ts";
+import { hasRelayCaller } from "../../wire/relay-messages.ts";
 import { DelayQueue } from "../delay-queue.ts";
+import { systemRandom } from "../system-random.ts";
 import type { NodeIdentity } from "../tls/identity.ts";
 import { ConnectionRejectionLog } from "../tls/rejection-log.ts";
 import { type CachedTlsSession, type DialTarget, LinkDial } from "./link-dial.ts";
@@ -26,7 +29,9 @@ import type {
   ListenAddress,
   PeerDenyList,
 } from "./link-listener.ts";
-import { buildTlsServerOptions, EMPTY_DENY_LIST, LinkListener } from "./link-listener.ts";
+import { buildTlsServerOptions, LinkListener } from "./link-listener.ts";
+import { PeerExpiry } from "./peer-expiry.ts";
+import { checkRenewal, type NodeDirectory } from "./renewal-check.ts";
 import { type LinkTrafficStats, type PartitionMode, WsLink } from "./ws-link.ts";
 
 /**
@@ -77,9 +82,14 @@ export interface TlsNetwork extends Network {
   setDelay(delayMs: number): void;
   /**
    * Applies the cluster's current node status. Links with removed nodes end at once, and new ones
-   * are refused. A demoted node counts as a worker, whatever its certificate says.
+   * are refused. A demoted node counts as a worker, whatever its certificate says, and loses the
+   * links that need a manager.
    */
   setDenyList(denyList: PeerDenyList): void;
+  /** For a layer above, to apply demotions to the links that it relays. */
+  readonly demoted: DemotedNodes;
+  /** Sets how to reach a node whose certificate is about to expire (peer-expiry.ts). */
+  setDirectory(directory: NodeDirectory): void;
   /** For new connections; links that are up keep the identity they were made with. */
   setIdentity(identity: NodeIdentity): void;
   /** Links that are up now. */
@@ -91,6 +101,8 @@ export interface TlsNetwork extends Network {
 export function createTlsNetwork(options: TlsNetworkOptions): TlsNetwork {
   return new WsNetwork(options);
 }
+
+type Acceptors = Partial<Record<LinkPath, LinkAcceptor>>;
 
 /** TCP, TLS 1.3 and the WebSocket upgrade take one round trip each. */
 const HANDSHAKE_ROUND_TRIPS = 3;
@@ -107,7 +119,10 @@ class WsNetwork implements TlsNetwork {
   #deafTo: ReadonlySet<string> = new Set();
   #delayMs = 0;
   readonly #handshakes: DelayQueue;
-  #denyList: PeerDenyList = EMPTY_DENY_LIST;
+  #removed: ReadonlySet<string> = new Set();
+  readonly demoted = new DemotedNodes();
+  #directory: NodeDirectory | undefined;
+  readonly #expiry: PeerExpiry;
   readonly #listeners = new Set<LinkListener>();
   readonly #links = new Set<WsLink>();
   readonly #dials = new Set<LinkDial>();
@@ -131,6 +146,13 @@ class WsNetwork implements TlsNetwork {
     this.#protocol = options.protocol ?? LINK_PROTOCOL_VERSION;
     this.#identity = options.identity;
     this.#context = createSecureContext(buildTlsServerOptions(options.identity));
+    this.#expiry = new PeerExpiry({
+      clock: options.clock,
+      random: systemRandom(),
+      check: (node, done) => checkRenewal(node, { direct: this, directory: this.#directory }, done),
+      expired: (peer, links) =>
+        options.log.write("warn", "peer certificate expired", { peer, links }),
+    });
   }
 
   listen(
@@ -141,9 +163,11 @@ class WsNetwork implements TlsNetwork {
     const where = splitAddress(address);
     const listener = new LinkListener({
       identity: this.#identity,
-      denyList: () => this.#denyList,
+      isRemoved: (node) => this.#removed.has(node),
+      resolve: (peer) => this.demoted.resolve(peer),
+      wall: () => this.#options.clock.wall(),
       ca: this.#options.ca,
-      accept,
+      accept: this.#guardAcceptors(accept),
       protocol: this.#protocol,
       isCut: (host) => this.#partitionTo(host) !== "none",
       delay: (upgrade) => this.#handshakes.run(upgrade),
@@ -165,7 +189,8 @@ class WsNetwork implements TlsNetwork {
     };
   }
 
-  dial(target: DialTarget, receiver: LinkReceiver): { cancel(): void } {
+  dial(target: DialTarget, given: LinkReceiver): { cancel(): void } {
+    const receiver = target.expectRole === "manager" ? this.demoted.watch(given) : given;
     const host = splitAddress(target.address)?.host ?? "";
     const identity = this.#identity;
     let link: WsLink | undefined;
@@ -173,7 +198,7 @@ class WsNetwork implements TlsNetwork {
       target,
       identity,
       secureContext: this.#context,
-      session: this.#sessions.get(target.address),
+      session: this.#findSession(target.address),
       cacheSession: (session) => {
         if (this.#identity === identity) this.#cacheSession(target.address, session);
       },
@@ -182,9 +207,12 @@ class WsNetwork implements TlsNetwork {
       cut: this.#partitionTo(host) !== "none",
       delay: (start) => this.#handshakes.run(start),
       clock: this.#options.clock,
-      opened: (socket, ws, peer) => {
+      isDemoted: (node) => this.demoted.has(node),
+      verified: (certificate) => this.#expiry.observe(certificate),
+      opened: (socket, ws, certificate) => {
+        const { peer } = certificate;
         this.#dials.delete(dial);
-        if (this.#denyList.removed.has(peer.nodeId)) {
+        if (this.#removed.has(peer.nodeId)) {
           ws.terminate();
           receiver.closed({ kind: "forbidden", reason: removedReason(peer.nodeId) });
           return;
@@ -192,7 +220,8 @@ class WsNetwork implements TlsNetwork {
         const handshake = socket.isSessionReused() ? "resumed" : "full";
         this.#options.metrics.count("skein_dials_total", 1, { handshake });
         const remote = target.address;
-        link = this.#adopt({ socket, ws, peer, remote, peerHost: host, receiver }, () => undefined);
+        const opening = { socket, ws, peer, certificate, remote, peerHost: host, receiver };
+        link = this.#adopt(opening, () => undefined, remote);
       },
       failed: (end) => {
         this.#dials.delete(dial);
@@ -225,10 +254,15 @@ class WsNetwork implements TlsNetwork {
   }
 
   setDenyList(denyList: PeerDenyList): void {
-    this.#denyList = denyList;
+    this.#removed = denyList.removed;
     for (const link of this.#links) {
       if (denyList.removed.has(link.peer.nodeId)) link.close(removedReason(link.peer.nodeId));
     }
+    this.demoted.set(denyList.demoted);
+  }
+
+  setDirectory(directory: NodeDirectory): void {
+    this.#directory = directory;
   }
 
   setIdentity(identity: NodeIdentity): void {
@@ -254,23 +288,41 @@ class WsNetwork implements TlsNetwork {
     this.#timer = undefined;
   }
 
+  #guardAcceptors(accept: Acceptors): Acceptors {
+    const guarded: Acceptors = {};
+    // The cast restores the key type that `Object.entries` loses.
+    for (const [path, serve] of Object.entries(accept) as [LinkPath, LinkAcceptor][]) {
+      guarded[path] = this.demoted.guard(
+        serve,
+        (query) => needsManager(path, query) || hasRelayCaller(query),
+      );
+    }
+    return guarded;
+  }
+
   #accepted(opening: AcceptedLink): void {
     const link = this.#adopt(opening, opening.released);
     if (this.#closed) link.close("the network is closed");
   }
 
-  #adopt(opening: Omit<AcceptedLink, "path" | "released">, released: () => void): WsLink {
+  #adopt(
+    opening: Omit<AcceptedLink, "path" | "released">,
+    released: () => void,
+    dialled?: string,
+  ): WsLink {
     const link = new WsLink({
       ...opening,
       traffic: this.#traffic,
       clock: this.#options.clock,
       ended: (ended, end) => {
         this.#links.delete(ended);
+        this.#expiry.delete(ended);
         released();
         this.#ended(ended, end);
       },
     });
     this.#links.add(link);
+    this.#expiry.add(link, opening.certificate, dialled);
     link.setPartition(this.#partitionTo(link.peerHost));
     link.setDelay(this.#delayMs);
     this.#arm();
@@ -288,6 +340,14 @@ class WsNetwork implements TlsNetwork {
     if (end.kind === "closed") return;
     const { nodeId } = link.peer;
     this.#options.log.write("warn", "link ended", { peer: nodeId, remote: link.remote, ...end });
+  }
+
+  /** A resumed session would not show that the peer's certificate has expired. */
+  #findSession(address: string): CachedTlsSession | undefined {
+    const session = this.#sessions.get(address);
+    return session && this.#options.clock.wall() < session.certificate.notAfter
+      ? session
+      : undefined;
   }
 
   #cacheSession(address: string, session: CachedTlsSession | undefined): void {
@@ -317,6 +377,7 @@ class WsNetwork implements TlsNetwork {
       deepest = Math.max(deepest, link.queuedBytes());
       link.sweep(now, gap > STALL_MS ? gap : 0);
     }
+    this.#expiry.sweep();
     metrics.gauge("skein_links", this.#links.size);
     metrics.gauge("skein_link_queue_bytes", deepest, { of: "deepest" });
     metrics.gauge("skein_link_queue_bytes", LINK_QUEUE_BYTES_MAX, { of: "limit" });

@@ -4,8 +4,10 @@
  *
  * A refused client completes the handshake so that it can read the reason, and counts as
  * unauthenticated (`HandshakeLimiter`) meanwhile. A client's row is checked when it connects and
- * whenever the rows change, so revoking a client closes its connections.
+ * whenever the rows change, so revoking a client closes its connections. So does the expiry of its
+ * certificate, and the end of the root that signed it.
  */
+import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { errorMessage } from "../../error-message.ts";
@@ -20,11 +22,14 @@ import type { HttpStreamServer } from "../http/http-server.ts";
 import { createReadOnlyProxy, type ReadOnlyProxyOptions } from "../http/read-only-proxy.ts";
 import { buildTlsServerOptions, formatRemote } from "../link/link-listener.ts";
 import { HandshakeLimiter } from "./handshake-limiter.ts";
-import { type NodeIdentity, parseClientSubject } from "./identity.ts";
+import { type NodeIdentity, parseClientSubject, splitPemCertificates } from "./identity.ts";
 import { ConnectionRejectionLog } from "./rejection-log.ts";
 
 /** Time for a TCP client to finish its handshake, or to read why it was refused. */
 const API_HANDSHAKE_MS = 10_000;
+
+/** The wall clock may jump, so the time until a certificate expires is measured this often. */
+const EXPIRY_POLL_MS = 1000;
 
 export interface TlsApiListenerOptions extends ReadOnlyProxyOptions {
   readonly identity: NodeIdentity;
@@ -59,6 +64,9 @@ export class TlsApiListener {
   readonly #open = new Map<TLSSocket, string>();
   readonly #readOnlyProxy: HttpStreamServer;
   #identity: NodeIdentity;
+  /** The earliest expiry among the open connections, on the wall clock. */
+  #firstExpiry = Infinity;
+  #expiryTimer: NodeJS.Timeout | undefined;
 
   constructor(options: TlsApiListenerOptions) {
     this.#options = options;
@@ -104,34 +112,59 @@ export class TlsApiListener {
   }
 
   setIdentity(identity: NodeIdentity): void {
+    const hasOtherRoots = identity.caPem !== this.#identity.caPem;
     this.#identity = identity;
     this.#server.setSecureContext(buildTlsServerOptions(identity));
+    if (!hasOtherRoots) return;
+    const roots = splitPemCertificates(identity.caPem).map((pem) => new X509Certificate(pem));
+    for (const socket of this.#open.keys()) {
+      const { raw } = socket.getPeerCertificate() ?? {};
+      const isTrusted =
+        raw !== undefined && roots.some((root) => new X509Certificate(raw).verify(root.publicKey));
+      if (!isTrusted) socket.destroy();
+    }
   }
 
   /** Call when the list of API clients changes. Disconnects clients that are no longer valid. */
   clientsChanged(): void {
-    for (const [socket, id] of this.#open) if (!this.#lookupName(id).ok) socket.destroy();
+    let until = Infinity;
+    for (const [socket, id] of this.#open) {
+      const row = this.#lookupRow(id);
+      if (row.ok) until = Math.min(until, row.value.until);
+      else socket.destroy();
+    }
+    this.#checkAt(until);
   }
 
   close(): Promise<void> {
     this.#handshakes.destroy();
+    clearTimeout(this.#expiryTimer);
     for (const socket of this.#open.keys()) socket.destroy();
     return new Promise((resolve) => void this.#server.close(() => resolve()));
+  }
+
+  #checkAt(until: number): void {
+    clearTimeout(this.#expiryTimer);
+    this.#firstExpiry = until;
+    if (until === Infinity) return;
+    const waitMs = Math.min(EXPIRY_POLL_MS, Math.max(0, until - this.#options.wall()));
+    this.#expiryTimer = setTimeout(() => this.clientsChanged(), waitMs).unref();
   }
 
   #authenticate(socket: TLSSocket): void {
     socket.on("error", () => socket.destroy());
     const client = this.#verifyCertificate(socket);
-    const name = client.ok ? this.#lookupName(client.value.id) : client;
-    if (!client.ok || !name.ok) {
-      const reason = name.ok ? "" : name.error;
+    const row = client.ok ? this.#lookupRow(client.value.id) : client;
+    if (!client.ok || !row.ok) {
+      const reason = row.ok ? "" : row.error;
       this.#logRejection(reason, socket);
       return rejectClient(socket, reason);
     }
     this.#handshakes.authenticated(formatRemote(socket));
     this.#open.set(socket, client.value.id);
     socket.once("close", () => this.#open.delete(socket));
-    setApiCaller(socket, { kind: "client", name: name.value });
+    if (row.value.until < this.#firstExpiry) this.#checkAt(row.value.until);
+    setApiCaller(socket, { kind: "client", name: row.value.name });
     (client.value.readOnly ? this.#readOnlyProxy : this.#options).accept(socket);
   }
 
@@ -145,6 +178,7 @@ export class TlsApiListener {
   #verifyCertificate(socket: TLSSocket): Result<{ id: string; readOnly: boolean }, string> {
     if (!socket.authorized) {
       const code = errorMessage(socket.authorizationError ?? "none");
+      if (code === "CERT_HAS_EXPIRED") return fail("its certificate has expired");
       return fail(`its certificate is not signed by this cluster's CA (${code})`);
     }
     const subject = socket.getPeerCertificate().subject ?? {};
@@ -152,13 +186,13 @@ export class TlsApiListener {
     return client === undefined ? fail("it has no client certificate of this cluster") : ok(client);
   }
 
-  #lookupName(id: string): Result<string, string> {
+  #lookupRow(id: string): Result<ApiClientRow, string> {
     const { clients, wall } = this.#options;
     const rows = clients();
     if (rows === undefined) return fail("this node has no client list yet; try again");
     const row = rows.find((client) => client.id === id);
     if (row === undefined) return fail("its certificate was revoked");
-    return row.until > wall() ? ok(row.name) : fail("its certificate has expired");
+    return row.until > wall() ? ok(row) : fail("its certificate has expired");
   }
 }
 

@@ -9,6 +9,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { chmodSync, mkdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
+import type { TLSSocket } from "node:tls";
 import { errorMessage } from "../../error-message.ts";
 import { clusterId, nodeId } from "../../ids.ts";
 import type { PeerIdentity } from "../../io/network.ts";
@@ -64,6 +65,21 @@ export function parseNodeSubject(subject: CertificateSubject): PeerIdentity | un
   if (OU !== NODE_ROLE_OUS.manager && OU !== NODE_ROLE_OUS.worker) return undefined;
   const role = OU === NODE_ROLE_OUS.manager ? "manager" : "worker";
   return { nodeId: nodeId(CN), role, clusterId: clusterId(O) };
+}
+
+/** The node at the other end of a connection, and the dates of the certificate it showed. */
+export interface PeerCertificate {
+  readonly peer: PeerIdentity;
+  readonly notBefore: WallTime;
+  readonly notAfter: WallTime;
+}
+
+/** Returns undefined if the other end showed no node certificate. */
+export function readPeerCertificate(socket: TLSSocket): PeerCertificate | undefined {
+  const { subject, valid_from: from, valid_to: to } = socket.getPeerCertificate();
+  const peer = parseNodeSubject(subject ?? {});
+  if (peer === undefined) return undefined;
+  return { peer, notBefore: wallTime(Date.parse(from)), notAfter: wallTime(Date.parse(to)) };
 }
 
 /** Returns undefined if the subject is not a client of this cluster. */
