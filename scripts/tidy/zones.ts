@@ -39,8 +39,10 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
   "worker/images": ["image-defaults", "lower-layers", "runtime-config", "seccomp", "start-script"],
   "worker/node": [],
   "worker/planes": [
+    "bridge/cluster-filter",
     "bridge/members",
     "bridge/overlay-interface",
+    "local-routes",
     "loopback/vip-table",
     "rootless/egress-dials",
     "rootless/frame",

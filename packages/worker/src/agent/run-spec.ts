@@ -45,6 +45,8 @@ export interface TaskDefaults {
   readonly preload?: string;
   /** Where this node serves DNS: "127.0.1.4:53". */
   readonly dns?: string;
+  /** The node's address in a task's own network. Absent: it follows from `dns`. */
+  readonly gateway?: string;
   /** How this node networks its tasks. Defaults to "loopback": they share the host's network. */
   readonly plane?: PlaneName;
   /** All nodes and tasks share 127.0.0.1. */

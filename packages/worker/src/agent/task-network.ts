@@ -19,7 +19,7 @@ export function resolveTaskDefaults(
   const { plane, dns } = defaults;
   if (plane !== "loopback" || dns === undefined || address === undefined) return defaults;
   if (defaults.hasOneAddress || !wantsOwnNetwork(spec.process)) return defaults;
-  const gateway = getGatewayAddress(dns.replace(/:\d+$/, ""));
+  const gateway = defaults.gateway ?? getGatewayAddress(dns.replace(/:\d+$/, ""));
   return { ...defaults, plane: "rootless", dns: `${gateway}:53` };
 }
 

@@ -4,6 +4,7 @@
  * target ports.
  */
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
+import type { Subnet } from "@skein/common/ipv4";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { ServiceRoute, Transport } from "@skein/common/model/routes";
 import type { RelayCall } from "@skein/common/wire/relay-messages";
@@ -79,7 +80,16 @@ export interface InnerNetworkMessage {
   readonly command: readonly string[];
 }
 
-/** Announces a task with its own network early: it resolves names before it counts as running. */
+/** The worker's options for DNS and virtual addresses. */
+export interface OverlayOptionsMessage {
+  readonly kind: "overlay-options";
+  /** Sources that DNS answers besides tasks, nodes and the machine. */
+  readonly dnsRanges: readonly Subnet[];
+  /** On the loopback plane: listen for every network, not only for those of plain processes. */
+  readonly bindsAll: boolean;
+}
+
+/** Announces a task early: it uses names and virtual addresses before it counts as running. */
 export interface DnsClientMessage {
   readonly kind: "placed";
   readonly address: string;
@@ -117,6 +127,7 @@ export type MessageToDataPlaneHost =
   | { readonly kind: "identity" }
   | InnerNetworkMessage
   | DnsClientMessage
+  | OverlayOptionsMessage
   /** The removed nodes, the nodes that are workers, and each node's control address by its id. */
   | {
       readonly kind: "peers";

@@ -38,6 +38,15 @@ describe("a question that the cluster cannot answer", () => {
     }
   });
 
+  it("follows the task's networks, from whichever of its addresses it comes (F2)", () => {
+    const clients = new DnsClients();
+    const question = { name: "a.example", type: DNS_RECORD_TYPES.A, class: 1 };
+    clients.set(SOURCE, { networks: [{ ...BACK, internal: true }] });
+    expect(clients.decide(TABLE, question, BACK.address)).to.deep.equal({ upstreams: [] });
+    clients.set(SOURCE, undefined);
+    expect(clients.has(BACK.address)).to.equal(false);
+  });
+
   it("does not leave an internal network (F2)", () => {
     const networks = [{ ...BACK, internal: true as const }];
     expect(decide("a.example", { networks })).to.deep.equal({ upstreams: [] });

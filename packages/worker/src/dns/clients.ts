@@ -53,10 +53,18 @@ export class DnsClients {
     this.#unknown = unknown;
   }
 
-  /** An undefined `config` removes the client. */
+  /** A task may send from any of its addresses. An undefined `config` removes the client. */
   set(address: string, config: DnsClientConfig | undefined): void {
-    if (config === undefined) this.#clients.delete(address);
-    else this.#clients.set(address, config);
+    const previous = this.#clients.get(address);
+    for (const source of listSources(address, previous)) {
+      if (this.#clients.get(source) === previous) this.#clients.delete(source);
+    }
+    if (config === undefined) return;
+    for (const source of listSources(address, config)) this.#clients.set(source, config);
+  }
+
+  has(source: string): boolean {
+    return this.#clients.has(source);
   }
 
   clear(): void {
@@ -76,6 +84,11 @@ export class DnsClients {
     if (!hasOwnNetwork) return fallback ?? { upstreams: undefined }; // F3
     return { upstreams: listUpstreams(config, source), ...(fallback && { fallback }) };
   }
+}
+
+function listSources(address: string, config: DnsClientConfig | undefined): readonly string[] {
+  if (config === undefined || isLoopback(address)) return [address];
+  return [address, ...config.networks.map((network) => network.address)];
 }
 
 /** F1, F2. */

@@ -42,6 +42,7 @@ import { BRIDGES_DIRECTORY } from "../planes/bridge/bridges.ts";
 import { type DataPlaneRunner, startDataPlane } from "../planes/data-plane-runner.ts";
 import { openNetworkPlane } from "../planes/open-plane.ts";
 import type { NetworkPlane } from "../planes/plane.ts";
+import { readNetworkOptions } from "./command-line.ts";
 import { createTaskStartLimit } from "./start-limit.ts";
 import { resolveAccessibleDirectory, resolveAccessibleProgram } from "./task-access.ts";
 
@@ -175,7 +176,10 @@ function openPlanes({ directory, entry, stop }: AdapterOptions, parts: PlanePart
   });
   const post = dataPlane.post.bind(dataPlane);
   const sibling = join(directory, BRIDGES_DIRECTORY);
-  return { dataPlane, plane: openNetworkPlane({ ...parts, directory, sibling, post }) };
+  const { bypassesFirewall, ...overlay } = readNetworkOptions();
+  post({ kind: "overlay-options", ...overlay });
+  const plane = openNetworkPlane({ ...parts, directory, sibling, bypassesFirewall, post });
+  return { dataPlane, plane };
 }
 
 /** The paths of keys, logs and sockets. In a local cluster they include the other nodes'. */
@@ -209,16 +213,15 @@ export function buildTaskDefaults(
   // This relative path is right both from `src/` and from the bundle's `dist/`.
   const preload = fileURLToPath(new URL("../preload/listen.cjs", entry));
   const { defaultDirectory, plane, address } = config;
+  const gateway = getGatewayAddress(address);
   return {
     ...buildBaseTaskDefaults(bundles.directory, defaultDirectory),
     preload: resolveAccessibleProgram(preload, bundles.directory),
     plane,
     hasOneAddress: usesSharedLoopback(config),
     // In its own network namespace a task can use port 53.
-    dns:
-      plane === "loopback"
-        ? `${findOwnAddress(config)}:${chooseDnsPort()}`
-        : `${getGatewayAddress(address)}:53`,
+    dns: plane === "loopback" ? `${findOwnAddress(config)}:${chooseDnsPort()}` : `${gateway}:53`,
+    gateway,
   };
 }
 

@@ -5,6 +5,8 @@ import os from "node:os";
 import { resolve as absolute, join } from "node:path";
 import { checkDaemonArgs, type DaemonUsage } from "@skein/common/system/config/daemon-options";
 import { checkDirectoryOwnership } from "@skein/common/system/fs/state-directory";
+import type { OverlayOptionsMessage } from "../dataplane/protocol.ts";
+import { parseDnsRanges } from "../dns/sources.ts";
 import type { WorkerProcessOptions } from "./membership.ts";
 import { resolveAccessibleDirectory } from "./task-access.ts";
 
@@ -38,6 +40,19 @@ const PROGRAM: DaemonUsage = {
       about: "plane of a cluster created here: loopback, rootless, kernel",
     },
     { name: "--allow-disk-secrets", about: "allow storing the secrets of tasks on a disk" },
+    {
+      name: "--dns-allow",
+      value: "RANGES",
+      about: "also answer DNS queries from these IPv4 ranges",
+    },
+    {
+      name: "--bypass-host-firewall",
+      about: "let containers reach this machine as its own programs do",
+    },
+    {
+      name: "--bind-all-virtual-addresses",
+      about: "serve all services at 127.x.y.z, even if no task needs it",
+    },
     { name: "--task-directory", value: "DIR", about: "default working directory of tasks (home)" },
     { name: "--control-port", value: "PORT", about: "7946" },
     { name: "--data-port", value: "PORT", about: "4789" },
@@ -48,6 +63,7 @@ const PROGRAM: DaemonUsage = {
 export function checkCommandLine(): void {
   const read = checkDaemonArgs(PROGRAM, process.argv.slice(2));
   if (!read.ok) return stop(read.error);
+  readNetworkOptions();
   if (read.value === undefined) return checkStateDirectory(requiredOption("--state-dir"));
   process.stdout.write(read.value);
   process.exit(0);
@@ -72,6 +88,20 @@ export function readWorkerOptions(stateDir: string): WorkerProcessOptions {
       resolveAccessibleDirectory(process.env["HOME"] ?? "/"),
     ),
     plane: optionOrDefault("--plane", "loopback"),
+  };
+}
+
+export interface NetworkOptions extends Omit<OverlayOptionsMessage, "kind"> {
+  readonly bypassesFirewall: boolean;
+}
+
+/** Exits if a value is invalid. */
+export function readNetworkOptions(): NetworkOptions {
+  const ranges = parseDnsRanges(optionOrDefault("--dns-allow", ""));
+  return {
+    dnsRanges: ranges.ok ? ranges.value : stop(ranges.error),
+    bindsAll: process.argv.includes("--bind-all-virtual-addresses"),
+    bypassesFirewall: process.argv.includes("--bypass-host-firewall"),
   };
 }
 

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { standaloneNodeId } from "@skein/common/api/standalone-id";
 import type { NodeId } from "@skein/common/ids";
 import type { Metrics } from "@skein/common/io/metrics";
+import type { NodeConfig } from "@skein/common/model/node-config";
 import { formatStandaloneOwnerId } from "@skein/common/system/fs/secret-directories";
 import { getGatewayAddress } from "../agent/address.ts";
 import type { TaskDefaults } from "../agent/run-spec.ts";
@@ -17,6 +18,7 @@ import { BridgeNetworkStore } from "../standalone/network-store.ts";
 import { OverlayAttachments, type OverlayOptions } from "../standalone/overlays.ts";
 import { StandaloneRuntime } from "../standalone/runtime.ts";
 import type { WorkerAdapters } from "./adapters.ts";
+import { readNetworkOptions } from "./command-line.ts";
 
 type Deps = Pick<
   WorkerAdapters,
@@ -30,7 +32,11 @@ type Deps = Pick<
   | "images"
   | "startLimit"
 > & {
-  readonly config: { readonly nodeId: NodeId; readonly name: string; readonly clusterId: string };
+  readonly config: {
+    readonly nodeId: NodeId;
+    readonly name: string;
+    readonly clusterId: string;
+  } & Partial<Pick<NodeConfig, "plane" | "taskPool">>;
   readonly metrics: Metrics;
   readonly overlays?: OverlayAttachments | undefined;
 };
@@ -82,6 +88,8 @@ export async function openStandaloneRuntime(
     sibling: stateDir,
     // All of the worker's programs are in one directory.
     entry: spawner.href,
+    bypassesFirewall: readNetworkOptions().bypassesFirewall,
+    kernelPool: config.plane === "kernel" ? config.taskPool : undefined,
     log,
     metrics,
   });

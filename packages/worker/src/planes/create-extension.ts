@@ -4,21 +4,23 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
-import type { NodeConfig } from "@skein/common/model/node-config";
+import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import type { MessageFromDataPlane } from "../dataplane/protocol.ts";
 import type { TcpBackend } from "../dataplane/shell/conn.ts";
 import type { DataPlaneExtension } from "../dataplane/shell/extension.ts";
 import { chooseDnsPort } from "../dns/shell/port.ts";
+import type { DnsServerOptions } from "../dns/shell/server.ts";
 import { LoopbackPlaneConnector } from "./loopback/loopback-connector.ts";
 import { OverlayServices } from "./loopback/overlay.ts";
 import { FrameTunnel } from "./rootless/frame-tunnel.ts";
 import { InnerNetworkAccess } from "./rootless/gateway.ts";
 
 export interface PlaneExtensionOptions {
-  readonly config: Pick<NodeConfig, "nodeId" | "address"> &
+  readonly config: Pick<NodeConfig, "nodeId" | "address" | "listenAddress"> &
     Partial<Pick<NodeConfig, "plane" | "taskPool">>;
   readonly network: Network;
   readonly tcp: TcpBackend;
+  readonly claim?: DnsServerOptions["claim"];
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -48,9 +50,10 @@ export function createPlaneExtension(options: PlaneExtensionOptions): DataPlaneE
       for (const part of parts()) part?.retire();
     },
     connections: () => parts().reduce((sum, part) => sum + (part?.connections() ?? 0), 0),
-    setDnsClient: (client) => overlay?.setDnsClient(client),
+    configure: (message) => overlay?.configure(message),
     overlay: (dialer) => {
-      const node = { self, address, plane, pool, dnsPort: chooseDnsPort() };
+      const dns = { address: getListenHost(config), port: chooseDnsPort() };
+      const node = { self, address, plane, pool, dns };
       overlay = new OverlayServices({ ...node, ...shared, dialer, broker, connector });
       return overlay;
     },

@@ -82,10 +82,11 @@ export class NetworkedEngine implements TaskEngine {
 
   prepare(spec: RunSpec): void {
     const { taskId, hostAddress: address, networks = [] } = spec;
-    if (address === undefined || sharesNodeNetwork(address)) return this.#engine.prepare(spec);
-    this.#attaching.add(taskId);
+    if (address === undefined) return this.#engine.prepare(spec);
     this.#addresses.set(taskId, address);
     this.#post({ kind: "placed", address, client: { networks, servers: spec.names?.servers } });
+    if (sharesNodeNetwork(address)) return this.#engine.prepare(spec);
+    this.#attaching.add(taskId);
     this.#plane.attach({ taskId, address, networks }).then(
       (namespaces) => {
         // The task may have been removed meanwhile.

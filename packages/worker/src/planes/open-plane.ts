@@ -50,6 +50,7 @@ export interface NetworkPlaneOptions {
   readonly directory: string;
   /** The directory of the inner network of its bridge networks. */
   readonly sibling?: string;
+  readonly bypassesFirewall?: boolean;
   readonly log: Log;
   readonly metrics: Metrics;
   /** Tells the data plane how to enter the node's inner network. */
@@ -57,7 +58,15 @@ export interface NetworkPlaneOptions {
 }
 
 export function openNetworkPlane(options: NetworkPlaneOptions): NetworkPlane {
-  const { config, directory, sibling, log, metrics, post = () => undefined } = options;
+  const {
+    config,
+    directory,
+    sibling,
+    bypassesFirewall,
+    log,
+    metrics,
+    post = () => undefined,
+  } = options;
   const { nodeId: id, plane, address, taskPool: pool } = config;
   const node = { id, address, gateway: getGatewayAddress(address), pool };
   if (plane === "kernel") {
@@ -67,6 +76,6 @@ export function openNetworkPlane(options: NetworkPlaneOptions): NetworkPlane {
       metrics,
     });
   }
-  const inner = { node, directory, sibling, log, metrics, post };
+  const inner = { node, directory, sibling, bypassesFirewall, log, metrics, post };
   return plane === "loopback" ? new LazyNetworkPlane(inner) : new RootlessPlane(inner);
 }

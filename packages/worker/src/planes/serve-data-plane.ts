@@ -68,7 +68,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const backend = chooseTcpBackend();
   const tcp: TcpBackend = { ...backend, listen: (at, events) => backend.listen(claim(at), events) };
   const deps = { config, network: relayNetwork, tcp, clock, log, metrics, post };
-  const extension = createPlaneExtension({ ...deps, random });
+  const extension = createPlaneExtension({ ...deps, random, claim });
   const plane = new DataPlaneHost({
     ...deps,
     extension,
@@ -87,7 +87,8 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     else if (message.kind === "slow") network.setDelay(message.linkMs);
     else if (message.kind === "identity") renewIdentity();
     else if (message.kind === "way") extension.connector?.enter(message.command);
-    else if (message.kind === "placed") extension.setDnsClient?.(message);
+    else if (message.kind === "placed") extension.configure?.(message);
+    else if (message.kind === "overlay-options") extension.configure?.(message);
     else if (message.kind === "reach") reach = message;
     else if (message.kind === "call") relayNetwork.acceptCall(message.call, message.manager);
     else if (message.kind === "peers") setPeers(network, relayNetwork, message);

@@ -4,7 +4,7 @@
  */
 import type { LinkAcceptor } from "@skein/common/io/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
-import type { DnsClientMessage, MessageToDataPlane } from "../protocol.ts";
+import type { DnsClientMessage, MessageToDataPlane, OverlayOptionsMessage } from "../protocol.ts";
 import type { TcpBackend } from "./conn.ts";
 import type { StreamDialer } from "./stream-dialer.ts";
 
@@ -36,7 +36,7 @@ export interface DataPlaneExtension {
   retire?(): void;
   connections?(): number;
   readonly connector?: TaskConnector | undefined;
-  readonly setDnsClient?: (client: DnsClientMessage) => void;
+  readonly configure?: (message: DnsClientMessage | OverlayOptionsMessage) => void;
   readonly frames?: TunnelExtension | undefined;
   readonly overlay?: ((dialer: StreamDialer) => OverlayExtension) | undefined;
 }

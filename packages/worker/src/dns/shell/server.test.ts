@@ -2,7 +2,8 @@ import { createSocket, type Socket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { silentLog } from "@skein/common/io/log";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Log, silentLog } from "@skein/common/io/log";
 import { systemRandom } from "@skein/common/system/system-random";
 import { expect } from "chai";
 import type { DnsDecision } from "../clients.ts";
@@ -42,5 +43,42 @@ describe("a DNS server that forwards with a fallback", () => {
     resolver.setServers([`127.0.0.1:${own}`]);
     expect(await resolver.resolve4("nas")).to.deep.equal(["192.0.2.9"]);
     expect(await resolver.resolve4("nope").catch(({ code }) => code)).to.equal("ENOTFOUND");
+  });
+});
+
+describe("a DNS server whose port is in use", () => {
+  it("leaves the port to a program that restarts, until a task needs it", async () => {
+    const bind = async (port: number): Promise<Socket> => {
+      const socket = createSocket("udp4").bind(port, "127.0.0.1");
+      await once(socket, "listening");
+      return socket;
+    };
+    const holder = await bind(0);
+    const { port } = holder.address();
+    let onWarning = (): void => undefined;
+    const log: Log = { ...silentLog, write: () => onWarning() };
+    const server = new DnsServer({
+      address: "127.0.0.1",
+      port,
+      answer: ({ question }) => buildNegativeResponse(question, "nxdomain"),
+      forwarder: new DnsForwarder(() => [], systemRandom()),
+      log,
+      count: () => undefined,
+    });
+    try {
+      await new Promise<void>((resolve) => {
+        onWarning = resolve;
+      });
+      holder.close();
+      // Time for several attempts, which must not happen.
+      await sleep(1200);
+      (await bind(port)).close();
+      server.retry();
+      const resolver = new Resolver();
+      resolver.setServers([`127.0.0.1:${port}`]);
+      expect(await resolver.resolve4("nope").catch(({ code }) => code)).to.equal("ENOTFOUND");
+    } finally {
+      server.close();
+    }
   });
 });

@@ -12,9 +12,12 @@ import type { DnsDialer, DnsForwarder } from "./forwarder.ts";
 const DNS_CONNECTIONS_MAX = 64;
 /** A TCP client that is silent for this long is closed. */
 const DNS_IDLE_MS = 10_000;
+/** Attempts to bind a port that is in use. The previous data plane may still be exiting. */
+const DNS_BUSY_TRIES_MAX = 4;
 /** How long a query with a fallback waits for upstream servers. C libraries give up after 5 s. */
 const DNS_FALLBACK_MS = 3000;
 
+type TcpAddress = { readonly host: string; readonly port: number } | { readonly fd: number };
 type BindAddress = Pick<DnsServerOptions, "address" | "port">;
 
 /** Provides bound sockets in another network namespace. */
@@ -26,6 +29,10 @@ export interface DnsServerOptions {
   readonly address: string;
   readonly port: number;
   readonly answer: (query: DnsQuery, source: string) => DnsDecision;
+  /** Other sources get no response at all, so they cannot aim one at a third party. */
+  readonly allows?: ((source: string) => boolean) | undefined;
+  /** Exchanges an address for the listening socket of the previous data plane, if it left one. */
+  readonly claim?: ((at: TcpAddress) => TcpAddress) | undefined;
   readonly forwarder: DnsForwarder;
   /** The source of the server's sockets. If absent, it binds in this process's own namespace. */
   readonly sockets?: DnsSockets | undefined;
@@ -38,7 +45,9 @@ export class DnsServer {
   readonly #connections = new Set<Socket>();
   #udp: UdpSocket | undefined;
   #tcp: Server | undefined;
-  #retry: NodeJS.Timeout | undefined;
+  readonly #retries = new Set<NodeJS.Timeout>();
+  /** Opens the sockets whose port another program holds. */
+  readonly #blocked: (() => void)[] = [];
   #failures = 0;
   #closed = false;
 
@@ -52,9 +61,17 @@ export class DnsServer {
     }
   }
 
+  /**
+   * Tries once more to bind a port that another program held. The server does not poll for it,
+   * because it would take the port whenever that program restarts.
+   */
+  retry(): void {
+    for (const open of this.#closed ? [] : this.#blocked.splice(0)) open();
+  }
+
   close(): void {
     this.#closed = true;
-    clearTimeout(this.#retry);
+    for (const timer of this.#retries) clearTimeout(timer);
     this.#udp?.close();
     this.#tcp?.close();
     for (const socket of this.#connections) socket.destroy();
@@ -73,46 +90,58 @@ export class DnsServer {
     );
   }
 
-  #openUdp(): void {
+  #openUdp(tries = 1): void {
     const { address, port } = this.#options;
     const socket = createSocket("udp4");
     this.#udp = socket;
     socket.on("error", (error) => {
       socket.close();
       if (this.#udp === socket) this.#udp = undefined;
-      this.#retryLater(error, () => this.#openUdp());
+      this.#bindFailed(error, tries, () => this.#openUdp(tries + 1));
     });
     socket.on("message", (bytes, from) => this.#datagram(socket, bytes, from));
     socket.bind({ address, port, exclusive: true });
   }
 
-  #openTcp(): void {
-    const { address, port } = this.#options;
+  #openTcp(tries = 1): void {
+    const { address: host, port, claim = (at) => at } = this.#options;
     const server = createServer((socket) => this.#connection(socket));
     this.#tcp = server;
-    server.on("error", (error) => this.#retryLater(error, () => this.#openTcp()));
-    server.listen({ host: address, port, exclusive: true });
+    server.on("error", (error) => this.#bindFailed(error, tries, () => this.#openTcp(tries + 1)));
+    server.listen({ ...claim({ host, port }), exclusive: true });
   }
 
-  #retryLater(error: Error, open: () => void): void {
+  #bindFailed(error: NodeJS.ErrnoException, tries: number, open: () => void): void {
+    if (error.code !== "EADDRINUSE" || tries < DNS_BUSY_TRIES_MAX) {
+      return this.#retryLater(error, open);
+    }
+    const { log, address, port } = this.#options;
+    log.write("warn", "cannot serve DNS: another program uses the port", { address, port });
+    this.#blocked.push(open);
+  }
+
+  #retryLater(error: NodeJS.ErrnoException, open: () => void): void {
     if (this.#closed) return;
     const { log, address, port } = this.#options;
-    this.#failures += 1;
+    const isBusy = error.code === "EADDRINUSE";
+    if (!isBusy) this.#failures += 1;
     // The first UDP and TCP failures are not logged: the plane may still be adding the address.
-    const shouldLog = this.#failures === 3;
+    const shouldLog = !isBusy && this.#failures === 3;
     if (shouldLog) log.write("warn", "cannot serve DNS", { address, port, error: error.message });
-    this.#retry = setTimeout(
+    const isSlow = this.#failures > 4 && !isBusy;
+    const timer = setTimeout(
       () => {
-        if (!this.#closed) open();
+        this.#retries.delete(timer);
+        open();
       },
-      OVERLAY_RETRY_MS * (this.#failures > 4 ? 4 : 1),
+      OVERLAY_RETRY_MS * (isSlow ? 4 : 1),
     );
-    this.#retry.unref();
+    this.#retries.add(timer.unref());
   }
 
   #datagram(socket: UdpSocket, bytes: Uint8Array, from: RemoteInfo): void {
     // A reply to port 0 would throw.
-    if (from.port === 0) return;
+    if (from.port === 0 || !this.#allows(from.address)) return;
     this.#handleQuery(bytes, from.address, {
       maxBytes: (query) => query.udpBytes ?? DNS_UDP_BYTES_MIN,
       reply: (answer) => {
@@ -123,13 +152,15 @@ export class DnsServer {
 
   /** Each message has a length prefix. A client may pipeline several. */
   #connection(socket: Socket): void {
-    if (this.#connections.size >= DNS_CONNECTIONS_MAX) return void socket.destroy();
+    const source = socket.remoteAddress ?? "";
+    if (!this.#allows(source) || this.#connections.size >= DNS_CONNECTIONS_MAX) {
+      return void socket.destroy();
+    }
     this.#connections.add(socket);
     let pending = Buffer.alloc(0);
     socket.setTimeout(DNS_IDLE_MS, () => socket.destroy());
     socket.on("error", () => undefined);
     socket.on("close", () => this.#connections.delete(socket));
-    const source = socket.remoteAddress ?? "";
     socket.on("data", (chunk) => {
       pending = Buffer.concat([pending, chunk]);
       while (pending.length >= 2 && pending.length >= 2 + pending.readUInt16BE(0)) {
@@ -142,6 +173,13 @@ export class DnsServer {
         });
       }
     });
+  }
+
+  #allows(source: string): boolean {
+    const { allows, count } = this.#options;
+    if (allows === undefined || allows(source)) return true;
+    count("refused");
+    return false;
   }
 
   #handleQuery(

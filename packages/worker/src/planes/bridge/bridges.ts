@@ -21,6 +21,7 @@ import type { RunSpec } from "../../engine/engine.ts";
 import { InnerGateway } from "../rootless/gateway.ts";
 import { LazyNetworkPlane } from "../rootless/lazy-plane.ts";
 import type { TaskUdpSocket } from "../rootless/socket-broker.ts";
+import { ClusterFilter } from "./cluster-filter.ts";
 import { type BridgeMember, toServiceRoute, toTaskNetworkConfig } from "./members.ts";
 
 export interface BridgeNetworksOptions {
@@ -31,6 +32,9 @@ export interface BridgeNetworksOptions {
   readonly sibling?: string;
   /** The URL of the worker's program. */
   readonly entry: string;
+  readonly bypassesFirewall?: boolean;
+  /** The cluster's pool, if its tasks are on the kernel plane. */
+  readonly kernelPool?: string | undefined;
   readonly log: Log;
   readonly metrics: Metrics;
 }
@@ -49,6 +53,7 @@ const GATEWAY = getGatewayAddress(ADDRESS);
 export class BridgeNetworks {
   readonly #options: BridgeNetworksOptions;
   readonly #plane: LazyNetworkPlane;
+  readonly #filter: ClusterFilter | undefined;
   readonly #members = new Map<TaskId, BridgeMember>();
   readonly #dnsClients = new DnsClients({ networks: [] });
   #names = new DnsNameTable([], IDENTITY_ADDRESS_MAPPER);
@@ -61,13 +66,15 @@ export class BridgeNetworks {
 
   constructor(options: BridgeNetworksOptions) {
     this.#options = options;
-    const { id, directory, sibling, log, metrics } = options;
+    const { id, directory, sibling, bypassesFirewall, kernelPool, log, metrics } = options;
+    this.#filter = kernelPool === undefined ? undefined : new ClusterFilter(kernelPool);
     // Containers have addresses on their networks only, so the pool is one unused address.
     const node = { id, address: ADDRESS, gateway: GATEWAY, pool: "240.0.0.0/32" };
     this.#plane = new LazyNetworkPlane({
       node,
       directory,
       sibling,
+      bypassesFirewall,
       log,
       metrics,
       post: ({ command }) => this.#enter(command),
@@ -104,6 +111,7 @@ export class BridgeNetworks {
   setClusterRoutes(routes: readonly ServiceRoute[]): void {
     this.#clusterRoutes = routes;
     this.#clusterNames = undefined;
+    this.#filter?.setRoutes(routes);
   }
 
   /** Connects to the container as `client`. The socket is paused and allows half-open use. */
@@ -191,6 +199,7 @@ export class BridgeNetworks {
     this.#gateway = new InnerGateway(nsenterArgs, {
       ...this.#options,
       address: ADDRESS,
+      isPrivate: this.#filter?.isPrivate,
       answer: ({ question }, source) => this.#answer(question, source),
       forwarder: new DnsForwarder(readSystemDnsUpstreams(GATEWAY), systemRandom()),
     });

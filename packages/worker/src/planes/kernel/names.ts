@@ -25,6 +25,12 @@ export const TUNNEL_PATTERN = "skein*";
  */
 export const EGRESS_HOST = "240.255.255.254";
 
+/** The link between an inner network and its machine: the inner end, and the machine's. */
+export const HOST_LINK_DEVICE = "host0";
+export const HOST_LINK_PREFIX = "veth-sk";
+/** Each such link has one address in this range. Clouds use none of it. */
+export const HOST_LINK_RANGE = "169.254.128.0/20";
+
 /** Prefix of every interface of the node's tasks. */
 export function interfacePrefix(node: NodeId): string {
   return `${INTERFACE_PREFIX}${node.slice(0, NODE_ID_LENGTH)}`;
@@ -48,9 +54,11 @@ export function taskNamespaceName(node: NodeId, task: TaskId): string {
   return `${namespacePrefix(node)}${task}`;
 }
 
+export const NFT_TABLE_PREFIX = "skein_";
+
 /** The node's table of nftables. */
 export function nftTableName(node: NodeId): string {
-  return `skein_${node.slice(0, NODE_ID_LENGTH)}`;
+  return `${NFT_TABLE_PREFIX}${node.slice(0, NODE_ID_LENGTH)}`;
 }
 
 /** The route metric that identifies this node's routes in shared routing tables. */

@@ -18,6 +18,7 @@ import type { AttachedNetwork } from "@skein/common/model/network";
 import { IPV6_MTU_MIN } from "@skein/common/model/network-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { listTaskAliases } from "./client-address.ts";
+import type { TaskOnlyForwarding } from "./forwarding.ts";
 import {
   addressLabel,
   ENCRYPTED_DEVICE,
@@ -104,6 +105,8 @@ export interface NftRulesInput {
   readonly listenAddresses?: readonly string[];
   /** The kernel has CONFIG_NF_CONNTRACK_TIMEOUT. Those of Raspberry Pi OS and WSL may lack it. */
   readonly hasCtTimeout?: boolean;
+  /** Absent in an inner network. */
+  readonly taskOnly?: TaskOnlyForwarding;
 }
 
 /** The networks that tasks of this node are on. */

@@ -11,6 +11,7 @@
  *     is known to listen on a port of a virtual address, a refusal reaches the client.
  * N4. A task sees its client's real address. Only a task's connections to itself and to the outside
  *     get another address.
+ * N7. Only nodes send to a tunnel. A task's datagram would leave with its node's address.
  */
 
 import { deriveIpv6Address } from "@skein/common/ipv6";
@@ -66,7 +67,8 @@ export const FRAME_RELAY_PORT = 479;
 export function buildNftRules(input: NftRulesInput): string {
   const { node, machines } = input;
   const table = `table ip ${nftTableName(node.id)}`;
-  const guard = machines.length === 0 ? "" : `${TUNNEL_GUARD}\n  ${ENCRYPTED_GUARD}`;
+  const tunnels = machines.length === 0 ? [] : [TUNNEL_GUARD, ENCRYPTED_GUARD];
+  const guard = [GATEWAY_GUARD, ...tunnels].join("\n  ");
   const isRelaying = node.isRelaying === true;
   const lines = [
     // The first line creates the table if it is missing, so that the delete never fails.
@@ -80,6 +82,11 @@ export function buildNftRules(input: NftRulesInput): string {
       ...listLinkLocal(input).map(({ address }) => address),
     ]),
     ...formatNftSet("set machines", "type ipv4_addr", machines),
+    ...formatNftSet(
+      "set unrouted",
+      "type ifname",
+      (input.taskOnly?.interfaces ?? []).map((name) => `"${name}"`),
+    ),
     ...formatNftSet(
       "set first",
       "type ipv4_addr",
@@ -184,6 +191,8 @@ function buildNftHostSets(input: NftRulesInput): readonly string[] {
   ];
 }
 
+/** Linux accepts packets for an address of `lo` on any interface. */
+const GATEWAY_GUARD = "iifname != ANY iifname != lo ip daddr GATEWAY drop";
 /** Applied only when the node has a tunnel. Otherwise another program may be using the port. */
 const TUNNEL_GUARD = `udp dport ${TUNNEL_PORT} ip saddr != @machines drop`;
 const ENCRYPTED_GUARD = `udp dport ${ENCRYPTED_PORT} udp sport != ${FRAME_RELAY_PORT} drop
@@ -255,6 +264,7 @@ const FILTER_CHAINS = `
 chain arrive {
   type filter hook input priority filter
   iifname @inner ct state new ip daddr != GATEWAY reject with icmp type admin-prohibited
+  iifname @inner ct state new meta l4proto { tcp, udp } th dport != 53 reject with icmp type admin-prohibited
   ARRIVE-GUARD
 }
 chain pass {
@@ -267,7 +277,9 @@ chain pass {
   iifname OWN oifname != ANY ip daddr @space reject with icmp type host-unreachable
   iifname @inner oifname != ANY reject with icmp type admin-prohibited
   iifname "${TUNNEL_PATTERN}" oifname != ANY drop
-  iifname != ANY oifname OWN ct status & dnat == 0 drop
+  iifname OWN oifname != ANY udp dport ${TUNNEL_PORT} reject with icmp type admin-prohibited
+  iifname != ANY oifname ANY ct status & dnat == 0 drop
+  iifname @unrouted oifname != ANY drop
 }`;
 const CLEAR_MARK_CHAIN = `
 chain leave {
@@ -300,15 +312,16 @@ const COMMON_CHAINS =
 
 /**
  * The IPv6 rules, in a separate table. It is stricter: traffic flows only between
- * tasks, not to the node or the outside, and nothing comes in.
+ * tasks, not to the node or the outside, and nothing comes in. Until a task has used IPv6
+ * (`isUsed`), the table only guards the tunnels.
  *
  * Invariants, in addition to N1:
  * N5. Any packet that no rule allows is dropped or rejected, whatever its source.
  * N6. A refused connection is reported at once. Many programs listen on IPv4 only, and a dual-stack
  *     client then falls back to IPv4. So N3 applies only to tasks that do not respond.
  */
-export function buildIpv6Rules(input: NftRulesInput): string {
-  const { node } = input;
+export function buildIpv6Rules(input: NftRulesInput, isUsed = true): string {
+  const { node, machines } = input;
   const table = `table ip6 ${nftTableName(node.id)}`;
   const ipv6Input = toIpv6Input(input);
   const sets = [...buildNftTaskSets(ipv6Input), ...PUBLISHED, ...buildNftHostSets(ipv6Input)];
@@ -322,9 +335,9 @@ export function buildIpv6Rules(input: NftRulesInput): string {
     table,
     `delete ${table}`,
     `${table} {`,
-    ...same.map(toIpv6Text),
-    CHAINS,
-    CLEAR_MARK_CHAIN,
+    ...(isUsed ? [...same.map(toIpv6Text), CHAINS, CLEAR_MARK_CHAIN] : []),
+    ...(isUsed && input.taskOnly?.ipv6 === true ? [IPV6_UNROUTED_CHAIN] : []),
+    ...(node.isInner !== true && machines.length > 0 ? [IPV6_TUNNEL_CHAIN] : []),
     "}",
   ];
   return `${lines.join("\n")}\n`
@@ -377,6 +390,18 @@ function toIpv6Route(route: ServiceRoute): ServiceRoute {
 
 /** The targets of published ports. Always empty for IPv6, but the shared chains refer to it. */
 const PUBLISHED = formatNftSet("set first", "type ipv4_addr", []);
+
+/** A tunnel also listens on IPv6, which no node sends from. */
+const IPV6_TUNNEL_CHAIN = `
+chain tunnels {
+  type filter hook input priority filter
+  udp dport { ${TUNNEL_PORT}, ${ENCRYPTED_PORT} } drop
+}`;
+const IPV6_UNROUTED_CHAIN = `
+chain unrouted {
+  type filter hook forward priority filter
+  iifname != ANY oifname != ANY drop
+}`;
 
 const CHAINS = `
 chain turn {

@@ -3,14 +3,14 @@
  * On the loopback plane it also listens on virtual addresses. On other planes the kernel handles
  * them.
  */
-import type { NodeId, TaskId } from "@skein/common/ids";
-import type { Clock, Timer } from "@skein/common/io/clock";
+import type { NetworkId, NodeId, TaskId } from "@skein/common/ids";
+import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Random } from "@skein/common/io/random";
 import type { PlaneName } from "@skein/common/model/cluster";
 import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
-import { type Instant, untilTickMs } from "@skein/common/time";
+import { parseNodeHost } from "@skein/common/relay/node-address";
 import {
   getGatewayAddress,
   isInSubnet,
@@ -22,36 +22,34 @@ import type {
   LocalTask,
   MessageFromDataPlane,
   MessageToDataPlane,
+  OverlayOptionsMessage,
 } from "../../dataplane/protocol.ts";
 import type { Conn, TcpBackend } from "../../dataplane/shell/conn.ts";
-import { listPortsByAddress, listPortsInNamespace } from "../../dataplane/shell/proc-sockets.ts";
 import type { StreamDialer } from "../../dataplane/shell/stream-dialer.ts";
 import { DnsClients } from "../../dns/clients.ts";
 import { type AddressMapper, DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../../dns/name-table.ts";
 import { DnsForwarder, readSystemDnsUpstreams } from "../../dns/shell/forwarder.ts";
-import { DnsServer } from "../../dns/shell/server.ts";
+import { DnsServer, type DnsServerOptions } from "../../dns/shell/server.ts";
+import { DnsSources } from "../../dns/sources.ts";
 import type { EgressDestination } from "../kernel/egress-rules.ts";
+import { HOST_LINK_RANGE } from "../kernel/names.ts";
+import { isMachineAddress } from "../machine-addresses.ts";
 import type { SocketBroker } from "../rootless/socket-broker.ts";
 import type { LoopbackPlaneConnector } from "./loopback-connector.ts";
+import { ListeningPortWatcher } from "./port-watcher.ts";
 import { VipServer } from "./vip-server.ts";
 import { InnerNetworkView, VipTable } from "./vip-table.ts";
 
 /** Listening sockets that one host opens on the virtual addresses of services. */
 const VIP_PORTS_MAX = 2000;
-/** How often listening sockets are scanned while a task on an overlay network has none yet. */
-const LISTEN_SCAN_FAST_MS = 100;
-/** How often listening sockets are scanned once every task on an overlay network has one. */
-const LISTEN_SCAN_SLOW_MS = 1000;
-/** A task that listens on no port for this long no longer makes its node scan sockets fast. */
-const LISTEN_SCAN_FAST_FOR_MS = 30_000;
-/** Listening ports reported per task. Only peer-to-peer programs open more. */
-const LISTEN_SCAN_PORTS_MAX = 32;
 
 export interface OverlayOptions {
   readonly self: NodeId;
-  /** The node's own address, and the port DNS is answered on. */
+  /** The node's advertised address. */
   readonly address: string;
-  readonly dnsPort: number;
+  /** Where DNS is answered in the machine's network. */
+  readonly dns: { readonly address: string; readonly port: number };
+  readonly claim?: DnsServerOptions["claim"];
   readonly plane: PlaneName;
   readonly tcp: TcpBackend;
   readonly dialer: StreamDialer;
@@ -80,14 +78,21 @@ export class OverlayServices {
   readonly #options: OverlayOptions;
   readonly #tasks = new Map<TaskId, LocalTask>();
   readonly #dnsClients = new DnsClients();
+  readonly #dnsSources = new DnsSources();
+  /** The networks of each task that shares the node's network, by its address. */
+  readonly #plainTasks = new Map<string, readonly NetworkId[]>();
+  #plainNetworks: ReadonlySet<NetworkId> = new Set();
+  #bindsAll = false;
   readonly #vips = new VipTable({
     mapAddress: toLoopback,
     proxyAddresses: (backend) => this.#proxyAddresses(backend),
+    hasClient: (network) => this.#bindsAll || this.#plainNetworks.has(network),
     portsMax: VIP_PORTS_MAX,
   });
   readonly #inner = new InnerNetworkView();
   readonly #server: VipServer;
   readonly #watcher: ListeningPortWatcher;
+  /** The last one serves the tasks of the node's plane. */
   readonly #dns: readonly DnsServer[];
   readonly #mapper: AddressMapper;
   readonly #isShared: boolean;
@@ -96,7 +101,7 @@ export class OverlayServices {
 
   constructor(options: OverlayOptions) {
     this.#options = options;
-    const { clock, address, plane, dnsPort: port, random, log, metrics, post, broker } = options;
+    const { clock, address, plane, dns, claim, random, log, metrics, post, broker } = options;
     this.#isShared = plane === "loopback";
     this.#mapper = this.#isShared ? LOOPBACK : IDENTITY_ADDRESS_MAPPER;
     this.#names = new DnsNameTable([], this.#mapper);
@@ -109,42 +114,41 @@ export class OverlayServices {
     this.#watcher = new ListeningPortWatcher(clock, (taskId, ports) =>
       post({ kind: "listens", taskId, ports }),
     );
-    const forwarder = new DnsForwarder(readSystemDnsUpstreams(address), random);
+    const forwarder = new DnsForwarder(readSystemDnsUpstreams(dns.address), random);
     options.connector?.serve({
       answer: ({ question }, source) =>
         this.#dnsClients.decide(this.#inner.names(), question, source),
       forwarder,
       relay: (client, to, onClosed) => this.#relay(client, to, onClosed),
     });
-    // Tasks with a network of their own know their node by another address.
-    const addresses = this.#isShared ? [address] : [address, getGatewayAddress(address)];
-    this.#dns = addresses.map(
-      (bindAddress) =>
-        new DnsServer({
-          address: bindAddress,
-          // In the tasks' own namespace, port 53 is always available.
-          ...(broker === undefined || bindAddress === address
-            ? { port }
-            : { port: 53, sockets: broker }),
-          answer: ({ question }, source) => this.#dnsClients.decide(this.#names, question, source),
-          forwarder,
-          log,
-          count: (outcome) => metrics.count("skein_dns_queries_total", 1, { outcome }),
-        }),
-    );
+    const shared: Omit<DnsServerOptions, "address" | "port"> = {
+      answer: ({ question }, source) => this.#dnsClients.decide(this.#names, question, source),
+      claim,
+      forwarder,
+      log,
+      count: (outcome) => metrics.count("skein_dns_queries_total", 1, { outcome }),
+    };
+    const own = new DnsServer({ ...shared, ...dns, allows: (source) => this.#mayQuery(source) });
+    // Tasks with a network of their own know their node by an address that only they can reach.
+    const gateway = { address: getGatewayAddress(address), port: 53, sockets: broker };
+    this.#dns = this.#isShared ? [own] : [own, new DnsServer({ ...shared, ...gateway })];
   }
 
   handle(message: MessageToDataPlane): void {
     if (message.kind === "routes") this.#routes(message.routes);
     else if (message.kind === "task") this.#task(message.task);
     else if (message.kind === "task-gone") this.#gone(message.taskId);
+    else if (message.kind === "hosts") this.#dnsSources.setNodes(message.hosts);
     else if (message.kind === "scrape") {
       this.#options.metrics.gauge("skein_vip_ports", this.#server.count());
     }
   }
 
-  setDnsClient({ address, client }: DnsClientMessage): void {
-    this.#dnsClients.set(address, client);
+  configure(message: DnsClientMessage | OverlayOptionsMessage): void {
+    if (message.kind === "placed") return this.#place(message);
+    this.#dnsSources.setRanges(message.dnsRanges);
+    this.#bindsAll = message.bindsAll;
+    this.#listen();
   }
 
   connections(): number {
@@ -154,12 +158,41 @@ export class OverlayServices {
   retire(): void {
     for (const server of this.#dns) server.close();
     this.#watcher.close();
+    this.#table = [];
     this.#server.reconcile([]);
   }
 
   shut(): void {
     this.retire();
     this.#server.shut();
+  }
+
+  #mayQuery(source: string): boolean {
+    if (this.#dnsSources.has(source) || isMachineAddress(source)) return true;
+    // Tasks of an inner network come through its host link, or as the machine.
+    const isTask = this.#options.plane === "kernel" && this.#dnsClients.has(source);
+    return isTask || isInSubnet(source, HOST_LINK_RANGE);
+  }
+
+  /** A task that starts is the occasion to try the ports that it needs, if they were in use. */
+  #place({ address, client }: DnsClientMessage): void {
+    this.#setClient(address, client);
+    if (client === undefined || this.#isShared !== sharesNodeNetwork(address)) return;
+    if (this.#isShared && client.networks.length === 0) return;
+    this.#dns.at(-1)?.retry();
+    this.#server.retry();
+  }
+
+  #setClient(address: string, client: DnsClientMessage["client"]): void {
+    this.#dnsClients.set(address, client);
+    if (!sharesNodeNetwork(address)) return;
+    const networks = client?.networks.map(({ networkId }) => networkId);
+    if (networks === undefined) this.#plainTasks.delete(address);
+    else this.#plainTasks.set(address, networks);
+    const previous = this.#plainNetworks;
+    this.#plainNetworks = new Set([...this.#plainTasks.values()].flat());
+    const isSame = [...this.#plainNetworks].every((network) => previous.has(network));
+    if (!isSame || previous.size !== this.#plainNetworks.size) this.#listen();
   }
 
   #routes(routes: readonly ServiceRoute[]): void {
@@ -170,13 +203,27 @@ export class OverlayServices {
   }
 
   #listen(): void {
-    if (this.#isShared) this.#server.reconcile(this.#vips.replace(this.#table));
+    if (!this.#isShared) return;
+    const before = this.#vips.refused.length;
+    this.#server.reconcile(this.#vips.replace(this.#table));
+    const { refused } = this.#vips;
+    if (refused.length <= before) return;
+    const fields = { limit: VIP_PORTS_MAX, refused: refused.length, first: refused[0] };
+    this.#options.log.write(
+      "warn",
+      "too many ports of virtual addresses for plain processes",
+      fields,
+    );
   }
 
-  /** The node listens at 127.x.y.z for each of its tasks that has a network of its own. */
-  #proxyAddresses({ taskId }: RouteBackend): readonly string[] {
-    const address = this.#tasks.get(taskId)?.hostAddress;
-    return address === undefined || sharesNodeNetwork(address) ? [] : [toLoopback(address)];
+  /** The node listens at 127.x.y.z for each task of its machine that has a network of its own. */
+  #proxyAddresses({ taskId, address, dataAddress, framed }: RouteBackend): readonly string[] {
+    const local = this.#tasks.get(taskId)?.hostAddress;
+    const isProxied =
+      local === undefined
+        ? framed === true && isMachineAddress(parseNodeHost(dataAddress))
+        : !sharesNodeNetwork(local);
+    return isProxied ? [toLoopback(address)] : [];
   }
 
   /** A connection to the cluster's address pool is never sent outside, even if its task is gone. */
@@ -189,7 +236,7 @@ export class OverlayServices {
   #task(task: LocalTask): void {
     this.#tasks.set(task.taskId, task);
     const { networks = [], dnsServers: servers } = task;
-    this.#dnsClients.set(task.hostAddress, { networks, servers });
+    this.#setClient(task.hostAddress, { networks, servers });
     if (task.networks !== undefined) {
       this.#watcher.put(task.taskId, { address: task.hostAddress, pid: task.pid });
       // After adoption, the table may have come before the task.
@@ -201,7 +248,7 @@ export class OverlayServices {
     const task = this.#tasks.get(taskId);
     this.#tasks.delete(taskId);
     this.#watcher.remove(taskId);
-    if (task !== undefined) this.#dnsClients.set(task.hostAddress, undefined);
+    if (task !== undefined) this.#setClient(task.hostAddress, undefined);
   }
 
   #localAddress(taskId: TaskId): string | undefined {
@@ -214,91 +261,4 @@ export class OverlayServices {
 function toLoopback(address: string): string {
   const found = toLoopbackAddress(address);
   return found.ok ? found.value : address;
-}
-
-interface ListeningTask {
-  /** The task's own address, on which no other program listens. */
-  readonly address: string;
-  readonly pid: number;
-}
-
-/** The listening ports of each task, in the order of `tasks`. Undefined where unknown. */
-async function readListeningPorts(tasks: readonly ListeningTask[]) {
-  // One read of the host's socket table covers all tasks that share its network.
-  const shared = new Set(tasks.map(({ address }) => address).filter(sharesNodeNetwork));
-  const found = shared.size === 0 ? undefined : await listPortsByAddress(shared);
-  return Promise.all(
-    tasks.map(async ({ address, pid }) =>
-      shared.has(address) ? found && (found.get(address) ?? []) : listPortsInNamespace(pid),
-    ),
-  );
-}
-
-interface Watched extends ListeningTask {
-  readonly since: Instant;
-  reported: string;
-}
-
-/**
- * Finds out on which ports the tasks of overlay networks listen, so that their virtual addresses
- * can forward to them.
- */
-class ListeningPortWatcher {
-  readonly #clock: Clock;
-  readonly #onChange: (taskId: TaskId, ports: readonly number[]) => void;
-  readonly #tasks = new Map<TaskId, Watched>();
-  #timer: Timer | undefined;
-  #isPolling = false;
-
-  constructor(clock: Clock, onChange: (taskId: TaskId, ports: readonly number[]) => void) {
-    this.#clock = clock;
-    this.#onChange = onChange;
-  }
-
-  put(taskId: TaskId, listener: ListeningTask): void {
-    if (this.#tasks.get(taskId)?.pid === listener.pid) return;
-    this.#tasks.set(taskId, { ...listener, since: this.#clock.now(), reported: "" });
-    this.#schedule(LISTEN_SCAN_FAST_MS);
-  }
-
-  remove(taskId: TaskId): void {
-    this.#tasks.delete(taskId);
-  }
-
-  close(): void {
-    this.#tasks.clear();
-    this.#timer?.cancel();
-  }
-
-  #schedule(ms: number): void {
-    this.#timer?.cancel();
-    this.#timer = this.#clock.after(ms, () => void this.#poll());
-  }
-
-  async #poll(): Promise<void> {
-    this.#timer = undefined;
-    if (this.#isPolling || this.#tasks.size === 0) return;
-    this.#isPolling = true;
-    const polled = [...this.#tasks];
-    const found = await readListeningPorts(polled.map(([, watched]) => watched));
-    this.#isPolling = false;
-    for (const [at, [taskId, watched]] of polled.entries()) {
-      if (this.#tasks.get(taskId) === watched) this.#compare(taskId, watched, found[at]);
-    }
-    if (this.#tasks.size === 0) return;
-    const now = this.#clock.now();
-    const isStarting = [...this.#tasks.values()].some(
-      ({ reported, since }) => reported === "" && now - since < LISTEN_SCAN_FAST_FOR_MS,
-    );
-    this.#schedule(isStarting ? LISTEN_SCAN_FAST_MS : untilTickMs(now, LISTEN_SCAN_SLOW_MS));
-  }
-
-  #compare(taskId: TaskId, watched: Watched, found: readonly number[] | undefined): void {
-    if (found === undefined) return;
-    const ports = [...new Set(found)].toSorted((a, b) => a - b);
-    const reported = ports.slice(0, LISTEN_SCAN_PORTS_MAX);
-    if (reported.join() === watched.reported) return;
-    watched.reported = reported.join();
-    this.#onChange(taskId, reported);
-  }
 }

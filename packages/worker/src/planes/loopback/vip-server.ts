@@ -1,15 +1,18 @@
 /**
  * Listens on virtual addresses and relays each connection to a task, by stream if the task is on
  * another node. Agents on one host share its addresses. The first to bind an address serves it,
- * and the others retry until it is free.
+ * and the others retry until it is free. They do not wait for a port that a program of the host
+ * holds, because they would take it whenever that program restarts.
  */
 
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
+import type { Log } from "@skein/common/io/log";
 import type { RouteBackend } from "@skein/common/model/routes";
 import { untilTickMs } from "@skein/common/time";
 import type { Conn, PendingDial, TcpBackend, TcpListener } from "../../dataplane/shell/conn.ts";
 import { IGNORE_EVENTS } from "../../dataplane/shell/conn.ts";
+import { SocketTables } from "../../dataplane/shell/proc-sockets.ts";
 import { splice } from "../../dataplane/shell/splice.ts";
 import type { StreamDialer } from "../../dataplane/shell/stream-dialer.ts";
 import { dialUpstream } from "../../dataplane/shell/upstream.ts";
@@ -24,6 +27,7 @@ const VIP_TRIES_MAX = 3;
 export interface VipServerOptions {
   readonly self: NodeId;
   readonly clock: Clock;
+  readonly log: Log;
   readonly tcp: TcpBackend;
   readonly dialer: StreamDialer;
   readonly next: (key: string, tried: ReadonlySet<TaskId>) => RouteBackend | undefined;
@@ -35,12 +39,15 @@ interface Socket {
   listening: TcpListener | undefined;
   serves: boolean;
   retry: Timer | undefined;
+  /** Set while a program of the host holds the port. */
+  blocked: VipPort | undefined;
 }
 
 export class VipServer {
   readonly #options: VipServerOptions;
   readonly #sockets = new Map<string, Socket>();
   readonly #clients = new Set<VipClient>();
+  #tables: SocketTables | undefined;
 
   constructor(options: VipServerOptions) {
     this.#options = options;
@@ -50,6 +57,15 @@ export class VipServer {
     const keys = new Set(wanted.map(({ key }) => key));
     for (const key of this.#sockets.keys()) if (!keys.has(key)) this.#close(key);
     for (const port of wanted) if (!this.#sockets.has(port.key)) this.#open(port);
+  }
+
+  /** Tries once more to bind the ports that programs of the host held. */
+  retry(): void {
+    for (const socket of this.#sockets.values()) {
+      const port = socket.blocked;
+      socket.blocked = undefined;
+      if (port !== undefined) this.#listen(port, socket);
+    }
   }
 
   /** The number of ports that this agent serves. Other agents on the machine serve the rest. */
@@ -67,14 +83,18 @@ export class VipServer {
   }
 
   #open(port: VipPort): void {
-    const socket: Socket = { listening: undefined, serves: false, retry: undefined };
+    const socket: Socket = {
+      listening: undefined,
+      serves: false,
+      retry: undefined,
+      blocked: undefined,
+    };
     this.#sockets.set(port.key, socket);
     this.#listen(port, socket);
   }
 
   #listen(port: VipPort, socket: Socket): void {
-    const { tcp, clock } = this.#options;
-    const current = (): boolean => this.#sockets.get(port.key) === socket;
+    const { tcp } = this.#options;
     const at = { host: port.address, port: port.port };
     socket.listening = tcp.listen(at, {
       listening: () => {
@@ -83,15 +103,34 @@ export class VipServer {
       failed: (error) => {
         socket.listening = undefined;
         socket.serves = false;
-        if (!current()) return;
-        // A low port stays closed to an ordinary user until someone changes the host's setting.
-        const pauseMs = error.includes("EACCES") ? VIP_DENIED_RETRY_MS : OVERLAY_RETRY_MS;
-        socket.retry = clock.after(untilTickMs(clock.now(), pauseMs), () =>
-          this.#listen(port, socket),
-        );
+        void this.#failed(port, socket, error);
       },
       accepted: (conn) => this.accept(port, conn),
     });
+  }
+
+  async #failed(port: VipPort, socket: Socket, error: string): Promise<void> {
+    const { clock, log } = this.#options;
+    const isBlocked = error.includes("EADDRINUSE") && (await this.#isHeldByHost(port));
+    if (this.#sockets.get(port.key) !== socket) return;
+    if (isBlocked) {
+      socket.blocked = port;
+      const message = "cannot serve a virtual address: a program of this machine uses its port";
+      return log.write("warn", message, { address: port.key });
+    }
+    // A low port stays closed to an ordinary user until someone changes the host's setting.
+    const pauseMs = error.includes("EACCES") ? VIP_DENIED_RETRY_MS : OVERLAY_RETRY_MS;
+    socket.retry = clock.after(untilTickMs(clock.now(), pauseMs), () => this.#listen(port, socket));
+  }
+
+  /** Agents bind the virtual address itself. Any other holder has bound all addresses. */
+  async #isHeldByHost({ address, port }: VipPort): Promise<boolean> {
+    // Retries come at the same tick, and share one read.
+    const tables = this.#tables ?? new SocketTables("/proc/self/net");
+    this.#tables = tables;
+    const holders = (await tables.listeningOn(address, port)) ?? [];
+    if (this.#tables === tables) this.#tables = undefined;
+    return holders.length > 0 && holders.every((holder) => holder.address !== address);
   }
 
   #close(key: string): void {

@@ -3,11 +3,13 @@
  * tasks. There is one socket for each address and port that a task in rotation listens on.
  *
  * Invariants:
- * V1. A socket is wanted exactly as long as some task listens on its port.
+ * V1. A socket is wanted exactly as long as some task listens on its port, and a client of the
+ *     table is on its network. Each socket keeps the host's programs from binding that port.
  * V2. Round robin: `next` returns each of the port's least suspect tasks once per round, and skips
  *     those already tried.
+ * V3. At the limit of sockets, those that were wanted before stay.
  */
-import type { TaskId } from "@skein/common/ids";
+import type { NetworkId, TaskId } from "@skein/common/ids";
 import {
   type RouteBackend,
   type ServiceRoute,
@@ -32,12 +34,16 @@ export interface VipTableOptions {
   readonly mapAddress: (address: string) => string;
   /** Proxy addresses for one task, for clients that cannot reach it directly. */
   readonly proxyAddresses: (backend: RouteBackend) => readonly string[];
+  /** Whether a client of this table is on the network. */
+  readonly hasClient: (network: NetworkId) => boolean;
   readonly portsMax: number;
 }
 
 export class VipTable {
   readonly #options: VipTableOptions;
   #ports = new Map<string, Served>();
+  /** The sockets beyond the limit, as of the last `replace`. */
+  refused: readonly string[] = [];
 
   constructor(options: VipTableOptions) {
     this.#options = options;
@@ -45,16 +51,21 @@ export class VipTable {
 
   /** Replaces the whole serving table. Returns the sockets to listen on, in table order. */
   replace(routes: readonly ServiceRoute[]): readonly VipPort[] {
+    const { mapAddress, proxyAddresses, hasClient, portsMax } = this.#options;
     const previous = this.#ports;
     this.#ports = new Map();
     for (const route of routes) {
-      for (const { vip } of route.names?.attachments ?? []) {
-        if (vip !== undefined) this.#serve(this.#options.mapAddress(vip), route.backends);
+      for (const { vip, networkId } of route.names?.attachments ?? []) {
+        if (vip !== undefined && hasClient(networkId)) this.#serve(mapAddress(vip), route.backends);
       }
     }
     for (const backend of routes.flatMap(({ backends }) => backends)) {
-      for (const address of this.#options.proxyAddresses(backend)) this.#serve(address, [backend]);
+      if (backend.networks?.some(({ networkId }) => hasClient(networkId)) !== true) continue;
+      for (const address of proxyAddresses(backend)) this.#serve(address, [backend]);
     }
+    const added = [...this.#ports.keys()].filter((key) => !previous.has(key));
+    this.refused = added.slice(portsMax - (this.#ports.size - added.length)); // V3
+    for (const key of this.refused) this.#ports.delete(key);
     for (const [key, port] of this.#ports) port.position = previous.get(key)?.position ?? 0;
     return [...this.#ports.values()];
   }
@@ -76,7 +87,6 @@ export class VipTable {
   #serve(address: string, backends: readonly RouteBackend[]): void {
     const ports = [...new Set(backends.flatMap(({ listens = [] }) => listens))];
     for (const port of ports.toSorted((a, b) => a - b)) {
-      if (this.#ports.size >= this.#options.portsMax) return;
       const key = `${address}:${port}`;
       const serving = selectPreferredBackends(
         backends.filter(({ listens }) => listens?.includes(port)),
@@ -89,6 +99,7 @@ export class VipTable {
 const INNER_PORTS: VipTableOptions = {
   mapAddress: (address) => address,
   proxyAddresses: ({ networks = [] }) => networks.map(({ address }) => address),
+  hasClient: () => true,
   // No limit is needed: these ports open no sockets, and the serving table bounds their number.
   portsMax: Number.POSITIVE_INFINITY,
 };

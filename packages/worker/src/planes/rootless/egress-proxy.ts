@@ -1,7 +1,8 @@
 /**
  * Gives outbound access to tasks in an inner network, which has no route out. Their datagrams and
  * SYNs arrive as frames. Their connections are then redirected to the node's listener inside
- * (planes/kernel/egress-rules.ts) and relayed from the node's own network.
+ * (planes/kernel/egress-rules.ts) and relayed from the node's own network, or through the host
+ * link (host-link.ts) if they are for the machine itself.
  */
 import type { Server } from "node:net";
 import type { Log } from "@skein/common/io/log";
@@ -20,6 +21,7 @@ import {
   type EgressDestination,
 } from "../kernel/egress-rules.ts";
 import { EgressDials } from "./egress-dials.ts";
+import { chooseEgressRoute, type EgressFilter } from "./egress-route.ts";
 import { toOutsideAddress } from "./host-gateway.ts";
 import { decodeSynFrame } from "./packet.ts";
 import type { SocketBroker } from "./socket-broker.ts";
@@ -39,6 +41,7 @@ export interface EgressProxyOptions {
   /** Passes a frame to the kernel. */
   readonly deliver: (frame: Uint8Array) => void;
   readonly relay?: RelayToCluster | undefined;
+  readonly isPrivate?: EgressFilter | undefined;
   readonly log: Log;
   readonly metrics: Metrics;
 }
@@ -53,7 +56,7 @@ export class EgressProxy {
 
   constructor(options: EgressProxyOptions) {
     this.#options = options;
-    const { self, deliver, broker, binding, log, metrics } = options;
+    const { self, deliver, broker, binding, isPrivate, log, metrics } = options;
     this.#dials = new EgressDials<Conn>({
       self,
       deliver,
@@ -66,7 +69,14 @@ export class EgressProxy {
       hasRoom: () => this.#hasRoom(),
     });
     const opened = (): void => metrics.count("skein_outlet_connections_total");
-    this.#nat = new UdpNat({ self, deliver, opened, now: () => performance.now() });
+    this.#nat = new UdpNat({
+      self,
+      deliver,
+      opened,
+      route: (to) => chooseEgressRoute(to, "udp", isPrivate),
+      openToMachine: () => broker.udpToMachine(),
+      now: () => performance.now(),
+    });
     this.#sweeping = setInterval(() => this.#nat.sweep(), UDP_NAT_IDLE_MS / 2).unref();
     broker.server({ address: "0.0.0.0", port: EGRESS_PROXY_PORT }).then(
       (server) => {
@@ -130,11 +140,18 @@ export class EgressProxy {
   }
 
   #dial({ address, port }: EgressDestination, done: (result: Conn | string) => void): PendingDial {
-    const { binding, metrics } = this.#options;
+    const { binding, broker, isPrivate, metrics } = this.#options;
     const { address: host } = toOutsideAddress(address);
-    return connectRaw(binding, binding.newSocket(), { host, port }, (result) => {
+    const onResult = (result: Conn | { readonly error: string }): void => {
       metrics.count("skein_outlet_connections_total");
       done("error" in result ? result.error : result);
-    });
+    };
+    const direct = (): PendingDial =>
+      connectRaw(binding, binding.newSocket(), { host, port }, onResult);
+    const route = chooseEgressRoute({ address: host, port }, "tcp", isPrivate);
+    if (route === "outside") return direct();
+    if (route === "machine") return broker.connectToMachine({ host, port }, onResult, direct);
+    const soon = setImmediate(() => done(`connect EHOSTUNREACH ${host}:${port}`));
+    return { cancel: () => clearImmediate(soon) };
   }
 }

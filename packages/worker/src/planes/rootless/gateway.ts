@@ -9,6 +9,7 @@ import { DnsServer, type DnsServerOptions } from "../../dns/shell/server.ts";
 import { EGRESS_HOST } from "../kernel/names.ts";
 import { TUNNEL_PORT } from "../kernel/rules.ts";
 import { EgressProxy, type RelayToCluster } from "./egress-proxy.ts";
+import type { EgressFilter } from "./egress-route.ts";
 import { readFrameDestination, toInnerAddress } from "./frame.ts";
 import { countDroppedFrame, FrameSocket } from "./frame-socket.ts";
 import type { FrameTunnel } from "./frame-tunnel.ts";
@@ -22,6 +23,7 @@ export interface InnerNetworkAccessOptions {
   /** Absent if the network has no tasks on other hosts. */
   readonly tunnel?: FrameTunnel | undefined;
   readonly relay?: RelayToCluster | undefined;
+  readonly isPrivate?: EgressFilter | undefined;
   readonly log: Log;
   readonly metrics: Metrics;
 }
@@ -32,7 +34,8 @@ export class InnerNetworkAccess {
   readonly #frames: FrameSocket;
   readonly #egress: EgressProxy;
 
-  constructor({ entry, address, tunnel, relay, log, metrics }: InnerNetworkAccessOptions) {
+  constructor(options: InnerNetworkAccessOptions) {
+    const { entry, address, tunnel, log, metrics } = options;
     const binding = must(loadTcpBinding(), "bare TCP handles");
     const broker = new SocketBroker(new URL("./door.mjs", entry), binding);
     this.broker = broker;
@@ -44,7 +47,7 @@ export class InnerNetworkAccess {
     this.#frames = new FrameSocket({ open, port: TUNNEL_PORT, onFrame, log, metrics });
     const self = toInnerAddress(address);
     const { deliver } = this.#frames;
-    this.#egress = new EgressProxy({ self, broker, binding, deliver, relay, log, metrics });
+    this.#egress = new EgressProxy({ ...options, self, broker, binding, deliver });
     tunnel?.connect(this.#frames);
   }
 

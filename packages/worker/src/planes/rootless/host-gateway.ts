@@ -4,9 +4,7 @@
  */
 import { networkInterfaces } from "node:os";
 import { INNER_HOST_GATEWAY } from "../../engine/dns-files.ts";
-
-/** How long the machine's address is remembered. Listing interfaces is too slow for each packet. */
-const MACHINE_ADDRESS_TTL_MS = 1000;
+import { MACHINE_ADDRESS_TTL_MS } from "../machine-addresses.ts";
 
 export interface OutsideAddress {
   readonly address: string;

@@ -3,6 +3,7 @@
  * network that the agent is not in. The data plane connects that network to the outside, with
  * frames to other hosts (frame-tunnel.ts) and sockets to the tasks (socket-broker.ts).
  */
+import { errorMessage } from "@skein/common/error-message";
 import type { TaskId } from "@skein/common/ids";
 import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
 import type { InnerNetworkMessage, MessageToDataPlane } from "../../dataplane/protocol.ts";
@@ -12,6 +13,7 @@ import { NetTools } from "../kernel/shell/net-tools.ts";
 import type { NetworkPlane, NetworkPlaneTask, TaskNamespaces } from "../plane.ts";
 import { toInnerAddress } from "./frame.ts";
 import { toInnerHost } from "./frame-links.ts";
+import { createHostLink, removeHostLink } from "./host-link.ts";
 import type { InnerNamespaces } from "./inner-namespaces.ts";
 import { createInnerNamespaces, findInnerNamespaces } from "./inner-namespaces.ts";
 
@@ -20,6 +22,8 @@ export interface RootlessPlaneOptions extends Omit<KernelPlaneOptions, "access">
   readonly directory: string;
   /** The directory of the node's other inner network. */
   readonly sibling?: string | undefined;
+  /** Containers reach the machine from `lo`, as where the node does not run as root. */
+  readonly bypassesFirewall?: boolean | undefined;
   /** Sends a message to the data plane, which runs outside the inner network. */
   readonly post: (message: InnerNetworkMessage) => void;
 }
@@ -49,6 +53,7 @@ export class RootlessPlane implements NetworkPlane {
     const lost = known === undefined ? running : new Set<TaskId>();
     await new NetTools(namespaces.access).run({ program: "sh", args: ["-ec", ALIAS_ROUTE_SCRIPT] });
     await kernel.adopt(known === undefined ? new Set() : running);
+    if (namespaces.user === undefined) await this.#linkToHost(namespaces);
     for (const message of this.#early.values()) kernel.handle(message);
     this.#early.clear();
     post({ kind: "way", command: namespaces.access.enter });
@@ -89,6 +94,17 @@ export class RootlessPlane implements NetworkPlane {
     await this.#inner?.kernel.close(true);
     // Ending the last process in the namespaces removes everything in them.
     if (!keep) namespaces?.destroy();
+  }
+
+  async #linkToHost(namespaces: InnerNamespaces): Promise<void> {
+    const { bypassesFirewall, log } = this.#options;
+    if (bypassesFirewall === true) return removeHostLink(namespaces);
+    // Root of a user namespace may not change the machine's network.
+    await createHostLink(namespaces).catch((error: unknown) =>
+      log.write("warn", "the machine's firewall does not apply to containers", {
+        error: errorMessage(error),
+      }),
+    );
   }
 
   #open({ access }: InnerNamespaces): KernelPlane {

@@ -5,11 +5,13 @@
  */
 import { createSocket, type Socket } from "node:dgram";
 import { createServer, type Server } from "node:net";
+import { networkInterfaces } from "node:os";
 import { getSystemErrorName } from "node:util";
 import { errorMessage } from "@skein/common/error-message";
 import { loadTcpBinding, type TcpHandle } from "../../dataplane/shell/raw-tcp.ts";
 import { LISTEN_BACKLOG_MAX } from "../../limits.ts";
-import type { FromSocketBroker, ToSocketBroker } from "./socket-broker.ts";
+import { HOST_LINK_DEVICE } from "../kernel/names.ts";
+import { type FromSocketBroker, NO_HOST_LINK, type ToSocketBroker } from "./socket-broker.ts";
 
 /** How often the process that creates sockets for tasks checks that its parent is alive. */
 const BROKER_PARENT_POLL_MS = 1000;
@@ -39,8 +41,9 @@ interface CreatedSocket {
 }
 
 async function createRequested(request: ToSocketBroker): Promise<CreatedSocket> {
-  if (request.kind === "tcp") return createTcp(request.host);
-  const { host, port } = request;
+  const host = request.host === HOST_LINK_DEVICE ? findHostLinkAddress() : request.host;
+  if (request.kind === "tcp") return createTcp(host);
+  const { port } = request;
   if (request.kind === "server") {
     const server = createServer();
     server.listen({ host, port, backlog: LISTEN_BACKLOG_MAX, exclusive: true });
@@ -54,6 +57,12 @@ async function createRequested(request: ToSocketBroker): Promise<CreatedSocket> 
     throw error;
   });
   return { handle: socket, close: () => void socket.close() };
+}
+
+function findHostLinkAddress(): string {
+  const own = networkInterfaces()[HOST_LINK_DEVICE]?.find(({ family }) => family === "IPv4");
+  if (own === undefined) throw new Error(NO_HOST_LINK);
+  return own.address;
 }
 
 function createTcp(host = "0.0.0.0"): CreatedSocket {

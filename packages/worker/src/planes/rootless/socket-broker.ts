@@ -12,13 +12,19 @@ import type { PendingDial, TcpBackend } from "../../dataplane/shell/conn.ts";
 import { connectRaw, type TcpBinding, type TcpHandle } from "../../dataplane/shell/raw-tcp.ts";
 import { connectUdp } from "../../dataplane/shell/udp-conn.ts";
 import { canPassClientAddress, toTaskAlias } from "../kernel/client-address.ts";
+import { HOST_LINK_DEVICE } from "../kernel/names.ts";
 
+/** The error for a socket of the host link, in a network that has none. */
+export const NO_HOST_LINK = "no host link";
 /** Sockets created in advance in the tasks' network, so that no connection waits for one. */
 const BROKER_SPARE_SOCKETS_MAX = 32;
 /** Pause before restarting the process that creates sockets in the tasks' network. */
 const BROKER_RETRY_MS = 250;
 
-/** A request for a socket, which the helper process creates and the data plane uses. */
+/**
+ * A request for a socket, which the helper process creates and the data plane uses. The host
+ * `HOST_LINK_DEVICE` stands for the address of that link.
+ */
 type SocketRequest =
   /** Bound to any port, at `host` if there is one. The data plane connects it. */
   | { readonly kind: "tcp"; readonly host?: string }
@@ -92,6 +98,28 @@ export class SocketBroker {
     // A task without an alias is reached from the node's address.
     return connectWhenBound(bound, (handle) => connectRaw(this.#binding, handle, to, done), plain);
   };
+
+  /** Connects to an address of the machine: through the host link, or else with `direct`. */
+  connectToMachine(
+    to: { readonly host: string; readonly port: number },
+    done: Parameters<TcpBackend["connect"]>[2],
+    direct: () => PendingDial,
+  ): PendingDial {
+    return connectWhenBound(
+      // Cast: a raw handle has no class to check, and only the helper sends them.
+      this.#request({ kind: "tcp", host: HOST_LINK_DEVICE }) as Promise<TcpHandle>,
+      (handle) => connectRaw(this.#binding, handle, to, done),
+      ({ message: error }) => (error === NO_HOST_LINK ? direct() : void done({ error })),
+    );
+  }
+
+  /** A socket for datagrams to the machine. Undefined without a host link. */
+  udpToMachine(): Promise<UdpSocket | undefined> {
+    return this.udp({ address: HOST_LINK_DEVICE, port: 0 }).catch((error: Error) => {
+      if (error.message !== NO_HOST_LINK) throw error;
+      return undefined;
+    });
+  }
 
   /** Connects to a task's UDP port. */
   readonly connectUdp: TcpBackend["connect"] = (host, port, done, client) =>

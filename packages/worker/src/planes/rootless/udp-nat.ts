@@ -1,9 +1,11 @@
 /**
  * A NAT for the tasks' outbound datagrams. Each task socket gets a socket in the node's own
- * network, which accepts replies only from peers that it has sent to.
+ * network, which accepts replies only from peers that it has sent to. For the machine itself it
+ * gets a second one, on the host link.
  */
 import { createSocket, type Socket } from "node:dgram";
 import { isNonLoopback } from "../kernel/egress-rules.ts";
+import type { EgressRoute } from "./egress-route.ts";
 import { toOutsideAddress } from "./host-gateway.ts";
 import {
   type Datagram,
@@ -19,17 +21,24 @@ export const UDP_NAT_IDLE_MS = 120_000;
 const UDP_NAT_SOCKETS_MAX = 2000;
 /** Recent destinations remembered per outbound UDP socket. Only they can send replies. */
 const UDP_NAT_PEERS_MAX = 500;
+/** Datagrams that wait for a socket on the host link. Further ones are dropped. */
+const UDP_NAT_WAITING_MAX = 256;
 
 export interface UdpNatDeps {
   /** This host's inner address. */
   readonly self: string;
   deliver(frame: Uint8Array): void;
   opened(): void;
+  route(to: SocketAddress): EgressRoute;
+  /** Undefined if there is no host link. */
+  openToMachine(): Promise<Socket | undefined>;
   now(): number;
 }
 
 interface Flow {
-  readonly socket: Socket;
+  /** Undefined until the broker has sent it. */
+  socket: Socket | undefined;
+  readonly waiting: ((socket: Socket) => void)[];
   /** The peers that the socket has sent to, the most recent last, and how the task knows each. */
   readonly peers: Map<string, SocketAddress>;
   usedAt: number;
@@ -49,15 +58,19 @@ export class UdpNat {
     const datagram = decodeDatagramFrame(frame);
     if (datagram === undefined || !isNonLoopback(datagram.to.address)) return false;
     const { from, to, bytes } = datagram;
-    const flow = this.#flow(from);
     const { address, repliesFrom } = toOutsideAddress(to.address);
-    const peer = formatSocketAddress({ address: repliesFrom, port: to.port });
+    const route = this.#deps.route({ address, port: to.port });
+    if (route === "refused") return false;
+    const flow = this.#flow(from, route);
+    const peer = formatPeer({ address: repliesFrom, port: to.port }, route);
     flow.peers.delete(peer);
     flow.peers.set(peer, to);
     const [oldest = ""] = flow.peers.keys();
     if (flow.peers.size > UDP_NAT_PEERS_MAX) flow.peers.delete(oldest);
     // Send errors are ignored, because datagrams may be lost anyway.
-    flow.socket.send(bytes, to.port, address, () => undefined);
+    const send = (socket: Socket): void => socket.send(bytes, to.port, address, () => undefined);
+    if (flow.socket !== undefined) send(flow.socket);
+    else if (flow.waiting.length < UDP_NAT_WAITING_MAX) flow.waiting.push(send);
     return true;
   }
 
@@ -70,10 +83,10 @@ export class UdpNat {
     for (const name of [...this.#flows.keys()]) this.#close(name);
   }
 
-  #flow(own: SocketAddress): Flow {
-    const name = formatSocketAddress(own);
+  #flow(own: SocketAddress, route: EgressRoute): Flow {
+    const name = `${formatSocketAddress(own)} ${route}`;
     const known = this.#flows.get(name);
-    const flow = known ?? this.#open(own);
+    const flow = known ?? this.#open(name, own, route);
     flow.usedAt = this.#deps.now();
     this.#flows.delete(name);
     this.#flows.set(name, flow);
@@ -82,17 +95,29 @@ export class UdpNat {
     return flow;
   }
 
-  #open(own: SocketAddress): Flow {
-    const socket = createSocket("udp4");
-    const flow: Flow = { socket, peers: new Map(), usedAt: 0 };
-    socket.on("error", () => this.#close(formatSocketAddress(own)));
-    socket.on("message", (bytes, peer) => {
-      const from = flow.peers.get(formatSocketAddress(peer));
-      if (from === undefined) return;
-      flow.usedAt = this.#deps.now();
-      const reply: Datagram = { from, to: own, bytes };
-      this.#deps.deliver(encodeDatagramFrame(reply, this.#deps.self));
-    });
+  #open(name: string, own: SocketAddress, route: EgressRoute): Flow {
+    const flow: Flow = { socket: undefined, waiting: [], peers: new Map(), usedAt: 0 };
+    const use = (socket: Socket): void => {
+      flow.socket = socket;
+      socket.on("error", () => this.#close(name));
+      socket.on("message", (bytes, peer) => {
+        const from = flow.peers.get(formatPeer(peer, route));
+        if (from === undefined || this.#deps.route(peer) !== route) return;
+        flow.usedAt = this.#deps.now();
+        const reply: Datagram = { from, to: own, bytes };
+        this.#deps.deliver(encodeDatagramFrame(reply, this.#deps.self));
+      });
+      for (const send of flow.waiting.splice(0)) send(socket);
+    };
+    const isOpen = (): boolean => this.#flows.get(name) === flow;
+    if (route === "outside") use(createSocket("udp4"));
+    else {
+      this.#deps.openToMachine().then(
+        (socket) => (isOpen() ? use(socket ?? createSocket("udp4")) : void socket?.close()),
+        // The next datagram tries again.
+        () => isOpen() && this.#close(name),
+      );
+    }
     this.#deps.opened();
     return flow;
   }
@@ -100,6 +125,11 @@ export class UdpNat {
   #close(name: string): void {
     const flow = this.#flows.get(name);
     this.#flows.delete(name);
-    flow?.socket.close();
+    flow?.socket?.close();
   }
+}
+
+/** A program that listens on all of the machine's addresses may reply from any of them. */
+function formatPeer(peer: SocketAddress, route: EgressRoute): string {
+  return route === "machine" ? String(peer.port) : formatSocketAddress(peer);
 }

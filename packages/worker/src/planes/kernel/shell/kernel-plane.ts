@@ -5,7 +5,7 @@
  * rules and namespaces alone until it knows the current state.
  */
 import { errorMessage } from "@skein/common/error-message";
-import type { NodeId, TaskId } from "@skein/common/ids";
+import type { TaskId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import {
@@ -20,7 +20,12 @@ import type { NetworkPlane, NetworkPlaneTask, TaskNamespaces } from "../../plane
 import { ANY_PORT_MAP } from "../balancing-chains.ts";
 import { buildEgressTables, EGRESS_RANGE } from "../egress-rules.ts";
 import { needsEncryptedTunnel } from "../encryption.ts";
-import { EGRESS_HOST, nftTableName, taskNamespaceName } from "../names.ts";
+import {
+  findTaskOnlyForwarding,
+  SKEIN_FORWARDING,
+  type TaskOnlyForwarding,
+} from "../forwarding.ts";
+import { EGRESS_HOST, taskNamespaceName } from "../names.ts";
 import {
   hasIpv6,
   listTunnelDevices,
@@ -31,6 +36,12 @@ import {
 } from "../plan.ts";
 import { buildIpv6Rules, buildNftRules } from "../rules.ts";
 import {
+  disableForwarding,
+  enableForwarding,
+  isRouter,
+  readForwarding,
+} from "./host-forwarding.ts";
+import {
   createTunnel,
   detectTaskMtu,
   type KernelLinks,
@@ -40,6 +51,7 @@ import {
 import { NetworkNamespaces } from "./namespaces.ts";
 import { type NamespaceAccess, NetTools } from "./net-tools.ts";
 import { checkCtTimeout } from "./probe.ts";
+import { NftRuleTable } from "./rule-table.ts";
 
 /** Interval between checks that the kernel's network setup is still as planned. */
 const KERNEL_AUDIT_MS = 5000;
@@ -50,6 +62,10 @@ const KERNEL_LINGER_MS = 3000;
  * few large packets cost a user-space process far less than many small ones.
  */
 const INNER_NETWORK_MTU = 32_000;
+
+const FORWARDING_WARNING =
+  "this machine forwards all IPv4 traffic, which Skein turned on before 0.3.0; " +
+  "unless another program needs that, run: sysctl net.ipv4.ip_forward=0";
 
 export interface KernelPlaneOptions {
   readonly node: NodeNetworkConfig;
@@ -80,7 +96,9 @@ export class KernelPlane implements NetworkPlane {
   #hosts: readonly string[] = [];
   #mtu = 0;
   #lastError: string | undefined;
-  #hasIpv6Table = false;
+  #hasUsedIpv6 = false;
+  /** The forwarding that the loaded rules restrict. Undefined in an inner network. */
+  #taskOnly: TaskOnlyForwarding | undefined;
   #hasCtTimeout = false;
   #timer: NodeJS.Timeout | undefined;
   /** Rules are applied in their own queue, so slow link changes do not delay draining a task. */
@@ -106,7 +124,6 @@ export class KernelPlane implements NetworkPlane {
   }
 
   async adopt(running: ReadonlySet<TaskId>): Promise<ReadonlySet<TaskId>> {
-    await this.#tools.setSysctl("ip_forward", 1);
     const { address, isInner } = this.#node;
     this.#mtu = isInner === true ? INNER_NETWORK_MTU : await detectTaskMtu(this.#tools, address);
     this.#hasCtTimeout = await checkCtTimeout(this.#tools);
@@ -120,6 +137,10 @@ export class KernelPlane implements NetworkPlane {
     const found = await this.#rules.list();
     if (found === "") this.#routes = [];
     if (found.includes(ANY_PORT_MAP)) this.#setReady();
+    // Rules without this set are those of 0.2.0 or older.
+    if (found !== "" && !found.includes("set unrouted") && isInner !== true && isRouter()) {
+      this.#log.write("warn", FORWARDING_WARNING);
+    }
     await this.#run();
     this.#schedule();
     return new Set();
@@ -199,6 +220,7 @@ export class KernelPlane implements NetworkPlane {
     if (keep) return;
     await this.#namespaces.sweep(new Set());
     await this.#rules.remove();
+    if (!(await this.#rules.isAnyLoaded().catch(() => false))) disableForwarding();
     const links = await readKernelLinks(this.#tools, this.#node);
     await this.#tools.ipBatch([...links.values()]).catch(() => undefined);
     await removeTunnels(this.#tools, this.#node.address);
@@ -280,10 +302,16 @@ export class KernelPlane implements NetworkPlane {
   }
 
   async #syncRules(state: NftRulesInput): Promise<void> {
-    // Once created, the IPv6 table stays, or IPv6 traffic would be unfiltered.
-    this.#hasIpv6Table ||= state.tasks.some(hasIpv6);
-    const text = `${buildNftRules(state)}${this.#hasIpv6Table ? buildIpv6Rules(state) : ""}`;
-    if (await this.#rules.load(text)) this.#metrics.count("skein_kernel_repairs_total");
+    const settings = state.node.isInner === true ? undefined : readForwarding();
+    const taskOnly = settings && findTaskOnlyForwarding(settings);
+    const input = { ...state, ...(taskOnly && { taskOnly }) };
+    // The IPv6 rules stay as long as the forwarding, or IPv6 traffic would be unfiltered.
+    this.#hasUsedIpv6 ||= state.tasks.some(hasIpv6) || settings?.ipv6 === SKEIN_FORWARDING;
+    const hasIpv6Table = this.#hasUsedIpv6 || settings?.ipv6 !== undefined;
+    const ipv6 = hasIpv6Table ? buildIpv6Rules(input, this.#hasUsedIpv6) : "";
+    const isRepaired = await this.#rules.load(`${buildNftRules(input)}${ipv6}`);
+    if (isRepaired) this.#metrics.count("skein_kernel_repairs_total");
+    this.#taskOnly = taskOnly && { ...taskOnly, ipv6: taskOnly.ipv6 && this.#hasUsedIpv6 };
   }
 
   async #syncLinks(state: NftRulesInput): Promise<void> {
@@ -297,6 +325,7 @@ export class KernelPlane implements NetworkPlane {
       if (!isKnown) await createTunnel(this.#tools, { device, address, mtu });
     }
     this.#tunnels = tunnels;
+    if (this.#taskOnly !== undefined) enableForwarding(this.#taskOnly);
     const known = this.#links ?? (await readKernelLinks(this.#tools, node));
     const objects = planKernelNetworkObjects(node, tasks, machines, isEncrypted);
     const wanted = new Map(objects.map((object) => [`${object.kind} ${object.key}`, object]));
@@ -327,6 +356,9 @@ export class KernelPlane implements NetworkPlane {
 async function setUpInnerNetwork(tools: NetTools, hasCtTimeout: boolean): Promise<void> {
   // A task's SYN returns through the tunnel. The rules check source addresses themselves.
   const script = `for one in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 >"$one"; done
+cd /proc/sys/net
+echo 1 >ipv4/ip_forward
+! [ -e ipv6 ] || echo 1 >ipv6/conf/all/forwarding
 exec ip route replace local ${EGRESS_RANGE} dev lo`;
   await tools.run({ program: "sh", args: ["-c", script] });
   for (const input of buildEgressTables()) {
@@ -360,64 +392,5 @@ class CoalescingRunner {
   /** Resolves when the current run and any queued run have finished. */
   idle(): Promise<void> {
     return this.#next ?? this.#current;
-  }
-}
-
-/**
- * The node's nftables tables, one per address family. They are replaced whole in one transaction,
- * and restored if another program changes them.
- */
-class NftRuleTable {
-  readonly #tools: NetTools;
-  readonly #name: string;
-  #text = "";
-  /** The `nft` listing of the loaded rules. Undefined until the first check after a load. */
-  #listing: string | undefined;
-  #needsCheck = false;
-
-  constructor(tools: NetTools, node: NodeId) {
-    this.#tools = tools;
-    this.#name = nftTableName(node);
-  }
-
-  /** Makes the next `load` check the kernel's table for changes. */
-  invalidate(): void {
-    this.#needsCheck = true;
-  }
-
-  /** Returns true if another program had changed the table. */
-  async load(text: string): Promise<boolean> {
-    const isModified = text === this.#text && this.#needsCheck && (await this.#isModified());
-    this.#needsCheck = false;
-    if (text === this.#text && !isModified) return false;
-    await this.#tools.run({ program: "nft", args: ["-f", "-"], input: text });
-    this.#text = text;
-    this.#listing = undefined;
-    return isModified;
-  }
-
-  async remove(): Promise<void> {
-    for (const family of ["ip", "ip6"]) {
-      const args = ["delete", "table", family, this.#name];
-      await this.#tools.run({ program: "nft", args }).catch(() => undefined);
-    }
-  }
-
-  async #isModified(): Promise<boolean> {
-    const now = await this.list();
-    const before = this.#listing;
-    this.#listing = now;
-    return now === "" || (before !== undefined && before !== now);
-  }
-
-  /** Lists the tables without counters, also a previous agent's. Empty if any is missing. */
-  async list(): Promise<string> {
-    const families = this.#text.includes("table ip6") ? ["ip", "ip6"] : ["ip"];
-    const listings = families.map((family) => {
-      const args = ["-s", "list", "table", family, this.#name];
-      return this.#tools.run({ program: "nft", args }).catch(() => "");
-    });
-    const found = await Promise.all(listings);
-    return found.includes("") ? "" : found.join("");
   }
 }

@@ -1,7 +1,6 @@
 /** Runs `ip` and `nft` in a node's network namespace, with many commands per process. */
 import { spawn } from "node:child_process";
 import { readdir } from "node:fs/promises";
-import { INTERFACE_PREFIX } from "../names.ts";
 
 export interface NetCommand {
   readonly program: string;
@@ -25,18 +24,12 @@ const NETNS_DIRECTORY = "/run/netns";
 /** Prefix of `ip` commands for IPv6 whose family is not evident from an address. */
 const IPV6 = "-6 ";
 
-const FORWARD_IPV6 = `
+const ENABLE_IPV6 = `
 cd /proc/sys/net/ipv6/conf 2>/dev/null && [ "$(cat lo/disable_ipv6)" = 0 ] || {
   echo "a network of the task uses IPv6, which is disabled on this host" >&2
   exit 1
 }
-echo 0 >"$1"
-[ "$(cat all/forwarding)" = 0 ] || exit 0
-for one in */accept_ra; do
-  case $one in all/* | default/* | ${INTERFACE_PREFIX}*) continue ;; esac
-  [ "$(cat "$one")" != 1 ] || echo 2 >"$one"
-done
-echo 1 >all/forwarding`;
+echo 0 >"$1"`;
 
 export class NetTools {
   readonly #access: NamespaceAccess;
@@ -105,12 +98,9 @@ export class NetTools {
     await this.run({ program: "sh", args: ["-c", `echo ${value} >"$0"`, path] });
   }
 
-  /**
-   * Enables or disables IPv6 on an interface. The first interface to enable it turns on forwarding
-   * for the machine. Forwarding would stop router advertisements, so `accept_ra` is raised to 2.
-   */
+  /** Enables or disables IPv6 on an interface. */
   async allowIpv6(device: string, isAllowed: boolean): Promise<void> {
-    const input = isAllowed ? FORWARD_IPV6 : '! [ -e "$1" ] || echo 1 >"$1"';
+    const input = isAllowed ? ENABLE_IPV6 : '! [ -e "$1" ] || echo 1 >"$1"';
     const path = `/proc/sys/net/ipv6/conf/${device}/disable_ipv6`;
     await this.run({ program: "sh", args: ["-es", path], input });
   }

@@ -1,0 +1,120 @@
+/** Who can reach whom, on every plane: each cell of the security page's table, over TCP and UDP. */
+import { readFileSync } from "node:fs";
+import { expect } from "chai";
+import { TUNNEL_PORT } from "../../packages/worker/src/planes/kernel/rules.ts";
+import { encodeDatagramFrame } from "../../packages/worker/src/planes/rootless/packet.ts";
+import { needContainerNetworks } from "../images/busybox.ts";
+import { until } from "../support/wait.ts";
+import { DEADLINE_MS, HOSTS, PORTS, ReachCluster } from "./reach-cluster.ts";
+import { formatReachTable, type Plane } from "./reach-table.ts";
+import { whyNotRootless } from "./rootless.ts";
+
+const readPage = (name: string): string =>
+  readFileSync(new URL(`../../docs/operations/${name}.md`, import.meta.url), "utf8");
+
+/** The ports that the manual lists for a node of this plane. */
+function listDocumentedPorts(plane: Plane, isManager: boolean): readonly string[] {
+  const rows = [...readPage("requirements").matchAll(/^\| (\d+\/(?:tcp|udp)[^|]*)\|([^|]*)\|/gm)];
+  return rows
+    .filter(([, ports = ""]) => !ports.includes("if you enable it"))
+    .filter(([, , nodes = ""]) => isManager || !nodes.includes("Managers"))
+    .filter(([, , nodes = ""]) => plane === "kernel" || !nodes.includes("kernel"))
+    .filter(([, , nodes = ""]) => !nodes.includes(plane === "rootless" ? "as root" : "without root"))
+    .flatMap(([, ports = ""]) => ports.match(/\d+\/(?:tcp|udp)/g) ?? []);
+}
+
+describe("the security page", () => {
+  it("shows the table of who can reach whom", () => {
+    expect(readPage("security")).to.include(formatReachTable());
+  });
+});
+
+for (const plane of ["loopback", "rootless", "kernel"] as const) {
+  describe(`who can reach whom on the ${plane} plane`, function reach() {
+    this.timeout(240_000);
+    let cluster: ReachCluster;
+
+    before("a cluster", async function start() {
+      needContainerNetworks(this);
+      const problem = plane === "rootless" ? whyNotRootless() : "";
+      if (problem !== "") console.log(`    skipped: ${problem}`);
+      if (problem !== "") return this.skip();
+      cluster = new ReachCluster(plane);
+      await cluster.start();
+      await cluster.startBuild();
+    });
+    afterEach("logs of a failure", function logs() {
+      if (this.currentTest?.state !== "failed") return;
+      console.log(cluster.machines[0].output().split("\n").slice(-15).join("\n"));
+    });
+    after("no trace", () => cluster?.remove());
+
+    it("is as the table says", async () => {
+      expect(await cluster.findForbiddenPaths()).to.deep.equal([]);
+    });
+
+    it("listens on the manual's ports and the published ones, and on no port of a task", async () => {
+      for (const at of [HOSTS.first, HOSTS.second]) {
+        const published = [`${PORTS.published}/tcp`, `${PORTS.published}/udp`];
+        const expected = [...listDocumentedPorts(plane, at === HOSTS.first), ...published];
+        const sockets = await cluster.listSockets(at);
+        const offered = sockets
+          .filter(({ address }) => !/^(127\.|169\.254\.|\[::1\])/.test(address))
+          // The egress proxy's sockets for datagrams accept replies only.
+          .filter(({ port }) => !port.endsWith("udp") || Number.parseInt(port, 10) < 32_768)
+          .map(({ port }) => port);
+        expect([...new Set(offered)]).to.have.members(expected);
+        expect(sockets.filter(({ port }) => port.startsWith(`${PORTS.task}/`))).to.deep.equal([]);
+      }
+    });
+
+    it("answers DNS queries of other nodes", async () => {
+      for (const transport of ["tcp", "udp"]) {
+        await until(DEADLINE_MS, "a reply", () => cluster.reaches("second", "dns", transport));
+      }
+    });
+
+    if (plane !== "kernel") return;
+
+    it("takes frames for a task from other nodes only", async () => {
+      const [first, second] = cluster.machines;
+      for (const at of [HOSTS.first, HOSTS.neighbour]) {
+        await cluster.hosts.addAddress(at, cluster.hosts.address6(at));
+      }
+      const send = (source: string, host: string, task: string, node: string): Promise<void> => {
+        const to = { address: cluster.address(task), port: PORTS.task };
+        const from = { address: cluster.address("same"), port: 1000 };
+        const frame = Buffer.from(encodeDatagramFrame({ from, to, bytes: Buffer.from(source) }, node));
+        const hex = frame.toString("hex");
+        return cluster.probe(source).call("send", { host, port: TUNNEL_PORT, hex });
+      };
+      const received = (task: string) => cluster.probe(task).call<string[]>("received");
+      await until(DEADLINE_MS, "the frames of nodes arrive", async () => {
+        await send("neighbour", first.address, "local", first.address);
+        await send("neighbour", cluster.hosts.address6(HOSTS.first), "local", first.address);
+        for (const source of ["other", "standalone", "first"]) {
+          await send(source, second.address, "remote", second.address);
+        }
+        await send("second", first.address, "local", first.address);
+        return (await received("local")).length >= 3 && (await received("remote")).length >= 3;
+      });
+      expect([...new Set(await received("local"))]).to.deep.equal(["second"]);
+      expect([...new Set(await received("remote"))]).to.deep.equal(["first"]);
+    });
+
+    it("routes between other networks once another program asks for that, and no longer", async () => {
+      const forward = (value: number) => cluster.run(HOSTS.first, `echo ${value} >/proc/sys/net/ipv4/ip_forward`);
+      await forward(1);
+      await until(DEADLINE_MS, "a route", () => cluster.reaches("neighbour", "behind", "tcp"));
+      await forward(0);
+      expect(await cluster.findForbiddenPaths(["behind", "published", "remoteTask"])).to.deep.equal([]);
+    });
+
+    it("turns forwarding off when the node stops", async () => {
+      const read = () => cluster.run(HOSTS.second, "cat /proc/sys/net/ipv4/conf/eth0/forwarding");
+      expect(Number(await read())).to.be.above(0);
+      await cluster.machines[1].stop();
+      expect(Number(await read())).to.equal(0);
+    });
+  });
+}
