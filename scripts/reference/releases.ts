@@ -87,7 +87,11 @@ export const RELEASES: readonly Release[] = [
     formats: { COMMAND_VERSION: 7 },
     features: ["A service's versions keep their numbers when its history drops old ones"],
   },
-  { version: "0.3.0", formats: {}, features: [] },
+  {
+    version: "0.3.0",
+    formats: { COMMAND_VERSION: 8 },
+    features: ["Codes of task errors and warnings, stored beside their texts"],
+  },
 ];
 
 /** The formats of the last of these releases. */

@@ -138,8 +138,7 @@ describe("the API client", () => {
     expect(parseErrorMessage('{"message":"no such node"}', 404)).to.equal("no such node");
     expect(parseErrorMessage("plain\n", 500)).to.equal("plain");
     expect(parseErrorMessage("", 500)).to.equal("status 500");
-    expect(simplifyErrorMessage("rpc error: code = NotFound desc = node x not found")).to.equal(
-      "node x not found",
-    );
+    const message = "rpc error: code = NotFound desc = node x not found";
+    expect(simplifyErrorMessage({ status: 404, message })).to.equal("node x not found");
   });
 });

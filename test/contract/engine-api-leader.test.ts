@@ -137,6 +137,14 @@ describe("engine-api: leadership", () => {
     expect((await requestApi(socket(2), change, { body: CONFIG })).status).to.equal(404);
   });
 
+  it("sends an error's code in a header, from the leader and through a follower", async () => {
+    for (const manager of [0, 1, 2]) {
+      const { body, headers } = await requestApi(socket(manager), "DELETE /configs/absent");
+      expect(body).to.deep.equal({ message: "config absent not found" });
+      expect(headers["x-skein-error-code"]).to.equal("config-not-found");
+    }
+  });
+
   it("gives a client that repeats its key the first response, and no second effect", async () => {
     const headers = { "Idempotency-Key": "mine-1" };
     const first = await requestApi(socket(0), "POST /configs/create", { body: CONFIG, headers });

@@ -7,6 +7,7 @@ import { request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { ERROR_CODE_HEADER } from "@skein/common/api/api-error";
 import { withExactForceUpdate } from "@skein/common/api/force-update";
 import { formatGoJson } from "@skein/common/api/go-json";
 import { hasMessageCode } from "@skein/common/model/message-codes";
@@ -29,6 +30,8 @@ export interface ApiCallError {
   /** The HTTP status, or 0 if the API could not be reached. */
   readonly status: number;
   readonly message: string;
+  /** Absent in the responses of 0.2.0 and of Docker. */
+  readonly code?: string;
 }
 
 export interface ApiRequest {
@@ -212,15 +215,15 @@ async function readJson(
   if (!response.ok) return response;
   const body = await readAll(response.value);
   if (!body.ok) return body;
-  const status = response.value.statusCode ?? 0;
-  if (status >= 400) return fail({ status, message: parseErrorMessage(body.value, status) });
+  if ((response.value.statusCode ?? 0) >= 400)
+    return fail(readApiError(response.value, body.value));
   const value = parse(body.value);
   const isJson = typeof value === "object";
   return ok(isExact && isJson ? withExactForceUpdate(value, body.value) : value);
 }
 
 function isNoLeaderError(result: Result<unknown, ApiCallError>): boolean {
-  return !result.ok && hasMessageCode(result.error.message, "no-leader");
+  return !result.ok && hasMessageCode(result.error, "no-leader");
 }
 
 /** True if the request itself was rejected, which shows that there is a leader. */
@@ -279,10 +282,9 @@ function upgrade(
       resolve(ok(socket));
     });
     call.on("response", (response) => {
-      const status = response.statusCode ?? 0;
       void readAll(response).then((text) => {
-        const message = text.ok ? parseErrorMessage(text.value, status) : text.error.message;
-        resolve(fail({ status, message, refused: false, broken: false }));
+        const error = readApiError(response, text.ok ? text.value : text.error.message);
+        resolve(fail({ ...error, refused: false, broken: false }));
       });
     });
     call.on("error", (error) => resolve(fail(toFailure(error))));
@@ -377,10 +379,18 @@ function parse(body: string): unknown {
 }
 
 /** Strips the prefix that Docker's managers put before an error's reason. */
-export function simplifyErrorMessage(message: string): string {
-  const reason = message.replace(/^rpc error: code = \w+ desc = /, "");
-  if (!hasMessageCode(reason, "no-leader")) return reason;
-  return "there is no leader because too few managers are reachable";
+export function simplifyErrorMessage(error: ApiCallError): string {
+  return hasMessageCode(error, "no-leader")
+    ? "there is no leader because too few managers are reachable"
+    : error.message.replace(/^rpc error: code = \w+ desc = /, "");
+}
+
+/** The error of a response that has an error status and this body. */
+export function readApiError(response: IncomingMessage, body: string): ApiCallError {
+  const { statusCode: status = 0, headers } = response;
+  const code = headers[ERROR_CODE_HEADER];
+  const message = parseErrorMessage(body, status);
+  return typeof code === "string" ? { status, message, code } : { status, message };
 }
 
 /** Extracts the message from an error body, which is Docker's JSON or plain text. */

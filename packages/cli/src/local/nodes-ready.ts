@@ -75,7 +75,7 @@ export async function waitForNodesReady(
   while (performance.now() < deadline) {
     if (launcher.stopping) return "the cluster was stopped during startup";
     const response = await tryCallRoute(client, "GET /nodes", { timeoutMs: 5000 });
-    if (!response.ok) missing = simplifyErrorMessage(response.error.message);
+    if (!response.ok) missing = simplifyErrorMessage(response.error);
     else {
       respondedAt ??= performance.now();
       const isSettled = isResumed && performance.now() - respondedAt >= NODE_UNLISTED_MS;

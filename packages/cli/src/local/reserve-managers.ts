@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { RESERVED_NODE_LABEL } from "@skein/common/model/node";
-import { ApiClient, simplifyErrorMessage } from "../api/client.ts";
+import { type ApiCallError, ApiClient, simplifyErrorMessage } from "../api/client.ts";
 import { tryCallRoute } from "../api/typed-call.ts";
 import { type ClusterFile, type LocalClusterNode, toSocketPath } from "./cluster-file.ts";
 
@@ -42,10 +42,10 @@ async function reserveWithRetries(
 }
 
 /** Returns the error, if any. */
-async function reserve(client: ApiClient, id: string): Promise<string | undefined> {
+async function reserve(client: ApiClient, id: string): Promise<ApiCallError | undefined> {
   const target = { id, timeoutMs: REQUEST_TIMEOUT_MS };
   const found = await tryCallRoute(client, "GET /nodes/{id}", target);
-  if (!found.ok) return found.error.message;
+  if (!found.ok) return found.error;
   const { Spec, Version } = found.value;
   const Labels = { ...Spec.Labels, [RESERVED_NODE_LABEL]: "true" };
   const updated = await tryCallRoute(client, "POST /nodes/{id}/update", {
@@ -53,5 +53,5 @@ async function reserve(client: ApiClient, id: string): Promise<string | undefine
     query: { version: String(Version.Index) },
     body: { ...Spec, Labels, Availability: "pause" },
   });
-  return updated.ok ? undefined : updated.error.message;
+  return updated.ok ? undefined : updated.error;
 }

@@ -1,11 +1,12 @@
 /** Collects information from a cluster's machines. A worker's socket reaches only that machine. */
-import { NOT_A_MANAGER_MESSAGE } from "@skein/common/api/api-version";
+
 import {
   type MachineInfo,
   type MachinePart,
   machineInfoSchema,
   SELF_NODE_ID,
 } from "@skein/common/api/machine-info";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { fail, ok, type Result } from "@skein/common/result";
 import * as v from "valibot";
 import { type ApiClient, simplifyErrorMessage } from "../api/client.ts";
@@ -44,8 +45,8 @@ const nodeSchema = v.object({
 export async function listMachines(api: ApiClient): Promise<Result<ListedMachine[], string>> {
   const response = await api.call({ method: "GET", path: "/nodes" });
   if (!response.ok) {
-    if (response.error.message !== NOT_A_MANAGER_MESSAGE)
-      return fail(simplifyErrorMessage(response.error.message));
+    if (!hasMessageCode(response.error, "not-manager"))
+      return fail(simplifyErrorMessage(response.error));
     const info = await fetchMachineReport(api, SELF_NODE_ID);
     if (!info.ok) return info;
     const { name, connected } = info.value;

@@ -6,9 +6,12 @@
  */
 import { fail, type Result } from "../result.ts";
 
+/** Carries an error's code. The body has only the message, as in Docker. */
+export const ERROR_CODE_HEADER = "x-skein-error-code";
+
 export interface ApiError {
   readonly status: number;
-  /** For logs, metrics and `docs/reference/errors.md`; the Engine API shows the message alone. */
+  /** For clients, logs and metrics. `docs/reference/errors.md` lists the codes. */
   readonly code: string;
   readonly message: string;
 }

@@ -3,7 +3,7 @@
  * Docker's values for "none", because clients read them without checking.
  */
 
-import { OOM_KILLED_SUFFIX } from "../model/task.ts";
+import { hasErrorCode } from "../model/task.ts";
 import {
   type ContainerInfo,
   containerId,
@@ -80,12 +80,12 @@ function buildState(container: ContainerInfo): object {
     Running: state === "running",
     Paused: status.paused === true,
     Restarting: standalone?.isRestarting === true,
-    OOMKilled: status.error?.endsWith(OOM_KILLED_SUFFIX) === true,
+    OOMKilled: status.outOfMemory ?? hasErrorCode(status, "out-of-memory"),
     Dead: false,
     Pid: state === "running" ? (status.pid ?? 0) : 0,
     ExitCode: status.exitCode ?? 0,
     // An exit code is no error of the container, although it fails a task.
-    Error: status.error?.startsWith("task: non-zero exit") ? "" : (status.error ?? ""),
+    Error: hasErrorCode(status, "non-zero-exit") ? "" : (status.error ?? ""),
     StartedAt: started === undefined ? GO_ZERO_TIME : formatWallTime(started),
     FinishedAt: state === "exited" ? formatWallTime(status.at) : GO_ZERO_TIME,
     ...(health && { Health: { FailingStreak: 0, Log: [], ...container.health, Status: health } }),

@@ -11,7 +11,7 @@ import type { NodeId, TaskId } from "../ids.ts";
 import type { ImageConfig } from "../image/config.ts";
 import type { AttachedNetwork } from "../model/network.ts";
 import type { PortSpec, TaskSpec } from "../model/service.ts";
-import { START_FAILED_PREFIX, type TaskStatus, taskName } from "../model/task.ts";
+import { hasErrorCode, type TaskStatus, taskName } from "../model/task.ts";
 import type { ContainerHealthReport, StandaloneContainerInfo } from "./container-standalone.ts";
 
 export interface ContainerInfo {
@@ -62,7 +62,7 @@ export function containerState(status: TaskStatus): ContainerState | undefined {
     case "complete":
     case "failed":
     case "shutdown":
-      if (status.error?.startsWith(START_FAILED_PREFIX)) return "created";
+      if (hasErrorCode(status, "start-failed")) return "created";
       // A task that was stopped before it started has no exit code and no container.
       return status.exitCode === undefined ? undefined : "exited";
     default:

@@ -73,6 +73,8 @@ export interface ApiUpdateStatus {
   readonly StartedAt: string;
   readonly CompletedAt?: string;
   readonly Message: string;
+  /** Only with `codes=1`: the task whose failure paused the update or started its rollback. */
+  readonly FailedTask?: string;
 }
 
 export interface ApiServiceStatus {
@@ -107,6 +109,8 @@ export interface ApiTaskStatus {
   readonly State: string;
   readonly Message: string;
   readonly Err?: string;
+  /** Only with `brief=1`: the code of `Err`, if it has one. */
+  readonly ErrCode?: string;
   readonly ContainerStatus?: ApiContainerStatus;
   readonly PortStatus: { readonly Ports?: readonly ApiPublishedPort[] };
 }

@@ -2,12 +2,14 @@
  * A node of the cluster. The user writes its spec, and the system writes its description and
  * status.
  */
+
 import * as v from "valibot";
 import type { NodeId, SessionId } from "../ids.ts";
 import { count, type Decoded, id, shortText, stringMap, strings } from "../schema.ts";
 import { attachmentSchema } from "./attachment.ts";
 import { backupReportSchema } from "./backup-schedule.ts";
 import { machineFaultsSchema } from "./machine-fault.ts";
+import { hasMessageCode } from "./message-codes.ts";
 
 export const roleSchema = v.picklist(["manager", "worker"]);
 export const availabilitySchema = v.picklist(["active", "pause", "drain"]);
@@ -93,13 +95,10 @@ export const nodeStatusSchema = v.object({
   since: v.exactOptional(count),
 });
 
-/** The messages of silent nodes in rows of earlier releases, which have no `cause`. */
-const SILENT_MESSAGE = /^silent for |: no answer$/;
-
 /** True if the node was marked down only because it stopped responding. */
 export function isNodeUnresponsive({ state, cause, message }: Node["status"]): boolean {
   if (state !== "down") return false;
-  return cause === undefined ? SILENT_MESSAGE.test(message) : cause === "silent";
+  return hasMessageCode({ code: cause, message }, "silent");
 }
 
 /** Present on managers only; the Raft member's address. */

@@ -1,9 +1,11 @@
 /** A service: what the user wants. The spec is stored as sent, never changed by the system. */
+
 import * as v from "valibot";
 import type { ServiceId, TaskId } from "../ids.ts";
 import { count, type Decoded, flag, id, shortText, stringMap, strings, text } from "../schema.ts";
 import { serviceDomainSchema } from "./domain.ts";
 import { logDriverSchema } from "./log-options.ts";
+import { readMessageValues } from "./message-codes.ts";
 import { mountNamespaceFields } from "./mount.ts";
 import { networkAddressSchema, networkAttachmentSpecSchema } from "./network.ts";
 import { privilegesSchema } from "./privileges.ts";
@@ -205,10 +207,18 @@ export const updateStatusSchema = v.object({
   startedAt: count,
   completedAt: v.exactOptional(count),
   message: shortText,
-  /** The task whose failure started an automatic rollback. Since command version 6. */
+  /** The task whose failure paused the update or started its rollback. Since command version 6. */
   failedTask: v.exactOptional(id<TaskId>()),
 });
 export type UpdateStatus = Decoded<typeof updateStatusSchema>;
+
+/** The task whose failure paused the update or started its rollback, while that state lasts. */
+export function findFailedTask({ state, message, failedTask }: UpdateStatus): string | undefined {
+  const [named] = readMessageValues(message, "failed-task");
+  // Up to 0.2.0, a paused rollback kept the task that had started it.
+  if (state === "rollback_paused") return named ?? failedTask;
+  return state === "paused" || state === "rollback_started" ? (failedTask ?? named) : undefined;
+}
 
 /**
  * In a blue-green update, which of the two sets of tasks gets the traffic (see

@@ -2,6 +2,7 @@
 import * as v from "valibot";
 import type { NodeId, ServiceId, TaskId } from "../ids.ts";
 import { count, type Decoded, flag, id, shortText, stringMap } from "../schema.ts";
+import { hasMessageCode, type MessageCode } from "./message-codes.ts";
 import { networkAddressSchema } from "./network.ts";
 import { portSpecSchema, taskSpecSchema } from "./service.ts";
 import { desiredStateSchema, taskStateSchema } from "./task-state.ts";
@@ -14,6 +15,10 @@ export const taskStatusSchema = v.object({
   message: shortText,
   /** Why it ended or cannot go on: "task: non-zero exit (1)", "no suitable node (…)". */
   error: v.exactOptional(shortText),
+  /** The code of `error`, if programs act on it (message-codes.ts). */
+  errorCode: v.exactOptional(shortText),
+  /** The kernel killed the task for lack of memory. */
+  outOfMemory: v.exactOptional(v.literal(true)),
   exitCode: v.exactOptional(count),
   pid: v.exactOptional(count),
   /** True while the running task accepts connections on its target ports, or has none. */
@@ -30,8 +35,22 @@ export const taskStatusSchema = v.object({
   paused: v.exactOptional(v.literal(true)),
   /** A port problem to show to the user: "web.1 listens on 0.0.0.0:8000, not on …". */
   warning: v.exactOptional(shortText),
+  warningCode: v.exactOptional(shortText),
+  /**
+   * For `partly-listening`, the closed ports. For `wrong-address`, the target port and then the
+   * port that could be published instead, if there is one.
+   */
+  warningPorts: v.exactOptional(v.array(count)),
 });
 export type TaskStatus = Decoded<typeof taskStatusSchema>;
+
+export function hasErrorCode({ error, errorCode }: TaskStatus, code: MessageCode): boolean {
+  return hasMessageCode({ message: error, code: errorCode }, code);
+}
+
+export function hasWarningCode({ warning, warningCode }: TaskStatus, code: MessageCode): boolean {
+  return hasMessageCode({ message: warning, code: warningCode }, code);
+}
 
 export const taskSchema = v.object({
   id: id<TaskId>(),
@@ -118,16 +137,13 @@ export function slotKey(service: ServiceId, slot: number): string {
   return `${service}.${slot}`;
 }
 
-/** The error suffix of a task that the kernel killed. `docker inspect` shows `OOMKilled`. */
+/** The error suffix of a task that the kernel killed for its memory. */
 export const OOM_KILLED_SUFFIX = "killed for lack of memory";
 
 /** The error prefix of a task whose container could not start, as in Swarm. */
 export const START_FAILED_PREFIX = "starting container failed: ";
 
-/**
- * The suffix of a warning that waiting may cure. Managers give up sooner on any other warning.
- * Workers of earlier versions send this text, so it must not change.
- */
+/** The suffix of a warning that waiting may cure. Managers up to 0.2.0 decide by it. */
 export const NOT_LISTENING_YET_SUFFIX = " yet";
 /** Follows the task's name in the warning about a task that serves only some of its ports. */
 export const PARTLY_LISTENING_TEXT = " serves its other ports, but does not listen on ";

@@ -1,9 +1,9 @@
 /** /networks: lists, resolves, creates and audits built-in and user-defined networks. */
 
 import {
+  apiError,
   badRequest,
   type Checked,
-  internalError,
   invalidArgument,
   notFound,
 } from "@skein/common/api/api-error";
@@ -176,7 +176,8 @@ export function createNetworkResolver(
       );
     }
     const found = resolveNetwork(view, reference);
-    return found.ok ? ok(found.value.id) : internalError(found.error.message);
+    // As in Docker, the status is 500: a 404 would mean the service.
+    return found.ok ? ok(found.value.id) : apiError(500, found.error.code, found.error.message);
   };
 }
 

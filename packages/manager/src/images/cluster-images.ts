@@ -33,7 +33,7 @@ export class ClusterImageStore implements ImageStore {
   async read(): Promise<StoredImages> {
     const isCurrent = () =>
       new Promise<boolean>((resolve) => this.#manager.linearize(({ ok }) => resolve(ok)));
-    if (!(await waitUntil(isCurrent))) throw new ImageError(503, NO_LEADER_MESSAGE);
+    if (!(await waitUntil(isCurrent))) throw new ImageError(503, NO_LEADER_MESSAGE, "no-leader");
     const { view } = this.#manager;
     const platforms = view.nodes.list().map(({ description }) => formatPlatform(description));
     return {

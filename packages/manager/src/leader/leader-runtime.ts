@@ -3,6 +3,7 @@
  * a new leader has applied its term's first entry, and is discarded when leadership ends. A
  * decision from one term is therefore never proposed in another.
  */
+
 import { unreachable } from "@skein/common/assert";
 import { StateMachineDriver } from "@skein/common/host/driver";
 import { nodeId as asNodeId, type NodeId, type RaftId } from "@skein/common/ids";
@@ -11,6 +12,7 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, LinkAcceptor, Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
+import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { Node } from "@skein/common/model/node";
 import type { Recorder } from "@skein/common/recording/recorder";
 import { decode, encode } from "@skein/common/wire/codec";
@@ -186,7 +188,7 @@ export class LeaderRuntime {
     this.#options.metrics.count("skein_frames_refused_total", 1, { path: "/dispatch" });
     const reason = `message refused: ${message.error.reason}`;
     this.#options.log.write("warn", "dispatch message refused", { nodeId, reason });
-    this.#links.get(connection)?.link.close(reason);
+    this.#links.get(connection)?.link.close(formatLinkRejection(reason));
   }
 
   #perform(effect: DispatcherEffect): void {

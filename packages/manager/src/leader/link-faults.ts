@@ -6,7 +6,7 @@
 import type { NodeId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { LinkCloseInfo } from "@skein/common/io/network";
-import { hasMessageCode } from "@skein/common/model/message-codes";
+import { hasMessageCode, parseCloseReason } from "@skein/common/model/message-codes";
 import type { ProposalCallback } from "../replication/proposals.ts";
 import type { Command } from "../store/command.ts";
 import type { ClusterView } from "../store/view.ts";
@@ -44,9 +44,11 @@ export class LinkFaultReporter {
     this.#isGoingDown = isGoingDown;
   }
 
-  ended(nodeId: NodeId, { kind, reason }: LinkCloseInfo): void {
+  ended(nodeId: NodeId, { kind, reason: sent }: LinkCloseInfo): void {
+    const closed = parseCloseReason(sent);
+    const reason = closed.message;
     // The dispatcher handles silence and lost connections itself.
-    const isRejected = hasMessageCode(reason, "link-rejected");
+    const isRejected = hasMessageCode(closed, "link-rejected");
     if (kind !== "overflow" && kind !== "protocol" && !isRejected) return;
     const before = this.#faults.get(nodeId);
     before?.timer.cancel();

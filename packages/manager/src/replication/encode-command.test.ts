@@ -58,6 +58,27 @@ describe("a command as an entry", () => {
     expect(stripNewerFields({ ...plain, items }, 6)).to.deep.equal({ ...plain, items });
   });
 
+  it("holds the codes of a task's messages only when every manager knows them", () => {
+    const plain = report("t1", "n1", "failed");
+    const codes = {
+      errorCode: "e",
+      outOfMemory: true,
+      warningCode: "w",
+      warningPorts: [80],
+    } as const;
+    const items = plain.items.map((item) => ({ ...item, status: { ...item.status, ...codes } }));
+    const reason = { taskId: taskId("t1"), error: "no suitable node" };
+    const explain = { kind: "explain-tasks", items: [reason] } as const;
+    const pairs: readonly (readonly [Command, Command])[] = [
+      [plain, { ...plain, items }],
+      [explain, { ...explain, items: [{ ...reason, errorCode: "limits-unsupported" }] }],
+    ];
+    for (const [old, newer] of pairs) {
+      for (const version of [1, 7]) expect(stripNewerFields(newer, version)).to.deep.equal(old);
+      expect(stripNewerFields(newer, 8)).to.deep.equal(newer);
+    }
+  });
+
   it("holds a low disk and an update's failed task only when every manager knows them", () => {
     const join = joinNode("n1");
     const status = { state: "rollback_started", startedAt: 0, message: "" } as const;

@@ -7,10 +7,11 @@ import type { Mount } from "@skein/common/model/mount";
 import type { NetworkSpec } from "@skein/common/model/network";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
+import type { TaskStatus } from "@skein/common/model/task";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. Raising it needs a new release. */
-export const COMMAND_VERSION = 7;
+export const COMMAND_VERSION = 8;
 /** The version that every binary supports. A new cluster starts with it. */
 export const COMMAND_VERSION_FIRST = 1;
 
@@ -188,17 +189,31 @@ export const MACHINE_FAULTS_COMMAND_VERSION = 6;
 /** The command version that added a health check's output to a task's status. */
 const HEALTH_OUTPUT_COMMAND_VERSION = 6;
 
+/** The command version that added the codes of a task's error and warning, and `outOfMemory`. */
+export const MESSAGE_CODES_COMMAND_VERSION = 8;
+
+function stripStatus(reported: TaskStatus, version: number): TaskStatus {
+  const { errorCode: _error, outOfMemory: _outOfMemory, ...rest } = reported;
+  const { warningCode: _warning, warningPorts: _ports, ...known } = rest;
+  if (version >= HEALTH_OUTPUT_COMMAND_VERSION) return known;
+  const { output: _output, ...status } = known;
+  return status;
+}
+
 /**
  * Strips what older versions do not know about a node or a task. Rejecting it would lose the whole
  * change.
  */
 export function stripNewerFields(command: Command, version: number): Command {
-  if (command.kind === "report-tasks" && version < HEALTH_OUTPUT_COMMAND_VERSION) {
-    const items = command.items.map(({ taskId, status: { output: _output, ...status } }) => ({
+  if (command.kind === "report-tasks" && version < MESSAGE_CODES_COMMAND_VERSION) {
+    const items = command.items.map(({ taskId, status }) => ({
       taskId,
-      status,
+      status: stripStatus(status, version),
     }));
     return { ...command, items };
+  }
+  if (command.kind === "explain-tasks" && version < MESSAGE_CODES_COMMAND_VERSION) {
+    return { ...command, items: command.items.map(({ taskId, error }) => ({ taskId, error })) };
   }
   if (command.kind === "set-update-status" && version < FAILED_TASK_COMMAND_VERSION) {
     const { failedTask: _failedTask, ...status } = command.status;

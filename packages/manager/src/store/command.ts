@@ -266,7 +266,9 @@ const simpleCommandSchema = variant("kind", [
   /** Why pending tasks stay pending, for `service ps`. */
   v.object({
     kind: v.literal("explain-tasks"),
-    items: v.array(v.object({ taskId: id<TaskId>(), error: shortText })),
+    items: v.array(
+      v.object({ taskId: id<TaskId>(), error: shortText, errorCode: v.exactOptional(shortText) }),
+    ),
   }),
   /**
    * What an agent reported; an illegal or backward transition is a counted no-op. A change of state

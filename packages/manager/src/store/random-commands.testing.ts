@@ -16,7 +16,7 @@ import type { ServiceMode, ServiceSpec, UpdateConfig } from "@skein/common/model
 import { DESIRED_STATES, TASK_STATES, type TaskState } from "@skein/common/model/task-state";
 import fc from "fast-check";
 import type { Command, CommandEnvelope, CommandOf } from "./command.ts";
-import { requiredCommandVersion } from "./command-version.ts";
+import { MESSAGE_CODES_COMMAND_VERSION, requiredCommandVersion } from "./command-version.ts";
 import { MORE_MAKERS } from "./random-bundles.testing.ts";
 import { FALLBACK_MAKERS } from "./random-fallbacks.testing.ts";
 import { HOLD_MAKERS } from "./random-holds.testing.ts";
@@ -205,7 +205,11 @@ const MAKERS: readonly Maker[] = [
   assignTasks,
   (view, { items }) => ({
     kind: "explain-tasks",
-    items: items.map((item) => ({ taskId: task(view, item.a), error: pick(TEXTS, item.b, "") })),
+    items: items.map((item) => ({
+      taskId: task(view, item.a),
+      error: pick(TEXTS, item.b, ""),
+      ...(hasCodes(view, item.b) && { errorCode: "limits-unsupported" }),
+    })),
   }),
   reportTasks,
   reportTasks,
@@ -370,9 +374,16 @@ function reportTasks(view: ClusterView, { a, items }: Draw): Command {
         at: item.a,
         message: pick(TEXTS, item.b, ""),
         ...(item.off === 0 ? { inRotation: item.a % 2 === 0 } : { exitCode: 1 }),
+        ...(hasCodes(view, item.a) && CODES),
       },
     })),
   };
+}
+
+const CODES = { errorCode: "e", outOfMemory: true, warningCode: "w", warningPorts: [80] } as const;
+
+function hasCodes({ cluster }: ClusterView, n: number): boolean {
+  return n % 2 === 0 && (cluster?.clusterVersion ?? 0) >= MESSAGE_CODES_COMMAND_VERSION;
 }
 
 export function toEnvelope(view: ClusterView, draw: Draw): CommandEnvelope {

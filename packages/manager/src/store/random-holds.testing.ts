@@ -1,7 +1,11 @@
 /** For tests only: random commands that hold a service's change, release it, or drop old specs. */
 import type { Service } from "@skein/common/model/service";
 import type { Command } from "./command.ts";
-import { DROPPED_SPECS_COMMAND_VERSION, HELD_CHANGES_COMMAND_VERSION } from "./command-version.ts";
+import {
+  DROPPED_SPECS_COMMAND_VERSION,
+  HELD_CHANGES_COMMAND_VERSION,
+  MESSAGE_CODES_COMMAND_VERSION,
+} from "./command-version.ts";
 import { supportsHeldChanges } from "./held-changes.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -43,7 +47,10 @@ function release(view: ClusterView, { a, b }: Numbers): Command {
 function dropSpecs(view: ClusterView, { a, b }: Numbers): Command {
   const service = pickService(view.services.list(), a % 2);
   if (service === undefined || b % 8 === 0) {
-    return { kind: "raise-version", version: DROPPED_SPECS_COMMAND_VERSION };
+    return {
+      kind: "raise-version",
+      version: b === 0 ? DROPPED_SPECS_COMMAND_VERSION : MESSAGE_CODES_COMMAND_VERSION,
+    };
   }
   const { id: serviceId, version } = service;
   const spec = { ...service.spec, task: { ...service.spec.task, forceUpdate: b } };

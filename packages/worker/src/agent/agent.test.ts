@@ -266,7 +266,9 @@ describe("the agent's session", () => {
       const talk = new Talk().live();
       talk.now += 2000;
       const effects = talk.receive(1, message);
-      expect(effects[0]).to.match(/^close #1: (assignments|routes) do not follow/);
+      expect(effects[0]).to.match(
+        /^close #1: \[link-rejected\] (assignments|routes) do not follow/,
+      );
       expect(effects[1]).to.equal("dial #2 m3");
     }
   });
@@ -477,6 +479,18 @@ describe("a task on the agent", () => {
     const reason = "connection refused";
     talk.feed({ kind: "data-plane", message: { kind: "out-of-rotation", taskId: T1, reason } });
     expect(describeAgent(talk.agent)).to.equal(`t1 running warning="${reason}" want=running`);
+  });
+
+  it("replaces a warning together with its code and ports", () => {
+    const talk = new Talk().running({ address: "10.65.0.5", ports: [80, 81] });
+    const partly = { kind: "in-rotation", taskId: T1, warning: "a", closedPorts: [81] } as const;
+    talk.feed({ kind: "data-plane", message: partly });
+    const coded = { warningCode: "partly-listening", warningPorts: [81] };
+    expect(talk.agent.task(T1)?.status()).to.deep.include(coded);
+    const taken = { kind: "warning", taskId: T1, message: "b", code: "port-taken" } as const;
+    talk.feed({ kind: "data-plane", message: taken });
+    const status = talk.agent.task(T1)?.status();
+    expect([status?.warningCode, status?.warningPorts]).to.deep.equal(["port-taken", undefined]);
   });
 
   it("is stopped, then removed, when a complete set no longer has it", () => {

@@ -12,10 +12,12 @@
  *   A3. Every status reaches the outbox and stays there as S1 (status-outbox.ts) requires.
  *   A4. Once a leave has begun, no new task is accepted. A leave never finishes before `restore`.
  */
+
 import { unreachable } from "@skein/common/assert";
 import type { Machine, Wake } from "@skein/common/host/machine";
 import { compareIds, type TaskId } from "@skein/common/ids";
 import type { LinkCloseInfo } from "@skein/common/io/network";
+import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { isSingleton } from "@skein/common/model/singleton";
 import { passThroughValue } from "@skein/common/recording/draws";
@@ -34,6 +36,7 @@ import { AgentShutdown } from "./shutdown.ts";
 import { TaskStartLimiter } from "./start-limiter.ts";
 import { StatusOutbox } from "./status-outbox.ts";
 import { AgentTask, type TaskContext } from "./task.ts";
+import { toWarning } from "./task-warning.ts";
 import { SessionStreams } from "./versions.ts";
 
 type Received<K extends MessageToWorker["kind"]> = Extract<MessageToWorker, { readonly kind: K }>;
@@ -320,7 +323,8 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
   private gap(stream: string, ctx: TaskContext): void {
     ctx.emit({ kind: "count", name: "skein_agent_gaps_total" });
     this.restartStreams();
-    this.session.abandon(ctx.now, `${stream} do not follow the previous version`, ctx);
+    const reason = formatLinkRejection(`${stream} do not follow the previous version`);
+    this.session.abandon(ctx.now, reason, ctx);
   }
 
   private engine(event: EngineEvent, ctx: TaskContext): void {
@@ -430,11 +434,13 @@ function applyDataPlaneReport(
   message: Extract<MessageFromDataPlane, { readonly taskId: TaskId }>,
 ): void {
   if (message.kind === "in-rotation") {
-    const { warning } = message;
-    task.updateRotation(
-      warning === undefined ? { inRotation: true } : { inRotation: true, warning },
-    );
-  } else if (message.kind === "warning") task.updateRotation({ warning: message.message });
-  else if (message.kind === "listens") task.updateRotation({ listens: message.ports });
-  else task.updateRotation({ inRotation: false, warning: message.reason });
+    const { warning, closedPorts } = message;
+    task.updateRotation({
+      inRotation: true,
+      ...toWarning(warning, "partly-listening", closedPorts),
+    });
+  } else if (message.kind === "warning") {
+    task.updateRotation(toWarning(message.message, message.code, message.ports));
+  } else if (message.kind === "listens") task.updateRotation({ listens: message.ports });
+  else task.updateRotation({ inRotation: false, ...toWarning(message.reason, "out-of-rotation") });
 }

@@ -1,8 +1,10 @@
 /** The agent's links to managers, keyed by the link numbers that the agent assigns. */
+
 import type { SessionId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, Network } from "@skein/common/io/network";
+import { formatLinkRejection } from "@skein/common/model/message-codes";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { DecodeError } from "@skein/common/schema";
 import type { AttachmentCall, AttachmentResponse } from "@skein/common/wire/attachment-messages";
@@ -139,7 +141,7 @@ export class LeaderLinks {
     }
     this.#deps.metrics.count("skein_frames_refused_total", 1, { path: "/dispatch" });
     this.#deps.log.write("warn", "refused a message", { reason: message.error.reason });
-    entry.link?.close(`malformed message: ${message.error.reason}`);
+    entry.link?.close(formatLinkRejection(`malformed message: ${message.error.reason}`));
   }
 }
 

@@ -17,6 +17,7 @@
 import type { ContainerHealthReport } from "@skein/common/api/container-standalone";
 import { assert } from "@skein/common/assert";
 import { serviceId, type TaskId } from "@skein/common/ids";
+import type { MessageCode } from "@skein/common/model/message-codes";
 import {
   OOM_KILLED_SUFFIX,
   START_FAILED_PREFIX,
@@ -38,6 +39,7 @@ import type { AgentContext } from "./protocol.ts";
 import { buildRunSpec, listTargetPorts, type TaskDefaults } from "./run-spec.ts";
 import type { TaskStartLimiter } from "./start-limiter.ts";
 import { resolveTaskDefaults } from "./task-network.ts";
+import { pickWarning, type TaskWarning, toWarning, withoutWarning } from "./task-warning.ts";
 
 /** From "draining" to the stop signal: nodes have taken the task out of rotation by then. */
 const DRAIN_DELAY_MS = 500;
@@ -58,7 +60,7 @@ export interface TaskContext extends AgentContext {
   readonly noted: ValueRecorder;
 }
 
-type StartError = { readonly error: string; readonly exitCode?: number };
+type StartError = Omit<Extract<EngineEvent, { readonly kind: "rejected" }>, "kind" | "taskId">;
 type Details = Partial<Omit<TaskStatus, "state" | "at">>;
 
 export class AgentTask {
@@ -220,7 +222,8 @@ export class AgentTask {
       case "paused":
         return this.paused(event.isPaused, ctx);
       case "warning":
-        return this.amend({ warning: event.message });
+        this.latest = withoutWarning(this.latest);
+        return this.amend(toWarning(event.message, "engine"));
       case "spawned":
       case "settled":
         return undefined; // Only leased-engine.ts and start-limiter.ts act on these events.
@@ -228,16 +231,11 @@ export class AgentTask {
   }
 
   /** Applies the data plane's report on the target ports. */
-  updateRotation(change: {
-    readonly inRotation?: boolean;
-    readonly warning?: string;
-    readonly listens?: readonly number[];
-  }): void {
+  updateRotation(change: Pick<TaskStatus, "inRotation" | "listens"> & TaskWarning): void {
     if (this.latest.state !== "running" || this.drainUntil !== undefined || this.stopAsked) return;
-    const { warning: _, ...rest } = this.latest;
-    const cleared = change.inRotation === true ? rest : this.latest;
     const before = this.latest;
-    this.latest = { ...cleared, ...change };
+    const isReplaced = change.inRotation === true || change.warning !== undefined;
+    this.latest = { ...(isReplaced ? withoutWarning(before) : before), ...change };
     // A report that repeats the current status, as for a task without ports, is not a change.
     const { inRotation, warning } = this.latest;
     const isChanged = inRotation !== before.inRotation || warning !== before.warning;
@@ -348,13 +346,20 @@ export class AgentTask {
   /** As in Swarm, an error before the start means `rejected`, and one during the start `failed`. */
   private rejected(cause: StartError, ctx: TaskContext): void {
     if (this.latest.state === "starting") this.failedToStart(cause, ctx);
-    else this.move("rejected", ctx, { message: this.latest.message, error: cause.error });
+    else this.move("rejected", ctx, { message: this.latest.message, ...describeRejection(cause) });
   }
 
   /** Only a container that could not start has an exit code. */
-  private failedToStart({ error, exitCode }: StartError, ctx: TaskContext): void {
+  private failedToStart(cause: StartError, ctx: TaskContext): void {
     const details =
-      exitCode === undefined ? { error } : { error: `${START_FAILED_PREFIX}${error}`, exitCode };
+      cause.exitCode === undefined
+        ? describeRejection(cause)
+        : {
+            error: `${START_FAILED_PREFIX}${cause.error}`,
+            errorCode: "start-failed" satisfies MessageCode,
+            exitCode: cause.exitCode,
+            ...(cause.outOfMemory && { outOfMemory: cause.outOfMemory }),
+          };
     this.move("failed", ctx, { message: this.latest.message, ...details });
   }
 
@@ -422,8 +427,7 @@ export class AgentTask {
   ): void {
     const from = this.latest.state;
     assert(transitionOwner(from, state) === "agent", `task ${this.taskId}: ${from} -> ${state}`);
-    const warning = this.latest.warning;
-    const kept = warning === undefined || state === "running" ? {} : { warning };
+    const kept = state === "running" ? {} : pickWarning(this.latest);
     this.latest = { ...kept, ...details, state, at: ctx.wall };
     this.statusChanged = true;
     if (!isTerminal(state)) return;
@@ -487,6 +491,10 @@ function withHealth(status: TaskStatus, error: string | undefined): TaskStatus {
   return { ...rest, message: "unhealthy", error, unhealthy: true };
 }
 
+function describeRejection({ error, errorCode }: StartError): Details {
+  return errorCode === undefined ? { error } : { error, errorCode };
+}
+
 interface EndContext {
   /** The task was asked to stop. */
   readonly stopped: boolean;
@@ -512,5 +520,13 @@ function buildFinalStatus(
   if (exitCode === 0) return { state: "complete", message: "finished", exitCode };
   const cause = outOfMemory ? OOM_KILLED_SUFFIX : killReason;
   const error = `task: non-zero exit (${exitCode})${cause === undefined ? "" : `: ${cause}`}`;
-  return { state: "failed", message, error, exitCode };
+  const errorCode: MessageCode = "non-zero-exit";
+  return {
+    state: "failed",
+    message,
+    error,
+    errorCode,
+    exitCode,
+    ...(outOfMemory && { outOfMemory }),
+  };
 }

@@ -19,6 +19,7 @@ import { errorMessage } from "@skein/common/error-message";
 import { isTerminal } from "@skein/common/model/task-state";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import {
+  ApiException,
   beginStream,
   empty,
   errorReply,
@@ -196,14 +197,13 @@ export async function transferVolume(deps: ContainerDeps, request: RouteRequest)
   const isLive = incoming.method === "GET" && query.get("live") === "true";
   const requireUnused = (): void => {
     if (isLive || listVolumeUsers(deps, name).length === 0) return;
-    throw new Error("it is in use; scale its service to 0 first");
+    throw new ApiException(409, "volume-in-use", "it is in use; scale its service to 0 first");
   };
   try {
     const problem = checkTransferName(deps, request, name);
     if (problem !== undefined) throw new Error(problem);
     requireUnused();
-    const conflict = checkTransfer(request, await deps.volumes.find(name));
-    if (conflict !== undefined) throw new Error(conflict);
+    requireTransferable(request, await deps.volumes.find(name));
     if (query.get("check") === "true") return empty(204);
     if (incoming.method === "GET") {
       beginStream(response, "application/x-tar");
@@ -221,6 +221,7 @@ export async function transferVolume(deps: ContainerDeps, request: RouteRequest)
     deps.log.write("warn", "volume not transferred", { volume: name, reason });
     incoming.resume();
     const message = `Cannot move volume ${name}: ${deps.config.name}: ${reason}`;
+    if (error instanceof ApiException) return errorReply(409, error.code, message);
     return errorReply(409, "volume-not-moved", message);
   }
 }
@@ -234,17 +235,17 @@ function checkTransferName(
   return validateVolumeName(name);
 }
 
-function checkTransfer(
-  { incoming, query }: RouteRequest,
-  volume: Volume | undefined,
-): string | undefined {
-  if (incoming.method === "DELETE") return undefined;
-  if (volume === undefined)
-    return incoming.method === "GET" ? "there is no such volume" : undefined;
-  if (incoming.method === "POST" && query.get("replace") !== "true") {
-    return "a volume of that name already exists; use --replace to delete it";
+function requireTransferable({ incoming, query }: RouteRequest, volume: Volume | undefined): void {
+  if (incoming.method === "DELETE") return;
+  if (volume === undefined) {
+    if (incoming.method !== "GET") return;
+    throw new ApiException(409, "volume-missing", "there is no such volume");
   }
-  if (volume.options === undefined) return undefined;
+  if (incoming.method === "POST" && query.get("replace") !== "true") {
+    const reason = "a volume of that name already exists; use --replace to delete it";
+    throw new ApiException(409, "volume-exists", reason);
+  }
+  if (volume.options === undefined) return;
   const advice = "copy them yourself; after a move, run skein volume forget";
-  return `its files are in ${volume.options["device"]}; ${advice}`;
+  throw new Error(`its files are in ${volume.options["device"]}; ${advice}`);
 }

@@ -98,7 +98,7 @@ describe("prober: a task with several ports", () => {
     probes.servedElsewhere = [443];
     probes.found = [OWN];
     expect(probes.until(2 * PORTS_REPLACE_MS_MAX)).to.deep.equal([
-      "5000: warning web.1 does not listen on 127.65.0.5:443 yet",
+      "5000: not-listening web.1 does not listen on 127.65.0.5:443 yet",
       `${PORTS_REPLACE_MS_MAX}: in without 443 ${PARTLY}`,
     ]);
   });
@@ -149,7 +149,7 @@ describe("prober: where a late task listens", () => {
     const probes = new Probes();
     probes.found = [{ address: "0.0.0.0", port: 8000, inode: 2, waiting: 0 }];
     expect(probes.until(12_000)).to.deep.equal([
-      "2000: warning web.1 listens on 0.0.0.0:8000, not on 127.65.0.5:3000: use $HOST and $PORT",
+      "2000: wrong-address 3000 8000 web.1 listens on 0.0.0.0:8000, not on 127.65.0.5:3000: use $HOST and $PORT",
     ]);
     expect(probes.inspections).to.deep.equal([2000, 5000, 10_000]);
   });
@@ -158,7 +158,7 @@ describe("prober: where a late task listens", () => {
     const probes = new Probes();
     probes.found = [];
     expect(probes.until(12_000)).to.deep.equal([
-      "5000: warning web.1 does not listen on 127.65.0.5:3000 yet",
+      "5000: not-listening web.1 does not listen on 127.65.0.5:3000 yet",
     ]);
   });
 
@@ -173,7 +173,9 @@ describe("prober: where a late task listens", () => {
   it("does not use another program's listener at the task's address", () => {
     const probes = new Probes({}, { state: "foreign" });
     const [warning, ...more] = probes.until(900);
-    expect(warning).to.match(/^0: warning 127.65.0.5:3000 is served by a process other than web/);
+    expect(warning).to.match(
+      /^0: port-taken 127.65.0.5:3000 is served by a process other than web/,
+    );
     expect(more).to.deep.equal([]);
     expect(probes.with(OPEN).until(1000)).to.deep.equal(["1000: in"]);
     expect(probes.times).to.deep.equal([0, 500, 1000]);
@@ -239,7 +241,8 @@ class Probes {
 }
 
 function formatPost({ message }: Extract<ProbeEffect, { kind: "post" }>): string {
-  if (message.kind === "warning") return `warning ${message.message}`;
+  if (message.kind === "warning")
+    return `${[message.code, ...(message.ports ?? [])].join(" ")} ${message.message}`;
   if (message.kind === "out-of-rotation")
     return `${message.busy ? "busy" : "out"} ${message.reason}`;
   if (message.kind !== "in-rotation") return message.kind;

@@ -17,6 +17,7 @@
  *     Only a task that has closed all its ports is `out`.
  */
 import { compareIds, type TaskId } from "@skein/common/ids";
+import type { WarningCode } from "@skein/common/model/message-codes";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
 import {
   formatClosedPorts,
@@ -297,8 +298,8 @@ function buildReport(
 /** Warns about a starting task whose port is taken, or that listens elsewhere or nowhere. */
 function warnings(now: Instant, probed: ProbedTask, result: ProbeResult): readonly ProbeEffect[] {
   const { taskId, hostAddress: address, name } = probed.task;
-  const warn = (message: string): readonly ProbeEffect[] =>
-    post(probed, message, { kind: "warning", taskId, message });
+  const warn = (code: WarningCode, message: string, ports?: readonly number[]) =>
+    post(probed, message, { kind: "warning", taskId, message, code, ...(ports && { ports }) });
   const nowhereAt = later(probed.since, NOT_LISTENING_WARNING_MS);
   const isInspected = probed.probe?.inspect === true;
   if (isInspected)
@@ -306,13 +307,19 @@ function warnings(now: Instant, probed: ProbedTask, result: ProbeResult): readon
   // A task with an open port knows where to listen, so waiting may still help.
   const isLost = probed.openedAt === undefined;
   const foreign = result.ports.find((reading) => reading.state === "foreign");
-  if (foreign !== undefined && isLost) return warn(formatPortConflict(name, address, foreign.port));
+  if (foreign !== undefined && isLost)
+    return warn("port-taken", formatPortConflict(name, address, foreign.port));
   const { found } = result;
   const port = probed.targets.find((target) => !target.isOpen())?.port;
   if (!isInspected || found === undefined || port === undefined) return [];
   if (found.some((socket) => isListeningOn(socket, address, port))) return [];
-  if (found.length > 0 && isLost) return warn(formatWrongAddress(name, { address, port }, found));
-  return now < nowhereAt ? [] : warn(formatNotListening(name, address, port));
+  const [own] = found;
+  if (own !== undefined && isLost) {
+    const isOnly = found.every((socket) => isListeningOn(socket, address, own.port));
+    const message = formatWrongAddress(name, { address, port }, found);
+    return warn("wrong-address", message, isOnly ? [port, own.port] : undefined);
+  }
+  return now < nowhereAt ? [] : warn("not-listening", formatNotListening(name, address, port));
 }
 
 function post(

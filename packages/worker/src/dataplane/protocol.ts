@@ -5,6 +5,7 @@
  */
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import type { Subnet } from "@skein/common/ipv4";
+import type { WarningCode } from "@skein/common/model/message-codes";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { ServiceRoute, Transport } from "@skein/common/model/routes";
 import type { RelayCall } from "@skein/common/wire/relay-messages";
@@ -164,7 +165,14 @@ export type MessageFromDataPlane =
     }
   /** All `suspectNodes` that do not respond to this node. */
   | { readonly kind: "unreachable"; readonly nodes: readonly NodeId[] }
-  | { readonly kind: "warning"; readonly taskId: TaskId; readonly message: string }
+  /** Why a starting task does not serve. `ports` becomes the `warningPorts` of its status. */
+  | {
+      readonly kind: "warning";
+      readonly taskId: TaskId;
+      readonly message: string;
+      readonly code?: WarningCode;
+      readonly ports?: readonly number[];
+    }
   /** The TCP ports a task of an overlay network listens on, at every change. */
   | { readonly kind: "listens"; readonly taskId: TaskId; readonly ports: readonly number[] }
   /** A published port opened, closed, or failed to open. `error` is the system's message. */

@@ -3,7 +3,9 @@
  * processes and containers, and the simulator has its own. Results arrive as events. No call throws
  * for an error of the user or of the system.
  */
+
 import type { TaskId } from "@skein/common/ids";
+import type { MessageCode } from "@skein/common/model/message-codes";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { TaskPrivileges } from "@skein/common/model/privileges";
 import type { ContainerOptions, HealthCheck } from "@skein/common/model/service";
@@ -164,8 +166,10 @@ export type EngineEvent =
       readonly kind: "rejected";
       readonly taskId: TaskId;
       readonly error: string;
+      readonly errorCode?: MessageCode;
       /** Docker's exit code, if the task's container could not start. */
       readonly exitCode?: number;
+      readonly outOfMemory?: true;
     }
   /** A task with an image has a process, which creates its container. It may yet be `rejected`. */
   | { readonly kind: "spawned"; readonly taskId: TaskId }

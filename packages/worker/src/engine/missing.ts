@@ -3,8 +3,10 @@
  * the script that an interpreter is to run. Typos and programs of another machine both end here, so
  * the message names both remedies. A file is reported only when it is certainly missing.
  */
+
 import { promises as fs } from "node:fs";
 import { basename, resolve } from "node:path";
+import type { MessageCode } from "@skein/common/model/message-codes";
 import type { RunSpec } from "./engine.ts";
 import { getSearchPath } from "./resolve.ts";
 
@@ -25,8 +27,14 @@ interface Missing {
   readonly kind: "directory" | "file" | "program" | "absolute path";
 }
 
-/** Why the task is rejected, and the remedy. Undefined if nothing is certainly missing. */
-export async function findMissingProgramOrDir(spec: RunSpec): Promise<string | undefined> {
+/** Why a task is rejected, and the remedy. */
+export interface Rejection {
+  readonly error: string;
+  readonly errorCode?: MessageCode;
+}
+
+/** Returns undefined if nothing is certainly missing. */
+export async function findMissingProgramOrDir(spec: RunSpec): Promise<Rejection | undefined> {
   const { bundle, nodeName, files = [], directory = "/" } = spec;
   const missing = nodeName === undefined ? undefined : await find(spec);
   if (missing === undefined) return undefined;
@@ -34,7 +42,9 @@ export async function findMissingProgramOrDir(spec: RunSpec): Promise<string | u
   // A secret or config may be mounted there.
   if (files.some(({ target }) => basename(target) === basename(what))) return undefined;
   if (bundle !== undefined && (kind === "file" || kind === "directory")) {
-    return `${what} is not in bundle ${bundle.name}; push the directory that contains it`;
+    return {
+      error: `${what} is not in bundle ${bundle.name}; push the directory that contains it`,
+    };
   }
   const details = {
     directory: "no such directory; set another --workdir, or use --bundle",
@@ -42,7 +52,8 @@ export async function findMissingProgramOrDir(spec: RunSpec): Promise<string | u
     program: "no such program in PATH; check the name, install it, or use a constraint",
     "absolute path": "no such file; check the path, install it, or use a constraint",
   };
-  return `${what} is not on ${nodeName}: ${details[kind]}`;
+  const errorCode = kind === "absolute path" ? "missing-file" : (`missing-${kind}` as const);
+  return { error: `${what} is not on ${nodeName}: ${details[kind]}`, errorCode };
 }
 
 /** Docker's error for the first bind mount whose source does not exist. */

@@ -10,7 +10,12 @@ import {
 import type { Cgroups } from "./cgroup.ts";
 import type { RunImageSpec, RunSpec } from "./engine.ts";
 import { buildSpawnCommand } from "./launch.ts";
-import { findMissingBindSource, findMissingProgramOrDir, findScriptArgument } from "./missing.ts";
+import {
+  findMissingBindSource,
+  findMissingProgramOrDir,
+  findScriptArgument,
+  type Rejection,
+} from "./missing.ts";
 import { containsPath } from "./mount-plan.ts";
 import { needsNamespaces, type OpenNamespaces, type TaskNamespaces } from "./namespaces.ts";
 import { buildSetprivCommand } from "./privileges.ts";
@@ -67,7 +72,7 @@ export interface PrepareTaskDeps {
 export async function prepareTask(
   deps: PrepareTaskDeps,
   spec: RunSpec,
-): Promise<Result<PreparedTask, string>> {
+): Promise<Result<PreparedTask, string | Rejection>> {
   const unsupported = deps.cgroups.checkSpec(spec) ?? deps.namespaces.checkSpec(spec);
   if (unsupported !== undefined) return fail(unsupported);
   const { image } = spec;

@@ -31,6 +31,7 @@ import {
 } from "./engine-task.ts";
 import { logKillReason, watchEntrypoint } from "./entrypoint-watch.ts";
 import { buildContainerNsenter, type NsenterCommand } from "./launch.ts";
+import type { Rejection } from "./missing.ts";
 import { type PreparedTask, type PrepareTaskDeps, prepareTask } from "./prepare.ts";
 import { TaskPrepareQueue } from "./prepare-queue.ts";
 import { defaultOomScore } from "./priority.ts";
@@ -476,7 +477,7 @@ export class ProcessEngine implements TaskEngine {
       const stopped = running.stopped || running.isRestarted === true;
       const { killReason, record } = running;
       if (killReason) logKillReason(this.directory(taskId), record.terminal, killReason);
-      if (failure) this.#emit({ kind: "rejected", taskId, ...failure });
+      if (failure) this.#emit({ kind: "rejected", taskId, ...end, ...failure });
       else
         this.#emit({ kind: "exited", taskId, stopped, ...end, ...(killReason && { killReason }) });
     });
@@ -493,10 +494,10 @@ export class ProcessEngine implements TaskEngine {
     );
   }
 
-  #reject(taskId: TaskId, error: string): void {
+  #reject(taskId: TaskId, error: string | Rejection): void {
     this.#processes.delete(taskId);
     void this.#releaseVolumes(taskId);
-    this.#emit({ kind: "rejected", taskId, error });
+    this.#emit({ kind: "rejected", taskId, ...(typeof error === "string" ? { error } : error) });
   }
 
   #emit(event: EngineEvent): void {

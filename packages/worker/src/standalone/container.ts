@@ -166,7 +166,7 @@ export class StandaloneContainer {
   /** After a reboot, a restart policy may run before the cluster has a leader. It tries again. */
   #postpone(error: string): Checked<void> {
     this.#release();
-    this.write({ status: { ...this.record.status, error: error.slice(0, 250) } });
+    this.write({ status: this.#statusWith({ error: error.slice(0, 250) }) });
     this.#scheduleRestart();
     return ok(undefined);
   }
@@ -187,6 +187,12 @@ export class StandaloneContainer {
     void this.exclusive(async () => this.#finishStart(await result));
   }
 
+  /** The status with a new error in place of that of the last run. */
+  #statusWith(failure: { readonly error: string }): ContainerRecord["status"] {
+    const { outOfMemory: _, ...status } = this.record.status;
+    return { ...status, ...failure };
+  }
+
   #recordAfterStart(): ContainerRecord {
     const { starting: _, ...record } = this.record;
     return { ...record, restarts: this.#restarts };
@@ -205,7 +211,7 @@ export class StandaloneContainer {
     this.#release();
     this.record = this.#recordAfterStart();
     const failure = { exitCode: getStartFailureExitCode(error), error: error.slice(0, 250) };
-    this.write({ stopped: true, status: { ...this.record.status, ...failure } });
+    this.write({ stopped: true, status: this.#statusWith(failure) });
     // The Docker CLI derives its own exit code from this message.
     return apiError(400, "start-failed", `failed to start the container: ${error}`);
   }
@@ -240,7 +246,7 @@ export class StandaloneContainer {
         at,
         message: "ended",
         exitCode,
-        ...(outOfMemory && { error: OOM_KILLED_SUFFIX }),
+        ...(outOfMemory && { error: OOM_KILLED_SUFFIX, outOfMemory }),
       },
     });
     this.#scheduleRestart();

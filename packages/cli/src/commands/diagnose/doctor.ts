@@ -253,7 +253,7 @@ function findRemovedNodes(
 
 /** Keeps problems of services and workers. The managers were examined directly. */
 function isNotYetReported({ managers }: Local, problem: ClusterProblem): boolean {
-  if (hasMessageCode(problem.problem, "disk-full")) return true;
+  if (hasMessageCode({ code: problem.kind, message: problem.problem }, "disk-full")) return true;
   const [kind = "", name = ""] = problem.object.split(" ");
   return (
     kind !== "cluster" && !(kind === "node" && managers.some((manager) => manager.name === name))

@@ -155,11 +155,11 @@ async function fetchStoreHistory(api: ApiClient, lastMs: number): Promise<Gather
     : unpack(storeHistorySchema, history);
 }
 
-function describeError({ status, message }: ApiCallError): string {
-  if (status === 404 || hasMessageCode(message, "unknown-node-route")) {
+function describeError(error: ApiCallError): string {
+  if (error.status === 404 || hasMessageCode(error, "node-too-old")) {
     return "its Skein version does not support recording; run skein upgrade";
   }
-  return message.replace(/^Cannot read the recording of node \S+: /, "");
+  return error.message.replace(/^Cannot read the recording of node \S+: /, "");
 }
 
 /** Undoes `encodeRecordingData`. */

@@ -125,8 +125,10 @@ async function searchNodes(op: VolumeOperation, nodes: readonly ApiNode[]): Prom
   const errors = await Promise.all(ready.map((node) => checkVolume(op, node)));
   // Any refusal but "no such volume" comes from a node that has it.
   return ready.filter((_, at) => {
-    const { status, message } = errors[at] ?? { status: 409, message: "" };
-    return status === 409 && !hasMessageCode(message, "volume-missing");
+    const error = errors[at];
+    return (
+      error === undefined || (error.status === 409 && !hasMessageCode(error, "volume-missing"))
+    );
   });
 }
 
@@ -161,7 +163,7 @@ async function findPreviousHolder(
     throw refuse(`it already exists on ${names}\n${remedy}`);
   }
   const error = holder.Status.State === "ready" ? await checkVolume(op, holder) : undefined;
-  if (error !== undefined && hasMessageCode(error.message, "volume-in-use")) {
+  if (error !== undefined && hasMessageCode(error, "volume-in-use")) {
     throw toTransferError(op, error);
   }
   return holder;
@@ -181,7 +183,7 @@ async function verifyFile(file: string, what: string): Promise<void> {
 
 function toRestoreError(op: VolumeOperation, error: ApiCallError, flags: Flags): CommandError {
   // A node of an earlier release ignores `replace`.
-  if (flags.replace === true && hasMessageCode(error.message, "volume-exists")) {
+  if (flags.replace === true && hasMessageCode(error, "volume-exists")) {
     const reason = "its node runs an earlier release\nRun: skein upgrade";
     return new CommandError(`Cannot ${op.what}: ${reason}`);
   }

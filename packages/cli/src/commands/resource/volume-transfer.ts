@@ -4,7 +4,7 @@ import { text } from "node:stream/consumers";
 import type { ApiNode } from "@skein/common/api/objects";
 import type { VolumeClaim } from "@skein/common/model/volume-claims";
 import { parseVolumeClaims, withVolumeClaims } from "@skein/common/model/volume-claims";
-import { type ApiCallError, type ApiClient, parseErrorMessage } from "../../api/client.ts";
+import { type ApiCallError, type ApiClient, readApiError } from "../../api/client.ts";
 import { callRoute, toCommandError, updateSpec } from "../shared/requests.ts";
 import type { CommandError } from "../shared/target.ts";
 
@@ -29,9 +29,8 @@ export async function openVolumeArchive(
   const opened = await op.api.stream({ method: "GET", path, timeoutMs: 0 });
   if (!opened.ok) throw toCommandError(opened.error, op.what);
   const archive = opened.value;
-  const status = archive.statusCode ?? 0;
-  if (status === 200) return archive;
-  throw toTransferError(op, { status, message: parseErrorMessage(await text(archive), status) });
+  if (archive.statusCode === 200) return archive;
+  throw toTransferError(op, readApiError(archive, await text(archive)));
 }
 
 /** A node calls every transfer a move, because it does not know the command. */

@@ -1,16 +1,23 @@
+import type { ApiTask } from "@skein/common/api/objects";
 import { expect } from "chai";
 import { suggestRemedy } from "./advice.ts";
 
 describe("the advice for a service that does not run", () => {
-  const failed = { name: "web", failure: "web.1 failed 3 times", output: [] };
+  const spec = { TaskTemplate: { ContainerSpec: { Args: ["nginx:1"] } } };
+  const failed = { name: "web", spec, failure: "web.1 failed 3 times", output: [] };
 
   it("points to images when a program is missing on the node", () => {
-    const failure = "web.1 was rejected (nginx:1 is not on worker-1: no such program in PATH; …)";
-    expect(suggestRemedy({ ...failed, failure })).to.match(/skein service create nginx:1$/);
+    for (const Status of [
+      { Err: "nginx:1 is not on worker-1: no such program in PATH; …" },
+      { Err: "reworded", ErrCode: "missing-program" },
+    ]) {
+      const cause = { task: { Status } as ApiTask };
+      expect(suggestRemedy({ ...failed, cause })).to.match(/skein service create nginx:1$/);
+    }
   });
 
   it("suggests a rollback after a bad update", () => {
-    const advice = suggestRemedy({ ...failed, failure: "update paused due to failure" });
+    const advice = suggestRemedy({ ...failed, cause: { update: "paused" } });
     expect(advice).to.match(/\nTo roll back, run: skein service rollback web$/);
     expect(suggestRemedy(failed)).to.match(/\nTo remove the service, run: skein service rm web$/);
   });

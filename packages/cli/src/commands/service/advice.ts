@@ -1,35 +1,51 @@
 /** Suggests the next command when a service does not run. */
 
-import { hasMessageCode, readMessageValues } from "@skein/common/model/message-codes";
+import type { ApiService, ApiTask } from "@skein/common/api/objects";
+import { hasMessageCode, type MessageCode } from "@skein/common/model/message-codes";
+
+/** What is known about a failure besides its text. */
+export interface FailureCause {
+  /** The task that explains the failure. */
+  readonly task?: ApiTask | undefined;
+  /** A program ran and ended, so its output is worth showing. Without an id, the last to end. */
+  readonly ended?: { readonly taskId?: string | undefined };
+  /** The failure is that of an update, which is now in this state. */
+  readonly update?: "paused" | "rollback_paused" | "rolled-back";
+}
 
 export interface FailedService {
   readonly name: string;
+  readonly spec: ApiService["Spec"];
   readonly failure: string;
+  readonly cause?: FailureCause | undefined;
   /** The last lines of the program's output. */
   readonly output: readonly string[];
   /** A command that the cluster proposed. */
   readonly remedy?: string | undefined;
 }
 
-export function suggestRemedy({ name, failure, output, remedy }: FailedService): string {
+export function hasTaskErrorCode(task: ApiTask | undefined, code: MessageCode): boolean {
+  return hasMessageCode({ code: task?.Status.ErrCode, message: task?.Status.Err }, code);
+}
+
+export function suggestRemedy(failed: FailedService): string {
+  const { name, spec, failure, output, remedy, cause: { task, update } = {} } = failed;
   const remove = `To remove the service, run: skein service rm ${name}`;
   // `skein run nginx`: Docker's `run` takes an image where Skein's takes a program.
-  const [missing] = readMessageValues(failure, "missing-program");
-  if (missing !== undefined && !hasMessageCode(failure, "failed-task")) {
+  if (update === undefined && hasTaskErrorCode(task, "missing-program")) {
+    const { Command = [], Args = [] } = spec.TaskTemplate?.ContainerSpec ?? {};
+    const [missing] = [...Command, ...Args];
     return `${remove}\nIf ${missing} is a container image, run: skein service create ${missing}`;
   }
   const text = `${failure}\n${output.join("\n")}`;
-  const fix = remedy === undefined ? remedyFor(name, text) : `Run: ${remedy}`;
-  if (hasMessageCode(failure, "update-paused")) {
-    return `${fix}\nTo roll back, run: skein service rollback ${name}`;
-  }
-  if (hasMessageCode(failure, "update-rolled-back")) {
-    return `The previous version runs again. ${fix}`;
-  }
+  const fix = remedy === undefined ? remedyFor(name, text, task) : `Run: ${remedy}`;
+  if (update === "paused") return `${fix}\nTo roll back, run: skein service rollback ${name}`;
+  if (update === "rolled-back") return `The previous version runs again. ${fix}`;
   return `${fix}\n${remove}`;
 }
 
-function remedyFor(name: string, text: string): string {
+/** `text` comes from the program or the system, so it has no code. */
+function remedyFor(name: string, text: string, task: ApiTask | undefined): string {
   if (/address (already )?in use|EADDRINUSE/i.test(text)) {
     return `The port is taken. Listen on $HOST, or run: skein service update --own-network ${name}`;
   }
@@ -37,7 +53,7 @@ function remedyFor(name: string, text: string): string {
   if (/could not look up effective user ID|uid not found: \d|No user exists for uid/.test(text)) {
     return `The program needs a named user. Run: skein service update --user NAME ${name}`;
   }
-  if (hasMessageCode(text, "limits-unsupported")) {
+  if (hasTaskErrorCode(task, "limits-unsupported")) {
     return "Limits need cgroups. Remove the limits, or run Skein as root or with skein install.";
   }
   return "Fix the service with skein run --update or skein service update.";

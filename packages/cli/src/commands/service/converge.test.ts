@@ -57,6 +57,25 @@ describe("service convergence", () => {
     expect(pending("no suitable node (insufficient resources on 2 nodes)")).to.equal(undefined);
   });
 
+  it("decides by codes, whatever the messages say", () => {
+    const pending = task("pending");
+    const Status = { ...pending.Status, Err: "reworded", ErrCode: "limits-unsupported" };
+    expect(checkConvergence(service(1), [{ ...pending, Status }])).to.have.property(
+      "tentativeFailure",
+    );
+    const failed = { ...task("failed", { error: "exit 1" }), ID: "x1" };
+    const stopped = (State: string) => {
+      const status = { State, Message: "reworded", FailedTask: "x1" };
+      return service(1, status);
+    };
+    expect(checkConvergence(stopped("paused"), [failed])).to.deep.include({
+      failure: "reworded (exit 1)",
+      cause: { update: "paused", task: failed, ended: { taskId: "x1" } },
+    });
+    const { rollback } = watchUpdate({ isUpdate: false }, stopped("rollback_started"), [failed]);
+    expect(rollback?.failure).to.equal("reworded (exit 1)");
+  });
+
   it("waits while an update goes on", () => {
     expect(checkConvergence(service(1, { State: "updating" }), [task("running")]).done).to.equal(
       false,
@@ -191,7 +210,7 @@ describe("an update that is watched", () => {
     return statuses.reduce(
       (before, status) => watchUpdate(before, service(1, status), []),
       watchUpdate({ isUpdate }, service(1), []),
-    ).rollback;
+    ).rollback?.failure;
   }
 
   it("fails with the cause of an automatic rollback", () => {

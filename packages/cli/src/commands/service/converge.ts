@@ -11,7 +11,7 @@ import {
   isDomainPort,
   parseDomainLabel,
 } from "@skein/common/model/domain";
-import { hasMessageCode, readMessageValues } from "@skein/common/model/message-codes";
+import { readMessageValues } from "@skein/common/model/message-codes";
 import { PUBLISH_ALL, selectListenAddresses } from "@skein/common/model/publish-addresses";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -19,7 +19,7 @@ import { compareNames } from "../../output/order.ts";
 import { createProgressLine, type ProgressLine } from "../../output/progress.ts";
 import { callRoute, getServiceName, getTaskSlot, listTasks } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
-import { suggestRemedy } from "./advice.ts";
+import { type FailureCause, hasTaskErrorCode, suggestRemedy } from "./advice.ts";
 import { waitForCertificates } from "./certificates.ts";
 import { fetchLastOutput } from "./last-output.ts";
 import { WaitReasons } from "./wait-reasons.ts";
@@ -66,6 +66,8 @@ export class ConvergeError extends CommandError {
   }
 }
 
+/** Asks for `UpdateStatus.FailedTask`. */
+const WITH_CODES = { codes: "1" };
 /** The pause between two polls. */
 const POLL_MS = 100;
 /** A program that starts and dies at once must not be taken for one that runs. */
@@ -94,7 +96,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
   let update: UpdateWatch = { isUpdate: options.isSpecNew === true };
   try {
     for (;;) {
-      const service = await callRoute(api, "GET /services/{id}", what, { id });
+      const service = await callRoute(api, "GET /services/{id}", what, { id, query: WITH_CODES });
       const tasks = await listTasks(api, [`service=${id}`], what);
       for (const task of tasks.filter(isAlive)) {
         if (!firstSeen.has(task.ID)) firstSeen.set(task.ID, performance.now());
@@ -107,7 +109,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
       const isStable = (taskId: string) =>
         performance.now() - (firstSeen.get(taskId) ?? 0) >= steadyMs;
       if (now.done && (now.taskIds ?? []).every(isStable)) {
-        if (update.rollback) return await failWithOutput(options, update.rollback, undefined);
+        if (update.rollback) return await failWithOutput(options, service, update.rollback);
         // A global service without a node has converged, but the user expects a task.
         if (service.Spec.Mode?.Global && now.taskIds?.length === 0) await printReason();
         return await describeResult(api, service, now, progress);
@@ -117,7 +119,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
       const hasLasted =
         performance.now() - (suspectSince ?? performance.now()) >= WRONG_PORT_GRACE_MS;
       const failure = now.failure ?? (hasLasted ? now.tentativeFailure : undefined);
-      if (failure !== undefined) return await failWithOutput(options, failure, now.remedy);
+      if (failure !== undefined) return await failWithOutput(options, service, { ...now, failure });
       if (reasons.isDue(performance.now(), tasks)) await printReason();
       progress.update(`${name}: ${now.line}${now.detail}`);
       if (performance.now() > deadline) {
@@ -161,7 +163,7 @@ async function checkService(
   // The tasks were listed before the leader was asked, and may not show the failure yet.
   if (state.failure !== undefined || explained.job?.state !== "failed") return state;
   const latest = await listTasks(api, [`service=${id}`], what);
-  return { ...state, failure: findRepeatedFailure(service, latest, 1) ?? "the job failed" };
+  return { ...state, failure: "the job failed", ...findRepeatedFailure(service, latest, 1) };
 }
 
 async function describeResult(
@@ -177,10 +179,18 @@ async function describeResult(
   return { text: `${state}: ${line}${host === undefined ? "" : formatServiceUrls(service, host)}` };
 }
 
+interface Failure {
+  /** Why waiting cannot help. */
+  readonly failure: string;
+  readonly cause?: FailureCause;
+  /** The command that fixes the failure. */
+  readonly remedy?: string;
+}
+
 export interface UpdateWatch {
   /** An update was under way, so a rollback means that it failed. */
   readonly isUpdate: boolean;
-  readonly rollback?: string;
+  readonly rollback?: Failure;
 }
 
 /**
@@ -192,18 +202,20 @@ export function watchUpdate(
   service: ApiService,
   tasks: readonly ApiTask[],
 ): UpdateWatch {
-  const { State: state, Message: message = "" } = service.UpdateStatus ?? {};
+  const state = service.UpdateStatus?.State;
   if (before.rollback !== undefined) return before;
-  if (hasMessageCode(message, "update-rolled-back")) {
-    return { isUpdate: true, rollback: `${message}${findUpdateError(message, tasks)}` };
+  // A rollback that a user asked for names no task.
+  if (state === "rollback_started" && findFailedTaskId(service) !== undefined) {
+    return { isUpdate: true, rollback: describeUpdateFailure(service, tasks, "rolled-back") };
   }
   if (before.isUpdate && state === "rollback_completed") {
-    return { isUpdate: true, rollback: "update rolled back" };
+    const cause = { update: "rolled-back" } as const;
+    return { isUpdate: true, rollback: { failure: "update rolled back", cause } };
   }
   return state === "updating" ? { isUpdate: true } : before;
 }
 
-interface ConvergeState {
+interface ConvergeState extends Partial<Failure> {
   readonly done: boolean;
   /** "2 of 3 running" */
   readonly line: string;
@@ -211,14 +223,10 @@ interface ConvergeState {
   readonly state?: string;
   /** What the other tasks are doing, for the progress line. */
   readonly detail: string;
-  /** Why waiting cannot help. */
-  readonly failure?: string;
   /** Ids of the tasks once all of them run. The next check is whether they get requests. */
   readonly taskIds?: readonly string[];
   /** A failure that counts only if it lasts, such as listening on another port. */
   readonly tentativeFailure?: string;
-  /** The command that fixes the failure. */
-  readonly remedy?: string;
 }
 
 /** Running tasks count as ready only once the cluster routes requests to them. */
@@ -259,14 +267,9 @@ export function checkConvergence(service: ApiService, tasks: readonly ApiTask[])
   const wanted = isGlobal ? current.length : (mode.Replicated?.Replicas ?? 0);
   const running = current.filter((task) => task.Status.State === "running").length;
   const line = `${running} of ${wanted} running`;
-  const { State: update, Message: message = "" } = service.UpdateStatus ?? {};
+  const update = service.UpdateStatus?.State;
   if (update === "paused" || update === "rollback_paused") {
-    return {
-      done: false,
-      line,
-      detail: "",
-      failure: `${message}${findUpdateError(message, tasks)}`,
-    };
+    return { done: false, line, detail: "", ...describeUpdateFailure(service, tasks, update) };
   }
   const updating = update === "updating" || update === "rollback_started";
   const completed = countCompleted(service, tasks);
@@ -287,10 +290,11 @@ export function checkConvergence(service: ApiService, tasks: readonly ApiTask[])
   const failure = updating ? undefined : findRepeatedFailure(service, tasks);
   const detail = updating ? ", updating" : formatFirstError(current);
   // Waiting may bring free resources or nodes, but never the cgroups that limits need.
-  if (running === 0 && hasMessageCode(detail, "limits-unsupported")) {
-    return { done, line, detail, tentativeFailure: `${line}${detail}` };
+  const task = updating ? undefined : current.find(({ Status }) => Status.Err);
+  if (running === 0 && hasTaskErrorCode(task, "limits-unsupported")) {
+    return { done, line, detail, tentativeFailure: `${line}${detail}`, cause: { task } };
   }
-  return failure === undefined ? { done, line, detail } : { done, line, detail, failure };
+  return { done, line, detail, ...failure };
 }
 
 /** Counts the slots whose task has completed, in a service whose tasks are meant to end. */
@@ -329,8 +333,7 @@ function checkJob(service: ApiService, tasks: readonly ApiTask[]): ConvergeState
   const done = complete === wanted && wanted > 0;
   const failure = done ? undefined : findRepeatedFailure(service, tasks);
   const detail = formatFirstError(ours.filter((task) => task.DesiredState === "complete"));
-  const state = { done, state: "complete", line, detail };
-  return failure === undefined ? state : { ...state, failure };
+  return { done, state: "complete", line, detail, ...failure };
 }
 
 const JOB_HINT = "use --mode replicated-job for a program that exits";
@@ -340,7 +343,7 @@ function findRepeatedFailure(
   service: ApiService,
   tasks: readonly ApiTask[],
   attemptsMin?: number,
-): string | undefined {
+): Failure | undefined {
   const since = service.JobStatus?.LastExecution ?? service.UpdatedAt;
   // A clean exit is a failure for a long-running service, but not for a job.
   const isJob = service.JobStatus !== undefined;
@@ -361,7 +364,11 @@ function findRepeatedFailure(
     const attemptsMax = last.Status.State === "rejected" ? 2 : FAILED_ATTEMPTS_MAX;
     const enough = getRestartCondition(service) === "none" ? 1 : attemptsMax;
     if (ended.length < (attemptsMin ?? enough)) continue;
-    return `${getServiceName(service)}.${slot} ${describeExit(last, ended.length)}`;
+    const failure = `${getServiceName(service)}.${slot} ${describeExit(last, ended.length)}`;
+    return {
+      failure,
+      cause: { task: last, ...(last.Status.State !== "rejected" && { ended: {} }) },
+    };
   }
   return undefined;
 }
@@ -377,24 +384,31 @@ function describeExit(last: ApiTask, count: number): string {
 
 async function failWithOutput(
   { api, id, name, isFollowed = false }: ConvergeOptions,
-  failure: string,
-  remedy: string | undefined,
+  { Spec: spec }: ApiService,
+  { failure, cause, remedy }: Failure,
 ): Promise<never> {
-  const showsOutput = !isFollowed && / failed | ended | failure /.test(failure);
-  const lines = showsOutput
-    ? await fetchLastOutput(api, id, readMessageValues(failure, "failed-task")[0])
-    : [];
+  const ended = isFollowed ? undefined : cause?.ended;
+  const lines = ended === undefined ? [] : await fetchLastOutput(api, id, ended.taskId);
   for (const line of lines) printNotice(`  ${line}`);
   const more = lines.length === 0 ? "" : "; its last output is above";
-  const advice = suggestRemedy({ name, failure, output: lines, remedy });
+  const advice = suggestRemedy({ name, spec, failure, cause, output: lines, remedy });
   throw new ConvergeError(`Cannot run service ${name}: ${failure}${more}`, advice, name);
 }
 
-/** Docker's message names the task that stopped an update. This returns that task's error. */
-function findUpdateError(message: string, tasks: readonly ApiTask[]): string {
-  const [failedId] = readMessageValues(message, "failed-task");
-  const named = tasks.find((task) => task.ID === failedId);
-  return named === undefined ? "" : formatFirstError([named]);
+function findFailedTaskId({ UpdateStatus: status }: ApiService): string | undefined {
+  return status?.FailedTask ?? readMessageValues(status?.Message ?? "", "failed-task")[0];
+}
+
+/** Adds the error of the task that stopped an update to the update's message. */
+function describeUpdateFailure(
+  service: ApiService,
+  tasks: readonly ApiTask[],
+  update: NonNullable<FailureCause["update"]>,
+): Failure {
+  const taskId = findFailedTaskId(service);
+  const named = tasks.filter(({ ID }) => taskId !== undefined && ID === taskId);
+  const failure = `${service.UpdateStatus?.Message ?? ""}${formatFirstError(named)}`;
+  return { failure, cause: { update, task: named[0], ended: { taskId } } };
 }
 
 /** The first reason that a task gives for not running. */

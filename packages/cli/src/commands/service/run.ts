@@ -135,7 +135,7 @@ async function createOrUpdate(
     created.value.Warnings?.forEach(printNotice);
     return created.value.ID;
   }
-  const exists = hasMessageCode(created.error.message, "service-exists");
+  const exists = hasMessageCode(created.error, "service-name-taken");
   if (!exists || !(flags.update === true || isInteractive(flags)))
     throw toCommandError(created.error, what);
   const id = await updateExisting(api, spec, flags);

@@ -19,7 +19,7 @@ export async function updateClusterLabels(
     const query = { version: String(Version.Index) };
     const written = await api.call({ method: "POST", path: "/swarm/update", query, body });
     if (written.ok) return;
-    const isStale = hasMessageCode(written.error.message, "version-conflict");
+    const isStale = hasMessageCode(written.error, "version-conflict");
     if (!isStale || attempt === ATTEMPTS_MAX) throw toCommandError(written.error, what);
   }
 }

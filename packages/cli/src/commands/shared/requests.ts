@@ -59,21 +59,23 @@ export function toCommandError(error: ApiCallError, what: string): CommandError 
 }
 
 /** `Cannot <what>: <reason>`. An error that already has this form is passed on as it is. */
-function formatCallError({ status, message }: ApiCallError, what: string): string {
+function formatCallError(error: ApiCallError, what: string): string {
+  const { status, message } = error;
   if (status === 0) {
     return `Cannot ${what}: the cluster is not responding (${message})\nRun: skein status`;
   }
-  const reason = simplifyErrorMessage(message);
+  const reason = simplifyErrorMessage(error);
   if (reason.startsWith("Cannot ")) return reason;
-  return `Cannot ${what}: ${reason}${findRemedy(message, reason)}`;
+  return `Cannot ${what}: ${reason}${findRemedy(error)}`;
 }
 
-function findRemedy(message: string, reason: string): string {
-  if (hasMessageCode(message, "no-leader")) return "\nRun: skein status";
-  const [kind] = readMessageValues(reason, "not-found");
+function findRemedy(error: ApiCallError): string {
+  if (hasMessageCode(error, "no-leader")) return "\nRun: skein status";
+  const kinds = ["service", "node", "config", "network"] as const;
+  const kind = kinds.find((each) => hasMessageCode(error, `${each}-not-found`));
   if (kind !== undefined) return `\nRun: skein ${kind} ls`;
-  const [taken] = readMessageValues(reason, "service-exists");
-  if (taken === undefined) return "";
+  if (!hasMessageCode(error, "service-name-taken")) return "";
+  const [taken = "NAME"] = readMessageValues(error.message, "service-name-taken");
   return `\nUse skein run --update, choose another --name, or run: skein service rm ${taken}`;
 }
 
@@ -132,7 +134,7 @@ export async function updateSpec<Kind extends "services" | "nodes">(
       body: update.edit(found as Parameters<typeof update.edit>[0]),
     });
     if (response.ok) return { id: found.ID, warnings: response.value?.Warnings ?? [] };
-    const stale = hasMessageCode(response.error.message, "version-conflict");
+    const stale = hasMessageCode(response.error, "version-conflict");
     if (!stale || attempt === UPDATE_ATTEMPTS_MAX) throw toCommandError(response.error, what);
   }
 }

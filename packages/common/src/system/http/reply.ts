@@ -1,7 +1,7 @@
 /** The value that every API handler returns, and the code that writes it to an HTTP response. */
 
 import type { ServerResponse } from "node:http";
-import type { ApiError, Checked } from "../../api/api-error.ts";
+import { type ApiError, type Checked, ERROR_CODE_HEADER } from "../../api/api-error.ts";
 import {
   API_RESPONSE_HEADERS,
   JSON_CONTENT_TYPE,
@@ -166,10 +166,10 @@ export function toBufferedReply(reply: Reply): BufferedReply | undefined {
       return { status: 200, headers: reply.headers, body: reply.text };
     case "error": {
       const { status, code, message } = reply.error;
-      const buffered = bufferedJson(status, { message });
+      const headers: Record<string, string> = { [ERROR_CODE_HEADER]: code, ...JSON_HEADERS };
       // Clients retry such a request. A fixed limit that is reached needs another code.
-      if (code !== "overloaded") return buffered;
-      return { ...buffered, headers: { ...buffered.headers, "Retry-After": "1" } };
+      if (code === "overloaded") headers["Retry-After"] = "1";
+      return { ...bufferedJson(status, { message }), headers };
     }
     case "no-leader":
       return toBufferedReply(NO_LEADER_REPLY);

@@ -85,7 +85,7 @@ export async function serveImageRoute(
     const result = await handle({ store, subject, query, headers, body, response, report, signal });
     if (result !== undefined) return json(result);
   } catch (error) {
-    const { status, message: reason } = ImageError.from(error);
+    const { status, code, message: reason } = ImageError.from(error);
     const message = DOCKER_TEXT.test(reason) ? reason : `Cannot ${verb}: ${reason}`;
     await drainBody(incoming);
     if (!response.headersSent) {
@@ -93,6 +93,7 @@ export async function serveImageRoute(
       if (!incoming.complete) response.setHeader("Connection", "close");
       // Docker reports a bad archive in the stream, and its clients look for it there.
       const isBadArchive = route.name === "image-load" && status === 400;
+      if (code !== undefined) return errorReply(status, code, message);
       if (!isBadArchive) return errorReply(status, "image-error", message);
     }
     report({ errorDetail: { message }, error: message });

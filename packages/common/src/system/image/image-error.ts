@@ -5,9 +5,12 @@ export class ImageError extends Error {
   override readonly name = "ImageError";
   /** The HTTP status for the client. */
   readonly status: number;
+  /** The code of the API error, if it is more specific than `image-error`. */
+  readonly code: string | undefined;
 
-  constructor(status: number, message: string) {
+  constructor(status: number, message: string, code?: string) {
     super(message);
+    this.code = code;
     this.status = status;
   }
 

@@ -21,6 +21,7 @@ import type {
   ServiceSpec,
   UpdateStatus,
 } from "@skein/common/model/service";
+import { findFailedTask } from "@skein/common/model/service";
 import { hasIngressPort } from "../../store/ingress-address.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { addressesWithPrefix, ingressNetworkId, withPrefixLength } from "./network.ts";
@@ -37,6 +38,8 @@ export interface ServiceRenderOptions {
   /** Lists show the image as `host`; inspect keeps the reference as sent. */
   readonly listed: boolean;
   readonly insertDefaults: boolean;
+  /** Adds `UpdateStatus.FailedTask`, which Docker does not have. */
+  readonly codes?: boolean;
   readonly counts: ServiceTaskCounts | undefined;
   /** For the prefix lengths of virtual addresses. */
   readonly view: Pick<ClusterView, "cluster" | "networks">;
@@ -62,7 +65,7 @@ export function serviceToEngine(service: Service, view: ServiceRenderOptions): A
       ...(ports.length === 0 ? {} : { Ports: ports.map(portToEngine) }),
       ...(vips.length === 0 ? {} : { VirtualIPs: vips }),
     },
-    ...(update === undefined ? {} : { UpdateStatus: updateStatus(update) }),
+    ...(update === undefined ? {} : { UpdateStatus: updateStatus(update, view.codes) }),
     ...(view.counts === undefined ? {} : { ServiceStatus: serviceStatus(view.counts) }),
     ...(service.job === undefined ? {} : { JobStatus: jobStatus(service.job) }),
     ...(service.held === undefined ? {} : { HeldChange: heldChange(service.held, view.listed) }),
@@ -126,7 +129,8 @@ function virtualIps(
   return addresses.map((Addr) => ({ NetworkID: networkId, Addr }));
 }
 
-function updateStatus(status: UpdateStatus): ApiUpdateStatus {
+function updateStatus(status: UpdateStatus, hasCodes = false): ApiUpdateStatus {
+  const FailedTask = hasCodes ? findFailedTask(status) : undefined;
   return {
     State: status.state,
     StartedAt: formatWallTime(status.startedAt),
@@ -134,6 +138,7 @@ function updateStatus(status: UpdateStatus): ApiUpdateStatus {
       ? {}
       : { CompletedAt: formatWallTime(status.completedAt) }),
     Message: status.message,
+    ...(FailedTask === undefined ? {} : { FailedTask }),
   };
 }
 

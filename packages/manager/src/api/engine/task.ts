@@ -47,6 +47,17 @@ export function taskToEngine(task: Task, view: TaskRenderContext): ApiTask {
   };
 }
 
+/**
+ * For `brief=1`, which only Skein's clients send. Every task repeats its spec and its networks'
+ * labels, each of which can take a megabyte, so those are empty.
+ */
+export function taskToBrief(task: Task, view: TaskRenderContext): object {
+  const shown = taskToEngine(task, view);
+  const { errorCode: ErrCode } = task.status;
+  const Status = ErrCode === undefined ? shown.Status : { ...shown.Status, ErrCode };
+  return { ...shown, Spec: {}, NetworksAttachments: [], Status };
+}
+
 export type TaskRenderContext = Pick<ClusterView, "cluster" | "networks" | "services"> & NodeLookup;
 
 /** Docker's desired state: `complete` for a job's task, `shutdown` for another that has ended. */

@@ -196,6 +196,17 @@ describe("explain", () => {
     expect(result.ok && result.value).to.deep.include({ serving: 1, problems });
   });
 
+  it("takes the remedy for a warning from its code and ports, whatever its text", () => {
+    const cluster = createCluster();
+    cluster.create("web");
+    cluster.settle();
+    const warning = { warning: "reworded", warningCode: "partly-listening", warningPorts: [443] };
+    cluster.report(cluster.task("web", 1).id, { state: "running", inRotation: true, ...warning });
+    const result = explainObject(cluster.context, "web");
+    const remedy = "listen on port 443, or skein service update --publish-rm 443 web";
+    expect(result.ok && result.value).to.have.nested.property("problems[0].remedy", remedy);
+  });
+
   it("explains how far an update is, and when it will time out", () => {
     const cluster = createCluster();
     cluster.create("web", { replicas: 2 });

@@ -6,11 +6,18 @@
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { taskId } from "@skein/common/ids";
 import { HTTPS_PORT } from "@skein/common/model/domain";
-import { hasMessageCode, readMessageValues } from "@skein/common/model/message-codes";
+import { readWarningPorts } from "@skein/common/model/message-codes";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import type { Service, UpdateStatus } from "@skein/common/model/service";
-import { PARTLY_LISTENING_TEXT, type Slot, type Task, taskName } from "@skein/common/model/task";
+import { findFailedTask } from "@skein/common/model/service";
+import {
+  hasErrorCode,
+  hasWarningCode,
+  type Slot,
+  type Task,
+  taskName,
+} from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
 import { listensOnWrongAddress } from "../../leader/orchestrator/update-phase.ts";
@@ -126,7 +133,7 @@ function findTaskIssue(task: Task): Issue | undefined {
   const problem = `${taskName(task)} ${condition}: ${getDisplayError(status)}`;
   if (status.state === "rejected") {
     // A rejected task never started, so it has no logs.
-    const update = `skein service update ${suggestFlag(status.error)}${serviceName}`;
+    const update = `skein service update ${suggestFlag(task)}${serviceName}`;
     return {
       kind: "task-rejected",
       problem,
@@ -142,34 +149,37 @@ function findTaskIssue(task: Task): Issue | undefined {
 
 function describeWarning(task: Task, problem: string): Advice {
   const { status, serviceName } = task;
-  if (problem.includes(PARTLY_LISTENING_TEXT)) return unusedPorts(task, problem);
+  if (hasWarningCode(status, "partly-listening")) return unusedPorts(task, problem);
   if (status.inRotation === false) return { problem, remedy: `skein logs ${serviceName}` };
   const wait = listensOnWrongAddress(status) ? { isFinal: true } : {};
-  return { problem, ...wait, ...suggestPort(task, problem) };
+  return { problem, ...wait, ...suggestPort(task) };
 }
 
-function suggestFlag(rejection: string): string {
-  if (hasMessageCode(rejection, "missing-directory")) return "--workdir DIR ";
-  return hasMessageCode(rejection, "missing-file") ? "--args 'PROGRAM …' " : "";
+function suggestFlag({ status }: Task): string {
+  if (hasErrorCode(status, "missing-directory")) return "--workdir DIR ";
+  const isMissing = hasErrorCode(status, "missing-file") || hasErrorCode(status, "missing-program");
+  return isMissing ? "--args 'PROGRAM …' " : "";
+}
+
+function listWarningPorts({ status }: Task): readonly number[] {
+  const { warning = "", warningCode, warningPorts = [] } = status;
+  return warningCode === undefined ? readWarningPorts(warning) : warningPorts;
 }
 
 /** The task serves some of its published ports. The others may be unused on purpose. */
-function unusedPorts({ serviceName }: Task, problem: string): Advice {
-  const ports = [...problem.matchAll(/:(\d+) /g)].map(([, port]) => port);
+function unusedPorts(task: Task, problem: string): Advice {
+  const ports = listWarningPorts(task);
   const flags = ports.map((port) => `--publish-rm ${port}`).join(" ");
-  const update = `skein service update ${flags} ${serviceName}`;
+  const update = `skein service update ${flags} ${task.serviceName}`;
   return { problem, remedy: `listen on port ${ports.join(" and ")}, or ${update}` };
 }
 
 /** If the program listens on another port at a reachable address, suggests publishing that port. */
-function suggestPort({ ports, serviceName }: Task, warning: string): Omit<Advice, "problem"> {
-  const [host = "", own, address, wanted] = readMessageValues(warning, "wrong-address");
-  const isOpen = ["0.0.0.0", "[::]", address].includes(host);
-  const port = ports.find(({ targetPort }) => targetPort === Number(wanted));
-  const published = port?.publishedPort ?? 0;
-  if (!isOpen || own === wanted || published === 0) {
-    return { remedy: "listen on $HOST and $PORT" };
-  }
+function suggestPort(task: Task): Omit<Advice, "problem"> {
+  const { ports, serviceName, status } = task;
+  const [wanted, own] = hasWarningCode(status, "wrong-address") ? listWarningPorts(task) : [];
+  const published = ports.find(({ targetPort }) => targetPort === wanted)?.publishedPort ?? 0;
+  if (own === wanted || published === 0) return { remedy: "listen on $HOST and $PORT" };
   const publish = `${published}:${own}`;
   const edit = `--publish-rm ${wanted} --publish-add ${publish}`;
   return { remedy: `skein service update ${edit} ${serviceName}`, publish };
@@ -188,8 +198,9 @@ function mergeByRemedy(issues: readonly Issue[]): readonly Issue[] {
 }
 
 /** "update paused due to failure or early termination of task x: no such program" */
-export function describeUpdateStatus(view: ClusterView, { message }: UpdateStatus): string {
-  const [id] = readMessageValues(message, "failed-task");
+export function describeUpdateStatus(view: ClusterView, status: UpdateStatus): string {
+  const { message } = status;
+  const id = findFailedTask(status);
   const error = id === undefined ? undefined : view.tasks.get(taskId(id))?.status.error;
   return error === undefined ? message : `${message}: ${error}`;
 }

@@ -6,7 +6,9 @@
  *   heartbeats meanwhile, and counts no silence.
  * - live: the worker was welcomed, and receives assignments and routes.
  */
+
 import type { NodeId, SessionId } from "@skein/common/ids";
+import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { Node, NodeDescription } from "@skein/common/model/node";
 import { type Instant, instant, later } from "@skein/common/time";
 import { DISPATCH_VERSION, type TaskReport } from "@skein/common/wire/dispatch-messages";
@@ -114,5 +116,7 @@ export function checkWorkerHello(
   if (phase.kind !== "opened") return "duplicate hello";
   if (removed.has(nodeId)) return "the node was removed from the cluster";
   if (version === DISPATCH_VERSION) return undefined;
-  return `dispatch version ${version} is not supported: this manager requires ${DISPATCH_VERSION}`;
+  return formatLinkRejection(
+    `dispatch version ${version} is not supported: this manager requires ${DISPATCH_VERSION}`,
+  );
 }

@@ -94,7 +94,7 @@ describe("a session", () => {
     {
       name: "another version of the protocol",
       say: { ...hello("w1"), version: 2 },
-      reason: "dispatch version 2 is not supported: this manager requires 1",
+      reason: "[link-rejected] dispatch version 2 is not supported: this manager requires 1",
     },
     {
       name: "a heartbeat before hello",
@@ -517,7 +517,9 @@ describe("assignments", () => {
     const stage = staged();
     assigned(stage);
     expect(beat(stage, [1, 2], 29)).to.deep.equal([]);
-    expect(beat(stage, [1, 2], 1)[0]).to.equal("#1 close: assignments were not taken in time");
+    expect(beat(stage, [1, 2], 1)[0]).to.equal(
+      "#1 close: [link-rejected] assignments were not taken in time",
+    );
   });
 });
 
@@ -728,6 +730,8 @@ describe("statuses", () => {
       status: status("running"),
     }));
     const lines = stage.send(1, { kind: "status", sequence: 1, reports });
-    expect(lines[0]).to.equal("#1 close: more statuses pending than the limit allows");
+    expect(lines[0]).to.equal(
+      "#1 close: [link-rejected] more statuses pending than the limit allows",
+    );
   });
 });

@@ -13,10 +13,12 @@
  *   D10. A node has at most one current connection: a newer one closes the older.
  *   D11. Time during which this manager was stalled does not count as a node's silence.
  */
+
 import { unreachable } from "@skein/common/assert";
 import type { Machine, Wake } from "@skein/common/host/machine";
 import { type NodeId, sessionId } from "@skein/common/ids";
 import { getHeartbeatMs } from "@skein/common/model/cluster";
+import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { Node, NodeDescription } from "@skein/common/model/node";
 import { passThroughValue, type ValueRecorder } from "@skein/common/recording/draws";
 import { earliest, type Instant, later } from "@skein/common/time";
@@ -299,7 +301,7 @@ export class DispatcherMachine implements Dispatcher {
   ): void {
     const { sequence, reports } = message;
     if (this.reporting.status(connection, sequence, reports)) return;
-    this.drop(ctx, connection, "more statuses pending than the limit allows");
+    this.drop(ctx, connection, formatLinkRejection("more statuses pending than the limit allows"));
   }
 
   /** A restarting worker keeps its tasks for a while. A stopping worker's node is down at once. */
@@ -404,7 +406,7 @@ export class DispatcherMachine implements Dispatcher {
       const result = sweepConnection(ctx, connection, this.patience);
       if (result.kind === "open") this.sweepBy(result.checkAt);
       else if (result.kind === "silent") this.timedOut(ctx, connection, result.reason);
-      else this.drop(ctx, connection, result.reason);
+      else this.drop(ctx, connection, formatLinkRejection(result.reason));
     }
   }
 

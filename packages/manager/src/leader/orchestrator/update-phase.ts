@@ -8,7 +8,7 @@
 
 import type { TaskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
-import { NOT_LISTENING_YET_SUFFIX, type Task, type TaskStatus } from "@skein/common/model/task";
+import { hasWarningCode, type Task, type TaskStatus } from "@skein/common/model/task";
 import { TASK_STATES } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import {
@@ -118,6 +118,7 @@ function getTimeoutMs({ spec }: Service, { status, spec: { process } }: Task): n
  * True if the task's warning says that it listens on the wrong address or found its port taken. The
  * warning "does not listen yet" does not count, since that task may still succeed.
  */
-export function listensOnWrongAddress({ warning }: TaskStatus): boolean {
-  return warning !== undefined && !warning.endsWith(NOT_LISTENING_YET_SUFFIX);
+export function listensOnWrongAddress(status: TaskStatus): boolean {
+  if (status.warning === undefined) return false;
+  return !hasWarningCode(status, "not-listening") && !hasWarningCode(status, "partly-listening");
 }

@@ -379,6 +379,15 @@ describe("update", () => {
         cluster.report(cluster.task("web", 1).id, { state: "running", warning });
       },
     },
+    ...[
+      { warningCode: "not-listening", warning: "reworded", waitMs: 300_000 },
+      { warningCode: "wrong-address", warning: "not reworded yet", waitMs: 10_000 },
+    ].map(({ waitMs, ...warning }) => ({
+      name: `has the code ${warning.warningCode}`,
+      waitMs,
+      act: (cluster: SmallCluster) =>
+        cluster.report(cluster.task("web", 1).id, { state: "running", ...warning }),
+    })),
     {
       name: "listens elsewhere",
       waitMs: 10_000,

@@ -190,17 +190,17 @@ function failureAction(service: Service, { failed, slotCount }: Failures): Comma
   if (taskId === undefined || action === "continue") return undefined;
   if (failed.length * 1000 <= maxFailureRatioMilli * slotCount) return undefined;
   const because = `due to failure or early termination of task ${taskId}`;
+  const status = { ...keepStart(service), failedTask: taskId };
   if (isRollback(service)) {
     const message = `rollback paused ${because}`;
-    return setStatus(service, { ...keepStart(service), state: "rollback_paused", message });
+    return setStatus(service, { ...status, state: "rollback_paused", message });
   }
   if (action === "rollback" && service.previousSpec !== undefined) {
     const message = `update rolled back ${because}`;
-    const status = { state: "rollback_started", message, failedTask: taskId } as const;
-    return setStatus(service, { ...keepStart(service), ...status }, true);
+    return setStatus(service, { ...status, state: "rollback_started", message }, true);
   }
   const message = `update paused ${because}`;
-  return setStatus(service, { ...keepStart(service), state: "paused", message });
+  return setStatus(service, { ...status, state: "paused", message });
 }
 
 function keepStart(service: Service): Pick<UpdateStatus, "startedAt" | "failedTask"> {

@@ -1,5 +1,6 @@
 /** Runs the filters. The first one that rejects a node gives the reason that users see. */
 
+import type { MessageCode } from "@skein/common/model/message-codes";
 import type { Node } from "@skein/common/model/node";
 import type { TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
@@ -61,7 +62,7 @@ export function passesFilters(pipeline: FilterPipeline, candidate: NodeCandidate
 export function explainFilters(
   pipeline: FilterPipeline,
   candidates: readonly NodeCandidate[],
-): string {
+): { readonly error: string; readonly errorCode?: MessageCode } {
   const rejections = new Map<NodeFilter, Node[]>();
   for (const candidate of candidates) {
     const filter = pipeline.filters.find((each) => !each.admits(pipeline.needs, candidate));
@@ -75,10 +76,12 @@ export function explainFilters(
     .map((filter) => ({ filter, nodes: rejections.get(filter) ?? [] }))
     .filter(({ nodes }) => nodes.length > 0)
     .sort((a, b) => b.nodes.length - a.nodes.length);
-  if (ordered.length === 0) return "no suitable node";
+  if (ordered.length === 0) return { error: "no suitable node" };
   const reasons = ordered.map(({ filter, nodes }) => filter.explain(nodes.length));
   const [cause = ""] = ordered.flatMap(({ filter, nodes }) => listCauses(pipeline, filter, nodes));
-  return `no suitable node (${reasons.join("; ")})${cause}`.slice(0, SHORT_TEXT_MAX);
+  const error = `no suitable node (${reasons.join("; ")})${cause}`.slice(0, SHORT_TEXT_MAX);
+  const lacksLimits = ordered.some(({ filter }) => filter.name === "limits");
+  return lacksLimits ? { error, errorCode: "limits-unsupported" } : { error };
 }
 
 /** The message ends with the first of these, so that its command can be copied. */

@@ -22,6 +22,7 @@ const INDEXED_TASKS_MAX = 16;
 export interface PlacementExplanation {
   readonly taskId: TaskId;
   readonly error: string;
+  readonly errorCode?: string;
 }
 
 export interface TaskGroup {
@@ -121,13 +122,13 @@ export function explainUnscheduledGroup(
   const candidates = tracker.candidates(first);
   const all = explainFilters(pipeline, candidates);
   const nodes = new Map(candidates.map((node) => [node.info.id, node]));
-  const explain = ({ pinnedTo }: Task): string => {
+  const explain = ({ pinnedTo }: Task): typeof all => {
     if (pinnedTo === undefined) return all;
     const node = nodes.get(pinnedTo);
     return explainFilters(pipeline, node === undefined ? [] : [node]);
   };
   return tasks
-    .map((task) => ({ task, error: explain(task) }))
+    .map((task) => ({ task, ...explain(task) }))
     .filter(({ task, error }) => task.status.error !== error)
-    .map(({ task, error }) => ({ taskId: task.id, error }));
+    .map(({ task, ...reason }) => ({ taskId: task.id, ...reason }));
 }

@@ -67,12 +67,15 @@ function assign(draft: StoreDraft, { taskId, nodeId, generic }: AssignItem): str
  * in state `new` keeps its reason for lacking an address.
  */
 export const applySetPendingReasons: CommandHandler<"explain-tasks"> = (draft, command) => {
-  for (const { taskId, error } of command.items) {
+  for (const { taskId, ...reason } of command.items) {
     const task = draft.tasks.get(taskId);
     if (task === undefined) draft.skip(taskId, "task is gone");
     else if (task.status.state !== "pending") draft.skip(taskId, `task is ${task.status.state}`);
-    else if (task.status.error === error) draft.skip(taskId, "unchanged");
-    else draft.tasks.put({ ...task, status: { ...task.status, error } });
+    else if (task.status.error === reason.error) draft.skip(taskId, "unchanged");
+    else {
+      const { errorCode: _replaced, ...status } = task.status;
+      draft.tasks.put({ ...task, status: { ...status, ...reason } });
+    }
   }
   return draft.accept();
 };

@@ -13,7 +13,7 @@ import {
 } from "../../configs.ts";
 import { configToEngine } from "../../engine/config.ts";
 import { nodeToEngine } from "../../engine/node.ts";
-import { taskToEngine } from "../../engine/task.ts";
+import { taskToBrief, taskToEngine } from "../../engine/task.ts";
 import {
   buildNodeUpdate,
   listNodes,
@@ -75,13 +75,9 @@ const nodeRemove = idempotentWrite(
 
 const taskList = linearizable((backend, request) => {
   const filters = orThrow(readFilters(request, TASK_FILTERS));
-  // Every task repeats its spec and its networks' labels, each of which can take a megabyte.
-  const omitted = isTruthyParameter(getParameter(request, "brief")) && {
-    Spec: {},
-    NetworksAttachments: [],
-  };
+  const render = isTruthyParameter(getParameter(request, "brief")) ? taskToBrief : taskToEngine;
   const tasks = orThrow(listTasks(backend.view, filters));
-  return jsonList(tasks, (task) => ({ ...taskToEngine(task, backend.view), ...omitted }));
+  return jsonList(tasks, (task) => render(task, backend.view));
 });
 
 const taskInspect = linearizable((backend, request) => {

@@ -43,6 +43,7 @@ const serviceInspect = linearizable((backend, request) => {
     serviceToEngine(service, {
       listed: false,
       insertDefaults: defaults,
+      codes: orThrow(parseBoolParameter("codes", getParameter(request, "codes"))),
       counts: undefined,
       view: backend.view,
     }),

@@ -27,6 +27,9 @@ export interface NodeRequestOptions {
   readonly bytesMax: number;
 }
 
+/** The error of a request for a route that the node's version lacks. */
+export const UNKNOWN_ROUTE_ERROR = "it responded with status 404";
+
 type Dialer = Pick<ApiBackend, "dialNode">;
 type NodeResult = Promise<Result<unknown, string>>;
 type NodeText = Promise<Result<string, string>>;
@@ -97,6 +100,7 @@ async function send(agent: NodeHttpAgent, host: string, options: NodeRequestOpti
   const canRetry = sent?.reusedSocket === true && options.signal?.aborted !== true;
   if (!response.ok) return canRetry ? send(agent, host, options) : response;
   const { status, text } = response.value;
+  if (status === 404) return fail(UNKNOWN_ROUTE_ERROR);
   return status === 200 ? ok(text) : fail(`it responded with status ${status}`);
 }
 

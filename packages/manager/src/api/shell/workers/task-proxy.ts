@@ -124,7 +124,7 @@ export class TaskProxy {
       subject === SELF_NODE_ID
         ? config.nodeId
         : view.nodes.list().find(({ id }) => id === subject)?.id;
-    if (nodeId === undefined) return apiError(404, "not-found", `node ${subject} not found`);
+    if (nodeId === undefined) return apiError(404, "node-not-found", `node ${subject} not found`);
     return ok({ nodeId, what: "that machine" });
   }
 
