@@ -14,9 +14,7 @@ Each row has a test, which \`scripts/parity/table.ts\` names.
 
 export function parityPage(): string {
   const sections = PARITY.map(({ title, rows }) =>
-    [`## ${title}`, "", "| Feature | Skein |", "|---|---|", ...rows.map(line)].join(
-      "\n",
-    ),
+    [`## ${title}`, "", "| Feature | Skein |", "|---|---|", ...rows.map(line)].join("\n"),
   );
   return `${[HEAD, ...sections].join("\n").replaceAll("\n## ", "\n\n## ")}\n`.replaceAll(
     "\n\n\n",

@@ -23,7 +23,14 @@ const SILENCE_MS = 1500;
 const PROBE = fileURLToPath(new URL("./reach-probe.cjs", import.meta.url));
 const exec = promisify(execFile);
 
-export const PORTS = { task: 22, target: 3000, published: 8080, open: 9001, closed: 9002, lo: 9003 };
+export const PORTS = {
+  task: 22,
+  target: 3000,
+  published: 8080,
+  open: 9001,
+  closed: 9002,
+  lo: 9003,
+};
 export const HOSTS = { first: 1, second: 2, neighbour: 3, outside: 4, behind: 5 };
 const OUTSIDE = "198.51.100.7";
 const BEHIND = "192.168.76.9";
@@ -113,7 +120,10 @@ export class ReachCluster {
   async startBuild(): Promise<void> {
     const context = join(this.#scratch, "step");
     mkdirSync(context);
-    writeFileSync(join(context, "Dockerfile"), `FROM box\nRUN ${JSON.stringify(this.#sleep("build"))}\n`);
+    writeFileSync(
+      join(context, "Dockerfile"),
+      `FROM box\nRUN ${JSON.stringify(this.#sleep("build"))}\n`,
+    );
     this.#build = this.machines[0].skein("build", "-t", "step", context);
     await this.#enter("build");
   }
@@ -157,7 +167,11 @@ export class ReachCluster {
       targets.flatMap((target) =>
         ["tcp", "udp"].map((transport) => ({
           name: `${source} to ${target} over ${transport}`,
-          isAllowed: isReachable((source === "build" ? "node" : source) as Source, target, this.#plane),
+          isAllowed: isReachable(
+            (source === "build" ? "node" : source) as Source,
+            target,
+            this.#plane,
+          ),
           run: () => this.reaches(source, target, transport),
         })),
       ),
@@ -166,7 +180,9 @@ export class ReachCluster {
     const round = async (): Promise<string[]> => {
       const open = paths.filter(({ name }) => !working.has(name));
       await Promise.all(open.map(async ({ name, run }) => (await run()) && working.add(name)));
-      return paths.filter(({ name, isAllowed }) => isAllowed && !working.has(name)).map(({ name }) => name);
+      return paths
+        .filter(({ name, isAllowed }) => isAllowed && !working.has(name))
+        .map(({ name }) => name);
     };
     await until(DEADLINE_MS, "every allowed path works", async () => {
       const missing = await round();
@@ -175,7 +191,9 @@ export class ReachCluster {
     });
     // Only now is it certain that every target listens.
     await round();
-    return paths.filter(({ name, isAllowed }) => !isAllowed && working.has(name)).map(({ name }) => name);
+    return paths
+      .filter(({ name, isAllowed }) => !isAllowed && working.has(name))
+      .map(({ name }) => name);
   }
 
   /** A node's listening sockets, without those of the probe. */
@@ -222,7 +240,8 @@ export class ReachCluster {
     await hosts.make();
     const [node, outside] = [hosts.address(HOSTS.first), hosts.address(HOSTS.outside)];
     const behind = (hosts.inside(HOSTS.behind)[1] ?? "").replace(/.*\//, "");
-    for (const at of Object.values(HOSTS)) await this.run(at, "echo 0 >/proc/sys/net/ipv4/ip_forward");
+    for (const at of Object.values(HOSTS))
+      await this.run(at, "echo 0 >/proc/sys/net/ipv4/ip_forward");
     await this.run(
       HOSTS.first,
       `ip link add private type veth peer name private netns ${behind}
@@ -235,25 +254,41 @@ export class ReachCluster {
       `ip link set eth0 down; ip address add ${BEHIND}/24 dev private; ip link set private up
       ip route add default via 192.168.76.1`,
     );
-    await this.run(HOSTS.neighbour, `ip route add default via ${node}; ip route add ${OUTSIDE} via ${outside}`);
-    await this.run(HOSTS.outside, `ip address add ${OUTSIDE} dev lo; ip route add ${node} dev eth0 src ${OUTSIDE}`);
+    await this.run(
+      HOSTS.neighbour,
+      `ip route add default via ${node}; ip route add ${OUTSIDE} via ${outside}`,
+    );
+    await this.run(
+      HOSTS.outside,
+      `ip address add ${OUTSIDE} dev lo; ip route add ${node} dev eth0 src ${OUTSIDE}`,
+    );
   }
 
   async #createContainers(): Promise<void> {
     const bin = join(this.#scratch, "box/root/bin");
     cpSync(BUSYBOX, join(bin, "busybox"), { dereference: true });
     symlinkSync("busybox", join(bin, "sleep"));
-    writeFileSync(join(this.#scratch, "box/Dockerfile"), "FROM scratch\nCOPY root /\nSTOPSIGNAL SIGKILL\n");
+    writeFileSync(
+      join(this.#scratch, "box/Dockerfile"),
+      "FROM scratch\nCOPY root /\nSTOPSIGNAL SIGKILL\n",
+    );
     const built = await this.machines[0].skein("build", "-t", "box", join(this.#scratch, "box"));
     expect(built.code, built.text).to.equal(0);
-    const networks = { front: {}, other: { Options: { encrypted: "" } }, internal: { Internal: true } };
+    const networks = {
+      front: {},
+      other: { Options: { encrypted: "" } },
+      internal: { Internal: true },
+    };
     for (const [Name, options] of Object.entries(networks)) {
       if (Name === "internal" && !this.#containers().includes(Name)) continue;
       await this.#post("/networks/create", { Name, Driver: "overlay", ...options });
     }
     for (const name of this.#containers()) {
       if (name === "standalone" || name === "peer") {
-        const { Id } = await this.#post("/containers/create", { Image: "box", Cmd: this.#sleep(name) });
+        const { Id } = await this.#post("/containers/create", {
+          Image: "box",
+          Cmd: this.#sleep(name),
+        });
         await this.#post(`/containers/${Id}/start`);
       } else await this.#createService(name, name in networks ? name : "front");
     }

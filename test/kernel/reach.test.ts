@@ -19,7 +19,9 @@ function listDocumentedPorts(plane: Plane, isManager: boolean): readonly string[
     .filter(([, ports = ""]) => !ports.includes("if you enable it"))
     .filter(([, , nodes = ""]) => isManager || !nodes.includes("Managers"))
     .filter(([, , nodes = ""]) => plane === "kernel" || !nodes.includes("kernel"))
-    .filter(([, , nodes = ""]) => !nodes.includes(plane === "rootless" ? "as root" : "without root"))
+    .filter(
+      ([, , nodes = ""]) => !nodes.includes(plane === "rootless" ? "as root" : "without root"),
+    )
     .flatMap(([, ports = ""]) => ports.match(/\d+\/(?:tcp|udp)/g) ?? []);
 }
 
@@ -84,7 +86,9 @@ for (const plane of ["loopback", "rootless", "kernel"] as const) {
       const send = (source: string, host: string, task: string, node: string): Promise<void> => {
         const to = { address: cluster.address(task), port: PORTS.task };
         const from = { address: cluster.address("same"), port: 1000 };
-        const frame = Buffer.from(encodeDatagramFrame({ from, to, bytes: Buffer.from(source) }, node));
+        const frame = Buffer.from(
+          encodeDatagramFrame({ from, to, bytes: Buffer.from(source) }, node),
+        );
         const hex = frame.toString("hex");
         return cluster.probe(source).call("send", { host, port: TUNNEL_PORT, hex });
       };
@@ -103,11 +107,14 @@ for (const plane of ["loopback", "rootless", "kernel"] as const) {
     });
 
     it("routes between other networks once another program asks for that, and no longer", async () => {
-      const forward = (value: number) => cluster.run(HOSTS.first, `echo ${value} >/proc/sys/net/ipv4/ip_forward`);
+      const forward = (value: number) =>
+        cluster.run(HOSTS.first, `echo ${value} >/proc/sys/net/ipv4/ip_forward`);
       await forward(1);
       await until(DEADLINE_MS, "a route", () => cluster.reaches("neighbour", "behind", "tcp"));
       await forward(0);
-      expect(await cluster.findForbiddenPaths(["behind", "published", "remoteTask"])).to.deep.equal([]);
+      expect(await cluster.findForbiddenPaths(["behind", "published", "remoteTask"])).to.deep.equal(
+        [],
+      );
     });
 
     it("turns forwarding off when the node stops", async () => {

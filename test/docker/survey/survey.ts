@@ -161,7 +161,8 @@ async function tryOnce(
 function finding(what: string, ran: Ran & { readonly expected: number }): Finding {
   if (ran.code === ran.expected) return supported(what);
   const { message, note } = REFUSED_HERE[what] ?? {};
-  if (note !== undefined && message?.test(ran.err)) return { what, verdict: "limited", reason: note };
+  if (note !== undefined && message?.test(ran.err))
+    return { what, verdict: "limited", reason: note };
   const lines = ran.err.split("\n").filter((text) => text.trim() !== "");
   const line = lines.find((text) => text.includes("Error")) ?? lines[0] ?? `exit ${ran.code}`;
   const reason = line.replace(/^.*?(Error response from daemon|Error): /, "").replace(ID, "ID");

@@ -25,7 +25,8 @@ const ignored = (note: string): ComposeKeySupport => ({ support: "ignored", note
 const no = (note: string): ComposeKeySupport => ({ support: "no", note });
 
 const UNSET = "services have no such setting, as in Swarm";
-const PULLED = "a deployment pulls an image that is missing or whose tag has moved; see --resolve-image";
+const PULLED =
+  "a deployment pulls an image that is missing or whose tag has moved; see --resolve-image";
 const AS_ROOT = "without an image, only when the node's agent runs as root";
 const MOUNTS = "on nodes with mount namespaces";
 

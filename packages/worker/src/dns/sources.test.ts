@@ -15,8 +15,20 @@ describe("the sources that DNS answers", () => {
     const sources = allow("10.0.0.0/24, 192.0.2.7,");
     sources.setNodes(["198.51.100.1"]);
     sources.setNodes(["198.51.100.2"]);
-    const all = ["10.0.0.9", "10.0.1.9", "192.0.2.7", "192.0.2.8", "198.51.100.1", "198.51.100.2", ""];
-    expect(all.filter((source) => sources.has(source))).to.deep.equal(["10.0.0.9", "192.0.2.7", "198.51.100.2"]);
+    const all = [
+      "10.0.0.9",
+      "10.0.1.9",
+      "192.0.2.7",
+      "192.0.2.8",
+      "198.51.100.1",
+      "198.51.100.2",
+      "",
+    ];
+    expect(all.filter((source) => sources.has(source))).to.deep.equal([
+      "10.0.0.9",
+      "192.0.2.7",
+      "198.51.100.2",
+    ]);
   });
 
   it("include an address exactly if it has a range's prefix", () => {

@@ -24,9 +24,13 @@ describe("the local routes of a machine", () => {
   it("are found among any other routes", () => {
     const routes = fc.array(fc.tuple(fc.nat(2 ** 32 - 1).map(formatAddress), fc.boolean()));
     const property = fc.property(routes, (all) => {
-      const leaves = all.map(([to, isLocal]) => leaf(to, isLocal ? "/32 host LOCAL" : "/32 link UNICAST"));
+      const leaves = all.map(([to, isLocal]) =>
+        leaf(to, isLocal ? "/32 host LOCAL" : "/32 link UNICAST"),
+      );
       const local = all.filter(([, isLocal]) => isLocal).map(([to]) => `${to}/32`);
-      expect(parseLocalRoutes(["Local:", ...leaves].join("\n")).map(formatSubnet)).to.deep.equal(local);
+      expect(parseLocalRoutes(["Local:", ...leaves].join("\n")).map(formatSubnet)).to.deep.equal(
+        local,
+      );
     });
     fc.assert(property);
   });

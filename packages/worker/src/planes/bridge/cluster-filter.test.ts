@@ -8,8 +8,16 @@ describe("the destinations that a standalone container must not reach on the ker
     const isPrivate = (address: string): boolean => filter.isPrivate({ address, port: 80 }, "tcp");
     expect(isPrivate("192.168.5.2")).to.equal(false);
     const networks = [{ networkId: networkId("own"), address: "192.168.5.2" }];
-    const task = { taskId: taskId("t"), nodeId: nodeId("n"), dataAddress: "", address: "", networks };
-    filter.setRoutes([{ serviceId: serviceId("s"), name: "s", ports: [], backends: [], expected: [task] }]);
+    const task = {
+      taskId: taskId("t"),
+      nodeId: nodeId("n"),
+      dataAddress: "",
+      address: "",
+      networks,
+    };
+    filter.setRoutes([
+      { serviceId: serviceId("s"), name: "s", ports: [], backends: [], expected: [task] },
+    ]);
     const all = ["10.65.3.4", "10.66.3.4", "192.168.5.2", "192.168.5.3"];
     expect(all.filter(isPrivate)).to.deep.equal(["10.65.3.4", "192.168.5.2"]);
     expect(filter.isPrivate({ address: "192.0.2.2", port: 4789 }, "udp")).to.equal(true);

@@ -13,7 +13,10 @@ const settings = (ipv4: Record<string, number>, ipv6?: number): ForwardingSettin
 describe("forwarding on the kernel plane", () => {
   it("is restricted to tasks where no other program has turned it on (W1, W2)", () => {
     const found = settings({ lo: 0, eth1: 0, eth0: SKEIN_FORWARDING, wg0: 1, skein0: 0 }, 0);
-    expect(findTaskOnlyForwarding(found)).to.deep.equal({ interfaces: ["eth0", "eth1"], ipv6: true });
+    expect(findTaskOnlyForwarding(found)).to.deep.equal({
+      interfaces: ["eth0", "eth1"],
+      ipv6: true,
+    });
     const router = settings({ eth0: 1, docker0: 1 }, 1);
     expect(findTaskOnlyForwarding(router)).to.deep.equal({ interfaces: [], ipv6: false });
   });

@@ -5,7 +5,12 @@ import { VipTable } from "./vip-table.ts";
 
 function route(network: string, vip: string, listens: readonly number[]): ServiceRoute {
   const on = { networkId: networkId(network) };
-  const task = { taskId: taskId(network), nodeId: nodeId("n"), dataAddress: "", address: `${vip}0` };
+  const task = {
+    taskId: taskId(network),
+    nodeId: nodeId("n"),
+    dataAddress: "",
+    address: `${vip}0`,
+  };
   return {
     serviceId: serviceId(network),
     name: network,
