@@ -3,15 +3,17 @@ import { execFile } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
-import { createServer } from "node:net";
+import { createServer, type Server } from "node:net";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { networkId, serviceId } from "@skein/common/ids";
+import { networkId, nodeId, serviceId, taskId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { systemRandom } from "@skein/common/system/system-random";
 import { expect } from "chai";
+import { listPortsByAddress } from "../../packages/worker/src/dataplane/shell/proc-sockets.ts";
 import { chooseDnsPort } from "../../packages/worker/src/dns/shell/port.ts";
-import { until } from "../support/wait.ts";
+import { OVERLAY_RETRY_MS } from "../../packages/worker/src/limits.ts";
+import { pause, until } from "../support/wait.ts";
 import {
   BASE_PORT,
   dial,
@@ -126,6 +128,64 @@ describe("overlay networks with real sockets", function () {
     }
     serve();
     await until(10_000, "the socket to close", async () => !(await responses()));
+  });
+
+  /** Binds the port on all addresses, as a program of the host does. */
+  async function listenEverywhere(port: number): Promise<Server> {
+    const server = createServer((socket) => socket.end("host")).listen(port, "0.0.0.0");
+    await once(server, "listening");
+    return server;
+  }
+
+  /** A container of another machine that listens on two ports. */
+  function serveContainer(): void {
+    const backend = { taskId: taskId("far"), nodeId: nodeId("far"), dataAddress: `${NET}.251:1` };
+    const backends = [{ ...backend, address: "10.65.0.9", listens: [PORT + 2, PORT + 3] }];
+    for (const node of nodes) node.send({ kind: "routes", routes: [{ ...route([]), backends }] });
+  }
+
+  const isBound = async (port: number): Promise<boolean> =>
+    (await listPortsByAddress(new Set([VIP_HERE])))?.get(VIP_HERE)?.includes(port) === true;
+
+  it("bind a virtual address only while a plain process is on its network", async () => {
+    await task(0, ["other"]);
+    serveContainer();
+    await pause(3 * OVERLAY_RETRY_MS);
+    (await listenEverywhere(PORT + 2)).close();
+    const client = await task(0);
+    await until(10_000, "the socket", () => isBound(PORT + 2));
+    client.close();
+    await until(10_000, "the socket to close", async () => !(await isBound(PORT + 2)));
+  });
+
+  it("bind every virtual address with --bind-all-virtual-addresses", async () => {
+    const configure = (bindsAll: boolean) =>
+      nodes[0]?.extension?.configure?.({ kind: "overlay-options", dnsRanges: [], bindsAll });
+    serveContainer();
+    configure(true);
+    await until(10_000, "the socket", () => isBound(PORT + 2));
+    configure(false);
+    await until(10_000, "the socket to close", async () => !(await isBound(PORT + 2)));
+  });
+
+  it("take a port that the host released only when a plain process starts", async () => {
+    const program = await listenEverywhere(PORT + 2);
+    serveContainer();
+    await task(0);
+    await until(10_000, "the other port", () => isBound(PORT + 3));
+    await until(10_000, "the warning", () =>
+      /uses its port/.test([...(nodes[0]?.logged ?? [])].join()),
+    );
+    program.close();
+    await pause(3 * OVERLAY_RETRY_MS);
+    expect(await isBound(PORT + 2)).to.equal(false);
+    const placed = { kind: "placed", address: `${NET}.252` } as const;
+    nodes[0]?.extension?.configure?.({
+      ...placed,
+      client: { networks: [{ networkId: BACK, address: "" }] },
+    });
+    await until(10_000, "the socket", () => isBound(PORT + 2));
+    nodes[0]?.extension?.configure?.({ ...placed, client: undefined });
   });
 
   it("answer names as c-ares asks, over UDP and, when long, over TCP", async () => {

@@ -102,7 +102,6 @@ export class ReachCluster {
     }
     const servers = [
       ["local", PORTS.task],
-      ["local", PORTS.target],
       ["remote", PORTS.task],
       ["peer", PORTS.task],
       ["first", PORTS.open],
@@ -114,6 +113,7 @@ export class ReachCluster {
     for (const [name, port, host = "0.0.0.0"] of servers) {
       await this.probe(name).call("serve", { host, port });
     }
+    await this.probe("local").call("serve", { port: PORTS.target, isUdpOnly: true });
   }
 
   /** Starts a build whose step sleeps until `remove`. */
@@ -267,7 +267,7 @@ export class ReachCluster {
   async #createContainers(): Promise<void> {
     const bin = join(this.#scratch, "box/root/bin");
     cpSync(BUSYBOX, join(bin, "busybox"), { dereference: true });
-    symlinkSync("busybox", join(bin, "sleep"));
+    for (const name of ["sleep", "sh", "nc", "cat"]) symlinkSync("busybox", join(bin, name));
     writeFileSync(
       join(this.#scratch, "box/Dockerfile"),
       "FROM scratch\nCOPY root /\nSTOPSIGNAL SIGKILL\n",
@@ -298,10 +298,13 @@ export class ReachCluster {
     const Ports = (Name === "local" ? ["tcp", "udp"] : []).map((Protocol) => {
       return { Protocol, TargetPort: PORTS.target, PublishedPort: PORTS.published };
     });
+    // A published TCP port is ready only if a process of the task listens on it.
+    const server = `nc -ll -p ${PORTS.target} -e cat & exec "$@"`;
+    const Command = [...(Name === "local" ? ["sh", "-c", server, "sh"] : []), ...this.#sleep(Name)];
     return this.#post("/services/create", {
       Name,
       TaskTemplate: {
-        ContainerSpec: { Image: "box", Command: this.#sleep(Name) },
+        ContainerSpec: { Image: "box", Command },
         Networks: [{ Target }],
         Placement: { Constraints: [`node.hostname==host-${Name === "remote" ? 2 : 1}`] },
       },

@@ -7,7 +7,7 @@ const net = require("node:net");
 const QUERY = Buffer.from("000101000001000000000000096c6f63616c686f73740000010001", "hex");
 const received = [];
 
-function serve({ host, port }) {
+function serve({ host, port, isUdpOnly }) {
   const tcp = net.createServer((socket) => socket.on("error", () => undefined).end("hello"));
   const udp = dgram.createSocket("udp4");
   udp.on("message", (bytes, from) => {
@@ -15,7 +15,7 @@ function serve({ host, port }) {
     udp.send("hello", from.port, from.address, () => undefined);
   });
   return Promise.all([
-    new Promise((done, failed) => tcp.once("error", failed).listen(port, host, done)),
+    isUdpOnly || new Promise((done, failed) => tcp.once("error", failed).listen(port, host, done)),
     new Promise((done, failed) => udp.once("error", failed).bind(port, host, done)),
   ]);
 }

@@ -12,12 +12,12 @@ import { whyNotRootless } from "./rootless.ts";
 const readPage = (name: string): string =>
   readFileSync(new URL(`../../docs/operations/${name}.md`, import.meta.url), "utf8");
 
-/** The ports that the manual lists for a node of this plane. */
-function listDocumentedPorts(plane: Plane, isManager: boolean): readonly string[] {
+/** The ports that the manual lists for a node. The first is the manager, with all networks. */
+function listDocumentedPorts(plane: Plane, isFirst: boolean): readonly string[] {
   const rows = [...readPage("requirements").matchAll(/^\| (\d+\/(?:tcp|udp)[^|]*)\|([^|]*)\|/gm)];
   return rows
     .filter(([, ports = ""]) => !ports.includes("if you enable it"))
-    .filter(([, , nodes = ""]) => isManager || !nodes.includes("Managers"))
+    .filter(([, , nodes = ""]) => isFirst || !/Managers|encrypted/.test(nodes))
     .filter(([, , nodes = ""]) => plane === "kernel" || !nodes.includes("kernel"))
     .filter(
       ([, , nodes = ""]) => !nodes.includes(plane === "rootless" ? "as root" : "without root"),
@@ -55,7 +55,7 @@ for (const plane of ["loopback", "rootless", "kernel"] as const) {
       expect(await cluster.findForbiddenPaths()).to.deep.equal([]);
     });
 
-    it("listens on the manual's ports and the published ones, and on no port of a task", async () => {
+    it("listens only on the manual's ports and the published ones", async () => {
       for (const at of [HOSTS.first, HOSTS.second]) {
         const published = [`${PORTS.published}/tcp`, `${PORTS.published}/udp`];
         const expected = [...listDocumentedPorts(plane, at === HOSTS.first), ...published];
@@ -106,7 +106,7 @@ for (const plane of ["loopback", "rootless", "kernel"] as const) {
       expect([...new Set(await received("remote"))]).to.deep.equal(["first"]);
     });
 
-    it("routes between other networks once another program asks for that, and no longer", async () => {
+    it("routes between other networks only while another program asks for that", async () => {
       const forward = (value: number) =>
         cluster.run(HOSTS.first, `echo ${value} >/proc/sys/net/ipv4/ip_forward`);
       await forward(1);

@@ -59,6 +59,8 @@ export class TestNode {
   readonly dnsPort = chooseDnsPort();
   readonly accessDirectory = mkdtempSync(join(tmpdir(), "skein-access-"));
   readonly messages: MessageFromDataPlane[] = [];
+  readonly logged = new Set<string>();
+  readonly extension: ReturnType<typeof createPlaneExtension> | undefined;
   readonly #plane: DataPlaneHost;
   readonly #network: TlsNetwork;
   /** The data plane has closed everything. */
@@ -87,13 +89,14 @@ export class TestNode {
       network: this.#network,
       tcp,
       clock: { ...clock, now: () => later(clock.now(), this.#skippedMs) },
-      log: silentLog,
+      log: { write: (_level: string, message: string) => void this.logged.add(message) },
       metrics,
       post: (message: MessageFromDataPlane) => this.#posted(message),
     };
+    this.extension = random && createPlaneExtension({ ...ports, random });
     this.#plane = new DataPlaneHost({
       ...ports,
-      ...(random !== undefined && { extension: createPlaneExtension({ ...ports, random }) }),
+      ...(this.extension && { extension: this.extension }),
       accessDirectory: this.accessDirectory,
       ended: () => {
         this.hasEnded = true;

@@ -30,9 +30,8 @@ export function parseDnsRanges(text: string): Result<readonly Subnet[], string> 
     if (item === "") continue;
     const range = parseSubnet(item.includes("/") ? item : `${item}/32`);
     if (range === undefined) {
-      return fail(
-        `invalid --dns-allow ${JSON.stringify(item)}: give IPv4 addresses or ranges, such as 10.0.0.0/24`,
-      );
+      const remedy = "give IPv4 addresses or ranges, such as 10.0.0.0/24";
+      return fail(`invalid --dns-allow ${JSON.stringify(item)}: ${remedy}`);
     }
     ranges.push(range);
   }

@@ -4,10 +4,11 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
-import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
+import type { NodeConfig } from "@skein/common/model/node-config";
 import type { MessageFromDataPlane } from "../dataplane/protocol.ts";
 import type { TcpBackend } from "../dataplane/shell/conn.ts";
 import type { DataPlaneExtension } from "../dataplane/shell/extension.ts";
+import { findOwnAddress } from "../dataplane/shell/listen-addresses.ts";
 import { chooseDnsPort } from "../dns/shell/port.ts";
 import type { DnsServerOptions } from "../dns/shell/server.ts";
 import { LoopbackPlaneConnector } from "./loopback/loopback-connector.ts";
@@ -52,7 +53,7 @@ export function createPlaneExtension(options: PlaneExtensionOptions): DataPlaneE
     connections: () => parts().reduce((sum, part) => sum + (part?.connections() ?? 0), 0),
     configure: (message) => overlay?.configure(message),
     overlay: (dialer) => {
-      const dns = { address: getListenHost(config), port: chooseDnsPort() };
+      const dns = { address: findOwnAddress(config), port: chooseDnsPort() };
       const node = { self, address, plane, pool, dns };
       overlay = new OverlayServices({ ...node, ...shared, dialer, broker, connector });
       return overlay;

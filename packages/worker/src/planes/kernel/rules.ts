@@ -264,7 +264,8 @@ const FILTER_CHAINS = `
 chain arrive {
   type filter hook input priority filter
   iifname @inner ct state new ip daddr != GATEWAY reject with icmp type admin-prohibited
-  iifname @inner ct state new meta l4proto { tcp, udp } th dport != 53 reject with icmp type admin-prohibited
+  iifname @inner ct state new tcp dport != 53 reject with icmp type admin-prohibited
+  iifname @inner ct state new udp dport != 53 reject with icmp type admin-prohibited
   ARRIVE-GUARD
 }
 chain pass {

@@ -31,6 +31,7 @@ import { type AddressMapper, DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../..
 import { DnsForwarder, readSystemDnsUpstreams } from "../../dns/shell/forwarder.ts";
 import { DnsServer, type DnsServerOptions } from "../../dns/shell/server.ts";
 import { DnsSources } from "../../dns/sources.ts";
+import { VIP_PORTS_MAX } from "../../limits.ts";
 import type { EgressDestination } from "../kernel/egress-rules.ts";
 import { HOST_LINK_RANGE } from "../kernel/names.ts";
 import { isMachineAddress } from "../machine-addresses.ts";
@@ -39,9 +40,6 @@ import type { LoopbackPlaneConnector } from "./loopback-connector.ts";
 import { ListeningPortWatcher } from "./port-watcher.ts";
 import { VipServer } from "./vip-server.ts";
 import { InnerNetworkView, VipTable } from "./vip-table.ts";
-
-/** Listening sockets that one host opens on the virtual addresses of services. */
-const VIP_PORTS_MAX = 2000;
 
 export interface OverlayOptions {
   readonly self: NodeId;
@@ -83,6 +81,7 @@ export class OverlayServices {
   readonly #plainTasks = new Map<string, readonly NetworkId[]>();
   #plainNetworks: ReadonlySet<NetworkId> = new Set();
   #bindsAll = false;
+  #isOverLimit: boolean | undefined;
   readonly #vips = new VipTable({
     mapAddress: toLoopback,
     proxyAddresses: (backend) => this.#proxyAddresses(backend),
@@ -204,16 +203,12 @@ export class OverlayServices {
 
   #listen(): void {
     if (!this.#isShared) return;
-    const before = this.#vips.refused.length;
     this.#server.reconcile(this.#vips.replace(this.#table));
-    const { refused } = this.#vips;
-    if (refused.length <= before) return;
-    const fields = { limit: VIP_PORTS_MAX, refused: refused.length, first: refused[0] };
-    this.#options.log.write(
-      "warn",
-      "too many ports of virtual addresses for plain processes",
-      fields,
-    );
+    const exceeded = this.#vips.isOverLimit;
+    // The first report also replaces that of a previous data plane.
+    if (exceeded === this.#isOverLimit) return;
+    this.#isOverLimit = exceeded;
+    this.#options.post({ kind: "limit", name: "virtual-ports", exceeded });
   }
 
   /** The node listens at 127.x.y.z for each task of its machine that has a network of its own. */

@@ -1,7 +1,9 @@
 /** Discovers the ports that a node's tasks listen on. */
 import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
+import { TASK_LISTEN_PORTS_MAX } from "@skein/common/limits";
 import { type Instant, untilTickMs } from "@skein/common/time";
+import { selectWithinLimit } from "@skein/common/within-limit";
 import { sharesNodeNetwork } from "../../agent/address.ts";
 import { listPortsByAddress, listPortsInNamespace } from "../../dataplane/shell/proc-sockets.ts";
 
@@ -11,8 +13,6 @@ const LISTEN_SCAN_FAST_MS = 100;
 const LISTEN_SCAN_SLOW_MS = 1000;
 /** A task that listens on no port for this long no longer makes its node scan sockets fast. */
 const LISTEN_SCAN_FAST_FOR_MS = 30_000;
-/** Listening ports reported per task. Only peer-to-peer programs open more. */
-const LISTEN_SCAN_PORTS_MAX = 32;
 
 interface ListeningTask {
   /** The task's own address, on which no other program listens. */
@@ -94,7 +94,8 @@ export class ListeningPortWatcher {
   #compare(taskId: TaskId, watched: Watched, found: readonly number[] | undefined): void {
     if (found === undefined) return;
     const ports = [...new Set(found)].toSorted((a, b) => a - b);
-    const reported = ports.slice(0, LISTEN_SCAN_PORTS_MAX);
+    const known = new Set(watched.reported.split(",").map(Number));
+    const reported = selectWithinLimit(ports, known, TASK_LISTEN_PORTS_MAX);
     if (reported.join() === watched.reported) return;
     watched.reported = reported.join();
     this.#onChange(taskId, reported);

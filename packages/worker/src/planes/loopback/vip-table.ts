@@ -15,6 +15,7 @@ import {
   type ServiceRoute,
   selectPreferredBackends,
 } from "@skein/common/model/routes";
+import { selectWithinLimit } from "@skein/common/within-limit";
 import { DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../../dns/name-table.ts";
 
 export interface VipPort {
@@ -42,8 +43,8 @@ export interface VipTableOptions {
 export class VipTable {
   readonly #options: VipTableOptions;
   #ports = new Map<string, Served>();
-  /** The sockets beyond the limit, as of the last `replace`. */
-  refused: readonly string[] = [];
+  /** Whether the last `replace` left sockets out. */
+  isOverLimit = false;
 
   constructor(options: VipTableOptions) {
     this.#options = options;
@@ -63,9 +64,11 @@ export class VipTable {
       if (backend.networks?.some(({ networkId }) => hasClient(networkId)) !== true) continue;
       for (const address of proxyAddresses(backend)) this.#serve(address, [backend]);
     }
-    const added = [...this.#ports.keys()].filter((key) => !previous.has(key));
-    this.refused = added.slice(portsMax - (this.#ports.size - added.length)); // V3
-    for (const key of this.refused) this.#ports.delete(key);
+    this.isOverLimit = this.#ports.size > portsMax;
+    if (this.isOverLimit) {
+      const kept = new Set(selectWithinLimit([...this.#ports.keys()], previous, portsMax)); // V3
+      this.#ports = new Map([...this.#ports].filter(([key]) => kept.has(key)));
+    }
     for (const [key, port] of this.#ports) port.position = previous.get(key)?.position ?? 0;
     return [...this.#ports.values()];
   }

@@ -20,7 +20,7 @@ const HOST_LINK_TRIES_MAX = 8;
 const HOST_LINK_MTU = 65_535;
 /** Without ARP a device sends frames to its own MAC address, so both ends have this one. */
 const HOST_LINK_MAC = "02:53:6b:65:69:03";
-/** The routing table for sockets that are bound to the link's address, and its rule's preference. */
+/** The routing table for sockets with the link's address, and its rule's preference. */
 const HOST_LINK_TABLE = 243;
 
 /** Does nothing if the link exists. Throws with the system's error message. */

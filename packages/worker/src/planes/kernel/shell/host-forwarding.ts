@@ -1,4 +1,4 @@
-/** Reads and writes the machine's forwarding settings. `../forwarding.ts` has the rules for them. */
+/** Reads and writes the machine's forwarding settings. `../forwarding.ts` has the rules. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import {
   type ForwardingSettings,

@@ -15,7 +15,10 @@ import {
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { isIpv4Address } from "@skein/common/relay/node-address";
 import type { LocalTask, MessageToDataPlane } from "../../../dataplane/protocol.ts";
-import { listInterfaceAddresses } from "../../../dataplane/shell/listen-addresses.ts";
+import {
+  findOwnAddress,
+  listInterfaceAddresses,
+} from "../../../dataplane/shell/listen-addresses.ts";
 import type { NetworkPlane, NetworkPlaneTask, TaskNamespaces } from "../../plane.ts";
 import { ANY_PORT_MAP } from "../balancing-chains.ts";
 import { buildEgressTables, EGRESS_RANGE } from "../egress-rules.ts";
@@ -124,7 +127,8 @@ export class KernelPlane implements NetworkPlane {
   }
 
   async adopt(running: ReadonlySet<TaskId>): Promise<ReadonlySet<TaskId>> {
-    const { address, isInner } = this.#node;
+    const { isInner } = this.#node;
+    const address = findOwnAddress(this.#node);
     this.#mtu = isInner === true ? INNER_NETWORK_MTU : await detectTaskMtu(this.#tools, address);
     this.#hasCtTimeout = await checkCtTimeout(this.#tools);
     if (isInner === true) await setUpInnerNetwork(this.#tools, this.#hasCtTimeout);
@@ -347,7 +351,7 @@ export class KernelPlane implements NetworkPlane {
     const { address, isInner } = this.#node;
     const hosts = [...new Set(this.#hosts.filter(isIpv4Address))];
     if (isInner === true) return [...hosts.filter((host) => host !== address), EGRESS_HOST];
-    const here = new Set(interfaces);
+    const here = new Set([...interfaces, address]);
     return hosts.filter((host) => !host.startsWith("127.") && !here.has(host)).toSorted();
   }
 }
