@@ -1,5 +1,6 @@
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { expect } from "chai";
+import { RELEASES as RELEASED_BUILDS } from "../../test/support/last-release.ts";
 import { readSource } from "./names.ts";
 import { checkReleases, findFormats, getFormats, RELEASES } from "./releases.ts";
 
@@ -14,6 +15,15 @@ describe("the table of releases", () => {
     const problems = checkReleases(RELEASES, SKEIN_VERSION, findFormats(readSource()));
     const remedy = "Raise the version in package.json, and add a row to releases.ts";
     expect(problems, remedy).to.deep.equal([]);
+  });
+
+  it("keeps the command version of each released build", () => {
+    const listed = RELEASED_BUILDS.map((_, at) => getFormats(RELEASES.slice(0, at + 1)));
+    const remedy = "A released row must not change: add a row to releases.ts";
+    expect(
+      listed.map(({ COMMAND_VERSION }) => COMMAND_VERSION),
+      remedy,
+    ).to.deep.equal(RELEASED_BUILDS.map(({ commandVersion }) => commandVersion));
   });
 
   it("rejects every format that rises without the package's version", () => {
