@@ -13,6 +13,7 @@ import { expect } from "chai";
 import { namespacePrefix, nftTableName } from "../../packages/worker/src/planes/kernel/names.ts";
 import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
+import { waitForRoutes } from "../support/routes.ts";
 import { until } from "../support/wait.ts";
 import { NOBODY, whyNotRootless } from "./rootless.ts";
 
@@ -60,11 +61,8 @@ for (const plane of ["kernel", "rootless"] as const) {
         const tasks = (await cluster.wanted("web")).map((task) => textAt(task, "Status", "State"));
         return states.every((state) => state === "ready") && tasks.join() === "running";
       });
-      for (const host of [...cluster.nodes().map(({ address }) => address), "127.0.0.1"]) {
-        await until(30_000, `${host} serves web`, async () => {
-          return (await visit(host)).startsWith("Hello from web.1 ");
-        });
-      }
+      const hosts = [...cluster.nodes(), { address: "127.0.0.1" }];
+      await waitForRoutes(hosts, { port, limitMs: 30_000 });
     }
 
     it("cleans up on down, and is restored by up", async () => {
