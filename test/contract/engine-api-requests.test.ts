@@ -87,7 +87,10 @@ describe("engine-api: requests", () => {
   });
 
   it("asks whether a new port is free, but not for one the cluster itself serves", async () => {
-    cluster.busyPorts.set(9000, "in use on 127.0.0.1 by pid 7 (python3)");
+    cluster.busyPorts.set(9000, {
+      code: "in-use",
+      message: "in use on 127.0.0.1 by pid 7 (python3)",
+    });
     const ports = (port: number) => ({
       EndpointSpec: { Ports: [{ TargetPort: 1, PublishedPort: port }] },
     });
@@ -99,11 +102,16 @@ describe("engine-api: requests", () => {
       "Cannot publish port 9000: it is in use on 127.0.0.1 by pid 7 (python3)\n" +
         "Stop that program, or publish another port.",
     ]);
+    cluster.busyPorts.set(80, { code: "privileged", message: "reserved for root" });
+    const low = await requestApi(socket, "POST /services/create", {
+      body: { ...SPEC, ...ports(80) },
+    });
+    expect(low.message).to.match(/reserved for root\nPublish a port from 1024 up/);
     const free = await requestApi(socket, "POST /services/create", {
       body: { ...SPEC, ...ports(9001) },
     });
     expect(free.status).to.equal(201);
-    cluster.busyPorts.set(9001, "in use by ourselves");
+    cluster.busyPorts.set(9001, { code: "in-use", message: "in use by ourselves" });
     const again = { ...SPEC, Name: "other", ...ports(9001) };
     const taken = await requestApi(socket, "POST /services/create", { body: again });
     expect(taken.message).to.match(/port '9001' is already in use by service 'web'/);

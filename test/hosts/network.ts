@@ -75,7 +75,7 @@ export class BridgedHosts {
     await this.#run(this.#space(at), "nft", rules);
   }
 
-  /** Translates the source of the connections that the host receives, as their sender's NAT would. */
+  /** Translates the source of connections that the host receives, as their sender's NAT would. */
   async translateSource(at: number, { from, to }: { from: string; to: string }): Promise<void> {
     const rules = `
       add table ip router

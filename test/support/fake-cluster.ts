@@ -29,6 +29,7 @@ import type { ApiBackend } from "@skein/manager/api/shell/backend";
 import { type ApiServer, serveApi } from "@skein/manager/api/shell/server";
 import { controllers } from "@skein/manager/leader/controllers";
 import type { ReplicationError } from "@skein/manager/replication/errors";
+import type { UnavailablePort } from "@skein/manager/replication/shell/port-check";
 import type { Command, CommandEnvelope } from "@skein/manager/store/command";
 import { createStore } from "@skein/manager/store/store";
 import { CaServer } from "@skein/manager/trust/ca-server";
@@ -59,7 +60,7 @@ export class FakeCluster {
   /** This many new connections to the leader deliver their request and lose the answer. */
   breakAfterDelivery = 0;
   /** The reason that `checkPort` gives for each busy port. */
-  readonly busyPorts = new Map<number, string>();
+  readonly busyPorts = new Map<number, UnavailablePort>();
   /** Returns the status that a task reports when it is asked to start. */
   start: (task: Task) => Omit<TaskStatus, "at"> = () => ({
     state: "running",

@@ -2,6 +2,7 @@ import { serviceId } from "@skein/common/ids";
 import type { PortSpec, ServiceSpec } from "@skein/common/model/service";
 import { expect } from "chai";
 import type { Command } from "../store/command.ts";
+import { COMMAND_VERSION } from "../store/command-version.ts";
 import { type Bench, createCluster, port, serviceSpec } from "../store/testing.ts";
 import { type PortWrite, validatePortLimit } from "./port-limit.ts";
 
@@ -16,8 +17,10 @@ describe("the limit on published ports", () => {
   let bench: Bench;
   beforeEach(() => {
     bench = createCluster();
+    bench.run({ kind: "raise-version", version: COMMAND_VERSION });
   });
-  const apply = (command: Command) => expect(bench.say(command)).to.equal("accepted");
+  const apply = (command: Command) =>
+    expect(bench.say(command, { version: COMMAND_VERSION })).to.equal("accepted");
   const create = (change: Partial<ServiceSpec>) =>
     apply({ kind: "create-service", serviceId: WEB, spec: serviceSpec("web", change) });
   const version = () => bench.store.view.services.get(WEB)?.version ?? 0;

@@ -6,11 +6,15 @@ import { VIP_PORTS_MAX } from "../limits.ts";
 
 const TEXTS: Readonly<Record<LimitReport["name"], Omit<MachineFault, "check">>> = {
   "listen-addresses": {
-    problem: `published ports listen on only ${PUBLISH_ADDRESSES_MAX} of its addresses, which is the limit`,
+    problem:
+      `published ports listen on only ${PUBLISH_ADDRESSES_MAX} of its addresses, ` +
+      "which is the limit",
     remedy: "Choose the addresses: skein swarm update --publish-addr LIST",
   },
   "virtual-ports": {
-    problem: `its plain processes reach only ${VIP_PORTS_MAX} ports of other services, which is the limit`,
+    problem:
+      `its plain processes reach only ${VIP_PORTS_MAX} ports of other services, ` +
+      "which is the limit",
     remedy: "Give them a network of their own: skein service update --own-network SERVICE",
   },
 };

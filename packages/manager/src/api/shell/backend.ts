@@ -13,6 +13,7 @@ import type { LogCopyStore } from "../../log-copies/log-copies.ts";
 import type { StoreRecorder } from "../../recording/store-recorder.ts";
 import type { ReplicationError } from "../../replication/errors.ts";
 import type { ReplicationAccess } from "../../replication/shell/access.ts";
+import type { UnavailablePort } from "../../replication/shell/port-check.ts";
 import type { CommandError, CommandResult } from "../../store/command.ts";
 import type { RowChange } from "../../store/view.ts";
 import type { CaServer } from "../../trust/ca-server.ts";
@@ -52,7 +53,7 @@ export interface ApiBackend extends ReplicationAccess {
   storeNow(): StoreTime;
   metricsText(): string | Promise<string>;
   /** Resolves to why a port is not free on this node's addresses, or to undefined if it is free. */
-  checkPort(port: number): Promise<string | undefined>;
+  checkPort(port: number): Promise<UnavailablePort | undefined>;
   /** The store's earlier result for this request, if it is still remembered (`Store.requests`). */
   findResult(request: RequestId): Result<CommandResult, CommandError> | undefined;
   /** The store's state as of this call, serialized lazily (`Store.snapshotSlices`). */

@@ -1,6 +1,6 @@
-/** The checks that a write of services passes before it is proposed: its ports must fit and be free. */
+/** Checks a write of services before it is proposed: its ports must fit the limit and be free. */
 import { errorReply, orThrow, type Reply } from "@skein/common/system/http/reply";
-import { PRIVILEGED_PORT_TEXT } from "../../replication/shell/port-check.ts";
+import type { UnavailablePort } from "../../replication/shell/port-check.ts";
 import type { Command } from "../../store/command.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { listPortWrites, type PortWrite, validatePortLimit } from "../port-limit.ts";
@@ -13,6 +13,12 @@ export interface PortAdmission {
   /** The ports that must be free on this machine. */
   readonly newPorts: readonly number[];
 }
+
+const REMEDIES: Readonly<Record<UnavailablePort["code"], string>> = {
+  privileged:
+    "Publish a port from 1024 up, or lower the sysctl net.ipv4.ip_unprivileged_port_start.",
+  "in-use": "Stop that program, or publish another port.",
+};
 
 /** The writes in progress at each manager. Only the leader writes, so it sees them all. */
 const writesInProgress = new WeakMap<ClusterView, Set<readonly PortWrite[]>>();
@@ -54,10 +60,8 @@ async function rejectPortsInUse(
     if (published.has(port)) continue;
     const reason = await backend.checkPort(port);
     if (reason === undefined) continue;
-    const remedy = reason.startsWith(PRIVILEGED_PORT_TEXT)
-      ? "Publish a port from 1024 up, or lower the sysctl net.ipv4.ip_unprivileged_port_start."
-      : "Stop that program, or publish another port.";
-    const message = `Cannot publish port ${port}: it is ${reason}\n${remedy}`;
+    const remedy = REMEDIES[reason.code];
+    const message = `Cannot publish port ${port}: it is ${reason.message}\n${remedy}`;
     return errorReply(400, "port-in-use", message);
   }
   return undefined;

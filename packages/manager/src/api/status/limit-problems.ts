@@ -70,7 +70,8 @@ function findExcessPorts({ ports }: Service, ingress: ExcessPorts): readonly Adv
   if (first === undefined) return [];
   const { mode, protocol, publishedPort } = first;
   const count = PUBLISHED_PORTS_MAX + (excess[mode].get(protocol)?.size ?? 0);
-  const which = `port ${publishedPort}/${protocol}${more.length === 0 ? "" : ` and ${more.length} more`}`;
+  const others = more.length === 0 ? "" : ` and ${more.length} more`;
+  const which = `port ${publishedPort}/${protocol}${others}`;
   const publisher = mode === "host" ? "the service" : "the cluster";
   const problem =
     `${which} may be closed: ${publisher} publishes ${count} ${protocol.toUpperCase()} ports, ` +

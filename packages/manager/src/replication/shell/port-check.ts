@@ -14,25 +14,32 @@ import {
 import type { SocketOwner } from "@skein/common/system/process/socket-owner";
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
 
-export const PRIVILEGED_PORT_TEXT = "reserved for root";
+export interface UnavailablePort {
+  readonly code: "privileged" | "in-use";
+  /** Completes the sentence "The port is …". */
+  readonly message: string;
+}
 
 /** Returns why the port is unavailable, or undefined if it is free or held by this cluster. */
 export async function checkPortIsFree(
   config: NodeConfig,
   setting: PublishAddresses | undefined,
   port: number,
-): Promise<string | undefined> {
+): Promise<UnavailablePort | undefined> {
   for (const address of listCheckedAddresses(config, setting)) {
     const code = await tryListen(address, port);
     // An address that this machine has lost says nothing about the port, or about other nodes.
     if (code === undefined || code === "EADDRNOTAVAIL") continue;
-    if (code === "EACCES") return `${PRIVILEGED_PORT_TEXT} (${address}:${port}: ${code})`;
-    if (code !== "EADDRINUSE") return `not available on ${address} (${code})`;
+    if (code === "EACCES")
+      return { code: "privileged", message: `reserved for root (${address}:${port}: ${code})` };
+    if (code !== "EADDRINUSE")
+      return { code: "in-use", message: `not available on ${address} (${code})` };
     const owners = await findPortListeners(address, port);
     if (owners.some(isOurs)) continue;
     // The port may be free by now: the ingress closes it a moment after a service was removed.
     if (owners.length === 0 && (await tryListen(address, port)) === undefined) continue;
-    return `in use on ${address} by ${owners.map(describeOwner)[0] ?? "another program"}`;
+    const owner = owners.map(describeOwner)[0] ?? "another program";
+    return { code: "in-use", message: `in use on ${address} by ${owner}` };
   }
   return undefined;
 }
