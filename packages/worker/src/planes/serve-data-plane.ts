@@ -1,11 +1,13 @@
 /** Runs a node's data plane with real adapters, in either a thread or a process. */
 import { dirname, join } from "node:path";
+import type { Network } from "@skein/common/io/network";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import {
   getTaskPort,
   SHARED_LOOPBACK,
   usesSharedLoopback,
 } from "@skein/common/model/shared-loopback";
+import { withOwnAddress } from "@skein/common/relay/own-address";
 import { RelayNetwork } from "@skein/common/relay/relay-network";
 import { fail, ok, type Result } from "@skein/common/result";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
@@ -55,7 +57,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const random = systemRandom();
   let reach: Extract<MessageToDataPlaneHost, { kind: "reach" }> | undefined;
   const relayNetwork = new RelayNetwork({
-    network,
+    network: reachOwnManager(network, config),
     demoted: network.demoted,
     clock,
     random,
@@ -95,6 +97,11 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     else plane.handle(message);
   };
   return ok({ handle, retire: () => plane.retire() });
+}
+
+/** The data plane outlives a change of the node's role, so `config.role` may be out of date. */
+function reachOwnManager(tls: TlsNetwork, config: NodeConfig): Network {
+  return withOwnAddress(tls, { ...config, isManager: () => !tls.demoted.has(config.nodeId) });
 }
 
 function setPeers(
