@@ -155,7 +155,7 @@ describe("a node's access", function () {
     expect(await open(managerIdentity, worker, CONTROL_PORT, "/node")).to.equal(undefined);
   });
 
-  it("returns with a promotion, and ends at a worker that was away during the demotion", async () => {
+  it("returns with a promotion, and ends at a worker that missed the demotion", async () => {
     await setRole("manager");
     const dial = () => open(identityOf(changing), worker, CONTROL_PORT, "/node");
     await until(DEADLINE_MS, "the worker accepts the manager", dial);

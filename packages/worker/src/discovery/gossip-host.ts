@@ -61,8 +61,8 @@ export interface GossipHostDeps {
   readonly recording?: { readonly recorder: Recorder } | undefined;
   /** Checks a manager's signature. Absent in the simulator, which has no keys. */
   readonly isSigned?: (table: SignedTable) => boolean;
-  /** Receives the members table, by node id, whenever it changes. */
-  readonly membersListed?: (members: ReadonlyMap<string, MemberInfo>) => void;
+  /** Receives the members table, by node id, whenever it changes or is read from disk. */
+  readonly membersListed?: (members: ReadonlyMap<string, MemberInfo>, isCached: boolean) => void;
 }
 
 export interface GossipCallbacks {
@@ -82,6 +82,8 @@ export class GossipHost {
   readonly #links: GossipLinks;
   readonly #guard: SignedTableVerifier;
   readonly #cache: GossipCacheFile;
+  /** The index of the members table that was read from disk, until the leader confirms it. */
+  #cachedMembersIndex: number | undefined;
   readonly #table: ServingTable;
   readonly #throttle: TableRebuildThrottle;
   readonly #endpoints = new EndpointPublisher();
@@ -134,6 +136,7 @@ export class GossipHost {
       for (const { owner, index, values, signed } of cache?.owners ?? []) {
         // The leader may have sent a newer table while the file was being read.
         if (index <= this.gossip.inspect().spaces.version(nodeId(owner))[2]) continue;
+        if (owner === MEMBERS_NAMESPACE) this.#cachedMembersIndex = index;
         this.#guard.setSignature(nodeId(owner), index, signed);
         const put = values.map(([key, value]) => ({ key, value }));
         const input = { kind: "store", complete: true, put, remove: [] } as const;
@@ -152,6 +155,10 @@ export class GossipHost {
     // The same table may come again, now with a signature.
     if (complete && signed !== undefined) this.#cache.changed();
     this.#driver.submit({ kind: "store", owner, index, complete, put, remove });
+    if (owner !== MEMBERS_NAMESPACE || index !== this.#cachedMembersIndex) return;
+    // Gossip ignores a table that it has, but the leader has just confirmed the cached one.
+    this.#cachedMembersIndex = undefined;
+    this.#membersChanged();
   }
 
   /** Sees a message from the agent to the data plane. Returns true if it must not be forwarded. */
@@ -255,7 +262,8 @@ export class GossipHost {
       if (info !== undefined) members.set(id, info);
     }
     this.moves.update(members);
-    this.#deps.membersListed?.(members);
+    const index = this.gossip.inspect().spaces.version(MEMBERS_NAMESPACE)[2];
+    this.#deps.membersListed?.(members, index === this.#cachedMembersIndex);
     this.#listener.hosts([...members.values()].map(({ address }) => parseNodeHost(address)));
   }
 

@@ -175,7 +175,7 @@ function connectTrust(
     (network.demoted.has(node) && host.node()?.worker.info().connected === true);
   return {
     isSigned: (table) => renewer.isSigned(table, isDenied),
-    membersListed: (members) => peers.setMembers(members),
+    membersListed: (members, isCached) => peers.setMembers(members, isCached),
     trusted: (notice) => {
       machine.setPublishAddresses(notice.publishAddresses);
       peers.setRemoved(notice.removed);

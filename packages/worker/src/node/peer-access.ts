@@ -54,12 +54,15 @@ export class PeerAccess {
     this.#save();
   }
 
-  setMembers(members: ReadonlyMap<string, MemberInfo>): void {
+  /** The cached table is written with a delay, so it may be older than the saved demotions. */
+  setMembers(members: ReadonlyMap<string, MemberInfo>, isCached: boolean): void {
     const before = this.#members;
     const wasDemoted = new Set(this.#demoted);
+    const workers = [...members].filter(([, { role }]) => role === "worker").map(([id]) => id);
     this.#members = members;
-    this.#demoted = [...members].filter(([, { role }]) => role === "worker").map(([id]) => id);
+    this.#demoted = isCached ? [...new Set([...wasDemoted, ...workers])] : workers;
     this.#apply();
+    if (isCached) return;
     // A node that joins as a worker has no manager's certificate, and is not worth a write.
     const isRoleChanged = [...members].some(([id, { role }]) =>
       role === "manager" ? wasDemoted.has(id) : before.get(id)?.role === "manager",

@@ -1,4 +1,4 @@
-/** Which open links end when a node is demoted or its certificate expires, over real connections. */
+/** Which real, open links end when a node is demoted or its certificate expires. */
 import { connect } from "node:tls";
 import { expect } from "chai";
 import { WebSocket } from "ws";
@@ -229,7 +229,8 @@ describe("access over open links", function () {
         caller.isShut = true;
         if (isAttending) await worker.attend(relay);
         const query = (path: string) =>
-          `call=${systemRandom().id()}&path=${path}&query=&back=&to=w1&address=${worker.address}&shut=`;
+          `call=${systemRandom().id()}&path=${path}&query=&back=` +
+          `&to=w1&address=${worker.address}&shut=`;
         const call = async (path: string): Promise<End> => {
           const end = await caller.dial(relay, "/relay", { query: query(path) });
           await until("the links are joined", () => end.received > 0 || end.end !== undefined);
@@ -258,7 +259,7 @@ describe("access over open links", function () {
       await until("another sweep", () => next.end !== undefined);
     }
 
-    it("keeps the links of nodes that renewed, whoever dialled and however they are reached", async () => {
+    it("keeps the links of nodes that renewed, whoever dialled, direct or relayed", async () => {
       const [node, relay] = [await start("w1"), await start("m1")];
       const [dialling, dialled, hidden] = [
         await start("w2", 1),
