@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { READ_ONLY_ENDPOINTS } from "@skein/common/api/read-only";
 import { API_ROUTES } from "@skein/common/api/routes";
+import { requestJoinCertificate } from "@skein/common/system/tls/ca-client";
 import { expect } from "chai";
 import { readCliVersion } from "../support/docker-cli.ts";
 import { Machine } from "../support/machine.ts";
@@ -204,30 +205,24 @@ describe("the API over TCP", function () {
       expect((await logs("--raw", "--grep", "bye")).text).to.include("\u001b[2Jbye\n");
     });
 
-    it("cannot forge a line of the audit log, nor can a node's name one of the status", async () => {
+    it("cannot forge a line of the audit log, nor can a node's name forge one", async () => {
       const forged = "x\nFORGED\u001b[31m\u009b\u202e";
       const path = `/configs/${encodeURIComponent(forged)}`;
       expect(await send({ method: "DELETE", path })).to.match(/^403 /);
-      const node = `/nodes/${subjects["nodes"]}`;
-      const rename = async (Name: string | undefined) => {
-        const { Spec, Version } = JSON.parse(
-          (await machine.request(`GET ${node}`)).bytes.toString(),
-        );
-        const options = { body: { ...Spec, Name }, query: { version: Version.Index } };
-        expect((await machine.request(`POST ${node}/update`, options)).status).to.equal(200);
-      };
-      await rename(forged);
-      const commands = [
-        "audit",
-        "audit --json",
-        "status",
-        "node inspect self",
-        "logs --grep hello web",
-      ];
+      const { Worker: token } = await machine.tokens();
+      const remote = `${machine.address}:2377`;
+      const joined = await requestJoinCertificate({
+        remote,
+        token,
+        name: forged,
+        addresses: [],
+        availability: "drain",
+      });
+      expect(joined.ok, JSON.stringify(joined)).to.equal(true);
+      const commands = ["audit", "audit --json", "status", "node ls"];
       const shown = await Promise.all(commands.map((one) => machine.skein(...one.split(" "))));
-      await rename(undefined);
       expect(shown[0]?.text).to.include("x\\nFORGED\\x1b[31m\\x9b\\u202e");
-      expect(shown[2]?.text).to.include("x\\nFORGED");
+      for (const table of shown.slice(2)) expect(table.text).to.include("x\\nFORGED");
       const file = readFileSync(join(machine.directory, "audit.log"), "utf8");
       for (const text of [...shown.map((one) => one.text), file, machine.output()]) {
         expect(text).not.to.match(/^FORGED|[^\P{Cc}\n]|\p{Bidi_Control}/mu);

@@ -1,4 +1,5 @@
 /** `skein upgrade`: sends a version to each machine in turn, and stops at the first failure. */
+
 import { readFileSync, statSync } from "node:fs";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,6 +16,7 @@ import {
 } from "@skein/common/system/install/program-package";
 import * as v from "valibot";
 import type { ApiClient } from "../../api/client.ts";
+import { escapeLine } from "../../output/terminal.ts";
 import { plural } from "../../output/text.ts";
 import { MACHINE_POLL_MS } from "../../server/limits.ts";
 import { fetchMachineReport, type ListedMachine, listMachines } from "../../server/machines.ts";
@@ -75,7 +77,7 @@ async function upgrade(given: string | undefined, flags: UpgradeFlags): Promise<
   const withinMs = flags.timeout ?? UPGRADE_READY_MS;
   const rollout = { api, tarball: await createPackageTarball(program), withinMs };
   for (const [at, machine] of due.entries()) {
-    printNotice(`Upgrading ${machine.name} (${at + 1} of ${due.length})`);
+    printNotice(`Upgrading ${escapeLine(machine.name)} (${at + 1} of ${due.length})`);
     await waitUntilSafe(rollout, machine);
     await upgradeMachine(rollout, machine);
   }
