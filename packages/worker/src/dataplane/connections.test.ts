@@ -16,6 +16,7 @@ import {
   CONNECT_TIMEOUT_MS_MAX,
   type ConnectionEffect,
   ProxyConnections,
+  RETRIES_MAX,
 } from "./connections.ts";
 import { RETRY_BUDGET_MAX } from "./retry-budget.ts";
 import { ServiceCounters } from "./service-counters.ts";
@@ -122,21 +123,30 @@ describe("client connections", () => {
     expect(port.after(CONNECT_HEDGE_DELAY_MS + GRID).join()).to.contain("connect 3.2");
   });
 
-  it("repeats a request that was lost at another backend, within the budget", () => {
+  it("repeats a request that was lost at another backend, a limited number of times", () => {
     const port = new Port("a", "b");
     port.accept(1);
-    port.connections.connected(port.now, 1, 1);
-    const again = port.text(port.connections.lost(port.now, 1));
-    expect(again).to.deep.equal(["connect 1.2 b"]);
-    for (let i = 0; i < RETRY_BUDGET_MAX - 1; i += 1) {
-      port.connections.connected(port.now, 1, i + 2);
-      expect(port.text(port.connections.lost(port.now, 1))[0]).to.match(/^connect/);
+    for (let attempt = 1; attempt <= RETRIES_MAX; attempt += 1) {
+      port.connections.connected(port.now, 1, attempt);
+      const again = port.text(port.connections.lost(port.now, 1));
+      expect(again).to.deep.equal([`connect 1.${attempt + 1} ${attempt % 2 === 1 ? "b" : "a"}`]);
     }
-    port.connections.connected(port.now, 1, RETRY_BUDGET_MAX + 1);
+    port.connections.connected(port.now, 1, RETRIES_MAX + 1);
     expect(port.text(port.connections.lost(port.now, 1))).to.deep.equal([
       "reject 1 retry budget exhausted",
     ]);
     expect(port.connections.counts()).to.deep.equal({ waiting: 0, connecting: 0, active: 0 });
+  });
+
+  it("repeats lost requests within the budget of their route", () => {
+    const port = new Port("a", "b");
+    const ids = Array.from({ length: RETRY_BUDGET_MAX + 1 }, (_, at) => at + 1);
+    for (const id of ids) {
+      port.accept(id);
+      port.connections.connected(port.now, id, 1);
+    }
+    const kinds = ids.map((id) => port.connections.lost(port.now, id)[0]?.kind);
+    expect(kinds).to.deep.equal([...Array(RETRY_BUDGET_MAX).fill("connect"), "reject"]);
   });
 
   it("rejects new clients at once when all tasks have been down for 5 s", () => {

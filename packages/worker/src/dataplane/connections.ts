@@ -16,18 +16,13 @@
  * C3. A response to an aborted attempt is ignored.
  * C4. A port's units, and its waiting units, are limited in number. Any excess is rejected.
  * C5. An active unit is retried (`lost`) only within a budget, so that a service that fails every
- *     request does not get twice as many.
+ *     request does not get twice as many. One unit is retried at most RETRIES_MAX times.
  * C6. An active request whose node is silent may also be `connecting` (`hedge`), for one round and
  *     within the same budget. It keeps its task until another accepts, and is never rejected.
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { RouteBackend, Transport } from "@skein/common/model/routes";
-import {
-  addDelaySample,
-  createRecentMax,
-  type RecentMax,
-  recentMaxMs,
-} from "@skein/common/recent-max";
+import { addDelaySample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
 import {
   BACKEND_WAIT_MS,
@@ -41,12 +36,15 @@ import { DeadlineQueue } from "./deadline-queue.ts";
 import { IdMap } from "./id-map.ts";
 import type { RequestTarget } from "./request-rules.ts";
 import { RetryBudget } from "./retry-budget.ts";
+import { type RouteUsage, RouteUsageTable } from "./route-usage.ts";
 import type { ServiceCounter, ServiceCounters } from "./service-counters.ts";
 
 /** Connections of a port that wait for a task in rotation. Further ones are reset. */
 const PORT_WAITING_MAX = 2000;
 /** Clients trying several backends at once: if all backends are slow, more tries do not help. */
 const RACES_MAX = 128;
+/** Retries of one request, which may be what crashes the tasks. */
+export const RETRIES_MAX = 5;
 /** Pause between two rounds over backends that all failed. */
 export const BACKEND_RETRY_MS = 100;
 /** The longest timeout of a connection attempt, to which it grows while a route is slow. */
@@ -113,6 +111,7 @@ interface Active {
   readonly client: ClientInfo;
   readonly task: TaskId;
   readonly attempt: number;
+  readonly retries: number;
 }
 
 /** Deadlines are rounded up to this, so that a busy port does not re-arm a timer per connection. */
@@ -171,12 +170,12 @@ export class ProxyConnections {
     const losers = this.#losers(pending, attempt);
     this.#endActive(id); // C6
     this.#settle(pending);
-    const { route, client } = pending;
+    const { route, client, retries } = pending;
     const usage = this.#usage.get(route);
     usage.active += 1;
     usage.downSince = undefined;
     recordConnectTime(now, usage, pending);
-    this.#active.set(id, { route, client, task, attempt });
+    this.#active.set(id, { route, client, task, attempt, retries });
     this.#balancer.began(task);
     return losers.length === 0
       ? [{ kind: "pipe", id, attempt }]
@@ -222,7 +221,7 @@ export class ProxyConnections {
     if (active === undefined) return [];
     this.#balancer.failed(active.task, now);
     if (this.#pending.get(id) !== undefined) return []; // Its hedge goes on as a retry.
-    if (this.#budget.spend(active.route)) return this.#retry(now, id, active); // C5
+    if (this.#spendRetry(active)) return this.#retry(now, id, active);
     return [rejected(id, "down", "retry budget exhausted")];
   }
 
@@ -231,7 +230,7 @@ export class ProxyConnections {
     const active = this.#active.get(id);
     if (active === undefined || this.#pending.get(id) !== undefined) return [];
     if (!this.#balancer.hasOtherReachable(active.route, active.task, now)) return [];
-    return this.#budget.spend(active.route) ? this.#retry(now, id, active) : [];
+    return this.#spendRetry(active) ? this.#retry(now, id, active) : [];
   }
 
   /** Retries waiting clients after a table change, or rejects them if their route is gone. */
@@ -268,12 +267,17 @@ export class ProxyConnections {
     return { waiting, connecting: this.#pending.size - waiting, active: this.#active.size };
   }
 
+  #spendRetry({ route, retries }: Active): boolean {
+    return retries < RETRIES_MAX && this.#budget.spend(route); // C5
+  }
+
   #retry(now: Instant, id: number, active: Active): readonly ConnectionEffect[] {
     this.#count(active.route, "retries");
     this.#usage.get(active.route).pending += 1;
     const pending = createPendingConnection(id, active.route, active.client);
     pending.last = active.task;
     pending.attempt = active.attempt;
+    pending.retries = active.retries + 1;
     return this.#enqueue(now, pending);
   }
 
@@ -468,6 +472,8 @@ export interface PendingConnection {
   triedAt: number;
   /** The number of rounds that ended with a timeout. */
   slowRounds: number;
+  /** How often it has left a task that had accepted it. */
+  retries: number;
   /** Earlier attempts that are still in progress. */
   slow: Map<number, TaskId> | undefined;
   waits: boolean;
@@ -489,6 +495,7 @@ function createPendingConnection(
     task: undefined,
     triedAt: 0,
     slowRounds: 0,
+    retries: 0,
     slow: undefined,
     waits: false,
   };
@@ -496,56 +503,6 @@ function createPendingConnection(
 
 function hasAttemptInFlight(pending: PendingConnection): boolean {
   return pending.task !== undefined || (pending.slow?.size ?? 0) > 0;
-}
-
-export interface RouteUsage {
-  /** Connecting or waiting. */
-  pending: number;
-  waiting: number;
-  active: number;
-  /** When the outage began: no task has answered since then. */
-  downSince: Instant | undefined;
-  /** Set once a connection was slow (`recordConnectTime`). */
-  connectTimes: RecentMax | undefined;
-}
-
-/** Counts the open connections and requests of each route, and tracks when its outage began. */
-class RouteUsageTable {
-  readonly #usage = new Map<RouteKey, RouteUsage>();
-  readonly #isPublished: (key: RouteKey) => boolean;
-
-  constructor(isPublished: (key: RouteKey) => boolean) {
-    this.#isPublished = isPublished;
-  }
-
-  get(key: RouteKey): RouteUsage {
-    let usage = this.#usage.get(key);
-    if (usage === undefined) {
-      usage = { pending: 0, waiting: 0, active: 0, downSince: undefined, connectTimes: undefined };
-      this.#usage.set(key, usage);
-    }
-    return usage;
-  }
-
-  /** Restarts the outage clock of the routes for which the table lists tasks. */
-  endOutages(hasBackends: (key: RouteKey) => boolean): void {
-    for (const [key, usage] of this.#usage) if (hasBackends(key)) usage.downSince = undefined;
-  }
-
-  /**
-   * Forgets a route without clients. A published route that is down is kept, so that new clients
-   * are rejected without waiting.
-   */
-  forgetUnused(key: RouteKey): void {
-    const usage = this.#usage.get(key);
-    if (usage === undefined || usage.active > 0 || usage.pending > 0) return;
-    const down = usage.downSince !== undefined && this.#isPublished(key);
-    if (!down) this.#usage.delete(key);
-  }
-
-  forgetAllUnused(): void {
-    for (const key of [...this.#usage.keys()]) this.forgetUnused(key);
-  }
 }
 
 /**
