@@ -38,6 +38,8 @@ export const ingressOptionsSchema = v.object({
   path: v.exactOptional(shortText),
   /** Names of secrets that each hold a certificate and its key. If set, the ports use TLS. */
   certificates: v.exactOptional(strings),
+  /** How long a task may be silent after its HTTP/1 client has half-closed; 0: no limit. */
+  halfCloseTimeoutMs: v.exactOptional(count),
 });
 export type IngressOptions = Decoded<typeof ingressOptionsSchema>;
 
@@ -50,6 +52,8 @@ export const DEFAULT_INGRESS: IngressOptions = {
   accessLog: "combined",
   answerWithinMs: 60_000,
 };
+
+export const HALF_CLOSE_TIMEOUT_LABEL = "skein.half-close-timeout";
 
 const PREFIX = "skein.";
 type Draft = { -readonly [K in keyof IngressOptions]: IngressOptions[K] };
@@ -126,6 +130,17 @@ export function parseIngressOptions(
   }
   if (http) draft.protocol = "http";
   return ok(draft);
+}
+
+/**
+ * The options for a service's route. They include a label that `parseIngressOptions` ignores:
+ * `apply` calls that function, so managers of all releases must agree on its result.
+ */
+export function readRouteOptions(labels: Readonly<Record<string, string>>): IngressOptions {
+  const options = parseIngressOptions(labels);
+  if (!options.ok) return DEFAULT_INGRESS;
+  const halfCloseTimeoutMs = readStoredDuration(labels[HALF_CLOSE_TIMEOUT_LABEL]);
+  return { ...options.value, ...(halfCloseTimeoutMs !== undefined && { halfCloseTimeoutMs }) };
 }
 
 /** Labels of users and of other parts of Skein are ignored here. */

@@ -11,8 +11,9 @@ const UNTOUCHED: IngressOptions = { ...DEFAULT_INGRESS, protocol: "tcp" };
  */
 export function resolveHostModeOptions(service: ServiceRoute | undefined): IngressOptions {
   if (service === undefined) return DEFAULT_INGRESS;
-  const { protocol, certificates, trustForwarded, accessLog, answerWithinMs } =
+  const { protocol, certificates, trustForwarded, accessLog, answerWithinMs, halfCloseTimeoutMs } =
     service.ingress ?? DEFAULT_INGRESS;
   if (protocol !== "http" && certificates === undefined) return UNTOUCHED;
-  return { ...DEFAULT_INGRESS, trustForwarded, accessLog, answerWithinMs };
+  const halfClose = halfCloseTimeoutMs === undefined ? {} : { halfCloseTimeoutMs };
+  return { ...DEFAULT_INGRESS, trustForwarded, accessLog, answerWithinMs, ...halfClose };
 }

@@ -39,6 +39,7 @@ describe("labels for settings that Docker has no flag for", () => {
       "skein.placement.wait": "2w",
       "skein.lb.slow-start": "1m30s",
       "skein.http.answer-within": "1h",
+      "skein.half-close-timeout": "0",
       "skein.singleton": "true",
       "skein.singleton.lease": "1m30s",
       own: "1h30m",
@@ -51,6 +52,7 @@ describe("labels for settings that Docker has no flag for", () => {
       "skein.placement.wait": "1209600s",
       "skein.lb.slow-start": "90000ms",
       "skein.http.answer-within": "3600s",
+      "skein.half-close-timeout": "0ms",
       own: "1h30m",
     });
     expect(spec.task.process.labels).to.deep.equal({ "skein.singleton.lease": "90000ms" });

@@ -9,7 +9,7 @@ import {
   readStoredDuration,
   toStoredDuration,
 } from "@skein/common/model/duration-label";
-import { parseIngressOptions } from "@skein/common/model/ingress-options";
+import { HALF_CLOSE_TIMEOUT_LABEL, parseIngressOptions } from "@skein/common/model/ingress-options";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { UPDATE_STANDBY_MS_MAX } from "../../limits.ts";
 import { NODE_WAIT_LABEL, VOLUME_PLACEMENT_LABEL } from "../../store/volume-locations.ts";
@@ -35,7 +35,7 @@ const KNOWN = [
   ...["skein.schedule", "skein.schedule.missed", "skein.schedule.overlap"],
 ];
 
-const DURATION_LABELS = [DEADLINE_LABEL, STANDBY_LABEL, NODE_WAIT_LABEL];
+const DURATION_LABELS = [DEADLINE_LABEL, STANDBY_LABEL, NODE_WAIT_LABEL, HALF_CLOSE_TIMEOUT_LABEL];
 const INGRESS_DURATION_LABELS = ["skein.lb.slow-start", "skein.http.answer-within"];
 
 /** The labels with their durations in the stored form. Inspect still shows what the client sent. */

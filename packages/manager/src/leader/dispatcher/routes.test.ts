@@ -49,3 +49,21 @@ describe("suspects in a route", () => {
     expect(JSON.stringify(v.parse(serviceRouteSchema, route))).to.equal(JSON.stringify(route));
   });
 });
+
+describe("options in a route", () => {
+  function getOptions(labels: Readonly<Record<string, string>>) {
+    const cluster = new SmallCluster();
+    cluster.create("web", { replicas: 1, ports: [PORT], labels });
+    return v.parse(serviceRouteSchema, listRoutes(cluster.view)[0]).ingress;
+  }
+
+  it("include the half-close timeout only if its label is set", () => {
+    expect(getOptions({})).to.equal(undefined);
+    expect(getOptions({ "skein.half-close-timeout": "0s" })).to.include({ halfCloseTimeoutMs: 0 });
+  });
+
+  it("survive an invalid timeout, which an older manager accepts", () => {
+    const options = getOptions({ "skein.half-close-timeout": "never", "skein.protocol": "http" });
+    expect(options).to.include({ protocol: "http" }).and.not.have.property("halfCloseTimeoutMs");
+  });
+});

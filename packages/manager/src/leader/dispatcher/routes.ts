@@ -13,7 +13,7 @@
 import type { ServiceId } from "@skein/common/ids";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { isDomainPort } from "@skein/common/model/domain";
-import { DEFAULT_INGRESS, parseIngressOptions } from "@skein/common/model/ingress-options";
+import { DEFAULT_INGRESS, readRouteOptions } from "@skein/common/model/ingress-options";
 import type { Node } from "@skein/common/model/node";
 import type {
   RouteBackend,
@@ -124,9 +124,8 @@ function isOnReadyNode(view: ClusterView, { nodeId }: Task): boolean {
 
 /** Omits the options if they are the defaults, as they are for most services. */
 function ingressField(service: Service): Pick<ServiceRoute, "ingress"> {
-  const options = parseIngressOptions(service.spec.labels);
-  if (!options.ok || isSame(options.value, DEFAULT_INGRESS)) return {};
-  return { ingress: options.value };
+  const ingress = readRouteOptions(service.spec.labels);
+  return isSame(ingress, DEFAULT_INGRESS) ? {} : { ingress };
 }
 
 /**

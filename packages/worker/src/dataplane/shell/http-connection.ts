@@ -22,7 +22,7 @@ const HTTP_HEAD_WITHIN_MS = 10_000;
 export const HTTP_IDLE_MS = 60_000;
 /**
  * A client that has ended its half has left, unless a write shows otherwise. So its request is
- * cancelled once there was nothing to send to it for this long.
+ * cancelled once there was nothing to send to it for this long, unless its service sets a time.
  */
 const HTTP_HALF_CLOSED_MS = 2000;
 const EMPTY = Buffer.alloc(0);
@@ -125,15 +125,18 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   }
 
   #tickRequest(exchange: HttpExchange, now: number): void {
-    if (this.#ended) {
-      if (this.conn.bytesWritten > this.#seenOut) this.#since = now;
-      this.#seenOut = this.conn.bytesWritten;
-      if (now - this.#since > HTTP_HALF_CLOSED_MS) return this.conn.reset();
-    }
+    if (this.#ended && this.#hasClientLeft(exchange, now)) return this.conn.reset();
     if (exchange.wantsBody() || !exchange.awaitsResponse()) return;
     const timeoutMs = this.context.options(exchange.service).answerWithinMs;
     if (timeoutMs > 0 && now - this.#since > timeoutMs) exchange.timedOut();
     else exchange.hedgeIfSilent();
+  }
+
+  #hasClientLeft({ service }: HttpExchange, now: number): boolean {
+    if (this.conn.bytesWritten > this.#seenOut) this.#since = now;
+    this.#seenOut = this.conn.bytesWritten;
+    const timeoutMs = this.context.options(service).halfCloseTimeoutMs ?? HTTP_HALF_CLOSED_MS;
+    return timeoutMs > 0 && now - this.#since > timeoutMs;
   }
 
   isSending(): boolean {
