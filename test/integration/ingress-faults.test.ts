@@ -26,6 +26,7 @@ import type { Random } from "@skein/common/io/random";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { expect } from "chai";
+import { READ_BUFFER_BYTES } from "../../packages/worker/src/limits.ts";
 import { seededRandom } from "../sim/seeded-random.ts";
 import { createSelfSigned } from "../support/tls.ts";
 import { eventually, within } from "../support/wait.ts";
@@ -47,6 +48,8 @@ const SEED = Number(process.env["SKEIN_INGRESS_SEED"] ?? 1);
 const BUSY_RUNS_MAX = 16;
 /** Longer than the timeout of a link, and shorter than any other that could end a request. */
 const RUN_MS_MAX = 30_000;
+/** A task sends its response in two chunks. */
+const CHUNK_FRAMING_BYTES_MAX = 2 * "fffff\r\n\r\n".length + "0\r\n\r\n".length;
 const BYTES = createHash("shake256", { outputLength: 2 ** 21 })
   .update("bodies")
   .digest();
@@ -222,28 +225,30 @@ describe(`ingress with faulty clients and tasks (seed ${SEED})`, function () {
   async function expectNothingOpen(): Promise<void> {
     for (const at of [LOCAL, REMOTE, LOST]) {
       const gauge = /^skein_(ingress_open|streams_relayed|\w*task\w*open)\S* [1-9].*/gm;
-      expect((await node(at).scrape()).match(gauge)).to.equal(null);
+      expect((await node(at).scrape()).match(gauge)?.join("; "), `node ${at}`).to.equal(undefined);
     }
     const isLink = (port: number): boolean => node(0).dataAddress.endsWith(`:${port}`);
     const sockets = listOpenSockets(NET);
     expect(sockets.filter((it) => !isLink(it.localPort) && !isLink(it.remotePort))).to.eql([]);
   }
 
-  /** A request that reached its task has one line, with no more bytes than the task sent. */
+  /** A request that reached its task has one line, with a size between received and sent bytes. */
   function expectLogged(): void {
     const { accessDirectory } = node(0);
     const lines = readdirSync(accessDirectory)
       .flatMap((name) => readFileSync(join(accessDirectory, name), "utf8").split("\n").slice(0, -1))
       .map((line): { target: string; status: number; bytes: number } => JSON.parse(line));
-    for (const { fault, request, response } of runs.values()) {
+    for (const { fault, request, response, receivedBytes } of runs.values()) {
       const { id, protocol, download, framing } = fault;
       if (protocol === "TCP" || request === undefined) continue;
       const [line, ...more] = lines.filter(({ target }) => target === `/${id}`);
       expect([line?.target, more.length]).to.eql([`/${id}`, 0]);
       // Over HTTP/1.1 the count includes the framing of chunks.
-      if (framing === "chunked" && (protocol === "HTTP/1.1" || protocol === "TLS")) continue;
-      if (response === "whole") expect(line?.bytes, id).to.equal(download.length);
-      else expect(line?.bytes, id).to.be.at.most(download.length);
+      const hasChunks = framing === "chunked" && (protocol === "HTTP/1.1" || protocol === "TLS");
+      const bytesMax = download.length + (hasChunks ? CHUNK_FRAMING_BYTES_MAX : 0);
+      // A write that was cut off is not counted.
+      const bytesMin = receivedBytes - (response === "whole" ? 0 : 2 * READ_BUFFER_BYTES);
+      expect(line?.bytes, id).to.be.within(bytesMin, bytesMax);
     }
   }
 

@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 import { connect } from "node:tls";
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import { expect } from "chai";
+import { HTTP2_HEAD_BYTES_MAX } from "../../packages/worker/src/dataplane/http/limits.ts";
 import { createSelfSigned } from "../support/tls.ts";
 import { until } from "../support/wait.ts";
 import { BASE_PORT, routeTo, TestTask, useNodes } from "./support/dataplane.ts";
@@ -130,6 +131,18 @@ describe("ingress with HTTP/2", function () {
         [204, 0, 0],
       ],
     );
+  });
+
+  it("resets a request whose headers exceed the limit, and serves the next", async () => {
+    const server = createServer({ maxHeaderSize: LARGE.length }, (_request, it) => it.end());
+    await publish([(socket) => server.emit("connection", socket)]);
+    const options = { rejectUnauthorized: false, maxSendHeaderBlockLength: LARGE.length };
+    client = http2.connect(`https://${node(0).address}:${port}`, options);
+    const half = "x".repeat(HTTP2_HEAD_BYTES_MAX / 2);
+    expect((await send({ a: half, b: half.slice(1024) })).headers[":status"]).to.equal(200);
+    const { rstCode } = await send({ a: half, b: half });
+    expect(rstCode).to.equal(http2.constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    expect((await send({})).headers[":status"]).to.equal(200);
   });
 
   it("retries a request whose task fails, and resets a truncated response", async () => {

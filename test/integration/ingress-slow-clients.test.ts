@@ -65,6 +65,8 @@ describe("ingress with slow clients", function () {
   let routes: ReturnType<typeof routeTo>[] = [];
   let port = BASE_PORT + 3400;
   let lastNode = 80;
+  /** By whether TLS is used. */
+  const queuedSizes = new Map<boolean, number>();
   const node = (at: number): TestNode => nodes[at] ?? expect.fail("no such node");
 
   beforeEach(async function () {
@@ -86,7 +88,7 @@ describe("ingress with slow clients", function () {
     [nodes, tasks, sockets, routes] = [[], [], [], []];
   });
 
-  async function publish(at: number, serve: (socket: Socket) => void, isTls = false) {
+  async function publish(at: number, serve: (socket: Socket) => void, isTls = false, options = {}) {
     const task = new TestTask(node(at), BASE_PORT + 987);
     tasks.push(task);
     await task.start((socket) => {
@@ -95,7 +97,7 @@ describe("ingress with slow clients", function () {
     });
     port += 1;
     const site = { host: node(0).address, port };
-    const ingress = { ...DEFAULT_INGRESS, ...(isTls && { certificates: ["site"] }) };
+    const ingress = { ...DEFAULT_INGRESS, ...options, ...(isTls && { certificates: ["site"] }) };
     routes = [...routes, { ...routeTo(port, [task]), ingress }];
     node(0).send({ kind: "routes", routes });
     await node(0).waitFor("listening", (message) => message.publishedPort === site.port);
@@ -130,11 +132,14 @@ describe("ingress with slow clients", function () {
 
   /** The size of a response that the ingress reads in full, but cannot hand to the kernel. */
   async function findQueuedSize(isTls: boolean): Promise<number> {
+    const known = queuedSizes.get(isTls);
+    if (known !== undefined) return known;
     const site = await publish(0, sendBytes, isTls);
     const socket = get(site, BODY.length, { isTls });
-    const written = await untilQuiet(site);
+    const size = (await untilQuiet(site)) - 128 * KIB;
     socket.destroy();
-    return written - 128 * KIB;
+    queuedSizes.set(isTls, size);
+    return size;
   }
 
   async function skip(milliseconds: number, ticks = 1): Promise<void> {
@@ -188,7 +193,7 @@ describe("ingress with slow clients", function () {
     });
   }
 
-  it("keeps what the kernel holds for a client that sends late, and closes in the end", async () => {
+  it("keeps what the kernel holds for a client that sends late, and then closes", async () => {
     const site = await publish(0, sendBytes);
     const [late, idle] = [get(site, MIB), get(site, MIB)];
     await untilQuiet(site);
@@ -225,6 +230,19 @@ describe("ingress with slow clients", function () {
     await within(WAIT_MS, "the reset", new Promise((done) => client.resume().once("close", done)));
     expect(text.match(/200 OK/g)).to.have.lengthOf(2);
     await untilClosed(site);
+  });
+
+  it("lets a half-closed client wait for a silent task if its service says so", async () => {
+    const requests: Socket[] = [];
+    const serve = (socket: Socket): void => void socket.once("data", () => requests.push(socket));
+    const request = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";
+    const patient = send(await publish(0, serve, false, { halfCloseTimeoutMs: 0 }), request).end();
+    await until(WAIT_MS, "the request arrives", () => requests.length > 0);
+    // The reset of a later client shows that the default time has passed.
+    const other = send(await publish(0, serve), request).end();
+    expect(await within(WAIT_MS, "the reset", countBody(other))).to.equal(0);
+    requests[0]?.write(`${OK}Content-Length: 2\r\n\r\nok`);
+    expect(await countBody(patient)).to.equal(2);
   });
 
   it("delivers a whole upload to a slow task that ended its half first", async () => {

@@ -45,12 +45,15 @@ export class FaultRun {
   step = "a connection";
   request: Outcome | undefined;
   response: Outcome | undefined;
+  /** How much of the response's body the client got. */
+  receivedBytes = 0;
   readonly fault: Fault;
   readonly #deps: FaultDeps;
   readonly #arrived = createSignal<TaskEnd>();
   /** The actor has done something after which the other side sends nothing more. */
   readonly #left = createSignal<undefined>();
   #hasLeft = false;
+  #isOver = false;
   #task: TaskEnd | undefined;
 
   constructor(fault: Fault, deps: FaultDeps) {
@@ -64,6 +67,8 @@ export class FaultRun {
     this.#armHead("task", task.wire);
     task.accept();
     this.#arrived.resolve(task);
+    // A request can arrive after its client has left. A tunnel's task closes when its input ends.
+    if (this.#isOver && isTunnel(this.fault.protocol)) void task.over.then(() => task.wire.end());
   }
 
   async run(at: { readonly host: string; readonly port: number }): Promise<void> {
@@ -72,6 +77,8 @@ export class FaultRun {
       await Promise.race([this.#exchange(client), this.#left.promise]);
       await this.#observe(client);
     } finally {
+      this.#isOver = true;
+      this.receivedBytes = client.response.receivedBytes;
       client.wire.destroy();
       const wire = this.#task?.wire;
       if (wire !== undefined) wire.isSlow = false;
