@@ -11,6 +11,7 @@ import { Duplex } from "node:stream";
 import * as tls from "node:tls";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import { expect } from "chai";
+import { SPLICE_QUEUE_BYTES_MAX } from "../../packages/worker/src/limits.ts";
 import { createSelfSigned } from "../support/tls.ts";
 import { pause, until, within } from "../support/wait.ts";
 import {
@@ -48,10 +49,12 @@ function sendBytes(socket: Socket): void {
   });
 }
 
-async function countBody(socket: Socket): Promise<number> {
+/** Reads until the connection closes. Ends its own half at `endAt` bytes. */
+async function countBody(socket: Socket, endAt?: number): Promise<number> {
   let count: number | undefined;
   socket.on("data", (bytes: Buffer) => {
     count = (count ?? -(bytes.indexOf("\r\n\r\n") + 4)) + bytes.length;
+    if (count === endAt) socket.end();
   });
   await new Promise((resolve) => socket.resume().once("close", resolve));
   return count ?? 0;
@@ -117,20 +120,28 @@ describe("ingress with slow clients", function () {
     return send(site, `GET /${size} HTTP/1.1\r\nHost: a\r\n${fields}\r\n\r\n`, isTls);
   }
 
+  /** The bytes that the ingress has sent or queued for the site's clients. */
+  async function readWrittenBytes(site: Site): Promise<number> {
+    const pattern = new RegExp(`bytes_total.(?=.*"out").*"web${site.port}".* (\\d+)`);
+    return Number(pattern.exec(await node(0).scrape())?.[1] ?? 0);
+  }
+
   /** Waits until the ingress writes no more to the site's clients. Returns how much it wrote. */
   async function untilQuiet(site: Site): Promise<number> {
-    const pattern = new RegExp(`bytes_total.(?=.*"out").*"web${site.port}".* (\\d+)`);
     let before = 0;
     return until(WAIT_MS, "the ingress stops writing", async () => {
       await pause(300);
-      const written = Number(pattern.exec(await node(0).scrape())?.[1] ?? 0);
+      const written = await readWrittenBytes(site);
       const isQuiet = written > 0 && written === before;
       before = written;
       return isQuiet && written;
     });
   }
 
-  /** The size of a response that the ingress reads in full, but cannot hand to the kernel. */
+  /**
+   * The size of a response that the ingress reads in full, but cannot hand to the kernel. Buffers
+   * vary between connections, so a test must also pass if the kernel takes all of it.
+   */
   async function findQueuedSize(isTls: boolean): Promise<number> {
     const known = queuedSizes.get(isTls);
     if (known !== undefined) return known;
@@ -147,10 +158,11 @@ describe("ingress with slow clients", function () {
     await pause(ticks * TICK_MS);
   }
 
-  function loggedBytes(site: Site): Promise<number> {
-    return until(WAIT_MS, "a line in the access log", () => {
+  function loggedBytes(site: Site, lines: number): Promise<readonly number[]> {
+    return until(WAIT_MS, "the lines in the access log", () => {
       const text = readFileSync(join(node(0).accessDirectory, `web${site.port}.log`), "utf8");
-      return text !== "" && Number(/" 200 (\d+) /.exec(text)?.[1]);
+      const sizes = [...text.matchAll(/" 200 (\d+) /g)].map(([, bytes]) => Number(bytes));
+      return sizes.length >= lines && sizes;
     });
   }
 
@@ -176,19 +188,22 @@ describe("ingress with slow clients", function () {
       await untilQuiet(site);
       await skip(120 * MINUTE_MS);
       await skip(120 * MINUTE_MS);
-      const counts = clients.map(countBody);
-      clients[1]?.end();
-      expect(await Promise.all(counts)).to.deep.equal(requests.map(([bytes]) => bytes));
+      const sizes = requests.map(([bytes]) => bytes);
+      const counts = clients.map((client, at) => countBody(client, sizes[at]));
+      expect(await Promise.all(counts)).to.deep.equal(sizes);
+      expect(await loggedBytes(site, sizes.length)).to.have.members(sizes);
       await untilClosed(site);
     });
 
     it(`logs only the bytes that it sent ${over}`, async () => {
-      const size = await findQueuedSize(isTls);
       const site = await publish(0, sendBytes, isTls);
-      const client = get(site, size, { isTls });
+      const client = get(site, BODY.length, { isTls });
       await untilQuiet(site);
       client.destroy();
-      expect(await loggedBytes(site)).to.be.within(size / 2, size - 1);
+      const [logged] = await loggedBytes(site, 1);
+      // The ingress stops reading from the task only while this much is queued.
+      const sentMax = (await readWrittenBytes(site)) - SPLICE_QUEUE_BYTES_MAX / 2;
+      expect(logged).to.be.within(sentMax / 2, sentMax);
       await untilClosed(site);
     });
   }
