@@ -358,7 +358,7 @@ describe("the process engine", function () {
       const pid = await bench.started(task);
       await bench.until(() => listProcesses(task.taskId).length >= 4, "the tree");
       bench.engine.close();
-      killProcess(pid, "SIGKILL");
+      await bench.kill(pid);
       const [found] = await bench.restart();
       expect(found).to.deep.equal({ taskId: task.taskId, state: "exited", exitCode: 137 });
       expect(listProcesses(task.taskId)).to.deep.equal([]);
@@ -370,7 +370,7 @@ describe("the process engine", function () {
       await bench.printed(task.taskId, "up");
       await bench.until(() => inSession(pid).length >= 3, "the child");
       bench.engine.close();
-      killProcess(pid, "SIGKILL");
+      await bench.kill(pid);
       await bench.restart();
       expect(inSession(pid)).to.deep.equal([]);
     });
@@ -493,11 +493,13 @@ describe("the process engine", function () {
   });
 
   it("survives the death of its spawner process, and starts a new one", async () => {
-    const task = shell("sleep 0.3; exit 7");
+    const go = join(bench.directory, "go");
+    const task = shell(`until [ -e ${go} ]; do sleep 0.1; done; exit 7`);
     const pid = await bench.started(task);
     await bench.event("settled", task.taskId);
     const spawner = Number(stat(pid)[1]);
-    killProcess(spawner, "SIGKILL");
+    await bench.kill(spawner);
+    writeFileSync(go, "");
     expect(await bench.event("exited", task.taskId)).to.deep.include({ exitCode: 7 });
     const next = shell("exit 8");
     await bench.started(next);

@@ -7,6 +7,8 @@ import { type TaskId, taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import { killProcess } from "@skein/common/system/process/kill";
+import { readProcessStartTime } from "@skein/common/system/process/process-stat";
+import { scanTaskProcesses } from "@skein/common/system/process/task-marks";
 import { systemClock } from "@skein/common/system/system-clock";
 import { Cgroups } from "@skein/worker/engine/cgroup";
 import type { AdoptedTask, EngineEvent, RunSpec } from "@skein/worker/engine/engine";
@@ -111,10 +113,20 @@ export class EngineBench {
     return this.until(() => this.output(task).includes(text), `"${text}" in the output of ${task}`);
   }
 
+  /** Waits for the end too: a killed process still has to run, and to release its namespaces. */
+  async kill(pid: number): Promise<void> {
+    killProcess(pid, "SIGKILL");
+    await this.until(() => readProcessStartTime(pid) === undefined, `end of process ${pid}`);
+  }
+
   /** Cleans up. Kills any leftover process and then fails the test. */
   close(): void {
     const left = listProcesses(RUN);
-    for (const { pid } of left) killProcess(pid, "SIGKILL");
+    // The marks also find a child that has cleared its environment.
+    const marked = [...scanTaskProcesses()].filter(({ marks }) =>
+      [...marks].some((mark) => mark.startsWith(`${RUN}-`)),
+    );
+    for (const { pid } of [...left, ...marked]) killProcess(pid, "SIGKILL");
     this.engine.close();
     removeScratch(this.directory);
     removeTaskSecrets(`test-${RUN}`, { isEnd: true });

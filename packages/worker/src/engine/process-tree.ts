@@ -139,23 +139,30 @@ export class ProcessTrees {
       if (left.length === 0) return;
       while (left.length > 0 && !isOver()) {
         await this.#pause(REAP_POLL_MS);
-        left = left.filter((member) =>
-          isProcessAlive({ ...member, bootId: this.#bootId }, this.#bootId),
-        );
+        left = this.#filterAlive(left);
       }
     }
   }
 
   /** SIGKILL until nothing of the tree is left; false when something survived every round. */
   async destroy(tree: TaskProcessTree): Promise<boolean> {
+    let left: readonly ScannedProcess[] = [];
     for (let round = 0; round < REAP_ROUNDS_MAX; round += 1) {
       if (this.isAlive(tree)) killProcessGroup(tree.identity.pid, "SIGKILL");
       const members = await this.members(tree);
-      if (members.length === 0) return true;
+      // An exiting process loses its marks before it has released its ports and mounts.
+      const found = new Set(members.map(({ pid }) => pid));
+      left = [...members, ...this.#filterAlive(left).filter(({ pid }) => !found.has(pid))];
+      if (left.length === 0) return true;
       for (const member of members) signalProcess(member, "SIGKILL");
       await this.#pause(REAP_POLL_MS);
     }
     return false;
+  }
+
+  #filterAlive(processes: readonly ScannedProcess[]): readonly ScannedProcess[] {
+    const bootId = this.#bootId;
+    return processes.filter((member) => isProcessAlive({ ...member, bootId }, bootId));
   }
 
   /**
