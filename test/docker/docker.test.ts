@@ -3,11 +3,14 @@
  * services and nodes. Runs with every CLI named in SKEIN_DOCKER_CLIS ("docker:/path/to/another").
  */
 
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { textAt } from "@skein/cli/api/json-path";
 import { killTasks } from "@skein/cli/local/processes";
 import { nodeId, taskId } from "@skein/common/ids";
 import { killProcess } from "@skein/common/system/process/kill";
+import { type CopiedLogLines, readCopiedLines } from "@skein/manager/log-copies/copied-lines";
 import { LogCopyFiles } from "@skein/manager/log-copies/copy-files";
 import { expect } from "chai";
 import { CLIS, DockerCli, type DockerResult, readCliVersion } from "../support/docker-cli.ts";
@@ -132,29 +135,45 @@ describe("docker CLI on real processes", function () {
     const logs = (...args: readonly string[]): Promise<DockerResult> =>
       client.run(["service", "logs", ...args]);
     const lost = "worker-3";
+    let directory: string;
 
     before(async () => {
+      directory = mkdtempSync(join(tmpdir(), "skein-lost-"));
+      chmodSync(directory, 0o755);
       const at = ["--constraint", `node.hostname==${lost}`, "--restart-condition", "none"];
       const make = (name: string, script: string): Promise<string> =>
         client.ok("service", "create", "-d", "--name", name, ...at, "host", "sh", "-c", script);
-      await make("done", "echo first; echo second >&2; exit 3");
+      const { pids, id } = cluster.node(lost);
+      const waitForCopy = (service: string, has: (copy: CopiedLogLines) => boolean) =>
+        until(60_000, `every manager has the lines of ${service}`, async () =>
+          (await readCopies(cluster, id, service)).every(has),
+        );
+      const waitForGo = `until [ -e ${join(directory, "go")} ]; do sleep 0.1; done`;
+      await make("done", `echo first; ${waitForGo}; echo second >&2; exit 3`);
       await make("running", "echo began; exec sleep 1000");
       await client.shows(/began/, "service", "logs", "running");
+      // Lines of stdout and stderr have no order until the first has its timestamp.
+      await waitForCopy("done", ({ lines }) => lines.length > 0);
+      writeFileSync(join(directory, "go"), "");
       await client.shows(/Failed/, "service", "ps", "done");
-      const { pids, id } = cluster.node(lost);
       // Output that the managers have not copied yet would be lost with the machine.
-      await until(60_000, "every manager has their lines", () => isHandedOver(cluster, id));
+      await waitForCopy("done", ({ isOver }) => isOver);
+      await waitForCopy("running", ({ lines }) => lines.length > 0);
       if (pids.worker !== undefined) killProcess(pids.worker, "SIGKILL");
       await killTasks([id]);
       await client.shows(/Down/, "node", "ls", "--filter", `name=${lost}`);
       await client.ok("node", "rm", lost);
     });
-    after(() => client.removeServices("done", "running"));
+    after(async () => {
+      await client.removeServices("done", "running");
+      rmSync(directory, { recursive: true });
+    });
 
     it("leaves the lines of its tasks, those of an ended one complete", async () => {
       const output = await logs("--raw", "done");
       expect(output).to.deep.equal({ code: 0, out: "first\n", err: "second\n" });
-      expect((await logs("--raw", "--tail", "1", "done")).out).to.equal("");
+      const last = await logs("--raw", "--tail", "1", "done");
+      expect(last).to.deep.equal({ code: 0, out: "", err: "second\n" });
       expect((await logs("done")).out).to.match(/^done\.1\.\w+@\w+ +\| first\n$/);
     });
 
@@ -166,19 +185,17 @@ describe("docker CLI on real processes", function () {
   });
 });
 
-/**
- * Whether every manager has copied the output of both services: that of `done` to its end, and the
- * first line of `running`.
- */
-async function isHandedOver(cluster: LocalCluster, node: string): Promise<boolean> {
-  const tasks = [...(await cluster.tasks("done")), ...(await cluster.tasks("running"))];
-  for (const { name } of cluster.managers()) {
-    const copies = await LogCopyFiles.open(join(cluster.stateDir, name, "manager", "logs"));
-    const read = tasks.map((task) => copies.read(nodeId(node), taskId(textAt(task, "ID"))));
-    const parts = (await Promise.all(read)).flat();
-    const text = Buffer.concat(parts.map(({ bytes }) => bytes)).toString();
-    const ends = parts.filter(({ last }) => last === true).map(({ stream }) => stream);
-    if (!text.includes("began") || new Set(ends).size < 2) return false;
-  }
-  return true;
+/** Each manager's copy of the output of the service's one task. */
+async function readCopies(
+  cluster: LocalCluster,
+  node: string,
+  service: string,
+): Promise<readonly CopiedLogLines[]> {
+  const [task] = await cluster.tasks(service);
+  const all = { stdout: true, stderr: true, since: undefined, until: undefined, tail: undefined };
+  const copies = cluster.managers().map(async ({ name }) => {
+    const files = await LogCopyFiles.open(join(cluster.stateDir, name, "manager", "logs"));
+    return readCopiedLines(await files.read(nodeId(node), taskId(textAt(task, "ID"))), all);
+  });
+  return Promise.all(copies);
 }
