@@ -150,6 +150,18 @@ const LONG: readonly Definition[] = [
     env: { SEED: PROPERTY_SEED },
   },
   {
+    name: "properties: fuzz",
+    ...PURE,
+    mocha: ["test/fuzz/*.test.ts"],
+    env: { SKEIN_FUZZ_SEED: PROPERTY_SEED },
+  },
+  {
+    name: "properties: ingress",
+    ...REAL,
+    mocha: ["test/integration/ingress-faults.test.ts"],
+    env: { SKEIN_INGRESS_SEED: PROPERTY_SEED },
+  },
+  {
     name: "more seeds",
     ...SIMULATED,
     mocha: [

@@ -5,7 +5,7 @@
  *   NAME…         only these suites or test files, from any tier
  *   --shard K/N   only the Kth of N parts that take about equally long
  *
- * With SKEIN_TEST_STRICT=1, a skip that `test/skips.ts` does not list is a failure.
+ * With SKEIN_TEST_STRICT=1, a skip that `scripts/test/skips.ts` does not list is a failure.
  */
 import { availableParallelism } from "node:os";
 import { PROPERTY_SEED, SUITES } from "./suites.ts";
@@ -43,7 +43,7 @@ await runInLanes(jobs, { lanes, networkLanes }, async (job) => {
   printFailures(outcome);
 });
 saveRunTimes(outcomes);
-if (jobs.some(({ suite }) => suite.name === "properties")) {
+if (jobs.some(({ suite }) => suite.name.startsWith("properties"))) {
   console.log(`\nTo repeat the property tests: SEED=${PROPERTY_SEED} npm test -- properties`);
 }
 const hasPassed = printReport(outcomes, { isStrict: process.env["SKEIN_TEST_STRICT"] === "1" });

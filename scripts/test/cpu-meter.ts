@@ -7,6 +7,7 @@
 import { accessSync, constants, mkdtempSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { readCommandLine } from "@skein/worker/engine/stat";
 
 const MOUNT = "/sys/fs/cgroup/cpuacct";
 /** Helpers such as esbuild's service end a moment after the process that started them. */
@@ -73,6 +74,8 @@ function removeCgroup(directory: string): void {
   try {
     rmdirSync(directory);
   } catch (error) {
-    console.log(`A process outlived its test file: ${String(error)}`);
+    const pids = readFileSync(join(directory, "cgroup.procs"), "utf8").split("\n").filter(Boolean);
+    const left = pids.map((pid) => `${pid} ${readCommandLine(Number(pid)).replaceAll("\0", " ")}`);
+    console.log(`A process outlived its test file: ${left.join("; ") || String(error)}`);
   }
 }

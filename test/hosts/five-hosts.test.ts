@@ -124,9 +124,7 @@ describe("five hosts", function fiveHosts() {
     cut.to = performance.now();
     await hosts.setCable(5, "up");
     await until(DEADLINE_MS, "it is back", async () => (await state(first, fifth)) === "ready");
-    await until(DEADLINE_MS, "it serves", async () => {
-      return (await send(fifth.address, PORT)).error === undefined;
-    });
+    await waitForRoutes([fifth], { port: PORT, limitMs: DEADLINE_MS });
     addresses = machines.map(({ address }) => address);
     expect(failures(withoutCaughtBy(cut, await settle()))).to.deep.equal([]);
   });

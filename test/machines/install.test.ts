@@ -8,6 +8,7 @@ import { CLI_SCRIPT_PATH, findPackageRoot } from "@skein/common/system/install/p
 import { expect } from "chai";
 import { buildTarball, CRASHES } from "../support/builds.ts";
 import { InstalledMachine } from "../support/installed-machine.ts";
+import { waitForRoutes } from "../support/routes.ts";
 import { pause, until } from "../support/wait.ts";
 
 const PORT = 18_431;
@@ -92,13 +93,9 @@ describe("installed machines", function () {
   it("roll back from a version that does not become ready, and drop no request", async () => {
     const service = `--name web --constraint node.role==worker -p ${PORT}:3000`;
     await manager.sh(`skein run ${service} -- node -e '${SERVER}'`);
-    for (const machine of [manager, worker]) {
-      response = await until(
-        60_000,
-        "it answers",
-        async () => /^pid \d+/.exec(await post(machine, false))?.[0],
-      );
-    }
+    await waitForRoutes([manager, worker], { port: PORT, limitMs: 60_000 });
+    response = await post(worker, false);
+    expect(response).to.match(/^pid \d+$/);
     writeFileSync(join(manager.prefix, "crash.tgz"), await buildTarball("8.0.0", CRASHES));
     const build = worker.installation.linked("current");
     const responses = await responsesDuring(async () => {

@@ -11,7 +11,6 @@ import {
 } from "./terminal.ts";
 
 const UNSAFE = /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/u;
-const SEED = 44;
 const hostile = fc.string({
   unit: fc.constantFrom(
     ..."\u001b\n\r\u0007\u007f\u0085\u009b\u061c\u200f\u2028\u202e\u2066[];38mJKa",
@@ -58,7 +57,7 @@ describe("a name", () => {
       expect(row).not.to.match(UNSAFE);
       expect(row).to.have.length(heading.length);
     });
-    fc.assert(property, { seed: SEED });
+    fc.assert(property);
   });
 
   it("(property) keeps its value in JSON, without control characters", () => {
@@ -67,7 +66,7 @@ describe("a name", () => {
       expect(json).not.to.match(UNSAFE);
       expect(JSON.parse(json)).to.deep.equal({ name });
     });
-    fc.assert(property, { seed: SEED });
+    fc.assert(property);
   });
 
   it("loses its own colours inside the CLI's", () => {

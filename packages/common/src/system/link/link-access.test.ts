@@ -161,8 +161,7 @@ class TestNode {
   }
 }
 
-describe("access over open links", function () {
-  this.timeout(60_000);
+describe("access over open links", () => {
   const nodes: TestNode[] = [];
   let authority: RootCa;
 

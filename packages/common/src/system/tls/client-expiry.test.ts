@@ -19,8 +19,7 @@ import type { NodeIdentity } from "./identity.ts";
 const CLUSTER = clusterId("cluster1");
 const HOUR_MS = 3_600_000;
 
-describe("open connections of an API client", function () {
-  this.timeout(30_000);
+describe("open connections of an API client", () => {
   const now = wallTime(Date.now());
   const rows = [1, 2].map((hours) => ({
     id: `c${hours}`,

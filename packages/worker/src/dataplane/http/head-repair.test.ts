@@ -68,7 +68,7 @@ describe("a malformed response head", () => {
         parseResponseHeadText(text.slice(0, result.length - 2), "GET").kind === "head";
       if (!isStrict) expect(result.head.fields.connection).to.include("close");
     });
-    fc.assert(property, { seed: 1, numRuns: 1000 });
+    fc.assert(property, { numRuns: 1000 });
   });
 
   it("gives the same result however it is split into reads", () => {
@@ -79,6 +79,6 @@ describe("a malformed response head", () => {
       if (whole.kind === "bad") expect(split.kind).to.equal("bad");
       else expect(split).to.deep.equal(whole);
     });
-    fc.assert(property, { seed: 1, numRuns: 1000 });
+    fc.assert(property, { numRuns: 1000 });
   });
 });
