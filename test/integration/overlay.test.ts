@@ -185,7 +185,7 @@ describe("overlay networks with real sockets", function () {
       client: { networks: [{ networkId: BACK, address: "" }] },
     });
     await until(10_000, "the socket", () => isBound(PORT + 2));
-    nodes[0]?.extension?.configure?.({ ...placed, client: undefined });
+    nodes[0]?.extension?.configure?.(placed);
   });
 
   it("answer names as c-ares asks, over UDP and, when long, over TCP", async () => {

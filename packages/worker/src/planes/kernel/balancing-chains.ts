@@ -152,6 +152,7 @@ function isPlain({ ingress }: ServiceRoute): boolean {
     protocol: _protocol,
     accessLog: _accessLog,
     answerWithinMs: _within,
+    halfCloseTimeoutMs: _halfClose,
     ...options
   } = ingress;
   return Object.entries(options).every(([name, value]) => PLAIN.get(name) === value);
