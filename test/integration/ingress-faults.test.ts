@@ -4,17 +4,18 @@
  *
  *     SKEIN_INGRESS_SEED=7 npx mocha test/integration/ingress-faults.test.ts
  *
- * The doubtful cases, with Caddy 2.6.2 in place of the ingress (gRPC was not compared):
+ * The doubtful cases, with Caddy 2.6.2 in place of the ingress:
  *
  * | Case                                     | Caddy                      | Skein                 |
  * |------------------------------------------|----------------------------|-----------------------|
  * | client stalls for 3.5 s                  | waits                      | the same              |
  * | client closes, task is silent            | ends the request           | the same              |
- * | HTTP/2 client half-closes                | ends the request           | the same              |
+ * | HTTP/2 or gRPC client half-closes        | ends the request           | the same              |
  * | HTTP/1.1 client half-closes, task silent | ends it, with a clean end  | ends it, with a reset |
  * | HTTP/1.1 client half-closes in download  | whole or short             | whole                 |
  * | WebSocket client half-closes             | the task sees the end      | the same              |
  * | task fails before its response           | an error                   | the same              |
+ * | task fails within a gRPC response        | an error                   | the same              |
  * | task fails within a chunked response     | short, with a clean end    | a reset               |
  *
  * Skein differs only where Caddy loses bytes or hides the failure.
