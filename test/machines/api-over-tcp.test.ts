@@ -221,6 +221,7 @@ describe("the API over TCP", function () {
       expect(joined.ok, JSON.stringify(joined)).to.equal(true);
       const commands = ["audit", "audit --json", "status", "node ls"];
       const shown = await Promise.all(commands.map((one) => machine.skein(...one.split(" "))));
+      shown.push(await run("docker", ["-H", `unix://${machine.socket}`, "node", "ls"], env));
       expect(shown[0]?.text).to.include("x\\nFORGED\\x1b[31m\\x9b\\u202e");
       for (const table of shown.slice(2)) expect(table.text).to.include("x\\nFORGED");
       const file = readFileSync(join(machine.directory, "audit.log"), "utf8");

@@ -5,6 +5,7 @@
  * The CLI's own colours are added long before a line is printed. They carry a random mark until
  * then, which tells them from colours in a name.
  */
+import { escapeFirst } from "@skein/common/control-characters";
 import { UNSAFE_CHARACTERS } from "@skein/common/json";
 import pc from "picocolors";
 
@@ -84,14 +85,6 @@ export function removeColours(text: string): string {
 function escapeText(text: string): string {
   return text.replaceAll(CONTROL, (found) =>
     found.endsWith(`${MARK}m`) ? found : escapeFirst(found),
-  );
-}
-
-function escapeFirst(found: string): string {
-  const code = found.charCodeAt(0);
-  const hex = code.toString(16);
-  return (
-    (code > 0xff ? `\\u${hex.padStart(4, "0")}` : `\\x${hex.padStart(2, "0")}`) + found.slice(1)
   );
 }
 

@@ -2,6 +2,7 @@
 import { buildContainerEvents } from "@skein/common/api/container-events";
 import type { ApiEvent } from "@skein/common/api/engine-event";
 import { formatWallTime } from "@skein/common/api/time";
+import { escapeName } from "@skein/common/control-characters";
 import type { Bundle } from "@skein/common/model/bundle";
 import type { Config } from "@skein/common/model/config";
 import type { Image } from "@skein/common/model/image";
@@ -163,7 +164,7 @@ function replicas(service: Service | undefined): number | undefined {
 function describeNode(after: Node | undefined, before: Node | undefined): Record<string, string> {
   const named = after ?? before;
   return {
-    name: named === undefined ? "" : nodeName(named),
+    name: named === undefined ? "" : escapeName(nodeName(named)),
     ...(before === undefined || after === undefined
       ? {}
       : {

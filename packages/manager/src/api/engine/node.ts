@@ -5,6 +5,7 @@ import { decodeGoStruct } from "@skein/common/api/go-decode";
 import type { ApiManagerStatus, ApiNode, ApiTlsInfo } from "@skein/common/api/objects";
 import { validateFieldSizes } from "@skein/common/api/store-bounds";
 import { formatWallTime } from "@skein/common/api/time";
+import { escapeName } from "@skein/common/control-characters";
 import type { Node, NodeSpec, NodeTls } from "@skein/common/model/node";
 import { ok } from "@skein/common/result";
 import {
@@ -42,7 +43,7 @@ export function nodeToEngine(node: Node, context: NodeContext): ApiNode {
       Availability: spec.availability,
     },
     Description: {
-      Hostname: description.hostname,
+      Hostname: escapeName(description.hostname),
       Platform: { Architecture: description.architecture, OS: description.os },
       Resources: {
         NanoCPUs: description.nanoCpus,
