@@ -42,7 +42,7 @@ export async function handleAddressChange(options: AddressChangeOptions): Promis
   return true;
 }
 
-/** A node that is told to advertise a translated address goes on listening where it did. */
+/** A node that begins to advertise a translated address goes on listening where it did. */
 async function keepListenAddress(
   { address, listenAddress }: NodeConfig,
   advertised: string,

@@ -258,7 +258,7 @@ const SINGLETON: readonly SpecFlag[] = [
     use: "both",
     option: new Option(
       "--singleton",
-      "Never run two tasks at once, even during a network partition",
+      "Run one task at a time, also in a partition; overload can cause a brief overlap",
     ),
     write: writeSingleton,
   },
