@@ -82,7 +82,9 @@ export class FaultRun {
       client.wire.destroy();
       const wire = this.#task?.wire;
       if (wire !== undefined) wire.isSlow = false;
-      if (isTunnel(this.fault.protocol) || this.#hasLeft) wire?.destroy();
+      // A task that behaves keeps its connection, which may already carry another run's request.
+      const hasTaskLeft = this.#hasLeft && this.fault.actor === "task";
+      if (isTunnel(this.fault.protocol) || hasTaskLeft) wire?.destroy();
     }
   }
 
