@@ -88,7 +88,7 @@ async function actOnNode(
   if (node === undefined) return failure(`there is no node ${name}`);
   if (verb === "start") return start(launcher, node);
   if (verb === "kill") return success(await killNode({ stateDir, node }));
-  const done = verb === "pause" ? pauseNode({ stateDir, node }) : resumeNode({ stateDir, node });
+  const done = await (verb === "pause" ? pauseNode : resumeNode)({ stateDir, node });
   return done.ok ? success(done.value) : failure(done.error);
 }
 

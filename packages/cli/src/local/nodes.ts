@@ -1,9 +1,11 @@
 /** Kills, pauses, resumes and starts the nodes of a local cluster. */
 
 import type { ChildProcess } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fail, ok, type Result } from "@skein/common/result";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import { killProcess } from "@skein/common/system/process/kill";
+import { readProcStatFields } from "@skein/common/system/process/process-stat";
 import { CLUSTER_READY_TIMEOUT_MS, CLUSTER_STOP_TIMEOUT_MS } from "../limits.ts";
 import { type LocalClusterNode, readClusterFile, writeClusterFile } from "./cluster-file.ts";
 import { sendLauncherRequest } from "./control.ts";
@@ -18,6 +20,10 @@ import {
   waitForProcessExit,
 } from "./processes.ts";
 import { resolveSocketDirectory } from "./state-directory.ts";
+
+/** A process that takes longer waits in the kernel, and stops before it runs again. */
+const PAUSE_WAIT_MS = 5000;
+const PAUSE_POLL_MS = 2;
 
 export interface TargetNode {
   readonly stateDir: string;
@@ -40,8 +46,14 @@ function formatProcesses(count: number): string {
   return count === 1 ? "1 process" : `${count} processes`;
 }
 
-export function pauseNode(target: TargetNode): Result<string, string> {
-  return signalNode(target, "SIGSTOP", "paused");
+/** A process stops only when it next gets a CPU, so this waits for the node's own processes. */
+export async function pauseNode(target: TargetNode): Promise<Result<string, string>> {
+  const pids = listLiveNodePids(target.stateDir, target.node);
+  const result = signalNode(target, "SIGSTOP", "paused");
+  const isRunning = (pid: number): boolean => /^[RSD]/.test(readProcStatFields(pid)?.[0] ?? "");
+  const deadline = performance.now() + PAUSE_WAIT_MS;
+  while (pids.some(isRunning) && performance.now() < deadline) await sleep(PAUSE_POLL_MS);
+  return result;
 }
 
 export function resumeNode(target: TargetNode): Result<string, string> {
