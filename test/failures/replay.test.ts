@@ -38,6 +38,13 @@ async function fetchStatus(cluster: LocalCluster, node: LocalClusterNode): Promi
   return (await cluster.request("GET /skein/v1/status", { node }).catch(() => undefined))?.body;
 }
 
+/** A killed process loses its last steps. A request for its recording writes them to disk. */
+async function flushRecording(cluster: LocalCluster, node: LocalClusterNode): Promise<void> {
+  await until(60_000, `${node.name} writes its recording`, async () => {
+    return (await cluster.request("GET /skein/v1/recording?last=0", { node })).status === 200;
+  });
+}
+
 async function others(
   cluster: LocalCluster,
 ): Promise<[LocalClusterNode, LocalClusterNode, LocalClusterNode]> {
@@ -251,7 +258,7 @@ describe("incidents", function () {
 
     it("is found by going back from the broken invariant", async () => {
       const checked = await replay(faulty, file());
-      expect(checked.code).to.equal(1);
+      expect(checked.code, checked.out).to.equal(1);
       expect(checked.out).to.contain(`${winner.name} breaks an invariant: leader completeness`);
       // Refused votes and pre-votes may lie between the fault and the vote that was given.
       const back = Array<string>(5).fill("back vote");
@@ -291,6 +298,8 @@ async function electOneThatLags(cluster: LocalCluster): Promise<LocalClusterNode
     await until(60_000, "a write", async () => {
       return (await cluster.writeConfig(`missed-${round}-${Date.now()}`, near)).status === 201;
     });
+    // Without the step that committed the write, losing it breaks no invariant.
+    await Promise.all([leader, near].map((node) => flushRecording(cluster, node)));
     await cluster.skein("kill", leader.name, near.name);
     const before = [far, near].map(victories);
     const starting = [cluster.attempt("start", far.name)];
