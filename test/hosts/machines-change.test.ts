@@ -77,6 +77,14 @@ describe("machines that change", function machinesChange() {
     expect(forced.body).to.equal(readNodeConfigFile(first.directory)?.nodeId);
   });
 
+  it("names the options that --force-new-cluster ignores", async () => {
+    const force = ["swarm", "init", "--force-new-cluster"];
+    const { code, text } = await first.skein(...force, "--autolock", "--name", "other");
+    expect(code, text).to.equal(0);
+    expect(text).to.include("Ignoring --name, --autolock: ");
+    expect(JSON.parse((await first.skein(...force, "--json")).text).manager).to.equal("host-1");
+  });
+
   it("serves status and doctor, and prints a URL that works", async () => {
     const [status, doctor, scaled] = await Promise.all([
       second.skein("status"),

@@ -3,7 +3,7 @@
 import { PACKAGE_DOWNLOAD_PATH } from "@skein/common/api/machine-info";
 import { CLUSTER_NAME_LABEL } from "@skein/common/model/cluster";
 import { CLI_SCRIPT_PATH } from "@skein/common/system/install/program-package";
-import { Option } from "commander";
+import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { forceNewRemoteCluster } from "../diagnose/doctor-remote.ts";
@@ -105,6 +105,7 @@ function addInitAndJoin(swarm: SkeinCommand): void {
     .option(...PASSPHRASE_FILE_OPTION)
     .option("--force-new-cluster", "Recover from a lost quorum with this node as the only manager")
     .examples("skein swarm init --advertise-addr 10.0.0.1")
+    .hook("preAction", warnOfIgnoredOptions)
     .run(init);
   swarm
     .subcommand("join <host:port>", "Join a cluster as a worker or manager")
@@ -156,6 +157,18 @@ function addSettings(swarm: SkeinCommand): void {
     .option("-q, --quiet", "Do not show progress")
     .examples("skein swarm ca", "skein swarm ca --rotate")
     .run(ca);
+}
+
+/** A forced cluster keeps its settings. Docker's users pass some anyway, so that is no error. */
+function warnOfIgnoredOptions(command: Command): void {
+  const { forceNewCluster, ...others } = command.opts();
+  // The hidden options are the global ones, which do apply.
+  const given = command.options.filter((each) => !each.hidden && each.attributeName() in others);
+  if (forceNewCluster !== true || given.length === 0) return;
+  printNotice(
+    `Ignoring ${given.map(({ long }) => long).join(", ")}: --force-new-cluster keeps the ` +
+      "cluster's state and settings. To change settings afterwards, see: skein swarm update --help",
+  );
 }
 
 async function init(flags: JoinFlags): Promise<void> {
