@@ -4,8 +4,8 @@
  *
  * Invariants:
  * F1. A task's `--dns` servers replace the machine's, and get only what the cluster cannot answer.
- * F2. A task never reaches more through DNS than through its own network: a loopback address means
- *     the task itself, and a task with only internal networks reaches no outside server.
+ * F2. A loopback address means the task itself, never the node. A task with only internal networks
+ *     reaches no outside server.
  * F3. A name without a dot is forwarded only for a task with its own network, which has no other
  *     server. Unless a server knows the name, the task gets the node's short-lived NXDOMAIN, so it
  *     finds a new service soon.
