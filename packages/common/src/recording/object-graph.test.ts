@@ -1,3 +1,4 @@
+import { deepStrictEqual } from "node:assert";
 import { expect } from "chai";
 import fc from "fast-check";
 import { RECORDED_STATE_VALUES_MAX, restoreObjectGraph, saveObjectGraph } from "./object-graph.ts";
@@ -28,7 +29,8 @@ describe("a machine's saved state", () => {
     const values = [fc.integer(), fc.string(), fc.boolean(), fc.constantFrom(null, undefined)];
     const data = fc.anything({ withMap: true, withSet: true, values });
     fc.assert(
-      fc.property(data, (value) => void expect(throughDisk({ value })).to.deep.equal({ value })),
+      // Chai sorts the entries of a Set as text, which throws if one has the key "toString".
+      fc.property(data, (value) => deepStrictEqual(throughDisk({ value }), { value })),
       { numRuns: 200 },
     );
   });

@@ -14,6 +14,8 @@ import type { RowChange } from "./view.ts";
 const history = fc.array(drawArbitrary, { minLength: 1, maxLength: 150, size: "max" });
 /** Replay with `seed` and `path` of a failure: fc.assert(…, { seed, path }). */
 const RUNS = { numRuns: 90, seed: Number(process.env["SEED"] ?? 20_261_122) };
+/** Some commands need a rare state, which one round of runs does not reach with every seed. */
+const ROUNDS_MAX = 10;
 
 interface Step {
   readonly index: ReturnType<typeof logIndex>;
@@ -41,22 +43,23 @@ function apply(store: Store, { index, bytes }: Step): Result<CommandResult, Comm
 describe(`store, over random commands (SEED=${RUNS.seed})`, () => {
   it("applies every decodable command without a bug, and keeps its invariants", () => {
     const accepted = new Map<string, number>();
-    fc.assert(
-      fc.property(history, (draws) => {
-        const store = record(draws, (grown, step) => {
-          const result = apply(grown, step);
-          expect(findStoreViolations(grown.view)).to.deep.equal([]);
-          const envelope = decodeEnvelope(step.bytes);
-          if (!result.ok || !envelope.ok || result.value.skipped.length > 0) return;
-          const { kind } = envelope.value.command;
-          accepted.set(kind, (accepted.get(kind) ?? 0) + 1);
-        });
-        expect(store.bugs).to.deep.equal({ count: 0 });
-      }),
-      RUNS,
-    );
+    const property = fc.property(history, (draws) => {
+      const store = record(draws, (grown, step) => {
+        const result = apply(grown, step);
+        expect(findStoreViolations(grown.view)).to.deep.equal([]);
+        const envelope = decodeEnvelope(step.bytes);
+        if (!result.ok || !envelope.ok || result.value.skipped.length > 0) return;
+        const { kind } = envelope.value.command;
+        accepted.set(kind, (accepted.get(kind) ?? 0) + 1);
+      });
+      expect(store.bugs).to.deep.equal({ count: 0 });
+    });
+    const kinds = Object.keys(COMMAND_HANDLERS);
+    for (let round = 0; round < ROUNDS_MAX && accepted.size < kinds.length; round += 1) {
+      fc.assert(property, { ...RUNS, seed: RUNS.seed + round });
+    }
     // Check the generator: every command kind must have been fully applied at least once.
-    expect([...accepted.keys()].toSorted()).to.deep.equal(Object.keys(COMMAND_HANDLERS).toSorted());
+    expect([...accepted.keys()].toSorted()).to.deep.equal(kinds.toSorted());
   });
 
   it("gives the same results and the same state on two replicas", () => {
