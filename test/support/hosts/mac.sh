@@ -1,0 +1,36 @@
+# A part of boot.sh that makes Linux resemble macOS. It cannot emulate BSD's rules for binding
+# ports, its versions of sed and other tools, kqueue, or a file system that ignores case.
+
+ip address flush dev lo to 127.0.0.0/8
+ip address add 127.0.0.1/32 dev lo
+echo 49152 65535 >/proc/sys/net/ipv4/ip_local_port_range
+
+# TMPDIR has 49 characters and leads through a link, like /var/folders/…/T/.
+mkdir -p "$home/.private/xxxxxxxxxxxxxx/T"
+ln -s .private "$home/.folders"
+chown -R --reference="$home" "$home/.private"
+
+# Every Node.js process reports darwin, whatever its environment. Without /proc, Node.js takes
+# process.execPath from its first argument, so its children start through this script too.
+umount /run/host/bin/node
+touch /run/host/node
+mount --bind "$node" /run/host/node
+cat >/run/host/bin/node <<'END'
+#!/usr/bin/perl
+exec { "/run/host/node" } "/run/host/bin/node", "--require=/run/host/darwin.cjs", @ARGV;
+END
+chmod 755 /run/host/bin/node
+cat >/run/host/darwin.cjs <<'END'
+Object.defineProperty(process, "platform", { value: "darwin" });
+process.execArgv = process.execArgv.filter((flag) => !flag.endsWith(__filename));
+END
+
+mkdir /run/host/proc
+mount -t proc proc /run/host/proc
+install -m 755 "$here/mac-ps.pl" /run/host/ps
+mount --bind /run/host/ps /bin/ps
+mount --bind /bin/bash /bin/sh
+for tool in crun fallocate flock ip nft nsenter prlimit script setpriv setsid ss unshare; do
+  if path=$(command -v $tool); then mount --bind /dev/null "$path"; fi
+done
+for directory in /dev/shm /sys /proc; do mount -t tmpfs -o ro none $directory; done
