@@ -1,12 +1,14 @@
 /** Drives the dashboard's WebSocket protocol against a cluster of real processes. */
 
 import type { ChildProcess } from "node:child_process";
+import { once } from "node:events";
 import { ApiClient } from "@skein/cli/api/client";
 import { readLiveLines } from "@skein/cli/api/follower";
 import { numberAt } from "@skein/cli/api/json-path";
 import { serveDashboard } from "@skein/cli/dashboard/serve";
 import { toWatchedCluster } from "@skein/cli/dashboard/watched-cluster";
 import { toSocketPath } from "@skein/cli/local/cluster-file";
+import { stopDashboard } from "@skein/cli/local/dashboard-process";
 import type { DashboardRequest, DashboardServerMessage } from "@skein/dashboard/calls";
 import { EXPERIMENTS } from "@skein/dashboard/experiments/index";
 import { applyStateChange } from "@skein/dashboard/model/tables";
@@ -121,6 +123,30 @@ describe("the dashboard of a local cluster", function () {
   });
 
   const idOf = (name: string): string => cluster.node(name).id;
+
+  it("moves the running server to another address, and keeps the options not given", async () => {
+    const port = await findFreePort();
+    const dashboard = (...flags: string[]): Promise<string> => cluster.skein("dashboard", ...flags);
+    const other = `http://127.0.0.2:${port}/`;
+    await dashboard("--port", `${port}`);
+    await expectError(fetch(other), /fetch failed/);
+    await dashboard("--listen", "0.0.0.0");
+    const links = await dashboard("--allow-host", "localhost:9000", "--allow-host", "a.example");
+    expect(links)
+      .to.contain("http://localhost:9000/#t=")
+      .and.contain("https://a.example/#t=")
+      .and.contain("without TLS");
+    expect((await fetch(other)).status).to.equal(200);
+    const socket = new WebSocket(`ws://127.0.0.1:${port}/`, { origin: "https://a.example" });
+    await once(socket, "open");
+    socket.terminate();
+    expect(await dashboard("--listen", "0.0.0.0")).to.equal(links);
+    await expectError(dashboard("--listen", "203.0.113.9"), /not an address of this machine/);
+    expect((await fetch(other)).status).to.equal(200);
+    await stopDashboard(cluster.stateDir);
+    expect(await dashboard("--port", `${port}`)).to.not.contain("a.example");
+    await expectError(fetch(other), /fetch failed/);
+  });
 
   it("kills the leader, shows its successor, and starts it again", async () => {
     const node = await page.shows("who leads", ({ cluster: { leader } }) => leader);

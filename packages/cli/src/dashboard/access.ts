@@ -4,6 +4,7 @@
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { DashboardAccess } from "@skein/dashboard/calls";
+import { DASHBOARD_LOOPBACK, isHostAndPort } from "./address.ts";
 
 export interface RequestRejection {
   readonly status: 403 | 421;
@@ -11,24 +12,48 @@ export interface RequestRejection {
 }
 
 /**
- * The only Host headers that are accepted. This stops DNS rebinding, where another site points its
- * own name at this machine.
+ * The origins of the page: loopback, the address that the connection came to, and the allowed
+ * hosts. Those may be behind a proxy that adds TLS.
  */
-export function listAllowedHosts(port: number): ReadonlySet<string> {
-  return new Set([`127.0.0.1:${port}`, `localhost:${port}`]);
+export function listAllowedOrigins(
+  local: { readonly address: string; readonly port: number },
+  allowHost: readonly string[],
+): readonly URL[] {
+  const own = [DASHBOARD_LOOPBACK, local.address].map((name) => `http://${name}:${local.port}`);
+  const forwarded = allowHost.flatMap((host) => [`http://${host}`, `https://${host}`]);
+  return [...own, ...forwarded].flatMap((origin) =>
+    [DASHBOARD_LOOPBACK, "localhost"].map((name) => new URL(origin.replace(LOOPBACK_NAME, name))),
+  );
 }
 
-/** A browser opens a WebSocket to any address: its origin must be the page that is served here. */
+const LOOPBACK_NAME = /(?<=\/\/)(127\.0\.0\.1|localhost)(?=:|$)/;
+
+/**
+ * The check of Host stops DNS rebinding, where another site points its own name at this machine.
+ * A browser opens a WebSocket to any address, so its Origin must be the page that is served here.
+ * The two may differ, because some proxies rewrite one of them.
+ */
 export function checkHostAndOrigin(
-  hosts: ReadonlySet<string>,
+  allowed: readonly URL[],
   headers: { readonly host?: string | undefined; readonly origin?: string | undefined },
   isSocket: boolean,
 ): RequestRejection | undefined {
   const { host = "", origin } = headers;
-  if (!hosts.has(host)) return { status: 421, reason: "invalid Host header" };
+  if (!allowed.some((own) => own.host === host.toLowerCase()))
+    return { status: 421, reason: explainRefusedHost(host) };
   if (origin === undefined && !isSocket) return undefined;
-  const isOwn = [...hosts].some((own) => origin === `http://${own}`);
+  const isOwn = allowed.some((own) => own.origin === origin);
   return isOwn ? undefined : { status: 403, reason: "cross-origin requests are not allowed" };
+}
+
+/** The header is the client's text. It goes into a command only if it is a plain host. */
+function explainRefusedHost(host: string): string {
+  if (!isHostAndPort(host)) return "invalid Host header";
+  return [
+    `invalid Host header: ${host} is not one of this dashboard's addresses`,
+    "If you forwarded this address yourself, allow it where Skein runs, and open the new link.",
+    `Run: skein dashboard --allow-host ${host.startsWith("[") ? `'${host}'` : host}`,
+  ].join("\n");
 }
 
 /** The token of each of the two dashboard links: full access and read-only. */

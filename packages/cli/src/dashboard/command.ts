@@ -18,16 +18,22 @@ import {
   findRunningDashboard,
   isDashboardProcess,
   reportDashboardStart,
-  startDashboard,
 } from "../local/dashboard-process.ts";
+import {
+  type DashboardAddress,
+  parseAllowHostFlag,
+  parseListenFlag,
+  toForwardedLink,
+} from "./address.ts";
 import { addLearnCommand } from "./learn.ts";
+import { claimDashboardAddress, findDashboardAddress, startDashboardAt } from "./local-address.ts";
 import { serveDashboard } from "./serve.ts";
 import { toWatchedCluster } from "./watched-cluster.ts";
 
 /** How often the server checks whether its local cluster was deleted. */
 const ORPHAN_CHECK_MS = 10_000;
 
-type DashboardFlags = GlobalFlags & { readonly port?: number };
+type DashboardFlags = GlobalFlags & DashboardAddress;
 
 const WHAT = "start the dashboard";
 
@@ -35,10 +41,24 @@ export function addDashboardCommand(program: Command): void {
   program
     .command("dashboard")
     .description("Start the web dashboard and print its URL")
-    .option("--port <port>", "Port on 127.0.0.1 (default: the first free port)", parseCountFlag)
+    .option("--port <port>", "Port to listen on (default: the first free port)", parseCountFlag)
+    .option(
+      "--listen <address>",
+      "Address to listen on, such as 0.0.0.0 in a container (default: 127.0.0.1)",
+      parseListenFlag,
+    )
+    .option(
+      "--allow-host <host[:port]>",
+      "Also accept this host in the browser's address, for a forwarded port (repeatable)",
+      parseAllowHostFlag,
+    )
     .addHelpText(
       "after",
-      formatExamples("skein dashboard", "skein --host tcp://10.0.0.1:2376 dashboard"),
+      formatExamples(
+        "skein dashboard",
+        "skein --host tcp://10.0.0.1:2376 dashboard",
+        "skein dashboard --listen 0.0.0.0 --allow-host localhost:9000",
+      ),
     )
     .action((_flags: unknown, command: Command) =>
       runDashboard(command.optsWithGlobals<DashboardFlags>()),
@@ -51,9 +71,10 @@ async function runDashboard(flags: DashboardFlags): Promise<void> {
   if (local === undefined) return serveRemote(flags);
   const { stateDir, file } = local;
   if (!isDashboardProcess()) {
-    return printLinks(flags, orFail(await startDashboard(stateDir, flags.port), WHAT));
+    const links = orFail(await startDashboardAt(stateDir, flags), WHAT);
+    return printLinks({ ...flags, ...findDashboardAddress(stateDir) }, links);
   }
-  const options = { port: flags.port, index: file.index };
+  const options = { ...claimDashboardAddress(stateDir, flags), index: file.index };
   const served = await serveDashboard(toWatchedCluster(stateDir, file), options);
   reportDashboardStart(stateDir, served);
   if (!served.ok) return;
@@ -69,7 +90,7 @@ async function serveRemote(flags: DashboardFlags): Promise<void> {
   const status = await callApi(api, { method: "GET", path: "/skein/v1/status" }, WHAT);
   const name = getSelectedContextName(flags) ?? textAt(status, "cluster", "name");
   const cluster = { name, endpoints: () => api.endpoints };
-  const links = orFail(await serveDashboard(cluster, { port: flags.port, index: 0 }), WHAT);
+  const links = orFail(await serveDashboard(cluster, { ...flags, index: 0 }), WHAT);
   // A read-only certificate may not list secrets. Its page should offer no changes.
   const secrets = await api.call({
     method: "GET",
@@ -82,9 +103,19 @@ async function serveRemote(flags: DashboardFlags): Promise<void> {
     print(colours.dim("Press Ctrl-C to stop the dashboard. The cluster keeps running."));
 }
 
-function printLinks(flags: GlobalFlags, links: DashboardLinks): void {
+function printLinks(flags: DashboardFlags, links: DashboardLinks): void {
   const { url, lookUrl } = links;
-  if (flags.json === true) return printJson({ url, lookUrl });
+  const forwardedUrls = (flags.allowHost ?? []).map((host) => toForwardedLink(url, host));
+  if (flags.json === true)
+    return printJson({ url, lookUrl, ...(forwardedUrls.length > 0 && { forwardedUrls }) });
   if (url !== lookUrl) print(url);
   print(`${lookUrl}  ${colours.dim("(read-only)")}`);
+  for (const link of forwardedUrls)
+    print(`${link}  ${colours.dim("(through your forwarded port)")}`);
+  if (flags.listen !== undefined && !flags.listen.startsWith("127."))
+    print(
+      colours.dim(
+        `The dashboard listens on ${flags.listen} without TLS. Use it only on a network that you trust.`,
+      ),
+    );
 }

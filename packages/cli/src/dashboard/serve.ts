@@ -5,6 +5,7 @@ import type { WebSocket } from "ws";
 import type { DashboardLinks } from "../local/dashboard-process.ts";
 import { formatSystemError } from "../local/paths.ts";
 import type { DashboardTokens } from "./access.ts";
+import { DASHBOARD_LOOPBACK, type DashboardAddress } from "./address.ts";
 import { type DashboardAsset, readDashboardAssets } from "./assets.ts";
 import { DashboardClients } from "./clients.ts";
 import { type DashboardServer, startDashboardServer } from "./server.ts";
@@ -15,9 +16,7 @@ const DASHBOARD_PORT = 7070;
 /** The size of a dashboard link's token. Nobody guesses 192 bits in the life of a process. */
 const TOKEN_BYTES = 24;
 
-export interface DashboardListenOptions {
-  /** If undefined, the first free port is used. */
-  readonly port: number | undefined;
+export interface DashboardListenOptions extends DashboardAddress {
   /** The local cluster's index. Each cluster starts its search at a different port. */
   readonly index: number;
   readonly files?: ReadonlyMap<string, DashboardAsset> | undefined;
@@ -37,7 +36,13 @@ export function serveDashboard(
 
 /** `createHandler` makes the handler of new sockets, which must check their tokens with `admit`. */
 export async function serveDashboardSockets(
-  { port, index, files = readDashboardAssets() }: DashboardListenOptions,
+  {
+    port,
+    listen = DASHBOARD_LOOPBACK,
+    allowHost,
+    index,
+    files = readDashboardAssets(),
+  }: DashboardListenOptions,
   createHandler: (tokens: DashboardTokens) => (socket: WebSocket) => void,
 ): ServeResult {
   if (files === undefined) return fail("the dashboard is not built\nRun: npm run build");
@@ -47,13 +52,20 @@ export async function serveDashboardSockets(
   try {
     const served = await startDashboardServer({
       files,
+      listen,
+      allowHost,
       port: port ?? DASHBOARD_PORT + index,
       isFixed: port !== undefined,
       onSocket,
     });
-    const link = (secret: string): string => `http://127.0.0.1:${served.port}/#t=${secret}`;
+    const host = listen === "0.0.0.0" ? DASHBOARD_LOOPBACK : listen;
+    const link = (secret: string): string => `http://${host}:${served.port}/#t=${secret}`;
     return ok({ ...served, url: link(tokens.full), lookUrl: link(tokens.look) });
   } catch (error) {
+    if (Reflect.get(Object(error), "code") === "EADDRNOTAVAIL")
+      return fail(
+        `${listen} is not an address of this machine\nUse one that is, or --listen 0.0.0.0 for all.`,
+      );
     const which = port === undefined ? "no port is free" : `port ${port} cannot be used`;
     return fail(`${which} (${formatSystemError(error)})\nUse another --port.`);
   }

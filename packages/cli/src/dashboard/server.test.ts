@@ -5,6 +5,7 @@ import type { DashboardServerMessage } from "@skein/dashboard/calls";
 import { DASHBOARD_CLOSE_CODES, FULL_ACCESS_CALLS } from "@skein/dashboard/calls";
 import { expect } from "chai";
 import { WebSocket } from "ws";
+import { parseAllowHostFlag, parseListenFlag } from "./address.ts";
 import type { DashboardAsset } from "./assets.ts";
 import { DASHBOARD_MESSAGE_BYTES_MAX } from "./limits.ts";
 import { serveDashboard } from "./serve.ts";
@@ -23,7 +24,12 @@ describe("the dashboard's server", () => {
   before(async () => {
     // A cluster that nobody can reach: what is refused here never gets there.
     const cluster = { name: "one", endpoints: () => [] };
-    const served = await serveDashboard(cluster, { port: 0, index: 0, files: FILES });
+    const served = await serveDashboard(cluster, {
+      port: 0,
+      allowHost: ["localhost:9000", "proxy.example"],
+      index: 0,
+      files: FILES,
+    });
     if (!served.ok) throw new Error(served.error);
     ({ port, close } = served.value);
     Object.assign(links, served.value);
@@ -112,9 +118,43 @@ describe("the dashboard's server", () => {
     expect((await get("/", { host: `localhost:${port}` })).response.statusCode).to.equal(200);
   });
 
+  it("says how to allow a refused host, unless the header is more than a host", async () => {
+    expect((await get("/", { host: "localhost:9001" })).body)
+      .to.contain("localhost:9001 is not one of this dashboard's addresses")
+      .and.contain("Run: skein dashboard --allow-host localhost:9001\n");
+    expect((await get("/", { host: "a; b" })).body).to.equal("invalid Host header\n");
+  });
+
+  it("opens a socket through an allowed host, also if a proxy rewrites one header", async () => {
+    for (const headers of [
+      { host: "localhost:9000", origin: "http://localhost:9000" },
+      { host: "127.0.0.1:9000", origin: "http://127.0.0.1:9000" },
+      { host: "proxy.example", origin: "https://proxy.example" },
+      { host: "proxy.example" },
+      { origin: "https://proxy.example" },
+    ]) {
+      const socket = open(headers);
+      await once(socket, "open");
+      socket.send(JSON.stringify({ token: "wrong" }));
+      expect((await once(socket, "close"))[0]).to.equal(DASHBOARD_CLOSE_CODES.token);
+    }
+  });
+
+  it("takes no pattern or URL for a host, and no port in the listen address", () => {
+    for (const host of ["", "*", "*.example", "https://a.example", "a:0", "a:70000", "a@b"])
+      expect(() => parseAllowHostFlag(host), host).to.throw("such as localhost:9000");
+    expect(parseAllowHostFlag("B.example", ["a:1"])).to.deep.equal(["a:1", "b.example"]);
+    expect(() => parseListenFlag("0.0.0.0:7070")).to.throw("without a port");
+  });
+
   const strangers: readonly (readonly [string, Record<string, string>, number])[] = [
     ["another site", { origin: "http://skein.example" }, 403],
     ["a service that is published beside it", { origin: "http://127.0.0.1:8080" }, 403],
+    [
+      "another port of an allowed host",
+      { host: "proxy.example", origin: "https://proxy.example:8443" },
+      403,
+    ],
     ["a page without an origin", { origin: "null" }, 403],
     ["a program that sends an empty origin", { origin: "" }, 403],
     [

@@ -1,6 +1,6 @@
 /**
- * Serves the page and its WebSocket on 127.0.0.1. The page itself holds no data and is served to
- * anybody on this machine; the socket says nothing before it has seen a token. There is no cookie:
+ * Serves the page and its WebSocket. The page itself holds no data and is served to anybody who
+ * reaches the port; the socket says nothing before it has seen a token. There is no cookie:
  * browsers send those of 127.0.0.1 to every port, so to every service that is published there.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
@@ -8,7 +8,13 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import { gzipSync } from "node:zlib";
 import { type WebSocket, WebSocketServer } from "ws";
-import { checkHostAndOrigin, listAllowedHosts, SECURITY_HEADERS } from "./access.ts";
+import {
+  checkHostAndOrigin,
+  listAllowedOrigins,
+  type RequestRejection,
+  SECURITY_HEADERS,
+} from "./access.ts";
+import { DASHBOARD_LOOPBACK, type DashboardAddress } from "./address.ts";
 import { type DashboardAsset, findAsset } from "./assets.ts";
 import { DASHBOARD_MESSAGE_BYTES_MAX } from "./limits.ts";
 
@@ -17,7 +23,7 @@ const DASHBOARD_PORTS_MAX = 100;
 /** Open pages at a time: enough for a class. Every change is sent to each of them. */
 const DASHBOARD_CLIENTS_MAX = 200;
 
-export interface DashboardServerOptions {
+export interface DashboardServerOptions extends DashboardAddress {
   readonly files: ReadonlyMap<string, DashboardAsset>;
   /** The first port to try. With `isFixed`, no other is tried. */
   readonly port: number;
@@ -34,18 +40,23 @@ export interface DashboardServer {
 export async function startDashboardServer({
   files,
   port,
+  listen = DASHBOARD_LOOPBACK,
+  allowHost = [],
   isFixed,
   onSocket,
 }: DashboardServerOptions): Promise<DashboardServer> {
   const sockets = new WebSocketServer({ noServer: true, maxPayload: DASHBOARD_MESSAGE_BYTES_MAX });
   const server = createServer();
-  await bind(server, port, isFixed ? 1 : DASHBOARD_PORTS_MAX);
+  await bind(server, listen, port, isFixed ? 1 : DASHBOARD_PORTS_MAX);
   const { port: bound } = server.address() as AddressInfo;
-  const hosts = listAllowedHosts(bound);
-  server.on("request", (request, response) => serveFile(request, response, { files, hosts }));
+  const check: ServedFiles["check"] = ({ socket, headers }, isSocket) => {
+    const local = { address: socket.localAddress ?? DASHBOARD_LOOPBACK, port: bound };
+    return checkHostAndOrigin(listAllowedOrigins(local, allowHost), headers, isSocket);
+  };
+  server.on("request", (request, response) => serveFile(request, response, { files, check }));
   server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     socket.on("error", () => undefined);
-    const rejection = checkHostAndOrigin(hosts, request.headers, true);
+    const rejection = check(request, true);
     if (rejection !== undefined) return rejectUpgrade(socket, rejection.status, rejection.reason);
     if (sockets.clients.size >= DASHBOARD_CLIENTS_MAX)
       return rejectUpgrade(socket, 503, "too many dashboard connections");
@@ -58,11 +69,11 @@ export async function startDashboardServer({
   return { port: bound, close };
 }
 
-async function bind(server: Server, port: number, tries: number): Promise<void> {
+async function bind(server: Server, host: string, port: number, tries: number): Promise<void> {
   for (let at = port; ; at += 1) {
     const failed = await new Promise<Error | undefined>((resolve) => {
       server.once("error", resolve);
-      server.listen({ host: "127.0.0.1", port: at, exclusive: true }, () => {
+      server.listen({ host, port: at, exclusive: true }, () => {
         server.off("error", resolve);
         resolve(undefined);
       });
@@ -74,7 +85,7 @@ async function bind(server: Server, port: number, tries: number): Promise<void> 
 
 interface ServedFiles {
   readonly files: ReadonlyMap<string, DashboardAsset>;
-  readonly hosts: ReadonlySet<string>;
+  readonly check: (request: IncomingMessage, isSocket: boolean) => RequestRejection | undefined;
 }
 
 function serveFile(request: IncomingMessage, response: ServerResponse, served: ServedFiles): void {
@@ -85,7 +96,7 @@ function serveFile(request: IncomingMessage, response: ServerResponse, served: S
     });
     response.end(`${text}\n`);
   };
-  const rejection = checkHostAndOrigin(served.hosts, request.headers, false);
+  const rejection = served.check(request, false);
   if (rejection !== undefined) return sendText(rejection.status, rejection.reason);
   if (request.method !== "GET" && request.method !== "HEAD")
     return sendText(405, "method not allowed");
