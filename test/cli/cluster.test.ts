@@ -456,7 +456,10 @@ describe("a local cluster", function () {
     await refused(["logs", "none"], /service none not found|no such/);
     await refused(["node", "inspect", "none"], /node none not found\nRun: skein node ls/);
     await refused(["node", "rm", "worker-1"], /is not down/);
-    await refused(["kill", "nobody"], /no such node\nChoose one of manager-1, manager-2, worker-1/);
+    await refused(
+      ["kill", "nobody"],
+      /no such node or task.*\nChoose one of manager-1, manager-2, worker-1/,
+    );
     await refused(["start", "nobody"], /no such node/);
     await refused(["partition", "manager-1", "/", "mars"], /node mars not found/);
   });

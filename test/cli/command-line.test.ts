@@ -47,7 +47,7 @@ describe("a command line", function () {
       reason: /'three' is invalid. it must be a non-negative integer/,
     },
     { args: ["up", "--restart-after", "10"], reason: /a duration such as 10s/ },
-    { args: ["kill"], reason: /^Cannot run skein kill: missing required argument 'node'/ },
+    { args: ["kill"], reason: /^Cannot run skein kill: missing required argument 'node\|task'/ },
     { args: ["run", "-p", "99999:1", "--", "x"], reason: /99999 is not a port/ },
     { args: ["service", "update", "--env", "A=1", "web"], reason: /unknown option '--env'/ },
     { args: ["node", "update", "--availability", "gone", "x"], reason: /active, pause, drain/ },

@@ -160,7 +160,7 @@ describe("docker CLI on real processes", function () {
       await waitForCopy("done", ({ isOver }) => isOver);
       await waitForCopy("running", ({ lines }) => lines.length > 0);
       if (pids.worker !== undefined) killProcess(pids.worker, "SIGKILL");
-      await killTasks([id]);
+      await killTasks(cluster.stateDir, [{ id, name: lost }]);
       await client.shows(/Down/, "node", "ls", "--filter", `name=${lost}`);
       await client.ok("node", "rm", lost);
     });

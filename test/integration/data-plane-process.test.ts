@@ -61,7 +61,11 @@ describe("a data plane that cannot start", () => {
       onRestart: () => undefined,
     });
     try {
-      const pid = await until(60_000, "the process starts", () => listTaskPids([id])[0]);
+      const pid = await until(
+        60_000,
+        "the process starts",
+        () => listTaskPids(directory, [{ id, name: "" }])[0],
+      );
       // This blocks the event loop, so the process stays a zombie after it exits.
       const waitForEnd = `until grep -q zombie /proc/${pid}/status; do sleep 0.05; done`;
       execFileSync("sh", ["-c", waitForEnd], { timeout: 60_000 });

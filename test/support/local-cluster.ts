@@ -42,7 +42,7 @@ export class LocalCluster {
 
   readonly stateDir: string;
   readonly name: string;
-  readonly #nodeIds = new Set<string>();
+  readonly #seenNodes = new Map<string, LocalClusterNode>();
   /** Maps every pid seen to a path in its command line, which guards against pid reuse. */
   readonly #processes = new Map<number, string>();
 
@@ -77,7 +77,7 @@ export class LocalCluster {
   /** Ends every process of this cluster at once. */
   async kill(): Promise<void> {
     this.#signalAll("SIGKILL");
-    await killTasks([...this.#nodeIds]);
+    await killTasks(this.stateDir, [...this.#seenNodes.values()]);
   }
 
   /** Runs a `skein` command that must succeed, and returns its stdout. */
@@ -198,8 +198,7 @@ export class LocalCluster {
 
   /** Pids of the task processes on these nodes, or on all nodes if none is given. */
   taskPids(...nodes: readonly LocalClusterNode[]): readonly number[] {
-    if (nodes.length === 0) return listTaskPids([...this.#nodeIds]);
-    return listTaskPids(nodes.map((node) => node.id));
+    return listTaskPids(this.stateDir, nodes.length === 0 ? [...this.#seenNodes.values()] : nodes);
   }
 
   /** Pids of the cluster's live processes, including those of tasks. */
@@ -210,8 +209,9 @@ export class LocalCluster {
   #readFile(): ClusterFile | undefined {
     const file = readClusterFile(this.stateDir);
     if (!file.ok) return undefined;
-    for (const { name, id, pids } of file.value.nodes) {
-      this.#nodeIds.add(id);
+    for (const node of file.value.nodes) {
+      const { name, id, pids } = node;
+      this.#seenNodes.set(id, node);
       for (const pid of Object.values(pids)) {
         if (pid !== undefined) this.#processes.set(pid, join(this.stateDir, name));
       }

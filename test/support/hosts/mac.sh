@@ -23,6 +23,13 @@ chmod 755 /run/host/bin/node
 cat >/run/host/darwin.cjs <<'END'
 Object.defineProperty(process, "platform", { value: "darwin" });
 process.execArgv = process.execArgv.filter((flag) => !flag.endsWith(__filename));
+// These work on a Mac, but need /proc here.
+const readHeap = () => require("node:v8").getHeapStatistics();
+process.memoryUsage = () => {
+  const { total_heap_size: heapTotal, used_heap_size: heapUsed, external_memory: external } = readHeap();
+  return { rss: process.memoryUsage.rss(), heapTotal, heapUsed, external, arrayBuffers: external };
+};
+process.memoryUsage.rss = () => process.resourceUsage().maxRSS * 1024;
 END
 
 mkdir /run/host/proc

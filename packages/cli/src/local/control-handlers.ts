@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isNonManagerStatus } from "@skein/common/api/status-response";
-import { SHARED_LOOPBACK } from "@skein/common/model/shared-loopback";
 import type { InjectedDelays } from "@skein/common/wire/local-messages";
 import { ApiClient } from "../api/client.ts";
 import { tryCallRoute } from "../api/typed-call.ts";
@@ -10,7 +9,7 @@ import { CLUSTER_READY_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
 import { type ClusterFile, type LocalClusterNode, toSocketPath } from "./cluster-file.ts";
 import type { LauncherRequest, LauncherResponse } from "./control.ts";
 import type { Launcher, NodeNetworkPartition } from "./launcher.ts";
-import { getLocalNodeStates } from "./node-state.ts";
+import { getLocalNodeStates, getPartitionAddress } from "./node-state.ts";
 import { killNode, pauseNode, resumeNode } from "./nodes.ts";
 import { formatDelays, withDelays } from "./slow-nodes.ts";
 
@@ -128,9 +127,6 @@ function cut(
   const { file } = launcher;
   const unknown = groups.flat().find((name) => !file.nodes.some((node) => node.name === name));
   if (unknown !== undefined) return failure(`there is no node ${unknown}`);
-  if (file.nodes[0]?.address === SHARED_LOOPBACK) {
-    return failure("all nodes share one loopback address on this host\nUse skein pause instead.");
-  }
   launcher.cut(
     oneWay ? buildOneWayPartition(file, groups) : buildPartitionBlocklists(file, groups),
   );
@@ -192,7 +188,9 @@ function listAddresses(
   { nodes }: Pick<ClusterFile, "nodes">,
   names: readonly string[],
 ): readonly string[] {
-  return names.flatMap((name) => nodes.find((node) => node.name === name)?.address ?? []);
+  return nodes
+    .filter(({ name }) => names.includes(name))
+    .map((node) => getPartitionAddress(node, nodes));
 }
 
 function success(message: string): LauncherResponse {

@@ -12,7 +12,13 @@ import { type LauncherResponse, sendLauncherRequest } from "./control.ts";
 import { stopDashboard } from "./dashboard-process.ts";
 import { getLauncherSocketPath } from "./paths.ts";
 import { cleanUpNodeNetworking } from "./planes.ts";
-import { cleanUpTasks, isPidAlive, listLiveClusterPids } from "./processes.ts";
+import {
+  cleanUpTasks,
+  isPidAlive,
+  killProcessTrees,
+  listLiveClusterPids,
+  listProcessTrees,
+} from "./processes.ts";
 import {
   isClusterDirectory,
   purgeStateDirectory,
@@ -41,6 +47,7 @@ export async function stopLocalCluster(
     return fail(file.error.message);
   }
   const sockets = resolveSocketDirectory(stateDir);
+  const trees = listProcessTrees(file.ok ? listLiveClusterPids(stateDir, file.value) : []);
   const outcome = await requestStopOrLock(stateDir, sockets);
   if ("error" in outcome) {
     const pid = file.ok ? file.value.launcher?.pid : undefined;
@@ -50,6 +57,7 @@ export async function stopLocalCluster(
   if (response !== undefined && file.ok) await waitForLauncherExit(file.value.launcher?.pid);
   const stopped =
     "lock" in outcome && file.ok ? await stopWithoutLauncher(stateDir, file.value) : 0;
+  await killProcessTrees(trees);
   await stopDashboard(stateDir);
   if ("lock" in outcome) outcome.lock.release();
   const left = purged ? purgeStateDirectory(stateDir, sockets) : [];

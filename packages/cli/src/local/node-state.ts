@@ -15,7 +15,9 @@ export function getLocalNodeStates(
     cuts.get(name)?.addresses ?? [];
   const managers = nodes.filter(isManager);
   const reachesQuorum = (node: LocalClusterNode): boolean =>
-    managers.filter(({ address }) => !blockedAt(node).includes(address)).length * 2 >
+    managers.filter((other) => !blockedAt(node).includes(getPartitionAddress(other, nodes)))
+      .length *
+      2 >
     managers.length;
   // The side with a majority of the managers is the cluster. Without one, the larger side is.
   const hasQuorum = managers.some(reachesQuorum);
@@ -27,6 +29,15 @@ export function getLocalNodeStates(
     return isCut ? "cut" : "running";
   };
   return Object.fromEntries(nodes.map((node) => [node.name, getState(node)]));
+}
+
+/** How a partition names a node: by its address, or by its id if other nodes have that address. */
+export function getPartitionAddress(
+  node: LocalClusterNode,
+  all: readonly LocalClusterNode[],
+): string {
+  const isShared = all.some(({ name, address }) => name !== node.name && address === node.address);
+  return isShared ? node.id : node.address;
 }
 
 /** A promoted worker keeps its role in `cluster.json`, but has a manager process. */

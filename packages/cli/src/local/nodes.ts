@@ -14,9 +14,11 @@ import { listNodeProcessKinds } from "./own-manager.ts";
 import { getLauncherSocketPath, getNodeDirectory } from "./paths.ts";
 import {
   isClusterProcess,
+  killProcessTrees,
   killTasks,
   listLiveNodePids,
-  listTaskPids,
+  listProcessTrees,
+  signalTasks,
   waitForProcessExit,
 } from "./processes.ts";
 import { resolveSocketDirectory } from "./state-directory.ts";
@@ -33,8 +35,10 @@ export interface TargetNode {
 /** Simulates the loss of a machine by killing its processes and tasks at once. */
 export async function killNode({ stateDir, node }: TargetNode): Promise<string> {
   const pids = listLiveNodePids(stateDir, node);
+  const trees = listProcessTrees(pids);
   for (const pid of pids) killProcess(pid, "SIGKILL");
-  const tasks = await killTasks([node.id]);
+  const tasks = await killTasks(stateDir, [node]);
+  await killProcessTrees(trees);
   await waitForProcessExit(pids); // Otherwise an immediate start would find them running.
   removeTaskSecrets(node.id, { isEnd: false });
   if (pids.length === 0 && tasks === 0) return `${node.name} was not running`;
@@ -42,7 +46,7 @@ export async function killNode({ stateDir, node }: TargetNode): Promise<string> 
   return `killed ${node.name} (${counts})`;
 }
 
-function formatProcesses(count: number): string {
+export function formatProcesses(count: number): string {
   return count === 1 ? "1 process" : `${count} processes`;
 }
 
@@ -65,9 +69,12 @@ function signalNode(
   name: "SIGSTOP" | "SIGCONT",
   done: string,
 ): Result<string, string> {
-  const pids = [...listLiveNodePids(stateDir, node), ...listTaskPids([node.id])];
-  if (pids.length === 0) return fail(`it is not running\nRun: skein start ${node.name}`);
-  for (const pid of pids) killProcess(pid, name);
+  const pids = listLiveNodePids(stateDir, node);
+  // An agent must neither start a task during a pause, nor wake up to find its tasks stopped.
+  if (name === "SIGSTOP") for (const pid of pids) killProcess(pid, name);
+  const tasks = signalTasks(stateDir, node, name);
+  if (name === "SIGCONT") for (const pid of pids) killProcess(pid, name);
+  if (pids.length + tasks === 0) return fail(`it is not running\nRun: skein start ${node.name}`);
   return ok(`${done} ${node.name}`);
 }
 

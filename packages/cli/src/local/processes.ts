@@ -1,6 +1,7 @@
 /**
- * Finds a local cluster's processes in /proc. A node's process is identified before it is
- * signalled. Tasks are recognized by their marks: ids in their environment or output paths.
+ * Finds a local cluster's processes. Each is identified before it is signalled, since pids get
+ * reused. A task is the process that its agent recorded, with its session and descendants. Marks
+ * (task-marks.ts) add the processes that left both, where the system lets us read marks.
  */
 
 import { readFileSync } from "node:fs";
@@ -10,20 +11,31 @@ import { standaloneNodeId } from "@skein/common/api/standalone-id";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import { killProcess } from "@skein/common/system/process/kill";
-import { readProcessStartTime } from "@skein/common/system/process/process-stat";
-import { HAS_PROCFS, readPsRow } from "@skein/common/system/process/ps";
+import { readProcessStartTime, scanProcesses } from "@skein/common/system/process/process-stat";
+import { HAS_PROCFS, type PsRow, readPsRow } from "@skein/common/system/process/ps";
 import {
   type ProcessLineage,
   scanTaskProcesses,
+  TASK_WRAPPER_NAME,
   withDescendantProcesses,
 } from "@skein/common/system/process/task-marks";
 import type { ClusterFile, LocalClusterNode } from "./cluster-file.ts";
 import { getNodeDirectory } from "./paths.ts";
+import { type RecordedTask, readRecordedTasks } from "./task-records.ts";
 
 /** How long to wait for a killed process to exit. Only one stuck in the kernel takes longer. */
 const KILLED_EXIT_MS = 5000;
 /** The pause between two checks of whether a killed process has exited. */
 const KILLED_POLL_MS = 2;
+/** Scans for the processes of a task, which may fork while they are being signalled. */
+const SIGNAL_ROUNDS_MAX = 10;
+
+type FaultSignal = "SIGKILL" | "SIGSTOP" | "SIGCONT";
+type NamedNode = Pick<LocalClusterNode, "id" | "name">;
+
+export interface ListedProcess extends ProcessLineage {
+  readonly startTime: number;
+}
 
 /** Finds a node's manager process by its lock, whoever started it. */
 export function findManagerPid(stateDir: string, name: string): number | undefined {
@@ -46,7 +58,7 @@ export function listLiveClusterPids(
   return file.nodes.flatMap((node) => listLiveNodePids(stateDir, node));
 }
 
-/** True if `pid` is alive and has `mark`, its state directory, as an argument. Pids get reused. */
+/** True if `pid` is alive and has `mark`, such as its state directory, as an argument. */
 export function isClusterProcess(pid: number, mark: string): boolean {
   if (!isPidAlive(pid)) return false;
   if (!HAS_PROCFS) return `${readPsRow(pid)?.command} `.includes(` ${mark} `);
@@ -67,24 +79,65 @@ export async function waitForProcessExit(pids: readonly number[]): Promise<void>
   while (pids.some(isPidAlive) && performance.now() < deadline) await sleep(KILLED_POLL_MS);
 }
 
-/** Returns the processes that carry the id of these nodes or their tasks, and all descendants. */
-export function listTaskPids(nodeIds: readonly string[]): number[] {
-  const all = Array.from(scanTaskProcesses(), ({ pid, fields, marks }) => ({
-    pid,
-    parent: Number(fields[1]),
-    session: Number(fields[3]),
-    marks,
-  }));
-  const withAny = (wanted: readonly string[]): readonly MarkedProcess[] =>
-    all.filter(({ marks }) => wanted.some((mark) => marks.has(mark)));
-  const named = withAny(nodeIds.flatMap((id) => [`SKEIN_NODE_ID=${id}`, `skein-${id}`]));
-  // A process that cleared its environment has only the task's id, in the path of its output.
-  const tasks = named.flatMap(({ marks }) => [...marks].flatMap(parseTaskId));
-  return withDescendantProcesses([...named, ...withAny(tasks)], all).map(({ pid }) => pid);
+function toListedProcess({ pid, fields }: Pick<PsRow, "pid" | "fields">): ListedProcess {
+  const [, parent, , session] = fields;
+  return { pid, parent: Number(parent), session: Number(session), startTime: Number(fields[19]) };
 }
 
-interface MarkedProcess extends ProcessLineage {
-  readonly marks: ReadonlySet<string>;
+/**
+ * Returns these processes and all that they started. Health checks and `exec` commands have no
+ * record, so they must be listed while their agent lives.
+ */
+export function listProcessTrees(pids: readonly number[]): readonly ListedProcess[] {
+  const all = Array.from(scanProcesses(), toListedProcess);
+  const roots = all.filter(({ pid }) => pids.includes(pid));
+  return withDescendantProcesses(roots, all);
+}
+
+/** Kills those that still live, and what they have started since they were listed. */
+export async function killProcessTrees(listed: readonly ListedProcess[]): Promise<void> {
+  await killSelected(() => ({ tasks: [], marks: [], processes: listed }));
+}
+
+interface ProcessSelection {
+  readonly tasks: readonly RecordedTask[];
+  readonly marks: readonly string[];
+  readonly processes?: readonly ListedProcess[];
+}
+
+function selectTasks(stateDir: string, nodes: readonly NamedNode[]): ProcessSelection {
+  return {
+    tasks: nodes.flatMap(({ name }) => readRecordedTasks(getNodeDirectory(stateDir, name))),
+    marks: nodes.flatMap(({ id }) => [`SKEIN_NODE_ID=${id}`, `skein-${id}`]),
+  };
+}
+
+/** The members of `sessions` count too. Their leaders must have been identified a moment ago. */
+function listSelected(
+  { tasks, marks, processes = [] }: ProcessSelection,
+  sessions: ReadonlySet<number> = new Set(),
+): readonly number[] {
+  const all = Array.from(scanTaskProcesses(), (row) => ({ ...row, ...toListedProcess(row) }));
+  const startTimes = new Map(all.map(({ pid, startTime }) => [pid, startTime]));
+  const isAlive = ({ pid, startTime }: ListedProcess | RecordedTask): boolean =>
+    startTimes.get(pid) === startTime;
+  const living = [...tasks.filter(isAlive).filter(isWrapper), ...processes.filter(isAlive)];
+  const pids = new Set(living.map(({ pid }) => pid));
+  const marked = all.filter((found) => marks.some((mark) => found.marks.has(mark)));
+  // A process that cleared its environment has only the task's id, in the path of its output.
+  const taskIds = marked.flatMap((found) => [...found.marks].flatMap(parseTaskId));
+  const others = all.filter(
+    (found) =>
+      pids.has(found.pid) ||
+      sessions.has(found.session) ||
+      taskIds.some((id) => found.marks.has(id)),
+  );
+  return withDescendantProcesses([...marked, ...others], all).map(({ pid }) => pid);
+}
+
+/** A start time alone is weak proof where `ps` rounds it to seconds, or there is no boot id. */
+function isWrapper({ pid }: RecordedTask): boolean {
+  return isClusterProcess(pid, TASK_WRAPPER_NAME);
 }
 
 function parseTaskId(mark: string): readonly string[] {
@@ -92,32 +145,63 @@ function parseTaskId(mark: string): readonly string[] {
   return name === "SKEIN_TASK_ID" && id !== "" ? [id] : [];
 }
 
-/** Kills all task processes of these nodes, and returns how many there were. */
-export async function killTasks(nodeIds: readonly string[]): Promise<number> {
-  let killed = 0;
-  // A task may fork during the scan, so repeat until a scan finds nothing.
-  for (let round = 0; round < 10; round += 1) {
-    const pids = listTaskPids(nodeIds);
-    if (pids.length === 0) break;
-    for (const pid of pids) if (killProcess(pid, "SIGKILL")) killed += 1;
-    await waitForProcessExit(pids);
+/** Repeats until a scan finds no new process. Returns those that got the signal. */
+function signalSelected(select: () => ProcessSelection, signal: FaultSignal): readonly number[] {
+  const seen = new Set<number>();
+  const signalled: number[] = [];
+  for (let round = 0; round < SIGNAL_ROUNDS_MAX; round += 1) {
+    const pids = listSelected(select(), seen).filter((pid) => !seen.has(pid));
+    for (const pid of pids) {
+      seen.add(pid);
+      if (killProcess(pid, signal)) signalled.push(pid);
+    }
+    // What a resumed process starts is already running.
+    if (pids.length === 0 || signal === "SIGCONT") break;
   }
-  return killed;
+  return signalled;
+}
+
+async function killSelected(select: () => ProcessSelection): Promise<number> {
+  const pids = signalSelected(select, "SIGKILL");
+  await waitForProcessExit(pids);
+  return pids.length;
+}
+
+export function listTaskPids(stateDir: string, nodes: readonly NamedNode[]): readonly number[] {
+  return listSelected(selectTasks(stateDir, nodes));
+}
+
+/** Signals all task processes of a node, and returns how many there were. */
+export function signalTasks(stateDir: string, node: NamedNode, signal: FaultSignal): number {
+  return signalSelected(() => selectTasks(stateDir, [node]), signal).length;
+}
+
+/** Kills all task processes of these nodes, and returns how many there were. */
+export function killTasks(stateDir: string, nodes: readonly NamedNode[]): Promise<number> {
+  return killSelected(() => selectTasks(stateDir, nodes));
+}
+
+export function listRunningTasks(stateDir: string, node: NamedNode): readonly RecordedTask[] {
+  return readRecordedTasks(getNodeDirectory(stateDir, node.name)).filter(
+    (task) => readProcessStartTime(task.pid) === task.startTime && isWrapper(task),
+  );
+}
+
+/** Kills all processes of one task, and returns how many there were. */
+export function killTask(task: RecordedTask): Promise<number> {
+  return killSelected(() => ({ tasks: [task], marks: [`SKEIN_TASK_ID=${task.id}`] }));
 }
 
 /**
  * Cleans up what killed nodes left behind, when the cluster is taken down: their tasks, and their
  * standalone containers with the process that holds those containers' networks.
  */
-export async function cleanUpTasks(
-  stateDir: string,
-  nodes: readonly Pick<LocalClusterNode, "id" | "name">[],
-): Promise<number> {
-  const ids = nodes.flatMap(({ id, name }) => [
-    id,
-    standaloneNodeId(resolve(getNodeDirectory(stateDir, name))),
+export async function cleanUpTasks(stateDir: string, nodes: readonly NamedNode[]): Promise<number> {
+  const owners = nodes.flatMap(({ id, name }) => [
+    { id, name },
+    { id: standaloneNodeId(resolve(getNodeDirectory(stateDir, name))), name },
   ]);
-  const killed = await killTasks(ids);
-  for (const id of ids) removeTaskSecrets(id, { isEnd: true });
+  const killed = await killTasks(stateDir, owners);
+  for (const { id } of owners) removeTaskSecrets(id, { isEnd: true });
   return killed;
 }

@@ -7,8 +7,8 @@ import { formatSize } from "../output/text.ts";
 const MANAGER_DISK_BYTES_MIN = 20 * 1024 * 1024;
 export const SHARED_LOOPBACK_WARNING =
   "This host has one loopback address, so each node and task gets a port on it.\n" +
-  "Programs other than Node.js must listen on $PORT. Service names, UDP and\n" +
-  "partitions are not supported; limits, mounts, secrets and images need Linux.";
+  "Programs other than Node.js must listen on $PORT. Service names and UDP\n" +
+  "are not supported; limits, mounts, secrets and images need Linux.";
 
 export interface HostCapabilities {
   readonly platform: string;

@@ -148,7 +148,7 @@ async function startLocked(
   }
   const { file, claim, isResumed } = prepared.value;
   // Kill tasks whose agents died with an earlier launcher, since no node will adopt them.
-  await killTasks(file.nodes.map((node) => node.id));
+  await killTasks(options.stateDir, file.nodes);
   const { stateDir, restartAfterMs, warn, progress } = options;
   const launcher = new Launcher({ stateDir, file, restartAfterMs, warn, progress });
   let settle: (failed: string | undefined) => void = () => undefined;

@@ -6,10 +6,11 @@ import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@skein/common/assert";
 import { taskId } from "@skein/common/ids";
+import { readBootId } from "@skein/common/system/process/boot-id";
 import { systemClock } from "@skein/common/system/system-clock";
 import { readLeaseDeadline, readProcessIdentity, readUptimeMs } from "./lease-file.ts";
 import { ProcessTrees } from "./process-tree.ts";
-import { readBootId, type ScannedProcess, signalProcess } from "./stat.ts";
+import { type ScannedProcess, signalProcess } from "./stat.ts";
 
 /** A singleton's guard process checks the lease this often: timers stop during a suspend. */
 const LEASE_POLL_MS = 100;

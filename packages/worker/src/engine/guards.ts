@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { TaskId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
+import { readBootId } from "@skein/common/system/process/boot-id";
 import { killProcessGroup } from "@skein/common/system/process/kill";
 import {
   readLeaseDeadline,
@@ -13,7 +14,7 @@ import {
   readUptimeMs,
   writeLeaseDeadline,
 } from "./lease-file.ts";
-import { isProcessAlive, readBootId, readProcessStat } from "./stat.ts";
+import { isProcessAlive, readProcessStat } from "./stat.ts";
 import type { TaskWatchdog } from "./watchdog.ts";
 
 export class GuardProcessWatchdog implements TaskWatchdog {

@@ -2,7 +2,7 @@
  * Reads process information from Linux's /proc. A process is identified by pid, start time and boot
  * id, because a pid may have been reused by the time it is needed.
  */
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { SignalName } from "@skein/common/model/signals";
@@ -46,12 +46,6 @@ export interface ScannedProcess extends ProcessStat {
 
 /** The unit of the times in `stat`. Linux reports the same on every architecture. */
 const TICK_MS = 10;
-
-export function readBootId(): string {
-  // `ps` reports start times as dates, so they differ between boots anyway.
-  if (!HAS_PROCFS) return "any";
-  return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-}
 
 /** Undefined when there is no such process (any more). */
 export function readProcessStat(pid: number): ProcessStat | undefined {

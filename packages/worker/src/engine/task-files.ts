@@ -28,6 +28,7 @@ import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-dire
 import * as v from "valibot";
 import type { RunSpec } from "./engine.ts";
 
+/** The fault commands of a local cluster read it too (cli/src/local/task-records.ts). */
 export const processRecordSchema = v.object({
   schema: v.literal(1),
   pid: v.pipe(count, v.minValue(2)),

@@ -11,7 +11,7 @@
  *    to the directory, which matters when the task runs as another user.
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { TASK_MARKER_FD } from "@skein/common/system/process/task-marks";
+import { TASK_MARKER_FD, TASK_WRAPPER_NAME } from "@skein/common/system/process/task-marks";
 import { buildSpawnCommand, type LaunchSpec, type NsenterCommand } from "./launch.ts";
 import { preserveEnvThroughShell } from "./preserve-env.ts";
 import type { TaskFileDescriptors } from "./task-files.ts";
@@ -52,7 +52,7 @@ export function spawnWrapperShell(options: WrapperShellOptions): ChildProcess {
   // Only the program drops root (`become`). `docker exec` enters through the shell's namespaces.
   const { env, prefix: restore } = preserveEnvThroughShell(options.env);
   const task = [...become, ...restore, options.program, ...options.args];
-  const shell = { program: "/bin/sh", args: ["-c", script(options), "skein-task", ...task] };
+  const shell = { program: "/bin/sh", args: ["-c", script(options), TASK_WRAPPER_NAME, ...task] };
   const nsenter = options.entrance === undefined ? undefined : { command, become: [] };
   const {
     file,

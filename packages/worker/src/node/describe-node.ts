@@ -10,9 +10,8 @@ import {
   VOLUME_MOUNTS_CAPABILITY,
   VOLUME_OPTIONS_CAPABILITY,
 } from "@skein/common/model/volume-options";
+import { readBootId } from "@skein/common/system/process/boot-id";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
-
-import { readBootId } from "../engine/stat.ts";
 import { checkVolumeMountSupport } from "../engine/volume-mounts.ts";
 
 const NANO_CPUS = 1_000_000_000;

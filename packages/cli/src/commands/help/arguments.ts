@@ -41,7 +41,7 @@ const BY_COMMAND: Readonly<Record<string, string>> = {
   "force-new-cluster node": "Manager to continue with",
   "image load file": "Archive to load",
   "import file": "Procfile, or PM2 file such as ecosystem.config.js",
-  "kill node": LOCAL_NODE,
+  "kill node|task": `${LOCAL_NODE}; or a task, such as web.1`,
   "logs service": "Service name or ID, stack name, or task ID",
   "partition nodes": 'Comma-separated groups with / between them. "rest" means all other nodes',
   "pause node": LOCAL_NODE,

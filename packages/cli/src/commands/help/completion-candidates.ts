@@ -25,6 +25,7 @@ const KINDS: ReadonlyMap<string, readonly CompletableKind[]> = new Map([
   ["task", ["service"]],
   ["node", ["node"]],
   ["nodes", ["node"]],
+  ["node|task", ["node"]],
   ["task|service|node", ["service", "node"]],
   ["object", ["service", "node"]],
   ["stack", ["stack"]],

@@ -29,6 +29,7 @@ import {
   resolveStateDir,
 } from "../shared/target.ts";
 import { describeKillRecovery, watchKillRecovery } from "./kill-recovery.ts";
+import { findLocalTasks, killLocalTask, type LocalTask } from "./kill-task.ts";
 
 /**
  * The longest delay of `slow --disk`. A starting worker syncs several times within
@@ -48,12 +49,6 @@ interface Verb {
 }
 
 const VERBS: readonly Verb[] = [
-  {
-    verb: "start",
-    description: "Start stopped nodes",
-    examples: ["skein start worker-1", "skein start manager-1 worker-1"],
-    act: startNode,
-  },
   {
     verb: "pause",
     description: "Pause nodes and their tasks (SIGSTOP)",
@@ -75,6 +70,11 @@ interface KillFlags extends GlobalFlags {
 
 export function addFaultCommands(program: SkeinCommand): void {
   addKill(program);
+  program
+    .subcommand("start [node...]", "Start stopped nodes")
+    .option("-a, --all", "Start all stopped nodes")
+    .examples("skein start worker-1", "skein start manager-1 worker-1", "skein start --all")
+    .run(start);
   for (const verb of VERBS) {
     program
       .subcommand(`${verb.verb} <node...>`, verb.description)
@@ -110,10 +110,10 @@ export function addFaultCommands(program: SkeinCommand): void {
 
 function addKill(program: SkeinCommand): void {
   program
-    .subcommand("kill <node...>", "Crash nodes and their tasks (SIGKILL)")
-    .option("--timeline", "Show the recovery timeline (default on a terminal)")
+    .subcommand("kill <node|task...>", "Crash tasks, or nodes with their tasks (SIGKILL)")
+    .option("--timeline", "Show a node's recovery timeline (default on a terminal)")
     .option("--no-timeline", "Exit without showing the recovery timeline")
-    .examples("skein kill worker-1", "skein kill leader")
+    .examples("skein kill worker-1", "skein kill leader", "skein kill web.1")
     .run(kill);
 }
 
@@ -169,8 +169,14 @@ async function slow(names: readonly string[], flags: SlowFlags): Promise<void> {
 async function kill(names: readonly string[], flags: KillFlags): Promise<void> {
   const { stateDir, file } = loadCluster(flags, `kill ${names.join(", ")}`);
   const killed: LocalClusterNode[] = [];
-  for (const name of names) killed.push(await findNode(name, { file, flags, verb: "kill" }));
-  const messages: string[] = [];
+  const tasks: LocalTask[] = [];
+  for (const name of new Set(names)) {
+    const isNode = name === "leader" || file.nodes.some((node) => hasName(node, name));
+    if (isNode) killed.push(await findNode(name, { file, flags, verb: "kill" }));
+    else tasks.push(...(await findLocalTasks(name, { stateDir, file, flags })));
+  }
+  const messages = await Promise.all(tasks.map(killLocalTask));
+  if (killed.length === 0) return report(flags, messages);
   const act = async (): Promise<void> => {
     messages.push(...(await Promise.all(killed.map((node) => killNode({ stateDir, node })))));
   };
@@ -195,11 +201,6 @@ async function onNodes(
   const { stateDir, file } = loadCluster(flags, `${verb} ${names.join(", ")}`);
   const targets: LocalClusterNode[] = [];
   for (const name of names) targets.push(await findNode(name, { file, flags, verb }));
-  const states = getLocalNodeStates(file, new Map());
-  const managers = file.nodes.filter(
-    ({ name, role }) => role === "manager" && states[name] === "running",
-  );
-  if (verb === "start") await rejectRemoved(targets, managers);
   const messages: string[] = [];
   for (const node of targets) {
     messages.push(orFail(await act({ stateDir, node }), `${verb} ${node.name}`));
@@ -207,14 +208,42 @@ async function onNodes(
   report(flags, messages);
 }
 
+type StartFlags = GlobalFlags & { readonly all?: boolean };
+
+async function start(names: readonly string[], flags: StartFlags): Promise<void> {
+  const isAll = flags.all === true;
+  if (isAll === names.length > 0) {
+    throw new CommandError(
+      "Cannot start nodes: give either names or --all\nRun: skein start --all",
+    );
+  }
+  const { stateDir, file } = loadCluster(flags, `start ${names.join(", ") || "nodes"}`);
+  const named: LocalClusterNode[] = [];
+  for (const name of names) named.push(await findNode(name, { file, flags, verb: "start" }));
+  const members = await listMembers(file);
+  const removed = named.find((node) => !members.includes(node));
+  if (removed !== undefined) {
+    throw new CommandError(
+      `Cannot start ${removed.name}: it was removed from the cluster and cannot rejoin\n` +
+        "To replace the cluster with a new, empty one, run: skein down --purge && skein up",
+    );
+  }
+  const messages: string[] = [];
+  for (const node of isAll ? members : named) {
+    messages.push(orFail(await startNode({ stateDir, node }), `start ${node.name}`));
+  }
+  report(flags, messages);
+}
+
 /**
- * Refuses to start a node that was removed: it would get no work and could not say why.
- * If no manager responds in time, the nodes are started anyway.
+ * Leaves out the nodes that were removed: they would get no work and could not say why.
+ * If no manager responds in time, all nodes count.
  */
-async function rejectRemoved(
-  nodes: readonly LocalClusterNode[],
-  managers: readonly LocalClusterNode[],
-) {
+async function listMembers(file: ClusterFile): Promise<readonly LocalClusterNode[]> {
+  const states = getLocalNodeStates(file, new Map());
+  const managers = file.nodes.filter(
+    ({ name, role }) => role === "manager" && states[name] === "running",
+  );
   const responses = await Promise.all(
     managers.map(({ api }) =>
       tryCallRoute(new ApiClient([toSocketPath(api)]), "GET /skein/v1/status", {
@@ -226,14 +255,8 @@ async function rejectRemoved(
   const current = responses
     .flatMap((response) => (response.ok ? response.value : []))
     .find(({ stale }) => !stale);
-  if (current === undefined || isNonManagerStatus(current)) return;
-  const known = current.nodes.map((node) => node.id);
-  const removed = nodes.find(({ id }) => !known.includes(id));
-  if (removed === undefined) return;
-  throw new CommandError(
-    `Cannot start ${removed.name}: it was removed from the cluster and cannot rejoin\n` +
-      "To replace the cluster with a new, empty one, run: skein down --purge && skein up",
-  );
+  if (current === undefined || isNonManagerStatus(current)) return file.nodes;
+  return file.nodes.filter(({ id }) => current.nodes.some((node) => node.id === id));
 }
 
 function loadCluster(
@@ -252,13 +275,17 @@ interface NodeLookup {
   readonly verb: string;
 }
 
+function hasName(node: LocalClusterNode, name: string): boolean {
+  return node.name === name || node.id === name;
+}
+
 /** Finds a node by name or id. "leader" means the current leader. */
 async function findNode(
   name: string,
   { file, flags, verb }: NodeLookup,
 ): Promise<LocalClusterNode> {
   const what = `${verb} ${name}`;
-  const known = file.nodes.find((node) => node.name === name || node.id === name);
+  const known = file.nodes.find((node) => hasName(node, name));
   if (known !== undefined) return known;
   if (name === "leader") {
     const nodes = await callRoute(await connectApi(flags, what), "GET /nodes", what);

@@ -92,7 +92,7 @@ export interface LinkListenerOptions {
   readonly ca: CaRequestHandler | undefined;
   readonly accept: Partial<Record<LinkPath, LinkAcceptor>>;
   readonly protocol: number;
-  readonly isCut: (host: string) => boolean;
+  readonly isCut: (host: string, node: string) => boolean;
   /** Calls `upgrade` at once, or later on a simulated slow link. */
   readonly delay: (upgrade: () => void) => void;
   readonly opened: (opening: AcceptedLink) => void;
@@ -279,7 +279,7 @@ export class LinkListener {
     const peer = this.#options.resolve(certificate.peer);
     const header = request.headers[LINK_ADDRESS_HEADER];
     const peerHost = typeof header === "string" ? header : (socket.remoteAddress ?? "");
-    if (this.#options.isCut(peerHost)) return fail({ ...notANode(), cause: "cut" });
+    if (this.#options.isCut(peerHost, peer.nodeId)) return fail({ ...notANode(), cause: "cut" });
     const invalid = this.#checkRequest(request, peer);
     if (invalid !== undefined) return fail(invalid);
     const [pathname, query] = splitOnce(request.url ?? "/", "?");

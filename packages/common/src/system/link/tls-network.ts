@@ -73,6 +73,7 @@ export interface TlsNetwork extends Network {
    * As in a real partition, links go silent and end after LINK_SILENCE_MAX_MS, and dials time out.
    * Nothing is refused, because a refusal would prove that a process is gone. `deafTo` is a one-way
    * partition: messages to these hosts arrive, but theirs do not, and new connections fail.
+   * A node id can take the place of a host, for nodes that share one.
    */
   setCut(addresses: Iterable<string>, deafTo?: Iterable<string>): void;
   /**
@@ -169,7 +170,7 @@ class WsNetwork implements TlsNetwork {
       ca: this.#options.ca,
       accept: this.#guardAcceptors(accept),
       protocol: this.#protocol,
-      isCut: (host) => this.#partitionTo(host) !== "none",
+      isCut: (host, node) => this.#partitionTo(host, node) !== "none",
       delay: (upgrade) => this.#handshakes.run(upgrade),
       opened: (opening) => this.#accepted(opening),
       rejected: (cause, detail) => {
@@ -204,7 +205,7 @@ class WsNetwork implements TlsNetwork {
       },
       protocol: this.#protocol,
       ownHost: this.#options.host,
-      cut: this.#partitionTo(host) !== "none",
+      cut: this.#partitionTo(host, target.expect) !== "none",
       delay: (start) => this.#handshakes.run(start),
       clock: this.#options.clock,
       isDemoted: (node) => this.demoted.has(node),
@@ -244,7 +245,8 @@ class WsNetwork implements TlsNetwork {
       new Set(Array.from(texts, (text) => splitAddress(text)?.host ?? text));
     this.#cut = hosts(addresses);
     this.#deafTo = hosts(deafTo);
-    for (const link of this.#links) link.setPartition(this.#partitionTo(link.peerHost));
+    for (const link of this.#links)
+      link.setPartition(this.#partitionTo(link.peerHost, link.peer.nodeId));
   }
 
   setDelay(delayMs: number): void {
@@ -323,16 +325,16 @@ class WsNetwork implements TlsNetwork {
     });
     this.#links.add(link);
     this.#expiry.add(link, opening.certificate, dialled);
-    link.setPartition(this.#partitionTo(link.peerHost));
+    link.setPartition(this.#partitionTo(link.peerHost, link.peer.nodeId));
     link.setDelay(this.#delayMs);
     this.#arm();
     opening.receiver.opened(link);
     return link;
   }
 
-  #partitionTo(host: string): PartitionMode {
-    if (this.#cut.has(host)) return "cut";
-    return this.#deafTo.has(host) ? "deaf" : "none";
+  #partitionTo(host: string, node = host): PartitionMode {
+    if (this.#cut.has(host) || this.#cut.has(node)) return "cut";
+    return this.#deafTo.has(host) || this.#deafTo.has(node) ? "deaf" : "none";
   }
 
   #ended(link: WsLink, end: LinkCloseInfo): void {

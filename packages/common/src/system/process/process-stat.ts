@@ -1,6 +1,7 @@
 /** Reads a process's status from /proc/<pid>/stat, or from `ps` if there is no /proc. */
+import { readdirSync } from "node:fs";
 import { readProcText } from "./proc-file.ts";
-import { HAS_PROCFS, readPsRow } from "./ps.ts";
+import { HAS_PROCFS, type PsRow, readAllPsRows, readPsRow } from "./ps.ts";
 
 /** Returns the fields from the state onward, or undefined if the process does not exist. */
 export function readProcStatFields(pid: number): readonly string[] | undefined {
@@ -11,6 +12,20 @@ export function readProcStatFields(pid: number): readonly string[] | undefined {
     return text.slice(text.lastIndexOf(")") + 2).split(" ");
   } catch {
     return undefined; // The process has exited, which is not an error.
+  }
+}
+
+/** Yields every living process but this one. */
+export function* scanProcesses(): Generator<Pick<PsRow, "pid" | "fields">> {
+  if (!HAS_PROCFS) {
+    yield* readAllPsRows().filter(
+      (row) => row.pid !== process.pid && !hasProcessExited(row.fields),
+    );
+    return;
+  }
+  for (const pid of readdirSync("/proc").map(Number)) {
+    const fields = pid > 0 && pid !== process.pid ? readProcStatFields(pid) : undefined;
+    if (fields !== undefined && !hasProcessExited(fields)) yield { pid, fields };
   }
 }
 

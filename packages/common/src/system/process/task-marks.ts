@@ -3,9 +3,9 @@
  * session. Child processes inherit each mark. Several are needed because some programs (redis,
  * PostgreSQL, nginx) overwrite their environment with a new title.
  */
-import { readdirSync, readlinkSync } from "node:fs";
+import { readlinkSync } from "node:fs";
 import { readProcFileShared, readProcText } from "./proc-file.ts";
-import { hasProcessExited, readProcStatFields } from "./process-stat.ts";
+import { hasProcessExited, scanProcesses } from "./process-stat.ts";
 import { HAS_PROCFS, readAllPsRows } from "./ps.ts";
 
 /**
@@ -20,6 +20,8 @@ export const LONG_ENVIRONMENT_BYTES = 32 * 1024;
  * output files is never mistaken for a task.
  */
 export const TASK_MARKER_FD = 9;
+/** An argument of the shell that is the first process of every task. */
+export const TASK_WRAPPER_NAME = "skein-task";
 
 const PREFIX = "SKEIN_";
 
@@ -113,9 +115,7 @@ export function* scanTaskProcesses(
   }
   const before = new Map(known);
   known.clear();
-  for (const pid of readdirSync("/proc").map(Number)) {
-    const fields = pid > 0 && pid !== process.pid ? readProcStatFields(pid) : undefined;
-    if (fields === undefined || hasProcessExited(fields)) continue;
+  for (const { pid, fields } of scanProcesses()) {
     const key = longEnvironmentKey(pid, fields);
     const variables = before.get(key ?? "") ?? readSkeinVariables(pid);
     if (key !== undefined) known.set(key, variables);
