@@ -1,5 +1,7 @@
 /** The logic behind the screens for daily work. */
 import type { ApiClient, ApiRequest } from "@skein/cli/api/client";
+import { MachineReader } from "@skein/cli/dashboard/machine-reader";
+import { fetchServiceVersions } from "@skein/cli/dashboard/service-details";
 import { fetchUsage, gatherFromNodes } from "@skein/cli/dashboard/usage";
 import { fail, ok } from "@skein/common/result";
 import {
@@ -71,6 +73,31 @@ describe("dashboard: daily work", () => {
     expect(simplifyChanges(paths.map((path) => ({ path, after })))).to.deep.equal([
       { path: "Image", after: "app:2@abababababab" },
     ]);
+  });
+
+  it("lists the net changes of a rollback, without the values of variables", async () => {
+    const [replicas, env] = ["Mode.Replicated.Replicas", "TaskTemplate.ContainerSpec.Env"];
+    const history = [
+      [{ path: replicas, before: "5", after: "2" }],
+      [
+        { path: replicas, before: "2", after: "5" },
+        { path: env, after: '["KEY=secret"]' },
+      ],
+      [],
+    ].map((changes, at) => ({ version: 9 - at, current: at === 0, changes }));
+    const api = { call: async (_request: ApiRequest) => ok(history) } as ApiClient;
+    const versions = await fetchServiceVersions(api, "web", "full");
+    expect(versions.map(({ rollbackChanges }) => rollbackChanges)).to.deep.equal([
+      [],
+      [{ path: replicas, before: "2", after: "5" }],
+      [{ path: env, summary: "KEY removed" }],
+    ]);
+  });
+
+  it("does not ask a killed node that no leader has marked as down", async () => {
+    const reader = new MachineReader(async () => fail("connection refused"), 0);
+    const readings = await reader.read([{ id: "m1", state: "ready", local: "killed" }]);
+    expect(readings.get("m1")).to.deep.equal(fail("node is down"));
   });
 
   it("computes CPU rates beside nodes that are older, unreachable or silent", async () => {

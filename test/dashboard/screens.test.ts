@@ -1,7 +1,12 @@
 import { must } from "@skein/common/assert";
 import { layoutFlowDiagram } from "@skein/dashboard/model/flow-diagram";
 import { describeMembership } from "@skein/dashboard/model/membership";
-import { findLastElection, layoutManagerRing, listLogEntryRows } from "@skein/dashboard/model/raft";
+import {
+  describeLogEntry,
+  findLastElection,
+  layoutManagerRing,
+  listLogEntryRows,
+} from "@skein/dashboard/model/raft";
 import { buildTaskLifecycles } from "@skein/dashboard/model/task-history";
 import { getTaskStatus } from "@skein/dashboard/model/task-status";
 import { stripTerminalEscapes } from "@skein/dashboard/model/terminal";
@@ -39,6 +44,22 @@ describe("dashboard: the Raft screen", () => {
     expect(entries[0]?.held).to.deep.equal(["missing", "open", "committed"]);
     expect(entries[9]?.held).to.deep.equal(["committed", "committed", "committed"]);
     expect(entries[8]?.command).to.equal("noop");
+  });
+
+  it("has one row for the nodes that connect to a new leader", () => {
+    const log = [
+      [172, 172, 3, "noop"],
+      [173, 178, 3, "join-node"],
+      [179, 179, 3, "set-node-state"],
+      [180, 180, 3, "join-node worker-1"],
+    ] as const;
+    const rows = listLogEntryRows({ ...state, log }, 10);
+    expect(rows.map((row) => [row.count, describeLogEntry(row)])).to.deep.equal([
+      [1, "worker-1 connects to the leader"],
+      [1, "set node state"],
+      [6, "nodes connect to the leader"],
+      [1, "term 3 begins"],
+    ]);
   });
 
   it("treats an entry with the same index but another term as missing", () => {

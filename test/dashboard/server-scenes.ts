@@ -68,6 +68,33 @@ export function brokenScene(extra = 0): DashboardState {
   };
 }
 
+const NAMES =
+  "api auth billing cache cart db docs feed gateway images mail orders queue search shop".split(
+    " ",
+  );
+
+/** A local cluster whose last service by name, "web", is in a crash loop. */
+export function crowdedScene(services: number): DashboardState {
+  const others = Array.from(
+    { length: services - 1 },
+    (_, at) => [NAMES[at] ?? `team${at}`, 1 + (at % 4), (at % 3) * 14] as const,
+  );
+  const state = scene({ services: [...others, ["web", 1, 0]] });
+  const problem = {
+    kind: "crash-loop",
+    severity: "critical",
+    object: "service web",
+    text: "web.1 failed 5 times in a row: task: non-zero exit (1)",
+    remedy: "skein logs web",
+  } as const;
+  return {
+    ...state,
+    cluster: { ...state.cluster, problems: [problem] },
+    services: patch(state.services, "web", { problem: "crash-loop", running: 0 }),
+    tasks: patch(state.tasks, "web.1", { restarts: 5 }),
+  };
+}
+
 function patch<Row>(
   table: Readonly<Record<string, Row>>,
   key: string,

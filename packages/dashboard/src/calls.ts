@@ -36,7 +36,15 @@ export type DashboardAccess = "full" | "look";
 
 // ---------------------------------------------------------------- server to page
 
+/** The last message of a server that ends with its local cluster. */
+export interface ClusterStoppedMessage {
+  readonly kind: "stopped";
+  /** Starts the cluster again. */
+  readonly command: string;
+}
+
 export type DashboardServerMessage =
+  | ClusterStoppedMessage
   | InitialStateMessage
   | DashboardStateChange
   | DashboardResponse
@@ -117,6 +125,8 @@ export interface LogStreamParams {
   readonly since?: Time;
   /** Only lines that contain this text, ignoring case. */
   readonly search?: string;
+  /** Ends after the stored lines, instead of following the log. */
+  readonly once?: true;
   /** The access log, as plain text. Other logs are encoded as in model/log-lines.ts. */
   readonly access?: true;
 }

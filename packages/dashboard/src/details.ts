@@ -53,6 +53,8 @@ export interface ServiceVersion {
     /** Stands in for values that are hidden: "COLOUR added". */
     readonly summary?: string;
   }[];
+  /** What a rollback from the current version to this one changes. */
+  readonly rollbackChanges?: ServiceVersion["changes"];
 }
 
 export interface TaskTransition {

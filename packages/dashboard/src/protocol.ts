@@ -184,6 +184,8 @@ export interface DashboardService {
   readonly stack?: string;
   /** Managers of earlier releases omit it, `stack` and `job`. */
   readonly image?: string;
+  /** Set if it runs a program of the node, whose image is only "host". */
+  readonly command?: string;
   readonly job?: DashboardJob;
   /** The kind of its most serious problem. */
   readonly problem?: string;

@@ -87,6 +87,8 @@ describe("dashboard: a real cluster by clicks", function () {
   });
 
   it("scales a service, reads its log and rolls back its update", async () => {
+    await open("Services");
+    await page.getByRole("row", { name: /^web .*node -e/ }).waitFor();
     await open("web");
     const subject = page.locator(".subject");
     await press("Scale");
@@ -103,6 +105,10 @@ describe("dashboard: a real cluster by clicks", function () {
     // The versions are listed newest first: scaled, coloured, created. Roll back to the oldest.
     await open("Versions");
     await page.getByRole("row", { name: "Created" }).getByRole("button").click();
+    await waitForText(
+      page.getByRole("dialog"),
+      /Replicas 4 → 3.*COLOUR removed.*ID, which is (\d+).*--to \1/,
+    );
     await confirm(page);
     await open("Overview");
     await waitForText(page.locator(".events"), "web was rolled back");
@@ -120,6 +126,18 @@ describe("dashboard: a real cluster by clicks", function () {
     );
     await press("Stop the requests");
     await waitForText(page.locator(".notice"), /requests? answered.*none failed/);
+  });
+
+  it("opens a copied address in a second tab, but in another browser only the link", async () => {
+    const [tab, other] = [await page.context().newPage(), await browser.newPage()];
+    await tab.goto(page.url());
+    await tab.locator(".link.live").waitFor();
+    await other.goto(new URL(links.url).origin);
+    await other.getByRole("heading", { name: "Open the full link" }).waitFor();
+    await other.evaluate(`location.href = ${JSON.stringify(links.lookUrl)}`);
+    await waitForText(other.getByRole("navigation"), "read-only");
+    await tab.close();
+    await other.close();
   });
 
   it("shows a change in a second tab, and in a read-only one", async () => {
@@ -183,10 +201,11 @@ describe("dashboard: a real cluster by clicks", function () {
     await open("Learn");
     const file = join(ROOT, "examples/experiments/frozen-leader.yaml");
     await page.getByLabel("Open your own experiment").setInputFiles(file);
-    for (const name of ["The new leader", "Freeze", "Thaw"]) {
+    for (const name of ["The old leader", "Freeze", "Thaw"]) {
       await page.locator(".lesson").getByRole("button", { name }).click();
     }
     await waitForText(page.locator(".moral"), "Terms are Raft's clock");
+    await waitForText(page.locator(".because"), "Wrong. The answer is “The new leader”.");
     await open("Cluster");
   });
 
@@ -218,5 +237,12 @@ describe("dashboard: a real cluster by clicks", function () {
     expect(await page.evaluate("window.wasBlank")).to.equal(false);
     await page.reload();
     await waitForText(page.locator(".names"), "web");
+  });
+
+  it("says after skein down that the cluster was stopped, and how to start it", async () => {
+    await skein("down");
+    await waitForText(title(), "The cluster was stopped");
+    await waitForText(page.locator(".detail code"), `skein up --state-dir ${stateDir}`);
+    expect(await page.getByText("killed").count()).to.equal(0);
   });
 });

@@ -55,10 +55,10 @@ describe("dashboard: the screens for daily work", function () {
     });
   });
 
-  it("puts the broken one of 200 services first, and filters and sorts them", async () => {
+  it("puts the broken ones of 200 services first, and filters and sorts them", async () => {
     const page = await open("services-200-broken");
     const names = page.locator(".service-link");
-    expect(await names.first().textContent()).to.equal("shop_web");
+    expect((await names.allTextContents()).slice(0, 2)).to.deep.equal(["shop_web", "backup"]);
     await page.getByRole("searchbox").fill("blog");
     await page.getByRole("button", { name: "Name" }).dblclick();
     await names.first().filter({ hasText: "blog_api-25" }).waitFor();
@@ -72,6 +72,18 @@ describe("dashboard: the screens for daily work", function () {
     await page.getByRole("link", { name: "3 more problems" }).click();
     await page.getByText("4 current problems").waitFor();
     await page.close();
+  });
+
+  it("says that a crash had no output only after its log has loaded", async () => {
+    const { logs: _logs, ...answers } = OPERATIONS_FIXTURES["service-3-broken"]?.answers ?? {};
+    for (const [changes, text] of [
+      [{ answers }, "Loading the log…"],
+      [{ log: "" }, "No output."],
+    ] as const) {
+      const page = await open("service-3-broken", changes);
+      await page.getByRole("region", { name: "Last failure" }).getByText(text).waitFor();
+      await page.close();
+    }
   });
 
   it("stops following a log when the reader scrolls up", async () => {

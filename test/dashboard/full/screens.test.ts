@@ -6,11 +6,45 @@ import { isCaseOfTier } from "../../support/tier.ts";
 import { listViolations, openBrowser, openMoment, type Viewport } from "../browser.ts";
 import { type FixtureName, getFixture } from "../fixtures.ts";
 import { listFixtures } from "../recorded.ts";
+import { NOW } from "../scene.ts";
+import { crowdedScene } from "../server-scenes.ts";
 import { stateAt } from "../state-at.ts";
 
 const DESKTOP: Viewport = { width: 1440, height: 900, theme: "light" };
 const PHONE: Viewport = { width: 390, height: 844, theme: "dark" };
 const HIDDEN_WIDTH = "document.documentElement.scrollWidth - document.documentElement.clientWidth";
+
+/** A laptop's screen, parts of it beside a terminal, and both less the browser's own bars. */
+const WINDOWS = [
+  [1366, 768],
+  [960, 768],
+  [720, 768],
+  [683, 768],
+  [1366, 650],
+  [683, 650],
+] as const;
+
+/** Evaluates to what is wrong with the layout. `wanted` selects what must be seen in full. */
+const listLayoutFaults = (wanted: string): string => `(async () => {
+  for (let frame = 0; frame < 3; frame += 1) await new Promise(requestAnimationFrame);
+  const all = (css) => [...document.querySelectorAll(css)];
+  const seen = await new Promise((resolve) => {
+    const observer = new IntersectionObserver(resolve);
+    for (const element of all(${JSON.stringify(wanted)})) observer.observe(element);
+  });
+  const parts = all(".bar, .headline, .log-bars, .heads, .task-grid, .grid-legend, .timeline");
+  const box = (element) => element.getBoundingClientRect();
+  return [
+    ...seen.filter((entry) => entry.intersectionRatio < 0.9)
+      .map(({ target }) => "out of view: " + target.textContent),
+    ...parts.filter((part, at) => at > 0 && box(part).top < box(parts[at - 1]).bottom - 1)
+      .map((part) => "overlaps: " + part.className),
+    ...all("html, main")
+      .filter((one) => one.scrollWidth > one.clientWidth || one.scrollHeight > one.clientHeight)
+      .map((one) => "scrolls: " + one.tagName),
+    ...(box(parts[0]).height > 45 ? ["the menu wraps"] : []),
+  ];
+})()`;
 
 describe("dashboard: the page in Chromium", function () {
   this.timeout(60_000);
@@ -47,6 +81,31 @@ describe("dashboard: the page in Chromium", function () {
       await page.locator("main > :not(.headline)").getByText(name).first().waitFor();
       expect(await page.getByText("There is no").count()).to.equal(0);
       expect(await page.locator("img").count()).to.equal(0);
+      await page.close();
+    });
+  }
+
+  for (const [services, rows] of [
+    [12, ".names"],
+    [60, ".names:has(.missing)"],
+  ] as const) {
+    it(`fits a laptop and half of it, and shows the broken one of ${services}`, async () => {
+      const welcome = {
+        kind: "welcome",
+        rights: "full",
+        now: NOW,
+        state: crowdedScene(services),
+      } as const;
+      const page = await openMoment(browser, { messages: [welcome], now: NOW }, DESKTOP);
+      const wanted = [rows, ".task-dot.failed", ".problems", ".grid-legend a", ".bar a", ".tool"];
+      for (const css of wanted) await page.locator(css).first().waitFor();
+      for (const [width, height] of WINDOWS) {
+        await page.setViewportSize({ width, height });
+        expect(
+          await page.evaluate(listLayoutFaults(wanted.join())),
+          `${width}×${height}`,
+        ).to.deep.equal([]);
+      }
       await page.close();
     });
   }

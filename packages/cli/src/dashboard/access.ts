@@ -51,7 +51,8 @@ function explainRefusedHost(host: string): string {
   if (!isHostAndPort(host)) return "invalid Host header";
   return [
     `invalid Host header: ${host} is not one of this dashboard's addresses`,
-    "If you forwarded this address yourself, allow it where Skein runs, and open the new link.",
+    "If you forwarded this port, use localhost and the same port number on both sides.",
+    "Or allow the address where Skein runs, and open the new link.",
     `Run: skein dashboard --allow-host ${host.startsWith("[") ? `'${host}'` : host}`,
   ].join("\n");
 }

@@ -59,6 +59,11 @@ export class DashboardClients {
     });
   }
 
+  async announce(message: DashboardServerMessage): Promise<void> {
+    const sockets = [...this.#subscribers];
+    await Promise.all(sockets.map((socket) => send(socket, JSON.stringify(message))));
+  }
+
   #remove(socket: WebSocket, session: BrowserConnection): void {
     session.close();
     this.#sessions.delete(session);

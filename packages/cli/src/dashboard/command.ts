@@ -25,6 +25,7 @@ import {
   parseListenFlag,
   toForwardedLink,
 } from "./address.ts";
+import { announceStopOnExit } from "./cluster-stop.ts";
 import { addLearnCommand } from "./learn.ts";
 import { claimDashboardAddress, findDashboardAddress, startDashboardAt } from "./local-address.ts";
 import { serveDashboard } from "./serve.ts";
@@ -75,7 +76,9 @@ async function runDashboard(flags: DashboardFlags): Promise<void> {
     return printLinks({ ...flags, ...findDashboardAddress(stateDir) }, links);
   }
   const options = { ...claimDashboardAddress(stateDir, flags), index: file.index };
-  const served = await serveDashboard(toWatchedCluster(stateDir, file), options);
+  const served = await serveDashboard(toWatchedCluster(stateDir, file), options, (clients) =>
+    announceStopOnExit(stateDir, clients),
+  );
   reportDashboardStart(stateDir, served);
   if (!served.ok) return;
   // The server outlives all nodes. It exits once the state directory no longer records its pid.
@@ -115,7 +118,7 @@ function printLinks(flags: DashboardFlags, links: DashboardLinks): void {
   if (flags.listen !== undefined && !flags.listen.startsWith("127."))
     print(
       colours.dim(
-        `The dashboard listens on ${flags.listen} without TLS. Use it only on a network that you trust.`,
+        `The dashboard listens on ${flags.listen} without TLS. Use it only on a trusted network.`,
       ),
     );
 }

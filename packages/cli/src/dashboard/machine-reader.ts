@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MachineInfo } from "@skein/common/api/machine-info";
 import { fail, ok, type Result } from "@skein/common/result";
+import { isNodeDead } from "@skein/dashboard/model/grid";
 import type { DashboardNode } from "@skein/dashboard/protocol";
 
 /** Concurrent requests. In a larger cluster, the oldest readings are refreshed first. */
@@ -36,7 +37,7 @@ export class MachineReader {
 
   /** By node id. A node that has not responded yet is left out. */
   async read(
-    nodes: readonly Pick<DashboardNode, "id" | "state">[],
+    nodes: readonly Pick<DashboardNode, "id" | "state" | "local">[],
   ): Promise<ReadonlyMap<string, Outcome>> {
     const dueAt = performance.now() - this.#intervalMs;
     for (const [id, { at }] of this.#known) {
@@ -44,15 +45,16 @@ export class MachineReader {
     }
     const readAt = (id: string): number => this.#known.get(id)?.at ?? Number.MIN_SAFE_INTEGER;
     const requests = nodes
-      .filter(({ id, state }) => state !== "down" && !this.#pending.has(id))
+      .filter((node) => !isNodeDead(node) && !this.#pending.has(node.id))
       .filter(({ id }) => readAt(id) <= dueAt || this.#known.get(id)?.outcome.ok === false)
       .sort((a, b) => readAt(a.id) - readAt(b.id))
       .slice(0, MACHINE_REQUESTS_MAX - this.#pending.size)
       .map(({ id }) => this.#refresh(id));
     await Promise.race([Promise.all(requests), sleep(MACHINE_WAIT_MS)]);
     return new Map(
-      nodes.flatMap(({ id, state }) => {
-        const outcome = state === "down" ? fail("node is down") : this.#known.get(id)?.outcome;
+      nodes.flatMap((node) => {
+        const { id } = node;
+        const outcome = isNodeDead(node) ? fail("node is down") : this.#known.get(id)?.outcome;
         return outcome === undefined ? [] : [[id, outcome]];
       }),
     );

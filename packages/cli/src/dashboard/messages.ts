@@ -59,6 +59,7 @@ const requestSchema = v.variant("do", [
     since: v.exactOptional(count),
     search: v.exactOptional(text),
     access: optionalTrue,
+    once: optionalTrue,
   }),
   v.object({ id: count, do: v.literal("terminal"), task: shortText, ...size.entries }),
 ]);

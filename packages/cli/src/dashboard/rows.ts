@@ -64,6 +64,7 @@ export function toDashboardService(id: string, live: LiveService): DashboardServ
     ...(update !== undefined && { update }),
     ...(stack !== undefined && { stack }),
     ...(image !== undefined && { image }),
+    ...(live.command !== undefined && { command: live.command }),
     ...(job !== undefined && { job: toDashboardJob(job) }),
   };
 }

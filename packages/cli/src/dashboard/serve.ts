@@ -27,9 +27,11 @@ type ServeResult = Promise<Result<DashboardLinks & DashboardServer, string>>;
 export function serveDashboard(
   cluster: WatchedCluster,
   options: DashboardListenOptions,
+  onStart?: (clients: DashboardClients) => void,
 ): ServeResult {
   return serveDashboardSockets(options, (tokens) => {
     const clients = new DashboardClients(cluster, tokens);
+    onStart?.(clients);
     return (socket) => clients.open(socket);
   });
 }
@@ -63,9 +65,7 @@ export async function serveDashboardSockets(
     return ok({ ...served, url: link(tokens.full), lookUrl: link(tokens.look) });
   } catch (error) {
     if (Reflect.get(Object(error), "code") === "EADDRNOTAVAIL")
-      return fail(
-        `${listen} is not an address of this machine\nUse one that is, or --listen 0.0.0.0 for all.`,
-      );
+      return fail(`${listen} is not an address of this machine\nUse another, or --listen 0.0.0.0.`);
     const which = port === undefined ? "no port is free" : `port ${port} cannot be used`;
     return fail(`${which} (${formatSystemError(error)})\nUse another --port.`);
   }

@@ -84,11 +84,25 @@ export async function fetchServiceVersions(
 ): Promise<readonly ServiceVersion[]> {
   const what = `show the history of service ${id}`;
   const found = await callRoute(api, "GET /skein/v1/history/{id}", what, { id });
-  return found.map(({ until, changes, ...version }) => ({
+  return found.map(({ until, changes, ...version }, at) => ({
     ...version,
     ...(until !== undefined && { until: Date.parse(until) }),
     changes: changes.map((change) => redactChange(change, access)),
+    rollbackChanges: reverseChanges(found.slice(0, at).flatMap((newer) => newer.changes)).map(
+      (change) => redactChange(change, access),
+    ),
   }));
+}
+
+/** The net effect of undoing these changes, which are listed newest first. */
+function reverseChanges(changes: readonly SpecChange[]): readonly SpecChange[] {
+  return [...new Set(changes.map(({ path }) => path))].sort().flatMap((path) => {
+    const own = changes.filter((change) => change.path === path);
+    const [before, after] = [own[0]?.after, own.at(-1)?.before];
+    // A change between equal values is one of a masked password.
+    if (before === after && own.every((change) => change.before !== change.after)) return [];
+    return [{ path, ...(before && { before }), ...(after && { after }) }];
+  });
 }
 
 /** A read-only link gets the values of these fields only. Labels and options may hold passwords. */

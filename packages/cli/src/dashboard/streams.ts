@@ -47,7 +47,7 @@ export async function openLogStream(
   params: DashboardCalls["logs"]["params"],
   { watch, send: sendNow }: DashboardStreamOptions,
 ): Promise<DashboardStream> {
-  const { object, tail = LOG_TAIL, since, access } = params;
+  const { object, tail = LOG_TAIL, since, access, once } = params;
   const send = limitRate(sendNow);
   const abort = new AbortController();
   const { signal } = abort;
@@ -57,7 +57,12 @@ export async function openLogStream(
   const lastTimes = new Map<string, string>();
   const read = async (from: object): Promise<void> => {
     const before = new Map(lastTimes);
-    const query = { follow: "1", timestamps: "1", [access ? "access" : "deleted"]: "1", ...from };
+    const query = {
+      follow: once ? "0" : "1",
+      timestamps: "1",
+      [access ? "access" : "deleted"]: "1",
+      ...from,
+    };
     const options = { query, what: `show the logs of ${object}`, signal };
     for await (const received of streamLogs(watch.api(), name, options)) {
       const line = withTime(received);

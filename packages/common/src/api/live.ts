@@ -97,6 +97,8 @@ const liveServiceSchema = v.object({
   stack: v.exactOptional(text),
   /** A manager of an earlier release omits it, `stack` and `job`. */
   image: v.exactOptional(text),
+  /** The start of the command line, if the image is `host`. For display: it is not quoted. */
+  command: v.exactOptional(text),
   job: v.exactOptional(jobSummarySchema),
 });
 export type LiveService = Decoded<typeof liveServiceSchema>;

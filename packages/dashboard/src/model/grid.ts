@@ -12,12 +12,15 @@ import type {
 } from "../protocol.ts";
 import { getServiceColour } from "./service-colour.ts";
 import { getServiceStatus } from "./service-status.ts";
+import { sortRows } from "./sort.ts";
 import { compareByName, listRows, listRowsByName } from "./tables.ts";
 
 export interface GridLayout {
   readonly columns: readonly NodeColumn[];
   readonly rows: readonly ServiceRow[];
   readonly dots: readonly TaskDot[];
+  /** Each service has one line of text. */
+  readonly isShort: boolean;
   /** Diameter of a dot. */
   readonly size: number;
   readonly height: number;
@@ -73,10 +76,8 @@ type ColouredService = Pick<ServiceRow, "service" | "colour">;
 
 /** Up to this many tasks are drawn as DOM elements. More are drawn on a canvas. */
 export const DOM_TASK_DOTS_MAX = 400;
-/** With more services than this, each gets one line of text and no traffic curve. */
-export const DETAILED_SERVICE_ROWS_MAX = 8;
-/** About this many one-line rows fit a laptop's screen. */
-const UNSCROLLED_ROWS_MAX = 24;
+/** The least height of a row with two lines of text and a traffic curve. */
+const DETAILED_ROW_HEIGHT = 46;
 const ENDED_STATES: ReadonlySet<string> = new Set(["complete", "failed", "rejected", "shutdown"]);
 const SIZES = [34, 30, 26, 22, 18, 14, 11, 8, 6, 4] as const;
 /** The most spare pixels between two services' rows, however much room there is. */
@@ -84,16 +85,41 @@ const SPARE_MAX = 96;
 
 /**
  * Computes the diagram's layout. A large diagram keeps the cell sizes of the previous layout,
- * `before`, so that its rows do not jump about.
+ * `before`, so that its rows do not jump about. If the rows scroll, broken services come first.
  */
 export function layoutGrid(
   tables: ClusterTables,
   viewport: GridViewport,
   before?: GridLayout,
 ): GridLayout {
+  const services = listRowsByName(tables.services);
+  const byName = layoutServices(services, tables, viewport, before);
+  if (Math.floor(byName.height) <= viewport.height || !services.some(isServiceBroken))
+    return byName;
+  const sorted = sortRows(services, (service) => Number(isServiceBroken(service)), true);
+  return layoutServices(sorted, tables, viewport, before);
+}
+
+export function isServiceBroken(service: DashboardService): boolean {
+  return service.problem !== undefined || getServiceStatus(service, {}).tone === "bad";
+}
+
+export function hasShortRows(
+  services: number,
+  { height, narrow }: Omit<GridViewport, "width">,
+): boolean {
+  return !narrow && services * DETAILED_ROW_HEIGHT > height;
+}
+
+function layoutServices(
+  ordered: readonly DashboardService[],
+  tables: ClusterTables,
+  viewport: GridViewport,
+  before: GridLayout | undefined,
+): GridLayout {
   const tasks = listRows(tables.tasks).concat(listReplacedTasks(tables));
   const hosts = listHosts(tables.nodes, tasks);
-  const services = listServices(tables.services).map(
+  const services = ordered.map(
     (service): ColouredService => ({ service, colour: getServiceColour(service.name) }),
   );
   const cells = sortIntoCells(tasks, hosts, services);
@@ -101,11 +127,9 @@ export function layoutGrid(
   const columns = hosts.map((node, at): NodeColumn => {
     return { node, x: at * width, width, dead: isNodeDead(node), tasks: cells.byColumn[at] ?? 0 };
   });
-  const previous =
-    tasks.length > DOM_TASK_DOTS_MAX && before?.capacity.length === services.length
-      ? before.capacity
-      : [];
-  const capacity = services.map((_, row) => getCapacity(cells, row, previous[row] ?? 0));
+  const kept = tasks.length > DOM_TASK_DOTS_MAX ? before : undefined;
+  const had = new Map(kept?.rows.map(({ service }, row) => [service.name, kept.capacity[row]]));
+  const capacity = ordered.map(({ name }, row) => getCapacity(cells, row, had.get(name) ?? 0));
   const fit = fitDots(capacity, { ...viewport, width });
   const rows = layoutRows(services, cells, fit, viewport);
   return {
@@ -113,6 +137,7 @@ export function layoutGrid(
     rows,
     dots: placeDots(cells, { columns, rows, fit }, tables.cluster?.stale === true),
     capacity,
+    isShort: hasShortRows(services.length, viewport),
     size: fit.size,
     height: (rows.at(-1)?.top ?? 0) + (rows.at(-1)?.height ?? 0),
   };
@@ -127,17 +152,8 @@ export function listReplacedTasks({ nodes, tasks }: ClusterTables): readonly Das
   );
 }
 
-export function isNodeDead({ state, local }: DashboardNode): boolean {
+export function isNodeDead({ state, local }: Pick<DashboardNode, "state" | "local">): boolean {
   return state === "down" || local === "killed";
-}
-
-/** By name. In a list that may scroll, the services with a problem come first. */
-function listServices(table: ClusterTables["services"]): readonly DashboardService[] {
-  const services = listRowsByName(table);
-  if (services.length <= UNSCROLLED_ROWS_MAX) return services;
-  const isBad = (service: DashboardService): boolean =>
-    service.problem !== undefined || getServiceStatus(service, {}).tone === "bad";
-  return [...services.filter(isBad), ...services.filter((service) => !isBad(service))];
 }
 
 /** Nodes that take tasks. A drained or reserved one is listed only while it has some. */
@@ -214,11 +230,12 @@ function getCapacity(cells: Cells, row: number, had: number): number {
 /** Finds the largest size of a task's dot at which all services' rows fit the height. */
 function fitDots(most: readonly number[], { width, height, narrow }: GridViewport): Fit {
   const margin = width > 60 ? 12 : width > 24 ? 4 : 1;
+  const isShort = hasShortRows(most.length, { height, narrow });
   const fits = SIZES.map((size): Fit => {
     const step = size + (size > 12 ? 7 : size > 6 ? 2 : 1);
     const across = Math.max(1, Math.floor((width - 2 * margin + step - size) / step));
-    const padding = narrow ? 42 : size > 12 ? 18 : 5;
-    const least = narrow ? 66 : most.length > DETAILED_SERVICE_ROWS_MAX ? 15 : 46;
+    const padding = narrow ? 42 : size <= 12 ? 5 : isShort ? 1 : 18;
+    const least = narrow ? 66 : isShort ? 15 : DETAILED_ROW_HEIGHT;
     const heights = most.map((amount) =>
       Math.max(least, Math.ceil(amount / across) * step + padding),
     );

@@ -23,7 +23,10 @@ import { getServiceStatus } from "./service-status.ts";
 import { findNodeName, listRows } from "./tables.ts";
 
 export type ConnectionState =
-  | { readonly is: "opening" | "live" | "refused" }
+  | { readonly is: "opening" | "live" }
+  | { readonly is: "refused"; readonly hasToken: boolean }
+  /** The local cluster was stopped on purpose. The command starts it again. */
+  | { readonly is: "stopped"; readonly command: string }
   | { readonly is: "lost"; readonly since: number };
 
 export interface HeadlineInput {
@@ -59,7 +62,8 @@ const SILENCE_MS = 5000;
 
 export function buildHeadline(view: HeadlineInput): DashboardHeadline {
   const { state, link, now, past } = view;
-  if (link.is === "refused") return INVALID_LINK;
+  if (link.is === "refused") return link.hasToken ? EXPIRED_LINK : MISSING_TOKEN;
+  if (link.is === "stopped") return { ...STOPPED, command: link.command };
   if (state === undefined) return CONNECTING;
   if (past !== undefined) return pastHeadline(past, now);
   if (link.is === "lost") return disconnectedHeadline(now - link.since);
@@ -88,11 +92,25 @@ export function buildHeadline(view: HeadlineInput): DashboardHeadline {
   return updated === undefined ? leaderHeadline(state, now) : updateHeadline(state, updated);
 }
 
-const INVALID_LINK: DashboardHeadline = {
+const EXPIRED_LINK: DashboardHeadline = {
   title: "This link is not valid",
   tone: "loss",
-  detail: "Its token is missing, or from an earlier run of the dashboard. For a new link, run",
+  detail: "The dashboard makes a new link each time it starts. To print it, run",
   command: "skein dashboard",
+  actions: [],
+};
+
+const MISSING_TOKEN: DashboardHeadline = {
+  ...EXPIRED_LINK,
+  title: "Open the full link",
+  tone: "warning",
+  detail: "An address copied from the address bar has no token. To print the full link, run",
+};
+
+const STOPPED: DashboardHeadline = {
+  title: "The cluster was stopped",
+  tone: "calm",
+  detail: "To start it and get a new link to the dashboard, run",
   actions: [],
 };
 
@@ -158,7 +176,8 @@ function noLeaderHeadline(state: DashboardState, now: number): DashboardHeadline
   return {
     title: `No leader for ${formatAge(now - leaderSince)}`,
     tone: "loss",
-    detail: "The managers are electing one. Changes wait; published ports keep working.",
+    detail:
+      "The managers are electing one. No change is made until then; published ports keep working.",
     actions: listRecoveryActions(state),
     hasClock: true,
   };

@@ -46,13 +46,27 @@ export function findLastElection({ votes, managers }: DashboardState): ElectionT
 
 export interface LogEntryRow {
   readonly index: number;
+  /** The row stands for this many entries, up to `index`. */
+  readonly count: number;
   readonly term: number;
   readonly command: string;
   /** This entry's state on each manager, in name order. `open` means stored, but not committed. */
   readonly held: readonly ("committed" | "open" | "missing" | "unknown")[];
 }
 
-/** The newest entries, the last one first. */
+/** Every node writes this entry when it connects to a new leader, not only when it first joins. */
+const CONNECT_COMMAND = "join-node";
+
+export function describeLogEntry({ command, term, count }: LogEntryRow): string {
+  if (command === "noop") return `term ${term} begins`;
+  if (count > 1) return "nodes connect to the leader";
+  // In a replay a name may follow the command. It keeps its hyphens.
+  const [kind = "", ...name] = command.split(" ");
+  if (kind === CONNECT_COMMAND) return `${name.join(" ") || "a node"} connects to the leader`;
+  return [kind.replaceAll("-", " "), ...name].join(" ");
+}
+
+/** The newest entries, the last one first. Nodes that connect one after another share a row. */
 export function listLogEntryRows(
   { log, managers }: DashboardState,
   amount: number,
@@ -63,7 +77,15 @@ export function listLogEntryRows(
     const [first, last, term, command] = log[at] ?? [0, -1, 0, ""];
     for (let index = last; index >= first && entries.length < amount; index -= 1) {
       const held = sorted.map((manager) => getEntryState(manager, index, term));
-      entries.push({ index, term, command, held });
+      const newer = entries.at(-1);
+      const isRepeat =
+        command === CONNECT_COMMAND &&
+        newer?.command === command &&
+        newer.term === term &&
+        newer.index - newer.count === index &&
+        newer.held.join() === held.join();
+      if (isRepeat) entries[entries.length - 1] = { ...newer, count: newer.count + 1 };
+      else entries.push({ index, count: 1, term, command, held });
     }
   }
   return entries;

@@ -101,7 +101,7 @@ function TimelineScreen({ to }: ScreenProps) {
         {to.screen === "cluster" && <ExperimentsIfCalm />}
         {to.screen !== "learn" && <EventsPanel />}
       </aside>
-      <TimelineView />
+      {connectionState.value.is !== "stopped" && <TimelineView />}
     </>
   );
 }
@@ -195,6 +195,7 @@ const CONNECTION_LABELS = {
   live: "live",
   lost: "no connection",
   refused: "not connected",
+  stopped: "stopped",
 } as const;
 
 /** The tab that is marked for a screen without one of its own. */
@@ -213,7 +214,7 @@ function NavBar() {
         <i class="skein" />
         skein
       </RouteLink>
-      <span>{clusterName.value}</span>
+      <span class="cluster-name">{clusterName.value}</span>
       <ConnectionStatus />
       <span class="gap" />
       <TabLinks

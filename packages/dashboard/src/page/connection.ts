@@ -25,15 +25,16 @@ import {
   serverNow,
   setNewestState,
   setServerClock,
+  showClusterStopped,
   showErrorNotice,
 } from "./store.ts";
+import { readToken } from "./token.ts";
 
 const RETRY_MS = 800;
 const HIDDEN_MS = 30_000;
 const OUTPUT_MS = { logs: 500, terminal: 10 } as const;
 /** A paste is sent in parts that fit into a message. */
 const INPUT_PARTS = /.{1,1000}/gsu;
-const TOKEN_KEY = "skein-token";
 
 interface PendingRequest {
   readonly resolve: (value: unknown) => void;
@@ -48,12 +49,9 @@ const outputs = new Map<number, (output: StreamOutput) => void>();
 const terminals = new Set<number>();
 let updates: (InitialStateMessage | DashboardStateChange)[] = [];
 
-/** Moves the token from the URL to session storage, so that it is not shared or kept in history. */
-export function storeUrlToken(): void {
-  const token = /^#t=([\w-]+)/.exec(location.hash)?.[1];
-  if (token === undefined) return;
-  sessionStorage.setItem(TOKEN_KEY, token);
-  history.replaceState(null, "", location.pathname);
+export function reconnectToServer(): void {
+  disconnect();
+  connectToServer();
 }
 
 export function connectToServer(): void {
@@ -61,7 +59,7 @@ export function connectToServer(): void {
   const opened = new WebSocket(`${location.origin.replace("http", "ws")}/live`);
   socket = opened;
   opened.onopen = () => {
-    opened.send(JSON.stringify({ token: sessionStorage.getItem(TOKEN_KEY) ?? "" }));
+    opened.send(JSON.stringify({ token: readToken() }));
   };
   opened.onmessage = ({ data }) => receive(JSON.parse(String(data)) as DashboardServerMessage);
   opened.onclose = ({ code }) => {
@@ -70,7 +68,7 @@ export function connectToServer(): void {
     applyUpdates();
     failPendingRequests();
     if (code === DASHBOARD_CLOSE_CODES.token) {
-      connectionState.value = { is: "refused" };
+      connectionState.value = { is: "refused", hasToken: readToken() !== "" };
       return;
     }
     if (connectionState.value.is === "live")
@@ -105,6 +103,9 @@ function receive(message: DashboardServerMessage): void {
   } else if (message.kind === "output") {
     outputs.get(message.id)?.(message);
     if (message.end === true) outputs.delete(message.id);
+  } else if (message.kind === "stopped") {
+    updates = [];
+    showClusterStopped(message.command);
   } else {
     if (updates.length === 0) requestAnimationFrame(applyUpdates);
     updates.push(message);

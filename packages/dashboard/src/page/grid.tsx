@@ -4,10 +4,11 @@ import { useMemo, useRef } from "preact/hooks";
 import { formatCount, formatRoughAge } from "../model/format.ts";
 import {
   type ClusterTables,
-  DETAILED_SERVICE_ROWS_MAX,
   DOM_TASK_DOTS_MAX,
   describeTaskPlacement,
   type GridLayout,
+  hasShortRows,
+  isServiceBroken,
   layoutGrid,
   type NodeColumn,
   type ServiceRow,
@@ -28,26 +29,38 @@ import { TaskCanvas } from "./task-canvas.tsx";
 const NAMED_WIDTH = 56;
 /** A narrower column has no room for its name. */
 const UPRIGHT_WIDTH = 13;
-const LABELS_WIDTH = 132;
-/** A one-line label has its status beside the name. */
-const SHORT_LABELS_WIDTH = 220;
-const RATES_WIDTH = 196;
-const SHORT_RATES_WIDTH = 84;
-const NARROW = 640;
+/** A narrower column has no room for its node's condition. */
+const CONDITION_WIDTH = 74;
+/**
+ * The widths of the labels and of the request rates. Short rows leave the columns as wide as
+ * detailed ones. Otherwise the titles' height could change, and with it the kind of rows, forever.
+ */
+const MARGINS = { detailed: [132, 196], short: [244, 84], slim: [152, 48], phone: [0, 0] } as const;
+/** A narrower diagram has no room for curves of requests. */
+const SLIM_WIDTH = 640;
+/** As in the style sheets. */
+const PHONE = matchMedia("(width <= 630px)");
 /** A phone scrolls: what does not fit makes the page longer. */
 const NARROW_HEIGHT = 320;
+
+type GridForm = keyof typeof MARGINS;
+
+function getForm(width: number, isShort: boolean): GridForm {
+  if (PHONE.matches) return "phone";
+  if (width < SLIM_WIDTH) return "slim";
+  return isShort ? "short" : "detailed";
+}
 
 export function ClusterGrid() {
   const { ref, size } = useElementSize();
   const tables = shownTables.value;
   const width = size?.width ?? 0;
-  const narrow = width < NARROW;
-  const isCrowded = listRows(tables?.services ?? {}).length > DETAILED_SERVICE_ROWS_MAX;
-  const ratesWidth = isCrowded ? SHORT_RATES_WIDTH : RATES_WIDTH;
-  const [left, right] = narrow
-    ? [0, 0]
-    : [isCrowded ? SHORT_LABELS_WIDTH : LABELS_WIDTH, isReplay.value ? 0 : ratesWidth];
+  const narrow = PHONE.matches;
   const height = narrow ? NARROW_HEIGHT : (size?.height ?? 0);
+  const isShort = hasShortRows(listRows(tables?.services ?? {}).length, { height, narrow });
+  const form = getForm(width, isShort);
+  const [left, ratesWidth] = MARGINS[form];
+  const right = isReplay.value ? 0 : ratesWidth;
   const viewport = { width: width - left - right, height, narrow };
   const last = useRef<GridLayout | undefined>(undefined);
   const layout =
@@ -57,7 +70,10 @@ export function ClusterGrid() {
   // Most changes only move tasks. The rest of the diagram is redrawn only when its shape changes.
   const shape = layout === undefined ? "" : getShapeKey(layout);
   const isFew = (layout?.dots.length ?? 0) <= DOM_TASK_DOTS_MAX;
-  const decor = useMemo(() => layout && renderDecor(layout, narrow), [shape, tables?.nodes, width]);
+  const decor = useMemo(
+    () => layout && renderDecor(layout, form),
+    [shape, tables?.nodes, width, form],
+  );
   const names = useMemo(
     () => layout && tables && renderLabels(layout, narrow, tables),
     [decor, isFew ? tables : tables?.services, tables?.cluster?.stale],
@@ -71,7 +87,7 @@ export function ClusterGrid() {
         class={`task-grid ${layout !== undefined && layout.size < 12 ? "dense" : ""}`}
         ref={ref}
         tabIndex={isReplay.value ? 0 : undefined}
-        style={narrow ? { height: tall } : {}}
+        style={narrow ? { height: tall } : { "--labels": `${left}px` }}
       >
         {layout !== undefined && (
           <div class="task-grid-body" style={{ left, width: viewport.width, height: tall }}>
@@ -83,7 +99,7 @@ export function ClusterGrid() {
         {!isReplay.value && decor?.tails}
         {layout?.rows.length === 0 && <Empty hasNodes={listRows(tables?.nodes ?? {}).length > 0} />}
       </div>
-      <Legend services={layout?.rows.length ?? 0} />
+      <Legend rows={layout?.rows ?? []} />
     </section>
   );
 }
@@ -97,11 +113,25 @@ const DOT_LABELS: Readonly<Record<TaskDot["status"], string>> = {
   unknown: "may still run",
 };
 
-function Legend({ services }: { readonly services: number }) {
-  if (services === 0) return null;
+function Legend({ rows }: Pick<GridLayout, "rows">) {
+  if (rows.length === 0) return null;
+  const broken = rows.filter(({ service }) => isServiceBroken(service)).length;
   return (
     <ul class="grid-legend tint0" aria-label="Legend">
-      <li>Rows: {formatCount(services, "service")}. Columns: nodes. Dots: tasks.</li>
+      <li>
+        <span>
+          Rows: {formatCount(rows.length, "service")}
+          {broken > 0 && !shownTables.value?.cluster?.stale && (
+            <>
+              ,{" "}
+              <RouteLink to={{ screen: "services" }} class="inline bad">
+                {broken} with a problem
+              </RouteLink>
+            </>
+          )}
+          . Columns: nodes. Dots: tasks.
+        </span>
+      </li>
       {Object.entries({ ...DOT_LABELS, old: "old version" }).map(([status, label]) => (
         <li key={status}>
           <i class={`swatch ${status}`} /> {label}
@@ -111,7 +141,7 @@ function Legend({ services }: { readonly services: number }) {
   );
 }
 
-function getShapeKey({ columns, rows }: GridLayout): string {
+function getShapeKey({ columns, rows, isShort }: GridLayout): string {
   const keys = rows.map(
     ({ service, colour, y }) =>
       `${service.name} ${service.mode} ${service.ports.length} ${colour} ${y}`,
@@ -119,7 +149,7 @@ function getShapeKey({ columns, rows }: GridLayout): string {
   const heads = columns.map(({ node, width, tasks }) => {
     return width > NAMED_WIDTH ? `${node.id} ${tasks}` : node.id;
   });
-  return [...heads, ...keys].join();
+  return [isShort, ...heads, ...keys].join();
 }
 
 function renderLabels(layout: GridLayout, narrow: boolean, tables: ClusterTables) {
@@ -133,7 +163,7 @@ function renderLabels(layout: GridLayout, narrow: boolean, tables: ClusterTables
           isStale={tables.cluster?.stale === true}
           colour={row.colour}
           waiting={row.waiting}
-          short={!narrow && layout.rows.length > DETAILED_SERVICE_ROWS_MAX}
+          short={layout.isShort}
           top={getLabelTop(row, narrow)}
           spoken={isFew ? describeTaskPlacement(tables, row.service.name) : ""}
         />
@@ -142,7 +172,7 @@ function renderLabels(layout: GridLayout, narrow: boolean, tables: ClusterTables
   );
 }
 
-function renderDecor(layout: GridLayout, narrow: boolean) {
+function renderDecor(layout: GridLayout, form: GridForm) {
   const { columns, rows } = layout;
   const isNamed = columns.every(({ width }) => width > NAMED_WIDTH);
   return {
@@ -165,8 +195,7 @@ function renderDecor(layout: GridLayout, narrow: boolean) {
       <div>
         {rows.map((row) =>
           row.service.mode === "job" ? (
-            !narrow &&
-            rows.length <= DETAILED_SERVICE_ROWS_MAX && (
+            form === "detailed" && (
               <JobTimes key={row.service.name} name={row.service.name} top={row.y} />
             )
           ) : (
@@ -175,8 +204,8 @@ function renderDecor(layout: GridLayout, narrow: boolean) {
               name={row.service.name}
               colour={row.colour}
               published={row.service.ports.length > 0}
-              bare={!narrow && rows.length > DETAILED_SERVICE_ROWS_MAX}
-              top={getLabelTop(row, narrow)}
+              bare={form === "short" || form === "slim"}
+              top={getLabelTop(row, form === "phone")}
             />
           ),
         )}
@@ -224,7 +253,7 @@ function ColumnHeader({ column: { node, width, dead, tasks }, isUpright }: Heade
   const condition = (): string => {
     if (node.local === "frozen") return "frozen";
     if (node.local === "cut") return "cut off";
-    if (shownTables.value?.cluster?.stale && node.local !== "killed") return "state unknown";
+    if (shownTables.value?.cluster?.stale && node.local !== "killed") return "unknown";
     // In a replay, `since` is by the clock of another machine.
     if (dead && !isReplay.value) return `down for ${formatRoughAge(shownTime.value - node.since)}`;
     if (node.state !== "ready") return node.state;
@@ -235,7 +264,7 @@ function ColumnHeader({ column: { node, width, dead, tasks }, isUpright }: Heade
     <div class={`head ${dead ? "dead" : ""} ${isUpright ? "upright" : ""}`} style={{ width }}>
       <NodeMenu node={node} idPrefix="column">
         <b>{node.name}</b>
-        <small>{width > 90 ? condition() : ""}</small>
+        <small>{width > CONDITION_WIDTH ? condition() : ""}</small>
       </NodeMenu>
     </div>
   );

@@ -1,6 +1,6 @@
 /** Experiments beside the cluster: a question, a prediction, an action, and what came of it. */
 import { effect, signal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { EXPERIMENT_BYTES_MAX, type Experiment, type ExperimentStep } from "../experiment.ts";
 import { EXPERIMENTS } from "../experiments/index.ts";
 import {
@@ -96,6 +96,11 @@ export function ExperimentPanel({ name }: { readonly name: string }) {
 
 function StepList({ current }: { readonly current: ExperimentRun }) {
   const { experiment, at } = current;
+  const list = useRef<HTMLOListElement>(null);
+  // In a small window, the next step or the answer may be beyond the panel's edge.
+  useEffect(() => {
+    if (at > 0) list.current?.querySelector(".due, .because")?.scrollIntoView({ block: "nearest" });
+  }, [at]);
   const isNew = at === 0 && !acting.value;
   const unmet =
     isNew && liveState.value ? checkExperimentRequirements(experiment, liveState.value) : undefined;
@@ -103,7 +108,7 @@ function StepList({ current }: { readonly current: ExperimentRun }) {
   const { steps } = experiment;
   return (
     <>
-      <ol>
+      <ol ref={list}>
         {steps.slice(0, at + 1).map((step, index) => (
           <li key={index} class={index < at ? "done" : "due"}>
             <StepView step={step} index={index} current={current} />
@@ -178,6 +183,7 @@ function PredictionView({ step, index, current }: StepProps) {
   const chosen = current.results[index];
   // The right answer is revealed after the last step.
   const isRevealed = current.at === current.experiment.steps.length;
+  const getMark = (at: number) => (at === step.right ? "right" : at === chosen ? "wrong" : "");
   return (
     <>
       <p>{step.predict}</p>
@@ -187,7 +193,7 @@ function PredictionView({ step, index, current }: StepProps) {
             key={choice}
             type="button"
             aria-pressed={chosen === at}
-            class={isRevealed && at === step.right ? "right" : ""}
+            class={isRevealed ? getMark(at) : ""}
             disabled={chosen !== undefined}
             onClick={() => {
               experimentRun.value = recordPrediction(current, at);
@@ -197,7 +203,19 @@ function PredictionView({ step, index, current }: StepProps) {
           </button>
         ))}
       </div>
-      {isRevealed && <p class="because">{step.because}</p>}
+      {isRevealed && (
+        <p class="because">
+          {chosen === step.right ? (
+            <b class="good">Right.</b>
+          ) : (
+            <b class="bad">Wrong. The answer is “{step.choices[step.right]}”.</b>
+          )}{" "}
+          {step.because}
+        </p>
+      )}
+      {!isRevealed && chosen !== undefined && (
+        <p class="waiting">The answer follows the last step.</p>
+      )}
     </>
   );
 }

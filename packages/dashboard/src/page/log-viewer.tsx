@@ -29,27 +29,30 @@ const RANGES = [
 ] as const;
 const EMPTY: LogViewBuffer = { lines: [], isTruncated: false };
 
-function useLog(params: LogStreamParams): LogViewBuffer {
+function useLog(params: LogStreamParams): LogViewBuffer & { readonly hasEnded: boolean } {
+  const [hasEnded, setEnded] = useState(false);
   const [buffer, setBuffer] = useState(EMPTY);
   const connection = connectionState.value;
   useEffect(() => {
     if (connection.is !== "live") return undefined;
     setBuffer(EMPTY);
-    return openServerStream("logs", params, (output) => {
+    setEnded(false);
+    return openServerStream("logs", params, (output, ended) => {
+      setEnded(ended);
       setBuffer((old) => addLogViewLines(old, decodeLogViewLines(output)));
     }).close;
   }, [JSON.stringify(params), connection]);
-  return buffer;
+  return { ...buffer, hasEnded: hasEnded && connection.is === "live" };
 }
 
 export function LogExcerpt({ object }: { readonly object: string }) {
-  const { lines } = useLog({ object, tail: EXCERPT_LINES });
+  const { lines, hasEnded } = useLog({ object, tail: EXCERPT_LINES, once: true });
   return (
     <pre>
       {lines
         .slice(-EXCERPT_LINES)
         .map(({ text }) => text)
-        .join("\n") || "No output."}
+        .join("\n") || (hasEnded ? "No output." : "Loading the log…")}
     </pre>
   );
 }
@@ -155,7 +158,7 @@ function LogLines({ name, lines, search, follows, onPause }: LinesProps) {
           Show earlier lines
         </button>
       )}
-      {lines.length === 0 ? `No ${search && "matching "}lines in this time range.` : rows}
+      {lines.length === 0 ? `No ${search && "matching "}lines in this time range so far.` : rows}
     </section>
   );
 }

@@ -3,13 +3,14 @@ import { render } from "preact";
 import { parseRoute } from "../model/route.ts";
 import { DashboardApp } from "./app.tsx";
 import { startRedrawTimer } from "./clock.ts";
-import { connectToServer, disconnectWhenHidden, storeUrlToken } from "./connection.ts";
+import { connectToServer, disconnectWhenHidden, reconnectToServer } from "./connection.ts";
 import { handleKeyboardShortcuts } from "./keys.ts";
 import { watchExperiment } from "./learn.tsx";
 import { interceptLinkClicks } from "./link.tsx";
-import { currentRoute } from "./store.ts";
+import { connectionState, currentRoute } from "./store.ts";
+import { watchToken } from "./token.ts";
 
-storeUrlToken();
+watchToken(() => connectionState.value.is === "live", reconnectToServer);
 connectToServer();
 disconnectWhenHidden();
 startRedrawTimer();

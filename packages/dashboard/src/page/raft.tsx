@@ -3,7 +3,12 @@
 import { formatCount, formatList, formatNumber } from "../model/format.ts";
 import { getTermColour } from "../model/log-bars.ts";
 import type { ElectionTally, LogEntryRow, ManagerRingPosition } from "../model/raft.ts";
-import { findLastElection, layoutManagerRing, listLogEntryRows } from "../model/raft.ts";
+import {
+  describeLogEntry,
+  findLastElection,
+  layoutManagerRing,
+  listLogEntryRows,
+} from "../model/raft.ts";
 import { compareByName, findNodeName } from "../model/tables.ts";
 import type { DashboardManager, DashboardState } from "../protocol.ts";
 import { RaftLogPanel } from "./log-bars.tsx";
@@ -191,16 +196,15 @@ function Entries({ shown }: { readonly shown: DashboardState }) {
   );
 }
 
-/** In a replay a name may follow the command. It keeps its hyphens. */
-function formatCommand(command: string): string {
-  return command.replace(/^\S+/, (kind) => kind.replaceAll("-", " "));
-}
-
-function EntryRow({ entry: { index, term, command, held } }: { readonly entry: LogEntryRow }) {
+function EntryRow({ entry }: { readonly entry: LogEntryRow }) {
+  const { index, count, term, held } = entry;
   return (
     <tr class={`term${getTermColour(term)}`}>
-      <td title={`term ${term}`}>{formatNumber(index)}</td>
-      <td>{command === "noop" ? `term ${term} begins` : formatCommand(command)}</td>
+      <td title={`term ${term}`}>
+        {count > 1 && `${formatNumber(index - count + 1)}–`}
+        {formatNumber(index)}
+      </td>
+      <td>{describeLogEntry(entry)}</td>
       {held.map((how, at) => (
         // biome-ignore lint/suspicious/noArrayIndexKey: managers keep their order.
         <td key={at} class="mark">

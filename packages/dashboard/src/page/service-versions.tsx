@@ -18,9 +18,19 @@ export function RollbackButton({
   readonly service: string;
   readonly to: ServiceVersion;
 }) {
-  const question = `Roll back ${service} to version ${getVersionNumber(to)}?`;
+  const number = getVersionNumber(to);
+  const { rollbackChanges: changes = [], version: id } = to;
   return (
-    <ConfirmButton action={rollbackToVersionAction(service, to.version)} question={question} />
+    <ConfirmButton
+      action={rollbackToVersionAction(service, id)}
+      question={`Roll back ${service} to version ${number}?`}
+    >
+      <div>
+        <Changes changes={changes} />
+        {to.rollbackChanges?.length === 0 && "It has the same settings as the current version."}
+      </div>
+      {id !== number && <small>The command takes this version's ID, which is {id}.</small>}
+    </ConfirmButton>
   );
 }
 
@@ -43,8 +53,13 @@ export function VersionTable({
       empty=""
       columns={[
         { title: "Version", value: getVersionNumber },
+        { title: "ID", value: ({ version }) => version },
         { title: "Deployed", cell: ({ since }) => <RelativeTime at={since} /> },
-        { title: "Changes", style: "long", cell: (row) => <Changes version={row} /> },
+        {
+          title: "Changes",
+          style: "long",
+          cell: (row) => (row.number === 1 ? "Created" : <Changes changes={row.changes} />),
+        },
         {
           title: "Action",
           style: "numeric",
@@ -60,11 +75,10 @@ export function VersionTable({
   );
 }
 
-function Changes({ version }: { readonly version: ServiceVersion }) {
-  if (version.number === 1) return <>Created</>;
+function Changes({ changes }: Pick<ServiceVersion, "changes">) {
   return (
     <>
-      {simplifyChanges(version.changes).map(({ path, before, after, summary }) => (
+      {simplifyChanges(changes).map(({ path, before, after, summary }) => (
         <p key={path} class="spec-change">
           <b>{path}</b>{" "}
           {(before ?? after) === undefined ? (

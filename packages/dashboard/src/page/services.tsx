@@ -54,10 +54,14 @@ const COLUMNS: readonly TableColumn<Row>[] = [
       ),
   },
   {
-    title: "Image",
+    title: "Image or command",
     style: "long",
-    value: ({ image }) => image,
-    cell: ({ image = NO_VALUE }) => <code>{shortenDigests(image)}</code>,
+    value: describeProgram,
+    cell: (row) => (
+      <code class="one-line" title={describeProgram(row)}>
+        {describeProgram(row)}
+      </code>
+    ),
   },
   { title: "Ports", value: ({ ports }) => ports[0], cell: ({ ports }) => ports.join(", ") },
   {
@@ -70,14 +74,27 @@ const COLUMNS: readonly TableColumn<Row>[] = [
   MEMORY_COLUMN,
 ];
 
+function describeProgram({ command, image = NO_VALUE }: Row): string {
+  return command ?? shortenDigests(image);
+}
+
 export function describeJobTimes({ job }: DashboardService): string {
   return ["job", ...(job ? listJobTimes(job, shownTime.value) : [])].join(", ");
 }
 
+/** Broken services have a group of their own, or a long stack would hide those of the next one. */
+const BROKEN_GROUP = "Needs attention";
+
 const BY_STACK = {
-  by: ({ stack = "" }: Row) => stack,
-  heading: (name: string) =>
-    name === "" ? "No stack" : <RouteLink to={{ screen: "stack", name }}>Stack {name}</RouteLink>,
+  by: ({ stack = "", status }: Row) => (status.tone === "bad" ? BROKEN_GROUP : stack),
+  heading: (name: string) => {
+    if (name === BROKEN_GROUP) return name;
+    return name === "" ? (
+      "No stack"
+    ) : (
+      <RouteLink to={{ screen: "stack", name }}>Stack {name}</RouteLink>
+    );
+  },
 };
 
 /** Services with a problem come first. */
@@ -103,8 +120,8 @@ export function ServicesScreen({ state }: { readonly state: DashboardState }) {
   const [isGrouped, setGrouped] = useState(true);
   const all = useRows(state);
   const hasStacks = all.some(({ stack }) => stack !== undefined);
-  const rows = all.filter(({ name, stack, image, status }) =>
-    [name, stack, image?.split("@")[0], status.label]
+  const rows = all.filter(({ name, stack, image, command, status }) =>
+    [name, stack, image?.split("@")[0], command, status.label]
       .join(" ")
       .toLowerCase()
       .includes(filter.trim().toLowerCase()),

@@ -100,6 +100,14 @@ export function redrawState(): void {
   });
 }
 
+/** Drops the last state, in which the nodes look as if they had failed one by one. */
+export function showClusterStopped(command: string): void {
+  batch(() => {
+    connectionState.value = { is: "stopped", command };
+    for (const state of [newestState, liveState, pastState]) state.value = undefined;
+  });
+}
+
 export const shownTables = computed<ClusterTables | undefined>(() =>
   pastState.value ? shownState.value : tables.value,
 );

@@ -12,6 +12,7 @@ import type { ClusterView, RowChange } from "../../store/view.ts";
 import { countServiceTasks } from "../services.ts";
 import { describeJob } from "../status/job-summary.ts";
 import { listUnreachableTasks } from "../status/unreachable-tasks.ts";
+import { isHostImage } from "../engine/image.ts";
 
 type Rows = Pick<LiveStreamLine, "nodes" | "services" | "tasks">;
 
@@ -111,6 +112,7 @@ function serviceRow(view: ClusterView, id: ServiceId): LiveService | null {
   if (service === undefined || service.removed === true) return null;
   const { spec, ports, updateStatus, specIndex: version, taskIndex: taskVersion } = service;
   const { running, desired } = countServiceTasks(view, service);
+  const { image, command, args } = spec.task.process;
   const stack = spec.labels[STACK_LABEL];
   return {
     name: spec.name,
@@ -120,13 +122,21 @@ function serviceRow(view: ClusterView, id: ServiceId): LiveService | null {
     ports: ports.map(({ publishedPort }) => publishedPort),
     version,
     taskVersion,
-    image: spec.task.process.image,
+    image,
+    ...(isHostImage(image) && { command: shortenCommand([...command, ...args].join(" ")) }),
     ...(stack !== undefined && { stack }),
     ...describeJob(view, service, service.updatedAt),
     ...(updateStatus && {
       update: { state: updateStatus.state, message: updateStatus.message },
     }),
   };
+}
+
+/** A row is sent again whenever its counts change, and an argument can be a whole script. */
+const COMMAND_LENGTH_MAX = 200;
+
+function shortenCommand(line: string): string {
+  return line.length > COMMAND_LENGTH_MAX ? `${line.slice(0, COMMAND_LENGTH_MAX)}…` : line;
 }
 
 function taskRow(view: ClusterView, key: string): LiveTask | null {

@@ -41,7 +41,8 @@ const REPLICA_LAG_MS = 500;
 /** The target of a request: a node, and a description of the object there for error messages. */
 interface Target {
   readonly nodeId: NodeId;
-  readonly what: string;
+  /** Absent if the request is about the node itself. */
+  readonly what?: string;
   /** Absent if the target is not a task in the store. */
   readonly taskId?: TaskId;
 }
@@ -125,7 +126,7 @@ export class TaskProxy {
         ? config.nodeId
         : view.nodes.list().find(({ id }) => id === subject)?.id;
     if (nodeId === undefined) return apiError(404, "node-not-found", `node ${subject} not found`);
-    return ok({ nodeId, what: "that machine" });
+    return ok({ nodeId });
   }
 
   /** Finds the node for targets that are not in the store: volumes and `docker run` containers. */
@@ -196,8 +197,11 @@ export class TaskProxy {
   #nodeError(target: Target, reason: string): Checked<never> {
     const node = this.#backend.view.nodes.get(target.nodeId);
     const name = node?.description.hostname ?? target.nodeId;
-    const message = `Cannot reach node ${name}, which runs ${target.what}: ${reason}`;
-    return apiError(503, "node-unreachable", `${message}\nRun: docker node ls`);
+    const message =
+      target.what === undefined
+        ? `Cannot reach node ${name}: ${reason}\nRun: skein status`
+        : `Cannot reach node ${name}, which runs ${target.what}: ${reason}\nRun: docker node ls`;
+    return apiError(503, "node-unreachable", message);
   }
 }
 
