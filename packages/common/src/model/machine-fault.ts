@@ -35,6 +35,9 @@ export type MachineCheck =
 /** The `check` of a fault that says that the node has exceeded a limit. `skein status` lists it. */
 export const LIMIT_CHECK = "limit";
 
+/** The `check` of a fault that says that a container's or a network's record is unreadable. */
+export const RECORDS_CHECK = "records";
+
 /** The checks that a machine must pass to run any container. */
 export const IMAGE_CHECKS: readonly MachineCheck[] = ["namespaces", "crun", "overlay"];
 

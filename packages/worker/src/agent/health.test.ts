@@ -37,6 +37,18 @@ describe("the health check of a task", () => {
     expect(health.state).to.equal("healthy");
   });
 
+  it("counts no check that the node could not run, and keeps checking (C5)", () => {
+    const health = new HealthMonitor(CHECK, instant(0), "adopted");
+    play(health, false, 1000);
+    for (let at = 2000; at < 9000; at += 1000) {
+      expect(health.takeDue(instant(at))).to.equal(true);
+      health.checked(instant(at), { healthy: false, skipped: true, output: "no descriptor" });
+    }
+    expect(health.report()).to.include({ Status: "healthy", FailingStreak: 2 });
+    play(health, false, 9000, 9000);
+    expect(health.state).to.equal("unhealthy");
+  });
+
   it("counts at most one failure an interval, however often it checks (C2)", () => {
     const health = new HealthMonitor(CHECK, instant(0), "task");
     play(health, false, 2950);

@@ -12,6 +12,7 @@
  *       to stop, it stays unhealthy.
  *   C4. While the task is paused, no check starts and the result of a running check is ignored, as
  *       in Docker.
+ *   C5. A check that the node could not run changes neither the state nor the count of failures.
  */
 import type { ContainerHealthReport } from "@skein/common/api/container-standalone";
 import { formatWallTime } from "@skein/common/api/time";
@@ -118,6 +119,7 @@ export class HealthMonitor {
 
   private record(now: Instant, result: HealthCheckResult): void {
     if (result.log) this.log = [...(this.log ?? []), result.log].slice(-HEALTH_LOG_ENTRIES_MAX);
+    if (result.skipped) return; // C5
     if (result.healthy) {
       this.current = "healthy";
       this.failures = 0;

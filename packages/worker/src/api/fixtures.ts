@@ -21,6 +21,8 @@ export const NO_STANDALONE_CONTAINERS: ContainerDeps["standalone"] = {
   },
   cgroups: { cpuGroup: () => undefined, checkResources: () => undefined, hasSwappiness: false },
   open: () => Promise.resolve(),
+  hasUnreadableRecords: () => false,
+  faults: () => [],
   has: () => false,
   tasks: () => [],
   task: () => undefined,

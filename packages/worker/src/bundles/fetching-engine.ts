@@ -1,6 +1,7 @@
 /** Wraps an engine so that a task's bundle or image is fetched before the task is prepared. */
 import type { TaskId } from "@skein/common/ids";
 import type { EngineEvent, RunSpec, TaskEngine } from "../engine/engine.ts";
+import { withFullDiskCause } from "../engine/node-failure.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import type { BundleCache } from "./bundle-cache.ts";
 
@@ -8,6 +9,7 @@ export function withBundleFetching(
   engine: TaskEngine,
   cache: BundleCache,
   images: NodeImageService,
+  stateDir: string,
 ): TaskEngine {
   let emit: (event: EngineEvent) => void = () => undefined;
   /** Tasks that wait for a fetch. A task that is removed meanwhile is not prepared. */
@@ -29,7 +31,7 @@ export function withBundleFetching(
       : await cache.open(bundle.digest, fetching);
     if (!waiting.delete(taskId)) return;
     if (problem === undefined) return engine.prepare(spec);
-    const error = `${what} cannot be fetched: ${problem}`;
+    const error = withFullDiskCause(stateDir, `${what} cannot be fetched: ${problem}`);
     emit({ kind: "rejected", taskId, error });
   };
   return {

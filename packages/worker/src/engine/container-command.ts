@@ -23,6 +23,8 @@ export interface ContainerCommand {
   readonly terminal?: boolean;
 }
 
+export const CONTAINER_NOT_RUNNING = "the container is not running";
+
 type ContainerEntrance = NsenterCommand & { readonly container: string };
 
 export function resolveContainerCommand(
@@ -30,7 +32,7 @@ export function resolveContainerCommand(
   entrance: ContainerEntrance,
 ): Result<LaunchSpec, string> {
   const pid = readContainerPid(dirname(entrance.container));
-  if (pid === undefined) return fail("the container is not running");
+  if (pid === undefined) return fail(CONTAINER_NOT_RUNNING);
   const files = new ContainerFiles({ source: `/proc/${pid}/root/.`, readOnly: true }, []);
   const base = readContainerProcess(entrance.container);
   const user = resolveUser(wanted.user ?? "", entrance, { files, pid });

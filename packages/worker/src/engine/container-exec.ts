@@ -1,10 +1,12 @@
 /** Runs a command in a running container with `crun exec`, for `docker exec` and health checks. */
 import { randomUUID } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { maybeCreateSecretRoot } from "@skein/common/system/fs/secret-directories";
 import * as v from "valibot";
 import { CRUN_CONTAINER_ID, CRUN_GLOBAL_ARGS, CRUN_STATE_DIRECTORY } from "./container.ts";
 import type { LaunchSpec, NsenterCommand, SpawnCommand } from "./launch.ts";
+import { HELPER_FAILED_TRAP } from "./node-failure.ts";
 import { buildOomScoreCommands } from "./priority.ts";
 import { buildTerminalGuardScript } from "./terminal-guard.ts";
 import { findHostTool } from "./tool.ts";
@@ -38,7 +40,7 @@ export function readContainerProcess(container: string) {
  */
 export function buildCrunExecCommand(
   launch: LaunchSpec,
-  { command, container }: NsenterCommand & { readonly container: string },
+  { command, container, secretRoot }: NsenterCommand & { readonly container: string },
 ): SpawnCommand {
   const { program, args, directory, user, terminal } = launch;
   const base = readContainerProcess(container);
@@ -50,9 +52,9 @@ export function buildCrunExecCommand(
     cwd: directory || base.cwd,
     ...(user && switchUser(user, base.capabilities.bounding)),
   };
-  const path = join(container, `exec-${randomUUID()}.json`);
-  writeFileSync(path, JSON.stringify(wanted), { mode: 0o600 });
+  const path = writeProcessFile(JSON.stringify(wanted), container, secretRoot);
   const script = [
+    HELPER_FAILED_TRAP,
     ...buildOomScoreCommands(launch.oomScoreAdj),
     ...(terminal ? [buildTerminalGuardScript('"$1.pid"', 'rm -f "$1.pid"')] : []),
     'exec 9<"$1" && rm "$1" && shift || exit 126',
@@ -77,6 +79,19 @@ export function buildCrunExecCommand(
     args: ["-c", script.join("\n"), "sh", path, ...command, "--", ...crun],
     options: { cwd: "/", env },
   };
+}
+
+/** Returns the file's path. On a full disk, checks must still run and an operator must get in. */
+function writeProcessFile(text: string, directory: string, secretRoot?: string): string {
+  const path = join(directory, `exec-${randomUUID()}.json`);
+  try {
+    writeFileSync(path, text, { mode: 0o600 });
+    return path;
+  } catch (error) {
+    if (existsSync(path)) rmSync(path);
+    if (secretRoot === undefined || !maybeCreateSecretRoot(secretRoot)) throw error;
+    return writeProcessFile(text, secretRoot);
+  }
 }
 
 /** Root gets the container's bounding set of capabilities. Other users get none. */

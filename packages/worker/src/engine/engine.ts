@@ -224,6 +224,8 @@ export interface HealthCheckResult {
   readonly healthy: boolean;
   /** One human-readable line. */
   readonly output: string;
+  /** The node could not run the check, so the result says nothing about the task. */
+  readonly skipped?: true;
   /** Absent if no check was tried. */
   readonly log?: HealthCheckLogEntry;
 }

@@ -4,9 +4,10 @@ import { constants } from "node:os";
 import type { Clock } from "@skein/common/io/clock";
 import { ok, type Result } from "@skein/common/result";
 import { killProcessGroup } from "@skein/common/system/process/kill";
-import { resolveContainerCommand } from "./container-command.ts";
+import { CONTAINER_NOT_RUNNING, resolveContainerCommand } from "./container-command.ts";
 import type { HealthCheckResult, HealthCheckSpec } from "./engine.ts";
 import { buildSpawnCommand, type LaunchSpec, type NsenterCommand } from "./launch.ts";
+import { HELPER_FAILED_LINE, isNodeError } from "./node-failure.ts";
 import { buildSetprivCommand } from "./privileges.ts";
 import { describeSystemError } from "./resolve.ts";
 import { readProcessTree, signalProcess } from "./stat.ts";
@@ -23,6 +24,15 @@ interface CheckEnd {
   readonly exitCode: number;
   readonly reason: string;
   readonly output?: string;
+  readonly skipped?: boolean;
+}
+
+/** The result of a check that the node could not run. */
+export function skipHealthCheck(reason: string, clock: Pick<Clock, "wall">): HealthCheckResult {
+  const output = `the node could not run the check: ${reason}`;
+  const at = clock.wall();
+  const log = { startedAt: at, endedAt: at, exitCode: NO_EXIT_CODE, output };
+  return { healthy: false, skipped: true, output, log };
 }
 
 export async function runHealthCheck(
@@ -31,11 +41,12 @@ export async function runHealthCheck(
   entrance: NsenterCommand | undefined,
 ): Promise<HealthCheckResult> {
   const startedAt = clock.wall();
-  const { exitCode, reason, output = "" } = await run(spec, clock, entrance);
+  const { exitCode, reason, output = "", skipped } = await run(spec, clock, entrance);
   const line = output
     .replaceAll(/[\s\p{Cc}]+/gu, " ")
     .trim()
     .slice(0, HEALTH_OUTPUT_BYTES_MAX);
+  if (skipped === true) return skipHealthCheck(line || reason, clock);
   const logged = exitCode === NO_EXIT_CODE ? `${reason}${output && `: ${output}`}` : output;
   const log = { startedAt, endedAt: clock.wall(), exitCode, output: logged };
   return { healthy: exitCode === 0, output: line === "" ? reason : line, log };
@@ -54,7 +65,10 @@ async function run(
             { argv: spec.argv },
             { ...entrance, container: entrance.container },
           );
-    if (!launch.ok) return { exitCode: NO_EXIT_CODE, reason: launch.error };
+    if (!launch.ok) {
+      const skipped = launch.error === CONTAINER_NOT_RUNNING;
+      return { exitCode: NO_EXIT_CODE, reason: launch.error, skipped };
+    }
     const { oomScoreAdj, ulimits, cgroups } = spec;
     const command = buildSpawnCommand({ ...launch.value, oomScoreAdj, ulimits, cgroups }, entrance);
     const child = spawn(command.file, command.args, {
@@ -64,8 +78,16 @@ async function run(
     });
     return await waitForExit(child, spec.timeoutMs, clock);
   } catch (error) {
-    return { exitCode: NO_EXIT_CODE, reason: describeSystemError(error) };
+    return toStartError(error);
   }
+}
+
+function toStartError(error: unknown): CheckEnd {
+  return {
+    exitCode: NO_EXIT_CODE,
+    reason: describeSystemError(error),
+    skipped: isNodeError(error),
+  };
 }
 
 async function resolveOnHost(spec: HealthCheckSpec): Promise<Result<LaunchSpec, string>> {
@@ -90,17 +112,25 @@ function waitForExit(child: ChildProcess, timeoutMs: number, clock: Clock): Prom
     child.stderr?.on("data", capture);
     const finish = (exitCode: number, reason: string): void => {
       timer.cancel();
-      done({ exitCode, reason, output: output.toString("utf8") });
+      const text = output.toString("utf8");
+      const skipped = exitCode !== 0 && text.endsWith(`${HELPER_FAILED_LINE}\n`);
+      done({ exitCode, reason, output: text, skipped });
     };
-    const timer = clock.after(timeoutMs, () => {
+    const expire = (): void => {
+      if (child.exitCode !== null || child.signalCode !== null) return;
       // In a container the check has a session of its own.
       const tree = child.pid === undefined ? [] : readProcessTree(child.pid);
       for (const member of tree) signalProcess(member, "SIGKILL");
       if (child.pid !== undefined) killProcessGroup(child.pid, "SIGKILL");
       // Do not wait for a process that still holds the pipes open.
       finish(NO_EXIT_CODE, `timed out after ${timeoutMs} ms`);
+    };
+    // If this process was stalled, its timers fire before it learns of an exit that was in time.
+    const timer = clock.after(timeoutMs, () => void setImmediate(expire));
+    child.once("error", (error) => {
+      timer.cancel();
+      done(toStartError(error));
     });
-    child.once("error", (error) => finish(NO_EXIT_CODE, describeSystemError(error)));
     child.once("exit", (code, signal) => {
       const exitCode = code ?? 128 + constants.signals[signal ?? "SIGKILL"];
       // The pipes may become readable in the same turn of the event loop as the exit.

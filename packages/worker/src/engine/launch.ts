@@ -15,6 +15,7 @@ import { CONTAINER_PID_FILE } from "./container.ts";
 import { buildCrunExecCommand } from "./container-exec.ts";
 import type { RunSpec } from "./engine.ts";
 import { buildFindExecutableScript } from "./find-program.ts";
+import { HELPER_FAILED_TRAP } from "./node-failure.ts";
 import { preserveEnvThroughShell } from "./preserve-env.ts";
 import { buildOomScoreCommands } from "./priority.ts";
 import { describeSystemError, getSearchPath, type ResolvedProgram } from "./resolve.ts";
@@ -54,6 +55,8 @@ export interface NsenterCommand {
   readonly container?: string;
   /** Absent for a container that an earlier release started. */
   readonly containerUser?: RunSpec["containerUser"] | undefined;
+  /** The node's directory in memory (secrets.ts), for use while the disk takes no file. */
+  readonly secretRoot?: string | undefined;
 }
 
 /** Arguments for `spawn`. */
@@ -126,7 +129,9 @@ function buildPrivilegedPrefix(
 ): readonly string[] {
   const commands = buildCgroupJoinCommands(cgroups);
   const enter =
-    commands.length === 0 ? [] : ["/bin/sh", "-c", [...commands, 'exec "$@"'].join("; "), "sh"];
+    commands.length === 0
+      ? []
+      : ["/bin/sh", "-c", [HELPER_FAILED_TRAP, ...commands, 'exec "$@"'].join("; "), "sh"];
   const isOwner = user !== undefined && rights.length === 0;
   if (nsenter !== undefined) {
     const owner = isOwner ? [`--setgid=${user.gid}`, `--setuid=${user.uid}`] : [];

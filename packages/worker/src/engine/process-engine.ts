@@ -18,11 +18,20 @@ import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { SignalName } from "@skein/common/model/signals";
+import { fail, type Result } from "@skein/common/result";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import { restrictAdoptedMounts } from "./adopted-mounts.ts";
 import { isContainerTask } from "./container.ts";
+import { CONTAINER_NOT_RUNNING } from "./container-command.ts";
 import { hasContainerStarted, readStartError } from "./container-start.ts";
-import type { AdoptedTask, EngineEvent, HealthCheckSpec, RunSpec, TaskEngine } from "./engine.ts";
+import type {
+  AdoptedTask,
+  EngineEvent,
+  HealthCheckResult,
+  HealthCheckSpec,
+  RunSpec,
+  TaskEngine,
+} from "./engine.ts";
 import type { EngineTask, RunningEngineTask, StartingEngineTask } from "./engine-task.ts";
 import {
   buildProcessRecord,
@@ -31,15 +40,17 @@ import {
   toProcessInfo,
 } from "./engine-task.ts";
 import { logKillReason, watchEntrypoint } from "./entrypoint-watch.ts";
+import { skipHealthCheck } from "./health-check.ts";
 import { buildContainerNsenter, type NsenterCommand } from "./launch.ts";
 import type { Rejection } from "./missing.ts";
+import { withFullDiskCause } from "./node-failure.ts";
 import { type PreparedTask, type PrepareTaskDeps, prepareTask } from "./prepare.ts";
 import { TaskPrepareQueue } from "./prepare-queue.ts";
 import { defaultOomScore } from "./priority.ts";
 import { ProcessTrees, type TaskProcessTree } from "./process-tree.ts";
 import { describeSystemError } from "./resolve.ts";
 import { type SpawnedProcess, SpawnerClient, type SpawnRequest } from "./spawner.ts";
-import { type ScannedProcess } from "./stat.ts";
+import { hasProcessEnded, type ScannedProcess } from "./stat.ts";
 import { type ProcessRecord, TaskFiles } from "./task-files.ts";
 import { buildUlimitCommands } from "./ulimits.ts";
 import { buildUserEnv } from "./user.ts";
@@ -155,19 +166,19 @@ export class ProcessEngine implements TaskEngine {
 
   check(spec: HealthCheckSpec): void {
     this.#background("check", spec.taskId, async () => {
-      const isInside = isContainerTask(this.directory(spec.taskId));
-      const nsenter = this.nsenter(spec.taskId);
-      const { env, ...settings } = this.execSettings(spec.taskId, spec.isLimited === true);
-      // A container's check may come from its image, so it must never run outside the container.
-      const result =
-        isInside && nsenter === undefined
-          ? { healthy: false, output: "the container is not running" }
-          : await this.#spawner.check(
-              { ...spec, ...settings, env: { ...spec.env, ...env } },
-              nsenter,
-            );
-      if (!this.#closed) this.#emit({ kind: "checked", taskId: spec.taskId, ...result });
+      const ran = await this.#runCheck(spec).catch((error) => fail(describeSystemError(error)));
+      const result = ran.ok ? ran.value : skipHealthCheck(ran.error, this.#clock);
+      this.#emit({ kind: "checked", taskId: spec.taskId, ...result });
     });
+  }
+
+  async #runCheck(spec: HealthCheckSpec): Promise<Result<HealthCheckResult, string>> {
+    const isInside = isContainerTask(this.directory(spec.taskId));
+    const nsenter = this.nsenter(spec.taskId);
+    // A container's check may come from its image, so it must never run outside the container.
+    if (isInside && nsenter === undefined) return fail(CONTAINER_NOT_RUNNING);
+    const { env, ...settings } = this.execSettings(spec.taskId, spec.isLimited === true);
+    return this.#spawner.check({ ...spec, ...settings, env: { ...spec.env, ...env } }, nsenter);
   }
 
   stop(taskId: TaskId, graceMs?: number): void {
@@ -199,8 +210,8 @@ export class ProcessEngine implements TaskEngine {
     const running = this.#processes.get(taskId);
     if (running?.kind !== "running" || running.ending || running.stopped) return false;
     if (!isPaused) return this.#resume(running);
-    running.paused = true;
     this.#deps.files.writePaused(taskId, running.tree.identity.pid);
+    running.paused = true;
     if (!(await this.#trees.freeze(running.tree))) {
       await this.#resume(running);
       return false;
@@ -224,7 +235,8 @@ export class ProcessEngine implements TaskEngine {
     const { identity, container } = running.tree;
     if (container === undefined) return this.#deps.namespaces.nsenterFor(identity.pid);
     const nsenter = buildContainerNsenter(container);
-    return nsenter && { ...nsenter, containerUser: running.record.containerUser };
+    const { containerUser } = running.record;
+    return nsenter && { ...nsenter, containerUser, secretRoot: this.#deps.secrets.root };
   }
 
   /**
@@ -305,7 +317,7 @@ export class ProcessEngine implements TaskEngine {
     else this.#emit({ kind: "spawned", taskId });
     this.#spawner.release(taskId, !starting.stopped);
     // The wrapper may have been killed while it waited for its record.
-    if (!this.#trees.isAlive(running.tree)) this.#end(running);
+    if (hasProcessEnded(record, this.#bootId)) this.#end(running);
     this.#pollCreation(running, this.#clock.now());
   }
 
@@ -384,12 +396,14 @@ export class ProcessEngine implements TaskEngine {
       // The task may have started before the machine crashed, and a task never runs twice.
       if (!this.#isBootRecorded) return { taskId, state: "exited", exitCode: KILLED };
       // Nothing ever ran here (E2): the agent prepares it again if it is still wanted.
-      if (retained?.has(taskId) !== true) await this.#deps.files.remove(taskId);
+      if (retained?.has(taskId) === true) return undefined;
+      // The previous engine may still be removing it. No leftover may keep the node from starting.
+      await this.#attempt("remove", taskId, () => this.#deps.files.remove(taskId));
       return undefined;
     }
     const { pid, startTime, bootId } = record;
     const tree: TaskProcessTree = { taskId, identity: { pid, startTime, bootId }, watched: false };
-    if (this.#trees.isAlive(tree)) {
+    if (!hasProcessEnded(record, this.#bootId)) {
       const running = this.#watch(taskId, record, true);
       running.paused = await this.#deps.files.isPaused(taskId, pid);
       this.#pollAdopted();
@@ -426,7 +440,8 @@ export class ProcessEngine implements TaskEngine {
     this.#poll = this.#clock.after(ADOPTED_POLL_MS, () => {
       this.#poll = undefined;
       const adopted = [...this.#processes.values()].filter(isAdoptedTask);
-      for (const running of adopted) if (!this.#trees.isAlive(running.tree)) this.#end(running);
+      for (const running of adopted)
+        if (hasProcessEnded(running.record, this.#bootId)) this.#end(running);
       if (adopted.length > 0) this.#pollAdopted();
     });
   }
@@ -502,7 +517,10 @@ export class ProcessEngine implements TaskEngine {
   }
 
   #emit(event: EngineEvent): void {
-    if (!this.#closed) must(this.#listener, "the engine's listener")(event);
+    if (this.#closed) return;
+    const listener = must(this.#listener, "the engine's listener");
+    if (event.kind !== "rejected") return listener(event);
+    listener({ ...event, error: withFullDiskCause(this.#deps.files.root, event.error) });
   }
 
   #background(what: string, taskId: TaskId | undefined, work: () => Promise<unknown>): void {

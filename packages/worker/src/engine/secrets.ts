@@ -13,6 +13,7 @@ import {
   isOwnedByOtherUser,
   listSecretDirectories,
   listTmpfsCandidates,
+  maybeCreateSecretRoot,
 } from "@skein/common/system/fs/secret-directories";
 import { findTmpfsDirectory } from "@skein/common/system/fs/tmpfs";
 import { isTmpfsClearedAtLogout } from "@skein/common/system/process/systemd";
@@ -73,10 +74,8 @@ export class SecretFiles {
     if (!existsSync(dirname(this.#root ?? "/"))) this.#root = chooseRoot(this.#options);
     const root = this.#root;
     if (root === undefined) return fail(NO_TMPFS);
-    if (isOwnedByOtherUser(root))
+    if (!maybeCreateSecretRoot(root))
       return fail(`cannot write secrets: ${root} belongs to another user; remove it`);
-    await fs.mkdir(root, { recursive: true, mode: 0o711 });
-    await fs.chmod(root, 0o711);
     const directory = join(root, spec.taskId);
     await fs.rm(directory, { recursive: true, force: true });
     await fs.mkdir(directory, { mode: 0o700 });

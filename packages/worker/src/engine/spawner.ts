@@ -7,6 +7,7 @@ import type { TaskId } from "@skein/common/ids";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { HealthCheckResult, HealthCheckSpec } from "./engine.ts";
 import type { NsenterCommand } from "./launch.ts";
+import { describeSystemError } from "./resolve.ts";
 import type { TaskStdioSpec } from "./task-files.ts";
 import type { WrapperShellOptions } from "./wrapper.ts";
 
@@ -67,7 +68,7 @@ export class SpawnerClient {
   readonly #program: URL;
   readonly #listener: SpawnerCallbacks;
   readonly #starts = new Map<TaskId, (result: Result<SpawnedProcess, string>) => void>();
-  readonly #checks = new Map<number, (result: HealthCheckResult) => void>();
+  readonly #checks = new Map<number, (result: Result<HealthCheckResult, string>) => void>();
   #lastCheck = 0;
   #process: ChildProcess | undefined;
 
@@ -93,7 +94,11 @@ export class SpawnerClient {
     if (this.#process !== undefined) this.#send({ kind: "release", taskId, go });
   }
 
-  check(spec: HealthCheckSpec, entrance: NsenterCommand | undefined): Promise<HealthCheckResult> {
+  /** Fails if the spawner dies, or cannot be started. */
+  check(
+    spec: HealthCheckSpec,
+    entrance: NsenterCommand | undefined,
+  ): Promise<Result<HealthCheckResult, string>> {
     this.#lastCheck += 1;
     const id = this.#lastCheck;
     return new Promise((done) => {
@@ -110,9 +115,13 @@ export class SpawnerClient {
   }
 
   #send(message: MessageToSpawner): void {
-    this.warmUp();
-    // A send error means that the channel closed, which the `exit` handler deals with.
-    this.#process?.send(message, () => undefined);
+    try {
+      this.warmUp();
+    } catch (error) {
+      return this.#failPending(describeSystemError(error));
+    }
+    // Without a channel, or after a send error, the `error` or `exit` event follows.
+    if (this.#process?.connected === true) this.#process.send(message, () => undefined);
   }
 
   #fork(): ChildProcess {
@@ -126,8 +135,8 @@ export class SpawnerClient {
     });
     // The sender is our own code, so the message's type can be trusted.
     child.on("message", (message: MessageFromSpawner) => this.#onMessage(message));
-    child.on("error", () => this.#lost(child));
-    child.on("exit", () => this.#lost(child));
+    child.on("error", (error) => this.#lost(child, describeSystemError(error)));
+    child.on("exit", () => this.#lost(child, LOST));
     child.unref();
     child.channel?.unref();
     return child;
@@ -144,7 +153,7 @@ export class SpawnerClient {
       case "ended":
         return this.#listener.ended(message.taskId);
       case "checked":
-        this.#checks.get(message.id)?.(message.result);
+        this.#checks.get(message.id)?.(ok(message.result));
         this.#checks.delete(message.id);
     }
   }
@@ -154,12 +163,16 @@ export class SpawnerClient {
     this.#starts.delete(taskId);
   }
 
-  #lost(child: ChildProcess): void {
+  #lost(child: ChildProcess, reason: string): void {
     if (this.#process !== child) return;
     this.#process = undefined;
-    for (const taskId of [...this.#starts.keys()]) this.#started(taskId, fail(LOST));
-    for (const done of this.#checks.values()) done({ healthy: false, output: LOST });
-    this.#checks.clear();
+    this.#failPending(reason);
     this.#listener.lost();
+  }
+
+  #failPending(reason: string): void {
+    for (const taskId of [...this.#starts.keys()]) this.#started(taskId, fail(reason));
+    for (const done of this.#checks.values()) done(fail(reason));
+    this.#checks.clear();
   }
 }

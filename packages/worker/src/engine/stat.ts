@@ -2,7 +2,7 @@
  * Reads process information from Linux's /proc. A process is identified by pid, start time and boot
  * id, because a pid may have been reused by the time it is needed.
  */
-import { readdirSync, readlinkSync } from "node:fs";
+import { existsSync, readdirSync, readlinkSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { SignalName } from "@skein/common/model/signals";
@@ -51,6 +51,14 @@ const TICK_MS = 10;
 export function readProcessStat(pid: number): ProcessStat | undefined {
   const fields = readProcStatFields(pid);
   return fields === undefined ? undefined : parseStat(pid, fields);
+}
+
+/** Not the opposite of `isProcessAlive`: without a free descriptor to look, both are false. */
+export function hasProcessEnded(identity: ProcessIdentity, bootId: string): boolean {
+  if (identity.bootId !== bootId) return true;
+  const stat = readProcessStat(identity.pid);
+  if (stat === undefined) return !existsSync(`/proc/${identity.pid}/stat`);
+  return stat.isOver || stat.startTime !== identity.startTime;
 }
 
 function parseStat(pid: number, fields: readonly string[]): ProcessStat | undefined {

@@ -7,6 +7,8 @@
  *       again. It is not synced: a machine crash also kills the task, and `.boot` tells the
  *       next agent that files may be missing.
  *   F2. `status` holds one complete line or none: the wrapper writes it with a single write.
+ *   F3. `status` has its block before the command begins, so that a full disk cannot lose the exit
+ *       code. The wrapper overwrites a placeholder.
  */
 import {
   closeSync,
@@ -17,8 +19,10 @@ import {
   renameSync,
   rmSync,
   writeFileSync,
+  writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type TaskId, taskId } from "@skein/common/ids";
 import { tryParseJson } from "@skein/common/json";
 import { healthCheckSchema } from "@skein/common/model/service";
@@ -27,6 +31,7 @@ import { removeTree } from "@skein/common/system/bundle/unpack";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
 import * as v from "valibot";
 import type { RunSpec } from "./engine.ts";
+import { isShortageError } from "./node-failure.ts";
 
 /** The fault commands of a local cluster read it too (cli/src/local/task-records.ts). */
 export const processRecordSchema = v.object({
@@ -66,6 +71,8 @@ export type TaskStdioSpec = Pick<RunSpec, "taskId" | "dropOutput" | "input" | "k
 export const CONTAINER_DIRECTORY = "container";
 /** The dot keeps this name apart from task ids. */
 const BOOT = ".boot";
+/** Pause before a file is read again, if the node was out of descriptors or memory. */
+const READ_RETRY_MS = 100;
 
 export class TaskFiles {
   readonly root: string;
@@ -116,8 +123,9 @@ export class TaskFiles {
       for (const name of ["stdout", "stderr", "status"]) {
         const isDropped = dropOutput === true && name !== "status";
         const path = isDropped ? "/dev/null" : join(this.directory(task), name);
-        const descriptor = openSync(path, append, 0o600);
+        const descriptor = openSync(path, name === "status" ? "w" : append, 0o600);
         opened.push(descriptor);
+        if (name === "status") writeSync(descriptor, " ", 0); // F3
         if (owner !== undefined && !isDropped) fchownSync(descriptor, owner.uid, owner.gid);
       }
       // A pipe opened for reading and writing never reaches EOF as writers come and go.
@@ -183,7 +191,14 @@ export class TaskFiles {
   }
 }
 
-/** The caller knows what a missing file means. */
-function readText(path: string): Promise<string | undefined> {
-  return fs.readFile(path, "utf8").catch(() => undefined);
+/** The caller knows what a missing file means. A shortage must not look like one. */
+async function readText(path: string): Promise<string | undefined> {
+  for (;;) {
+    try {
+      return await fs.readFile(path, "utf8");
+    } catch (error) {
+      if (!isShortageError(error)) return undefined;
+      await sleep(READ_RETRY_MS);
+    }
+  }
 }

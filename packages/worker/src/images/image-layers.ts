@@ -56,6 +56,9 @@ const NO_DEVICES = ".no-devices";
 /** The parts of a node's cache that only its worker may enter (L3). */
 export const PRIVATE_CACHE_DIRECTORIES = [LAYERS, CONFIGS, BLOBS];
 
+/** A holder that does not know which images it needs holds this, which keeps them all. */
+export const ALL_IMAGES = "*";
+
 export class ImageLayerCache {
   readonly blobs: LayerBlobCache;
   /** The node's bundle directory. */
@@ -127,8 +130,10 @@ export class ImageLayerCache {
   }
 
   async #setAside(): Promise<readonly string[]> {
+    const held = this.held();
+    if (held.includes(ALL_IMAGES)) return [];
     const now = this.#clock.now();
-    for (const digest of this.held()) this.#usedAt.set(toHex(digest), now);
+    for (const digest of held) this.#usedAt.set(toHex(digest), now);
     const needed = new Set<string>();
     for (const name of await listNames(join(this.#directory, CONFIGS))) {
       if (name === NO_DEVICES) continue;

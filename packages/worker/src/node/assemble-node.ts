@@ -59,7 +59,8 @@ export async function assembleNode(
   // Without a leader, no manager may be there to dial this node.
   const isReachable = async () =>
     !worker.info().connected || new Promise<boolean>((done) => reach.check(done));
-  const diagnosis = new NodeDiagnosis(adapters, isReachable);
+  const recordFaults = () => host.node()?.standalone.faults() ?? [];
+  const diagnosis = new NodeDiagnosis({ ...adapters, recordFaults }, isReachable);
   const overlays = createOverlayAttachments(adapters, stateDir, (message) =>
     worker.postToDataPlane(message),
   );
@@ -212,7 +213,12 @@ function buildWorker(
       {
         ...adapters,
         attachments: overlays,
-        engine: withBundleFetching(adapters.engine, adapters.bundles, adapters.images),
+        engine: withBundleFetching(
+          adapters.engine,
+          adapters.bundles,
+          adapters.images,
+          host.stateDir,
+        ),
       },
       fatal,
     ),

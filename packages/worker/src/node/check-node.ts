@@ -5,7 +5,9 @@ import { checkSurroundings } from "@skein/common/system/preflight/check-machine"
 import { probeCgroups } from "@skein/common/system/preflight/probes";
 import type { WorkerAdapters } from "./adapters.ts";
 
-type Deps = Pick<WorkerAdapters, "config" | "cgroups" | "namespaces">;
+type Deps = Pick<WorkerAdapters, "config" | "cgroups" | "namespaces"> & {
+  readonly recordFaults: () => readonly MachineFault[];
+};
 
 export class NodeDiagnosis {
   readonly #deps: Deps;
@@ -24,7 +26,11 @@ export class NodeDiagnosis {
   }
 
   faults(): readonly MachineFault[] {
-    return [...this.#deps.namespaces.checks.faults(), ...this.#cgroups];
+    return [
+      ...this.#deps.namespaces.checks.faults(),
+      ...this.#cgroups,
+      ...this.#deps.recordFaults(),
+    ];
   }
 
   /** Runs every probe. Requests that arrive meanwhile share the run. */

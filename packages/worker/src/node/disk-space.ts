@@ -10,6 +10,8 @@ const DISK_LOW_SHARE = 0.1;
 const DISK_LOW_BYTES_MAX = 5 * 2 ** 30;
 /** The same for inodes. */
 const DISK_LOW_FILES_MAX = 100_000;
+/** ext4 counts up to this many blocks as free that not even root may use (`reserved_clusters`). */
+const KERNEL_RESERVED_BLOCKS_MAX = 4096;
 
 export type DiskLevel = "enough" | "low" | "full";
 
@@ -26,7 +28,8 @@ export interface DiskSpace {
 
 export function measureDiskSpace(directory: string): DiskSpace {
   const { blocks, bsize, bfree, bavail, files, ffree } = statfsSync(directory);
-  const usableBytes = bsize * (process.getuid?.() === 0 ? bfree : bavail);
+  const ofRoot = Math.max(bavail, bfree - KERNEL_RESERVED_BLOCKS_MAX);
+  const usableBytes = bsize * (process.getuid?.() === 0 ? ofRoot : bavail);
   return { bytes: bsize * blocks, freeBytes: bsize * bavail, usableBytes, files, freeFiles: ffree };
 }
 

@@ -11,7 +11,7 @@ import { AuditTrail } from "@skein/common/system/http/audit-trail";
 import { serveUnixSocket } from "@skein/common/system/http/http-server";
 import type { Router } from "@skein/common/system/http/router";
 import type { JsonLog } from "@skein/common/system/telemetry/json-log";
-import { ContainerStore } from "../standalone/store.ts";
+import { hasStoredContainers } from "../standalone/store.ts";
 import { WorkerStartError } from "./adapters.ts";
 import { createLockedApi } from "./locked-api.ts";
 import { removeClusterState, type WorkerProcessOptions } from "./membership.ts";
@@ -60,7 +60,7 @@ async function enter(
 ): Promise<PendingSwarmRequest> {
   const { home, engine } = options;
   // Open the engine now: existing containers need their ports, health checks and restarts.
-  if (new ContainerStore(join(home.stateDir, "containers")).list().length > 0) await engine.open();
+  if (hasStoredContainers(join(home.stateDir, "containers"))) await engine.open();
   const serve = (done: (respond: SwarmResponder) => void) =>
     new StandaloneApi({ ...options, done }).handler;
   const respond = await serveUntil(options, onListening, serve, engine);

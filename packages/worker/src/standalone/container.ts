@@ -101,7 +101,9 @@ export class StandaloneContainer {
   /** Resumes from the record and from the process that the engine found, if any. */
   restore(process: AdoptedTask | undefined): void {
     const { tailer } = this.#deps.output;
-    if (this.record.starting && process) return this.#resumeStart(process);
+    // A full disk may have kept the start out of the record.
+    const isUnrecorded = process?.state === "running" && !this.isRunning;
+    if (process && (this.record.starting || isUnrecorded)) return this.#resumeStart(process);
     if (this.record.status.state === "ready") return tailer.expect(this.taskId);
     tailer.track(this.taskId, true);
     if (process?.state === "running") return this.#watchHealth();

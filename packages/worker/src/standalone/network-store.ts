@@ -1,7 +1,7 @@
 /** This node's local networks: Docker's three built-in ones, and those that users created. */
 
 import { randomBytes } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { validateIpamRules } from "@skein/common/address-range";
 import type { Checked } from "@skein/common/api/api-error";
@@ -9,9 +9,9 @@ import { apiError, badRequest, notFound, unsupported } from "@skein/common/api/a
 import { deriveHexId } from "@skein/common/api/container";
 import type { EngineNetworkCreate } from "@skein/common/api/network-request";
 import { readAddressRange, validateNetworkName } from "@skein/common/api/network-request";
+import { formatMachineFault, type MachineFault } from "@skein/common/model/machine-fault";
 import { MTU_OPTION, validateNetworkMtu } from "@skein/common/model/network-options";
 import { ok } from "@skein/common/result";
-import { decodeJson } from "@skein/common/schema";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
 import { chooseBridgeIpv6 } from "./bridge-ipv6.ts";
@@ -24,6 +24,7 @@ import {
   findByReference,
   splitBridgePools,
 } from "./bridge-network.ts";
+import { readRecordFile, UNREADABLE_NETWORKS } from "./record-file.ts";
 
 /** Bridge networks on one node. The default address pool has a subnet for each of them. */
 export const BRIDGE_NETWORKS_MAX = 200;
@@ -37,6 +38,8 @@ const BUILT_IN = [
 ] as const;
 
 export class BridgeNetworkStore {
+  /** Set if the file is unreadable. It is then never written. */
+  readonly fault: MachineFault | undefined;
   readonly #path: string;
   readonly #builtIn: readonly BridgeNetwork[];
   #custom: readonly BridgeNetwork[];
@@ -50,7 +53,8 @@ export class BridgeNetworkStore {
       ...defaults,
       id: deriveHexId(`${clusterId}/${network.name}`),
     }));
-    const file = existsSync(path) ? decodeJson(fileSchema, readFileSync(path, "utf8")) : undefined;
+    const file = readRecordFile(fileSchema, path);
+    this.fault = file === undefined && existsSync(path) ? UNREADABLE_NETWORKS : undefined;
     this.#custom = file?.networks ?? [];
   }
 
@@ -71,6 +75,10 @@ export class BridgeNetworkStore {
     const { Name: name = "" } = request;
     const invalid = validateNetworkName(name, true);
     if (invalid !== undefined) return invalid;
+    if (this.fault !== undefined) {
+      const message = `Cannot create network ${name}: ${formatMachineFault(this.fault)}`;
+      return apiError(500, "record-unreadable", message);
+    }
     const reason = checkBridgeOptions(request);
     if (reason !== undefined) return unsupported(`Cannot create network ${name}: ${reason}`);
     if (this.#custom.some((network) => network.name === name)) {

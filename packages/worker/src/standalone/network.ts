@@ -4,6 +4,7 @@ import { containerId, deriveHexId } from "@skein/common/api/container";
 import type { BridgeEndpoint, PortBinding } from "@skein/common/api/container-standalone";
 import type { TaskId } from "@skein/common/ids";
 import { isAttachmentName } from "@skein/common/model/attachment";
+import { formatMachineFault } from "@skein/common/model/machine-fault";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import type { DnsClientConfig } from "../dns/clients.ts";
@@ -138,6 +139,8 @@ export class StandaloneNetwork {
     for (const endpoint of listBridgeEndpoints(record)) {
       const { name, subnet, ipv6 } = endpoint;
       const network = this.#networks.find(name);
+      const { fault } = this.#networks;
+      if (!network.ok && fault !== undefined) throw new Error(formatMachineFault(fault));
       if (
         !network.ok ||
         network.value.subnet !== subnet ||

@@ -3,7 +3,7 @@
  * the next worker. A container holds them while it runs or waits for a restart by its policy. The
  * caller serializes the operations on one container.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, renameSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { must } from "@skein/common/assert";
 import { taskId as asTaskId, type TaskId } from "@skein/common/ids";
@@ -17,13 +17,14 @@ import {
 import { type AttachedNetwork, attachedNetworkSchema } from "@skein/common/model/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import type { Result } from "@skein/common/result";
-import { count, type Decoded, decodeJson, id as idSchema } from "@skein/common/schema";
+import { count, type Decoded, id as idSchema } from "@skein/common/schema";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import { systemRandom } from "@skein/common/system/system-random";
 import type { AttachableNetwork } from "@skein/common/wire/attachment-messages";
 import * as v from "valibot";
 import type { MessageToDataPlane } from "../dataplane/protocol.ts";
 import { type AttachError, AttachmentClient } from "./attachment-client.ts";
+import { readRecordFile } from "./record-file.ts";
 
 const namespacesSchema = v.object({
   networkNamespace: v.string(),
@@ -91,10 +92,17 @@ export class OverlayAttachments {
 
   /** Takes over the attachments that `isKept` accepts. The others are released. */
   adopt(isKept: (request: AttachmentRequest) => boolean, listener: OverlayListener): void {
-    const { path } = this.#options;
+    const { path, log, clock } = this.#options;
     this.#listener = listener;
     if (!existsSync(path)) return;
-    for (const link of decodeJson(fileSchema, readFileSync(path, "utf8"))?.links ?? []) {
+    const file = readRecordFile(fileSchema, path);
+    if (file === undefined) {
+      // It describes only the current runs. A container gets new attachments at its next start.
+      const keptAs = `${path}.unreadable-${clock.wall()}`;
+      renameSync(path, keptAs);
+      log.write("error", "the containers' attachments are unreadable", { keptAs });
+    }
+    for (const link of file?.links ?? []) {
       if (link.plugged === undefined || !isKept(link.request)) continue;
       this.#links.set(link.id, link);
       this.client.restore(link.request);

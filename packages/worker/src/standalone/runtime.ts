@@ -8,6 +8,7 @@
  *   S1. A container's record is written before it starts. If a record says running but there is no
  *       process, the container has ended.
  *   S2. `--rm` removes a container only after its last reader has all of its output.
+ *   S3. A container whose record is unreadable keeps its process, files, layers and volumes.
  */
 
 import { join } from "node:path";
@@ -18,17 +19,20 @@ import { must } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
 import { taskId as asTaskId, type TaskId } from "@skein/common/ids";
 import { getLogRetentionBytes } from "@skein/common/model/log-options";
+import { formatMachineFault, type MachineFault } from "@skein/common/model/machine-fault";
 import { ok } from "@skein/common/result";
 import { systemRandom } from "@skein/common/system/system-random";
 import { TaskStartLimiter } from "../agent/start-limiter.ts";
 import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
 import type { ProcessEngine } from "../engine/process-engine.ts";
+import { ALL_IMAGES } from "../images/image-layers.ts";
 import { STANDALONE_CONTAINERS_MAX } from "../limits.ts";
 import { TASKS_DIRECTORY } from "../logs/log-files.ts";
 import { LogTrimmer, type LogTrimmerTask } from "../logs/shell/log-trimmer.ts";
 import { StandaloneContainer, type StandaloneContainerDeps } from "./container.ts";
 import { StandaloneOutput } from "./output.ts";
 import type { OverlayAttachments } from "./overlays.ts";
+import { describeUnreadableContainers } from "./record-file.ts";
 import { shouldRestart } from "./restart-policy.ts";
 import { applyContainerLimits, type StandaloneOptions } from "./run.ts";
 import type { ContainerRecord, NewContainerRecord } from "./store.ts";
@@ -61,15 +65,18 @@ export class StandaloneRuntime {
   readonly #watchers = new Set<(taskId: TaskId) => void>();
   /** The engine reports the real limit with each prepared container. */
   readonly #starts = new TaskStartLimiter(1);
+  #unreadable: readonly TaskId[] = [];
+  /** Running containers without a readable record. Only a shutdown stops them. */
+  readonly #orphans = new Set<TaskId>();
   #isClosed = false;
 
   constructor(options: StandaloneOptions) {
-    this.#records = new ContainerStore(options.directory);
+    this.#records = new ContainerStore(options);
     this.#deps = {
       ...options,
       output: new StandaloneOutput(options, (taskId) => this.#removeIfDone(taskId)),
       records: () => this.records(),
-      write: (record) => this.#records.write(record),
+      write: (record) => this.#records.update(record),
       changed: (taskId) => this.#changed(taskId),
     };
     this.#logTrimmer = new LogTrimmer({
@@ -84,21 +91,25 @@ export class StandaloneRuntime {
     this.overlays = options.wiring.overlays;
     this.output = this.#deps.output;
     // Keeps the images unpacked even after `close`: containers keep running across `swarm init`.
-    options.images.hold(() =>
-      (this.#isClosed ? this.#records.list() : this.records()).flatMap(
-        ({ image }) => image?.digest ?? [],
-      ),
-    );
+    options.images.hold(() => {
+      const { records, unreadable } = this.#isClosed
+        ? this.#records.list()
+        : { records: this.records(), unreadable: this.#unreadable };
+      const digests = records.flatMap(({ image }) => image?.digest ?? []);
+      return unreadable.length === 0 ? digests : [...digests, ALL_IMAGES]; // S3
+    });
   }
 
   /** Restores the containers that the previous worker of this node left. */
   async open(): Promise<void> {
-    const { engine, wiring } = this.#deps;
+    const { engine, wiring, log } = this.#deps;
     const early: EngineEvent[] = [];
     let onEvent = (event: EngineEvent): void => void early.push(event);
     engine.onEvent((event) => onEvent(event));
-    const records = this.#records.list();
-    const known = new Set(records.map(({ taskId }) => taskId));
+    const { records, unreadable } = this.#records.list();
+    this.#unreadable = unreadable;
+    for (const fault of this.faults()) log.write("error", formatMachineFault(fault));
+    const known = new Set([...records.map(({ taskId }) => taskId), ...unreadable]); // S3
     const tasks = await new Promise<readonly AdoptedTask[]>((resolve) =>
       engine.adopt(resolve, known),
     );
@@ -108,11 +119,24 @@ export class StandaloneRuntime {
       (taskId) => this.#stopDisconnected(taskId),
     );
     for (const record of records) this.#add(record).restore(found.get(record.taskId));
+    for (const { taskId, state } of tasks)
+      if (state === "running" && !this.has(taskId)) this.#orphans.add(taskId);
     onEvent = (event) => this.#handle(event);
     for (const event of early) onEvent(event);
     this.#logTrimmer.start();
     for (const { taskId } of records) this.#announce(taskId);
     for (const taskId of lost) this.#stopDisconnected(taskId);
+  }
+
+  /** If true, `records` is incomplete, and any volume may be in use. */
+  hasUnreadableRecords(): boolean {
+    return this.#unreadable.length > 0;
+  }
+
+  /** The unreadable records of containers and networks, with the remedy. */
+  faults(): readonly MachineFault[] {
+    const { fault } = this.networks;
+    return [...describeUnreadableContainers(this.#unreadable), ...(fault ? [fault] : [])];
   }
 
   has(taskId: TaskId): boolean {
@@ -145,7 +169,7 @@ export class StandaloneRuntime {
     if (this.#containers.size >= STANDALONE_CONTAINERS_MAX) {
       const reason = `this node has ${STANDALONE_CONTAINERS_MAX} already`;
       const message = `Cannot create the container: ${reason}`;
-      return apiError(503, "limit-reached", `${message}\nRun: docker container prune`);
+      return apiError(503, "limit-reached", `${message}\nRemove those that you no longer need.`);
     }
     const taskId = asTaskId(systemRandom().id());
     const at = this.#deps.clock.wall();
@@ -214,7 +238,7 @@ export class StandaloneRuntime {
       engine.remove(taskId);
       const mounts = this.records().flatMap(({ task }) => task.process.mounts ?? []);
       const own = anonymous.filter((volume) => !mounts.some(({ source }) => source === volume));
-      if (withVolumes || autoRemove)
+      if ((withVolumes || autoRemove) && !this.hasUnreadableRecords())
         await Promise.allSettled(own.map((volume) => volumes.remove(volume)));
       this.#changed(taskId);
       return ok(undefined);
@@ -228,9 +252,9 @@ export class StandaloneRuntime {
   async stopAll(): Promise<void> {
     const { engine } = this.#deps;
     await this.#retireAll();
-    for (const { taskId } of this.#running()) engine.stop(taskId);
+    for (const taskId of this.#runningIds()) engine.stop(taskId);
     await this.#waitForAllExits(STANDALONE_STOP_TIMEOUT_MS);
-    await Promise.all(this.#running().map(({ taskId }) => engine.signal(taskId, "SIGKILL")));
+    await Promise.all(this.#runningIds().map((taskId) => engine.signal(taskId, "SIGKILL")));
     await this.#waitForAllExits(STANDALONE_KILL_TIMEOUT_MS);
   }
 
@@ -239,6 +263,7 @@ export class StandaloneRuntime {
     const { output, engine, wiring } = this.#deps;
     await this.#retireAll();
     this.#isClosed = true;
+    this.#records.close();
     this.#logTrimmer.close();
     output.tailer.close();
     engine.close();
@@ -253,6 +278,7 @@ export class StandaloneRuntime {
     for (const waiting of this.#starts.next(event)) start(waiting);
     if (event.kind === "prepared") start(event.taskId);
     this.#containers.get(event.taskId)?.onEngineEvent(event);
+    if (event.kind === "exited" && this.#orphans.delete(event.taskId)) this.#changed(event.taskId);
   }
 
   /** Waits with a timeout: a `docker cp` whose client stalls must not block the shutdown. */
@@ -273,9 +299,13 @@ export class StandaloneRuntime {
     return this.tasks().filter((container) => container.isRunning);
   }
 
+  #runningIds(): readonly TaskId[] {
+    return [...this.#running().map(({ taskId }) => taskId), ...this.#orphans];
+  }
+
   async #waitForAllExits(withinMs: number): Promise<void> {
     const signal = AbortSignal.timeout(withinMs);
-    while (this.#running().length > 0 && !signal.aborted) await this.#nextChange(signal);
+    while (this.#runningIds().length > 0 && !signal.aborted) await this.#nextChange(signal);
   }
 
   #removeIfDone(taskId: TaskId): void {

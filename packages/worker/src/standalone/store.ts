@@ -1,22 +1,18 @@
 /** The stored records of standalone containers: one JSON file each, beside their output. */
 
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { bridgeEndpointSchema, portBindingSchema } from "@skein/common/api/container-standalone";
-import type { TaskId } from "@skein/common/ids";
+import { taskId as asTaskId, type TaskId } from "@skein/common/ids";
+import type { Clock, Timer } from "@skein/common/io/clock";
+import type { Log } from "@skein/common/io/log";
 import { taskSpecSchema } from "@skein/common/model/service";
 import { taskStatusSchema } from "@skein/common/model/task";
-import {
-  count,
-  type Decoded,
-  decodeJson,
-  decodeWith,
-  flag,
-  id,
-  shortText,
-} from "@skein/common/schema";
+import { count, type Decoded, decodeWith, flag, id, shortText } from "@skein/common/schema";
+import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
 import { containerResourcesSchema } from "../engine/resources.ts";
+import { readRecordFile } from "./record-file.ts";
 
 const jsonObject = v.custom<object>((value) => typeof value === "object" && value !== null);
 
@@ -68,39 +64,96 @@ export function validateContainerRecord(record: ContainerRecord): string | undef
   return read.ok ? undefined : read.error.reason;
 }
 
+/** Pause before a record is written again, after the disk has refused it. */
+const RECORD_RETRY_MS = 1000;
+
+export interface StoredContainers {
+  /** In order of creation. */
+  readonly records: readonly ContainerRecord[];
+  /** The containers whose files cannot be read. Nothing writes or deletes those files. */
+  readonly unreadable: readonly TaskId[];
+}
+
+interface ContainerStoreOptions {
+  readonly directory: string;
+  readonly clock: Pick<Clock, "after">;
+  readonly log: Log;
+}
+
 export class ContainerStore {
-  readonly #directory: string;
+  readonly #options: ContainerStoreOptions;
+  readonly #unsaved = new Map<TaskId, ContainerRecord>();
+  #retry: Timer | undefined;
 
-  constructor(directory: string) {
-    this.#directory = directory;
+  constructor(options: ContainerStoreOptions) {
+    this.#options = options;
   }
 
-  /** The records in order of creation. Files that cannot be decoded are skipped. */
-  list(): readonly ContainerRecord[] {
-    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
-    const names = readdirSync(this.#directory).filter((name) => name.endsWith(".json"));
-    const records = names.flatMap((name) => read(join(this.#directory, name)) ?? []);
-    return records.toSorted((a, b) => a.createdAt - b.createdAt);
+  list(): StoredContainers {
+    const records: ContainerRecord[] = [];
+    const unreadable: TaskId[] = [];
+    for (const taskId of listStoredIds(this.#options.directory)) {
+      const record = readRecordFile(recordSchema, this.#path(taskId));
+      if (record?.taskId === taskId) records.push(record);
+      else unreadable.push(taskId);
+    }
+    return { records: records.toSorted((a, b) => a.createdAt - b.createdAt), unreadable };
   }
 
+  /** Returns when the record is durable. Throws if the disk refuses it. */
   write(record: ContainerRecord): void {
-    const path = this.#path(record.taskId);
-    writeFileSync(`${path}.tmp`, JSON.stringify(record), { mode: 0o600 });
-    renameSync(`${path}.tmp`, path);
+    replaceFile(this.#path(record.taskId), JSON.stringify(record));
+    this.#unsaved.delete(record.taskId);
+  }
+
+  /** Like `write`, but tries again later: a container must stop and restart on a full disk too. */
+  update(record: ContainerRecord): void {
+    const { clock, log } = this.#options;
+    try {
+      this.write(record);
+    } catch (error) {
+      const fields = { task: record.taskId, error: String(error) };
+      if (!this.#unsaved.has(record.taskId))
+        log.write("error", "cannot save a container's record; retrying", fields);
+      this.#unsaved.set(record.taskId, record);
+      this.#retry ??= clock.after(RECORD_RETRY_MS, () => {
+        this.#retry = undefined;
+        this.#flush();
+      });
+    }
   }
 
   remove(taskId: TaskId): void {
+    this.#unsaved.delete(taskId);
     rmSync(this.#path(taskId), { force: true });
+    syncDirectory(this.#options.directory);
+  }
+
+  close(): void {
+    this.#flush();
+    this.#retry?.cancel();
+  }
+
+  #flush(): void {
+    for (const record of [...this.#unsaved.values()]) this.update(record);
   }
 
   #path(taskId: TaskId): string {
-    return join(this.#directory, `${taskId}.json`);
+    return join(this.#options.directory, `${taskId}.json`);
   }
 }
 
-/** Returns undefined for an invalid file, such as one that a crash left half written. */
-function read(path: string): ContainerRecord | undefined {
-  return decodeJson(recordSchema, readFileSync(path, "utf8"));
+/** Unreadable records count too. */
+export function hasStoredContainers(directory: string): boolean {
+  return listStoredIds(directory).length > 0;
+}
+
+function listStoredIds(directory: string): readonly TaskId[] {
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  return readdirSync(directory)
+    .flatMap((name) => /^([\w-]{1,64})\.json$/.exec(name)?.[1] ?? [])
+    .toSorted()
+    .map(asTaskId);
 }
 
 /** Builds a default name from the program and the id, such as "sleep_4mrs6v". */

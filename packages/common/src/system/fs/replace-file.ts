@@ -1,5 +1,5 @@
 /** Replaces files atomically and durably. A power loss leaves the old or the new content. */
-import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
+import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { blockForFsyncDelay } from "./slow-disk.ts";
 
@@ -11,6 +11,9 @@ export function replaceFile(path: string, content: string, temporary = `${path}.
     writeFileSync(file, content);
     fsyncSync(file);
     blockForFsyncDelay();
+  } catch (error) {
+    rmSync(temporary, { force: true });
+    throw error;
   } finally {
     closeSync(file);
   }

@@ -2,7 +2,7 @@
  * The in-memory directories that hold the secrets of a node's tasks. Normally the worker creates
  * and removes the files. `skein kill` and `skein down` remove them instead, as a reboot would.
  */
-import { lstatSync, readdirSync, rmSync } from "node:fs";
+import { chmodSync, lstatSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { removeEmptyCgroups } from "../process/cgroups.ts";
 
@@ -31,6 +31,14 @@ export function listSecretDirectories(parent: string): readonly string[] {
 export function isOwnedByOtherUser(path: string): boolean {
   const owner = readOwner(path);
   return owner !== undefined && owner !== process.getuid?.();
+}
+
+/** Creates a node's directory unless it exists. Returns false if another user has the path. */
+export function maybeCreateSecretRoot(root: string): boolean {
+  if (readOwner(root) === undefined) mkdirSync(root, { recursive: true, mode: 0o711 });
+  if (isOwnedByOtherUser(root)) return false;
+  chmodSync(root, 0o711);
+  return true;
 }
 
 /** Returns the directory's uid, undefined if the path is missing, or -1 for a non-directory. */

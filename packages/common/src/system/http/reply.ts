@@ -10,6 +10,7 @@ import {
 import { formatGoJson } from "../../api/go-json.ts";
 import type { EndpointResponse, TypedEndpoint } from "../../api/responses.ts";
 import { unreachable } from "../../assert.ts";
+import { DISK_FULL_REASON, isDiskFullError } from "../fs/no-space.ts";
 
 export const REQUEST_ID_HEADER = "x-skein-request-id";
 /** Rows of a list that are written in one step of the API's budget. */
@@ -96,13 +97,15 @@ export function orThrow<T>(checked: Checked<T>): T {
   throw new ApiException(checked.error.status, checked.error.code, checked.error.message);
 }
 
-/** Turns an `ApiException` into its reply. Anything else that is thrown is a bug, and passes. */
+/** Turns an `ApiException` or a full disk into its reply. Anything else is a bug, and passes. */
 export async function catchApiErrors(handle: () => Reply | Promise<Reply>): Promise<Reply> {
   try {
     return await handle();
   } catch (error) {
-    if (!(error instanceof ApiException)) throw error;
-    return errorReply(error.status, error.code, error.message);
+    if (error instanceof ApiException) return errorReply(error.status, error.code, error.message);
+    if (!isDiskFullError(error)) throw error;
+    const remedy = "Free some space there, and try again.";
+    return errorReply(500, "node-disk-full", `${DISK_FULL_REASON}\n${remedy}`);
   }
 }
 

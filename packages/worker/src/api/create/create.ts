@@ -7,6 +7,7 @@ import { badRequest, type Checked } from "@skein/common/api/api-error";
 import { containerId } from "@skein/common/api/container";
 import { errorMessage } from "@skein/common/error-message";
 import { classifyDockerPath } from "@skein/common/model/docker-paths";
+import { formatMachineFault } from "@skein/common/model/machine-fault";
 import { ok } from "@skein/common/result";
 import type { Reply } from "@skein/common/system/http/reply";
 import { ApiException, errorReply, json, orThrow } from "@skein/common/system/http/reply";
@@ -53,7 +54,9 @@ export async function createContainer(deps: ContainerDeps, request: RouteRequest
   };
   const taskId = orThrow(deps.standalone.create(container, request.query.get("name") ?? ""));
   if (image !== undefined) await createMountSources(deps, container, original);
-  return json({ Id: containerId(taskId), Warnings }, 201);
+  // The user may be recreating a container that only seems to be gone.
+  const faults = deps.standalone.faults().map(formatMachineFault);
+  return json({ Id: containerId(taskId), Warnings: [...Warnings, ...faults] }, 201);
 }
 
 /** As in Docker, a node without this tuning value warns and runs the container. */

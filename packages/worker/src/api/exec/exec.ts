@@ -1,6 +1,7 @@
 /** `docker exec`: runs a program inside a task and connects it to the client's raw connection. */
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { constants } from "node:os";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,6 +11,7 @@ import {
   getStreamContentType,
   RAW_STREAM_TYPE,
 } from "@skein/common/api/log-frame";
+import { fail, ok, type Result } from "@skein/common/result";
 import {
   ApiException,
   empty,
@@ -98,10 +100,12 @@ export async function startExec(
   const body = orThrow(decodeGoBody(execStartShape, await requireBody(request)));
   const container = markRunning(deps, exec);
   const size = parseConsoleSize(body.ConsoleSize) ?? exec.spec.size;
-  const program = await resolveExec(deps, container, exec.spec);
+  const program = await resolveExec(deps, container, exec.spec).catch(toFailure);
+  const start = async () =>
+    program.ok ? run(exec, { ...program.value, size }).then(ok, toFailure) : program;
   if (body.Detach === true) {
-    if (!program.ok) return errorReply(400, "exec-failed", markStartFailed(exec, program.error));
-    run(exec, { ...program.value, size });
+    const child = await start();
+    if (!child.ok) return errorReply(400, "exec-failed", markStartFailed(exec, child.error));
     return empty();
   }
   // As in Docker, the start request decides on framing, even if the exec has a terminal.
@@ -111,10 +115,11 @@ export async function startExec(
     isRaw ? RAW_STREAM_TYPE : getStreamContentType(request.apiVersion),
   );
   await sleep(HIJACK_PAUSE_MS);
-  if (program.ok) connect(exec, io, run(exec, { ...program.value, size }), isRaw);
+  const child = await start();
+  if (child.ok) connect(exec, io, child.value, isRaw);
   else {
     // The connection is already hijacked, so the error is sent as output, as in Docker.
-    const text = Buffer.from(`${markStartFailed(exec, program.error)}\r\n`);
+    const text = Buffer.from(`${markStartFailed(exec, child.error)}\r\n`);
     io.end(isRaw ? text : encodeStreamFrame("stdout", text));
   }
   return SENT_REPLY;
@@ -143,12 +148,15 @@ function markStartFailed(exec: ExecInstance, reason: string): string {
 
 type SizedProgram = ExecProgram & { readonly size: ExecSpec["size"] };
 
-function run(exec: ExecInstance, program: SizedProgram): ChildProcess {
+function toFailure(error: unknown): Result<never, string> {
+  return fail(describeSystemError(error));
+}
+
+/** Rejects if the node cannot start the process. */
+async function run(exec: ExecInstance, program: SizedProgram): Promise<ChildProcess> {
   const child = exec.spec.tty ? runInTerminal(exec, program) : runWithPipes(program);
-  exec.pid = child.pid ?? 0;
-  child.on("error", (error) => {
-    if (child.pid === undefined) markStartFailed(exec, describeSystemError(error));
-  });
+  if (child.pid === undefined) throw (await once(child, "error"))[0];
+  exec.pid = child.pid;
   child.on("exit", (code, signal) => {
     exec.state = "ended";
     exec.exitCode = code ?? 128 + constants.signals[signal ?? "SIGKILL"];

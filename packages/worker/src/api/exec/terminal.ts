@@ -64,7 +64,8 @@ function commandLine(
 
 /** The terminal's name, such as "/dev/pts/5". Undefined if the program ended before telling it. */
 function terminalName(child: ChildProcess): Promise<string | undefined> {
-  const pipe = child.stdio[3];
+  // A spawn that found no free descriptor has no `stdio`.
+  const pipe = child.pid === undefined ? undefined : child.stdio[3];
   return new Promise((resolve) => {
     let text = "";
     pipe?.on("data", (chunk: Buffer) => {
