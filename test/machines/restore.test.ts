@@ -1,5 +1,7 @@
 /** A backup of two machines is restored onto machines. */
-import { mkdirSync, writeFileSync } from "node:fs";
+
+import { spawnSync } from "node:child_process";
+import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ManagerStatusResponse } from "@skein/cli/commands/diagnose/non-manager-status";
 import { expect } from "chai";
@@ -67,6 +69,32 @@ describe("a backup of machines", function () {
     expect((await first.request("GET /nodes")).body).to.have.length(2);
     const { body } = await first.request("GET /swarm");
     expect(body).to.have.deep.nested.property("Spec.PublishAddresses", ["advertised"]);
+  });
+
+  it("follows a damaged log of the only manager, by a remedy that keeps its volumes", async () => {
+    const { directory } = first;
+    await second.stop();
+    await first.request("POST /volumes/create", { body: { Name: "data" } });
+    const rows = join(directory, "volumes/data/_data/rows");
+    writeFileSync(rows, "kept");
+    await first.stop();
+    const log = join(directory, "manager/raft");
+    for (const name of readdirSync(log))
+      writeFileSync(join(log, name), "x".repeat(64), { flag: "r+" });
+    const worker = join(first.root, "packages/worker/dist/skein-worker.mjs");
+    const { stderr } = spawnSync(process.execPath, [worker, "--state-dir", directory], {
+      encoding: "utf8",
+      timeout: DEADLINE_MS,
+    });
+    const remedy = /Move (.+) out of .+ run: skein (.+) FILE/.exec(stderr) ?? expect.fail(stderr);
+    const [, names = "", command] = remedy;
+    for (const name of names.split(/, | and /))
+      renameSync(join(directory, name), join(directory, `${name}.old`));
+    await first.start();
+    await skein(`${command} ${file} --passphrase-file ${phrase} --advertise-addr ${first.address}`);
+    await skein("service inspect app");
+    expect((await first.request("GET /volumes/data")).status).to.equal(200);
+    expect(readFileSync(rows, "utf8")).to.equal("kept");
   });
 
   async function skein(line: string): Promise<void> {

@@ -120,7 +120,7 @@ describe("the life of a local cluster", function () {
     const missing = await up(stateDir);
     expect(missing.err).to.match(/^Cannot start the cluster: .*node.json cannot be read \(ENOENT/);
     expect([missing.code, lines(missing.err).length]).to.deep.equal([1, 2]);
-    expect(lines(missing.err)[1]).to.match(/^Restore it, or recreate the cluster/);
+    expect(lines(missing.err)[1]).to.match(/^Restore it, or start a new cluster/);
     writeFileSync(path, whole.replace(/"clusterId": "\w+"/, '"clusterId": "another"'));
     expect((await up(stateDir)).err).to.match(/belongs to another cluster \(another, not /);
     writeFileSync(path, whole);

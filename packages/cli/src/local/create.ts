@@ -75,7 +75,7 @@ export function writeNodeConfig(stateDir: string, config: NodeConfig): void {
 
 export function readNodeConfig(stateDir: string, node: string): Result<NodeConfig, string> {
   const path = nodeConfigPath(stateDir, node);
-  const remedy = "Restore it, or recreate the cluster with skein down --purge && skein up.";
+  const remedy = "Restore it, or start a new cluster with skein up --cluster NAME.";
   let content: string;
   try {
     content = readFileSync(path, "utf8");

@@ -89,7 +89,7 @@ export function claimSocketDirectory(stateDir: string, directory: string): strin
     makePrivateDirectory(directory);
     const stat = lstatSync(directory);
     const ours = stat.isDirectory() && stat.uid === process.getuid?.() && (stat.mode & 0o077) === 0;
-    if (!ours) return `${directory} is not a private directory of this user\nRemove it.`;
+    if (!ours) return `${directory} is not a private directory of this user\nRename it.`;
     writeFileSync(join(directory, OWNER_FILE), `${stateDir}\n`, { mode: 0o600 });
     return undefined;
   } catch (error) {

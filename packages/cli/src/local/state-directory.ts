@@ -78,7 +78,7 @@ export function findLocalCluster(
   if (!nodes.some((name) => existsSync(join(stateDir, name, "log")))) {
     if (known.error.code === "not-found") return ok(undefined);
     return fail(
-      `${known.error.reason}, and there are no node files to rebuild it from\nRemove it.`,
+      `${known.error.reason}, and there are no node files to rebuild it from\nMove it elsewhere.`,
     );
   }
   return rebuild(spec, nodes, known.error.reason);
@@ -109,7 +109,7 @@ export function checkClusterMatches(
   if (spec.plane !== undefined && spec.plane !== "auto" && spec.plane !== plane) {
     return (
       `it uses the ${plane} plane\nResume it without --plane, ` +
-      "use another --cluster NAME, or delete it with skein down --purge."
+      "or start a new cluster with another --cluster NAME."
     );
   }
   for (const role of ["manager", "worker"] as const) {
@@ -119,7 +119,7 @@ export function checkClusterMatches(
     const plural = `${has} ${role}${has === 1 ? "" : "s"}`;
     return (
       `it has ${plural}, not ${requested}\nResume it without --${role}s, ` +
-      "use another --cluster NAME, or delete it with skein down --purge."
+      "or start a new cluster with another --cluster NAME."
     );
   }
   return undefined;
@@ -177,7 +177,7 @@ function rebuild(
   why: string,
 ): Result<ExistingCluster, string> {
   const { stateDir } = spec;
-  const remedy = "Restore cluster.json, or delete the cluster with skein down --purge.";
+  const remedy = "Restore cluster.json, or start a new cluster with skein up --cluster NAME.";
   const configs: NodeConfig[] = [];
   for (const name of names) {
     const config = readNodeConfig(stateDir, name);

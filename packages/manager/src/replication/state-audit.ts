@@ -85,7 +85,7 @@ export class StateDigestChecker {
         fatal(
           `the state at log index ${index} differs from that of a majority of the managers ` +
             `(${mine}, not ${theirs}): its data cannot be trusted; ` +
-            "remove manager/ from its state directory so that it rejoins",
+            "stop the node, rename manager/raft in its state directory, and start it again",
         );
       }
     }

@@ -131,7 +131,7 @@ class Recoverer {
     }
     if (bootstrap === undefined) {
       const where = this.#files.path("");
-      const message = `Cannot open the Raft log in ${where}: there is none; init or join a cluster`;
+      const message = `Cannot open the Raft log in ${where}: there is none`;
       return this.#done(fail({ code: "no-log", message }));
     }
     const opening = planNewWal(bootstrap);

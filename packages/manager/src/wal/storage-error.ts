@@ -23,9 +23,8 @@ export function toStorageError(what: string, error: DiskError): StorageError {
   return { code, message: `Cannot ${what}: ${error.message}` };
 }
 
+/** The remedy depends on whether there are other managers, so member-log.ts adds it. */
 export function corruptLogError(file: string, reason: string): StorageError {
-  const remedy =
-    "acknowledged entries may be missing, so this manager must not vote; " +
-    "remove its state directory and join it again as a new manager";
-  return { code: "corrupt", message: `Cannot open the Raft log at ${file}: ${reason}; ${remedy}` };
+  const effect = "acknowledged entries may be missing, so this manager must not vote";
+  return { code: "corrupt", message: `Cannot open the Raft log at ${file}: ${reason}; ${effect}` };
 }

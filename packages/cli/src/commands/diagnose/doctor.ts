@@ -277,7 +277,8 @@ function storageFindings({ stateDir }: Local, node: LocalClusterNode): readonly 
   if (aside.length === 0) return [];
   const bytes = aside.reduce((sum, name) => sum + measureDirectory(join(directory, name)), 0);
   const problem = `${plural(aside.length, "discarded Raft log")} on disk (${megabytes(bytes)})`;
-  return [{ object, problem, remedy: `They are not needed. Run: rm -r ${directory}/raft.lost-*` }];
+  const remedy = `The cluster does not use them. Move ${directory}/raft.lost-* elsewhere.`;
+  return [{ object, problem, remedy }];
 }
 
 function diskFindings({ stateDir }: Local): readonly ClusterProblem[] {

@@ -225,7 +225,7 @@ async function start(names: readonly string[], flags: StartFlags): Promise<void>
   if (removed !== undefined) {
     throw new CommandError(
       `Cannot start ${removed.name}: it was removed from the cluster and cannot rejoin\n` +
-        "To replace the cluster with a new, empty one, run: skein down --purge && skein up",
+        "To start a new cluster beside this one, run: skein up --cluster NAME",
     );
   }
   const messages: string[] = [];

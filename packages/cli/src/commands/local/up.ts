@@ -71,7 +71,7 @@ export function addUpAndDownCommands(program: SkeinCommand): void {
     .run(up);
   program
     .subcommand("down", "Stop the local cluster and keep its data")
-    .option("--purge", "Also delete the cluster's data")
+    .option("--purge", "Also delete the cluster's data, with its volumes and backups")
     .examples("skein down", "skein down --purge")
     .run(down);
 }

@@ -51,13 +51,26 @@ export async function openMemberLog(options: MemberLogOptions): Promise<OpenedMe
   }
   const { code, message } = opened.error;
   if (code !== "corrupt" || member.others.length === 0) {
-    throw new ManagerStartError(`Cannot start manager: ${message}`);
+    const isLost = code === "corrupt" || code === "no-log";
+    const remedy = isLost ? `. No other manager has a copy. ${describeRestore(options)}` : "";
+    throw new ManagerStartError(`Cannot start manager: ${message}${remedy}`);
   }
   options.log.write("error", "Raft log is corrupt, rejoining as a new member", { message });
   const again = replaceRaftMember(stateDir, config, random);
   const fresh = await openLog(options, again);
   if (!fresh.ok) throw new ManagerStartError(`Cannot start manager: ${fresh.error.message}`);
   return { member: again, opened: fresh.value };
+}
+
+/** The state directory stays: it also holds the volumes and the scheduled backups. */
+function describeRestore({ stateDir, config }: MemberLogOptions): string {
+  if (config.local) {
+    return `Its volumes and backups remain in ${stateDir}. Run: skein restore --cluster NAME FILE`;
+  }
+  return (
+    `Move manager, member.json and node.json out of ${stateDir}, start the node, ` +
+    "and run: skein swarm init --from-backup FILE"
+  );
 }
 
 /** On the first start of a restored cluster, saves the backup as the log's initial snapshot. */
