@@ -23,6 +23,8 @@ const PROGRAMS = {
   "worker/dist/builder": "packages/worker/src/builder/builder-main.ts",
 };
 
+const LIBRARY = { "cli/dist/library": "packages/cli/src/library.ts" };
+
 /** Shared worker code finds the worker's other programs beside its own file. */
 const CHUNKS = "worker/dist";
 
@@ -47,7 +49,8 @@ const results = await Promise.allSettled([
   bundlePrograms(),
   buildScripts(ROOT, SHARED),
   // The library is a single file, since other people's tools may bundle it again.
-  bundle({ entryPoints: { "cli/dist/library": "packages/cli/src/library.ts" } }),
+  bundle({ entryPoints: LIBRARY }),
+  bundleCommonJsLibrary(),
   // This one is copied into the directory of a task.
   bundle({
     entryPoints: { "worker/dist/api-proxy": "packages/worker/src/engine/api-proxy-main.ts" },
@@ -58,7 +61,8 @@ const files = results.flatMap((result) =>
   result.status === "fulfilled" ? Object.keys(result.value.metafile.inputs) : [],
 );
 writeFileSync(join(ROOT, "packages/cli/dist/LICENSES.txt"), collectLicenses(files));
-writeFileSync(join(ROOT, "packages/cli/dist/library.d.mts"), libraryDeclarations());
+for (const name of ["library.d.mts", "library.d.cts"])
+  writeFileSync(join(ROOT, "packages/cli/dist", name), libraryDeclarations());
 for (const result of results) {
   if (result.status === "fulfilled") continue;
   // esbuild has already printed its errors with their source locations.
@@ -99,6 +103,22 @@ async function bundlePrograms() {
     if (name.startsWith("chunk-") && !(path in built.metafile.outputs)) rmSync(join(ROOT, path));
   }
   return built;
+}
+
+/** Jest has a `require` of its own, which loads no ES module by default. */
+function bundleCommonJsLibrary() {
+  const url = 'require("node:url").pathToFileURL(__filename).href';
+  return build({
+    ...SHARED,
+    entryPoints: LIBRARY,
+    outdir: "packages",
+    outExtension: { ".js": ".cjs" },
+    metafile: true,
+    format: "cjs",
+    define: { "import.meta.url": "importMetaUrl" },
+    supported: { "dynamic-import": false },
+    banner: { js: `"use strict";\nconst importMetaUrl = ${url};` },
+  });
 }
 
 function bundle(options: Pick<BuildOptions, "entryPoints" | "splitting" | "chunkNames">) {

@@ -54,6 +54,15 @@ describe("the npm package", () => {
     }
   });
 
+  it("has a library for tools that know neither ES modules nor the exports field", () => {
+    const { main, types, files } = JSON.parse(readFileSync("package.json", "utf8"));
+    const script = `[require("skein"), require("${main}")].map(Object.keys).join(" ")`;
+    const loaded = spawnSync(process.execPath, ["--no-experimental-require-module", "-p", script]);
+    expect(String(loaded.stdout)).to.equal("connect,startCluster connect,startCluster\n");
+    expect(readFileSync(types, "utf8")).to.include("function startCluster");
+    expect(files).to.include(join(types));
+  });
+
   it("has no dependencies and no install scripts", () => {
     const { dependencies, optionalDependencies, scripts } = JSON.parse(
       readFileSync("package.json", "utf8"),

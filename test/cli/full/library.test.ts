@@ -82,7 +82,8 @@ describe("the library", () => {
   });
 
   it("removes a second cluster whose test process is killed", async () => {
-    const script = `const { startCluster } = await import("skein");
+    const script = `const { createRequire } = await import("node:module");
+      const { startCluster } = createRequire(import.meta.url)("skein");
       console.log((await startCluster({ workers: 0 })).host);
       setInterval(() => {}, 1000);`;
     const child = spawn(process.execPath, ["--input-type=module", "-e", script]);
