@@ -24,6 +24,7 @@ import {
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { leaveNpm } from "../packages/cli/bin/start.cjs";
 
@@ -33,6 +34,7 @@ const INSTALL_STAMP = join(ROOT, "node_modules", ".skein-stamp.json");
 const BUILD_STAMP = join(ROOT, "dist", "build-stamp.json");
 const CLI = join(ROOT, "packages", "cli", "dist", "skein.mjs");
 const LOCK_POLL_MS = 100;
+const INTERRUPTED = 130;
 
 await main(process.argv.slice(2));
 
@@ -83,7 +85,7 @@ async function prepare() {
   if (isInstalled() && isBuilt()) return;
   const release = await takeLock();
   try {
-    if (!isInstalled()) install();
+    if (!isInstalled()) await install();
     if (!isBuilt()) buildAll();
   } finally {
     release();
@@ -129,24 +131,38 @@ function matchesLockfile() {
   );
 }
 
-function install() {
+async function install() {
   say("installing dependencies (npm ci)");
-  let result = npm([]);
+  const result = await npm([]);
   if (result.status !== 0) {
     // A cache that cannot be written, or is broken, is no reason to fail: try with one of our own.
     const cache = mkdtempSync(join(tmpdir(), "skein-npm-cache-"));
-    const second = npm(["--cache", cache]);
+    const second = await npm(["--cache", cache]);
     rmSync(cache, { recursive: true, force: true });
     if (second.status !== 0) {
       process.stderr.write(`${result.stdout ?? ""}${result.stderr ?? ""}`);
       fail(`Cannot install the dependencies: npm ci failed (${reason(second)})`, second.status);
     }
-    result = second;
   }
   writeStamp(INSTALL_STAMP, { key: installKey() });
 }
 
-function npm(more) {
+/**
+ * After Ctrl-C, npm goes on for a while to undo its work. This process waits for it and keeps the
+ * lock, or the next install would write into directories that are being removed.
+ */
+async function npm(more) {
+  const interrupt = () => fail("skein: interrupted; run the command again to install", INTERRUPTED);
+  process.on("SIGINT", interrupt);
+  const result = spawnNpm(more);
+  // The handler runs when the event loop next polls, which it does between these two turns.
+  await nextTurn();
+  await nextTurn();
+  process.off("SIGINT", interrupt);
+  return result;
+}
+
+function spawnNpm(more) {
   // `include=dev`: a NODE_ENV of production must not leave the build tools out.
   const args = ["ci", "--ignore-scripts", "--include=dev", "--no-audit", "--no-fund", ...more];
   const script = process.env.npm_execpath;
