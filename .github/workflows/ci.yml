@@ -46,3 +46,21 @@ jobs:
           name: incidents-${{ matrix.shard }}
           path: /tmp/*.incident
           if-no-files-found: ignore
+
+  macos:
+    name: macOS
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+          check-latest: true
+      - run: npm ci
+      - run: npm test
+      - name: Run a local cluster through faults
+        if: ${{ !cancelled() }}
+        run: PATH="$PWD/packages/cli/bin:$PATH" bash test/hosts/macos.sh

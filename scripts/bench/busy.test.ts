@@ -56,7 +56,8 @@ describe("the check for a busy machine", () => {
     expect(computeCpuLoad(before, after, OWN_PID)).to.deep.equal({ others: 15, steal: 2 });
   });
 
-  it("reads this process from /proc", () => {
+  it("reads this process from /proc", function () {
+    if (process.platform !== "linux") this.skip(); // Only Linux has it.
     const own = readCpuSnapshot().processes.find(({ pid }) => pid === process.pid);
     expect(own?.parent).to.equal(process.ppid);
     expect(own?.cpuMs).to.be.above(0);

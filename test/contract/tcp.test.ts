@@ -10,7 +10,11 @@ import { until } from "../support/wait.ts";
 import { ConnRecorder } from "./support/conn-recorder.ts";
 import { itWritesAndCloses } from "./support/conn-writes.ts";
 
-const HOST = `127.${100 + (process.pid % 20)}.${(process.pid >> 8) % 256}.9`;
+/** Only Linux has more than one loopback address. */
+const HOST =
+  process.platform !== "linux"
+    ? "127.0.0.1"
+    : `127.${100 + (process.pid % 20)}.${(process.pid >> 8) % 256}.9`;
 const PORT = 19_000 + (process.pid % 900);
 const MEBIBYTE = 1024 * 1024;
 const binding = loadTcpBinding();

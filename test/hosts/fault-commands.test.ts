@@ -18,12 +18,10 @@ for (const kind of ["container", "mac"] as const) {
         const found = (await listSleepers()).filter((row) => row.endsWith(state));
         return found.length === count && found;
       });
+    const canExec = async () => (await host.run("skein exec web true")).code === 0;
+    const waitForTask = () => until(60_000, "the task runs", canExec);
     const startExec = async () => {
-      await until(
-        60_000,
-        "the task runs",
-        async () => (await host.run("skein exec web true")).code === 0,
-      );
+      await waitForTask();
       await host.ok("skein exec web sleep 7004 >/dev/null 2>&1 &");
       await waitForSleepers(4);
     };

@@ -11,6 +11,8 @@ const { url } = await cluster.run({ name: "web", command, replicas: 3, port: 300
 const curl = () => String(execSync("curl -sSf " + url)).match(/web\\.\\d/)[0];
 const allAnswer = () => new Set([curl(), curl(), curl()]).size === 3;
 await cluster.until(allAnswer);
+const inTerminal = "stty rows 33 cols 99; skein --host " + cluster.host + " exec -t web stty size";
+const size = String(execSync("true | script -q /dev/null /bin/sh -c '" + inTerminal + "'"));
 const lesson = await cluster.skein("learn", "partition", "--yes");
 await cluster.until(allAnswer);
 await cluster.kill(await cluster.leader());
@@ -22,7 +24,7 @@ await cluster.until(allAnswer);
 const addresses = [...new Set((await cluster.nodes()).map((node) => node.Status.Addr))];
 await cluster.stop();
 const left = String(execSync("ps -o state= -p " + pids.join() + " | tr -d 'Z\\n'"));
-console.log(JSON.stringify({ addresses, killed, lesson, left }));`;
+console.log(JSON.stringify({ addresses, killed, lesson, size, left }));`;
 
 describe("a machine with one loopback address and no /proc", () => {
   it("runs three replicas, survives a partition and two lost nodes, and stops", async () => {
@@ -32,6 +34,7 @@ describe("a machine with one loopback address and no /proc", () => {
       const seen = JSON.parse(await host.ok('node --input-type=module -e "$VISIT"', options));
       expect(seen).to.deep.include({ addresses: ["127.0.0.1"], left: "" });
       expect(seen.killed).to.match(/1 process, [1-9] processes of its tasks/);
+      expect(seen.size).to.include("33 99");
       expect(seen.lesson).to.include("The old leader stepped down");
     } finally {
       await host.stop();

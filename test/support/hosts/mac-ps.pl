@@ -24,6 +24,7 @@ for my $pid ($given{A} ? grep(/^\d+$/, readdir $proc) : @{ $given{p} }) {
   my @words = map { split /[\0\n]/, read_proc("$pid/$_") } "cmdline", ("environ") x !!$shows_variables;
   my %values = (pid => $pid, command => "@words", lstart => "" . localtime $booted + $fields[19] / 100);
   @values{qw(state ppid pgid)} = @fields;
+  $values{tty} = $fields[4] ? "pts/" . ($fields[4] & 255) : "??";
   print join(" ", map { $values{$_} // die "ps: $_: keyword not found\n" } @{ $given{o} }), "\n";
   $status = 0;
 }

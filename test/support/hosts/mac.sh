@@ -36,8 +36,39 @@ mkdir /run/host/proc
 mount -t proc proc /run/host/proc
 install -m 755 "$here/mac-ps.pl" /run/host/ps
 mount --bind /run/host/ps /bin/ps
+install -m 755 "$here/mac-lsof.pl" /run/host/bin/lsof
 mount --bind /bin/bash /bin/sh
-for tool in crun fallocate flock ip nft nsenter prlimit script setpriv setsid ss unshare; do
+
+# Apple's script and stty take other arguments, and that script reads no socket.
+cp /usr/bin/script /bin/stty /run/host
+cat >/run/host/mac-script <<'END'
+#!/bin/bash
+[ "$1 $2 $3 $4" = "-q /dev/null /bin/sh -c" ] && [ ! -S /dev/stdin ] || exit 1
+# No exec: unlike Apple's, this script waits for children that it did not start.
+/run/host/script -qefE always -c "$5" /dev/null
+END
+cat >/run/host/mac-stty <<'END'
+#!/bin/bash
+[ "$1" != -F ] && exec /run/host/stty "${@/#-f/-F}"
+END
+# GNU's mkfifo -m needs /proc.
+printf '#!/bin/bash\numask 077 && exec /usr/bin/mkfifo "${@: -1}"\n' >/run/host/bin/mkfifo
+chmod 755 /run/host/mac-* /run/host/bin/mkfifo
+mount --bind /run/host/mac-script /usr/bin/script
+mount --bind /run/host/mac-stty /bin/stty
+
+# /dev has no shm, and /dev/fd works without /proc.
+mkdir -p /run/host/dev/pts
+cd /run/host/dev
+for device in null random tty urandom zero; do touch $device && mount --bind /dev/$device $device; done
+mount -t devpts -o newinstance,ptmxmode=666 none pts
+ln -s pts/ptmx /run/host/proc/self/fd .
+ln -s fd/0 stdin
+ln -s fd/1 stdout
+ln -s fd/2 stderr
+mount --rbind . /dev
+
+for tool in crun fallocate flock ip nft nsenter prlimit setpriv setsid ss unshare; do
   if path=$(command -v $tool); then mount --bind /dev/null "$path"; fi
 done
-for directory in /dev/shm /sys /proc; do mount -t tmpfs -o ro none $directory; done
+for directory in /sys /proc; do mount -t tmpfs -o ro none $directory; done

@@ -8,8 +8,10 @@
 import type { ChildProcess } from "node:child_process";
 import type { Server, Socket } from "node:net";
 import * as net from "node:net";
+import { constants } from "node:os";
 import { getSystemErrorMap } from "node:util";
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
+import { wouldShadowListener } from "@skein/common/system/wildcard-port";
 import { sendToNode } from "./node-process.ts";
 
 /** How often the launcher retries a published port that another program holds on 127.0.0.1. */
@@ -200,7 +202,9 @@ function bindTo(port: number): TcpHandle | Error {
   const createHandle = Reflect.get(net, "_createServerHandle") as (
     ...at: unknown[]
   ) => TcpHandle | number;
-  const handle = createHandle(HOST, port, 4);
+  const handle = wouldShadowListener(port)
+    ? -constants.errno.EADDRINUSE
+    : createHandle(HOST, port, 4);
   // The bind defers EADDRINUSE until a later call, such as getsockname.
   const status = typeof handle === "number" ? handle : handle.getsockname({});
   if (typeof handle !== "number" && status === 0) return handle;

@@ -27,6 +27,6 @@ describe("a missing requirement", () => {
     expect(checkDiskSpace("/s", 3, 59 * 1024 ** 2)).to.match(
       /^the disk of \/s has .* free, 3 managers/,
     );
-    expect(checkDiskSpace("/proc", 1)).to.match(/has 0 /);
+    expect(checkDiskSpace(".", 1e12)).to.match(/has \d.* free/);
   });
 });

@@ -1,6 +1,6 @@
 /** The optional parts of a machine's description: what it and its tasks use. */
 import { existsSync } from "node:fs";
-import { cpus, freemem, totalmem } from "node:os";
+import { cpus, totalmem } from "node:os";
 import { join } from "node:path";
 import { containerName, isStandalone } from "@skein/common/api/container";
 import { apiImageSchema } from "@skein/common/api/engine-responses";
@@ -8,6 +8,7 @@ import type { MachineInfo, MachinePart } from "@skein/common/api/machine-info";
 import { ApiException } from "@skein/common/system/http/reply";
 import * as v from "valibot";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
+import { readAvailableMemoryBytes } from "./available-memory.ts";
 import { isRunning, listLocalContainers } from "./containers/lookup.ts";
 import { sampleContainer } from "./containers/stats.ts";
 import type { ContainerDeps } from "./deps.ts";
@@ -38,7 +39,7 @@ async function readUsage(deps: ContainerDeps): Promise<Part<"usage">> {
     cpus: times.length,
     cpuMs: times.reduce((sum, { user, nice, sys, irq }) => sum + user + nice + sys + irq, 0),
     memoryBytes: totalmem(),
-    memoryAvailableBytes: freemem(),
+    memoryAvailableBytes: await readAvailableMemoryBytes(),
     tasks,
   };
 }

@@ -3,7 +3,6 @@ import { expect } from "chai";
 import { preserveEnvThroughShell } from "./preserve-env.ts";
 import { findHostTool } from "./tool.ts";
 
-const PRINT = "process.stdout.write(JSON.stringify(process.env))";
 const GIVEN = {
   PATH: process.env["PATH"] ?? "",
   "spring.datasource.url": "jdbc:a=b",
@@ -26,13 +25,12 @@ describe("an environment passed through a shell", () => {
   for (const perl of new Set([findHostTool("perl"), ""])) {
     it(`arrives as it was given by ${perl || "env"}`, () => {
       const { env, prefix } = preserveEnvThroughShell(GIVEN, () => perl);
-      const program = [process.execPath, "-e", PRINT];
       const script = 'cd /tmp; exec "$@"';
-      const ran = spawnSync("/bin/sh", ["-c", script, "sh", ...prefix, ...program], { env });
+      const ran = spawnSync("/bin/sh", ["-c", script, "sh", ...prefix, "env"], { env });
       expect(ran.stderr.toString()).to.equal("");
-      const arrived: unknown = JSON.parse(ran.stdout.toString());
-      expect(arrived).to.include(GIVEN);
-      expect(Object.keys(arrived as object).join()).not.to.include("SKEIN");
+      const arrived = `\n${ran.stdout}`;
+      for (const pair of Object.entries(GIVEN)) expect(arrived).to.include(`\n${pair.join("=")}\n`);
+      expect(arrived).not.to.include("SKEIN");
     });
   }
 });

@@ -8,8 +8,9 @@ import { readPasswdFiles } from "./user-files.ts";
 
 describe("an image's user files", () => {
   let directory: string;
-  before(() => {
+  before(function () {
     directory = mkdtempSync(join(tmpdir(), "skein-user-files-"));
+    if (process.platform !== "linux") this.skip(); // Layers are unpacked with GNU tar.
   });
   after(() => rmSync(directory, { recursive: true }));
 

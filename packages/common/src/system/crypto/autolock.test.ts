@@ -41,7 +41,8 @@ describe("locked keys", () => {
   };
   const secret = Buffer.from(storeKey.key).toString("base64");
 
-  before(async () => {
+  before(async function () {
+    if (process.platform !== "linux") this.skip(); // The unlock key is kept in a tmpfs.
     const id = clusterId("c1");
     const now = wallTime(Date.now());
     const authority = await createRootCa({ clusterId: id, now });

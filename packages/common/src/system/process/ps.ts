@@ -1,5 +1,5 @@
 /** Processes as `ps` lists them, for systems without /proc. */
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 
 export const HAS_PROCFS = existsSync("/proc/self/stat");
@@ -23,6 +23,11 @@ export function readPsRow(pid: number): PsRow | undefined {
 
 export function readAllPsRows(): readonly PsRow[] {
   return runPs(["-A", process.platform === "darwin" ? "-E" : "e"]);
+}
+
+/** The process's terminal below /dev, such as "ttys003". Question marks mean that it has none. */
+export function readPsTerminal(pid: number): string {
+  return execFileSync("/bin/ps", ["-p", String(pid), "-o", "tty="], { encoding: "utf8" }).trim();
 }
 
 function runPs(selection: readonly string[]): readonly PsRow[] {

@@ -13,10 +13,10 @@ function listen(host: string): Promise<{ readonly server: Server; readonly port:
 
 describe("socket owner", () => {
   const cases = [
-    { name: "the very address", bound: "127.0.0.7", asked: "127.0.0.7", found: true },
+    { name: "the very address", bound: "127.0.0.1", asked: "127.0.0.1", found: true },
     { name: "every address", bound: "0.0.0.0", asked: "127.0.0.7", found: true },
     { name: "every address of IPv6", bound: "::", asked: "127.0.0.7", found: true },
-    { name: "another address", bound: "127.0.0.8", asked: "127.0.0.7", found: false },
+    { name: "another address", bound: "127.0.0.1", asked: "127.0.0.7", found: false },
   ];
   for (const { name, bound, asked, found } of cases) {
     it(`sees who listens on ${name}`, async function () {
@@ -37,8 +37,8 @@ describe("socket owner", () => {
   });
 
   it("finds nobody on a free port", async () => {
-    const { server, port } = await listen("127.0.0.9");
+    const { server, port } = await listen("127.0.0.1");
     await new Promise((resolve) => server.close(resolve));
-    expect(await findPortListeners("127.0.0.9", port)).to.deep.equal([]);
+    expect(await findPortListeners("127.0.0.1", port)).to.deep.equal([]);
   });
 });

@@ -1,10 +1,16 @@
 /**
  * Finds the program that listens on a TCP port, so an "in use" error can name it. Reads /proc,
  * which shows the same user's processes, or all processes for root. Inspects one process per turn
- * of the event loop, so a manager does not stall.
+ * of the event loop, so a manager does not stall. Without /proc it asks `lsof`.
  */
+import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { findHostTool } from "./host-tool.ts";
+import { HAS_PROCFS, readPsRow } from "./ps.ts";
+
+/** `lsof` can hang on a network file system. The owner is then unknown. */
+const LSOF_TIMEOUT_MS = 3000;
 
 export interface SocketOwner {
   /** Undefined if the process belongs to a user whose processes we cannot inspect. */
@@ -21,6 +27,7 @@ export async function findPortListeners(
   host: string,
   port: number,
 ): Promise<readonly SocketOwner[]> {
+  if (!HAS_PROCFS) return parseLsofListeners(await runLsof(port), host);
   const sockets = [...readListeners("/proc/net/tcp"), ...readListeners("/proc/net/tcp6")].filter(
     (row) => row.port === port && covers(row.address, host),
   );
@@ -37,6 +44,30 @@ export function formatSocketOwner(listener: SocketOwner | undefined): string {
   if (listener === undefined) return "another program";
   const { process: owner, uid } = listener;
   return owner === undefined ? `a program of user ${uid}` : `pid ${owner.pid} (${owner.name})`;
+}
+
+function runLsof(port: number): Promise<string> {
+  const args = ["-nP", `-iTCP:${port}`, "-sTCP:LISTEN", "-Fcun"];
+  return new Promise((resolve) => {
+    execFile(findHostTool("lsof") || "lsof", args, { timeout: LSOF_TIMEOUT_MS }, (_error, out) =>
+      resolve(out),
+    );
+  });
+}
+
+/** Each line is one field, named by its first letter. A pid begins the fields of a process. */
+function parseLsofListeners(output: string, host: string): readonly SocketOwner[] {
+  return output.split(/^(?=p)/m).flatMap((text) => {
+    const field = (start: string): string | undefined =>
+      text
+        .split("\n")
+        .find((line) => line.startsWith(start))
+        ?.slice(1);
+    if ((field("n*:") ?? field(`n${host}:`)) === undefined) return [];
+    const pid = Number(field("p"));
+    const command = readPsRow(pid)?.command.split(" ") ?? [];
+    return [{ uid: Number(field("u")), process: { pid, name: field("c") ?? "", command } }];
+  });
 }
 
 interface SocketRow {

@@ -13,6 +13,7 @@ import {
 } from "@skein/common/model/publish-addresses";
 import type { SocketOwner } from "@skein/common/system/process/socket-owner";
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
+import { wouldShadowListener } from "@skein/common/system/wildcard-port";
 
 export interface UnavailablePort {
   readonly code: "privileged" | "in-use";
@@ -57,6 +58,7 @@ function listCheckedAddresses(
 }
 
 function tryListen(host: string, port: number): Promise<string | undefined> {
+  if (wouldShadowListener(port)) return Promise.resolve("EADDRINUSE");
   return new Promise((settle) => {
     const server = createServer();
     server.once("error", (error) => settle(String(Reflect.get(error, "code"))));

@@ -9,6 +9,9 @@ import { ContainerFiles } from "../../engine/container-files.ts";
 import { extractContainerFiles, packContainerFiles } from "./container-tar.ts";
 
 describe("copying a container's files", () => {
+  before(function () {
+    if (process.platform !== "linux") this.skip(); // Containers need Linux.
+  });
   let base = "";
   let files: ContainerFiles;
   beforeEach(() => {

@@ -1,14 +1,16 @@
 /**
- * A pseudo-terminal without a native addon. `script` from util-linux opens one and copies between
+ * A pseudo-terminal without a native addon. `script` opens one and copies between
  * it and our pipes. The terminal's name comes back on descriptor 3. `stty` on that name sets the
  * size, and the kernel then sends the program SIGWINCH.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { readlinkSync } from "node:fs";
 import { fail, ok, type Result } from "@skein/common/result";
+import { HAS_PROCFS, readPsTerminal } from "@skein/common/system/process/ps";
 import { buildSpawnCommand } from "../../engine/launch.ts";
 import { preserveEnvThroughShell } from "../../engine/preserve-env.ts";
 import { shellQuote } from "../../engine/shell-quote.ts";
+import { buildTerminalCommand } from "../../engine/terminal.ts";
 import type { ExecProgram, TerminalSize } from "./spec.ts";
 
 /** Bytes read of a terminal's name, which is far shorter ("/dev/pts/5"). */
@@ -24,9 +26,9 @@ export function openTerminal(requested: ExecProgram, size: TerminalSize | undefi
   const { entrance } = program;
   const { env, prefix } = preserveEnvThroughShell(program.env);
   const line = commandLine(program, prefix, size);
-  const args = ["-q", "-e", "-f", "-E", "always", "-c", line, "/dev/null"];
+  const [script, ...args] = buildTerminalCommand(line);
   // `script` runs the line with $SHELL. The line then restores the task's own value.
-  const launch = { ...program, program: "script", args, env: { ...env, SHELL: "/bin/sh" } };
+  const launch = { ...program, program: script, args, env: { ...env, SHELL: "/bin/sh" } };
   const command = buildSpawnCommand(launch, entrance);
   const child = spawn(command.file, command.args, {
     ...command.options,
@@ -88,12 +90,12 @@ export async function resizeProcessTerminal(
 ): Promise<string | undefined> {
   const names = pids.flatMap((pid) => {
     try {
-      return readlinkSync(`/proc/${pid}/fd/0`);
+      return HAS_PROCFS ? readlinkSync(`/proc/${pid}/fd/0`) : `/dev/${readPsTerminal(pid)}`;
     } catch {
       return []; // The process ended, or we may not inspect it.
     }
   });
-  const name = names.find((found) => found.startsWith("/dev/pts/"));
+  const name = names.find((found) => /^\/dev\/(pts\/|ttys)/.test(found));
   const done = await setSize(name, size, { user: undefined });
   return done.ok ? undefined : done.error;
 }
@@ -104,10 +106,12 @@ function setSize(
   { user }: Pick<ExecProgram, "user">,
 ): Promise<Result<void, string>> {
   if (name === undefined) return Promise.resolve(fail("the program has ended"));
-  const args = ["-F", name, "rows", `${rows}`, "cols", `${columns}`];
+  // By its path, because many Macs have GNU's version first on PATH.
+  const [stty, device] = process.platform === "darwin" ? ["/bin/stty", "-f"] : ["stty", "-F"];
+  const args = [device, name, "rows", `${rows}`, "cols", `${columns}`];
   const owner = user === undefined ? {} : { uid: user.uid, gid: user.gid };
   return new Promise((resolve) => {
-    execFile("stty", args, owner, (error, _out, err) => {
+    execFile(stty, args, owner, (error, _out, err) => {
       resolve(error === null ? ok(undefined) : fail(err.trim() || error.message));
     });
   });

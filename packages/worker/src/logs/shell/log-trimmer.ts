@@ -1,8 +1,7 @@
 /**
- * Limits the size of task output. `fallocate` from util-linux punches a hole over the oldest part
- * of a long file, while the task keeps writing at the end. On a file system without holes the file
- * is truncated instead, which loses all output so far. Tasks append, so they continue at the new
- * end.
+ * Limits the size of task output. It punches a hole over the oldest part of a long file, while the
+ * task keeps writing at the end. On a file system without holes the file is truncated instead,
+ * which loses all output so far. Tasks append, so they continue at the new end.
  */
 import { execFile } from "node:child_process";
 import { promises as fs } from "node:fs";
@@ -37,6 +36,13 @@ export interface LogTrimmerTask {
 }
 
 const BLOCK_BYTES = 512;
+/**
+ * macOS has no `fallocate`, but its perl can call fcntl(2). 99 is F_PUNCHHOLE, which takes two
+ * unused integers, an offset and a length.
+ */
+const MAC_PUNCH_HOLE =
+  'my ($bytes, $path) = @ARGV; my $range = pack "IIqq", 0, 0, 0, $bytes; ' +
+  'open(FILE, "+<", $path) && fcntl(FILE, 99, $range) or die "$!\\n"';
 
 export class LogTrimmer {
   readonly #options: LogTrimmerOptions;
@@ -91,9 +97,12 @@ export class LogTrimmer {
 
 /** Resolves with an error, or with undefined on success. */
 function punchHole(path: string, bytes: number): Promise<string | undefined> {
-  const args = ["--punch-hole", "--offset", "0", "--length", String(bytes), path];
+  const [program, ...args] =
+    process.platform === "darwin"
+      ? ["/usr/bin/perl", "-e", MAC_PUNCH_HOLE]
+      : ["fallocate", "--punch-hole", "--offset", "0", "--length"];
   return new Promise((resolve) => {
-    execFile("fallocate", args, (error, _out, err) => {
+    execFile(program, [...args, String(bytes), path], (error, _out, err) => {
       resolve(error === null ? undefined : err.trim() || error.message);
     });
   });
