@@ -209,7 +209,8 @@ export class SocketBroker {
       this.#onReply(message, handle),
     );
     const onExit = (): void => this.#onExit(child);
-    child.once("error", onExit);
+    // Every message to a helper that has died is another error.
+    child.on("error", onExit);
     child.once("exit", onExit);
     // Resend the requests that are still unanswered.
     for (const [id, { request }] of this.#pending) this.#send({ ...request, id });
