@@ -11,6 +11,7 @@ import {
   readBundleIgnoreFile,
 } from "@skein/common/system/bundle/list-directory";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
+import { readUserName } from "@skein/common/system/preflight/read-host";
 import type { ApiClient } from "../../api/client.ts";
 import { checkResponse, tryCallRoute } from "../../api/typed-call.ts";
 import { formatSystemError } from "../../local/paths.ts";
@@ -55,7 +56,7 @@ export async function pushBundle(
     const { digest, bytes } = await digestArchive(pack());
     for (const path of listing.leftOut)
       printNotice(`Skipping ${path}: not a file, directory or link`);
-    const by = `${os.userInfo().username}@${os.hostname()}`;
+    const by = `${readUserName() ?? process.getuid?.()}@${os.hostname()}`;
     const put = async (known: string) =>
       tryCallRoute(api, "POST /skein/v1/bundles/{id}", {
         id: name,

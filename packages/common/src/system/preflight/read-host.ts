@@ -49,7 +49,7 @@ export function readOptionalFile(path: string): string {
   }
 }
 
-function readUserName(): string | undefined {
+export function readUserName(): string | undefined {
   try {
     return userInfo().username;
   } catch {
