@@ -25,7 +25,7 @@ describe("managers change", function managersChange() {
     await timeUntil(10_000, "the quorum loss is known", async () => {
       const { body } = await cluster().request("GET /skein/v1/status", { node: first });
       const [problem] = listAt(body, "problems");
-      return /no leader: changes wait until 3 of 4 managers are reachable; missing: /.test(
+      return /no leader: changes are rejected until 3 of 4 managers are reachable; missing: /.test(
         textAt(problem, "problem"),
       );
     });

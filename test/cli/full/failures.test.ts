@@ -79,7 +79,7 @@ describe("a cluster of three managers that loses nodes", function () {
     const shown = await skein("status");
     expect(shown.out).to.match(/no leader.*1 of 3 managers in contact \(may be out of date\)/);
     expect(shown.out).to.match(
-      /changes wait until 2 of 3 managers are reachable.*\n +Run: skein start manager-/,
+      /changes are rejected until 2 of 3 managers are reachable.*\n +Run: skein start manager-/,
     );
     expect(shown.out).to.match(/manager-3 +manager +manager reachable/);
     expect(shown.out).to.not.contain("node rm");

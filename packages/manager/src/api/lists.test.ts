@@ -262,7 +262,7 @@ describe("problems", () => {
     };
     expect(findClusterProblems({ view, raft })[0]).to.deep.include({
       object: "cluster",
-      problem: "no leader: changes wait until 2 of 3 managers are reachable",
+      problem: "no leader: changes are rejected until 2 of 3 managers are reachable",
       remedy: "skein start manager-1",
     });
     const members = [
@@ -279,7 +279,7 @@ describe("problems", () => {
     expect(findClusterProblems({ view, raft: { ...raft, members } })[0]).to.deep.include({
       object: "cluster",
       problem:
-        "no leader: changes wait until 2 of 3 managers are reachable; " +
+        "no leader: changes are rejected until 2 of 3 managers are reachable; " +
         "missing: manager-1 (127.0.1.1:2377) for 12 s",
       remedy:
         "skein start manager-1; " +

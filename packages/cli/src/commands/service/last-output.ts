@@ -42,6 +42,12 @@ export function pickErrorLine(output: readonly string[]): string {
   return (match ?? lines.at(-1) ?? "").trimEnd();
 }
 
+/** An alternative to a command gets its own line, so that the command can be pasted. */
+function formatRemedy(remedy: string): readonly string[] {
+  if (!remedy.startsWith("skein ")) return [remedy];
+  return `Run: ${remedy}`.split("; if ").map((part, at) => (at === 0 ? part : `If ${part}`));
+}
+
 /** Prints each problem with its remedy and, for a failing program, its error line. */
 export async function printProblems(
   api: ApiClient,
@@ -55,8 +61,7 @@ export async function printProblems(
   );
   for (const [index, problem] of problems.entries()) {
     print(`${colours.yellow("!")} ${problem.object}: ${problem.problem}`);
-    const remedy = problem.remedy.replace(/^skein /, "Run: skein ");
-    for (const text of [errorLines[index] ?? "", remedy]) {
+    for (const text of [errorLines[index] ?? "", ...formatRemedy(problem.remedy)]) {
       if (text !== "") print(`  ${colours.dim(text)}`);
     }
   }

@@ -3,6 +3,7 @@ import { once, setMaxListeners } from "node:events";
 import { setFlagsFromString } from "node:v8";
 import { errorMessage } from "@skein/common/error-message";
 import { escapeJsonText } from "@skein/common/json";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { InvalidArgumentError } from "commander";
 import { type ApiClient, parseErrorMessage } from "../../api/client.ts";
 import { readLogLines, type TaskLogLine } from "../../api/log-frames.ts";
@@ -128,6 +129,9 @@ function buildLogQuery(flags: LogFlags, what: string): Record<string, string> {
 /** Returns the services of the stack `name`, or else `name`. A service of that name wins. */
 async function expandStack(api: ApiClient, name: string): Promise<readonly string[]> {
   const service = await tryCallRoute(api, "GET /services/{id}", { id: name });
+  if (!service.ok && (service.error.status === 0 || hasMessageCode(service.error, "no-leader"))) {
+    throw toCommandError(service.error, `show the logs of ${name}`);
+  }
   if (service.ok ? getServiceName(service.value) === name : service.error.status !== 404) {
     return [name];
   }

@@ -105,7 +105,8 @@ function quorumProblems(
       const remedy = `if it takes more than a few seconds: ${next}`;
       return [{ ...aboutCluster("no-majority"), problem, remedy }];
     }
-    const problem = `no leader: changes wait until ${majority} of ${voters} managers are reachable`;
+    const needed = `${majority} of ${voters} managers`;
+    const problem = `no leader: changes are rejected until ${needed} are reachable`;
     const remedy =
       missing === ""
         ? start
