@@ -21,6 +21,7 @@ import { addLogsCommand } from "./logs.ts";
 import { addOneOffCommand } from "./one-off.ts";
 import { addRunCommand } from "./run.ts";
 import { createServiceSpec, ensureObjectAt, getContainerSpec, type SpecJson } from "./spec.ts";
+import { addStopHint } from "./stop.ts";
 import { addServiceTopCommand } from "./top.ts";
 
 type UpdateFlags = ServiceCommandFlags & {
@@ -48,7 +49,7 @@ export function addServiceCommands(program: SkeinCommand): void {
   addServiceTopCommand(service);
   addRunCommand(program);
   addRestart(program);
-  addHints(program);
+  addStopHint(program);
 }
 
 /** The most common commands also work without `service`: `skein rm` is `skein service rm`. */
@@ -70,25 +71,6 @@ function addRestart(program: SkeinCommand): void {
     .examples("skein restart web")
     .run(async (names: string[], flags: UpdateFlags) => {
       for (const name of names) await update(name, { ...flags, force: true });
-    });
-}
-
-/** Verbs from other tools. They print the Skein command to use. */
-function addHints(program: SkeinCommand): void {
-  program
-    .command("stop <name...>", { hidden: true })
-    .description("Explain how to stop a service or a node")
-    .examples("skein stop web")
-    .action(([name = ""]: string[]) => {
-      throw new CommandError(
-        [
-          `Cannot stop ${name}: there is no stop command`,
-          `To stop a service's tasks, run: skein scale ${name}=0`,
-          `To remove a service, run: skein rm ${name}`,
-          `To stop a node, run: skein kill ${name}`,
-          "To stop the local cluster, run: skein down",
-        ].join("\n"),
-      );
     });
 }
 
