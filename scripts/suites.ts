@@ -80,6 +80,7 @@ const ONLY_LONG = [
   "test/failures/random.test.ts", // test/chaos, and a test for each of its faults
   "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
   "test/failures/upgrade.test.ts", // test/released
+  "test/hosts/fixed-port-on-mac.test.ts", // test/hosts/advice.test.ts, and port-hint.test.ts
   "test/machines/releases.test.ts", // test/released
   "test/integration/scale.test.ts", // test/failures/{leader,task}-lost.test.ts
 ];
@@ -89,7 +90,13 @@ const SHARING = ["test/failures/availability.test.ts", "test/failures/service-ch
 
 const FULL: readonly Definition[] = [
   { name: "integration", ...REAL, mocha: ["test/integration/*.test.ts"], except: ONLY_LONG },
-  { name: "five hosts", ...REAL, mocha: ["test/hosts/*.test.ts"], needs: ["root", "namespaces"] },
+  {
+    name: "five hosts",
+    ...REAL,
+    mocha: ["test/hosts/*.test.ts"],
+    except: ONLY_LONG,
+    needs: ["root", "namespaces"],
+  },
   { name: "gossip of real processes", ...REAL, mocha: ["test/gossip/*.test.ts"] },
   { name: "page", ...REAL, mocha: ["test/dashboard/full/*.test.ts"], needs: ["chromium"] },
   {

@@ -97,6 +97,17 @@ describe("the run spec", () => {
     expect(env(["PORT=1", "PATH=/x", "A=b=c"])).to.include({ PORT: "1", PATH: "/x", A: "b=c" });
   });
 
+  it("puts the shell's PATH first on a local cluster's own nodes only", () => {
+    const path = (isLocal: boolean, local: string, lines: readonly string[] = []) =>
+      built({ process: { labels: { "skein.local-path": local }, env: lines } }, { isLocal }).env[
+        "PATH"
+      ];
+    expect(path(true, "/venv/bin")).to.equal("/venv/bin:/bin");
+    expect(path(false, "/venv/bin")).to.equal("/bin");
+    expect(path(true, "")).to.equal("/bin");
+    expect(path(true, "/venv/bin", ["PATH=/x"])).to.equal("/x");
+  });
+
   it("expands templates in values", () => {
     expect(env(["N={{.Service.Name}}-{{.Task.Slot}}"])).to.include({ N: "web-1" });
   });

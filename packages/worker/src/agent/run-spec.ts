@@ -3,7 +3,7 @@
  * builds the environment and maps the address. Every error that can be found without touching the
  * system is found here, and `service ps` shows its text.
  *
- * The environment has three layers, and later ones win: the agent's own PATH, HOME, USER and LANG;
+ * The environment has three layers, and later ones win: the node's defaults, such as its PATH;
  * Skein's variables; the user's variables. Only NODE_OPTIONS is merged: the preload that maps
  * `listen` to the task's address is appended to the user's value. A container gets nothing of the
  * first layer, and its image's HOST and PORT win over Skein's.
@@ -13,6 +13,7 @@ import { parseBundleReference } from "@skein/common/bundle/reference";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import type { PlaneName } from "@skein/common/model/cluster";
 import { type ListenEnvMode, readListenEnvLabel } from "@skein/common/model/listen-env";
+import { LOCAL_PATH_LABEL } from "@skein/common/model/local-path";
 import type { Mount } from "@skein/common/model/mount";
 import type { Transport } from "@skein/common/model/routes";
 import type { ProcessSpec } from "@skein/common/model/service";
@@ -33,7 +34,7 @@ import { hasOwnNetwork, resolveTaskIdentity, type TaskUserSettings } from "./tas
 
 /** What this node gives every task. */
 export interface TaskDefaults {
-  /** The agent's own PATH, HOME, USER and LANG, where they are set. */
+  /** The agent's own PATH, HOME, USER and LANG, where they are set, and PYTHONUNBUFFERED. */
   readonly env: Readonly<Record<string, string>>;
   /** The machine's hostname, which a container in its network shares. */
   readonly hostname?: string;
@@ -49,6 +50,8 @@ export interface TaskDefaults {
   readonly gateway?: string;
   /** How this node networks its tasks. Defaults to "loopback": they share the host's network. */
   readonly plane?: PlaneName;
+  /** The node belongs to a local cluster, so it runs on the machine of the user's shell. */
+  readonly isLocal?: boolean;
   /** All nodes and tasks share 127.0.0.1. */
   readonly hasOneAddress?: boolean;
   /** The ids for tasks that name no user. If absent, such tasks run as the agent's user. */
@@ -100,7 +103,7 @@ function buildExpanded(
   const overlay = assignment.address;
   const address = overlay === undefined ? ok(undefined) : toHostAddress(overlay, defaults.plane);
   if (!address.ok) return address;
-  const given = image === undefined ? defaults : toContainerDefaults(defaults);
+  const given = image ? toContainerDefaults(defaults) : withLocalPath(defaults, process);
   const identity = resolveTaskIdentity(assignment, given);
   const env = buildEnvironment({ assignment, defaults: given, identity }, address.value);
   if (!env.ok) return env;
@@ -196,6 +199,14 @@ function buildRunImage(assignment: Assignment, defaults: TaskDefaults): RunImage
   };
   const isNamed = preload && assignment.address !== undefined && !hasOwnNetwork(defaults);
   return isNamed ? { ...own, preload: preload.replace(/\/[^/]*$/, "") } : own;
+}
+
+/** On the user's own machine, the directories of the user's shell come before the agent's. */
+function withLocalPath(defaults: TaskDefaults, { labels }: ProcessSpec): TaskDefaults {
+  const local = labels[LOCAL_PATH_LABEL] ?? "";
+  if (defaults.isLocal !== true || local === "") return defaults;
+  const folders = new Set([...local.split(":"), ...(defaults.env["PATH"]?.split(":") ?? [])]);
+  return { ...defaults, env: { ...defaults.env, PATH: [...folders].join(":") } };
 }
 
 /** An image has its own users, groups, PATH and HOME. */

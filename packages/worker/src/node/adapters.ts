@@ -218,6 +218,7 @@ export function buildTaskDefaults(
     ...buildBaseTaskDefaults(bundles.directory, defaultDirectory),
     preload: resolveAccessibleProgram(preload, bundles.directory),
     plane,
+    isLocal: config.local,
     hasOneAddress: usesSharedLoopback(config),
     // In its own network namespace a task can use port 53.
     dns: plane === "loopback" ? `${findOwnAddress(config)}:${chooseDnsPort()}` : `${gateway}:53`,
@@ -231,6 +232,8 @@ export function buildBaseTaskDefaults(
   defaultDirectory: string | undefined,
 ): TaskDefaults {
   const env: Record<string, string> = {};
+  // Python holds back output that goes to a file, which would leave the log empty.
+  env["PYTHONUNBUFFERED"] = "1";
   for (const name of INHERITED_ENV) {
     const value = process.env[name];
     if (value !== undefined) env[name] = value;

@@ -1,7 +1,9 @@
 /** Suggests the next command when a service does not run. */
 
 import type { ApiService, ApiTask } from "@skein/common/api/objects";
+import { parsePinnedImage } from "@skein/common/image/reference";
 import { hasMessageCode, type MessageCode } from "@skein/common/model/message-codes";
+import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
 
 /** What is known about a failure besides its text. */
 export interface FailureCause {
@@ -22,14 +24,33 @@ export interface FailedService {
   readonly output: readonly string[];
   /** A command that the cluster proposed. */
   readonly remedy?: string | undefined;
+  /** For a local cluster: `skein` with the flags that select it. */
+  readonly localCommand?: string | undefined;
 }
 
 export function hasTaskErrorCode(task: ApiTask | undefined, code: MessageCode): boolean {
   return hasMessageCode({ code: task?.Status.ErrCode, message: task?.Status.Err }, code);
 }
 
-export function suggestRemedy(failed: FailedService): string {
-  const { name, spec, failure, output, remedy, cause: { task, update } = {} } = failed;
+/** The text comes from the program or the system, so it has no code. */
+export function isBindConflict({ failure, output }: FailedService): boolean {
+  return [failure, ...output].some((line) => BIND_CONFLICT.test(line));
+}
+
+/** The system's words, then those of Gunicorn, Django and Spring Boot. */
+const BIND_CONFLICT =
+  /address (already )?in use|EADDRINUSE|connection in use|port (\d+ )?(is|was) already in use/i;
+
+/** Whether the tasks use their node's network on the loopback plane. */
+export function sharesNodeNetwork({ TaskTemplate }: FailedService["spec"]): boolean {
+  const { Image = "", Labels } = TaskTemplate?.ContainerSpec ?? {};
+  const label = Labels?.[TASK_NETWORK_LABEL];
+  return label === "host" || (label !== "own" && parsePinnedImage(Image) === undefined);
+}
+
+/** Returns `fix`, followed by the way to undo the change. */
+export function suggestRemedy(failed: FailedService, fix: string = suggestFix(failed)): string {
+  const { name, spec, cause: { task, update } = {} } = failed;
   const remove = `To remove the service, run: skein service rm ${name}`;
   // `skein run nginx`: Docker's `run` takes an image where Skein's takes a program.
   if (update === undefined && hasTaskErrorCode(task, "missing-program")) {
@@ -37,16 +58,22 @@ export function suggestRemedy(failed: FailedService): string {
     const [missing] = [...Command, ...Args];
     return `${remove}\nIf ${missing} is a container image, run: skein service create ${missing}`;
   }
-  const text = `${failure}\n${output.join("\n")}`;
-  const fix = remedy === undefined ? remedyFor(name, text, task) : `Run: ${remedy}`;
   if (update === "paused") return `${fix}\nTo roll back, run: skein service rollback ${name}`;
   if (update === "rolled-back") return `The previous version runs again. ${fix}`;
   return `${fix}\n${remove}`;
 }
 
-/** `text` comes from the program or the system, so it has no code. */
-function remedyFor(name: string, text: string, task: ApiTask | undefined): string {
-  if (/address (already )?in use|EADDRINUSE/i.test(text)) {
+function suggestFix(failed: FailedService): string {
+  const { name, spec, failure, output, remedy, localCommand: skein, cause: { task } = {} } = failed;
+  if (remedy !== undefined) return `Run: ${remedy}`;
+  const text = `${failure}\n${output.join("\n")}`;
+  if (skein !== undefined && /Cannot find module '.*\/preload\/listen\.cjs'/.test(text)) {
+    return (
+      "Skein's files have moved since the cluster started. A restart keeps all services.\n" +
+      `Run: ${skein} down && ${skein} up --detach`
+    );
+  }
+  if (isBindConflict(failed) && sharesNodeNetwork(spec)) {
     return `The port is taken. Listen on $HOST, or run: skein service update --own-network ${name}`;
   }
   // A service's own user is a bare number. PostgreSQL, Python and OpenSSH look up its name.

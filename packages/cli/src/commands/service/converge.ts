@@ -19,9 +19,15 @@ import { compareNames } from "../../output/order.ts";
 import { createProgressLine, type ProgressLine } from "../../output/progress.ts";
 import { callRoute, getServiceName, getTaskSlot, listTasks } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
-import { type FailureCause, hasTaskErrorCode, suggestRemedy } from "./advice.ts";
+import {
+  type FailedService,
+  type FailureCause,
+  hasTaskErrorCode,
+  suggestRemedy,
+} from "./advice.ts";
 import { waitForCertificates } from "./certificates.ts";
 import { fetchLastOutput } from "./last-output.ts";
+import { PortHint } from "./port-hint.ts";
 import { WaitReasons } from "./wait-reasons.ts";
 
 /** A command waits this long for a service to run, then fails with the reason. */
@@ -43,6 +49,12 @@ export interface ConvergeOptions {
   /** The caller deployed the service's stack, so a held change is waited for too. */
   readonly awaitsRelease?: boolean;
   readonly timeoutMs?: number;
+  /** Printed if a task is slow to open its port, where the node cannot see what it listens on. */
+  readonly portHint?: string;
+  /** For a local cluster: `skein` with the flags that select it. */
+  readonly localCommand?: string;
+  /** True for a failure that the caller will repair. Its output is not printed. */
+  readonly isRepairable?: (failed: FailedService) => boolean;
   /** A line that is shared with the watchers of other services. */
   readonly progress?: ProgressLine;
   /** Resolves when this watcher may poll again. */
@@ -58,11 +70,14 @@ export interface ConvergeResult {
 export class ConvergeError extends CommandError {
   readonly reason: string;
   readonly service: string;
+  /** Undefined after a timeout. */
+  readonly failed: FailedService | undefined;
 
-  constructor(reason: string, advice: string, service: string) {
+  constructor(reason: string, advice: string, service: string, failed?: FailedService) {
     super(`${reason}\n${advice}`);
     this.reason = reason;
     this.service = service;
+    this.failed = failed;
   }
 }
 
@@ -86,11 +101,10 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
   const progress = options.progress ?? createProgressLine(process.stderr, !options.quiet);
   const firstSeen = new Map<string, number>();
   const reasons = new WaitReasons();
+  const portHint = new PortHint(name, options.portHint);
   const printReason = async (): Promise<void> => {
     const response = await tryCallRoute(api, "GET /skein/v1/explain/{name}", { id });
-    const lines = response.ok ? reasons.describe(name, response.value.problems) : [];
-    if (lines.length > 0) progress.done();
-    lines.forEach(printNotice);
+    if (response.ok) printNotices(progress, reasons.describe(name, response.value.problems));
   };
   let suspectSince: number | undefined;
   let update: UpdateWatch = { isUpdate: options.isSpecNew === true };
@@ -121,6 +135,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
       const failure = now.failure ?? (hasLasted ? now.tentativeFailure : undefined);
       if (failure !== undefined) return await failWithOutput(options, service, { ...now, failure });
       if (reasons.isDue(performance.now(), tasks)) await printReason();
+      printNotices(progress, portHint.check(performance.now(), isOutOfRotation(now)));
       progress.update(`${name}: ${now.line}${now.detail}`);
       if (performance.now() > deadline) {
         throw new ConvergeError(
@@ -136,6 +151,11 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
   } finally {
     progress.done();
   }
+}
+
+function printNotices(progress: ProgressLine, lines: readonly string[]): void {
+  if (lines.length > 0) progress.done();
+  lines.forEach(printNotice);
 }
 
 /** Adds what only the leader knows: which tasks get requests, and whether a job has given up. */
@@ -172,9 +192,7 @@ async function describeResult(
   { state = "running", line }: ConvergeState,
   progress: ProgressLine,
 ): Promise<ConvergeResult> {
-  const notices = await waitForCertificates(api, service, progress);
-  if (notices.length > 0) progress.done();
-  notices.forEach(printNotice);
+  printNotices(progress, await waitForCertificates(api, service, progress));
   const host = await fetchPublishedHost(api);
   return { text: `${state}: ${line}${host === undefined ? "" : formatServiceUrls(service, host)}` };
 }
@@ -250,6 +268,10 @@ export function checkServiceRouting(
 function portText({ problem: text, publish }: ClusterProblem): string {
   if (publish === undefined) return text;
   return text.replace(/, not on \S+:(\d+): use \$HOST and \$PORT/, `, not on $1: -p ${publish}`);
+}
+
+function isOutOfRotation({ done, taskIds }: ConvergeState): boolean {
+  return !done && taskIds !== undefined;
 }
 
 function isAlive(task: ApiTask): boolean {
@@ -383,16 +405,18 @@ function describeExit(last: ApiTask, count: number): string {
 }
 
 async function failWithOutput(
-  { api, id, name, isFollowed = false }: ConvergeOptions,
+  { api, id, name, isFollowed = false, isRepairable, localCommand }: ConvergeOptions,
   { Spec: spec }: ApiService,
   { failure, cause, remedy }: Failure,
 ): Promise<never> {
-  const ended = isFollowed ? undefined : cause?.ended;
-  const lines = ended === undefined ? [] : await fetchLastOutput(api, id, ended.taskId);
+  const ended = cause?.ended;
+  const output = ended === undefined ? [] : await fetchLastOutput(api, id, ended.taskId);
+  const failed = { name, spec, failure, cause, output, remedy, localCommand };
+  const lines = isFollowed || isRepairable?.(failed) ? [] : output;
   for (const line of lines) printNotice(`  ${line}`);
   const more = lines.length === 0 ? "" : "; its last output is above";
-  const advice = suggestRemedy({ name, spec, failure, cause, output: lines, remedy });
-  throw new ConvergeError(`Cannot run service ${name}: ${failure}${more}`, advice, name);
+  const reason = `Cannot run service ${name}: ${failure}${more}`;
+  throw new ConvergeError(reason, suggestRemedy(failed), name, failed);
 }
 
 function findFailedTaskId({ UpdateStatus: status }: ApiService): string | undefined {

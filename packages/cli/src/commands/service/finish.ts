@@ -1,8 +1,10 @@
 /** The flags and the final step that all commands that change services share. */
 import { callRoute, connectApi, getServiceName } from "../shared/requests.ts";
-import { type GlobalFlags, print, printJson } from "../shared/target.ts";
+import { findLocalCluster, type GlobalFlags, print, printJson } from "../shared/target.ts";
 import { waitForService } from "./converge.ts";
+import { waitForLocalService } from "./fixed-port.ts";
 import type { SecretConfigFlags } from "./flags/secret-config.ts";
+import { formatSelfCommand } from "./self-command.ts";
 
 export type ServiceCommandFlags = GlobalFlags &
   SecretConfigFlags & {
@@ -30,6 +32,7 @@ export const BUNDLE_OPTION = [
 export async function finishServiceCommand(
   flags: ServiceCommandFlags,
   ids: readonly string[],
+  { isFresh = false }: { readonly isFresh?: boolean } = {},
 ): Promise<void> {
   const done: { readonly id: string; readonly name: string }[] = [];
   for (const id of ids) {
@@ -42,14 +45,22 @@ export async function finishServiceCommand(
       if (flags.json !== true) print(id);
       continue;
     }
-    const running = await waitForService({
+    const options = {
       api,
       id,
       name,
       quiet: flags.quiet === true,
       isFollowed: flags.watch === true,
       isSpecNew: flags.rollback !== true,
-    });
+    };
+    const local = findLocalCluster(flags);
+    const running = await (local === undefined
+      ? waitForService(options)
+      : waitForLocalService(
+          { ...options, localCommand: formatSelfCommand(flags) },
+          local.file,
+          isFresh,
+        ));
     if (flags.json !== true) print(`${name} is ${running.text}`);
   }
   if (flags.json === true) printJson(done.length === 1 ? done[0] : done);

@@ -6,7 +6,7 @@ import { nextForceUpdate } from "@skein/common/api/force-update";
 import type { ApiService, ApiServiceSpec } from "@skein/common/api/objects";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { Option } from "commander";
-import type { ApiClient } from "../../api/client.ts";
+import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { plural } from "../../output/text.ts";
 import { toImageName } from "../../stack/builds.ts";
@@ -15,17 +15,34 @@ import { buildImage } from "../image/build-image.ts";
 import { deriveNameFromDirectory, pushBundle } from "../image/push-bundle.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues } from "../shared/flag-parsers.ts";
-import { callRoute, connectApi, toCommandError, updateSpec } from "../shared/requests.ts";
-import { printNotice } from "../shared/target.ts";
+import {
+  callRoute,
+  connectApi,
+  getServiceName,
+  toCommandError,
+  updateSpec,
+} from "../shared/requests.ts";
+import { CommandError, findLocalCluster, printNotice } from "../shared/target.ts";
 import { printSpecChanges } from "./changes.ts";
 import type { ServiceCommandFlags } from "./finish.ts";
 import { BUNDLE_OPTION, DETACH_OPTION, finishServiceCommand, QUIET_OPTION } from "./finish.ts";
+import { keepAutomaticNetwork } from "./fixed-port.ts";
 import { addSecretConfigFlags, resolveSecretConfigFlags } from "./flags/secret-config.ts";
 import { addSpecFlags, applyCreateFlags } from "./flags/spec-flags.ts";
 import { printLogs } from "./logs.ts";
+import {
+  checkQuotedCommand,
+  describeMisplacedOptions,
+  findMisplacedOptions,
+  parseRunLine,
+  type RunLine,
+  suggestRunUpdate,
+} from "./run-line.ts";
+import { formatSelfCommand } from "./self-command.ts";
+import { addShellPath } from "./shell-path.ts";
 import { createServiceSpec, ensureObjectAt, type SpecJson } from "./spec.ts";
 import { runAndPrintError, watchDirectory } from "./watch.ts";
-import { withDefaultWorkdir } from "./workdir.ts";
+import { isProgramHere, withDefaultWorkdir } from "./workdir.ts";
 
 interface RunFlags extends ServiceCommandFlags {
   readonly build?: string;
@@ -33,6 +50,13 @@ interface RunFlags extends ServiceCommandFlags {
   readonly update?: boolean;
   readonly watchIgnore?: readonly string[];
   readonly replicas?: number;
+  readonly entrypoint?: unknown;
+}
+
+interface Started {
+  readonly id: string;
+  /** The service is new, or none of its tasks served before. */
+  readonly isFresh: boolean;
 }
 
 export function addRunCommand(program: SkeinCommand): void {
@@ -77,70 +101,105 @@ export function addRunCommand(program: SkeinCommand): void {
           code: "commander.missingArgument",
         });
       }
-      return run(args, flags);
+      return run(parseRunLine(process.argv.slice(2), args, process.stderr.isTTY !== true), flags);
     });
 }
 
-async function run(args: readonly string[], flags: RunFlags): Promise<void> {
-  if (flags.watch !== true) return finishServiceCommand(flags, [await start(args, flags)]);
+async function run(line: RunLine, flags: RunFlags): Promise<void> {
   const directory = resolve(flags.build ?? flags.bundle ?? flags.workdir ?? ".");
+  // After an entrypoint, which an image may have too, the first word is an argument.
+  if ((flags.build ?? flags.entrypoint) === undefined) {
+    const error = checkQuotedCommand(line, (program) => isProgramHere(program, directory));
+    if (error !== undefined) throw new CommandError(error);
+  }
+  const finish = (started: Started): Promise<void> =>
+    finishServiceCommand(flags, [started.id], started);
+  if (flags.watch !== true) return finish(await startAndWarn(line, flags));
   const name = flags.name ?? deriveNameFromDirectory(directory);
   const again = { ...flags, name, update: true };
   const first = async (): Promise<void> => {
-    const id = await start(args, again);
+    const started = await startAndWarn(line, again);
     void runAndPrintError(() => printLogs(name, { ...flags, follow: true, tail: 0 }));
-    await runAndPrintError(() => finishServiceCommand(flags, [id]));
+    await runAndPrintError(() => finish(started));
     printNotice(`Watching ${directory}. Press Ctrl-C to stop; ${name} keeps running.`);
   };
   await watchDirectory({ directory, ignored: flags.watchIgnore ?? [] }, first, async () =>
-    finishServiceCommand(flags, [await start(args, again)]),
+    finish(await start(line, again)),
   );
 }
 
-/** Runs from an image, a bundle or the working directory. Returns the id of the service. */
-async function start(args: readonly string[], flags: RunFlags): Promise<string> {
-  if (flags.build !== undefined) return startBuilt(flags.build, args, flags);
+/** Misplaced options get only a warning, because the program may have options of those names. */
+async function startAndWarn(line: RunLine, flags: RunFlags): Promise<Started> {
+  const started = await start(line, flags);
+  const misplaced = findMisplacedOptions(line);
+  if (misplaced === undefined) return started;
+  const { id } = started;
+  const what = `watch service ${id}`;
+  const service = await callRoute(await connectApi(flags, what), "GET /services/{id}", what, {
+    id,
+  });
+  printNotice(
+    describeMisplacedOptions(misplaced, getServiceName(service), formatSelfCommand(flags)),
+  );
+  return started;
+}
+
+/** Runs from an image, a bundle or the working directory. */
+async function start(line: RunLine, flags: RunFlags): Promise<Started> {
+  const args = line.command;
+  if (flags.build !== undefined) return startBuilt(flags.build, line, flags);
   if (flags.bundle === undefined)
-    return createOrUpdate("host", args, withDefaultWorkdir(flags, args));
+    return createOrUpdate("host", line, withDefaultWorkdir(flags, args));
   const name = flags.name ?? deriveNameFromDirectory(flags.bundle);
   const what = `run ${args[0] ?? ""} in a bundle`;
   const api = await connectApi(flags, what);
   const { image } = await pushBundle(api, { ...flags, name, directory: flags.bundle }, what);
-  return createOrUpdate(image, args, flags);
+  return createOrUpdate(image, line, flags);
 }
 
-async function startBuilt(
-  directory: string,
-  args: readonly string[],
-  flags: RunFlags,
-): Promise<string> {
+async function startBuilt(directory: string, line: RunLine, flags: RunFlags): Promise<Started> {
   const name = flags.name ?? deriveNameFromDirectory(directory);
   const build = { directory, tags: [toImageName(name)], args: parseBuildArgs(flags.buildArg) };
   const { Pinned } = await buildImage(await connectApi(flags, `build ${name}`), build, flags);
-  return createOrUpdate(Pinned, args, { ...flags, name });
+  return createOrUpdate(Pinned, line, { ...flags, name });
 }
 
-async function createOrUpdate(
-  image: string,
-  args: readonly string[],
-  flags: RunFlags,
-): Promise<string> {
+async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Promise<Started> {
   const what = `create service ${flags.name ?? ""}`.trimEnd();
   const api = await connectApi(flags, what);
-  const spec = createServiceSpec(image, args, flags.name ?? "");
+  const spec = createServiceSpec(image, line.command, flags.name ?? "");
   applyCreateFlags(spec, flags);
+  if (flags.build === undefined && findLocalCluster(flags) !== undefined) addShellPath(spec);
   (await resolveSecretConfigFlags(api, flags, what))(spec);
   const created = await tryCallRoute(api, "POST /services/create", { body: spec });
   if (created.ok) {
     created.value.Warnings?.forEach(printNotice);
-    return created.value.ID;
+    return { id: created.value.ID, isFresh: true };
   }
+  const error = toCommandError(created.error, what);
   const exists = hasMessageCode(created.error, "service-name-taken");
-  if (!exists || !(flags.update === true || isInteractive(flags)))
-    throw toCommandError(created.error, what);
-  const id = await updateExisting(api, spec, flags);
-  if (id === undefined) throw toCommandError(created.error, what);
-  return id;
+  // Without --name, a second attempt collides with the first one's port, not with its name.
+  const other = exists ? flags.name : findPortOwner(created.error, flags);
+  if (other === undefined) throw error;
+  const explained = await tryCallRoute(api, "GET /skein/v1/explain/{name}", { id: other });
+  const { serving, problems = [] } = explained.ok ? explained.value : {};
+  if (exists && (flags.update === true || isInteractive(flags))) {
+    const id = await updateExisting(api, spec, flags);
+    if (id === undefined) throw error;
+    return { id, isFresh: serving === 0 };
+  }
+  const isFailing = serving === 0 || problems.some(({ failures }) => failures !== undefined);
+  if (!isFailing) throw error;
+  throw new CommandError(
+    `${error.message.split("\n")[0]}\nA service stays even if its tasks do not run. ` +
+      `Replace it with --update --name ${other}, or remove it with skein service rm ${other}.` +
+      suggestRunUpdate(line, other),
+  );
+}
+
+/** The message is Docker's. */
+function findPortOwner({ message }: ApiCallError, { name }: RunFlags): string | undefined {
+  return name === undefined ? /already in use by service '(.+?)'/.exec(message)?.[1] : undefined;
 }
 
 /** Prompts only on a terminal. A script gets the error. */
@@ -175,6 +234,7 @@ async function updateExisting(
 /** The spec for an existing service. It keeps its replicas unless `--replicas` is given. */
 export function buildRedeploySpec(found: ApiService, spec: SpecJson, flags: RunFlags): SpecJson {
   const next = structuredClone(spec);
+  keepAutomaticNetwork(found.Spec, next);
   const mode = found.Spec.Mode;
   if (flags.replicas === undefined && mode?.Replicated !== undefined) {
     if ((next as ApiServiceSpec).Mode?.Replicated !== undefined) next["Mode"] = mode;

@@ -18,7 +18,8 @@ export function withDefaultWorkdir<F extends Flags>(
   [program = ""]: readonly string[],
 ): F {
   const workdir = resolveLogicalPath(flags.workdir ?? ".");
-  const user = flags.user ?? chooseTaskUser(flags, [workdir, locateProgram(program, workdir)]);
+  const user =
+    flags.user ?? chooseTaskUser(flags, [workdir, locateProgram(program, workdir) ?? "/"]);
   return { ...flags, workdir, ...(user === undefined ? {} : { user }) };
 }
 
@@ -48,8 +49,14 @@ export function chooseTaskUser(flags: GlobalFlags, paths: readonly string[]): st
   return "root";
 }
 
-function locateProgram(program: string, workdir: string): string {
+/** Whether the user's shell would find `program` from `workdir`. */
+export function isProgramHere(program: string, workdir: string): boolean {
+  const path = locateProgram(program, workdir);
+  return path !== undefined && existsSync(path) && statSync(path).isFile();
+}
+
+function locateProgram(program: string, workdir: string): string | undefined {
   if (program.includes("/")) return resolve(workdir, program);
   const folders = (process.env["PATH"] ?? "").split(":");
-  return folders.map((folder) => join(folder, program)).find((path) => existsSync(path)) ?? "/";
+  return folders.map((folder) => join(folder, program)).find((path) => existsSync(path));
 }
