@@ -9,10 +9,10 @@ import { type Slot, slotKey, type Task, taskName } from "@skein/common/model/tas
 import { getDisplayError } from "../../store/display-text.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView, RowChange } from "../../store/view.ts";
+import { isHostImage } from "../engine/image.ts";
 import { countServiceTasks } from "../services.ts";
 import { describeJob } from "../status/job-summary.ts";
 import { listUnreachableTasks } from "../status/unreachable-tasks.ts";
-import { isHostImage } from "../engine/image.ts";
 
 type Rows = Pick<LiveStreamLine, "nodes" | "services" | "tasks">;
 
