@@ -6,6 +6,9 @@ import { resolveMountTargets } from "./mount-targets.ts";
 
 describe("the targets of a container's mounts", () => {
   let root = "";
+  before(function () {
+    if (process.platform !== "linux") this.skip(); // Layers are read with GNU tar.
+  });
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), "skein-targets-"));
   });

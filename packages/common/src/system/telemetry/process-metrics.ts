@@ -17,11 +17,11 @@ export function addProcessMetrics(metrics: MetricsRegistry): void {
   });
 }
 
-/** Undefined where there is no /proc. */
+/** Undefined where the system does not list them. */
 function openFileDescriptors(): number | undefined {
   try {
     // The directory itself is open while it is read.
-    return readdirSync("/proc/self/fd").length - 1;
+    return readdirSync(process.platform === "linux" ? "/proc/self/fd" : "/dev/fd").length - 1;
   } catch {
     return undefined;
   }
