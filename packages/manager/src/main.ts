@@ -148,6 +148,7 @@ function openTrust(adapters: Adapters, manager: Manager): ApiBackend {
       write: (key) => writeStoreKey(directory, key),
       drop: (id) => removeStoreKey(directory, id),
     },
+    portMap: () => readNodeConfigFile(stateDir)?.portMap,
     seed: () => readCaBootstrap(directory),
     seeded: () => removeCaBootstrap(directory),
     lastLeader: () => manager.lastLeaderNode,
@@ -199,6 +200,7 @@ function createAdapters(directory: string): Adapters {
     log: logger,
     metrics,
     host: config.address,
+    config,
     ca: (call) =>
       trustService?.serve(call) ??
       Promise.resolve(caErrorResponse(503, "unreachable", "this manager is starting: try again")),
@@ -332,6 +334,7 @@ function listenToLauncher(adapters: Adapters, manager: Manager): void {
     if (message.value.kind === "cut") {
       adapters.tls.setCut(message.value.addresses, message.value.deafTo);
     }
+    if (message.value.kind === "port-map") adapters.tls.setPortMap(message.value.portMap);
     if (message.value.kind === "slow") setDelays(adapters, message.value);
   });
   // Keep running if the launcher exits. Its delays end, because nothing could end them later.

@@ -3,11 +3,13 @@
  * `skein up` (later by `swarm init` and `join`); the same file serves the manager and the worker
  * process.
  */
+
 import * as v from "valibot";
 import type { ClusterId, NodeId, RaftId } from "../ids.ts";
 import { count, type Decoded, id, shortText, strings, text } from "../schema.ts";
 import { planeSchema } from "./cluster.ts";
 import { availabilitySchema, roleSchema } from "./node.ts";
+import { portMapSchema } from "./port-map.ts";
 
 export const raftMemberSchema = v.object({
   raftId: id<RaftId>(),
@@ -57,6 +59,8 @@ export const nodeConfigSchema = v.object({
    * sockets to the nodes by IPC.
    */
   local: v.boolean(),
+  /** Set if other machines can join the local cluster. Its nodes listen by it, and others dial. */
+  portMap: v.exactOptional(portMapSchema),
 });
 export type NodeConfig = Decoded<typeof nodeConfigSchema>;
 

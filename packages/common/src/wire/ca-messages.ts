@@ -4,10 +4,12 @@
  * takes a token and a public key. `POST /ca/renew` takes a public key from a node that shows its
  * certificate.
  */
+
 import * as v from "valibot";
 import type { ClusterId, NodeId } from "../ids.ts";
 import { planeSchema } from "../model/cluster.ts";
 import { availabilitySchema, roleSchema } from "../model/node.ts";
+import { portMapSchema } from "../model/port-map.ts";
 import { count, type Decoded, id, shortText, stringMap, text } from "../schema.ts";
 
 const base64 = v.pipe(v.string(), v.regex(/^[A-Za-z0-9+/]{1,512}={0,2}$/));
@@ -61,6 +63,8 @@ export const issuedCertificateSchema = v.object({
   taskPool: shortText,
   /** The managers to dial: "10.0.0.1:2377". */
   managers: v.array(shortText),
+  /** How to reach the loopback addresses of a local cluster from another machine. */
+  portMap: v.exactOptional(portMapSchema),
   /** The roots to trust. */
   caPem: text,
   /** The certificate. During a root rotation it is followed by its chain to a root. */

@@ -2,7 +2,9 @@
  * JSON messages between the launcher of a local cluster and its node processes (`process.send`). A
  * process that the launcher did not start has no IPC channel and works without one.
  */
+
 import * as v from "valibot";
+import { portMapSchema } from "../model/port-map.ts";
 import { count, type Decoded, flag, shortText, strings } from "../schema.ts";
 
 /** From a node process to the launcher. */
@@ -36,6 +38,8 @@ export const fromLauncherSchema = v.variant("kind", [
   v.object({ kind: v.literal("cut"), addresses: strings, deafTo: v.exactOptional(strings) }),
   /** Simulates a slow disk and a slow link. Zeros end the simulation. */
   v.object({ kind: v.literal("slow"), ...injectedDelaysSchema.entries }),
+  /** The `portMap` of `node.json` has changed. */
+  v.object({ kind: v.literal("port-map"), portMap: v.exactOptional(portMapSchema) }),
   /** A planned shutdown. With `keepTasks`, a worker leaves its tasks running for its successor. */
   v.object({ kind: v.literal("stop"), reason: shortText, keepTasks: v.exactOptional(flag) }),
 ]);

@@ -54,6 +54,8 @@ import { verifyJoinToken } from "./verify-token.ts";
 export interface CaServerDeps {
   readonly backend: ReplicationAccess;
   readonly config: NodeConfig;
+  /** Unlike `config`, it follows changes while the manager runs. */
+  readonly portMap?: () => NodeConfig["portMap"];
   readonly clock: Pick<Clock, "after">;
   readonly log: Log;
   readonly metrics: Metrics;
@@ -320,7 +322,8 @@ export class CaServer {
     });
     metrics.count("skein_certificates_issued_total", 1, { role });
     log.write("info", "certificate issued", { node: id, role });
-    return ok(issued);
+    const portMap = this.#deps.portMap?.();
+    return ok(portMap === undefined ? issued : { ...issued, portMap });
   }
 
   /** The first leader of a new cluster puts its authority into the store. */

@@ -3,10 +3,12 @@
  * plain values. The data plane owns published ports, streams between nodes and the probing of
  * target ports.
  */
+
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import type { Subnet } from "@skein/common/ipv4";
 import type { WarningCode } from "@skein/common/model/message-codes";
 import type { AttachedNetwork } from "@skein/common/model/network";
+import type { PortMap } from "@skein/common/model/port-map";
 import type { ServiceRoute, Transport } from "@skein/common/model/routes";
 import type { RelayCall } from "@skein/common/wire/relay-messages";
 import type { DnsClientConfig } from "../dns/clients.ts";
@@ -118,6 +120,8 @@ export type MessageToDataPlaneHost =
     }
   /** Simulates a slow link: what this node sends to other nodes leaves this much later. */
   | { readonly kind: "slow"; readonly linkMs: number }
+  /** A local cluster was opened to other machines, or closed. */
+  | { readonly kind: "port-map"; readonly portMap?: PortMap }
   /**
    * The managers that relay to nodes that cannot be dialled. `isShut`: this node is such a node.
    */

@@ -120,7 +120,8 @@ export function createWorkerAdapters(options: AdapterOptions): WorkerAdapters {
   const resolveMounts = createDockerPathResolver({ ...config, stateDir: directory, entry });
   const shared = { cgroups, namespaces, volumes, hidden, resolveMounts, spawner };
   const common = { clock, log: journal, metrics };
-  const network = createTlsNetwork({ identity: identity.value, ...common, host: config.address });
+  const self = { identity: identity.value, host: config.address, config };
+  const network = createTlsNetwork({ ...self, ...common });
   const own = followOwnAddresses(directory, config);
   const managers = () => options.managers().map((address) => toDialAddress(own, address));
   const bundleDir = resolveBundleDirectory(directory, config.nodeId);

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import type { LinkAcceptor } from "@skein/common/io/network";
+import { toMappedAddress } from "@skein/common/model/port-map";
 import { toDialAddress, withOwnAddress } from "@skein/common/relay/own-address";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
@@ -145,12 +146,16 @@ function createReach(host: WorkerProcess, adapters: WorkerAdapters): WorkerRelay
 /** Renews the certificate and passes it to the parts that use it. */
 function createRenewer(host: WorkerProcess, adapters: WorkerAdapters): CertificateRenewer {
   const { config, network, dataPlane } = adapters;
+  const portMap = config.local ? undefined : config.portMap;
   return new CertificateRenewer({
     ...adapters,
     directory: join(host.stateDir, "identity"),
     address: config.address,
     random: systemRandom(),
-    managers: () => knownManagers(host, adapters).map((at) => toDialAddress(adapters.own, at)),
+    managers: () =>
+      knownManagers(host, adapters).map(
+        (at) => toMappedAddress(portMap, at) ?? toDialAddress(adapters.own, at),
+      ),
     changed: (identity, isNewCertificate) => {
       network.setIdentity(identity);
       dataPlane.post({ kind: "identity" });

@@ -32,8 +32,8 @@ export interface NodeRoleReconcilerOptions {
 export class NodeRoleReconciler {
   readonly #options: NodeRoleReconcilerOptions;
   #manager: ManagerSupervisor | undefined;
-  /** The latest simulated fault of each kind. Every new manager process gets them. */
-  readonly #faults = new Map<MessageFromLauncher["kind"], MessageFromLauncher>();
+  /** The latest setting of each kind. Every new manager process gets them. */
+  readonly #settings = new Map<MessageFromLauncher["kind"], MessageFromLauncher>();
   #queue: Promise<void> = Promise.resolve();
   #retry: NodeJS.Timeout | undefined;
   #isStopped = false;
@@ -61,10 +61,10 @@ export class NodeRoleReconciler {
       });
   }
 
-  /** Passes a simulated fault from a local cluster's launcher on to the manager process. */
-  sendFault(fault: MessageFromLauncher): void {
-    this.#faults.set(fault.kind, fault);
-    this.#manager?.send(fault);
+  /** Passes a setting from a local cluster's launcher on to the manager process. */
+  relay(setting: MessageFromLauncher): void {
+    this.#settings.set(setting.kind, setting);
+    this.#manager?.send(setting);
   }
 
   async stop(): Promise<void> {
@@ -102,7 +102,7 @@ export class NodeRoleReconciler {
   async #startManager(): Promise<string | undefined> {
     const { stateDir, log, leave, restart } = this.#options;
     const serves = (): void => {
-      for (const fault of this.#faults.values()) this.#manager?.send(fault);
+      for (const setting of this.#settings.values()) this.#manager?.send(setting);
       this.#options.serves();
     };
     this.#manager = new ManagerSupervisor({ stateDir, log, leave, restart, serves });

@@ -50,9 +50,13 @@ export function onLauncherMessages(listener: LauncherCallbacks): void {
         return takePort(adapters, message.value.publishedPort, handle);
       case "port-failed":
         return adapters.log.write("warn", "127.0.0.1 not served", message.value);
+      case "port-map":
+        adapters.network.setPortMap(message.value.portMap);
+        manager.relay(message.value);
+        return adapters.dataPlane.post(message.value);
       case "cut":
         adapters.network.setCut(message.value.addresses, message.value.deafTo);
-        manager.sendFault(message.value);
+        manager.relay(message.value);
         return adapters.dataPlane.post(message.value);
     }
   });
@@ -65,7 +69,7 @@ export function applyInjectedDelays({ adapters, manager }: NodeParts): void {
   setFsyncDelay(diskMs);
   adapters.network.setDelay(linkMs);
   adapters.dataPlane.post({ kind: "slow", linkMs });
-  manager.sendFault({ kind: "slow", diskMs, linkMs });
+  manager.relay({ kind: "slow", diskMs, linkMs });
 }
 
 /** Takes a port of 127.0.0.1 from the launcher: a bare handle, for which Node has no type. */

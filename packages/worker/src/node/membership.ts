@@ -252,6 +252,7 @@ async function joinAt(options: WorkerProcessOptions, request: SwarmJoinRequest, 
     plane: issued.plane,
     taskPool: issued.taskPool,
     managers: [...new Set([...issued.managers, remote])],
+    ...(issued.portMap && { portMap: issued.portMap }),
   };
   const directory = clearIdentity(options);
   writeNodeIdentity(directory, identity satisfies IdentityPems);
@@ -272,7 +273,8 @@ function nodePorts(
 function noManager(remote: string): string {
   return (
     `Cannot join at ${remote}: no response\n` +
-    "Run docker swarm join-token worker on a manager to see its address."
+    "Check that no firewall blocks that port. To see the address, run on a manager: " +
+    "skein swarm join-token worker"
   );
 }
 

@@ -48,7 +48,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const clock = systemClock();
   const lag = watchEventLoopLag(metrics);
   const shared = { log, metrics, clock, host: config.address };
-  const network = createTlsNetwork({ identity: identity.value, ...shared, claim });
+  const network = createTlsNetwork({ identity: identity.value, ...shared, config, claim });
   const renewIdentity = (): void => {
     const renewed = readNodeIdentity(identityDirectory);
     if (renewed.ok) network.setIdentity(renewed.value);
@@ -87,6 +87,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const handle = (message: MessageToDataPlaneHost): void => {
     if (message.kind === "cut") network.setCut(message.addresses, message.deafTo);
     else if (message.kind === "slow") network.setDelay(message.linkMs);
+    else if (message.kind === "port-map") network.setPortMap(message.portMap);
     else if (message.kind === "identity") renewIdentity();
     else if (message.kind === "way") extension.connector?.enter(message.command);
     else if (message.kind === "placed") extension.configure?.(message);

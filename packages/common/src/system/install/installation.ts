@@ -2,6 +2,7 @@
  * The directory that `skein install` makes:
  *
  *   run                  starts the worker; the init system runs it again whenever it ends
+ *   start                does that in the background, where no init system does
  *   installation.json    where the node's data and socket are
  *   versions/BUILD/      one package each
  *   current, previous    links to versions

@@ -2,6 +2,7 @@
  * The real network: WebSockets over mutual TLS 1.3. A peer's identity comes only from its
  * certificate (docs/internals/transport.md).
  */
+
 import { createSecureContext, type SecureContext } from "node:tls";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Log } from "../../io/log.ts";
@@ -15,6 +16,8 @@ import type {
   Network,
 } from "../../io/network.ts";
 import { LINK_QUEUE_BYTES_MAX } from "../../limits.ts";
+import type { NodeConfig } from "../../model/node-config.ts";
+import { type PortMap, toMappedAddress } from "../../model/port-map.ts";
 import { DemotedNodes, needsManager } from "../../relay/demoted-nodes.ts";
 import { untilTickMs } from "../../time.ts";
 import { hasRelayCaller } from "../../wire/relay-messages.ts";
@@ -30,6 +33,7 @@ import type {
   PeerDenyList,
 } from "./link-listener.ts";
 import { buildTlsServerOptions, LinkListener } from "./link-listener.ts";
+import { MappedListener } from "./mapped-listener.ts";
 import { PeerExpiry } from "./peer-expiry.ts";
 import { checkRenewal, type NodeDirectory } from "./renewal-check.ts";
 import { type LinkTrafficStats, type PartitionMode, WsLink } from "./ws-link.ts";
@@ -49,6 +53,8 @@ export interface TlsNetworkOptions {
   readonly metrics: Metrics;
   /** The host part of this node's address ("127.0.1.4"). Simulated partitions use it. */
   readonly host?: string;
+  /** A local node also listens at its mapped ports. Any other node dials those. */
+  readonly config?: Pick<NodeConfig, "local" | "portMap">;
   /** Maps an address to an already listening socket, if there is one. */
   readonly claim?: (where: ListenAddress) => ListenAddress;
   /** Serves `/ca` on every listener. If absent, unauthenticated peers are always refused. */
@@ -81,6 +87,8 @@ export interface TlsNetwork extends Network {
    * in order. So each round trip takes that much longer, and a handshake has three. 0 ends it.
    */
   setDelay(delayMs: number): void;
+  /** Moves a local node's mapped ports. Links that are up stay. */
+  setPortMap(map: PortMap | undefined): void;
   /**
    * Applies the cluster's current node status. Links with removed nodes end at once, and new ones
    * are refused. A demoted node counts as a worker, whatever its certificate says, and loses the
@@ -125,6 +133,9 @@ class WsNetwork implements TlsNetwork {
   #directory: NodeDirectory | undefined;
   readonly #expiry: PeerExpiry;
   readonly #listeners = new Set<LinkListener>();
+  readonly #mapped = new Set<MappedListener>();
+  #listenMap: PortMap | undefined;
+  readonly #dialMap: PortMap | undefined;
   readonly #links = new Set<WsLink>();
   readonly #dials = new Set<LinkDial>();
   /** Keyed by address, oldest first. */
@@ -142,6 +153,8 @@ class WsNetwork implements TlsNetwork {
 
   constructor(options: TlsNetworkOptions) {
     this.#options = options;
+    if (options.config?.local) this.#listenMap = options.config.portMap;
+    else this.#dialMap = options.config?.portMap;
     this.#handshakes = new DelayQueue(options.clock);
     this.#rejections = new ConnectionRejectionLog(options.log, () => options.clock.now());
     this.#protocol = options.protocol ?? LINK_PROTOCOL_VERSION;
@@ -159,6 +172,31 @@ class WsNetwork implements TlsNetwork {
   listen(
     address: string,
     accept: Partial<Record<LinkPath, LinkAcceptor>>,
+    ready: (error: string | undefined) => void,
+  ): TlsListener {
+    const own = this.#listenAt(address, accept, ready);
+    const { log } = this.#options;
+    const mapped = new MappedListener(address, (at, done) => this.#listenAt(at, accept, done), log);
+    this.#mapped.add(mapped);
+    mapped.follow(this.#listenMap);
+    return {
+      port: own.port,
+      close: () => {
+        this.#mapped.delete(mapped);
+        mapped.close();
+        own.close();
+      },
+    };
+  }
+
+  setPortMap(map: PortMap | undefined): void {
+    this.#listenMap = map;
+    for (const mapped of this.#mapped) mapped.follow(map);
+  }
+
+  #listenAt(
+    address: string,
+    accept: Acceptors,
     ready: (error: string | undefined) => void,
   ): TlsListener {
     const where = splitAddress(address);
@@ -195,8 +233,9 @@ class WsNetwork implements TlsNetwork {
     const host = splitAddress(target.address)?.host ?? "";
     const identity = this.#identity;
     let link: WsLink | undefined;
+    const mapped = toMappedAddress(this.#dialMap, target.address);
     const dial = new LinkDial({
-      target,
+      target: mapped === undefined ? target : { ...target, address: mapped },
       identity,
       secureContext: this.#context,
       session: this.#findSession(target.address),
@@ -285,6 +324,7 @@ class WsNetwork implements TlsNetwork {
     for (const dial of this.#dials) dial.cancel(reason);
     for (const link of this.#links) link.close(reason);
     this.#listeners.clear();
+    this.#mapped.clear();
     this.#handshakes.clear();
     this.#timer?.cancel();
     this.#timer = undefined;

@@ -68,7 +68,7 @@ const swarmUpdate = idempotentWrite(
     const labels = orThrow(mergeStorageLabels(cluster, settings.labels));
     const changed = { labels, taskHistoryLimit, ...diffNewerSettings(cluster, settings) };
     if (backend.config.local && changed.publishAddresses !== undefined) {
-      const reason = "a local cluster publishes ports on loopback only\nRun: skein swarm init";
+      const reason = "it does not apply to a local cluster\nUse skein up --listen ADDRESS.";
       return errorReply(501, "unsupported", `Cannot set --publish-addr: ${reason}`);
     }
     const specIndex = cluster.specIndex ?? 0;
