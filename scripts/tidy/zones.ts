@@ -97,7 +97,7 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "upgrade dns logs engine dataplane discovery agent images builder bundles standalone api planes node main.ts",
   ),
   cli: words(
-    "api output server local build stack registry import commands library library.ts dashboard replay program.ts main.ts",
+    "api output local server build stack registry import commands library library.ts dashboard replay program.ts main.ts",
   ),
   dashboard: words("protocol.ts calls.ts model experiments page"),
 };

@@ -118,7 +118,7 @@ describe("a local cluster", function () {
     const again = await skein(["up"]);
     expect(again.err).to.match(/^Cluster default is already running \(launcher pid \d+\)\.\n$/);
     expect(again.code).to.equal(0);
-    await refused(["up", "--detach", "--workers", "5"], /it has 1 worker, not 5/);
+    await refused(["up", "--detach", "--workers", "0"], /it has 1 worker, and cannot shrink/);
     await refused(["up", "--cluster", "other"], /belongs to cluster default, not other/);
   });
 

@@ -204,7 +204,7 @@ describe("running an app in production", function () {
     await first.sh(`cd /run; ln -s ${ROOT} package; ${install}`);
     await first.startNode();
     const output = await first.sh(commands.join("\n"));
-    const line = [...output.matchAll(/\(cd .*\)/g)].at(-1)?.[0];
+    const line = [...output.matchAll(/\(cd .*\)/g)].at(-1)?.[0].replace(/\)$/, " --no-service)");
     for (const server of others) {
       const [, join = ""] = /then run: (.*)/.exec(await server.sh(`! ${line}`)) ?? [];
       await server.startNode();

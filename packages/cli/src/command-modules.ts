@@ -64,6 +64,10 @@ const MODULES: readonly (readonly [commands: readonly string[], add: AddCommands
     ["install", "uninstall"],
     async (to) => (await import("./commands/server/install.ts")).addInstallCommands(to),
   ],
+  [
+    ["join", "leave"],
+    async (to) => (await import("./commands/server/join.ts")).addJoinCommands(to),
+  ],
   [["upgrade"], async (to) => (await import("./commands/server/upgrade.ts")).addUpgradeCommand(to)],
   [["machine"], async (to) => (await import("./commands/server/machine.ts")).addMachineCommand(to)],
   [["context"], async (to) => (await import("./commands/swarm/context.ts")).addContextCommands(to)],

@@ -137,7 +137,6 @@ describe("the life of a local cluster", function () {
     expect((await skein("status")).out).to.match(
       /! the launcher is not running: nodes keep serving/,
     );
-    expect((await skein("up")).err).to.match(/its launcher is not; /);
     expect((await skein("kill", "worker-1")).out).to.match(/killed worker-1 \(1 process/);
     expect((await skein("start", "worker-1")).out).to.match(/started worker-1 \(without 127.0.0.1/);
     expect((await skein("partition", "manager-1", "/", "rest")).err).to.match(

@@ -10,12 +10,17 @@ import {
   firstPortOfBlock,
   PORT_BLOCKS,
   SHARED_LOOPBACK,
-  usesSharedLoopback,
 } from "@skein/common/model/shared-loopback";
 import { fail, ok, type Result } from "@skein/common/result";
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
 import { LOCAL_CLUSTERS_MAX } from "../limits.ts";
-import { getNodeEndpoint, listNodePorts, NODE_PORT_CHOICES, type PortPlan } from "./layout.ts";
+import {
+  getNodeEndpoint,
+  getPortPlan,
+  listNodePorts,
+  NODE_PORT_CHOICES,
+  type PortPlan,
+} from "./layout.ts";
 
 const GUARD_PORT = 7077;
 const INDEXES_APART = 7;
@@ -96,8 +101,7 @@ export async function reclaimAddresses(
   const { index, nodes } = known;
   const [first] = nodes;
   if (first === undefined) return fail("the cluster has no nodes");
-  const { managerPort, controlPort, dataPort } = first;
-  const ports = usesSharedLoopback(first) ? "block" : { managerPort, controlPort, dataPort };
+  const ports = getPortPlan(first);
   const endpoint = getGuardEndpoint(index, ports);
   const guard = await listen(endpoint, known.owner);
   if (typeof guard === "string") {
@@ -128,6 +132,17 @@ export async function reclaimAddresses(
     `${node} needs ${host}:${port}, which is in use by ${formatSocketOwner(holder)}\n` +
       "Stop that process.",
   );
+}
+
+/** Takes "host:port" of this machine. Says which is in use, and by whom. */
+export async function checkEndpointsFree(
+  addresses: readonly string[],
+): Promise<string | undefined> {
+  const parts = addresses.map((address) => address.split(":"));
+  const taken = await firstTaken(parts.map(([host = "", port]) => ({ host, port: Number(port) })));
+  if (taken === undefined) return undefined;
+  const [holder] = await findPortListeners(taken.host, taken.port);
+  return `${taken.host}:${taken.port} is in use by ${formatSocketOwner(holder)}`;
 }
 
 interface GuardEndpoint {

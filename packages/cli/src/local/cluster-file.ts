@@ -37,7 +37,14 @@ export const clusterFileSchema = v.object({
   api: text,
   /** Defaults to loopback. */
   plane: v.exactOptional(planeSchema),
-  launcher: v.exactOptional(v.object({ pid: count })),
+  launcher: v.exactOptional(
+    v.object({
+      pid: count,
+      build: v.exactOptional(text),
+      /** The value of `skein up --listen`. */
+      listen: v.exactOptional(text),
+    }),
+  ),
   nodes: v.array(localClusterNodeSchema),
 });
 export type ClusterFile = Decoded<typeof clusterFileSchema>;

@@ -6,6 +6,7 @@ import type { InjectedDelays } from "@skein/common/wire/local-messages";
 import { ApiClient } from "../api/client.ts";
 import { tryCallRoute } from "../api/typed-call.ts";
 import { CLUSTER_READY_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
+import { changeCluster } from "./change.ts";
 import { type ClusterFile, type LocalClusterNode, toSocketPath } from "./cluster-file.ts";
 import type { LauncherRequest, LauncherResponse } from "./control.ts";
 import type { Launcher, NodeNetworkPartition } from "./launcher.ts";
@@ -43,6 +44,10 @@ export async function handleLauncherRequest(
       // The caller reads `cluster.json` next, which may have been damaged meanwhile.
       launcher.save();
       return failed === undefined ? success("ready") : failure(failed);
+    }
+    case "change": {
+      const changed = await changeCluster(launcher, ctx.stateDir, request);
+      return changed.ok ? success(changed.value.join("\n")) : failure(changed.error);
     }
     case "problems":
       return success(launcher.problems().join("\n"));

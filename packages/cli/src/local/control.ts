@@ -1,15 +1,30 @@
 /** The launcher's control socket (mode 0600). Each connection has one JSON request and reply. */
+
 import { chmodSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { errorMessage } from "@skein/common/error-message";
 import { tryParseJson } from "@skein/common/json";
 import { count, type Decoded, decodeWith, strings, text } from "@skein/common/schema";
+import { findLockHolder } from "@skein/common/system/fs/lock-file";
+import { killProcess } from "@skein/common/system/process/kill";
+import { readProcStatFields } from "@skein/common/system/process/process-stat";
 import * as v from "valibot";
+import { findStateDirectory } from "./paths.ts";
 
 /** The largest request to the launcher. A list of all node names fits many times over. */
 const CONTROL_REQUEST_BYTES_MAX = 64 * 1024;
 
+/** The options of `skein up` that a running cluster can take. What is not given stays. */
+const changeSchema = v.object({
+  managers: v.optional(count),
+  workers: v.optional(count),
+  advertise: v.optional(text),
+  listen: v.optional(text),
+});
+export type ClusterChange = Decoded<typeof changeSchema>;
+
 const requestSchema = v.variant("do", [
+  v.object({ do: v.literal("change"), ...changeSchema.entries }),
   /** The reply comes when the cluster is ready, or has failed to start. */
   v.object({ do: v.literal("wait") }),
   /** Lists the problems on this machine, one per line. */
@@ -92,6 +107,14 @@ export function sendLauncherRequest(
   request: LauncherRequest,
   timeoutMs: number,
 ): Promise<LauncherResponse | undefined> {
+  // After Ctrl-Z, the launcher would not respond, and would act on the request much later.
+  const pid = findLockHolder(findStateDirectory(path));
+  if (pid !== undefined && readProcStatFields(pid)?.[0] === "T") {
+    const isUpOrDown = request.do === "wait" || request.do === "down";
+    const message = `the launcher (pid ${pid}) is suspended\nRun: skein up`;
+    if (!isUpOrDown) return Promise.resolve({ ok: false, message });
+    killProcess(pid, "SIGCONT");
+  }
   return new Promise((resolve) => {
     const socket = connect(path);
     let body = "";

@@ -73,6 +73,19 @@ export function writeNodeConfig(stateDir: string, config: NodeConfig): void {
   replaceFile(nodeConfigPath(stateDir, config.name), `${JSON.stringify(config, null, 2)}\n`);
 }
 
+export function readNodeConfigs(
+  stateDir: string,
+  { nodes }: ClusterFile,
+): Result<readonly NodeConfig[], string> {
+  const configs: NodeConfig[] = [];
+  for (const { name } of nodes) {
+    const config = readNodeConfig(stateDir, name);
+    if (!config.ok) return config;
+    configs.push(config.value);
+  }
+  return ok(configs);
+}
+
 export function readNodeConfig(stateDir: string, node: string): Result<NodeConfig, string> {
   const path = nodeConfigPath(stateDir, node);
   const remedy = "Restore it, or start a new cluster with skein up --cluster NAME.";

@@ -1,12 +1,16 @@
 /** Runs a local cluster's dashboard server as a separate process, which outlives the nodes. */
+
 import { spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count, type Decoded, decodeWith, text } from "@skein/common/schema";
+import { lockDirectory } from "@skein/common/system/fs/lock-file";
 import { killProcess } from "@skein/common/system/process/kill";
 import * as v from "valibot";
-import { formatSystemError } from "./paths.ts";
+import { READY_POLL_MS } from "../limits.ts";
+import { formatSystemError, makePrivateDirectory } from "./paths.ts";
 import { isClusterProcess, waitForProcessExit } from "./processes.ts";
 
 /** How long to wait for the dashboard's server to listen. It normally takes under a second. */
@@ -39,8 +43,36 @@ export function findRunningDashboard(stateDir: string): Decoded<typeof recordSch
   }
 }
 
+/** Runs `start` in one command at a time. Otherwise two commands would start a server each. */
+async function withDashboardLock<T>(
+  stateDir: string,
+  start: () => Promise<Result<T, string>>,
+): Promise<Result<T, string>> {
+  const directory = join(stateDir, "dashboard-lock");
+  try {
+    makePrivateDirectory(directory);
+  } catch (error) {
+    return fail(formatSystemError(error));
+  }
+  const deadline = performance.now() + 3 * DASHBOARD_START_MS;
+  for (;;) {
+    const lock = lockDirectory(directory);
+    if (lock.ok) return start().finally(() => lock.value.release());
+    if (lock.error.code !== "locked" || performance.now() > deadline)
+      return fail(lock.error.message);
+    await sleep(READY_POLL_MS);
+  }
+}
+
 /** Returns the links of the running dashboard, and starts one first if there is none. */
-export async function startDashboard(
+export function startDashboard(
+  stateDir: string,
+  port?: number,
+): Promise<Result<DashboardLinks, string>> {
+  return withDashboardLock(stateDir, () => findOrSpawnDashboard(stateDir, port));
+}
+
+async function findOrSpawnDashboard(
   stateDir: string,
   port?: number,
 ): Promise<Result<DashboardLinks, string>> {

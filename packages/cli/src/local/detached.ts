@@ -15,7 +15,7 @@ const LAUNCHER_VARIABLE = "SKEIN_LAUNCHER";
 const messageSchema = v.variant("kind", [
   v.object({ kind: v.literal("progress"), ready: count, all: count }),
   v.object({ kind: v.literal("remark"), line: text }),
-  v.object({ kind: v.literal("ready"), attached: flag, launcherGone: flag }),
+  v.object({ kind: v.literal("ready"), attached: flag }),
   v.object({ kind: v.literal("failed"), reason: text }),
 ]);
 export type LauncherMessage = Decoded<typeof messageSchema>;
@@ -39,7 +39,6 @@ export interface DetachedClusterOptions {
 export interface DetachedCluster {
   readonly file: ClusterFile;
   readonly attached: boolean;
-  readonly launcherGone: boolean;
 }
 
 /** Resolves when the cluster is ready. Ctrl-C before that stops whatever was started. */
@@ -86,11 +85,11 @@ export async function startDetachedCluster(
 
 function withFile(
   stateDir: string,
-  ready: Pick<DetachedCluster, "attached" | "launcherGone">,
+  ready: Pick<DetachedCluster, "attached">,
 ): Result<DetachedCluster, string> {
   const file = readClusterFile(stateDir);
-  const { attached, launcherGone } = ready;
+  const { attached } = ready;
   return file.ok
-    ? ok({ file: file.value, attached, launcherGone })
+    ? ok({ file: file.value, attached })
     : fail(`the launcher reported ready, but ${file.error.message}`);
 }

@@ -15,16 +15,18 @@ export async function isClusterRunning(
   if (file.launcher !== undefined && isPidAlive(file.launcher.pid)) return true;
   if (listLiveClusterPids(stateDir, file).length > 0) return true;
   // The processes may be in another PID namespace, so only a refused connection is proof.
-  return (await Promise.all(present.map(isStale))).includes(false);
+  return (await Promise.all(present.map(isSocketStale))).includes(false);
 }
 
 /** Connecting to a unix socket succeeds or fails at once, so this needs no timeout. */
-function isStale(path: string): Promise<boolean> {
+export function isSocketStale(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path, () => {
       socket.destroy();
       resolve(false);
     });
-    socket.on("error", (error) => resolve(Reflect.get(error, "code") === "ECONNREFUSED"));
+    socket.on("error", (error) =>
+      resolve(["ECONNREFUSED", "ENOENT"].includes(Reflect.get(error, "code"))),
+    );
   });
 }

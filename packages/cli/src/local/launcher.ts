@@ -7,10 +7,12 @@
 
 import type { ChildProcess } from "node:child_process";
 import { killProcess } from "@skein/common/system/process/kill";
+import type { MessageFromLauncher } from "@skein/common/wire/local-messages";
 import { CLUSTER_STOP_GRACE_MS } from "../limits.ts";
 import { ApiSocketSymlink } from "./api-symlink.ts";
 import type { ClusterFile, LocalClusterNode } from "./cluster-file.ts";
 import { toSocketPath, writeClusterFile } from "./cluster-file.ts";
+import { expandListenAddress } from "./machine-addresses.ts";
 import type { NodeProcessKind } from "./node-process.ts";
 import { forkNodeProcess, parseNodeMessage, sendToNode } from "./node-process.ts";
 import { listNodeProcessKinds } from "./own-manager.ts";
@@ -18,6 +20,7 @@ import { formatSystemError } from "./paths.ts";
 import { cleanUpNodeNetworking } from "./planes.ts";
 import { PortHandover } from "./port-handover.ts";
 import { cleanUpTasks, findManagerPid } from "./processes.ts";
+import { readOwnBuild } from "./running-build.ts";
 import { describeSlowNodes, NO_DELAYS, type NodeDelays } from "./slow-nodes.ts";
 
 interface NodeProcess {
@@ -44,7 +47,9 @@ export interface LauncherOptions {
 }
 
 export class Launcher {
-  readonly #options: LauncherOptions;
+  #options: LauncherOptions;
+  #self: NonNullable<ClusterFile["launcher"]> = { pid: process.pid, build: readOwnBuild() };
+  #lastChange: Promise<unknown> = Promise.resolve();
   readonly #running = new Map<string, NodeProcess>();
   readonly #handover: PortHandover;
   readonly #apiLink: ApiSocketSymlink;
@@ -64,7 +69,7 @@ export class Launcher {
   get file(): ClusterFile {
     const nodes = this.#options.file.nodes.map((node) => ({ ...node, pids: this.#pids(node) }));
     const file = { ...this.#options.file, nodes };
-    return this.#stopping ? file : { ...file, launcher: { pid: process.pid } };
+    return this.#stopping ? file : { ...file, launcher: this.#self };
   }
 
   get stopping(): boolean {
@@ -85,6 +90,32 @@ export class Launcher {
 
   startAll(): void {
     for (const node of this.#options.file.nodes) this.startNode(node);
+  }
+
+  /** Adds nodes whose files exist, and starts them. */
+  addNodes(nodes: readonly LocalClusterNode[]): void {
+    const { file } = this.#options;
+    this.#options = { ...this.#options, file: { ...file, nodes: [...file.nodes, ...nodes] } };
+    if (this.#stopping) this.save();
+    else for (const node of nodes) this.startNode(node);
+  }
+
+  /** Serves the published ports at this address too, instead of the previous one. */
+  listenAt(listen: string): void {
+    this.#self = { ...this.#self, listen };
+    this.#handover.forwardFrom(expandListenAddress(listen));
+    this.save();
+  }
+
+  broadcast(message: MessageFromLauncher): void {
+    for (const { child } of this.#running.values()) sendToNode(child, message);
+  }
+
+  /** Runs one change at a time, so that two `up` do not add the same node. */
+  inTurn<T>(change: () => Promise<T>): Promise<T> {
+    const result = this.#lastChange.then(change, change);
+    this.#lastChange = result;
+    return result;
   }
 
   /** Starts the node's missing processes, and returns their kinds. */

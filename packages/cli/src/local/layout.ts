@@ -62,6 +62,31 @@ export function getNodeEndpoint(index: number, ports: PortPlan, at: number): Nod
 
 type NodeEndpoint = NodePorts & { readonly address: string };
 
+export function getPortPlan(node: NodeConfig): PortPlan {
+  const { managerPort, controlPort, dataPort } = node;
+  return usesSharedLoopback(node) ? "block" : { managerPort, controlPort, dataPort };
+}
+
+export type NewNode = Pick<NodeConfig, "name" | "role" | "availability">;
+
+/** The nodes that a cluster lacks to have this size. A promoted node keeps its name. */
+export function planNewNodes(
+  nodes: readonly Pick<NodeConfig, "name" | "role">[],
+  size: { readonly managers?: number | undefined; readonly workers?: number | undefined },
+): readonly NewNode[] {
+  const hasWorkers = (size.workers ?? 0) > 0 || nodes.some(({ role }) => role === "worker");
+  return (["manager", "worker"] as const).flatMap((role) => {
+    const length = (size[`${role}s`] ?? 0) - nodes.filter((node) => node.role === role).length;
+    const named = nodes.filter(({ name }) => name.startsWith(`${role}-`));
+    const last = Math.max(0, ...named.map(({ name }) => Number(name.slice(role.length + 1))));
+    const availability = role === "manager" && hasWorkers ? "drain" : "active";
+    return Array.from(
+      { length },
+      (_, at): NewNode => ({ name: `${role}-${last + at + 1}`, role, availability }),
+    );
+  });
+}
+
 /** The index k of the node's cluster. */
 export function getClusterIndex(node: NodeConfig): number {
   return usesSharedLoopback(node)

@@ -5,8 +5,7 @@ import type { ApiNode } from "@skein/common/api/objects";
 import { ApiClient, simplifyErrorMessage } from "../api/client.ts";
 import { tryCallRoute } from "../api/typed-call.ts";
 import { CLUSTER_READY_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
-import { type LocalClusterNode, toSocketPath } from "./cluster-file.ts";
-import type { Launcher } from "./launcher.ts";
+import { type ClusterFile, type LocalClusterNode, toSocketPath } from "./cluster-file.ts";
 
 /** A larger cluster gets this long for each node, since all of them start on the same cores. */
 const UP_NODE_READY_MS = 10_000;
@@ -29,13 +28,19 @@ export function checkNodeReadiness(
   nodes: readonly Pick<LocalClusterNode, "id" | "name">[],
   isSettled: boolean,
 ): NodeReadiness {
-  const states = new Map(rows.map((row) => [row.ID, row.Status.State]));
+  const states = new Map(rows.map((row) => [row.ID, isReady(row, isSettled)]));
   const unlisted = nodes.filter(({ id }) => !states.has(id)).map(({ name }) => name);
   const removed = isSettled ? unlisted : [];
-  const ready = nodes.filter(({ id }) => states.get(id) === "ready").length;
+  const ready = nodes.filter(({ id }) => states.get(id) === true).length;
   const wanted = nodes.length - removed.length;
   if (ready === wanted && ready > 0) return { removed };
   return { missing: `${ready} of ${wanted} nodes are ready`, removed };
+}
+
+/** Until the cluster has settled, a manager must also be a reachable member of Raft. */
+function isReady({ Status, Spec, ManagerStatus }: ApiNode, isSettled: boolean): boolean {
+  const isMissing = Spec.Role === "manager" && ManagerStatus?.Reachability !== "reachable";
+  return Status.State === "ready" && (isSettled || !isMissing);
 }
 
 /** The ready nodes with their current roles. A node may have been removed, promoted or demoted. */
@@ -59,21 +64,21 @@ export function getReadyTimeoutMs(nodes: number): number {
 export interface ReadyWaitOptions {
   /** True if the cluster existed before, so that each of its nodes has already joined once. */
   readonly isResumed: boolean;
-  readonly warn: (line: string) => void;
+  readonly warn?: (line: string) => void;
 }
 
 /** Resolves to undefined once the API lists every node as ready, or else to the failure. */
 export async function waitForNodesReady(
-  launcher: Launcher,
+  cluster: { readonly file: ClusterFile; readonly stopping?: boolean },
   { isResumed, warn }: ReadyWaitOptions,
 ): Promise<string | undefined> {
-  const { api, nodes } = launcher.file;
+  const { api, nodes } = cluster.file;
   const client = new ApiClient([toSocketPath(api)]);
   const deadline = performance.now() + getReadyTimeoutMs(nodes.length);
   let missing = "no response from the API";
   let respondedAt: number | undefined;
   while (performance.now() < deadline) {
-    if (launcher.stopping) return "the cluster was stopped during startup";
+    if (cluster.stopping) return "the cluster was stopped during startup";
     const response = await tryCallRoute(client, "GET /nodes", { timeoutMs: 5000 });
     if (!response.ok) missing = simplifyErrorMessage(response.error);
     else {
@@ -81,7 +86,7 @@ export async function waitForNodesReady(
       const isSettled = isResumed && performance.now() - respondedAt >= NODE_UNLISTED_MS;
       const readiness = checkNodeReadiness(response.value, nodes, isSettled);
       if (readiness.missing === undefined) {
-        for (const name of readiness.removed) warn(`${name} was removed from the cluster`);
+        for (const name of readiness.removed) warn?.(`${name} was removed from the cluster`);
         return undefined;
       }
       missing = readiness.missing;

@@ -5,6 +5,7 @@
  * socket, and then proxies to a node's own address. A port that another program holds is retried
  * until it is free.
  */
+
 import type { ChildProcess } from "node:child_process";
 import type { Server, Socket } from "node:net";
 import * as net from "node:net";
@@ -13,6 +14,7 @@ import { getSystemErrorMap } from "node:util";
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
 import { wouldShadowListener } from "@skein/common/system/wildcard-port";
 import { sendToNode } from "./node-process.ts";
+import { PortForwarder } from "./port-forwarder.ts";
 
 /** How often the launcher retries a published port that another program holds on 127.0.0.1. */
 const HANDOVER_RETRY_MS = 2000;
@@ -52,6 +54,8 @@ export class PortHandover {
   /** Published ports that are not served here, with the reason. */
   readonly #failed = new Map<number, string>();
   readonly #warn: (line: string) => void;
+  readonly #forwarder = new PortForwarder();
+  #forwardedHosts: readonly string[] = [];
   #retry: NodeJS.Timeout | undefined;
 
   constructor(warn: (line: string) => void) {
@@ -60,7 +64,14 @@ export class PortHandover {
 
   /** Describes the ports that cannot be served, for `skein status`. */
   problems(): readonly string[] {
-    return [...this.#failed].map(([port, reason]) => `${HOST}:${port} is not served: ${reason}`);
+    const own = [...this.#failed].map(([port, why]) => `${HOST}:${port} is not served: ${why}`);
+    return [...own, ...this.#forwarder.problems()];
+  }
+
+  /** Also serves the ports at these addresses. */
+  forwardFrom(hosts: readonly string[]): void {
+    this.#forwardedHosts = hosts;
+    this.#forward();
   }
 
   /** Records the full list of published ports that a node now serves. */
@@ -74,6 +85,7 @@ export class PortHandover {
       this.#ports.get(port)?.addresses.add(holder.address);
     }
     this.#sweep();
+    this.#forward();
   }
 
   /** Called when a node's process has exited and so holds no sockets. */
@@ -91,6 +103,11 @@ export class PortHandover {
     for (const entry of this.#ports.values()) closePort(entry);
     this.#ports.clear();
     this.#failed.clear();
+    this.#forward();
+  }
+
+  #forward(): void {
+    this.#forwarder.update(this.#forwardedHosts, [...this.#ports.keys()]);
   }
 
   #offer(port: number, child: ChildProcess): void {
@@ -116,6 +133,7 @@ export class PortHandover {
 
   async #onBindError(port: number, error: Error): Promise<void> {
     this.#ports.delete(port);
+    this.#forward();
     const wasReported = this.#failed.has(port);
     this.#failed.set(port, error.message);
     for (const child of this.#listServers(port)) {
@@ -137,6 +155,7 @@ export class PortHandover {
       if (this.#listServers(port).length > 0) this.#bind(port);
       else this.#failed.delete(port);
     }
+    this.#forward();
   }
 
   #listServers(port: number): readonly ChildProcess[] {

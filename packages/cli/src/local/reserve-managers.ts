@@ -17,9 +17,12 @@ const REQUEST_TIMEOUT_MS = 5000;
  * The managers have joined as drained nodes (layout.ts), because a node cannot label itself.
  * Returns a warning for each one that stays drained.
  */
-export async function reserveManagers({ api, nodes }: ClusterFile): Promise<readonly string[]> {
-  const managers = nodes.filter(({ role }) => role === "manager");
-  if (managers.length === nodes.length) return [];
+export async function reserveManagers(
+  { api, nodes }: ClusterFile,
+  added: readonly LocalClusterNode[] = nodes,
+): Promise<readonly string[]> {
+  if (nodes.every(({ role }) => role === "manager")) return [];
+  const managers = added.filter(({ role }) => role === "manager");
   const client = new ApiClient([toSocketPath(api)]);
   const warnings = await Promise.all(managers.map((node) => reserveWithRetries(client, node)));
   return warnings.flat();

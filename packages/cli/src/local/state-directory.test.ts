@@ -99,13 +99,13 @@ describe("what a state directory holds", () => {
     expect(config.ok && config.value.apiSocket).to.equal("/elsewhere/worker-1/skein.sock");
   });
 
-  it("a cluster of another name or size: refused, unchanged", () => {
+  it("a cluster of another name or a larger size: refused, unchanged", () => {
     makeCluster(true);
     expect(findError({ name: "two" })).to.match(/belongs to cluster default, not two/);
-    expect(findError({ managers: 3 })).to.match(
-      /has 2 managers, not 3\nResume it without --managers/,
+    expect(findError({ managers: 1 })).to.match(
+      /has 2 managers, and cannot shrink to 1\nResume it without --managers/,
     );
-    expect(findError({ workers: 0 })).to.match(/has 1 worker, not 0/);
+    expect(findError({ workers: 0 })).to.match(/has 1 worker, and cannot shrink to 0/);
     expect(findLocalCluster(wanted({ name: "default", managers: 2, workers: 1 })).ok).to.equal(
       true,
     );

@@ -2,6 +2,7 @@
  * Inspects a state directory, which holds a cluster, nothing yet, or unrelated files. A lost
  * `cluster.json` is rebuilt from the nodes' own files. Nothing else is guessed.
  */
+
 import { existsSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { PlaneChoice } from "@skein/common/model/cluster";
@@ -27,6 +28,7 @@ import {
   getNodeSocketPath,
   getSocketDirectory,
 } from "./paths.ts";
+import { listLiveClusterPids } from "./processes.ts";
 
 const NODE_DIRECTORY = /^(manager|worker)-\d{1,3}$/;
 /** The files that a local cluster keeps beside its nodes' directories. All others are not ours. */
@@ -36,8 +38,10 @@ const CLUSTER_FILES = new RegExp(
     "skein\\.sock(\\.new-\\d+)?",
     "launcher\\.(log|sock)",
     "dashboard\\.(log|json)",
+    "dashboard-address\\.json",
     "lock(\\..+)?",
     "authority",
+    "dashboard-lock",
     "turns-\\d+",
   ].join("|")})$`,
 );
@@ -96,7 +100,7 @@ export function checkUnrelatedFiles(stateDir: string): string | undefined {
   return `${stateDir} contains unrelated files (${shown})\nUse an empty directory.`;
 }
 
-/** Returns an error if the wanted size, name or network mode differs from the cluster's. */
+/** Returns an error if the wanted name or network mode differs, or the wanted size is smaller. */
 export function checkClusterMatches(
   spec: Omit<LocalClusterSpec, "sockets" | "directory">,
   file: Pick<ClusterFile, "name" | "nodes" | "plane">,
@@ -115,10 +119,10 @@ export function checkClusterMatches(
   for (const role of ["manager", "worker"] as const) {
     const requested = role === "manager" ? spec.managers : spec.workers;
     const has = file.nodes.filter((node) => node.role === role).length;
-    if (requested === undefined || requested === has) continue;
+    if (requested === undefined || requested >= has) continue;
     const plural = `${has} ${role}${has === 1 ? "" : "s"}`;
     return (
-      `it has ${plural}, not ${requested}\nResume it without --${role}s, ` +
+      `it has ${plural}, and cannot shrink to ${requested}\nResume it without --${role}s, ` +
       "or start a new cluster with another --cluster NAME."
     );
   }
@@ -212,6 +216,17 @@ export function listReservedClusterIndexes(stateDir: string): ReadonlySet<number
       return file.ok ? [file.value.index] : [];
     }),
   );
+}
+
+/** Returns the names of the clusters in the default place that have live processes. */
+export function listRunningClusters(): readonly string[] {
+  const parent = getDefaultStateDirectory("");
+  if (!parent.ok) return [];
+  return entries(parent.value).filter((name) => {
+    const stateDir = join(parent.value, name);
+    const file = readClusterFile(stateDir);
+    return file.ok && listLiveClusterPids(stateDir, file.value).length > 0;
+  });
 }
 
 /** Deletes what is ours and nothing else; returns what was left. */

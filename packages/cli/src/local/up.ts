@@ -1,5 +1,5 @@
 /**
- * `skein up` creates or resumes a local cluster, or finds that it is already running. The process
+ * `skein up` creates or resumes a local cluster, or repairs one that is running. The process
  * that holds the state directory's lock is the only launcher. Others wait for it and attach.
  */
 
@@ -10,17 +10,21 @@ import { type DirectoryLock, lockDirectory } from "@skein/common/system/fs/lock-
 import { makeDirectoryPrivate } from "@skein/common/system/fs/state-directory";
 import { CLUSTER_READY_TIMEOUT_MS, LOCAL_NODES_MAX, READY_POLL_MS } from "../limits.ts";
 import { type AddressClaim, claimFreeAddresses, reclaimAddresses } from "./address-claim.ts";
+import { ADVERTISE_NONE, advertiseCluster } from "./advertise.ts";
+import { changeCluster } from "./change.ts";
 import { type ClusterFile, readClusterFile } from "./cluster-file.ts";
-import { sendLauncherRequest, serveLauncherSocket } from "./control.ts";
+import { type ClusterChange, sendLauncherRequest, serveLauncherSocket } from "./control.ts";
 import { CLUSTER_STOPPING_MESSAGE, handleLauncherRequest } from "./control-handlers.ts";
 import { createLocalCluster } from "./create.ts";
 import { stopDashboard } from "./dashboard-process.ts";
+import { stopLocalCluster } from "./down.ts";
 import { Launcher } from "./launcher.ts";
 import { checkNodeProgramsBuilt } from "./node-process.ts";
 import { getReadyTimeoutMs, type ReadyWaitOptions, waitForNodesReady } from "./nodes-ready.ts";
 import { claimSocketDirectory, getLauncherSocketPath, makePrivateDirectory } from "./paths.ts";
 import { chooseLocalNetworkMode } from "./planes.ts";
 import { killTasks, listLiveClusterPids } from "./processes.ts";
+import { endOrphanedNodes, repairCluster } from "./repair.ts";
 import {
   checkDiskSpace,
   checkHostRequirements,
@@ -40,7 +44,9 @@ import {
 } from "./state-directory.ts";
 import { unlockNodes } from "./unlock.ts";
 
-export interface ClusterStartOptions extends LocalClusterSpec {
+export interface ClusterStartOptions
+  extends LocalClusterSpec,
+    Pick<ClusterChange, "advertise" | "listen"> {
   /** The name to use if a new cluster is created. */
   readonly newName: string;
   readonly restartAfterMs: number | undefined;
@@ -62,7 +68,7 @@ export interface LocalClusterHandle {
 export type ClusterStartResult =
   | { readonly kind: "started"; readonly handle: LocalClusterHandle }
   /** The cluster was already running, started by another process. */
-  | { readonly kind: "attached"; readonly file: ClusterFile; readonly launcherGone: boolean };
+  | { readonly kind: "attached"; readonly file: ClusterFile };
 
 /** Starts the cluster in this process, or attaches to it. The error is a message for the user. */
 export async function startLocalCluster(
@@ -86,12 +92,15 @@ export async function startLocalCluster(
   const held = await lockOrAttach(options);
   if (!held.ok) return held;
   if (held.value.kind === "attached") return ok(held.value);
-  return startLocked(options, held.value.lock);
+  const { lock, orphaned } = held.value;
+  const listen = options.listen ?? orphaned?.launcher?.listen;
+  return startLocked({ ...options, listen }, lock, orphaned !== undefined);
 }
 
 type LockResult =
   | Extract<ClusterStartResult, { kind: "attached" }>
-  | { readonly kind: "locked"; lock: DirectoryLock };
+  /** `orphaned` is the cluster whose launcher died, and whose tasks still run. */
+  | { readonly kind: "locked"; readonly lock: DirectoryLock; readonly orphaned?: ClusterFile };
 
 async function lockOrAttach(options: ClusterStartOptions): Promise<Result<LockResult, string>> {
   const { stateDir } = options;
@@ -103,9 +112,7 @@ async function lockOrAttach(options: ClusterStartOptions): Promise<Result<LockRe
       if (!known.ok || listLiveClusterPids(stateDir, known.value).length === 0) {
         return ok({ kind: "locked", lock: lock.value });
       }
-      // The nodes outlived their launcher. A new launcher could not take over their sockets.
-      lock.value.release();
-      return attach(options, known.value, true);
+      return takeOver(options, known.value, lock.value);
     }
     if (lock.error.code !== "locked")
       return fail(describeStateDirectoryError(stateDir, lock.error.message));
@@ -117,7 +124,7 @@ async function lockOrAttach(options: ClusterStartOptions): Promise<Result<LockRe
     );
     if (response?.ok === true) {
       const file = readClusterFile(stateDir);
-      return file.ok ? attach(options, file.value, false) : fail(file.error.message);
+      return file.ok ? attach(options, file.value) : fail(file.error.message);
     }
     // A launcher that is just starting has no socket yet; one that is stopping will free the lock.
     if (response !== undefined && response.message !== CLUSTER_STOPPING_MESSAGE)
@@ -128,18 +135,49 @@ async function lockOrAttach(options: ClusterStartOptions): Promise<Result<LockRe
   }
 }
 
-function attach(
+/** Replaces the launcher of nodes that outlived theirs. */
+async function takeOver(
   options: ClusterStartOptions,
   file: ClusterFile,
-  launcherGone: boolean,
-): Result<Extract<ClusterStartResult, { kind: "attached" }>, string> {
-  const problem = checkClusterMatches(options, file) ?? checkApiPort(options, file);
-  return problem === undefined ? ok({ kind: "attached", file, launcherGone }) : fail(problem);
+  lock: DirectoryLock,
+): Promise<Result<LockResult, string>> {
+  const { stateDir, warn } = options;
+  // What would fail the start must be found while the nodes still serve.
+  const found = findLocalCluster(options);
+  const problem = found.ok ? unlockNodes(stateDir, file) : found.error;
+  if (problem !== undefined) {
+    lock.release();
+    return fail(problem);
+  }
+  if (file.plane === undefined) {
+    warn("The launcher was not running. Restarting the nodes; their tasks keep running.");
+    await endOrphanedNodes(stateDir, file);
+    return ok({ kind: "locked", lock, orphaned: file });
+  }
+  // On the other planes, data plane processes outlive the agents and hold the old sockets.
+  warn("The launcher was not running. Restarting the nodes and their tasks.");
+  lock.release();
+  const stopped = await stopLocalCluster(stateDir, false);
+  return stopped.ok ? lockOrAttach(options) : stopped;
+}
+
+async function attach(
+  options: ClusterStartOptions,
+  file: ClusterFile,
+): Promise<Result<LockResult, string>> {
+  const problem =
+    checkClusterMatches(options, file) ??
+    checkApiPort(options, file) ??
+    (await repairCluster(options, file));
+  if (problem !== undefined) return fail(problem);
+  const now = readClusterFile(options.stateDir);
+  return now.ok ? ok({ kind: "attached", file: now.value }) : fail(now.error.message);
 }
 
 async function startLocked(
   options: ClusterStartOptions,
   lock: DirectoryLock,
+  keepsTasks: boolean,
 ): Promise<Result<ClusterStartResult, string>> {
   const prepared = await prepare(options);
   if (!prepared.ok) {
@@ -148,7 +186,7 @@ async function startLocked(
   }
   const { file, claim, isResumed } = prepared.value;
   // Kill tasks whose agents died with an earlier launcher, since no node will adopt them.
-  await killTasks(options.stateDir, file.nodes);
+  if (!keepsTasks) await killTasks(options.stateDir, file.nodes);
   const { stateDir, restartAfterMs, warn, progress } = options;
   const launcher = new Launcher({ stateDir, file, restartAfterMs, warn, progress });
   let settle: (failed: string | undefined) => void = () => undefined;
@@ -156,8 +194,12 @@ async function startLocked(
     settle = resolve;
   });
   const handle = await createHandle({ options, launcher, claim, lock, readiness });
+  // A cluster that is to be closed must not listen during its start either.
+  if (options.advertise === ADVERTISE_NONE)
+    await advertiseCluster(launcher, stateDir, ADVERTISE_NONE);
   options.started(handle);
-  const failed = await startNodes(launcher, { isResumed, warn });
+  const failed =
+    (await startNodes(launcher, { isResumed, warn })) ?? (await applyOptions(launcher, options));
   settle(failed);
   if (failed === undefined) return ok({ kind: "started", handle });
   await handle.stop("the cluster did not become ready");
@@ -166,7 +208,7 @@ async function startLocked(
 
 async function startNodes(
   launcher: Launcher,
-  options: ReadyWaitOptions,
+  options: Required<ReadyWaitOptions>,
 ): Promise<string | undefined> {
   launcher.startAll();
   const { nodes } = launcher.file;
@@ -174,6 +216,16 @@ async function startNodes(
   const notReady = failed ?? (await waitForNodesReady(launcher, options));
   if (notReady !== undefined || options.isResumed) return notReady;
   for (const warning of await reserveManagers(launcher.file)) options.warn(warning);
+  return undefined;
+}
+
+async function applyOptions(
+  launcher: Launcher,
+  options: ClusterStartOptions,
+): Promise<string | undefined> {
+  const changed = await changeCluster(launcher, options.stateDir, options);
+  if (!changed.ok) return changed.error;
+  for (const notice of changed.value) options.warn(notice);
   return undefined;
 }
 

@@ -26,6 +26,14 @@ export function getCommandLinkPath({ directory }: Installation): string {
   return resolve(directory, "../../bin/skein");
 }
 
+/** The script that runs the node without an init system, and the file with its loop's pid. */
+export function getSupervisorFiles({ directory }: Installation): {
+  readonly script: string;
+  readonly pidFile: string;
+} {
+  return { script: join(directory, "start"), pidFile: join(directory, "supervisor.pid") };
+}
+
 export function defaultDataDirectory(): string {
   return isSystemWideInstall() ? "/var/lib/skein" : join(homedir(), ".local/state/skein-node");
 }

@@ -23,6 +23,10 @@ export function startSystemdUnit(path: string, text: string): void {
   systemctl("restart", SYSTEMD_UNIT_NAME);
 }
 
+export function resumeSystemdUnit(): void {
+  systemctl("start", SYSTEMD_UNIT_NAME);
+}
+
 export function removeSystemdUnit(path: string): void {
   systemctl("disable", "--now", SYSTEMD_UNIT_NAME);
   rmSync(path, { force: true });

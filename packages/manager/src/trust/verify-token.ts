@@ -35,7 +35,7 @@ export function verifyJoinToken(
   return reject(
     "token-rotated",
     "A valid join token is necessary to join this cluster: this token is invalid or was " +
-      "rotated (to get the current one, run on a manager: docker swarm join-token worker)",
+      "rotated (to get the current one, run on a manager: skein swarm join-token worker)",
   );
 }
 

@@ -197,10 +197,11 @@ function serviceRow(service: StatusService, isStale: boolean): readonly string[]
 async function fetchLauncherNotices({ stateDir }: Local): Promise<readonly string[]> {
   const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
   const response = await sendLauncherRequest(path, { do: "problems" }, PROBLEMS_TIMEOUT_MS);
+  if (response?.ok === false) return [response.message.replace("\n", "\n  ")];
   if (response !== undefined) return response.message.split("\n").filter((line) => line !== "");
   return [
     "the launcher is not running: nodes keep serving, but a restarted node listens only on its " +
-      "own address\n  Run: skein down && skein up",
+      "own address\n  Run: skein up --detach",
   ];
 }
 

@@ -7,7 +7,8 @@ const COMMAND_GROUPS: Readonly<Record<string, string>> = {
   "Services:": "update scale restart rollback inspect rm plan rebalance build import",
   "Resources:": "service stack node network volume secret config image bundle login logout",
   "Troubleshooting:": "doctor alert explain timeline top gossip audit incident replay",
-  "Servers and backups:": "install uninstall swarm upgrade machine context backup restore",
+  "Servers and backups:":
+    "join leave install uninstall swarm upgrade machine context backup restore",
   "Fault injection and recovery (local cluster):":
     "demo learn load kill start pause resume partition slow heal force-new-cluster",
   "Other commands:": "env completion version help",

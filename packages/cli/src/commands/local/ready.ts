@@ -2,24 +2,31 @@
 
 import { accessSync, constants, realpathSync } from "node:fs";
 import { createServer } from "node:net";
-import { delimiter, join, relative } from "node:path";
+import { delimiter, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { explainEvenManagerCount } from "@skein/common/model/manager-count";
 import { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
+import { readPortMap } from "../../local/advertise.ts";
 import { type ClusterFile, toSocketPath } from "../../local/cluster-file.ts";
-import { startDashboard } from "../../local/dashboard-process.ts";
+import {
+  type DashboardReach,
+  type DashboardUrls,
+  ensureDashboard,
+} from "../../local/ensure-dashboard.ts";
 import { listReadyNodes } from "../../local/nodes-ready.ts";
 import { plural, shellQuote } from "../../output/text.ts";
-import { getServiceName } from "../shared/requests.ts";
+import { callRoute, getServiceName } from "../shared/requests.ts";
 import {
   colours,
+  formatClusterFlag,
   type GlobalFlags,
   getSelectedContextName,
   print,
   printJson,
   printNotice,
 } from "../shared/target.ts";
+import { printExposure } from "./exposure.ts";
 
 /** Contains only `skein`, so putting it on the PATH shadows no other command. */
 export const SKEIN_BIN_DIRECTORY = fileURLToPath(new URL("../bin", import.meta.url));
@@ -34,17 +41,24 @@ export interface ReadyCluster {
   readonly startedAt?: bigint;
 }
 
+export interface ReadyFlags extends GlobalFlags, DashboardReach {
+  readonly dashboard: boolean;
+  readonly advertiseAddr?: string;
+}
+
 /** Also starts the dashboard's server if `flags.dashboard` is set. */
 export async function printClusterReady(
-  flags: GlobalFlags & { readonly dashboard: boolean },
+  flags: ReadyFlags,
   { stateDir, file, startedAt }: ReadyCluster,
 ): Promise<void> {
-  const dashboard = flags.dashboard ? await startDashboard(stateDir) : undefined;
+  const dashboard = flags.dashboard ? await ensureDashboard(stateDir, flags) : undefined;
   if (dashboard?.ok === false) printNotice(`The dashboard did not start: ${dashboard.error}`);
   const url = dashboard?.ok === true ? dashboard.value.url : undefined;
   if (flags.json === true) return printJson({ ...file, ...(url && { dashboard: url }) });
-  const list = await tryCallRoute(new ApiClient([toSocketPath(file.api)]), "GET /nodes");
-  const nodes = list.ok ? listReadyNodes(list.value, file.nodes) : file.nodes;
+  const api = new ApiClient([toSocketPath(file.api)]);
+  // Without a leader, this fails.
+  const rows = await callRoute(api, "GET /nodes", "list the cluster's nodes");
+  const nodes = listReadyNodes(rows, file.nodes);
   const count = (role: string): string =>
     plural(nodes.filter((node) => node.role === role).length, role);
   const seconds =
@@ -55,7 +69,11 @@ export async function printClusterReady(
   const managers = nodes.filter((node) => node.role === "manager").length;
   const even = startedAt === undefined ? undefined : explainEvenManagerCount(managers);
   if (even !== undefined) print(colours.yellow(even));
-  if (url !== undefined) print(`Dashboard: ${url}`);
+  const joined = rows.filter(({ ID }) => !file.nodes.some(({ id }) => id === ID));
+  const ready = joined.filter(({ Status }) => Status.State === "ready").length;
+  if (joined.length > 0) print(`Joined machines: ${ready} of ${joined.length} ready.`);
+  if (dashboard?.ok === true) printDashboard(dashboard.value, flags);
+  await printExposure(api, { stateDir, file }, flags);
   const context = getSelectedContextName({});
   if (context !== undefined) {
     print(colours.yellow(`Commands go to context ${context} until you run the eval line below.`));
@@ -63,25 +81,37 @@ export async function printClusterReady(
   print("");
   if (needsEnvironment(file)) {
     const skein = shellQuote(pathFrom(join(SKEIN_BIN_DIRECTORY, "skein")));
-    const line = `  eval "$(${skein} env${clusterFlag(flags, stateDir)})"`;
+    const line = `  eval "$(${skein} env${formatClusterFlag(flags)})"`;
     const why = "   # skein and docker in this shell";
     const isWide = line.length + why.length > (process.stdout.columns || LINE_COLUMNS);
     print(`${line}${isWide ? "" : colours.dim(why)}`);
   }
-  for (const line of await nextCommands({ ...file, nodes })) print(`  ${line}`);
+  const isOpen = readPortMap(stateDir, file) !== undefined;
+  for (const line of await nextCommands({ ...file, nodes }, isOpen)) print(`  ${line}`);
   print("");
 }
 
+function printDashboard(
+  { url, forwardedUrls = [] }: DashboardUrls,
+  { listen = "127.0.0.1" }: DashboardReach,
+): void {
+  print(`Dashboard: ${url}`);
+  for (const link of forwardedUrls) print(`Through your forwarded port: ${link}`);
+  if (!listen.startsWith("127.")) print(`The dashboard listens on ${listen}, without TLS.`);
+}
+
 /** Suggests up to five commands, based on running services, free ports and installed tools. */
-async function nextCommands(file: ClusterFile): Promise<readonly string[]> {
+async function nextCommands(file: ClusterFile, isOpen: boolean): Promise<readonly string[]> {
   const list = await tryCallRoute(new ApiClient([toSocketPath(file.api)]), "GET /services");
   const services = list.ok ? list.value.map(getServiceName) : [];
   const port = await freePort();
+  const program = isOpen
+    ? `--bundle ${shellQuote(pathFrom(dirname(EXAMPLE)) || ".")} -- node server.js`
+    : `-- node ${shellQuote(pathFrom(EXAMPLE))}`;
   const first = services.includes("web")
     ? ["skein service ls"]
     : [
-        `skein run --name web --replicas 3 -p ${port}:3000 -- ` +
-          `node ${shellQuote(pathFrom(EXAMPLE))}`,
+        `skein run --name web --replicas 3 -p ${port}:3000 ${program}`,
         `curl http://127.0.0.1:${port}/`,
       ];
   const managers = file.nodes.filter((node) => node.role === "manager").length;
@@ -97,11 +127,6 @@ function needsEnvironment(file: ClusterFile): boolean {
   const ours = skein !== undefined && sameFile(skein, join(SKEIN_BIN_DIRECTORY, "skein"));
   const { SKEIN_HOST, DOCKER_HOST } = process.env;
   return !ours || SKEIN_HOST !== file.api || DOCKER_HOST !== file.api;
-}
-
-function clusterFlag(flags: GlobalFlags, stateDir: string): string {
-  if (flags.stateDir !== undefined) return ` --state-dir ${shellQuote(stateDir)}`;
-  return flags.cluster === undefined ? "" : ` --cluster ${shellQuote(flags.cluster)}`;
 }
 
 /** A relative path if the file is below the working directory, else the absolute one. */

@@ -1,13 +1,18 @@
 /** `skein up` and `skein down` start and stop a local cluster. */
+
 import { resolve } from "node:path";
 import { PLANE_CHOICES, type PlaneChoice } from "@skein/common/model/cluster";
 import { parseRecordingRetention } from "@skein/common/system/telemetry/node-recording";
 import { Option } from "commander";
-import type { ClusterFile } from "../../local/cluster-file.ts";
+import { resolveAdvertiseAddress } from "../../local/advertise.ts";
+import { type ClusterFile, readClusterFile } from "../../local/cluster-file.ts";
 import { isBackgroundLauncher, sendToParent, startDetachedCluster } from "../../local/detached.ts";
 import { stopLocalCluster } from "../../local/down.ts";
 import { getLogoutWarning } from "../../local/logout.ts";
+import { hasMachineAddress, listMachineAddresses } from "../../local/machine-addresses.ts";
 import { getSocketDirectory } from "../../local/paths.ts";
+import { checkRunningBuild, readOwnBuild } from "../../local/running-build.ts";
+import { isClusterDirectory, listRunningClusters } from "../../local/state-directory.ts";
 import {
   type ClusterStartOptions,
   type ClusterStartResult,
@@ -20,6 +25,7 @@ import { parseCountFlag, parseDurationFlag } from "../shared/flag-parsers.ts";
 import {
   CommandError,
   colours,
+  formatClusterFlag,
   type GlobalFlags,
   orFail,
   print,
@@ -28,22 +34,21 @@ import {
   resolveNewStateDir,
   resolveStateDir,
 } from "../shared/target.ts";
-import { printClusterReady } from "./ready.ts";
+import { printClusterReady, type ReadyFlags } from "./ready.ts";
 
-interface UpFlags extends GlobalFlags {
+interface UpFlags extends ReadyFlags {
   readonly managers?: number;
   readonly workers?: number;
   readonly plane?: PlaneChoice;
   readonly detach?: boolean;
   readonly restartAfter?: number;
   readonly apiPort?: number;
-  readonly dashboard: boolean;
 }
 type DownFlags = GlobalFlags & { readonly purge?: boolean };
 
 export function addUpAndDownCommands(program: SkeinCommand): void {
   program
-    .subcommand("up", "Start a local cluster")
+    .subcommand("up", "Start a local cluster, or repair or grow a running one")
     .option("--managers <n>", "Number of managers (default: 3)", parseCountFlag)
     .option("--workers <n>", "Number of workers (default: 3)", parseCountFlag)
     .addOption(
@@ -62,11 +67,25 @@ export function addUpAndDownCommands(program: SkeinCommand): void {
       "Also serve the API on this TCP port, with TLS (see skein context create)",
       parseCountFlag,
     )
+    .option(
+      "--advertise-addr <address[:port]>",
+      "Let other machines join at this address of this machine, or none",
+    )
+    .option(
+      "--listen <address>",
+      "Also serve published ports and the dashboard here, such as 0.0.0.0 in a container",
+    )
+    .option(
+      "--allow-host <host[:port]>",
+      "Let the dashboard accept this host, for a forwarded port (repeatable)",
+      (host: string, previous: readonly string[] = []) => [...previous, host],
+    )
     .option("--no-dashboard", "Do not start the dashboard")
     .examples(
       "skein up",
       "skein up --managers 5 --workers 5 --detach",
       "skein up --cluster two --detach",
+      "skein up --detach --advertise-addr 192.168.1.10",
     )
     .run(up);
   program
@@ -80,6 +99,7 @@ async function up(flags: UpFlags): Promise<void> {
   const what = "start the cluster";
   const stateDir = resolveNewStateDir(flags, what);
   orFail(parseRecordingRetention(), what);
+  resolveAddresses(flags);
   if (isBackgroundLauncher()) return launchInBackground(flags, stateDir);
   const startedAt = process.hrtime.bigint();
   const name = flags.cluster ?? "default";
@@ -105,11 +125,11 @@ async function up(flags: UpFlags): Promise<void> {
       },
     });
     progress.done();
-    const { file, attached, launcherGone } = orFail(started, what);
+    const { file, attached } = orFail(started, what);
     const logout = getLogoutWarning();
     if (logout !== undefined) printNotice(logout);
     return attached
-      ? showAttached(flags, { file, launcherGone, stateDir })
+      ? showAttached(flags, { file, stateDir })
       : printClusterReady(flags, { stateDir, file, startedAt });
   }
   await runInForeground(flags, {
@@ -202,8 +222,7 @@ async function launchInBackground(flags: UpFlags, stateDir: string): Promise<voi
     throw new CommandError(`Cannot start the cluster: ${started.error}`);
   }
   const { value } = started;
-  const launcherGone = value.kind === "attached" && value.launcherGone;
-  sendToParent({ kind: "ready", attached: value.kind === "attached", launcherGone });
+  sendToParent({ kind: "ready", attached: value.kind === "attached" });
   if (process.connected) process.disconnect();
   if (value.kind === "started") await value.handle.ended;
 }
@@ -223,7 +242,28 @@ function upOptions(
     directory: resolve("."),
     restartAfterMs: flags.restartAfter,
     apiPort: flags.apiPort,
+    ...resolveAddresses(flags),
   };
+}
+
+/** Fails the command unless the addresses are this machine's. */
+function resolveAddresses({
+  advertiseAddr,
+  listen,
+}: UpFlags): Pick<ClusterStartOptions, "advertise" | "listen"> {
+  if (
+    listen !== undefined &&
+    !["0.0.0.0", "127.0.0.1"].includes(listen) &&
+    !hasMachineAddress(listen)
+  ) {
+    throw new CommandError(
+      `Cannot listen on ${listen}: it is not a network address of this machine\n` +
+        "Use one of those, or 0.0.0.0 for all.",
+    );
+  }
+  if (advertiseAddr === undefined) return { listen };
+  const resolved = resolveAdvertiseAddress(advertiseAddr, listMachineAddresses());
+  return { listen, advertise: orFail(resolved, "advertise the cluster") };
 }
 
 /** Exits by SIGHUP. A plain exit would abort, because Node resets a terminal that is gone. */
@@ -249,26 +289,31 @@ function outliveTheTerminal(): void {
 interface Attached {
   readonly stateDir: string;
   readonly file: ClusterFile;
-  readonly launcherGone: boolean;
 }
 
-async function showAttached(
-  flags: UpFlags,
-  { stateDir, file, launcherGone }: Attached,
-): Promise<void> {
+async function showAttached(flags: UpFlags, { stateDir, file }: Attached): Promise<void> {
   const pid = file.launcher?.pid;
-  if (launcherGone) {
-    printNotice(
-      `Cluster ${file.name} is running, but its launcher is not; the nodes keep serving\n` +
-        "Run: skein down && skein up",
-    );
-  } else printNotice(`Cluster ${file.name} is already running (launcher pid ${pid ?? "unknown"}).`);
+  printNotice(`Cluster ${file.name} is already running (launcher pid ${pid ?? "unknown"}).`);
+  const outdated = checkRunningBuild(file, readOwnBuild());
+  if (outdated !== undefined) {
+    const which = formatClusterFlag(flags);
+    printNotice(`${outdated}\nRun: skein down${which} && skein up --detach${which}`);
+  }
   await printClusterReady(flags, { stateDir, file });
 }
 
 async function down(flags: DownFlags): Promise<void> {
   const what = "stop the cluster";
-  const stateDir = resolveStateDir(flags, what);
+  const stateDir = resolveStateDir(flags, what, "To take it out of its cluster, run: skein leave");
+  const known = readClusterFile(stateDir);
+  if (!known.ok && known.error.code === "not-found" && !isClusterDirectory(stateDir)) {
+    const [other] = listRunningClusters();
+    const remedy =
+      other === undefined
+        ? "Nothing needs to be stopped."
+        : `To stop cluster ${other}, run: skein down${formatClusterFlag({ cluster: other })}`;
+    throw new CommandError(`Cannot ${what}: there is no cluster in ${stateDir}\n${remedy}`);
+  }
   const progress = createProgressLine(process.stderr, flags.json !== true);
   progress.update("Stopping tasks and nodes …");
   const done = await stopLocalCluster(stateDir, flags.purge === true);

@@ -13,8 +13,6 @@ import {
   symlinkSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { UPGRADE_READY_MS } from "@skein/common/limits";
 import { nodeConfigSchema } from "@skein/common/model/node-config";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
@@ -34,26 +32,30 @@ import { hasSystemd } from "@skein/common/system/process/systemd";
 import * as v from "valibot";
 import { ApiClient } from "../../api/client.ts";
 import { shellQuote } from "../../output/text.ts";
-import { MACHINE_POLL_MS } from "../../server/limits.ts";
 import {
   defaultDataDirectory,
   findInstallation,
   getCommandLinkPath,
   getInstalledSocketPath,
+  getSupervisorFiles,
   getSystemdUnitPath,
   isSystemWideInstall,
 } from "../../server/paths.ts";
-import {
-  ensureLingering,
-  getJournalCommand,
-  removeSystemdUnit,
-  startSystemdUnit,
-} from "../../server/systemd.ts";
+import { findSupervisor, stopSupervisor, writeSupervisorScript } from "../../server/supervisor.ts";
+import { ensureLingering, removeSystemdUnit, startSystemdUnit } from "../../server/systemd.ts";
 import { renderStartScript, renderSystemdUnit } from "../../server/unit-files.ts";
 import { checkFutureNode, formatMachineFindings } from "../diagnose/machine-checks.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { CommandError, type GlobalFlags, print, printJson, printNotice } from "../shared/target.ts";
-import { joinSwarm } from "../swarm/swarm.ts";
+import {
+  CommandError,
+  type GlobalFlags,
+  orFail,
+  print,
+  printJson,
+  printNotice,
+} from "../shared/target.ts";
+import { parseManagerAddress, reportJoined, requestJoin } from "../swarm/join-request.ts";
+import { explainRunningNode, formatOwnCommand, startInstalledNode } from "./running-node.ts";
 
 interface InstallFlags extends GlobalFlags {
   readonly prefix?: string;
@@ -63,7 +65,7 @@ interface InstallFlags extends GlobalFlags {
   readonly advertiseAddr?: string;
 }
 
-const PREFIX_HELP = "Installation prefix (default: /usr/local for root, otherwise ~/.local)";
+export const PREFIX_HELP = "Installation prefix (default: /usr/local for root, otherwise ~/.local)";
 
 export function addInstallCommands(program: SkeinCommand): void {
   program
@@ -84,19 +86,19 @@ export function addInstallCommands(program: SkeinCommand): void {
     )
     .examples("skein install", "skein install -- --plane kernel")
     .run((options: string[], flags: InstallFlags) =>
-      install(options, flags).catch(rethrowAs("install")),
+      install(options, flags).catch(rethrowAs("install Skein")),
     );
   program
     .subcommand("uninstall", "Uninstall the node and keep its data")
     .option("--prefix <dir>", PREFIX_HELP)
     .examples("skein swarm leave && skein uninstall")
-    .run((flags: InstallFlags) => uninstall(flags).catch(rethrowAs("uninstall")));
+    .run((flags: InstallFlags) => uninstall(flags).catch(rethrowAs("uninstall Skein")));
 }
 
-function rethrowAs(verb: string): (error: Error) => never {
+export function rethrowAs(what: string): (error: Error) => never {
   return (error) => {
     if (error instanceof CommandError) throw error;
-    throw new CommandError(`Cannot ${verb} Skein: ${error.message}`);
+    throw new CommandError(`Cannot ${what}: ${error.message}`);
   };
 }
 
@@ -108,18 +110,21 @@ async function install(options: string[], flags: InstallFlags): Promise<void> {
       "--join and --token must be used together\nTo get both, run: skein swarm join-token worker",
     );
   }
+  const remote = flags.join && orFail(parseManagerAddress(flags.join), "install Skein");
   const installation = findInstallation(flags.prefix);
   const settings = planSettings(installation, options, flags);
   const { dataDir, socket, unit } = settings;
   if (unit !== undefined) ensureLingering();
   const build = await writeFiles(installation, settings);
   // A node that joins checks its machine itself, with its ports.
-  const joins = flags.join !== undefined && unit !== undefined;
+  const joins = remote !== undefined && (unit !== undefined || flags.service);
   const checking = joins ? undefined : checkFutureNode(dataDir, settings.options);
+  // A node that `skein join` started is restarted, under systemd if there is a unit now.
+  const starts = (await stopSupervisor(installation)) || joins || unit !== undefined;
   if (unit !== undefined) {
     startSystemdUnit(unit, renderSystemdUnit(installation.runFile, dataDir, isSystemWideInstall()));
-    await awaitWorker(installation);
   }
+  if (starts) await startInstalledNode(installation, settings);
   const host = `unix://${socket}`;
   if (flags.json === true) printJson({ build, dataDir, host, unit, run: installation.runFile });
   else print(`Skein ${build} is installed, with its data in ${dataDir}.`);
@@ -128,13 +133,25 @@ async function install(options: string[], flags: InstallFlags): Promise<void> {
   else printNotice(`For docker: export DOCKER_HOST=${host}`);
   if (checking !== undefined)
     for (const line of formatMachineFindings(await checking)) printNotice(line);
-  if (unit === undefined) return explainStart(installation, flags);
-  printNotice(
-    `The node is running and starts at boot. To see its log, run: ${getJournalCommand()}`,
-  );
-  const { stateDir: _dataDir, ...forJoin } = flags;
-  if (flags.join !== undefined) await joinSwarm(flags.join, { ...forJoin, host });
-  else if (!isMember(settings)) printNotice("Next, run skein swarm init or skein swarm join.");
+  if (!starts) return explainStart(installation, flags);
+  explainRunningNode(installation, settings);
+  if (remote !== undefined) {
+    const api = new ApiClient([socket]);
+    await requestJoin(api, remote, flags);
+    await reportJoined(api, flags, formatOwnCommand(installation));
+  } else if (!isMember(settings)) printNotice("Next, run skein swarm init or skein swarm join.");
+}
+
+/** Installs the program, and starts nothing. */
+export async function installFiles(
+  installation: Installation,
+  flags: InstallFlags,
+): Promise<InstallSettings> {
+  const settings = planSettings(installation, [], flags);
+  await writeFiles(installation, settings);
+  if (linkDockerSocket(settings.socket))
+    printNotice(`Linked ${DOCKER_SOCKET_LINK}, so docker uses this node`);
+  return settings;
 }
 
 /** A reinstall keeps the previous settings unless they are given again. */
@@ -206,6 +223,7 @@ async function writeFiles(installation: Installation, settings: InstallSettings)
   installation.endTrials();
   replaceFile(installation.runFile, renderStartScript(installation, settings));
   chmodSync(installation.runFile, 0o755);
+  writeSupervisorScript(installation, settings);
   linkCommand(installation);
   return program.build;
 }
@@ -219,23 +237,13 @@ function linkCommand(installation: Installation): void {
   printNotice(`Linked the skein command at ${link}`);
 }
 
-async function awaitWorker(installation: Installation): Promise<void> {
-  const deadline = performance.now() + UPGRADE_READY_MS;
-  while (installation.readyWorker() === undefined) {
-    if (performance.now() > deadline)
-      throw new Error(`the node did not start\nRun: ${getJournalCommand()}`);
-    await sleep(MACHINE_POLL_MS);
-  }
-}
-
-function explainStart({ runFile }: Installation, flags: InstallFlags): void {
+function explainStart(installation: Installation, flags: InstallFlags): void {
+  const { runFile } = installation;
   printNotice(
     `The node has no systemd unit and was not started. Have your init system run ${runFile}`,
   );
   printNotice("at boot and whenever it exits, and signal only that process. To start it manually:");
-  printNotice(
-    `    setsid sh -c 'while :; do "$0"; sleep 1; done' ${shellQuote(runFile)} >skein.log 2>&1 &`,
-  );
+  printNotice(`    ${shellQuote(getSupervisorFiles(installation).script)}`);
   if (flags.join === undefined) return;
   const line = `skein swarm join --token ${flags.token} ${flags.join}`;
   throw new CommandError(
@@ -248,6 +256,7 @@ async function uninstall(flags: InstallFlags): Promise<void> {
   const settings = installation.settings();
   if (settings === undefined) throw new Error(`no installation found in ${installation.directory}`);
   await checkUnused(installation, settings);
+  await stopSupervisor(installation);
   if (settings.unit !== undefined && existsSync(settings.unit)) removeSystemdUnit(settings.unit);
   const link = getCommandLinkPath(installation);
   const isLink = lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() === true;
@@ -268,7 +277,7 @@ async function checkUnused(installation: Installation, settings: InstallSettings
   if (running.ok && Array.isArray(running.value) && running.value.length > 0) {
     throw new Error("containers are still running\nStop them first; docker ps lists them.");
   }
-  if (settings.unit === undefined)
+  if (settings.unit === undefined && findSupervisor(installation) === undefined)
     throw new Error("the node is running\nStop it in your init system.");
 }
 

@@ -15,6 +15,7 @@ import { readMessageValues } from "@skein/common/model/message-codes";
 import { PUBLISH_ALL, selectListenAddresses } from "@skein/common/model/publish-addresses";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
+import { findFallbackHost } from "../../local/published-host.ts";
 import { compareNames } from "../../output/order.ts";
 import { createProgressLine, type ProgressLine } from "../../output/progress.ts";
 import { callRoute, getServiceName, getTaskSlot, listTasks } from "../shared/requests.ts";
@@ -193,7 +194,9 @@ async function describeResult(
   progress: ProgressLine,
 ): Promise<ConvergeResult> {
   printNotices(progress, await waitForCertificates(api, service, progress));
-  const host = await fetchPublishedHost(api);
+  const fallback = await findFallbackHost(api, [service]);
+  if (fallback !== undefined) printNotices(progress, [fallback.notice]);
+  const host = fallback === undefined ? await fetchPublishedHost(api) : fallback.host;
   return { text: `${state}: ${line}${host === undefined ? "" : formatServiceUrls(service, host)}` };
 }
 

@@ -6,10 +6,11 @@ import { isNonManagerStatus, type ManagerStatusResponse } from "@skein/common/ap
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { PUBLISH_ADVERTISED, PUBLISH_ALL } from "@skein/common/model/publish-addresses";
 import type { ApiClient } from "../../api/client.ts";
+import { findFallbackHost } from "../../local/published-host.ts";
 import { formatJob } from "../../output/job.ts";
 import { compareNames } from "../../output/order.ts";
 import { callRoute, getServiceName } from "../shared/requests.ts";
-import { printTable } from "../shared/target.ts";
+import { printNotice, printTable } from "../shared/target.ts";
 
 const HEADINGS = ["ID", "NAME", "REPLICAS", "COMMAND", "PORTS"];
 const COMMAND_LETTERS_MAX = 40;
@@ -24,7 +25,9 @@ export async function printServiceTable(
 ): Promise<void> {
   const needsStatus = services.some((row) => row.JobStatus ?? row.Endpoint.Ports?.length);
   const status = needsStatus ? await fetchStatus(api) : undefined;
-  const host = formatPublishHost(status?.cluster.publishAddresses ?? [PUBLISH_ADVERTISED]);
+  const fallback = await findFallbackHost(api, services);
+  const host =
+    fallback?.host ?? formatPublishHost(status?.cluster.publishAddresses ?? [PUBLISH_ADVERTISED]);
   const jobs = new Map(status?.services.map(({ id, job }) => [id, job]));
   const rows = sortServicesByName(services).map((service) => [
     service.ID.slice(0, 12),
@@ -34,6 +37,7 @@ export async function printServiceTable(
     (service.Endpoint.Ports ?? []).map((port) => `${host}:${formatPort(port)}`).join(", "),
   ]);
   printTable(HEADINGS, rows);
+  if (fallback !== undefined) printNotice(fallback.notice);
 }
 
 async function fetchStatus(api: ApiClient): Promise<ManagerStatusResponse | undefined> {

@@ -1,13 +1,18 @@
 /** Shared by all commands: printing, and choosing the target cluster. */
 
+import { existsSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { escapeJsonText } from "@skein/common/json";
 import { fail, ok, type Result } from "@skein/common/result";
+import type { InstallSettings } from "@skein/common/system/install/installation";
 import { ApiClient } from "../../api/client.ts";
 import { findClientContext, readCurrentContextName } from "../../api/contexts.ts";
+import { findHomeDirectory } from "../../api/home.ts";
 import { parseApiHost } from "../../api/host.ts";
 import { connectRemote, formatRemoteApi, type RemoteApi, toRemoteApi } from "../../api/remote.ts";
+import { READY_POLL_MS } from "../../limits.ts";
 import { type ClusterFile, readClusterFile, toSocketPath } from "../../local/cluster-file.ts";
-import { isClusterRunning } from "../../local/is-running.ts";
+import { isClusterRunning, isSocketStale } from "../../local/is-running.ts";
 import {
   findStateDirectory,
   getDefaultStateDirectory,
@@ -16,7 +21,12 @@ import {
 import { isClusterDirectory } from "../../local/state-directory.ts";
 import { formatTable } from "../../output/table.ts";
 import { colours, renderLine, renderText } from "../../output/terminal.ts";
+import { shellQuote } from "../../output/text.ts";
 import { findInstallation } from "../../server/paths.ts";
+import { suggestInstalledNode, suggestNodeStart } from "../../server/remedies.ts";
+
+/** Longer than the pause before systemd or the supervisor restarts an installed node. */
+const RESTART_WAIT_MS = 1500;
 
 export interface GlobalFlags {
   readonly stateDir?: string;
@@ -127,15 +137,53 @@ function resolveHost(host: string, from: string): Result<Target, string> {
 }
 
 /** Returns the target cluster's state directory, for commands that act on this machine. */
-export function resolveStateDir(options: GlobalFlags, what: string): string {
+export function resolveStateDir(
+  options: GlobalFlags,
+  what: string,
+  serverRemedy: string = TRY_LOCALLY,
+): string {
   const found = orFail(resolveTarget(options), what);
-  if (found.kind === "local") return found.stateDir;
-  const stateDir = found.kind === "socket" ? findStateDirectory(found.socket) : undefined;
-  if (stateDir !== undefined && isClusterDirectory(stateDir)) return stateDir;
-  throw new CommandError(
-    `Cannot ${what}: ${found.from} is ${formatRemoteApi(found)}, ` +
-      "which is not a local cluster\nUse --cluster or --state-dir.",
+  const refuse = (reason: string): Error => new CommandError(`Cannot ${what}: ${reason}`);
+  const onServer = `this machine has an installed node, not a local cluster\n${serverRemedy}`;
+  const installed = findInstalledSettings();
+  if (found.kind === "local") {
+    const isServer = installed && !namesTarget(options) && !isClusterDirectory(found.stateDir);
+    if (isServer) throw refuse(onServer);
+    return found.stateDir;
+  }
+  if (found.kind === "socket") {
+    if (found.socket === installed?.socket) throw refuse(onServer);
+    const stateDir = findStateDirectory(found.socket);
+    // SKEIN_HOST outlives a cluster that was deleted.
+    const isDeleted = !namesApi(options) && !existsSync(stateDir);
+    if (isDeleted || isClusterDirectory(stateDir)) return stateDir;
+  }
+  throw refuse(
+    `${found.from} is ${formatRemoteApi(found)}, which is not a local cluster\n` +
+      "Use --cluster or --state-dir.",
   );
+}
+
+/** A default cluster would take the commands that now go to the installed node. */
+const TRY_LOCALLY =
+  "To try it on a local cluster, run: " +
+  'skein up --detach --cluster test && eval "$(skein env --cluster test)"';
+
+function namesTarget(options: GlobalFlags): boolean {
+  return namesApi(options) || (options.stateDir ?? options.cluster) !== undefined;
+}
+
+function findInstalledSettings(): InstallSettings | undefined {
+  // Without a home directory there is no installation, and the search would throw.
+  return findHomeDirectory(process.env["HOME"]) === undefined
+    ? undefined
+    : findInstallation().settings();
+}
+
+/** The flag that selects the same local cluster in a suggested command, after a space. */
+export function formatClusterFlag({ stateDir, cluster }: GlobalFlags): string {
+  if (stateDir !== undefined) return ` --state-dir ${shellQuote(resolveStateDirectory(stateDir))}`;
+  return cluster === undefined ? "" : ` --cluster ${shellQuote(cluster)}`;
 }
 
 /** Like `resolveStateDir`, but only a flag may name a remote cluster. For `up` and `env`. */
@@ -172,23 +220,52 @@ export async function tryConnectApi(
 ): Promise<Result<ApiClient, string>> {
   const found = resolveTarget(options);
   if (!found.ok) return found;
-  if (found.value.kind !== "local") return connectRemote(found.value, canPrompt);
-  const local = await connectLocal(found.value.stateDir);
+  const target = found.value;
+  const api = await connectTarget(target, options, canPrompt);
+  if (api.ok || namesTarget(options)) return api;
+  const installed = findInstalledSettings();
+  const hidesInstalled =
+    target.kind === "local"
+      ? isClusterDirectory(target.stateDir)
+      : target.kind === "socket" && target.socket !== installed?.socket;
+  return installed && hidesInstalled
+    ? fail(`${api.error}\n${suggestInstalledNode(installed)}`)
+    : api;
+}
+
+async function connectTarget(
+  target: Target,
+  options: GlobalFlags,
+  canPrompt: boolean,
+): Promise<Result<ApiClient, string>> {
+  if (target.kind !== "local") return connectRemote(target, canPrompt);
+  const local = await connectLocal(target.stateDir);
   const docker = process.env["DOCKER_HOST"] ?? "";
   const given = options.stateDir ?? options.cluster ?? options.host ?? hostVariable();
   if (local.ok || (given ?? "") !== "") return local;
   if (docker === "") {
     // Commands for a local cluster that is down must not reach the machine's installed node.
-    const socket = isClusterDirectory(found.value.stateDir)
-      ? undefined
-      : findInstallation().settings()?.socket;
-    return socket === undefined ? local : ok(new ApiClient([socket]));
+    const installed = isClusterDirectory(target.stateDir) ? undefined : findInstalledSettings();
+    return installed === undefined ? local : connectInstalled(installed);
   }
   const named = resolveHost(docker, "DOCKER_HOST");
   if (!named.ok) return named;
   return named.value.kind === "local"
     ? connectLocal(named.value.stateDir)
     : connectRemote(named.value, canPrompt);
+}
+
+/** A node that is restarting gets a moment to come back. */
+async function connectInstalled({ socket }: InstallSettings): Promise<Result<ApiClient, string>> {
+  const installation = findInstallation();
+  const deadline = performance.now() + RESTART_WAIT_MS;
+  while (installation.worker() === undefined && (await isSocketStale(socket))) {
+    if (performance.now() > deadline) {
+      return fail(`the node on this machine is not running\n${suggestNodeStart(installation)}`);
+    }
+    await sleep(READY_POLL_MS);
+  }
+  return ok(new ApiClient([socket]));
 }
 
 async function connectLocal(stateDir: string): Promise<Result<ApiClient, string>> {

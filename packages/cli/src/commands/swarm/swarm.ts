@@ -1,19 +1,18 @@
 /** `skein swarm …`, with Docker's commands and flags. A node joins with one pasted line. */
 
-import { PACKAGE_DOWNLOAD_PATH } from "@skein/common/api/machine-info";
 import { CLUSTER_NAME_LABEL } from "@skein/common/model/cluster";
-import { CLI_SCRIPT_PATH } from "@skein/common/system/install/program-package";
 import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
+import { shellQuote } from "../../output/text.ts";
 import { forceNewRemoteCluster } from "../diagnose/doctor-remote.ts";
-import { checkOwnNode, formatMachineFindings } from "../diagnose/machine-checks.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseCountFlag, parseDurationFlag } from "../shared/flag-parsers.ts";
 import { callApi, callRoute, connectApi } from "../shared/requests.ts";
 import {
   CommandError,
   type GlobalFlags,
+  orFail,
   print,
   printJson,
   printNotice,
@@ -21,17 +20,20 @@ import {
 } from "../shared/target.ts";
 import { type AcmeFlags, addAcmeOptions, toAcmeLabels } from "./acme.ts";
 import { PASSPHRASE_FILE_OPTION, prepareRestoreRequest } from "./backup.ts";
+import { fetchJoinToken, printJoinLine } from "./join-line.ts";
+import {
+  type MembershipFlags,
+  parseManagerAddress,
+  reportJoined,
+  requestJoin,
+  toMembershipBody,
+} from "./join-request.ts";
 import { addLockCommands, printUnlockKey } from "./lock.ts";
+import { connectOwnNode } from "./own-node.ts";
 import { waitForRootRotation } from "./root-rotation.ts";
 
-interface JoinFlags extends GlobalFlags {
+interface JoinFlags extends MembershipFlags {
   readonly name?: string;
-  readonly advertiseAddr?: string;
-  readonly listenAddr?: string;
-  readonly availability?: string;
-  readonly token?: string;
-  readonly apiPort?: number;
-  readonly autolock?: boolean;
   readonly dispatcherHeartbeat?: number;
   readonly publishAddr?: readonly string[];
   readonly fromBackup?: string;
@@ -59,7 +61,6 @@ const PUBLISH_ADDR = [
   "--publish-addr <list>",
   "Addresses on which published ports listen: all, advertised, or IP addresses and CIDR prefixes",
 ] as const;
-const MANAGER_PORT = 2377;
 const ROLES = ["worker", "manager"] as const;
 
 export function addSwarmCommands(program: SkeinCommand): void {
@@ -174,7 +175,7 @@ function warnOfIgnoredOptions(command: Command): void {
 async function init(flags: JoinFlags): Promise<void> {
   if (flags.forceNewCluster === true) return forceNewRemoteCluster(undefined, flags);
   const what = "create a cluster";
-  const api = await connectApi(flags, what);
+  const api = await connectOwnNode(flags, what);
   const { fromBackup, passphraseFile } = flags;
   const Backup =
     fromBackup === undefined ? undefined : await prepareRestoreRequest(fromBackup, passphraseFile);
@@ -186,7 +187,7 @@ async function init(flags: JoinFlags): Promise<void> {
   const request = {
     method: "POST",
     path: "/swarm/init",
-    body: { ...toJoinBody(flags), Spec, Backup },
+    body: { ...toMembershipBody(flags), Spec, Backup },
   } as const;
   // A restore has no timeout, because a backup may hold gigabytes of bundles.
   const id = await callApi(
@@ -199,7 +200,7 @@ async function init(flags: JoinFlags): Promise<void> {
   printText(
     `This machine is now a manager (node ${String(id)}). To add a worker, run on its machine:\n`,
   );
-  await printToken(api, "worker");
+  await printJoinLine(api, "worker", flags);
   if (flags.autolock === true) await printUnlockKey(api);
   if (Backup === undefined && process.getuid?.() === 0) await suggestKernelPlane(api);
 }
@@ -218,19 +219,15 @@ async function suggestKernelPlane(api: ApiClient): Promise<void> {
   );
 }
 
-export async function joinSwarm(remote: string, flags: JoinFlags): Promise<void> {
+async function joinSwarm(address: string, flags: JoinFlags): Promise<void> {
   const what = "join the cluster";
-  const api = await connectApi(flags, what);
-  const RemoteAddrs = [/:\d+$/.test(remote) ? remote : `${remote}:${MANAGER_PORT}`];
-  const body = { ...toJoinBody(flags), RemoteAddrs, JoinToken: flags.token };
-  await callApi(api, { method: "POST", path: "/swarm/join", body }, what);
-  const info = await callRoute(api, "GET /info", what);
-  const nodeId = info.Swarm.NodeID;
-  const role = info.Swarm.ControlAvailable ? "manager" : "worker";
-  if (flags.json === true) printJson({ nodeId, role });
-  else print(`This machine joined as a ${role} (node ${nodeId}).`);
-  const checked = await checkOwnNode(api);
-  for (const line of checked === undefined ? [] : formatMachineFindings(checked)) printNotice(line);
+  const remote = orFail(parseManagerAddress(address), what);
+  const { token = "", advertiseAddr } = flags;
+  const advertise = advertiseAddr === undefined ? [] : ["--advertise-addr", advertiseAddr];
+  const line = ["skein", "join", "--token", token, ...advertise, remote].map(shellQuote).join(" ");
+  const api = await connectOwnNode(flags, what, line);
+  await requestJoin(api, remote, flags);
+  await reportJoined(api, flags);
 }
 
 async function joinToken(role: string, flags: TokenFlags): Promise<void> {
@@ -246,8 +243,8 @@ async function joinToken(role: string, flags: TokenFlags): Promise<void> {
     const query = { [known === "worker" ? "rotateWorkerToken" : "rotateManagerToken"]: "true" };
     await writeSpec(api, { query, what: `rotate the ${role} join token` });
   }
-  if (flags.quiet !== true && flags.json !== true) return printToken(api, known);
-  const token = await fetchToken(api, known);
+  if (flags.quiet !== true && flags.json !== true) return printJoinLine(api, known, flags);
+  const token = await fetchJoinToken(api, known);
   if (flags.json === true) printJson({ role, token });
   else print(token);
 }
@@ -341,52 +338,8 @@ function collectAddresses(value: string, previous: readonly string[] = []): read
   return [...previous, ...value.split(",").map((entry) => entry.trim())];
 }
 
-async function fetchToken(api: ApiClient, role: (typeof ROLES)[number]): Promise<string> {
-  const what = `show the ${role} join token`;
-  const swarm = await callRoute(api, "GET /swarm", what);
-  return role === "worker" ? swarm.JoinTokens.Worker : swarm.JoinTokens.Manager;
-}
-
-async function printToken(api: ApiClient, role: (typeof ROLES)[number]): Promise<void> {
-  const token = await fetchToken(api, role);
-  const info = await callRoute(api, "GET /info", "find this node's address");
-  const node = await callRoute(api, "GET /nodes/{id}", "find this node's address", {
-    id: info.Swarm.NodeID,
-  });
-  const remote = node.ManagerStatus?.Addr ?? "";
-  printText(`    skein swarm join --token ${token} ${remote}\n`);
-  const served = await tryCallRoute(api, "GET /skein/v1/package");
-  // An older manager serves no package.
-  if (!served.ok) return;
-  // This hint goes to stderr, because scripts read the join command from stdout.
-  printNotice("On a machine with Node.js and no Skein, this line installs it and joins:\n");
-  printNotice(`    ${buildInstallAndJoinCommand(remote, token, served.value.sha256)}\n`);
-}
-
 function toDispatcherConfig({ dispatcherHeartbeat: ms }: UpdateFlags | JoinFlags): object {
   if (ms === 0)
     throw new CommandError("Cannot set --dispatcher-heartbeat to 0\nUse a period such as 5s.");
   return ms === undefined ? {} : { HeartbeatPeriod: ms * 1_000_000 };
-}
-
-function toJoinBody(flags: JoinFlags): object {
-  return {
-    AdvertiseAddr: flags.advertiseAddr ?? "",
-    ListenAddr: flags.listenAddr ?? "",
-    Availability: flags.availability ?? "active",
-    ApiPort: flags.apiPort ?? 0,
-    AutoLockManagers: flags.autolock === true,
-  };
-}
-
-/** The new machine cannot verify the manager's certificate yet, so it checks the file's digest. */
-function buildInstallAndJoinCommand(remote: string, token: string, sha256: string): string {
-  const steps = [
-    'cd "$(mktemp -d)"',
-    `curl -fsSkO https://${remote}${PACKAGE_DOWNLOAD_PATH}`,
-    `echo "${sha256}  skein.tgz" | sha256sum -c`,
-    "tar xzf skein.tgz",
-    `node package/${CLI_SCRIPT_PATH} install --join ${remote} --token ${token}`,
-  ];
-  return `(${steps.join(" && ")})`;
 }

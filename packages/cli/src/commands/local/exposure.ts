@@ -1,0 +1,30 @@
+/** Tells the user of `skein up` what other machines can reach, if anything. */
+import { MAPPED_PORTS_PER_NODE } from "@skein/common/model/port-map";
+import type { ApiClient } from "../../api/client.ts";
+import { readPortMap } from "../../local/advertise.ts";
+import type { ClusterFile } from "../../local/cluster-file.ts";
+import { expandListenAddress } from "../../local/machine-addresses.ts";
+import { type GlobalFlags, print, printNotice, printText } from "../shared/target.ts";
+import { explainClosedCluster, printJoinLine } from "../swarm/join-line.ts";
+
+/** The join line has a secret, so it is printed only if the flag was given this time. */
+export async function printExposure(
+  api: ApiClient,
+  { stateDir, file }: { readonly stateDir: string; readonly file: ClusterFile },
+  flags: GlobalFlags & { readonly advertiseAddr?: string },
+): Promise<void> {
+  const hosts = expandListenAddress(file.launcher?.listen ?? "").join(", ");
+  if (hosts !== "") print(`Published TCP ports also listen on ${hosts}.`);
+  const map = readPortMap(stateDir, file);
+  if (map === undefined) return;
+  const closed = explainClosedCluster(map, flags);
+  if (closed !== undefined) return printNotice(closed);
+  const last = map.firstPort + file.nodes.length * MAPPED_PORTS_PER_NODE - 1;
+  print(`Other machines can join at ${map.address}, TCP ports ${map.firstPort} to ${last}.`);
+  if (flags.advertiseAddr === undefined) return;
+  print("A machine that joins serves all published ports on its own network address.");
+  if (hosts === "") print("On this machine they stay on loopback.");
+  printText("\nTo add a worker, run on its machine:\n");
+  await printJoinLine(api, "worker", flags);
+  print("Start services with --bundle or --image, so that their files reach that machine.");
+}

@@ -1,0 +1,190 @@
+/** `skein join` makes this machine a node in one step, and `skein leave` undoes that. */
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { SELF_NODE_ID } from "@skein/common/api/machine-info";
+import type { NodeConfig } from "@skein/common/model/node-config";
+import { readNodeConfigFile } from "@skein/common/system/config/node-file";
+import { replaceFile } from "@skein/common/system/fs/replace-file";
+import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
+import { parseJoinToken } from "@skein/common/trust/join-token";
+import { ApiClient } from "../../api/client.ts";
+import { CLUSTER_READY_TIMEOUT_MS } from "../../limits.ts";
+import { readPortMap } from "../../local/advertise.ts";
+import { MACHINE_POLL_MS } from "../../server/limits.ts";
+import { fetchMachineReport } from "../../server/machines.ts";
+import { findInstallation } from "../../server/paths.ts";
+import { endInstalledWorker, stopSupervisor } from "../../server/supervisor.ts";
+import type { SkeinCommand } from "../shared/command.ts";
+import { callApi } from "../shared/requests.ts";
+import {
+  findLocalCluster,
+  type GlobalFlags,
+  orFail,
+  print,
+  printJson,
+  printNotice,
+} from "../shared/target.ts";
+import { parseManagerAddress, reportJoined, requestJoin } from "../swarm/join-request.ts";
+import { installFiles, PREFIX_HELP, rethrowAs } from "./install.ts";
+import { explainRunningNode, formatOwnCommand, startInstalledNode } from "./running-node.ts";
+
+interface JoinFlags extends GlobalFlags {
+  readonly token?: string;
+  readonly advertiseAddr?: string;
+  readonly prefix?: string;
+}
+type LeaveFlags = GlobalFlags & { readonly force?: boolean; readonly prefix?: string };
+
+const JOIN = "join the cluster";
+const LEAVE = "leave the cluster";
+const GET_LINE = "To get the line, run on the cluster's machine: skein swarm join-token worker";
+
+export function addJoinCommands(program: SkeinCommand): void {
+  program
+    .subcommand("join [host:port]", "Start a node on this machine and join a cluster")
+    .option("--token <token>", "Join token from skein swarm join-token")
+    .option("--advertise-addr <host[:port]>", "Address that other nodes use to reach this node")
+    .option("--prefix <dir>", PREFIX_HELP)
+    .examples("skein join --token SWMTKN-1-… 10.0.0.1:2377")
+    .run((address: string | undefined, flags: JoinFlags) =>
+      joinCluster(address, flags).catch(rethrowAs(JOIN)),
+    );
+  program
+    .subcommand("leave", "Leave the cluster and stop the node that join started")
+    .option("-f, --force", "Leave even if this node is a manager")
+    .option("--prefix <dir>", PREFIX_HELP)
+    .examples("skein leave")
+    .run((flags: LeaveFlags) => leaveCluster(flags).catch(rethrowAs(LEAVE)));
+}
+
+async function joinCluster(address: string | undefined, flags: JoinFlags): Promise<void> {
+  checkNoOtherTarget(flags, "join");
+  if (address === undefined || flags.token === undefined) {
+    throw new Error(`it needs a token and a manager's address\n${GET_LINE}`);
+  }
+  if (process.platform !== "linux") throw new Error("only a Linux machine can join");
+  const remote = orFail(parseManagerAddress(address), JOIN);
+  checkOtherMachine(remote, flags);
+  const root = await fetchClusterRoot(remote, flags.token);
+  const installation = findInstallation(flags.prefix);
+  const previous = installation.settings();
+  const member = previous && readNodeConfigFile(previous.dataDir);
+  const wasRunning = installation.worker() !== undefined;
+  const settings =
+    previous !== undefined && (member !== undefined || wasRunning)
+      ? previous
+      : await installFiles(installation, { ...flags, service: false });
+  if (member !== undefined) await prepareReturn(installation, settings, { member, remote, root });
+  await startInstalledNode(installation, settings, wasRunning);
+  const api = new ApiClient([settings.socket]);
+  try {
+    if (member === undefined) await requestJoin(api, remote, flags);
+  } catch (error) {
+    if (!wasRunning) await stopSupervisor(installation);
+    throw error;
+  }
+  await waitForLeader(api, formatOwnCommand(installation));
+  await reportJoined(api, flags, formatOwnCommand(installation));
+  explainRunningNode(installation, settings);
+}
+
+function checkNoOtherTarget({ host, context, cluster }: GlobalFlags, verb: string): void {
+  if ((host ?? context ?? cluster) === undefined) return;
+  throw new Error(`skein ${verb} acts on this machine only\nUse skein swarm ${verb}.`);
+}
+
+/** The line is easily pasted into the terminal that printed it. */
+function checkOtherMachine(remote: string, { advertiseAddr }: JoinFlags): void {
+  const local = findLocalCluster({});
+  if (local === undefined || advertiseAddr !== undefined) return;
+  const { stateDir, file } = local;
+  const own = [readPortMap(stateDir, file), ...file.nodes];
+  if (!own.some((each) => remote.startsWith(`${each?.address}:`))) return;
+  const workers = file.nodes.filter(({ role }) => role === "worker").length;
+  throw new Error(
+    "it runs on this machine, and this line is for another one\n" +
+      `To add a worker here, run: skein up --detach --workers ${workers + 1}`,
+  );
+}
+
+/** Finds a wrong address or token before anything is installed. Sends no secret. */
+async function fetchClusterRoot(remote: string, token: string): Promise<string> {
+  const parsed = parseJoinToken(token);
+  if (!parsed.ok) throw new Error(`${parsed.error}\n${GET_LINE}`);
+  const { fetchRootCertificate } = await import("@skein/common/system/tls/ca-client");
+  const root = await fetchRootCertificate(remote, parsed.value.digest);
+  if (root.ok) return root.value;
+  const { code, message } = root.error;
+  const check = code === "unreachable" ? "Check that no firewall blocks that port. " : "";
+  throw new Error(`${message}\n${check}${GET_LINE}`);
+}
+
+interface Return {
+  readonly member: NodeConfig;
+  readonly remote: string;
+  /** The root certificate that `remote` serves. */
+  readonly root: string;
+}
+
+/** A node that has joined before keeps its identity, and follows a local cluster's new address. */
+async function prepareReturn(
+  installation: Installation,
+  { dataDir }: InstallSettings,
+  { member, remote, root }: Return,
+): Promise<void> {
+  const { readNodeIdentity } = await import("@skein/common/system/tls/identity");
+  const identity = readNodeIdentity(join(dataDir, "identity"));
+  if (!identity.ok) throw new Error(identity.error.reason);
+  if (!identity.value.caPem.includes(root.trim())) {
+    const leave = `${formatOwnCommand(installation)} leave`;
+    throw new Error(`this machine is in another cluster\nRun: ${leave}`);
+  }
+  const [address = ""] = remote.split(":");
+  const { portMap, managers } = member;
+  if (portMap === undefined || portMap.address === address || managers.includes(remote)) return;
+  const moved = { ...member, portMap: { ...portMap, address } };
+  replaceFile(join(dataDir, "node.json"), `${JSON.stringify(moved, null, 2)}\n`);
+  await endInstalledWorker(installation);
+}
+
+async function waitForLeader(api: ApiClient, skein: string): Promise<void> {
+  const deadline = performance.now() + CLUSTER_READY_TIMEOUT_MS;
+  while (performance.now() < deadline) {
+    const report = await fetchMachineReport(api, SELF_NODE_ID);
+    if (report.ok && report.value.connected) return;
+    await sleep(MACHINE_POLL_MS);
+  }
+  throw new Error(
+    "the node runs, but has no contact with the leader\n" +
+      "Check that no firewall blocks the managers' ports. " +
+      `If the node was removed from the cluster, run: ${skein} leave`,
+  );
+}
+
+async function leaveCluster(flags: LeaveFlags): Promise<void> {
+  checkNoOtherTarget(flags, "leave");
+  const installation = findInstallation(flags.prefix);
+  const settings = installation.settings();
+  if (settings === undefined) throw new Error("this machine has not joined one");
+  const { dataDir, socket } = settings;
+  const member = readNodeConfigFile(dataDir);
+  const api = new ApiClient([socket]);
+  if (member !== undefined) {
+    // Only the node can stop its tasks, which may have outlived it.
+    await startInstalledNode(installation, settings);
+    const query: Record<string, string> = flags.force === true ? { force: "1" } : {};
+    await callApi(api, { method: "POST", path: "/swarm/leave", query }, LEAVE);
+  }
+  // A manager responds before it has left. This request waits for that.
+  const running = await api.call({ method: "GET", path: "/containers/json", once: true });
+  const hasContainers = running.ok && Array.isArray(running.value) && running.value.length > 0;
+  if (!hasContainers) await stopSupervisor(installation);
+  const stopped = installation.worker() === undefined;
+  if (flags.json === true) return printJson({ left: member !== undefined, stopped });
+  const keeper = hasContainers ? "for its containers" : "under the init system";
+  const state = stopped ? "is stopped" : `keeps running ${keeper}`;
+  print(`This machine ${member ? "left the" : "is in no"} cluster. Its node ${state}.`);
+  if (member === undefined) return;
+  printNotice(`Volumes remain in ${dataDir}.`);
+  printNotice(`To remove the node from the list, run on a manager: skein node rm ${member.nodeId}`);
+}

@@ -1,0 +1,65 @@
+/** Starts the installed node, and tells the user how it runs. */
+import { existsSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { UPGRADE_READY_MS } from "@skein/common/limits";
+import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
+import { hasSystemd } from "@skein/common/system/process/systemd";
+import { getLogoutWarning } from "../../local/logout.ts";
+import { shellQuote } from "../../output/text.ts";
+import { MACHINE_POLL_MS } from "../../server/limits.ts";
+import { findInstallation, getCommandLinkPath, getSupervisorFiles } from "../../server/paths.ts";
+import {
+  findSupervisor,
+  getSupervisorLogPath,
+  startSupervisor,
+  stopSupervisor,
+} from "../../server/supervisor.ts";
+import { getJournalCommand, resumeSystemdUnit } from "../../server/systemd.ts";
+import { printNotice } from "../shared/target.ts";
+
+/** Waits until it is ready. With `isSupervised`, something else starts it. */
+export async function startInstalledNode(
+  installation: Installation,
+  settings: InstallSettings,
+  isSupervised: boolean = installation.worker() !== undefined,
+): Promise<void> {
+  if (settings.unit !== undefined) resumeSystemdUnit();
+  else if (!isSupervised) startSupervisor(installation, settings);
+  const deadline = performance.now() + UPGRADE_READY_MS;
+  while (installation.readyWorker() === undefined) {
+    if (performance.now() > deadline) {
+      if (!isSupervised) await stopSupervisor(installation);
+      throw new Error(`the node did not start\nRun: ${formatLogCommand(settings)}`);
+    }
+    await sleep(MACHINE_POLL_MS);
+  }
+}
+
+export function explainRunningNode(installation: Installation, settings: InstallSettings): void {
+  const log = `To see its log, run: ${formatLogCommand(settings)}`;
+  if (settings.unit !== undefined)
+    return printNotice(`The node is running and starts at boot. ${log}`);
+  if (findSupervisor(installation) === undefined) return;
+  const skein = formatOwnCommand(installation);
+  const cron = `@reboot ${shellQuote(getSupervisorFiles(installation).script)}`;
+  const boot = hasSystemd() ? `run: ${skein} install` : `add this line with crontab -e: ${cron}`;
+  printNotice(`The node runs in the background. ${log}`);
+  printNotice(`To stop it and leave the cluster, run: ${skein} leave`);
+  printNotice(`To start it at boot, ${boot}`);
+  const logout = getLogoutWarning();
+  if (logout !== undefined) printNotice(logout);
+}
+
+/** "skein" if the shell finds one that uses this installation, or else the installed command. */
+export function formatOwnCommand(installation: Installation): string {
+  const directories = (process.env["PATH"] ?? "").split(delimiter);
+  const isOnPath = directories.some((directory) => existsSync(join(directory, "skein")));
+  const isDefault = findInstallation().directory === installation.directory;
+  return isOnPath && isDefault ? "skein" : shellQuote(getCommandLinkPath(installation));
+}
+
+function formatLogCommand(settings: InstallSettings): string {
+  if (settings.unit !== undefined) return getJournalCommand();
+  return `tail ${shellQuote(getSupervisorLogPath(settings))}`;
+}

@@ -1,0 +1,76 @@
+/** Prints the line that joins another machine to the cluster. */
+import { PACKAGE_DOWNLOAD_PATH } from "@skein/common/api/machine-info";
+import { type PortMap, toMappedAddress } from "@skein/common/model/port-map";
+import { CLI_SCRIPT_PATH } from "@skein/common/system/install/program-package";
+import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
+import { readPortMap } from "../../local/advertise.ts";
+import { hasMachineAddress, listMachineAddresses } from "../../local/machine-addresses.ts";
+import { findClusterOfApi } from "../../local/published-host.ts";
+import { callRoute } from "../shared/requests.ts";
+import { formatClusterFlag, type GlobalFlags, printNotice, printText } from "../shared/target.ts";
+
+type Role = "worker" | "manager";
+
+export async function fetchJoinToken(api: ApiClient, role: Role): Promise<string> {
+  const swarm = await callRoute(api, "GET /swarm", `show the ${role} join token`);
+  return role === "worker" ? swarm.JoinTokens.Worker : swarm.JoinTokens.Manager;
+}
+
+/** Only the join command goes to stdout, because scripts read it there. */
+export async function printJoinLine(api: ApiClient, role: Role, flags: GlobalFlags): Promise<void> {
+  const token = await fetchJoinToken(api, role);
+  const what = "find this node's address";
+  const info = await callRoute(api, "GET /info", what);
+  const node = await callRoute(api, "GET /nodes/{id}", what, { id: info.Swarm.NodeID });
+  const own = node.ManagerStatus?.Addr ?? "";
+  const local = findClusterOfApi(api);
+  if (local === undefined) {
+    printText(`    skein swarm join --token ${token} ${own}\n`);
+    printNotice("If no node runs on that machine yet, use skein join with the same arguments.");
+    return printDownloadLine(api, own, `install --join ${own} --token ${token}`);
+  }
+  const map = readPortMap(local.stateDir, local.file);
+  const closed = explainClosedCluster(map, flags);
+  if (closed !== undefined) {
+    printText(`    skein swarm join --token ${token} ${own}\n`);
+    return printNotice(closed);
+  }
+  const remote = toMappedAddress(map, own) ?? own;
+  printText(`    skein join --token ${token} ${remote}\n`);
+  await printDownloadLine(api, remote, `join --token ${token} ${remote}`);
+}
+
+/** Returns undefined if other machines can reach the local cluster. */
+export function explainClosedCluster(
+  map: PortMap | undefined,
+  flags: GlobalFlags,
+): string | undefined {
+  if (map !== undefined && hasMachineAddress(map.address)) return undefined;
+  const why =
+    map === undefined
+      ? "it listens on loopback only"
+      : `this machine no longer has the address ${map.address}`;
+  return `Other machines cannot reach this local cluster: ${why}.\nRun: ${suggestAdvertise(flags)}`;
+}
+
+export function suggestAdvertise(flags: GlobalFlags): string {
+  const address = listMachineAddresses()[0]?.address ?? "ADDRESS";
+  return `skein up --detach${formatClusterFlag(flags)} --advertise-addr ${address}`;
+}
+
+/** The new machine cannot verify the manager's certificate yet, so it checks the file's digest. */
+async function printDownloadLine(api: ApiClient, remote: string, command: string): Promise<void> {
+  const served = await tryCallRoute(api, "GET /skein/v1/package");
+  // An older manager serves no package.
+  if (!served.ok) return;
+  const steps = [
+    'cd "$(mktemp -d)"',
+    `curl -fsSkO https://${remote}${PACKAGE_DOWNLOAD_PATH}`,
+    `echo "${served.value.sha256}  skein.tgz" | sha256sum -c`,
+    "tar xzf skein.tgz",
+    `node package/${CLI_SCRIPT_PATH} ${command}`,
+  ];
+  printNotice("On a machine with Node.js and no Skein, this line installs it and joins:\n");
+  printNotice(`    (${steps.join(" && ")})\n`);
+}

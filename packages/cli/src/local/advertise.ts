@@ -1,0 +1,114 @@
+/** Opens a running local cluster to other machines, or closes it (common/model/port-map.ts). */
+import { connect } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  MAPPED_PORTS_MAX,
+  MAPPED_PORTS_PER_NODE,
+  type PortMap,
+  toMappedAddress,
+} from "@skein/common/model/port-map";
+import { fail, ok, type Result } from "@skein/common/result";
+import { CLUSTER_READY_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
+import { checkEndpointsFree } from "./address-claim.ts";
+import type { ClusterFile } from "./cluster-file.ts";
+import { readNodeConfig, readNodeConfigs, writeNodeConfig } from "./create.ts";
+import type { Launcher } from "./launcher.ts";
+import { getNodeEndpoint, getPortPlan, listNodePorts, NODE_PORT_CHOICES } from "./layout.ts";
+import type { MachineAddress } from "./machine-addresses.ts";
+
+/** The value of `--advertise-addr` that closes the cluster. */
+export const ADVERTISE_NONE = "none";
+const FIRST_PORT_MAX = 65_536 - MAPPED_PORTS_MAX;
+
+/** Turns ADDRESS[:PORT] or INTERFACE[:PORT] into ADDRESS[:PORT]. */
+export function resolveAdvertiseAddress(
+  text: string,
+  own: readonly MachineAddress[],
+): Result<string, string> {
+  if (text === ADVERTISE_NONE) return ok(text);
+  const [, host = text, port] = /^([^:]*):(\d+)$/.exec(text) ?? [];
+  const found = own.find(({ device, address }) => host === device || host === address);
+  if (found === undefined) {
+    const list = own.map(({ device, address }) => `${address} (${device})`).join(" or ");
+    const remedy = list === "" ? "Connect this machine to a network first." : `Use ${list}.`;
+    return fail(`${host} is not an IPv4 address of this machine that others can reach\n${remedy}`);
+  }
+  if (port === undefined) return ok(found.address);
+  if (Number(port) >= 1024 && Number(port) <= FIRST_PORT_MAX) return ok(`${found.address}:${port}`);
+  return fail(`port ${port} is out of range\nUse a port from 1024 to ${FIRST_PORT_MAX}.`);
+}
+
+/** Returns undefined if the cluster is on loopback only. */
+export function readPortMap(stateDir: string, { nodes }: ClusterFile): PortMap | undefined {
+  const config = readNodeConfig(stateDir, nodes[0]?.name ?? "");
+  return config.ok ? config.value.portMap : undefined;
+}
+
+/** `wanted` comes from `resolveAdvertiseAddress`. Returns the failure. */
+export async function advertiseCluster(
+  launcher: Launcher,
+  stateDir: string,
+  wanted: string,
+): Promise<string | undefined> {
+  const chosen = await choosePortMap(stateDir, launcher.file, wanted);
+  if (!chosen.ok) return chosen.error;
+  const portMap = chosen.value;
+  const configs = readNodeConfigs(stateDir, launcher.file);
+  if (!configs.ok) return configs.error;
+  for (const { portMap: _old, ...config } of configs.value) {
+    writeNodeConfig(stateDir, { ...config, ...(portMap && { portMap }) });
+  }
+  launcher.broadcast({ kind: "port-map", ...(portMap && { portMap }) });
+  const deadline = performance.now() + CLUSTER_READY_TIMEOUT_MS;
+  for (const config of configs.value) {
+    for (const port of listNodePorts(config)) {
+      const own = `${config.address}:${port}`;
+      const mapped = toMappedAddress(portMap, own);
+      while (mapped !== undefined && !(await isListening(mapped)) && (await isListening(own))) {
+        if (performance.now() > deadline) return `${config.name} cannot listen at ${mapped}`;
+        await sleep(READY_POLL_MS);
+      }
+    }
+  }
+  return undefined;
+}
+
+async function choosePortMap(
+  stateDir: string,
+  { index, nodes, plane }: ClusterFile,
+  wanted: string,
+): Promise<Result<PortMap | undefined, string>> {
+  if (wanted === ADVERTISE_NONE) return ok(undefined);
+  if (plane !== undefined) {
+    const remedy = "Start another one with --cluster NAME and without --plane.";
+    return fail(`other machines cannot join a local cluster on the ${plane} plane\n${remedy}`);
+  }
+  const first = readNodeConfig(stateDir, nodes[0]?.name ?? "");
+  if (!first.ok) return first;
+  const current = first.value.portMap;
+  const [address = "", port = current?.firstPort] = wanted.split(":");
+  if (current?.address === address && current.firstPort === Number(port)) return ok(current);
+  const firstNode = getNodeEndpoint(index, getPortPlan(first.value), 0);
+  const usual = NODE_PORT_CHOICES.map(({ managerPort }) => managerPort);
+  let problem: string | undefined;
+  for (const firstPort of port === undefined ? usual : [Number(port)]) {
+    const length = nodes.length * MAPPED_PORTS_PER_NODE;
+    const range = Array.from({ length }, (_, at) => `${address}:${firstPort + at}`);
+    problem = await checkEndpointsFree(range);
+    if (problem === undefined) return ok({ address, firstPort, firstNode });
+  }
+  return fail(`${problem}\nChoose another first port with --advertise-addr ${address}:PORT.`);
+}
+
+/** The address is on this machine, so the answer comes at once unless a firewall drops it. */
+function isListening(address: string): Promise<boolean> {
+  const [host = "", port] = address.split(":");
+  return new Promise((resolve) => {
+    const socket = connect({ host, port: Number(port), timeout: 1000 });
+    const end = (isOpen: boolean) => (): void => {
+      socket.destroy();
+      resolve(isOpen);
+    };
+    socket.on("connect", end(true)).on("error", end(false)).on("timeout", end(false));
+  });
+}

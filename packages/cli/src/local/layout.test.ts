@@ -1,0 +1,21 @@
+import { expect } from "chai";
+import { planNewNodes } from "./layout.ts";
+
+describe("the nodes that up adds", () => {
+  const manager = { name: "manager-1", role: "manager" } as const;
+
+  it("are none unless a larger size is given", () => {
+    expect(planNewNodes([manager], {})).to.deep.equal([]);
+    expect(planNewNodes([manager], { managers: 1, workers: 0 })).to.deep.equal([]);
+  });
+
+  it("do not take the name of a promoted worker", () => {
+    const added = planNewNodes([manager, { name: "worker-1", role: "manager" }], { workers: 2 });
+    expect(added.map(({ name }) => name)).to.deep.equal(["worker-2", "worker-3"]);
+  });
+
+  it("include active managers only if there are no workers", () => {
+    const plan = (workers: number) => planNewNodes([manager], { managers: 2, workers })[0];
+    expect([plan(0)?.availability, plan(1)?.availability]).to.deep.equal(["active", "drain"]);
+  });
+});

@@ -1,0 +1,67 @@
+/** Finds an address at which a local cluster's published ports answer now. */
+import type { ApiService } from "@skein/common/api/objects";
+import { SHARED_LOOPBACK } from "@skein/common/model/shared-loopback";
+import type { ApiClient } from "../api/client.ts";
+import { type ClusterFile, readClusterFile } from "./cluster-file.ts";
+import { sendLauncherRequest } from "./control.ts";
+import { getLocalNodeStates } from "./node-state.ts";
+import { findStateDirectory, getLauncherSocketPath } from "./paths.ts";
+import { listLiveNodePids } from "./processes.ts";
+import { resolveSocketDirectory } from "./state-directory.ts";
+
+/** A launcher answers in milliseconds, unless the machine is overloaded. */
+const LAUNCHER_TIMEOUT_MS = 10_000;
+
+export interface FallbackHost {
+  /** A running node's own address. Undefined where all nodes share 127.0.0.1. */
+  readonly host: string | undefined;
+  /** Why 127.0.0.1 is not used, and the remedy. */
+  readonly notice: string;
+}
+
+/** Returns undefined if 127.0.0.1 serves the ports, or `api` is not a local cluster's. */
+export async function findFallbackHost(
+  api: ApiClient,
+  services: readonly ApiService[],
+): Promise<FallbackHost | undefined> {
+  const ports = services
+    .flatMap(({ Endpoint }) => Endpoint.Ports ?? [])
+    .flatMap(({ PublishedPort }) => PublishedPort ?? []);
+  const local = ports.length === 0 ? undefined : findClusterOfApi(api);
+  if (local === undefined) return undefined;
+  const { stateDir, file } = local;
+  const notice = await checkLauncher(stateDir, ports);
+  if (notice === undefined) return undefined;
+  const states = getLocalNodeStates(file, new Map());
+  const serving = file.nodes.find(
+    (node) =>
+      node.address !== SHARED_LOOPBACK &&
+      states[node.name] === "running" &&
+      listLiveNodePids(stateDir, node).includes(node.pids.worker ?? 0),
+  );
+  return { host: serving?.address, notice };
+}
+
+/** Returns the local cluster whose socket the client uses, if any. */
+export function findClusterOfApi({
+  endpoints: [socket],
+}: ApiClient): { readonly stateDir: string; readonly file: ClusterFile } | undefined {
+  if (typeof socket !== "string") return undefined;
+  const stateDir = findStateDirectory(socket);
+  const file = readClusterFile(stateDir);
+  return file.ok ? { stateDir, file: file.value } : undefined;
+}
+
+async function checkLauncher(
+  stateDir: string,
+  ports: readonly number[],
+): Promise<string | undefined> {
+  const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
+  const response = await sendLauncherRequest(path, { do: "problems" }, LAUNCHER_TIMEOUT_MS);
+  if (response?.ok !== true) {
+    return "The launcher is not running, so 127.0.0.1 serves no new port.\nRun: skein up --detach";
+  }
+  return response.message
+    .split("\n")
+    .find((line) => ports.some((port) => line.startsWith(`127.0.0.1:${port} `)));
+}

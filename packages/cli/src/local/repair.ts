@@ -1,0 +1,93 @@
+/** What `skein up` does to a cluster that is already running. */
+
+import { tryParseJson } from "@skein/common/json";
+import { killProcess } from "@skein/common/system/process/kill";
+import { CLUSTER_READY_TIMEOUT_MS, LOCAL_NODES_MAX } from "../limits.ts";
+import { ADVERTISE_NONE } from "./advertise.ts";
+import type { ClusterFile } from "./cluster-file.ts";
+import {
+  type ClusterChange,
+  type LauncherRequest,
+  type LauncherResponse,
+  MALFORMED_REQUEST_PREFIX,
+  sendLauncherRequest,
+} from "./control.ts";
+import { planNewNodes } from "./layout.ts";
+import { resumeNode } from "./nodes.ts";
+import { getReadyTimeoutMs, waitForNodesReady } from "./nodes-ready.ts";
+import { listNodeProcessKinds } from "./own-manager.ts";
+import { getLauncherSocketPath } from "./paths.ts";
+import { listLiveClusterPids, listLiveNodePids, waitForProcessExit } from "./processes.ts";
+import { resolveSocketDirectory } from "./state-directory.ts";
+
+export interface RepairOptions extends ClusterChange {
+  readonly stateDir: string;
+  readonly warn: (line: string) => void;
+}
+
+/** Has the launcher bring every node back, and then apply the options. Returns the failure. */
+export async function repairCluster(
+  options: RepairOptions,
+  file: ClusterFile,
+): Promise<string | undefined> {
+  const { stateDir, warn, managers, workers, advertise, listen } = options;
+  // Closing must also work if a node cannot be repaired.
+  if (advertise === ADVERTISE_NONE) await ask(stateDir, { do: "change", advertise });
+  const requests = await planRepairs(stateDir, file);
+  for (const response of await Promise.all(requests.map((each) => ask(stateDir, each)))) {
+    if (!response.ok) return response.message;
+    warn(response.message);
+  }
+  const notReady = await waitForNodesReady({ file }, { isResumed: true, warn });
+  if (notReady !== undefined) return `${notReady}\nRun: skein doctor`;
+  const isGrowing = planNewNodes(file.nodes, options).length > 0;
+  if (!isGrowing && advertise === undefined && listen === undefined) return undefined;
+  const change = { do: "change", managers, workers, advertise, listen } as const;
+  const { ok, message } = await ask(stateDir, change);
+  if (message.startsWith(MALFORMED_REQUEST_PREFIX)) {
+    return "it was started by an older version\nRun skein down, then try again.";
+  }
+  if (ok && message !== "") warn(message);
+  return ok ? undefined : message;
+}
+
+async function planRepairs(
+  stateDir: string,
+  { nodes }: ClusterFile,
+): Promise<readonly LauncherRequest[]> {
+  const { message } = await ask(stateDir, { do: "nodes" });
+  const states = new Map(Object.entries(Object(tryParseJson(message))));
+  const requests: LauncherRequest[] = [];
+  if ([...states.values()].includes("cut")) requests.push({ do: "cut", groups: [] });
+  for (const node of nodes) {
+    if (states.get(node.name) === "frozen") requests.push({ do: "resume", node: node.name });
+    const live = listLiveNodePids(stateDir, node);
+    if (listNodeProcessKinds(stateDir, node).some((kind) => !live.includes(node.pids[kind] ?? 0))) {
+      requests.push({ do: "start", node: node.name });
+    }
+  }
+  return requests;
+}
+
+async function ask(stateDir: string, request: LauncherRequest): Promise<LauncherResponse> {
+  const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
+  // The launcher limits each step of a change itself.
+  const timeoutMs =
+    request.do === "change" ? getReadyTimeoutMs(LOCAL_NODES_MAX) : 2 * CLUSTER_READY_TIMEOUT_MS;
+  const response = await sendLauncherRequest(path, request, timeoutMs);
+  return response ?? { ok: false, message: "its launcher has exited\nRun: skein up" };
+}
+
+/**
+ * Ends the node processes that outlived their launcher, since only a parent can hand them sockets.
+ * After SIGTERM they would stop their tasks. After SIGKILL the next agents adopt those.
+ */
+export async function endOrphanedNodes(stateDir: string, file: ClusterFile): Promise<void> {
+  for (const node of file.nodes) await resumeNode({ stateDir, node });
+  const pids = listLiveClusterPids(stateDir, file);
+  // All stop before one dies, so that no leader sees a worker's death and replaces its tasks.
+  for (const signal of ["SIGSTOP", "SIGKILL"] as const) {
+    for (const pid of pids) killProcess(pid, signal);
+  }
+  await waitForProcessExit(pids);
+}

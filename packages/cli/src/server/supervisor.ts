@@ -1,0 +1,80 @@
+/** Runs an installed node without an init system: a shell loop restarts it whenever it exits. */
+
+import { spawnSync } from "node:child_process";
+import { chmodSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { replaceFile } from "@skein/common/system/fs/replace-file";
+import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
+import { killProcess } from "@skein/common/system/process/kill";
+import { isClusterProcess, isPidAlive, waitForProcessExit } from "../local/processes.ts";
+import { shellQuote } from "../output/text.ts";
+import { MACHINE_POLL_MS } from "./limits.ts";
+import { getSupervisorFiles } from "./paths.ts";
+
+/** A worker gets this long to exit, as under systemd. */
+const WORKER_STOP_MS = 60_000;
+
+export function getSupervisorLogPath({ dataDir }: InstallSettings): string {
+  return join(dataDir, "log");
+}
+
+export function writeSupervisorScript(installation: Installation, settings: InstallSettings): void {
+  const { script } = getSupervisorFiles(installation);
+  replaceFile(script, renderSupervisorScript(installation, settings));
+  chmodSync(script, 0o755);
+}
+
+function renderSupervisorScript(installation: Installation, settings: InstallSettings): string {
+  const { runFile } = installation;
+  return `#!/bin/sh
+# Written by skein install. Starts the node in the background, and again whenever it ends.
+run=${shellQuote(runFile)}
+pid=${shellQuote(getSupervisorFiles(installation).pidFile)}
+log=${shellQuote(getSupervisorLogPath(settings))}
+[ -s "$pid" ] && grep -qsF "$run" "/proc/$(cat "$pid")/cmdline" && exit 0
+cd /
+setsid sh -c 'while [ -e "$0" ]; do sh "$0"; sleep 1; done' "$run" </dev/null >>"$log" 2>&1 &
+echo $! >"$pid"
+`;
+}
+
+export function findSupervisor(installation: Installation): number | undefined {
+  try {
+    const pid = Number(readFileSync(getSupervisorFiles(installation).pidFile, "utf8"));
+    return isClusterProcess(pid, installation.runFile) ? pid : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Does nothing if it runs already. */
+export function startSupervisor(installation: Installation, settings: InstallSettings): void {
+  // An installation of 0.3.0 or earlier lacks the script.
+  writeSupervisorScript(installation, settings);
+  const { script } = getSupervisorFiles(installation);
+  const { status, error, stderr } = spawnSync("/bin/sh", [script], { encoding: "utf8" });
+  if (status !== 0) throw new Error(`${script}: ${error?.message ?? stderr.trim()}`);
+}
+
+/** Also ends the worker, whose tasks keep running. Returns false if there was no supervisor. */
+export async function stopSupervisor(installation: Installation): Promise<boolean> {
+  const pid = findSupervisor(installation);
+  if (pid === undefined) return false;
+  killProcess(pid, "SIGKILL");
+  await waitForProcessExit([pid]);
+  await endInstalledWorker(installation);
+  return true;
+}
+
+/** A supervisor or an init system starts it again. */
+export async function endInstalledWorker(installation: Installation): Promise<void> {
+  const pid = installation.worker();
+  if (pid === undefined) return;
+  killProcess(pid, "SIGTERM");
+  const deadline = performance.now() + WORKER_STOP_MS;
+  while (isPidAlive(pid)) {
+    if (performance.now() > deadline) throw new Error(`the node (pid ${pid}) does not exit`);
+    await sleep(MACHINE_POLL_MS);
+  }
+}
