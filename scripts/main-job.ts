@@ -5,7 +5,6 @@
  *   --from checkout   a fresh clone without `node_modules`, and `npm run up` (the default)
  *   --from tarball    the file of `npm pack`, installed into an empty folder, and `npx skein up`
  *   --from git        the same from the repository's URL
- *   --from readme     the README's commands instead, which must print what it shows
  *   --node DIR        with the Node.js in that directory
  *   --as-user         as an unprivileged user with a home of its own (needs root to become one)
  */
@@ -16,7 +15,6 @@ import { parseArgs } from "node:util";
 import { Experiment } from "./main-job/experiment.ts";
 import { install } from "./main-job/install.ts";
 import { isOrigin, NewUser, ORIGINS } from "./main-job/new-user.ts";
-import { Readme } from "./main-job/readme.ts";
 
 const USER = 64_000;
 const {
@@ -48,7 +46,7 @@ if (node !== undefined) {
 const home = mkdtempSync(join(tmpdir(), "skein-main-job-"));
 if (asUser) chownSync(home, USER, USER);
 const stranger = new NewUser(home, asUser ? USER : undefined, from);
-const experiment = from === "readme" ? new Readme(stranger) : new Experiment(stranger);
+const experiment = new Experiment(stranger);
 let passed = 0;
 let failed = 0;
 

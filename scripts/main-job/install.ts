@@ -15,7 +15,7 @@ export async function install(stranger: NewUser, origin: Origin): Promise<void> 
   }
   mkdirSync(folder);
   stranger.own();
-  if (origin === "readme" || origin === "checkout") {
+  if (origin === "checkout") {
     await stranger.ok("git", ["clone", "--quiet", repository, "."]);
     return;
   }

@@ -15,7 +15,6 @@ export interface CommandResult {
 /** The location of Skein's files, relative to the stranger's folder. */
 const PROGRAM = {
   checkout: ".",
-  readme: ".",
   tarball: "node_modules/skein",
   git: "node_modules/skein",
 } as const;

@@ -1,6 +1,11 @@
 /**
  * Parses the shell sessions in a Markdown page: commands after `$`, each followed by its output.
  */
+import { until } from "./wait.ts";
+
+/** Commands that only read. They are repeated until the cluster has reached the state shown. */
+const READ_ONLY = /^(curl|skein (status|ps|logs|explain|exec|node ls|volume ls))\b/;
+const CONVERGE_MS = 60_000;
 
 export interface TranscriptStep {
   readonly command: string;
@@ -27,6 +32,21 @@ export function parseTranscript(markdown: string): readonly TranscriptStep[] {
     const [command = "", ...output] = part.replace(/\\\n\s*/g, "").split("\n");
     return { command, output: output.filter((line) => line.trim() !== "") };
   });
+}
+
+/** Fails if a command fails, or prints something other than the page shows for it. */
+export async function followTranscript(
+  steps: readonly TranscriptStep[],
+  run: (command: string) => Promise<string>,
+): Promise<void> {
+  for (const shown of steps) {
+    const attempt = async (): Promise<true> => {
+      const output = await run(shown.command);
+      if (shown.output.length === 0 || isShownBy(shown, output)) return true;
+      throw new Error(`the page shows other output for ${shown.command}:\n${output}`);
+    };
+    await (READ_ONLY.test(shown.command) ? until(CONVERGE_MS, shown.command, attempt) : attempt());
+  }
 }
 
 export function isShownBy({ output }: TranscriptStep, printed: string): boolean {

@@ -1,4 +1,4 @@
-/** Runs the `console` blocks of the tutorial, the guides and the operations pages. */
+/** Runs the `console` blocks of the guides and the operations pages. */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { ManualShell } from "../support/manual-shell.ts";
@@ -19,14 +19,6 @@ describe("the manual's examples", function () {
     if (works("curl", "--version") && works("openssl", "version")) return;
     console.log("    skipped: curl or openssl is not installed");
     this.skip();
-  });
-
-  describe("on their own cluster", () => {
-    let shell: ManualShell;
-    before(() => (shell = new ManualShell()));
-    after(() => shell?.close());
-
-    it("docs/tutorial.md", () => shell.runPage("docs/tutorial.md"));
   });
 
   describe("on a shared cluster", () => {

@@ -14,12 +14,8 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { findFreePort } from "../../support/free-port.ts";
-import { isShownBy, parseTranscript, SESSION_SCRIPT } from "../../support/transcript.ts";
-import { until } from "../../support/wait.ts";
+import { followTranscript, parseTranscript, SESSION_SCRIPT } from "../../support/transcript.ts";
 
-/** Commands that only read. They are repeated until the cluster has reached the state shown. */
-const READ_ONLY = /^(curl|skein (status|ps|logs|explain|exec|node ls|volume ls))\b/;
-const CONVERGE_MS = 60_000;
 const COMMAND_MS = 120_000;
 /** The published ports of the examples. They are replaced, since they may be in use here. */
 const EXAMPLE_PORT = /\b8\d{3}\b/g;
@@ -39,14 +35,7 @@ export class ManualShell {
     const commands = parseTranscript(await withFreePorts(readFileSync(path, "utf8")));
     if (commands.length === 0) throw new Error(`${path} has no console block`);
     const session = this.#newSession();
-    for (const shown of commands) {
-      const attempt = async (): Promise<true> => {
-        const output = await this.run(shown.command, session);
-        if (shown.output.length === 0 || isShownBy(shown, output)) return true;
-        throw new Error(`${path} shows other output for ${shown.command}:\n${output}`);
-      };
-      await (READ_ONLY.test(shown.command) ? until(CONVERGE_MS, path, attempt) : attempt());
-    }
+    await followTranscript(commands, (command) => this.run(command, session));
   }
 
   /** Returns the command's standard output, or throws if it fails. */
