@@ -75,14 +75,34 @@ const QUICK: readonly Definition[] = [
   { name: "fuzz", ...PURE, mocha: ["test/fuzz/*.test.ts"] },
 ];
 
-/** Each repeats, at a larger size or with more faults, what the test in its comment shows. */
+/** Each repeats, at a larger size or with other faults, what the test in its comment shows. */
 const ONLY_LONG = [
   "test/failures/random.test.ts", // test/chaos, and a test for each of its faults
   "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
   "test/failures/upgrade.test.ts", // test/released
   "test/hosts/fixed-port-on-mac.test.ts", // test/hosts/advice.test.ts, and port-hint.test.ts
-  "test/machines/releases.test.ts", // test/released
-  "test/integration/scale.test.ts", // test/failures/{leader,task}-lost.test.ts
+  "test/failures/leader-lost.test.ts", // the main job, and test/chaos
+  "test/failures/managers-lost.test.ts", // the main job, and test/cli/full/failures.test.ts
+  "test/failures/one-way.test.ts", // raft/election.test.ts, and both simulators
+  "test/failures/paused-readers.test.ts", // test/integration/hostile-clients.test.ts
+  "test/failures/slow.test.ts", // test/cli/full/library.test.ts, test/failures/timeouts.test.ts
+  "test/docker/docker-api.test.ts", // test/docker/golden.test.ts, and test/contract
+  "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
+  "test/integration/scale.test.ts", // test/failures/task-lost.test.ts
+];
+
+/** Each runs some rows of its matrix in the full tier, and the others in the long tier. */
+const MATRICES = [
+  "test/differential/differential.test.ts",
+  "test/docker/containers.test.ts",
+  "test/docker/docker.test.ts",
+  "test/docker/golden.test.ts",
+  "test/docker/shop.test.ts",
+  "test/failures/replay.test.ts",
+  "test/failures/update-under-fire.test.ts",
+  "test/images/attachable-overlays.test.ts",
+  "test/images/networks.test.ts",
+  "test/kernel/planes.test.ts",
 ];
 
 /** These call `useSharedCluster`. */
@@ -103,6 +123,7 @@ const FULL: readonly Definition[] = [
     name: "kernel plane",
     ...REAL,
     mocha: ["test/kernel/*.test.ts"],
+    except: ONLY_LONG,
     needs: ["root", "namespaces", "nftables"],
   },
   { name: "ingress, bad cases", ...REAL, mocha: ["test/ingress/*.test.ts"] },
@@ -115,7 +136,13 @@ const FULL: readonly Definition[] = [
     except: [...ONLY_LONG, ...SHARING],
   },
   { name: "failures: shared cluster", ...REAL, oneProcess: true, mocha: SHARING },
-  { name: "docker CLI", ...REAL, mocha: ["test/docker/*.test.ts"], needs: ["docker"] },
+  {
+    name: "docker CLI",
+    ...REAL,
+    mocha: ["test/docker/*.test.ts"],
+    except: ONLY_LONG,
+    needs: ["docker"],
+  },
   { name: "cli, life and failures", ...REAL, mocha: ["test/cli/full/*.test.ts"] },
   { name: "cli", ...REAL, mocha: ["test/cli/*.test.ts"] },
   { name: "images", ...REAL, mocha: ["test/images/*.test.ts"] },
@@ -138,7 +165,7 @@ const FULL: readonly Definition[] = [
     ...SIMULATED,
     mocha: ["test/sim/**/*.test.ts"],
     // The fewest seeds with which every kind of fault must occur.
-    env: { SKEIN_SIM_SEEDS: "12", SKEIN_RAFT_SEEDS: "24" },
+    env: { SKEIN_SIM_SEEDS: "12", SKEIN_RAFT_SEEDS: "24", SKEIN_SINGLETON_SEEDS: "3" },
   },
 ];
 
@@ -174,10 +201,12 @@ const LONG: readonly Definition[] = [
     mocha: [
       "test/sim/cluster.test.ts",
       "test/sim/raft/raft-only.test.ts",
+      "test/sim/recorded-machines.test.ts",
+      "test/sim/singleton.test.ts",
       "test/sim/gossip/large.test.ts",
       "test/sim/gossip/properties.test.ts",
     ],
-    env: { ...LONG_ENV, SKEIN_SIM_SEEDS: "50", SKEIN_RAFT_SEEDS: "60" },
+    env: { ...LONG_ENV, SKEIN_SIM_SEEDS: "50", SKEIN_RAFT_SEEDS: "60", SKEIN_RECORDED_SEEDS: "12" },
   },
   {
     name: "older upgrades",
@@ -192,10 +221,10 @@ const LONG: readonly Definition[] = [
     env: LONG_ENV,
   },
   {
-    name: "more hosts",
+    name: "more rows",
     ...REAL,
-    mocha: ["test/hosts/first-hour.test.ts", "test/hosts/up-and-join.test.ts"],
-    needs: ["root", "namespaces"],
+    mocha: MATRICES,
+    needs: ["root", "namespaces", "nftables", "docker"],
     env: LONG_ENV,
   },
   {

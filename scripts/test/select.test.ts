@@ -33,8 +33,21 @@ describe("the selection of suites", () => {
     expect(files.filter((file, at) => files.indexOf(file) !== at)).to.deep.equal([]);
   });
 
+  it("runs every file in the long tier that leaves cases to it", () => {
+    const long = SUITES.filter(({ env }) => env?.["SKEIN_TEST_LONG"] === "1").flatMap(
+      listSuiteFiles,
+    );
+    const divided = listSuiteFiles({
+      name: "",
+      tier: "full",
+      mocha: ["test/**/*.test.ts"],
+      containing: "support/tier.ts",
+    });
+    expect(divided.filter((file) => !long.includes(file))).to.deep.equal([]);
+  });
+
   it("reduces suites to the named files, and keeps how they run", () => {
-    const files = ["test/kernel/planes.test.ts", "test/failures/slow.test.ts"];
+    const files = ["test/kernel/planes.test.ts", "test/failures/cut-off.test.ts"];
     const selection = selectSuites(SUITES, "quick", [`./${files[0]}`, `${files[1]}`, "lint"]);
     const suite = (name: string) => SUITES.find((one) => one.name === name);
     expect(selection).to.deep.equal({

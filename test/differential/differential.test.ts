@@ -7,7 +7,8 @@ import { needContainerNetworks } from "../images/busybox.ts";
 import { grantIds } from "../images/support/grant-ids.ts";
 import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
 import { Machine } from "../support/machine.ts";
-import { compareAnswers, NODE_KINDS } from "./compare.ts";
+import { selectRows } from "../support/tier.ts";
+import { compareAnswers } from "./compare.ts";
 import { Engine } from "./engine.ts";
 import { KNOWN_DIFFERENCES } from "./known-differences.ts";
 import { LIMITS_SUBJECT, observeEngine, observeLimits } from "./observe.ts";
@@ -24,7 +25,7 @@ function skip(suite: Mocha.Context, reason: string): never {
   return suite.skip();
 }
 
-for (const kind of NODE_KINDS) {
+for (const kind of selectRows({ full: ["root", "one id"], long: ["subordinate ids"] })) {
   describe(`containers compared with Docker ${version}, on a node with ${kind}`, function () {
     this.timeout(300_000);
     let sandbox: Sandbox | undefined;

@@ -8,6 +8,7 @@ import { expect } from "chai";
 import { CLIS, DockerCli, type DockerResult, readCliVersion } from "../support/docker-cli.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { taskDirectory } from "../support/task-directory.ts";
+import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 
 const PROGRAM =
@@ -23,7 +24,7 @@ describe("docker CLI on tasks as containers", function () {
     rmSync(directory, { recursive: true });
   });
 
-  for (const cli of CLIS) {
+  for (const cli of selectRows({ full: CLIS.slice(0, 1), long: CLIS })) {
     describe(`${cli} ${readCliVersion(cli)}`, () => {
       const client = new DockerCli(cluster, cli);
       const docker = (...args: readonly string[]): Promise<DockerResult> => client.run(args);

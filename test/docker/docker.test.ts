@@ -1,6 +1,6 @@
 /**
  * The unmodified docker CLI against real processes: the commands of Docker's own documentation for
- * services and nodes. Runs with every CLI named in SKEIN_DOCKER_CLIS ("docker:/path/to/another").
+ * services and nodes. The full tier has the last CLI of SKEIN_DOCKER_CLIS, the long one the first.
  */
 
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -17,6 +17,7 @@ import { CLIS, DockerCli, type DockerResult, readCliVersion } from "../support/d
 import { findFreePort } from "../support/free-port.ts";
 import { serveRegistry } from "../support/image-registry.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
+import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 
 describe("docker CLI on real processes", function () {
@@ -25,7 +26,7 @@ describe("docker CLI on real processes", function () {
   before(() => cluster.up(3, 3));
   after(() => cluster.down());
 
-  for (const cli of CLIS) {
+  for (const cli of selectRows({ full: CLIS.slice(-1), long: CLIS.slice(0, 1) })) {
     describe(`${cli} ${readCliVersion(cli)}`, () => {
       const client = new DockerCli(cluster, cli);
       const docker = (...args: readonly string[]): Promise<DockerResult> => client.run(args);

@@ -12,6 +12,7 @@ import type { DockerResult } from "../support/docker-cli.ts";
 import { CLIS, DockerCli, isRecordedVersion, readCliVersion } from "../support/docker-cli.ts";
 import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
+import { selectRows } from "../support/tier.ts";
 import { pause } from "../support/wait.ts";
 import { asOlder } from "./older-cli.ts";
 
@@ -44,7 +45,7 @@ const READS =
 const SETTLE_MS = 60_000;
 
 /** Each CLI gets a new cluster, because the sessions change nodes and settings. */
-for (const cli of CLIS) {
+for (const cli of selectRows({ full: CLIS.slice(0, 1), long: CLIS.slice(-1) })) {
   describe(`recorded sessions with ${cli} ${readCliVersion(cli)}`, function () {
     this.timeout(120_000);
     const cluster = new LocalCluster("golden");

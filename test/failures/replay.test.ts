@@ -18,6 +18,7 @@ import { Lane } from "../canary/lane.ts";
 import { RAFT_BUGS } from "../canary/raft-bugs.ts";
 import type { CommandResult, LocalClusterNode } from "../support/local-cluster.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
+import { IS_LONG } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 import { fill, mountSmallDisk } from "./support/small-disk.ts";
 import { useCluster } from "./support/suite.ts";
@@ -239,6 +240,7 @@ describe("incidents", function () {
     });
   });
 
+  if (!IS_LONG) return;
   describe("a planted bug: a vote goes to a shorter log", () => {
     const file = () => join(directory, "bug.incident");
     let cluster: LocalCluster | undefined;

@@ -8,6 +8,7 @@ import { listAt, numberAt, textAt } from "@skein/cli/api/json-path";
 import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
 import type { LocalCluster } from "../support/local-cluster.ts";
+import { selectRows } from "../support/tier.ts";
 import { pause, until } from "../support/wait.ts";
 import { failures, type SentRequest, slowest } from "./support/load.ts";
 import { recordMeasurement, useCluster } from "./support/suite.ts";
@@ -23,7 +24,7 @@ describe("updates under fire", function underFire() {
   this.timeout(120_000 + REQUESTS * 60);
   const cluster = useCluster(3, 2);
 
-  for (const order of ["start-first", "blue-green"] as const) {
+  for (const order of selectRows({ full: ["blue-green"], long: ["start-first", "blue-green"] })) {
     it(`${order}: the leader is killed in the middle of the update; no request fails`, async () => {
       const flags = ["--update-order", order, "--update-monitor", "1s", "--env", "A=0"];
       const web = await runWeb(cluster(), { name: order, replicas: REPLICAS, flags });

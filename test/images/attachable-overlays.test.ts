@@ -8,6 +8,7 @@ import { BridgedHosts } from "../hosts/network.ts";
 import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
 import { DockerCli } from "../support/docker-cli.ts";
 import { Machine } from "../support/machine.ts";
+import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 import { BUSYBOX, needContainerNetworks } from "./busybox.ts";
 
@@ -42,7 +43,7 @@ function writeImage(directory: string): string {
   return `${root}.tar`;
 }
 
-for (const plane of ["loopback", "rootless", "kernel"] as const) {
+for (const plane of selectRows({ full: ["loopback"], long: ["rootless", "kernel"] })) {
   describe(`attachable overlay networks on the ${plane} plane`, function () {
     this.timeout(3 * LIMIT_MS);
     const hosts = new BridgedHosts(2);

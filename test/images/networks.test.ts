@@ -17,6 +17,7 @@ import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
 import { findFreePort } from "../support/free-port.ts";
 import { makeImage } from "../support/image.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
+import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 import { BUSYBOX, needContainerNetworks, OUTSIDE } from "./busybox.ts";
 
@@ -30,7 +31,7 @@ const CLIENT = ["--dns=127.0.0.1", "--add-host=machine:host-gateway"];
 const serving = (text: string): string =>
   `require("http").createServer((_, res) => res.end("${text}")).listen(8766)`;
 
-for (const uid of [undefined, NOBODY]) {
+for (const uid of selectRows({ full: [NOBODY], long: [undefined] })) {
   const who = uid === undefined ? "this user" : "an ordinary user";
   describe(`networks of image tasks, as ${who}`, function () {
     this.timeout(2 * LIMIT_MS);

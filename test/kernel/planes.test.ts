@@ -18,6 +18,7 @@ import { IS_CLOSED } from "../support/closed-clone.ts";
 import { findFreePort } from "../support/free-port.ts";
 import { Machine } from "../support/machine.ts";
 import { taskDirectory } from "../support/task-directory.ts";
+import { selectRows } from "../support/tier.ts";
 import { pause, until } from "../support/wait.ts";
 import { commandProgram, PORT, PROGRAM, type ProgramCommand } from "./program.ts";
 import { NOBODY, whyNotRootless } from "./rootless.ts";
@@ -50,7 +51,10 @@ interface EngineService {
   readonly Endpoint: { readonly VirtualIPs: readonly { readonly Addr: string }[] };
 }
 
-for (const mode of ["loopback", "own-network", "rootless", "kernel"] as const) {
+for (const mode of selectRows({
+  full: ["own-network", "kernel"],
+  long: ["loopback", "rootless"],
+})) {
   const plane = mode === "own-network" ? "loopback" : mode;
   const title = `the ${plane} plane${plane === mode ? "" : " with --own-network"}, three machines`;
   describe(title, function planes() {

@@ -1,4 +1,4 @@
-/** A cluster of the last release gets today's network rules while its containers keep running. */
+/** A cluster of an earlier release gets today's network rules while its containers keep running. */
 import { expect } from "chai";
 import { needContainerNetworks } from "../images/busybox.ts";
 import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
@@ -6,7 +6,7 @@ import { until } from "../support/wait.ts";
 import { DEADLINE_MS, HOSTS, PORTS, ReachCluster } from "./reach-cluster.ts";
 
 /** The last release whose nodes were open to their neighbours. */
-const RELEASE = RELEASES.find(({ commit }) => commit.startsWith("933a5211"));
+const RELEASE = RELEASES.find(({ commandVersion }) => commandVersion === 7);
 
 describe("who can reach whom after an upgrade", function upgrade() {
   this.timeout(300_000);

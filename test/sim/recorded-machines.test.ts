@@ -17,7 +17,7 @@ const MACHINES = ["agent", "gossip", "dispatcher"];
 const PLANTED = "hush";
 
 describe("recorded agents, gossip and dispatchers", () => {
-  for (const seed of listSeeds({ count: 3, variable: "SKEIN_SIM_SEEDS" })) {
+  for (const seed of listSeeds({ count: 3, variable: "SKEIN_RECORDED_SEEDS" })) {
     it(`repeat every step under faults, from any segment: seed ${seed}`, () => {
       // Every third cluster is too large for a mesh, so its gossip uses rings.
       const world = started({ seed, managers: 3, workers: seed % 3 === 0 ? 7 : 2, haste: 30 });

@@ -6,3 +6,11 @@ export const IS_LONG = process.env["SKEIN_TEST_LONG"] === "1";
 export function isCaseOfTier(index: number, every: number): boolean {
   return (index % every !== 0) === IS_LONG;
 }
+
+/** The rows of a matrix that run in this tier. List the file in `MATRICES` of scripts/suites.ts. */
+export function selectRows<const Full, const Long>(rows: {
+  readonly full: readonly Full[];
+  readonly long: readonly Long[];
+}): readonly (Full | Long)[] {
+  return IS_LONG ? rows.long : rows.full;
+}
