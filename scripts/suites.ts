@@ -221,6 +221,13 @@ const LONG: readonly Definition[] = [
     env: LONG_ENV,
   },
   {
+    name: "more hosts",
+    ...REAL,
+    mocha: ["test/hosts/first-hour.test.ts", "test/hosts/up-and-join.test.ts"],
+    needs: ["root", "namespaces"],
+    env: LONG_ENV,
+  },
+  {
     name: "more rows",
     ...REAL,
     mocha: MATRICES,
