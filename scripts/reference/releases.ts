@@ -92,6 +92,11 @@ export const RELEASES: readonly Release[] = [
     formats: { COMMAND_VERSION: 8 },
     features: ["Codes of task errors and warnings, stored beside their texts"],
   },
+  {
+    version: "0.4.0",
+    formats: { COMMAND_VERSION: 9 },
+    features: ["The table of volumes"],
+  },
 ];
 
 /** The formats of the last of these releases. */

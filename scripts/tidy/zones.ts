@@ -58,6 +58,7 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "restart-policy",
   ],
   "worker/upgrade": [],
+  "worker/volumes": ["reporter", "start-guard"],
 };
 
 function isInShellFolder(path: string): boolean {
@@ -85,7 +86,10 @@ export const PACKAGE_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   dashboard: ["dashboard"],
 };
 
-/** The folders of each package, lowest layer first. A folder may not import a later one. */
+/**
+ * The folders of each package, lowest layer first. A folder may not import a later one. `volumes`
+ * has no place here, because it has a file for each layer.
+ */
 const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   common: words(
     "io model wire host recording gossip relay bundle image api trust compose dockerfile preflight system",

@@ -19,7 +19,7 @@ import { ContainerApi } from "@skein/worker/api/container-api";
 import type { ContainerDeps } from "@skein/worker/api/deps";
 import { NO_STANDALONE_CONTAINERS } from "@skein/worker/api/fixtures";
 import { defaultOomScore } from "@skein/worker/engine/priority";
-import { VolumeStore } from "@skein/worker/engine/volumes";
+import { VolumeStore } from "@skein/worker/volumes/store";
 import { openNodeImageService } from "@skein/worker/images/open-images";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";

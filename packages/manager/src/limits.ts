@@ -21,10 +21,7 @@ export const NETWORK_PREFIX_BITS = 23;
 export const NETWORKS_MAX = 1000;
 /** Networks that one service can attach to. */
 export const SERVICE_NETWORKS_MAX = 16;
-/**
- * Volume claims (records that a slot's data is on a node) per node: as many as a node holds tasks.
- * Further slots are not tied to the node.
- */
+/** The slots that a node's labels show as using its volumes: as many as a node holds tasks. */
 export const VOLUME_CLAIMS_MAX = 10_000;
 
 // Raft

@@ -27,6 +27,7 @@ const RELEASED: Record<MessageCode, readonly string[]> = {
   "missing-program": ["nginx:1 is not on worker-1: no such program in PATH; check the name"],
   "missing-directory": ["/srv is not on worker-1: no such directory; give another --workdir"],
   "limits-unsupported": ["no suitable node (limits cannot be enforced on 3 nodes)"],
+  "volume-unavailable": ["waiting for volume data on w1 (its availability is drain)"],
   "start-failed": ['starting container failed: exec: "x": permission denied'],
   "non-zero-exit": ["task: non-zero exit (1)"],
   "out-of-memory": ["task: non-zero exit (137): killed for lack of memory"],

@@ -29,6 +29,7 @@ const PATTERNS = {
   "missing-program": / is not on \S+: no such program in PATH/,
   "missing-directory": /: no such directory;/,
   "limits-unsupported": /limits cannot be enforced/,
+  "volume-unavailable": /^waiting for volume /,
   "start-failed": /^starting container failed: /,
   "non-zero-exit": /^task: non-zero exit/,
   "out-of-memory": /killed for lack of memory$/,

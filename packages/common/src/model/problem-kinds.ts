@@ -24,6 +24,8 @@ export const PROBLEM_SEVERITIES = {
   "task-pending": "warning",
   "task-not-serving": "warning",
   "volume-unavailable": "critical",
+  "volume-split": "warning",
+  "volume-overlap": "warning",
   "certificate-not-issued": "critical",
   "certificate-not-renewed": "warning",
   "certificate-expiring": "warning",
@@ -38,7 +40,7 @@ export interface ProblemClass {
   readonly severity: ProblemSeverity;
 }
 
-/** `subject` names the node, service, secret or domain. It is "cluster" for the whole cluster. */
+/** `subject` names the node, service, secret, volume or domain, or is "cluster". */
 export function classifyProblem(kind: ProblemKind, subject: string): ProblemClass {
   return { kind, subject, severity: PROBLEM_SEVERITIES[kind] };
 }

@@ -1,8 +1,9 @@
 /**
- * A claim records which node holds a slot's data. The node label `skein.volume.pgdata=db.1,db.2`
- * means that slots 1 and 2 of service db keep their data in that node's volume pgdata. Like the
- * volume, a claim outlives tasks and services, and is removed with its node.
+ * The node labels that show the table of volumes. `skein.volume.pgdata=db.1,db.2` means that slots
+ * 1 and 2 of service db keep their data in that node's volume pgdata. Each pair is a claim.
  */
+import { validateVolumeName } from "./volume-name.ts";
+
 type Labels = Readonly<Record<string, string>>;
 
 const PREFIX = "skein.volume.";
@@ -22,6 +23,17 @@ export function parseVolumeClaims(labels: Labels): readonly VolumeClaim[] {
     .flatMap(([key, slots]) =>
       slots.split(",").map((slot) => ({ volume: key.slice(PREFIX.length), slot })),
     );
+}
+
+/** The sorted slots of each volume, in the order of the volumes' names. */
+export function groupVolumeClaims(labels: Labels): ReadonlyMap<string, readonly string[]> {
+  const names = Object.keys(labels)
+    .filter((key) => key.startsWith(PREFIX) && labels[key] !== "")
+    .map((key) => key.slice(PREFIX.length))
+    .filter((name) => validateVolumeName(name) === undefined);
+  return new Map(
+    names.sort().map((name) => [name, [...new Set(labels[PREFIX + name]?.split(","))].sort()]),
+  );
 }
 
 /** Returns the labels with their claims replaced by `claims`. */

@@ -15,10 +15,12 @@ import { serviceRouteSchema } from "../model/routes.ts";
 import { portSpecSchema, taskSpecSchema } from "../model/service.ts";
 import { taskStatusSchema } from "../model/task.ts";
 import { desiredStateSchema } from "../model/task-state.ts";
+import { requiredVolumeSchema } from "../model/volume.ts";
 import type { Decoded } from "../schema.ts";
 import { bytes, count, flag, id, shortText, stringMap, strings, text, variant } from "../schema.ts";
 import { attachmentCallSchema, attachmentResponseSchema } from "./attachment-messages.ts";
 import { tableSignatureSchema } from "./gossip-messages.ts";
+import { volumeCallSchema, volumeResponseSchema } from "./volume-messages.ts";
 
 export const DISPATCH_VERSION = 1;
 /** A worker that accepts `deflated` messages dials with this query parameter. */
@@ -45,6 +47,10 @@ export const assignmentSchema = v.object({
   generic: v.exactOptional(stringMap),
   /** See `Service.dockerDefaults`. */
   dockerDefaults: v.exactOptional(v.literal(true)),
+  /** The node rejects the task if it lacks one of these copies. */
+  requiredVolumes: v.exactOptional(v.array(requiredVolumeSchema)),
+  /** The task starts only after its predecessors on its writable volumes have ended. */
+  exclusiveVolumes: v.exactOptional(v.literal(true)),
   /** Its addresses on overlay networks. */
   networks: v.exactOptional(v.array(attachedNetworkSchema)),
   nodeId: id<NodeId>(),
@@ -110,11 +116,12 @@ export const fromWorkerSchema = variant("kind", [
   v.object({ kind: v.literal("leaving"), restarting: flag, backWithinMs: count }),
 ]);
 export type MessageFromWorker = Decoded<typeof fromWorkerSchema>;
-/** Messages about leases and attachments use the session's link but are not part of the session. */
+/** Leases, attachments and volumes use the session's link but are not part of the session. */
 export const fromNodeSchema = variant("kind", [
   fromWorkerSchema,
   leaseRequestSchema,
   attachmentCallSchema,
+  volumeCallSchema,
 ]);
 
 /** The node's role and what it should trust. Sent at each new session and on each change. */
@@ -156,6 +163,8 @@ export const toWorkerSchema = variant("kind", [
     managers: strings,
     /** How many attachments the store has for the node. Absent if the leader supports none. */
     attachments: v.exactOptional(count),
+    /** The leader serves the calls of volume-messages.ts. */
+    volumes: v.exactOptional(v.literal(true)),
   }),
   v.object({
     kind: v.literal("assignments"),
@@ -223,6 +232,7 @@ export const toNodeSchema = variant("kind", [
   toWorkerSchema,
   leaseResponseSchema,
   attachmentResponseSchema,
+  volumeResponseSchema,
   /** A `MessageToWorker`, compressed with raw DEFLATE. */
   v.object({ kind: v.literal("deflated"), data: bytes }),
 ]);

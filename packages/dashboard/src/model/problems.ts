@@ -32,6 +32,8 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "task-pending": "A task of * is pending",
   "task-not-serving": "A task of * is not serving",
   "volume-unavailable": "* lacks its volume",
+  "volume-split": "* is split",
+  "volume-overlap": "* overlaps on its volume",
   "certificate-not-issued": "* has no certificate",
   "certificate-not-renewed": "A certificate of * was not renewed",
   "certificate-expiring": "A certificate of * expires soon",

@@ -25,7 +25,7 @@ import { DRAIN_OVERLAP_MS_MAX } from "../limits.ts";
 import type { CommandOf } from "../store/command.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
-import { isPinnedToVolumes } from "../store/volume-locations.ts";
+import { isPinnedToVolumes } from "../volumes/policy.ts";
 
 type Move = RebalanceResponse["moves"][number];
 

@@ -24,7 +24,8 @@ import { SERVICE_HISTORY_MAX } from "../limits.ts";
 import type { CommandOf } from "../store/command.ts";
 import { bundleNotFound, bundleVersionNotFound } from "../store/errors.ts";
 import type { ClusterView } from "../store/view.ts";
-import { withVolumePolicy } from "../store/volume-locations.ts";
+import { withVolumePolicy } from "../volumes/policy.ts";
+import { listOrderWarnings } from "../volumes/warnings.ts";
 import type { ServiceTaskCounts } from "./engine/service.ts";
 import {
   type DefaultUserLookup,
@@ -37,6 +38,8 @@ import { createNetworkResolver } from "./networks.ts";
 export interface ServiceWrite<Kind extends "create-service" | "update-service"> {
   readonly command: CommandOf<Kind>;
   readonly warnings: readonly string[];
+  /** About the update order. Unlike `warnings`, they do not count as unknown fields. */
+  readonly orderWarnings: readonly string[];
   /** Ports that the service did not publish before. They must be free. */
   readonly newPorts: readonly number[];
 }
@@ -66,7 +69,13 @@ export function buildServiceCreate(
   const spec = withVolumePolicy(read.value.spec);
   const id = serviceId(context.newId);
   const newPorts = listIngressPorts(spec.ports).filter((port) => port !== 0);
-  return ok({ command: { kind: "create-service", serviceId: id, spec }, warnings, newPorts });
+  const command = { kind: "create-service", serviceId: id, spec } as const;
+  return ok({
+    command,
+    warnings,
+    orderWarnings: listOrderWarnings(read.value.spec, spec),
+    newPorts,
+  });
 }
 
 /** Derives a pronounceable name from the id, for a service that has none. */
@@ -130,6 +139,7 @@ export function buildServiceUpdate(
       historyMax: SERVICE_HISTORY_MAX,
     },
     warnings,
+    orderWarnings: listOrderWarnings(read.value.spec, spec),
     newPorts: listIngressPorts(spec.ports).filter((port) => port !== 0 && !before.has(port)),
   });
 }
@@ -149,7 +159,8 @@ function rollBack(
   const { id: serviceId } = service;
   const command = { kind: "update-service", serviceId, version, spec, rollback: true } as const;
   const history = { historyMax: SERVICE_HISTORY_MAX, ...(to === undefined ? {} : { to }) };
-  return ok({ command: { ...command, ...history }, warnings: [], newPorts: [] });
+  const orderWarnings = listOrderWarnings(spec, spec);
+  return ok({ command: { ...command, ...history }, warnings: [], orderWarnings, newPorts: [] });
 }
 
 function versionNotFound({ spec, history = [] }: Service, to: number): Checked<never> {

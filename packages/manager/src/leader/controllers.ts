@@ -6,8 +6,8 @@
 
 import type { ControllerFunction } from "../store/decision.ts";
 import type { RowChange } from "../store/view.ts";
+import { claimVolumes } from "../volumes/claim-volumes.ts";
 import { allocateAddresses } from "./orchestrator/allocator.ts";
-import { claimVolumes } from "./orchestrator/claim-volumes.ts";
 import { runScheduledJobs } from "./orchestrator/cron.ts";
 import { releaseHeldChanges } from "./orchestrator/dependencies.ts";
 import { enforceConstraints } from "./orchestrator/enforce.ts";

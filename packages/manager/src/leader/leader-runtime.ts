@@ -27,6 +27,7 @@ import type { StoreClock } from "../replication/store-clock.ts";
 import type { Command } from "../store/command.ts";
 import type { SecretDecryptor } from "../store/open-secret.ts";
 import type { ClusterView, RowChange } from "../store/view.ts";
+import { VolumeServer } from "../volumes/server.ts";
 import { AttachmentServer } from "./attachment-server.ts";
 import { ControllerRunner } from "./controller-runner.ts";
 import { affectsControllers, controllers } from "./controllers.ts";
@@ -80,6 +81,7 @@ export class LeaderRuntime {
   readonly #controllers: ControllerRunner;
   readonly #lessor: Lessor;
   readonly #attachments: AttachmentServer;
+  readonly #volumes: VolumeServer;
   readonly #faults: LinkFaultReporter;
   #nextConnection = 1;
   #closed = false;
@@ -93,6 +95,7 @@ export class LeaderRuntime {
     this.#tables = new TableEncoder(options);
     this.#lessor = new Lessor(options);
     this.#attachments = new AttachmentServer(options);
+    this.#volumes = new VolumeServer(options);
     this.#faults = new LinkFaultReporter(options, (nodeId) =>
       this.#recorded.dispatcher.inspect().verdicts.some(([id]) => id === nodeId),
     );
@@ -182,6 +185,8 @@ export class LeaderRuntime {
       if (value.kind === "lease") this.#lessor.request(nodeId, value, respond);
       else if (value.kind === "attach" || value.kind === "find-network") {
         this.#attachments.request(nodeId, value, respond);
+      } else if (value.kind === "report-volumes" || value.kind === "find-unused-volumes") {
+        this.#volumes.request(nodeId, value, respond);
       } else this.#dispatcher.submit({ kind: "received", connection, message: value });
       return;
     }
@@ -225,14 +230,14 @@ export class LeaderRuntime {
     else this.#queue.add({ link, bytes });
   }
 
-  /** A `welcome` tells the node that attachments are served here, and how many it holds. */
+  /** A `welcome` tells the node which calls are served here, and how many attachments it holds. */
   #encode(message: MessageToWorker, worker: WorkerLink): Uint8Array {
     if (message.kind === "routes" || message.kind === "members") {
       return this.#tables.encode(message, worker);
     }
     if (message.kind === "welcome") {
       const attachments = this.#options.view.nodes.get(worker.nodeId)?.attachments?.length ?? 0;
-      return encode({ ...message, attachments });
+      return encode({ ...message, attachments, volumes: true });
     }
     return encode(message);
   }

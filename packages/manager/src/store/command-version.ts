@@ -11,7 +11,7 @@ import type { TaskStatus } from "@skein/common/model/task";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. Raising it needs a new release. */
-export const COMMAND_VERSION = 8;
+export const COMMAND_VERSION = 9;
 /** The version that every binary supports. A new cluster starts with it. */
 export const COMMAND_VERSION_FIRST = 1;
 
@@ -39,6 +39,9 @@ export const HELD_CHANGES_COMMAND_VERSION = 6;
 /** The command version that counts the specs that a service's history drops. */
 export const DROPPED_SPECS_COMMAND_VERSION = 7;
 
+/** The command version that added the table of volumes. */
+export const VOLUMES_COMMAND_VERSION = 9;
+
 /**
  * Command kinds added after the first version, with the version that added each. Older managers
  * cannot decode them, so they are neither proposed nor applied under an earlier version.
@@ -50,6 +53,8 @@ const LATER_KINDS: Partial<Record<Command["kind"], number>> = {
   "reinstate-tasks": FALLBACK_COMMAND_VERSION,
   "set-attachments": ATTACHMENTS_COMMAND_VERSION,
   "report-backup": BACKUPS_COMMAND_VERSION,
+  "report-volumes": VOLUMES_COMMAND_VERSION,
+  "retire-volume": VOLUMES_COMMAND_VERSION,
 };
 
 /** The command version that added IPv6 networks. Older managers would ignore the new fields. */

@@ -42,6 +42,7 @@ import { stackRevisionSchema } from "@skein/common/model/stack";
 import { taskStatusSchema } from "@skein/common/model/task";
 import { desiredStateSchema, taskStateSchema } from "@skein/common/model/task-state";
 import { trustSchema } from "@skein/common/model/trust";
+import { volumeReportSchema } from "@skein/common/model/volume";
 import { count, type Decoded, flag, id, shortText, stringMap, variant } from "@skein/common/schema";
 import * as v from "valibot";
 import type { CommandErrorCode } from "./error-codes.ts";
@@ -322,6 +323,23 @@ const simpleCommandSchema = variant("kind", [
     nodeId: id<NodeId>(),
     session: id<SessionId>(),
     attachments: v.array(attachmentRequestSchema),
+  }),
+  /** The volumes on a node's disk. A no-op unless `session` is the node's current session. */
+  v.object({
+    kind: v.literal("report-volumes"),
+    nodeId: id<NodeId>(),
+    session: id<SessionId>(),
+    report: volumeReportSchema,
+  }),
+  /** No task waits for this copy any more. Its files remain. */
+  v.object({
+    kind: v.literal("retire-volume"),
+    name: shortText,
+    nodeId: id<NodeId>(),
+    /** The node whose copy takes its place. Refused while a task on a ready node uses the old one. */
+    to: v.exactOptional(id<NodeId>()),
+    /** Refused unless the row still has this version: a task may have written to it since. */
+    version: v.exactOptional(count),
   }),
   /** The result of a manager's scheduled backup. It replaces the one before. */
   v.object({ kind: v.literal("report-backup"), nodeId: id<NodeId>(), report: backupReportSchema }),

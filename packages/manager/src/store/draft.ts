@@ -24,6 +24,7 @@ import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
 import type { Stack } from "@skein/common/model/stack";
 import { type Slot, slotKey, type Task } from "@skein/common/model/task";
+import type { VolumeCopy } from "@skein/common/model/volume";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { StoreTime } from "@skein/common/time";
 import { findNextFreeAddress, parseAddressPool } from "./addresses.ts";
@@ -126,6 +127,7 @@ export class StoreDraft {
   readonly secrets: Overlay<Secret["id"], Secret>;
   readonly bundles: Overlay<BundleId, Bundle>;
   readonly images: Overlay<string, Image>;
+  readonly volumes: Overlay<string, VolumeCopy>;
   readonly #skipped: { readonly item: string; readonly reason: string }[] = [];
   readonly #taken = new Set<string>();
   readonly #released = new Set<string>();
@@ -150,6 +152,7 @@ export class StoreDraft {
     this.secrets = new Overlay(view.secrets.get, getId, (row) => ({ ...row, ...stamp }));
     this.bundles = new Overlay(view.bundles.get, getId, (row) => ({ ...row, ...stamp }));
     this.images = new Overlay(view.images.get, getId, (row) => ({ ...row, ...stamp }));
+    this.volumes = new Overlay(view.volumes.get, getId, (row) => ({ ...row, ...stamp }));
     // A slot has no timestamps, because it is never displayed on its own.
     this.slots = new Overlay(
       view.slots.get,
@@ -319,6 +322,7 @@ export class StoreDraft {
     for (const write of this.secrets.writes()) writes.push({ table: "secret", ...write });
     for (const write of this.bundles.writes()) writes.push({ table: "bundle", ...write });
     for (const write of this.images.writes()) writes.push({ table: "image", ...write });
+    for (const write of this.volumes.writes()) writes.push({ table: "volume", ...write });
     return writes;
   }
 }

@@ -43,6 +43,8 @@ export const COMMAND_ERROR_STATUS = {
   "image-not-found": { status: 404 },
   "image-in-use": { status: 409 },
   "images-full": { status: 507 },
+  "volume-not-found": { status: 404 },
+  "volume-in-use": { status: 409 },
   "network-not-found": { status: 404 },
   "network-name-taken": { status: 409 },
   "network-in-use": { status: 400, grpc: "FailedPrecondition" },

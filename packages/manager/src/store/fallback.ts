@@ -4,9 +4,10 @@
  */
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
+import { listOwnCopies } from "../volumes/copies.ts";
+import { isTaskPinned } from "../volumes/policy.ts";
 import { FALLBACK_COMMAND_VERSION } from "./command-version.ts";
 import type { ClusterView } from "./view.ts";
-import { findSlotVolumeLocations, isPinnedToVolumes } from "./volume-locations.ts";
 
 /** False while a manager of an earlier release is a member. Suspect tasks are then stopped. */
 export function supportsFallbacks({ cluster }: ClusterView): boolean {
@@ -29,7 +30,6 @@ export function hasFallbackRecovered(view: ClusterView, task: Task): boolean {
 
 /** True if the user gave up the task's volume, and the replacement has made a new one. */
 function hasDataMoved(view: ClusterView, task: Task): boolean {
-  const spec = view.services.get(task.serviceId)?.spec;
-  if (spec === undefined || !isPinnedToVolumes(spec)) return false;
-  return findSlotVolumeLocations(view, task).some(({ node }) => node.id !== task.nodeId);
+  if (!isTaskPinned(view, task)) return false;
+  return listOwnCopies(view, task).some(({ nodeId }) => nodeId !== task.nodeId);
 }

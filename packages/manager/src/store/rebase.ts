@@ -19,6 +19,7 @@ import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import { type Slot, slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
+import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { DecodeError } from "@skein/common/schema";
 import type { RestorePlan } from "@skein/common/wire/backup";
@@ -67,6 +68,7 @@ export function rebaseSnapshot(
     secrets: sortedRows(old.secrets, ({ id }) => id),
     bundles: sortedRows(old.bundles, ({ id }) => id),
     images: sortedRows(old.images, ({ id }) => id),
+    volumes: sortedRows(rebaseVolumes(ctx, old.volumes), ({ id }) => id),
   };
   return ok(concatBytes(snapshotSlices(rows, old.requests)));
 }
@@ -97,6 +99,7 @@ function collectRows(parts: readonly SnapshotPart[]) {
     secrets: parts.flatMap((part) => (part.part === "secret" ? part.rows : [])),
     bundles: parts.flatMap((part) => (part.part === "bundle" ? part.rows : [])),
     images: parts.flatMap((part) => (part.part === "image" ? part.rows : [])),
+    volumes: parts.flatMap((part) => (part.part === "volume" ? part.rows : [])),
     requests: parts.flatMap((part) => (part.part === "request" ? part.rows : [])),
   };
 }
@@ -194,6 +197,14 @@ function rebaseTask(ctx: RebaseContext, task: Task): Task {
 
 function pinnedTo({ replacements }: RebaseContext, { pinnedTo: old }: Pick<Task, "pinnedTo">) {
   return old === undefined ? {} : { pinnedTo: replacements.get(old) ?? old };
+}
+
+/** A new node that lacks the directory reports that, and the copy's tasks wait for a restore. */
+function rebaseVolumes(ctx: RebaseContext, old: readonly VolumeCopy[]): readonly VolumeCopy[] {
+  return old.map((copy) => {
+    const nodeId = ctx.replacements.get(copy.nodeId) ?? copy.nodeId;
+    return { ...copy, id: volumeCopyKey(copy.name, nodeId), nodeId };
+  });
 }
 
 function rebaseNetwork({ moved }: RebaseContext, network: OverlayNetwork): OverlayNetwork {

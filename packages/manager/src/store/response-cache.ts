@@ -148,6 +148,8 @@ function describeRequest(command: Command): string {
     case "update-service":
     case "write-stack":
       return `${kind} ${updatedObject(command)} version ${command.version}`;
+    case "retire-volume":
+      return `${kind} ${command.name} ${command.nodeId}`;
     case "run-job":
       return `${kind} ${command.serviceId} ${command.scheduledFor}`;
     case "set-trust":
@@ -194,6 +196,7 @@ const NODE_KINDS = [
   "describe-node",
   "set-attachments",
   "report-backup",
+  "report-volumes",
   "set-node-state",
   "remove-node",
   "register-manager",

@@ -69,6 +69,7 @@ function writesBetween(
   const stacks = parts.flatMap((part) => (part.part === "stack" ? part.rows : []));
   const bundles = parts.flatMap((part) => (part.part === "bundle" ? part.rows : []));
   const images = parts.flatMap((part) => (part.part === "image" ? part.rows : []));
+  const volumes = parts.flatMap((part) => (part.part === "volume" ? part.rows : []));
   return [
     ...clusterWrite(view.cluster, head.cluster),
     ...inTable("node", diff(view.nodes.list(), nodes, getId)),
@@ -81,6 +82,7 @@ function writesBetween(
     ...inTable("stack", diff(view.stacks.list(), stacks, getId)),
     ...inTable("bundle", diff(view.bundles.list(), bundles, getId)),
     ...inTable("image", diff(view.images.list(), images, getId)),
+    ...inTable("volume", diff(view.volumes.list(), volumes, getId)),
   ];
 }
 

@@ -21,6 +21,7 @@ import { type Secret, secretSchema } from "@skein/common/model/secret";
 import { type Service, serviceSchema } from "@skein/common/model/service";
 import { type Stack, stackSchema } from "@skein/common/model/stack";
 import { type Slot, slotSchema, type Task, taskSchema } from "@skein/common/model/task";
+import { type VolumeCopy, volumeCopySchema } from "@skein/common/model/volume";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count, type Decoded, type DecodeError, indexNumber, variant } from "@skein/common/schema";
 import { decode, encode } from "@skein/common/wire/codec";
@@ -57,6 +58,7 @@ const partSchema = variant("part", [
   v.object({ part: v.literal("secret"), rows: v.array(secretSchema) }),
   v.object({ part: v.literal("bundle"), rows: v.array(bundleSchema) }),
   v.object({ part: v.literal("image"), rows: v.array(imageSchema) }),
+  v.object({ part: v.literal("volume"), rows: v.array(volumeCopySchema) }),
   v.object({ part: v.literal("request"), rows: v.array(cachedResponseSchema) }),
   v.object({ part: v.literal("end"), parts: count }),
 ]);
@@ -82,6 +84,7 @@ export interface SnapshotRows {
   readonly secrets: Rows<Secret>;
   readonly bundles: Rows<Bundle>;
   readonly images: Rows<Image>;
+  readonly volumes: Rows<VolumeCopy>;
 }
 
 /**
@@ -107,6 +110,7 @@ export function snapshotSlices(
     ["secret", view.secrets.listInSteps()],
     ["bundle", view.bundles.listInSteps()],
     ["image", view.images.listInSteps()],
+    ["volume", view.volumes.listInSteps()],
     ["request", toFinishedWork(requests)],
   ]);
 }
@@ -129,6 +133,7 @@ export function captureSnapshotRows(view: SnapshotRows): SnapshotRows {
     secrets: captured(view.secrets),
     bundles: captured(view.bundles),
     images: captured(view.images),
+    volumes: captured(view.volumes),
   };
 }
 

@@ -33,6 +33,7 @@ import type { Secret } from "@skein/common/model/secret";
 import type { PortSpec, Service } from "@skein/common/model/service";
 import type { Stack } from "@skein/common/model/stack";
 import { type Slot, slotKey, type Task } from "@skein/common/model/task";
+import type { VolumeCopy } from "@skein/common/model/volume";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import { AddressHolders } from "./network-addresses.ts";
 import { portKey } from "./ports.ts";
@@ -56,6 +57,7 @@ export interface StoreView extends ClusterView {
 const byId = <Id extends string, Row extends { readonly id: Id }>() =>
   new RowSet<Id, Row>((row) => row.id, compareIds);
 const tasksById = () => byId<TaskId, Task>();
+const copiesById = () => byId<string, VolumeCopy>();
 const slotsByNumber = () =>
   new RowSet<number, Slot>(
     (slot) => slot.slot,
@@ -80,6 +82,9 @@ export class StoreTables implements StoreView {
   readonly #secrets = byId<SecretId, Secret>();
   readonly #bundles = byId<BundleId, Bundle>();
   readonly #images = byId<string, Image>();
+  readonly #volumes = copiesById();
+  readonly #copiesOfVolume = new GroupedRows<string, string, VolumeCopy>(copiesById);
+  readonly #volumesOfNode = new GroupedRows<NodeId, string, VolumeCopy>(copiesById);
   readonly #tasksOfService = new GroupedRows<ServiceId, TaskId, Task>(tasksById);
   readonly #tasksOfNode = new GroupedRows<NodeId, TaskId, Task>(tasksById);
   readonly #slotsOfService = new GroupedRows<ServiceId, number, Slot>(slotsByNumber);
@@ -103,6 +108,7 @@ export class StoreTables implements StoreView {
   readonly secrets = toTableView(this.#secrets);
   readonly bundles = toTableView(this.#bundles);
   readonly images = toTableView(this.#images);
+  readonly volumes = toTableView(this.#volumes);
 
   get index(): LogIndex {
     return this.#index;
@@ -120,6 +126,12 @@ export class StoreTables implements StoreView {
     return this.#addresses.size;
   }
 
+  copiesOfVolume(name: string): readonly VolumeCopy[] {
+    return this.#copiesOfVolume.list(name);
+  }
+  volumesOfNode(id: NodeId): readonly VolumeCopy[] {
+    return this.#volumesOfNode.list(id);
+  }
   tasksOfService(id: ServiceId): readonly Task[] {
     return this.#tasksOfService.list(id);
   }
@@ -209,6 +221,9 @@ export class StoreTables implements StoreView {
       case "image":
         writeRow(this.#images, write);
         return;
+      case "volume":
+        this.#commitVolume(write);
+        return;
       case "bundle":
         writeRow(this.#bundles, write);
         return;
@@ -244,6 +259,17 @@ export class StoreTables implements StoreView {
     } else if (before !== undefined) {
       this.#slots.delete(slotKey(before.serviceId, before.slot));
       this.#slotsOfService.delete(before.serviceId, before.slot);
+    }
+  }
+
+  #commitVolume({ before, after }: RowWrite<VolumeCopy>): void {
+    writeRow(this.#volumes, { before, after });
+    if (after !== undefined) {
+      this.#copiesOfVolume.put(after.name, after);
+      this.#volumesOfNode.put(after.nodeId, after);
+    } else if (before !== undefined) {
+      this.#copiesOfVolume.delete(before.name, before.id);
+      this.#volumesOfNode.delete(before.nodeId, before.id);
     }
   }
 

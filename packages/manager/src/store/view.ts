@@ -21,6 +21,7 @@ import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
 import type { Stack } from "@skein/common/model/stack";
 import type { Slot, Task } from "@skein/common/model/task";
+import type { VolumeCopy } from "@skein/common/model/volume";
 import type { StoreTime } from "@skein/common/time";
 
 import type { IncrementalWork } from "./sort-in-steps.ts";
@@ -54,7 +55,11 @@ export interface ClusterView {
   readonly bundles: TableView<BundleId, Bundle>;
   /** Keyed by image digest. */
   readonly images: TableView<string, Image>;
+  /** Keyed by `volumeCopyKey`. Empty before command version 9: see volumes/copies.ts. */
+  readonly volumes: TableView<string, VolumeCopy>;
   /** Sorted by id. */
+  copiesOfVolume(name: string): readonly VolumeCopy[];
+  volumesOfNode(id: NodeId): readonly VolumeCopy[];
   tasksOfService(id: ServiceId): readonly Task[];
   tasksOfNode(id: NodeId): readonly Task[];
   /** Sorted by slot number. */
@@ -83,7 +88,8 @@ export type TableName =
   | "stack"
   | "secret"
   | "bundle"
-  | "image";
+  | "image"
+  | "volume";
 
 /** One changed row. A watch delivers these in order and resumes from a log index. */
 export interface RowChange {

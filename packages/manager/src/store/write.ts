@@ -11,6 +11,7 @@ import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
 import type { Stack } from "@skein/common/model/stack";
 import type { Slot, Task } from "@skein/common/model/task";
+import type { VolumeCopy } from "@skein/common/model/volume";
 import type { RowChange } from "./view.ts";
 
 export interface RowWrite<Row> {
@@ -31,6 +32,7 @@ export type TableWrite =
   | ({ readonly table: "network" } & RowWrite<OverlayNetwork>)
   | ({ readonly table: "stack" } & RowWrite<Stack>)
   | ({ readonly table: "secret" } & RowWrite<Secret>)
+  | ({ readonly table: "volume" } & RowWrite<VolumeCopy>)
   | ({ readonly table: "bundle" } & RowWrite<Bundle>)
   | ({ readonly table: "image" } & RowWrite<Image>);
 

@@ -12,9 +12,12 @@ import { decode, encode } from "@skein/common/wire/codec";
 import {
   DISPATCH_DEFLATE_QUERY,
   type LeaseRequest,
+  type MessageToWorker,
   toNodeSchema,
   toWorkerSchema,
 } from "@skein/common/wire/dispatch-messages";
+import type { VolumeCall } from "@skein/common/wire/volume-messages";
+import type { VolumeReporter } from "../volumes/reporter.ts";
 import type { LeasedEngine } from "./leased-engine.ts";
 import type { AgentInput } from "./protocol.ts";
 import { TableAssembler } from "./table-assembler.ts";
@@ -45,6 +48,8 @@ export interface LeaderLinksDeps {
   readonly managersListed?: (addresses: readonly string[]) => void;
 }
 
+type Welcome = Extract<MessageToWorker, { readonly kind: "welcome" }>;
+
 interface Entry {
   readonly address: string;
   readonly dial: { cancel(): void };
@@ -57,9 +62,16 @@ export class LeaderLinks {
   readonly #deps: LeaderLinksDeps;
   readonly #submit: (input: AgentInput) => void;
   readonly #leases: LeasedEngine;
+  readonly #volumes: VolumeReporter | undefined;
   readonly #links = new Map<number, Entry>();
 
-  constructor(deps: LeaderLinksDeps, submit: (input: AgentInput) => void, leases: LeasedEngine) {
+  constructor(
+    deps: LeaderLinksDeps,
+    submit: (input: AgentInput) => void,
+    leases: LeasedEngine,
+    volumes?: VolumeReporter,
+  ) {
+    this.#volumes = volumes;
     this.#deps = deps;
     this.#leases = leases;
     this.#submit = submit;
@@ -110,15 +122,19 @@ export class LeaderLinks {
   #forget(number: number): Entry | undefined {
     const entry = this.#links.get(number);
     this.#links.delete(number);
-    if (entry?.isWelcomed) this.#deps.attachments?.sessionEnded();
+    if (entry?.isWelcomed) {
+      this.#deps.attachments?.sessionEnded();
+      this.#volumes?.sessionEnded();
+    }
     return entry;
   }
 
-  #welcomed(entry: Entry, session: SessionId, held: number | undefined): void {
+  #welcomed(entry: Entry, { session, attachments: held, volumes }: Welcome): void {
     if (entry.isWelcomed) return;
     entry.isWelcomed = true;
-    const send = (call: AttachmentCall): void => void entry.link?.send(encode(call));
+    const send = (call: AttachmentCall | VolumeCall): void => void entry.link?.send(encode(call));
     this.#deps.attachments?.sessionBegan({ id: session, held, send });
+    if (volumes) this.#volumes?.sessionBegan({ id: session, send });
   }
 
   #received(number: number, bytes: Uint8Array): void {
@@ -128,10 +144,11 @@ export class LeaderLinks {
     if (message.ok) {
       const { value } = message;
       if (value.kind === "leased") return this.#leases.applyResponse(value);
+      if (value.kind === "volume-response") return this.#volumes?.received(value);
       if (value.kind === "attached" || value.kind === "network-found") {
         return this.#deps.attachments?.received(value);
       }
-      if (value.kind === "welcome") this.#welcomed(entry, value.session, value.attachments);
+      if (value.kind === "welcome") this.#welcomed(entry, value);
       const joined = entry.parts.join(value);
       if (joined?.kind === "welcome" || joined?.kind === "managers") {
         this.#deps.managersListed?.([...joined.managers, entry.address]);

@@ -34,6 +34,8 @@ import type { TaskWatchdog } from "../engine/watchdog.ts";
 import { LogServer } from "../logs/log-server.ts";
 import { type LogReader, LogSession } from "../logs/log-session.ts";
 import { LogTailer } from "../logs/log-tailer.ts";
+import { type VolumeDisk, VolumeReporter } from "../volumes/reporter.ts";
+import { VolumeStartGuard } from "../volumes/start-guard.ts";
 import type { Agent } from "./agent.ts";
 import { createRecordedAgent } from "./agent-recording.ts";
 import { LeaderLinks, type LeaderLinksDeps } from "./leader-links.ts";
@@ -57,6 +59,8 @@ export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps {
   /** The node's state directory; the engine keeps its tasks in `tasks/` below it. */
   readonly disk: Disk;
   readonly engine: TaskEngine;
+  /** Absent in a simulation without volumes. */
+  readonly volumeDisk?: VolumeDisk;
   readonly watchdog: TaskWatchdog;
   readonly dataPlane: DataPlaneChannel;
   readonly describe: () => NodeDescription;
@@ -93,6 +97,7 @@ export interface WorkerInfo {
 /** Call `start` once. The worker then serves until `leave` completes or `close` is called. */
 export interface Worker {
   readonly tailer: Pick<LogTailer, "marks">;
+  readonly volumeReporter: Pick<VolumeReporter, "report" | "findUnused"> | undefined;
   start(done: (error: string | undefined) => void): void;
   /** Begins a planned shutdown and calls `left` when it is complete (shutdown.ts). */
   leave(options: WorkerLeaveOptions, left: () => void): void;
@@ -131,6 +136,8 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
   readonly #driver: StateMachineDriver<AgentInput, AgentEffect>;
   readonly #links: LeaderLinks;
   readonly #engine: LeasedEngine;
+  readonly volumeReporter: VolumeReporter | undefined;
+  readonly #volumeGuard: VolumeStartGuard;
   readonly #gossip: GossipHost;
   readonly tailer: LogTailer;
   readonly #logs: LogServer;
@@ -165,7 +172,16 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     this.#engine = new LeasedEngine(deps, this.#agent, (request) =>
       this.#links.requestLeases(request),
     );
-    this.#links = new LeaderLinks(deps, (input) => this.#driver.submit(input), this.#engine);
+    this.volumeReporter = deps.volumeDisk && new VolumeReporter(deps.volumeDisk, clock);
+    this.#volumeGuard = new VolumeStartGuard({
+      agent,
+      clock,
+      disk: deps.volumeDisk,
+      report: () => this.volumeReporter?.report(),
+      deliver: (event) => this.#fromEngine(event),
+    });
+    const submit = (input: AgentInput): void => this.#driver.submit(input);
+    this.#links = new LeaderLinks(deps, submit, this.#engine, this.volumeReporter);
     this.#gossip = new GossipHost(deps, {
       declaredDead: (nodeId, evidence) =>
         this.#driver.submit({ kind: "verdict", nodeId, evidence }),
@@ -182,7 +198,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     const { dataPlane } = this.#deps;
     dataPlane.onMessage((message) => this.#fromDataPlane(message));
     dataPlane.onFramed?.((report) => this.#gossip.onFramed(report));
-    this.#engine.onEvent((event) => this.#fromEngine(event));
+    this.#engine.onEvent((event) => this.#volumeGuard.handle(event));
     const deps = { ...this.#deps, rewriteBytes: JOURNAL_REWRITE_BYTES };
     openTaskDatabase(deps, (error, database) => {
       if (database === undefined) return done(error);
@@ -262,6 +278,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
   close(): void {
     this.#driver.close();
     this.#engine.close();
+    this.#volumeGuard.close();
     this.#gossip.close();
     this.tailer.close();
     this.#logs.close();
@@ -315,6 +332,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       case "prepare":
         this.tailer.expect(effect.spec.taskId);
         this.#taskChanged(effect.spec.taskId);
+        if (!this.#volumeGuard.mayPrepare(effect.spec.taskId)) return undefined;
         return this.#engine.prepare(effect.spec);
       case "start":
         return this.#engine.start(effect.taskId);

@@ -39,7 +39,7 @@ import * as exec from "./exec/exec.ts";
 import { ExecRegistry, execToEngine } from "./exec/registry.ts";
 import { inspectMachine, upgradeMachine } from "./machine.ts";
 import * as networks from "./networks.ts";
-import * as volumes from "./volumes.ts";
+import * as volumes from "../volumes/routes.ts";
 
 /** Lines of the audit trail that a node returns by default. */
 const NODE_AUDIT_LINES = 100;

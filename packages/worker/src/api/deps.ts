@@ -14,7 +14,7 @@ import type { TaskDefaults } from "../agent/run-spec.ts";
 import type { AgentTask } from "../agent/task.ts";
 import type { Worker } from "../agent/worker.ts";
 import type { ImageBuilder } from "../builder/builder.ts";
-import type { VolumeStore } from "../engine/volumes.ts";
+import type { VolumeStore } from "../volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
 
@@ -29,6 +29,8 @@ export interface ContainerDeps {
     task(taskId: TaskId): ContainerTask | undefined;
   };
   readonly volumes: VolumeStore;
+  /** Absent outside a cluster. */
+  readonly volumeReporter?: Worker["volumeReporter"];
   readonly engine: StandaloneRuntime["engine"];
   /** The containers of `docker run`. `ContainerApi` adds them to `worker` and `engine`. */
   readonly standalone: Pick<StandaloneRuntime, keyof StandaloneRuntime>;

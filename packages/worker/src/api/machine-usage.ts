@@ -12,7 +12,7 @@ import { readAvailableMemoryBytes } from "./available-memory.ts";
 import { isRunning, listLocalContainers } from "./containers/lookup.ts";
 import { sampleContainer } from "./containers/stats.ts";
 import type { ContainerDeps } from "./deps.ts";
-import { listVolumeHolders } from "./volumes.ts";
+import { listVolumeHolders } from "../volumes/routes.ts";
 
 /** No further directory is measured after this time, because each is read in full. */
 const MEASURE_MS_MAX = 10_000;

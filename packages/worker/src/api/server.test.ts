@@ -8,7 +8,7 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import { serveUnixSocket, type UnixServer } from "@skein/common/system/http/http-server";
 import { systemClock } from "@skein/common/system/system-clock";
 import { expect } from "chai";
-import { VolumeStore } from "../engine/volumes.ts";
+import { VolumeStore } from "../volumes/store.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import { ContainerApi } from "./container-api.ts";
 import { NO_STANDALONE_CONTAINERS } from "./fixtures.ts";

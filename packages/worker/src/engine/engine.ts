@@ -157,7 +157,7 @@ export interface TaskSecretFile {
 }
 
 export type EngineEvent =
-  /** The task's bundle or image is being downloaded. */
+  /** The task's bundle or image is being downloaded, or it waits for a volume. */
   | { readonly kind: "fetching"; readonly taskId: TaskId; readonly message: string }
   /** Everything is in place, the process has not started. `startsMax` is the node's limit now. */
   | { readonly kind: "prepared"; readonly taskId: TaskId; readonly startsMax?: number }

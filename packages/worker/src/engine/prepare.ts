@@ -25,7 +25,7 @@ import type { TaskFiles } from "./task-files.ts";
 import { planTaskMounts } from "./task-mounts.ts";
 import { checkTerminalSupport, createStdinPipe, wrapInTerminal } from "./terminal.ts";
 import { resolveHostUser, type TaskUser } from "./user.ts";
-import type { VolumeStore } from "./volumes.ts";
+import type { VolumeStore } from "../volumes/store.ts";
 
 export interface PreparedTask {
   readonly kind: "prepared";

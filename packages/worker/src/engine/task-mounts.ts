@@ -12,7 +12,7 @@ import { type NodeDnsFiles, planDnsFiles } from "./dns-files.ts";
 import type { RunSpec, TaskMount } from "./engine.ts";
 import { containsPath, type MountPlan, type PlannedMount } from "./mount-plan.ts";
 import type { FileOwner } from "./secrets.ts";
-import { chownVolume, type VolumeStore } from "./volumes.ts";
+import { chownVolume, type VolumeStore } from "../volumes/store.ts";
 
 export interface TaskMountDeps {
   /** The task's directory, where generated files are written. */

@@ -33,7 +33,7 @@ import { TaskNamespaces } from "../engine/namespaces.ts";
 import type { MountResolver } from "../engine/prepare.ts";
 import { createProcessEngine, type ProcessEngine } from "../engine/process-engine.ts";
 import { SecretFiles } from "../engine/secrets.ts";
-import { VolumeStore } from "../engine/volumes.ts";
+import { VolumeStore } from "../volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import { prepareContainer } from "../images/prepare-container.ts";

@@ -77,6 +77,7 @@ export async function assembleNode(
     ...adapters,
     worker,
     standalone,
+    volumeReporter: worker.volumeReporter,
     gossip: () => worker.gossip(),
     machine: () => readMachineInfo(adapters, stateDir, worker.info().connected),
     checkMachine: () => diagnosis.check(),
@@ -229,6 +230,7 @@ function buildWorker(
     ),
     random: systemRandom(),
     disk: createFileDisk(host.stateDir),
+    volumeDisk: adapters.volumes.inventory,
     describe: () =>
       reach.describe({
         ...describeNode(config, capabilities()),

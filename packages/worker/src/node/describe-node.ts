@@ -12,7 +12,7 @@ import {
 } from "@skein/common/model/volume-options";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
-import { checkVolumeMountSupport } from "../engine/volume-mounts.ts";
+import { checkVolumeMountSupport } from "../volumes/mounts.ts";
 
 const NANO_CPUS = 1_000_000_000;
 

@@ -19,7 +19,7 @@ import { ImageBuilder } from "../builder/builder.ts";
 import { createDockerPathResolver } from "../engine/docker-paths.ts";
 import { TaskNamespaces } from "../engine/namespaces.ts";
 import { SecretFiles } from "../engine/secrets.ts";
-import { VolumeStore } from "../engine/volumes.ts";
+import { VolumeStore } from "../volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";

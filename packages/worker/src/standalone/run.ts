@@ -14,7 +14,7 @@ import type { Cgroups } from "../engine/cgroup.ts";
 import type { RunSpec } from "../engine/engine.ts";
 import type { ProcessEngine } from "../engine/process-engine.ts";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
-import type { VolumeStore } from "../engine/volumes.ts";
+import type { VolumeStore } from "../volumes/store.ts";
 import { removeDeviceNodes } from "../images/device-nodes.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import { buildLinkEnv, listLinkedHosts } from "./links.ts";

@@ -53,6 +53,7 @@ export function changeToEvent(change: RowChange, now: number): ApiEvent | undefi
     case "task":
     case "cluster":
     case "slot":
+    case "volume":
     case "stack":
       return undefined;
   }

@@ -12,7 +12,11 @@ import {
 import { HALF_CLOSE_TIMEOUT_LABEL, parseIngressOptions } from "@skein/common/model/ingress-options";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { UPDATE_STANDBY_MS_MAX } from "../../limits.ts";
-import { NODE_WAIT_LABEL, VOLUME_PLACEMENT_LABEL } from "../../store/volume-locations.ts";
+import {
+  NODE_WAIT_LABEL,
+  VOLUME_PLACEMENT_LABEL,
+  VOLUME_SHARING_LABEL,
+} from "../../volumes/policy.ts";
 import { parseEnumValue, UPDATE_ORDERS, type UpdateOrder } from "./service-policies.ts";
 import type { EngineServiceSpec } from "./service-shape.ts";
 
@@ -30,10 +34,17 @@ const KNOWN = [
     DEADLINE_LABEL,
     STRATEGY_LABEL,
     VOLUME_PLACEMENT_LABEL,
+    VOLUME_SHARING_LABEL,
     NODE_WAIT_LABEL,
   ],
   ...["skein.schedule", "skein.schedule.missed", "skein.schedule.overlap"],
 ];
+
+const LABEL_VALUES: Readonly<Record<string, readonly string[]>> = {
+  [STRATEGY_LABEL]: ["spread", "binpack"],
+  [VOLUME_PLACEMENT_LABEL]: ["stay", "failover"],
+  [VOLUME_SHARING_LABEL]: ["exclusive", "shared"],
+};
 
 const DURATION_LABELS = [DEADLINE_LABEL, STANDBY_LABEL, NODE_WAIT_LABEL, HALF_CLOSE_TIMEOUT_LABEL];
 const INGRESS_DURATION_LABELS = ["skein.lb.slow-start", "skein.http.answer-within"];
@@ -58,17 +69,10 @@ export function validateServiceLabels(sent: Labels, what: string): Checked<never
   if (unknown !== undefined) {
     return badRequest(`${what}: unknown label ${unknown}: must be one of ${KNOWN.join(", ")}`);
   }
-  const strategy = labels[STRATEGY_LABEL] ?? "spread";
-  if (strategy !== "spread" && strategy !== "binpack") {
-    return badRequest(
-      `${what}: label ${STRATEGY_LABEL} must be spread or binpack, not ${strategy}`,
-    );
-  }
-  const volumes = labels[VOLUME_PLACEMENT_LABEL] ?? "stay";
-  if (volumes !== "stay" && volumes !== "failover") {
-    return badRequest(
-      `${what}: label ${VOLUME_PLACEMENT_LABEL} must be stay or failover, not ${volumes}`,
-    );
+  for (const [name, values] of Object.entries(LABEL_VALUES)) {
+    const value = labels[name];
+    if (value === undefined || values.includes(value)) continue;
+    return badRequest(`${what}: label ${name} must be ${values.join(" or ")}, not ${value}`);
   }
   const order = labels[ORDER_LABEL];
   if (order !== undefined && parseEnumValue(UPDATE_ORDERS, order) === undefined) {

@@ -23,15 +23,12 @@ import { isReservationInEffect } from "../../leader/scheduler/availability.ts";
 import { isFallbackTask } from "../../store/fallback.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { findVolumeProblem } from "../../volumes/problems.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { resolveNode, resolveService, resolveTask } from "../resolve.ts";
 import { countServiceTasks } from "../services.ts";
 import { describeJob } from "../status/job-summary.ts";
-import {
-  describeUpdateStatus,
-  findServiceProblems,
-  findVolumeProblem,
-} from "../status/service-problems.ts";
+import { describeUpdateStatus, findServiceProblems } from "../status/service-problems.ts";
 import { explainMissingTasks } from "../status/unavailable-nodes.ts";
 import { explainNodeEligibility } from "./placement.ts";
 import {

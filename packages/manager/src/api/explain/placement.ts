@@ -5,9 +5,9 @@ import type { StoreTime } from "@skein/common/time";
 import { explainNodeRejection } from "../../leader/scheduler/explain-node.ts";
 import { buildPipeline } from "../../leader/scheduler/pipeline.ts";
 import { PlacementTracker } from "../../leader/scheduler/placement-tracker.ts";
-import { listPinningVolumes } from "../../leader/scheduler/volume-affinity.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { selectCopies } from "../../volumes/select-copies.ts";
 
 /** Sorted by node name. */
 export function explainNodeEligibility(
@@ -17,17 +17,20 @@ export function explainNodeEligibility(
 ): readonly NodeEligibility[] {
   const context = { view, now, wall: 0, newId: () => "" };
   const pipeline = buildPipeline(view, task);
-  const homes = listPinningVolumes(view, task);
+  const choices = selectCopies(view, task);
   return new PlacementTracker(context)
     .candidates(task)
     .filter(({ info }) => task.pinnedTo === undefined || task.pinnedTo === info.id)
     .map((candidate): NodeEligibility => {
       const node = nodeName(candidate.info.node);
-      const elsewhere = homes.find((home) => home.node.id !== candidate.info.id);
+      const [elsewhere] =
+        choices.find((copies) =>
+          copies.every(({ nodeId, isMissing }) => isMissing || nodeId !== candidate.info.id),
+        ) ?? [];
       const reason =
         elsewhere === undefined
           ? explainNodeRejection(pipeline, candidate)
-          : `does not have volume ${elsewhere.volume}`;
+          : `does not have volume ${elsewhere.name}`;
       return reason === undefined ? { node } : { node, reason };
     })
     .sort((a, b) => (a.node < b.node ? -1 : 1));

@@ -6,6 +6,7 @@ import type { StackService } from "@skein/common/compose/service";
 import { type NetworkId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";
+import { listSharingWarnings } from "../../volumes/warnings.ts";
 import { forceUpdateToEngine } from "../engine/force-update.ts";
 import { createNetworkResolver } from "../networks.ts";
 import { buildServiceCreate, buildServiceUpdate, createNameResolvers } from "../services.ts";
@@ -38,6 +39,7 @@ export interface StackPlanInput {
 
 interface Planned extends WantedService {
   readonly warnings: readonly string[];
+  readonly orderWarnings: readonly string[];
   readonly newPorts: readonly number[];
 }
 
@@ -76,7 +78,16 @@ export function planStackServices(
         ({ spec }): StackChange => ({ kind: "service", name: spec.name, action: "remove" }),
       ),
     ],
-    warnings: [...wanted.flatMap(({ warnings }) => warnings), ...release.listWarnings()],
+    warnings: [
+      ...wanted.flatMap(({ warnings }) => warnings),
+      ...release.listWarnings(),
+      ...writes.flatMap(({ steps, orderWarnings }) => (steps.length > 0 ? orderWarnings : [])),
+      ...listSharingWarnings(
+        context.view,
+        wanted.map(({ command }) => command.spec),
+        obsolete.map(({ spec }) => spec.name),
+      ),
+    ],
     newPorts: wanted.flatMap(({ newPorts }) => newPorts),
     unchanged: all.flatMap(({ found, steps }) =>
       steps.every(({ kind }) => kind === "hold-service") ? (found ?? []) : [],

@@ -241,7 +241,8 @@ describe("a rollback of a release", () => {
     const { id: serviceId, version, spec } = job;
     const command = { kind: "update-service", serviceId, version, spec, rollback: true } as const;
     stack.apply(
-      adaptDirectUpdate(stack.view, job, { command, warnings: [], newPorts: [] }).command,
+      adaptDirectUpdate(stack.view, job, { command, warnings: [], orderWarnings: [], newPorts: [] })
+        .command,
     );
     stack.wait();
     expect([stack.versions("migrate"), stack.versions("web")]).to.deep.equal(["", "v1"]);

@@ -6,8 +6,7 @@ import type { Node } from "@skein/common/model/node";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { PortSpec, Service } from "@skein/common/model/service";
 import { taskName } from "@skein/common/model/task";
-import { parseVolumeClaims } from "@skein/common/model/volume-claims";
-import { VOLUME_CLAIMS_MAX } from "../../limits.ts";
+import { NODE_VOLUMES_MAX } from "@skein/common/model/volume";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 
@@ -26,7 +25,9 @@ export function findLimitProblems(
   const all = services.flatMap(({ ports }) => ports);
   const ingressExcess = findExcess(all.filter(({ mode }) => mode === "ingress"));
   return [
-    ...view.nodes.list().flatMap((node) => findNodeLimits(node).map(about("node", nodeName(node)))),
+    ...view.nodes
+      .list()
+      .flatMap((node) => findNodeLimits(view, node).map(about("node", nodeName(node)))),
     ...services.flatMap((service) =>
       [...findExcessPorts(service, ingressExcess), ...findListenLimit(view, service)].map(
         about("service", service.spec.name),
@@ -35,16 +36,16 @@ export function findLimitProblems(
   ];
 }
 
-function findNodeLimits({ description, spec, status }: Node): readonly Advice[] {
+function findNodeLimits(view: ClusterView, { id, description, status }: Node): readonly Advice[] {
   const faults = status.state === "ready" ? (description.faults ?? []) : [];
   const reported = faults
     .filter(({ check }) => check === LIMIT_CHECK)
     .map(({ problem, remedy }) => ({ problem, remedy }));
-  if (parseVolumeClaims(spec.labels).length < VOLUME_CLAIMS_MAX) return reported;
+  if (view.volumesOfNode(id).length < NODE_VOLUMES_MAX) return reported;
   const problem =
-    `it holds volumes for ${VOLUME_CLAIMS_MAX} replicas, which is the limit: ` +
-    "further replicas do not follow their data";
-  return [...reported, { problem, remedy: "skein volume forget, for volumes that are not in use" }];
+    `it reports at most ${NODE_VOLUMES_MAX} volumes: ` +
+    "the cluster learns of further ones only when a service's task uses them";
+  return [...reported, { problem, remedy: "skein volume move, to spread them over more nodes" }];
 }
 
 /** For each protocol, the ports that a starting node leaves closed: it opens the lowest. */

@@ -2,6 +2,7 @@
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
+import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { StoreTime } from "@skein/common/time";
 import { findDomainProblems } from "../../acme/problems.ts";
 import type { RaftMemberInfo } from "../../replication/status.ts";
@@ -9,6 +10,7 @@ import { nodeName } from "../../store/node-name.ts";
 import { findOutages, type Outage } from "../../store/outage.ts";
 import { listNodesBlockingRotation } from "../../store/root-rotation.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { findVolumeRisks } from "../../volumes/problems.ts";
 import { findWebhookProblems } from "../alerts/webhooks.ts";
 import { formatShortDuration } from "../explain/traffic.ts";
 import { findBackupProblems } from "./backup-problems.ts";
@@ -53,6 +55,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...services.flatMap((service) => findServiceProblems(view, service, now)),
     ...services.flatMap((service) => findPastFailures(view, service, now)),
     ...services.flatMap((service) => findDomainProblems(view, service)),
+    ...findVolumeRisks(view, services),
     ...findLimitProblems(view, services),
     ...(input.otherProblems ?? []),
     ...findWebhookProblems(view),
@@ -188,10 +191,11 @@ function nodeProblems(
 
 /**
  * Returns the command that copies a node's labels to its replacement. Labels decide where secrets
- * go, so a node does not inherit them just by having the same name.
+ * go, so a node does not inherit them just by having the same name. The labels of volumes are left
+ * out, because the replacement lacks their data.
  */
 function copyLabelsCommand(from: Node, to: Node): readonly string[] {
-  const flags = Object.entries(from.spec.labels)
+  const flags = Object.entries(withVolumeClaims(from.spec.labels, []))
     .filter(([key]) => !Object.hasOwn(to.spec.labels, key))
     .map((label) => `--label-add '${label.join("=").replaceAll("'", "'\\''")}'`);
   return flags.length === 0 ? [] : [`skein node update ${flags.join(" ")} ${to.id}`];

@@ -21,13 +21,10 @@ import {
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
 import { listensOnWrongAddress } from "../../leader/orchestrator/update-phase.ts";
-import { listPinningVolumes } from "../../leader/scheduler/volume-affinity.ts";
 import { RESTART_STABLE_MS } from "../../limits.ts";
 import { getDisplayError } from "../../store/display-text.ts";
-import { nodeName } from "../../store/node-name.ts";
-import { isActiveTask } from "../../store/task-writes.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { findSlotVolumeLocations } from "../../store/volume-locations.ts";
+import { findVolumeProblem } from "../../volumes/problems.ts";
 import { formatFailureCount } from "../explain/task-problem.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { explainUnavailableNodes } from "./unavailable-nodes.ts";
@@ -48,7 +45,9 @@ export function findServiceProblems(
     const slot = slots.get(task.id);
     const loop = slot === undefined ? undefined : crashLoop(task, slot, now);
     const volume = findVolumeProblem(view, task);
-    return loop ?? (volume && { ...volume, kind: VOLUME }) ?? findTaskIssue(task) ?? [];
+    // A task that waits for its volume is not restarting, whatever happened to the earlier ones.
+    if (volume && (!loop || task.nodeId === undefined)) return { ...volume, kind: VOLUME };
+    return loop ?? findTaskIssue(task) ?? [];
   });
   const issues = [
     ...findHeldIssue(view, service),
@@ -203,38 +202,4 @@ export function describeUpdateStatus(view: ClusterView, status: UpdateStatus): s
   const id = findFailedTask(status);
   const error = id === undefined ? undefined : view.tasks.get(taskId(id))?.status.error;
   return error === undefined ? message : `${message}: ${error}`;
-}
-
-/** Reports a task that is separated from its volume's data, with a remedy. */
-export function findVolumeProblem(view: ClusterView, task: Task): Advice | undefined {
-  if (!isActiveTask(task)) return undefined;
-  const homes =
-    task.nodeId === undefined
-      ? listPinningVolumes(view, task)
-      : findSlotVolumeLocations(view, task);
-  const home = homes.find(({ node }) => node.id !== task.nodeId || node.status.state === "down");
-  if (home === undefined) return undefined;
-  const { volume } = home;
-  const name = taskName(task);
-  const holder = nodeName(home.node);
-  const forget = `skein volume forget --from ${holder} ${volume}`;
-  const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
-  if (node !== undefined && node.id !== home.node.id) {
-    const back = `--constraint-add node.id==${home.node.id} ${task.serviceName}`;
-    return {
-      problem: `${name} runs on ${nodeName(node)} without its data: volume ${volume} on ${holder}`,
-      remedy: `skein service update ${back}, or continue without that data: ${forget}`,
-    };
-  }
-  if (home.node.status.state !== "ready") {
-    return {
-      problem: `${name} waits for ${holder}, which is down and has its volume ${volume}`,
-      remedy: `bring ${holder} back, or start elsewhere without that data: ${forget}`,
-    };
-  }
-  if (task.status.error === undefined) return undefined;
-  return {
-    problem: `${name} is pending: ${task.status.error}`,
-    remedy: `skein volume move --from ${holder} ${volume} NODE`,
-  };
 }

@@ -38,6 +38,7 @@ const IS_DISPATCHED: Readonly<Record<TableName, boolean>> = {
   stack: false,
   bundle: false,
   image: false,
+  volume: false,
 };
 
 /** False for a command that the dispatcher need not be notified of. That saves it a step. */
@@ -78,6 +79,7 @@ export function notifyDispatcherOfChange(
     case "stack":
     case "bundle":
     case "image":
+    case "volume":
       return;
     default:
       unreachable(change.table);

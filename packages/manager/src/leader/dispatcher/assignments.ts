@@ -31,6 +31,7 @@ import { supportsFallbacks } from "../../store/fallback.ts";
 import type { SecretDecryptor } from "../../store/open-secret.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { buildVolumeRules } from "../../volumes/assignment.ts";
 import { DISPATCH_BATCH_BYTES, DISPATCH_UNACKED_MAX } from "./limits.ts";
 import { TaskFileQueue } from "./task-files.ts";
 
@@ -259,6 +260,7 @@ function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignm
     ...(task.generic === undefined ? {} : { generic: task.generic }),
     ...(view.services.get(serviceId)?.dockerDefaults && { dockerDefaults: true }),
     ...(task.networks === undefined ? {} : { networks: task.networks.map(attachedTo(view)) }),
+    ...buildVolumeRules(view, task, node.id),
     nodeId: node.id,
     nodeHostname: node.description.hostname,
     // Omit the labels that record volume claims. They grow with the node's tasks, so each new task

@@ -9,11 +9,8 @@ import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
-import {
-  findSlotVolumeLocations,
-  getDownNodeWaitMs,
-  isPinnedToVolumes,
-} from "../../store/volume-locations.ts";
+import { listOwnCopies } from "../../volumes/copies.ts";
+import { getDownNodeWaitMs, isPinnedToVolumes } from "../../volumes/policy.ts";
 import {
   getRestartCondition,
   hasExitedOnItsOwn,
@@ -138,9 +135,9 @@ export function getNodeWaitDeadline(
   const spec = view.services.get(task.serviceId)?.spec;
   if (status?.state !== "down" || spec === undefined || getDownNodeWaitMs(spec) === 0)
     return undefined;
-  // A task that is tied to its volumes does not wait if it has no data on any node, or if the user
-  // gave the data up.
-  if (isPinnedToVolumes(spec) && findSlotVolumeLocations(view, task).length === 0) return undefined;
+  // A task that is tied to its volumes does not wait if the user gave up or replaced its data.
+  const hasDataThere = listOwnCopies(view, task).some(({ nodeId }) => nodeId === task.nodeId);
+  if (isPinnedToVolumes(spec) && (!hasDataThere || task.pinnedTo !== undefined)) return undefined;
   return storeTime((status.since ?? 0) + getDownNodeWaitMs(spec));
 }
 

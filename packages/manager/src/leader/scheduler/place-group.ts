@@ -3,6 +3,7 @@
  * the remaining tasks found no node.
  */
 import type { TaskId } from "@skein/common/ids";
+import type { Node } from "@skein/common/model/node";
 import type { TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import type { NodeCandidate } from "./filter.ts";
@@ -31,6 +32,8 @@ export interface TaskGroup {
   readonly tasks: readonly Task[];
   /** The spec whose placement rules apply. */
   readonly spec: TaskSpec;
+  /** Narrows the choice among the nodes that pass the filters. */
+  readonly admits?: (node: Node) => boolean;
 }
 
 export interface GroupPlacement {
@@ -74,7 +77,8 @@ type Choose = (task: Task) => TaskPlacement | undefined;
 function createChooser(tracker: PlacementTracker, group: TaskGroup): Choose {
   const { first, tasks, spec } = group;
   const pipeline = buildPipeline(tracker.view, first);
-  const admissible = (candidate: NodeCandidate): boolean => passesFilters(pipeline, candidate);
+  const admissible = (candidate: NodeCandidate): boolean =>
+    passesFilters(pipeline, candidate) && group.admits?.(candidate.info.node) !== false;
   const isPlain = listSpreadLabels(spec).length === 0 && spec.strategy !== "binpack";
   // The fast path searches an index of nodes by task count. With filters besides readiness, it
   // would test the same unfit nodes for every task. That is acceptable only for a small group.

@@ -21,6 +21,7 @@ import type { ControllerContext, ControllerDecision } from "../../store/decision
 import { batchCommands } from "../../store/in-batches.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { VolumePlacer } from "../../volumes/placement.ts";
 import { AwaitedNodes } from "./awaited-nodes.ts";
 import { explainDependencyWait } from "./dependencies.ts";
 import { getNodeLoadCache } from "./node-cache.ts";
@@ -29,7 +30,6 @@ import { getPlacementSpec } from "./pipeline.ts";
 import type { PlacementExplanation, TaskGroup } from "./place-group.ts";
 import { explainUnscheduledGroup, scheduleTaskGroup } from "./place-group.ts";
 import { PlacementTracker, type TaskPlacement } from "./placement-tracker.ts";
-import { explainVolumeWait, scheduleByVolumeAffinity } from "./volume-affinity.ts";
 
 /**
  * Tasks placed per scheduler run: about 10 ms at 5,000 nodes. Further tasks wait for a later run.
@@ -44,7 +44,7 @@ export function scheduleTasks(context: ControllerContext): ControllerDecision {
   const tracker = new PlacementTracker(context, getNodeLoadCache(context.view));
   const placements: TaskPlacement[] = [];
   const leftOver = new Map<string, TaskGroup>();
-  const bound: Task[] = [];
+  const volumes = new VolumePlacer(tracker);
   for (let from = 0; from < pending.length; from += SCHEDULE_CHUNK_TASKS) {
     const chunk = pending.slice(from, from + SCHEDULE_CHUNK_TASKS);
     for (const group of groupTasks(context, chunk)) {
@@ -58,19 +58,15 @@ export function scheduleTasks(context: ControllerContext): ControllerDecision {
         continue;
       }
       const tasks = group.tasks.slice(0, remaining);
-      const sorted = scheduleByVolumeAffinity(context.view, tracker, { ...group, tasks });
-      bound.push(...sorted.waiting);
-      placements.push(...sorted.placements);
-      placements.push(...place(tracker, { ...group, tasks: sorted.free }, leftOver));
+      placements.push(
+        ...volumes.place({ ...group, tasks }, (free) => place(tracker, free, leftOver)),
+      );
     }
     if (placements.length === SCHEDULE_TASKS_MAX) break;
   }
   // Explain last, because the placements of later groups can change the reason (P3).
   const full = [...leftOver.values()].flatMap((group) => explainUnscheduledGroup(tracker, group));
-  const away = bound.flatMap((task) =>
-    explained([task], explainVolumeWait(context.view, tracker, task)),
-  );
-  const explanations = [...waiting, ...away, ...full];
+  const explanations = [...waiting, ...volumes.explainWaiting(), ...full];
   return {
     ...(again === undefined ? {} : { again }),
     commands: [

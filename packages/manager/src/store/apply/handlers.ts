@@ -14,6 +14,7 @@
  * are not caught, because such a replica must stop.
  */
 
+import { applyReportVolumes, applyRetireVolume } from "../../volumes/commands.ts";
 import type { Command } from "../command.ts";
 import {
   type ApplyContext,
@@ -113,6 +114,8 @@ export const COMMAND_HANDLERS: CommandHandlers = {
   "remove-service": applyRemoveService,
   "remove-slots": applyRemoveSlots,
   "report-tasks": applyTaskStatusReports,
+  "report-volumes": applyReportVolumes,
+  "retire-volume": applyRetireVolume,
   "run-job": applyRunJob,
   "set-attachments": applySetAttachments,
   "report-backup": applyReportBackup,

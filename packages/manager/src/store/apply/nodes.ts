@@ -9,6 +9,7 @@ import type {
   NodeState,
 } from "@skein/common/model/node";
 import type { ClusterTrust, RemovedNode } from "@skein/common/model/trust";
+import { recordLabelChange, recordNodeRemoval } from "../../volumes/writes.ts";
 import type { CommandOf } from "../command.ts";
 import { isDeepEqual, isSpecVersionCurrent } from "../compare.ts";
 import type { ApplyContext, CommandHandler, StoreDraft } from "../draft.ts";
@@ -120,6 +121,7 @@ export const applyUpdateNode: CommandHandler<"update-node"> = (draft, command) =
   if (command.spec.role === "worker" && isLastManager(draft.view, node.id))
     return lastManagerError();
   draft.nodes.put({ ...node, spec: command.spec, specIndex: draft.ctx.index });
+  recordLabelChange(draft, node, command.spec);
   return draft.accept(node.id);
 };
 
@@ -135,6 +137,7 @@ export const applyRemoveNode: CommandHandler<"remove-node"> = (draft, command) =
   if (isLastManager(view, node.id)) return lastManagerError();
   if (!command.force && node.status.state !== "down") return nodeNotDown(node.id);
   draft.nodes.remove(node.id);
+  recordNodeRemoval(draft, node);
   draft.releaseNetworkAddresses(node.attachments ?? []);
   // If the cluster issues certificates, all nodes reject this node's certificate from now on.
   if (view.cluster?.trust !== undefined && !isNodeRemoved(view.cluster, node.id)) {

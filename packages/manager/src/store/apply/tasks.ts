@@ -4,6 +4,7 @@ import type { TaskId } from "@skein/common/ids";
 import { isNodeReserved } from "@skein/common/model/node";
 import { slotKey, type Task, type TaskStatus } from "@skein/common/model/task";
 import { isTerminal, type TaskState, type TransitionOwner } from "@skein/common/model/task-state";
+import { recordPlacement, recordTaskState, writeVolumeLabels } from "../../volumes/writes.ts";
 import type { CommandOf } from "../command.ts";
 import { RESERVED_NODES_COMMAND_VERSION } from "../command-version.ts";
 import { isDeepEqual } from "../compare.ts";
@@ -36,6 +37,7 @@ export const applyAssignTasks: CommandHandler<"assign-tasks"> = (draft, command)
     const reason = assign(draft, item);
     if (reason !== undefined) draft.skip(item.taskId, reason);
   }
+  writeVolumeLabels(draft);
   return draft.accept();
 };
 
@@ -59,6 +61,7 @@ function assign(draft: StoreDraft, { taskId, nodeId, generic }: AssignItem): str
     { ...task, nodeId, ...given },
     { status, owner: "scheduler" },
   );
+  if (moved) recordPlacement(draft, task, node);
   return moved ? undefined : `task is ${task.status.state}`;
 }
 
@@ -93,9 +96,10 @@ export const applyTaskStatusReports: CommandHandler<"report-tasks"> = (draft, co
     else if (task.status.state === status.state) reason = refresh(draft, task, status);
     else if (!transitionTask(draft, task, { status, owner: "agent" })) {
       reason = `illegal transition ${task.status.state} to ${status.state}`;
-    }
+    } else recordTaskState(draft, { ...task, status }, command.nodeId);
     if (reason !== undefined) draft.skip(taskId, reason);
   }
+  writeVolumeLabels(draft);
   return draft.accept();
 };
 

@@ -6,6 +6,7 @@ import { dirname, resolve } from "node:path";
 import { badRequest, type Checked } from "@skein/common/api/api-error";
 import { containerId } from "@skein/common/api/container";
 import { errorMessage } from "@skein/common/error-message";
+import { listImageVolumeWarnings } from "@skein/common/image/hidden-volumes";
 import { classifyDockerPath } from "@skein/common/model/docker-paths";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
 import { ok } from "@skein/common/result";
@@ -19,7 +20,7 @@ import type { NodeImage } from "../../images/node-images.ts";
 import type { NewContainerRecord } from "../../standalone/store.ts";
 import { findLocalContainer } from "../containers/lookup.ts";
 import type { ContainerDeps } from "../deps.ts";
-import { ANONYMOUS_VOLUME_LABEL } from "../volumes.ts";
+import { ANONYMOUS_VOLUME_LABEL } from "../../volumes/inventory.ts";
 import { toCommandArgs, withImageDefaults } from "./image-defaults.ts";
 import { findRequestedNetworks, parseContainerNetworking } from "./networking.ts";
 import { buildContainerRecord, parseCreateRequest } from "./request.ts";
@@ -56,7 +57,8 @@ export async function createContainer(deps: ContainerDeps, request: RouteRequest
   if (image !== undefined) await createMountSources(deps, container, original);
   // The user may be recreating a container that only seems to be gone.
   const faults = deps.standalone.faults().map(formatMachineFault);
-  return json({ Id: containerId(taskId), Warnings: [...Warnings, ...faults] }, 201);
+  const hidden = image ? listImageVolumeWarnings(image.config, spec.task.process.mounts ?? []) : [];
+  return json({ Id: containerId(taskId), Warnings: [...Warnings, ...faults, ...hidden] }, 201);
 }
 
 /** As in Docker, a node without this tuning value warns and runs the container. */

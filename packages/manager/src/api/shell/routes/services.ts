@@ -7,6 +7,8 @@ import { FILE_MODE_EXECUTE, isWorldAccessible } from "@skein/common/system/fs/fi
 import type { Reply } from "@skein/common/system/http/reply";
 import { empty, json, jsonList, orThrow, typedJson } from "@skein/common/system/http/reply";
 import type { CommandResult } from "../../../store/command.ts";
+import { readImageVolumeWarnings } from "../../../volumes/shell/image-warnings.ts";
+import { listSharingWarnings } from "../../../volumes/warnings.ts";
 import { type ServiceRenderOptions, serviceToEngine } from "../../engine/service.ts";
 import type { ServiceSpecContext } from "../../engine/service-spec.ts";
 import { adaptDirectUpdate } from "../../held-changes.ts";
@@ -62,13 +64,15 @@ const serviceCreate = idempotentWrite(createdReply, async (backend, request) => 
   const { command, warnings, newPorts } = created;
   orThrow(validateFileReferences(backend.view, command.spec));
   countUnknown(backend, warnings);
+  const notes = [...created.orderWarnings, ...listSharingWarnings(backend.view, [command.spec])];
   const what = `Cannot create service ${command.spec.name}`;
   return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
     const operation = `creation of service ${command.spec.name}`;
     const written = await proposeWrite(backend, request, { command, operation });
     if (!written.ok) return written.error;
     const id = written.value.id ?? command.serviceId;
-    return createdReply({ ...written.value, id }, warnings);
+    notes.push(...(await readImageVolumeWarnings(backend.images, [command.spec])));
+    return createdReply({ ...written.value, id }, [...warnings, ...notes]);
   });
 });
 
@@ -89,11 +93,14 @@ const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => 
   const { command, warnings, newPorts } = adaptDirectUpdate(backend.view, service, update);
   orThrow(validateFileReferences(backend.view, command.spec));
   countUnknown(backend, update.warnings);
+  const notes = [...update.orderWarnings, ...listSharingWarnings(backend.view, [command.spec])];
   const what = `Cannot ${command.rollback ? "roll back" : "update"} service ${service.spec.name}`;
   return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
     const operation = `update of service ${service.spec.name}`;
     const written = await proposeWrite(backend, request, { command, operation });
-    return written.ok ? updatedReply(written.value, warnings) : written.error;
+    if (!written.ok) return written.error;
+    notes.push(...(await readImageVolumeWarnings(backend.images, [command.spec])));
+    return updatedReply(written.value, [...warnings, ...notes]);
   });
 });
 

@@ -11,7 +11,7 @@ import {
   type Reply,
   typedJson,
 } from "@skein/common/system/http/reply";
-import { withVolumePolicy } from "../../../store/volume-locations.ts";
+import { withVolumePolicy } from "../../../volumes/policy.ts";
 import { getPackageTarball } from "../../../trust/served-package.ts";
 import { nodeToEngine } from "../../engine/node.ts";
 import { serviceToEngine } from "../../engine/service.ts";

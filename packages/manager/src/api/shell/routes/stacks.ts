@@ -5,10 +5,12 @@ import { parseBoolParameter } from "@skein/common/api/query";
 import type { DeployedStack } from "@skein/common/api/skein-responses";
 import { isMap, type YamlTree } from "@skein/common/compose/tree";
 import { requestId } from "@skein/common/ids";
+import type { ServiceSpec } from "@skein/common/model/service";
 import { ok, type Result } from "@skein/common/result";
 import { json, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
 import { encode } from "@skein/common/wire/codec";
 import type { CommandOf } from "../../../store/command.ts";
+import { readImageVolumeWarnings } from "../../../volumes/shell/image-warnings.ts";
 import { listPortWrites, validatePortLimit } from "../../port-limit.ts";
 import { planStackDeployment, planStackRemoval, type StackDeployment } from "../../stack/deploy.ts";
 import { listStacks, stackToJson } from "../../stack/list.ts";
@@ -106,7 +108,11 @@ async function deploy(
   const deployment = planStackDeployment(stackRequest, buildContext(backend));
   if (!deployment.ok) return { kind: "error", error: deployment.error };
   const { command, newPorts } = deployment.value;
-  const done = (): Reply => json(deploymentToJson(backend, stackRequest, deployment.value));
+  const done = async (): Promise<Reply> => {
+    const deployed = deploymentToJson(backend, stackRequest, deployment.value);
+    const more = await readImageVolumeWarnings(backend.images, listWrittenSpecs(command));
+    return json({ ...deployed, Warnings: [...deployed.Warnings, ...more] });
+  };
   if (command === undefined) return done();
   const verb = stackRequest.revision === undefined ? "deploy" : "roll back";
   const what = `Cannot ${verb} stack ${stackRequest.name}`;
@@ -148,6 +154,13 @@ async function writeFilesAhead(
     if (!written.ok) return written;
   }
   return ok(files.length > 0);
+}
+
+function listWrittenSpecs(command: StackCommand | undefined): readonly ServiceSpec[] {
+  return (command?.steps ?? []).flatMap((step) => {
+    if (step.kind === "hold-service") return step.change?.spec ?? [];
+    return step.kind === "create-service" || step.kind === "update-service" ? step.spec : [];
+  });
 }
 
 function deploymentToJson(

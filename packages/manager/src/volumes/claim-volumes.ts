@@ -1,29 +1,34 @@
-/** Records on a node that a slot has started to use a volume there. The first claim wins. */
+/**
+ * Ties a running replica to its volumes if it is tied to none: the cluster has no table of volumes
+ * yet, or a tool has replaced all labels of its node.
+ */
 import type { Node } from "@skein/common/model/node";
 import { type Task, taskName } from "@skein/common/model/task";
+import { isTerminal } from "@skein/common/model/task-state";
 import type { VolumeClaim } from "@skein/common/model/volume-claims";
 import {
   parseVolumeClaims,
   RESTORED_VOLUME_SLOT,
   withVolumeClaims,
 } from "@skein/common/model/volume-claims";
-import { VOLUME_CLAIMS_MAX } from "../../limits.ts";
-import type { Command } from "../../store/command.ts";
-import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
-import type { ClusterView } from "../../store/view.ts";
-import {
-  findSlotVolumeLocations,
-  isStatefulService,
-  listTaskVolumes,
-} from "../../store/volume-locations.ts";
-import { listActiveServices, listSlotStates } from "./slot-state.ts";
+import { listActiveServices, listSlotStates } from "../leader/orchestrator/slot-state.ts";
+import { VOLUME_CLAIMS_MAX } from "../limits.ts";
+import type { Command } from "../store/command.ts";
+import type { ControllerContext, ControllerDecision } from "../store/decision.ts";
+import type { ClusterView } from "../store/view.ts";
+import { hasVolumeTable, listOwnCopies } from "./copies.ts";
+import { listTaskVolumes } from "./mounts.ts";
+import { isStatefulService } from "./policy.ts";
+import { hasTaskStarted } from "./writes.ts";
 
 export function claimVolumes({ view }: ControllerContext): ControllerDecision {
   const added = new Map<Node, VolumeClaim[]>();
   for (const service of listActiveServices(view)) {
     if (!isStatefulService(service.spec)) continue;
     for (const { task } of listSlotStates(view, service)) {
-      if (task?.nodeId === undefined || !hasStarted(task)) continue;
+      if (task?.nodeId === undefined || !hasTaskStarted(task)) continue;
+      // The user may have removed the volume of a task that has ended.
+      if (hasVolumeTable(view) && isTerminal(task.status.state)) continue;
       const node = view.nodes.get(task.nodeId);
       // Claim nothing on a node that is down: the user may have released its volumes on purpose.
       if (node?.status.state !== "ready") continue;
@@ -34,15 +39,10 @@ export function claimVolumes({ view }: ControllerContext): ControllerDecision {
   return { commands: [...added].flatMap(([node, claims]) => addClaims(node, claims)) };
 }
 
-/** A rejected task wrote nothing, and its successor may try another node. */
-function hasStarted({ status }: Task): boolean {
-  return status.state === "starting" || status.state === "running" || status.exitCode !== undefined;
-}
-
 function unclaimed(view: ClusterView, task: Task): readonly VolumeClaim[] {
-  const homes = findSlotVolumeLocations(view, task);
+  const own = listOwnCopies(view, task);
   return listTaskVolumes(task)
-    .filter((volume) => !homes.some((home) => home.volume === volume))
+    .filter((volume) => !own.some(({ name }) => name === volume))
     .map((volume) => ({ volume, slot: taskName(task) }));
 }
 

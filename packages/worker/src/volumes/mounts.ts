@@ -23,7 +23,7 @@ import {
   type VolumeOptions,
 } from "@skein/common/model/volume-options";
 import { fail, ok, type Result } from "@skein/common/result";
-import { findHostTool } from "./tool.ts";
+import { findHostTool } from "../engine/tool.ts";
 
 const ROOT = "/run/skein-volumes";
 /** Timeout of mount and umount: a file server that does not respond must not block a task. */

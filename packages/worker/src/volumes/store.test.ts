@@ -14,7 +14,7 @@ import { buffer } from "node:stream/consumers";
 import { must } from "@skein/common/assert";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
 import { expect } from "chai";
-import { VolumeStore } from "./volumes.ts";
+import { VolumeStore } from "./store.ts";
 
 describe("the owner of a volume (needs root)", () => {
   const NAMED = 999;

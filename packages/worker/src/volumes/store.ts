@@ -1,17 +1,15 @@
 /**
  * Named volumes: directories of this node that outlive the tasks which use them. Each node has its
  * own; only `skein volume move` and `restore` put one on another node.
- *
- *   volumes/<name>/_data         what tasks see
- *   volumes/<name>/volume.json   when it was made, its labels and its options
+ * inventory.ts lists their files.
  *
  * A volume with options has its files elsewhere, and `_data` stays empty. Tasks mount its directory
- * or file system directly (volume-mounts.ts), so removing the volume cannot delete them.
+ * or file system directly (mounts.ts), so removing the volume cannot delete them.
  */
 
 import { type ChildProcessWithoutNullStreams, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, promises as fs, mkdtempSync, readdirSync, renameSync } from "node:fs";
+import { existsSync, promises as fs, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
@@ -22,24 +20,23 @@ import {
   validateVolumeOptions,
 } from "@skein/common/model/volume-options";
 import { fail, ok, type Result } from "@skein/common/result";
-import { count, type Decoded, decodeJson, stringMap } from "@skein/common/schema";
+import { decodeJson } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
-import * as v from "valibot";
 import { HOST_TOOL_TIMEOUT_MS } from "../limits.ts";
-import { containsPath } from "./mount-plan.ts";
-import { describeSystemError } from "./resolve.ts";
-import type { FileOwner } from "./secrets.ts";
-import { checkVolumeMountSupport, VolumeMounts } from "./volume-mounts.ts";
+import { containsPath } from "../engine/mount-plan.ts";
+import { describeSystemError } from "../engine/resolve.ts";
+import type { FileOwner } from "../engine/secrets.ts";
+import {
+  ANONYMOUS_VOLUME_LABEL,
+  type VolumeFile,
+  VolumeInventory,
+  volumeFileSchema,
+} from "./inventory.ts";
+import { checkVolumeMountSupport, VolumeMounts } from "./mounts.ts";
 
-const volumeFileSchema = v.object({
-  createdAt: count,
-  labels: stringMap,
-  options: v.exactOptional(stringMap),
-});
-
-export interface Volume extends Decoded<typeof volumeFileSchema> {
+export interface Volume extends VolumeFile {
   readonly name: string;
   /** Absolute. */
   readonly path: string;
@@ -68,6 +65,9 @@ export interface ReceiveOptions {
 }
 
 export class VolumeStore {
+  readonly inventory: VolumeInventory;
+  /** The removals in progress. A volume of such a name is created only afterwards. */
+  readonly #removals = new Map<string, Promise<void>>();
   readonly #swept: Promise<void>;
   readonly #root: string;
   readonly #wall: () => number;
@@ -76,6 +76,7 @@ export class VolumeStore {
   constructor(root: string, wall: () => number) {
     this.#root = root;
     this.#wall = wall;
+    this.inventory = new VolumeInventory(root);
     this.#mounts = new VolumeMounts(root);
     recoverReplaced(root);
     this.#swept = sweepIncoming(root).catch(() => undefined);
@@ -104,10 +105,12 @@ export class VolumeStore {
   ): Promise<Result<Volume, string>> {
     const invalid = validateVolumeName(name) ?? (options && checkOptions(options));
     if (invalid !== undefined) return fail(invalid);
+    await this.#removals.get(name)?.catch(() => undefined);
     const existing = await this.find(name);
     if (existing !== undefined) {
       if (owner !== undefined && (await isUnclaimed(existing.path, owner)))
         await chownVolume(existing.path, owner);
+      this.inventory.changed();
       return ok(existing);
     }
     const directory = join(this.#root, name);
@@ -120,8 +123,9 @@ export class VolumeStore {
     const file = { createdAt: this.#wall(), labels, ...(options && { options }) };
     // Written last and by rename, because the volume exists once this file does.
     const unique = join(directory, `.${process.hrtime.bigint()}`);
-    await fs.writeFile(unique, JSON.stringify(file), { mode: 0o600 });
+    await fs.writeFile(unique, JSON.stringify(file), { mode: 0o600, flush: true });
     await fs.rename(unique, join(directory, "volume.json"));
+    this.inventory.changed();
     return ok({ ...file, name, path });
   }
 
@@ -173,6 +177,7 @@ export class VolumeStore {
       await fs.chmod(incoming, 0o755);
       await flushFileSystem(incoming);
       const aside = this.#swap(name, incoming, options);
+      this.inventory.recordRemoval(name);
       await flushFileSystem(this.#root);
       // The new name tells `recoverReplaced` that these files are no longer a whole volume.
       if (aside !== undefined) await fs.rename(aside, incoming);
@@ -197,11 +202,23 @@ export class VolumeStore {
     return aside;
   }
 
-  /** Removes the volume and its data. */
+  /** Removes the volume and its data. The cluster then forgets this copy. */
   async remove(name: string): Promise<void> {
     if (validateVolumeName(name) !== undefined) return;
-    await fs.rm(join(this.#root, name, "volume.json"), { force: true });
-    await removeTree(join(this.#root, name));
+    const removal =
+      this.#removals.get(name) ?? this.#remove(name).finally(() => this.#removals.delete(name));
+    this.#removals.set(name, removal);
+    await removal;
+  }
+
+  async #remove(name: string): Promise<void> {
+    const directory = join(this.#root, name);
+    const { labels = {} } = (await this.find(name)) ?? {};
+    const isUnknown = ANONYMOUS_VOLUME_LABEL in labels && !existsSync(join(directory, "identity"));
+    rmSync(join(directory, "volume.json"), { force: true });
+    const isRecorded = isUnknown || this.inventory.recordRemoval(name);
+    await removeTree(directory);
+    if (!isRecorded) this.inventory.recordRemoval(name);
   }
 
   /** Closed to other users, because a container may leave setuid programs in a volume. */

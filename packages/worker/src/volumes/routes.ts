@@ -1,9 +1,10 @@
 /**
- * The volume endpoints of this node. engine/volumes.ts stores the volumes.
+ * The volume endpoints of this node. store.ts stores the volumes.
  *
  * Invariants:
  *   V1. A volume is not removed while a running or starting task, or any standalone container,
  *       mounts it. An ended task holds no volume, because it never starts again.
+ *   V2. In a cluster, a volume that a service could use is pruned only if the leader allows it.
  */
 
 import { randomBytes } from "node:crypto";
@@ -32,29 +33,59 @@ import type { RouteRequest } from "@skein/common/system/http/router";
 import { hasQueryFlag, requireBody, requireFilters } from "@skein/common/system/http/router";
 import { withTaskImages } from "@skein/common/system/image/task-images";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
-import type { Volume } from "../engine/volumes.ts";
-import { listLocalContainers } from "./containers/lookup.ts";
-import type { ContainerDeps, LocalContainer } from "./deps.ts";
-import { decodeGoBody, volumeCreateShape } from "./request-shapes.ts";
-
-/** Docker's label for an anonymous volume. */
-export const ANONYMOUS_VOLUME_LABEL = "com.docker.volume.anonymous";
+import { ANONYMOUS_VOLUME_LABEL } from "./inventory.ts";
+import type { Volume } from "./store.ts";
+import { listLocalContainers } from "../api/containers/lookup.ts";
+import type { ContainerDeps, LocalContainer } from "../api/deps.ts";
+import { decodeGoBody, volumeCreateShape } from "../api/request-shapes.ts";
 
 export async function listVolumes(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
   const filters = requireFilters(request, ["dangling", "driver", "label", "name"]);
-  const shown = (await deps.volumes.list()).filter((volume) => matches(deps, volume, filters));
+  const all = await deps.volumes.list();
+  // `docker volume rm $(docker volume ls -qf dangling=true)` is a prune too.
+  const unused = filters.has("dangling")
+    ? await selectUnused(deps, all, "list unused volumes")
+    : [];
+  const dangling = new Set(unused);
+  const shown = all.filter((volume) => matches(volume, dangling.has(volume), filters));
   return json({ Volumes: shown.map(toEngine), Warnings: null });
 }
 
-function matches(deps: ContainerDeps, { name, labels }: Volume, filters: ListFilters): boolean {
-  const isDangling = (wanted: string): boolean =>
-    isTruthyParameter(wanted) === (listVolumeUsers(deps, name).length === 0);
+function matches({ name, labels }: Volume, isUnused: boolean, filters: ListFilters): boolean {
+  const isDangling = (wanted: string): boolean => isTruthyParameter(wanted) === isUnused;
   return (
     matchesFilter(filters, "name", (part) => name.includes(part)) &&
     matchesFilter(filters, "driver", (driver) => driver === "local") &&
     matchesFilter(filters, "dangling", isDangling) &&
     matchesLabels(filters, "label", labels)
   );
+}
+
+/** V2. Throws if that cannot be known. */
+async function selectUnused(
+  deps: ContainerDeps,
+  volumes: readonly Volume[],
+  what: string,
+): Promise<readonly Volume[]> {
+  const { volumeReporter: reporter } = deps;
+  const idle = volumes.filter(({ name }) => listVolumeUsers(deps, name).length === 0);
+  if (reporter === undefined) return idle;
+  const names = idle.map(({ name }) => name);
+  const unused = await new Promise<readonly string[] | undefined>((resolve) =>
+    reporter.findUnused(names, resolve),
+  );
+  const allowed = new Set(unused);
+  if (unused !== undefined) return idle.filter(({ name }) => allowed.has(name));
+  if (names.every((name) => deps.volumes.inventory.isUnusedAnonymous(name))) return idle;
+  const message =
+    `Cannot ${what}: no leader of version 0.4.0 or later has said which ones services need\n` +
+    "Try again when the cluster has one.";
+  throw new ApiException(503, "unavailable", message);
+}
+
+/** Lets the leader learn of a change before the client's next command. */
+function reportChange({ volumeReporter: reporter }: ContainerDeps): Promise<void> {
+  return new Promise((resolve) => (reporter === undefined ? resolve() : reporter.report(resolve)));
 }
 
 const NO_CLUSTER_VOLUMES = "cluster volumes need storage plugins, which are not supported";
@@ -74,6 +105,7 @@ export async function createVolume(deps: ContainerDeps, request: RouteRequest): 
   const chosen = name || randomBytes(32).toString("hex");
   const created = await deps.volumes.create(chosen, labels, undefined, options);
   if (!created.ok) return errorReply(400, "bad-request", created.error);
+  await reportChange(deps);
   return json(toEngine(created.value), 201);
 }
 
@@ -98,6 +130,7 @@ export async function removeVolume(deps: ContainerDeps, request: RouteRequest): 
     return errorReply(409, "volume-in-use", message);
   }
   await deps.volumes.remove(subject);
+  await reportChange(deps);
   return empty(204);
 }
 
@@ -111,21 +144,30 @@ export async function pruneVolumes(deps: ContainerDeps, request: RouteRequest): 
   const isOld = compareApiVersions(request.apiVersion, "1.42") < 0;
   const withNamed = isOld || (filters.get("all") ?? []).some(isTruthyParameter);
   const excluded = filters.get("label!") ?? [];
-  const unused = (await deps.volumes.list()).filter(({ name, labels, options }) => {
+  const selected = (await deps.volumes.list()).filter(({ labels, options }) => {
     // As in Docker: removing a volume with options frees nothing, and would lose the options.
     if (options !== undefined) return false;
     if (!withNamed && !Object.hasOwn(labels, ANONYMOUS_VOLUME_LABEL)) return false;
     if (excluded.some((label) => matchesLabels(new Map([["label", [label]]]), "label", labels))) {
       return false;
     }
-    return matchesLabels(filters, "label", labels) && listVolumeUsers(deps, name).length === 0;
+    return matchesLabels(filters, "label", labels);
   });
-  let bytes = 0;
-  for (const { name, path } of unused) {
-    bytes += Math.max(0, await deps.volumes.size(path));
-    await deps.volumes.remove(name);
+  const sizes = new Map<Volume, number>();
+  for (const volume of await selectUnused(deps, selected, "prune volumes")) {
+    sizes.set(volume, Math.max(0, await deps.volumes.size(volume.path)));
   }
-  const names = unused.map(({ name }) => name);
+  const names: string[] = [];
+  let bytes = 0;
+  for (const [volume, size] of sizes) {
+    // Measuring and deleting take time, in which a service or a container may have been created.
+    const [unused] = await selectUnused(deps, [volume], "prune volumes");
+    if (unused === undefined || listVolumeUsers(deps, volume.name).length > 0) continue;
+    await deps.volumes.remove(volume.name);
+    names.push(volume.name);
+    bytes += size;
+  }
+  await reportChange(deps);
   return json({ VolumesDeleted: names, SpaceReclaimed: bytes });
 }
 
@@ -215,6 +257,7 @@ export async function transferVolume(deps: ContainerDeps, request: RouteRequest)
     const replaces = query.get("replace") === "true";
     if (incoming.method === "DELETE") await deps.volumes.remove(name);
     else await deps.volumes.receive(name, incoming, { replaces, requireUnused });
+    await reportChange(deps);
     return empty(204);
   } catch (error) {
     const reason = errorMessage(error);
@@ -242,7 +285,7 @@ function requireTransferable({ incoming, query }: RouteRequest, volume: Volume |
     throw new ApiException(409, "volume-missing", "there is no such volume");
   }
   if (incoming.method === "POST" && query.get("replace") !== "true") {
-    const reason = "a volume of that name already exists; use --replace to delete it";
+    const reason = "a volume of that name already exists; use --replace to overwrite it";
     throw new ApiException(409, "volume-exists", reason);
   }
   if (volume.options === undefined) return;

@@ -1,0 +1,27 @@
+/** What a node must check about a task's volumes before it starts the task. */
+import type { NodeId } from "@skein/common/ids";
+import type { Task } from "@skein/common/model/task";
+import { volumeCopyKey } from "@skein/common/model/volume";
+import type { Assignment } from "@skein/common/wire/dispatch-messages";
+import { getUpdateConfig } from "../leader/orchestrator/update-config.ts";
+import type { ClusterView } from "../store/view.ts";
+import { hasVolumeTable } from "./copies.ts";
+import { listTaskVolumes } from "./mounts.ts";
+import { isTaskPinned, needsExclusiveVolumes } from "./policy.ts";
+
+type VolumeRules = Pick<Assignment, "requiredVolumes" | "exclusiveVolumes">;
+
+export function buildVolumeRules(view: ClusterView, task: Task, nodeId: NodeId): VolumeRules {
+  const service = task.spec.process.mounts && view.services.get(task.serviceId);
+  if (service === undefined || !hasVolumeTable(view)) return {};
+  const requiredVolumes = (isTaskPinned(view, task) ? listTaskVolumes(task) : [])
+    .flatMap((name) => view.volumes.get(volumeCopyKey(name, nodeId)) ?? [])
+    .filter(({ hasData, isRetired }) => hasData && !isRetired)
+    .map(({ name, identity }) => (identity === undefined ? { name } : { name, identity }));
+  const isExclusive =
+    needsExclusiveVolumes(service.spec) && getUpdateConfig(service).order === "stop-first";
+  return {
+    ...(requiredVolumes.length > 0 && { requiredVolumes }),
+    ...(isExclusive && { exclusiveVolumes: true }),
+  };
+}

@@ -1,0 +1,143 @@
+/** Places tasks on the node that has their volumes, or explains why they wait. */
+import type { NodeId } from "@skein/common/ids";
+import type { MessageCode } from "@skein/common/model/message-codes";
+import type { Node } from "@skein/common/model/node";
+import type { Task } from "@skein/common/model/task";
+import { isTerminal } from "@skein/common/model/task-state";
+import { maySucceed, type VolumeCopy } from "@skein/common/model/volume";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
+import { explainNodeRejection } from "../leader/scheduler/explain-node.ts";
+import type { NodeCandidate } from "../leader/scheduler/filter.ts";
+import { buildPipeline, passesFilters } from "../leader/scheduler/pipeline.ts";
+import {
+  type PlacementExplanation,
+  scheduleTaskGroup,
+  type TaskGroup,
+} from "../leader/scheduler/place-group.ts";
+import type { PlacementTracker, TaskPlacement } from "../leader/scheduler/placement-tracker.ts";
+import { isActiveTask } from "../store/task-writes.ts";
+import type { ClusterView } from "../store/view.ts";
+import { createCopy, getCopyNodeName, getVolumeSlot, listCopies } from "./copies.ts";
+import { listTaskVolumes } from "./mounts.ts";
+import { isTaskPinned, needsExclusiveVolumes } from "./policy.ts";
+import type { CopyLookup } from "./select-copies.ts";
+import { listCommonNodes, listNodePreferences, selectCopies } from "./select-copies.ts";
+import { addSlots } from "./writes.ts";
+
+const STILL_STOPPING = "the previous task is still stopping there";
+
+/** Lasts for one scheduler run, in which each placement counts for the later ones. */
+export class VolumePlacer {
+  readonly #waiting: Task[] = [];
+  readonly #tracker: PlacementTracker;
+  readonly #view: ClusterView;
+  readonly #planned = new Map<string, readonly VolumeCopy[]>();
+  readonly #lookup: CopyLookup = (name) => this.#planned.get(name) ?? listCopies(this.#view, name);
+
+  constructor(tracker: PlacementTracker) {
+    this.#tracker = tracker;
+    this.#view = tracker.view;
+  }
+
+  /** Passes the tasks that no copy ties to a node on to `placeFreely`. */
+  place(
+    group: TaskGroup,
+    placeFreely: (group: TaskGroup) => readonly TaskPlacement[],
+  ): readonly TaskPlacement[] {
+    const view = this.#view;
+    if (!isTaskPinned(view, group.first)) return this.#record(placeFreely(group));
+    const pipeline = buildPipeline(view, group.first);
+    const nodes = new Map(this.#tracker.candidates(group.first).map((row) => [row.info.id, row]));
+    const placements: TaskPlacement[] = [];
+    const free: Task[] = [];
+    for (const task of group.tasks.toSorted((a, b) => a.slot - b.slot)) {
+      const choices = selectCopies(view, task, this.#lookup);
+      const candidate = listCommonNodes(choices)
+        .flatMap((id) => nodes.get(id) ?? [])
+        .find((row) => passesFilters(pipeline, row) && !this.#findObstacle(task, row.info.id));
+      if (candidate) placements.push(...this.#record([this.#tracker.place(task, candidate)]));
+      else (choices.length > 0 ? this.#waiting : free).push(task);
+    }
+    const [first] = free;
+    if (first === undefined) return placements;
+    const copies = [...new Set(free.flatMap(listTaskVolumes))].flatMap(this.#lookup);
+    const missing = new Set(copies.flatMap(({ isMissing, nodeId }) => (isMissing ? nodeId : [])));
+    const admits = ({ id }: Node): boolean => !missing.has(id);
+    const preferred = this.#placePreferred(group, first);
+    const rest = placeFreely({ ...group, tasks: free.slice(preferred.length), admits });
+    return [...placements, ...this.#record([...preferred, ...rest])];
+  }
+
+  /** Says why the tasks wait. Skips those whose status already says so. */
+  explainWaiting(): readonly PlacementExplanation[] {
+    return this.#waiting.flatMap((task) => {
+      const reason = this.#explain(task);
+      return task.status.error === reason.error ? [] : { taskId: task.id, ...reason };
+    });
+  }
+
+  #explain(task: Task): Omit<PlacementExplanation, "taskId"> {
+    const view = this.#view;
+    const choices = selectCopies(view, task, this.#lookup);
+    const [nodeId] = listCommonNodes(choices);
+    const volumes = choices
+      .flatMap((copies) => copies.find((copy) => copy.nodeId === nodeId) ?? copies.slice(0, 1))
+      .map((copy) => `volume ${copy.name} on ${getCopyNodeName(view, copy)}`);
+    if (volumes.length === 0) return { error: "waiting for its volumes" };
+    const candidate = this.#tracker.candidates(task).find(({ info }) => info.id === nodeId);
+    const why = nodeId
+      ? this.#explainNode(task, candidate)
+      : "the volumes must be on the same node";
+    const text = `waiting for ${volumes.join(" and ")}${why ? ` (${why})` : ""}`;
+    const errorCode: MessageCode = why === STILL_STOPPING ? "volume-in-use" : "volume-unavailable";
+    return { error: text.slice(0, SHORT_TEXT_MAX), errorCode };
+  }
+
+  #explainNode(task: Task, candidate: NodeCandidate | undefined): string | undefined {
+    if (candidate === undefined) return "the node was removed";
+    const unfit = explainNodeRejection(buildPipeline(this.#view, task), candidate);
+    return unfit ?? this.#findObstacle(task, candidate.info.id);
+  }
+
+  #placePreferred(group: TaskGroup, task: Task): readonly TaskPlacement[] {
+    for (const admits of listNodePreferences(this.#view, task, this.#lookup)) {
+      const { placements } = scheduleTaskGroup(this.#tracker, { ...group, tasks: [task], admits });
+      if (placements.length > 0) return placements;
+    }
+    return [];
+  }
+
+  #findObstacle(task: Task, nodeId: NodeId): string | undefined {
+    const names = listTaskVolumes(task);
+    if (names.flatMap(this.#lookup).some((copy) => copy.isMissing && copy.nodeId === nodeId)) {
+      return "its directory is missing there";
+    }
+    // The node itself makes a successor wait, but not before 0.4.0. A task that is held at `ready`
+    // may prepare: promote.ts starts it after its predecessor.
+    const spec = this.#view.services.get(task.serviceId)?.spec;
+    if (task.desired !== "running" || !spec || !needsExclusiveVolumes(spec)) return undefined;
+    const isInUse = this.#view
+      .tasksOfNode(nodeId)
+      .filter((other) => !isActiveTask(other) && !isTerminal(other.status.state))
+      .filter((other) => maySucceed(task, other))
+      .some((other) => listTaskVolumes(other).some((name) => names.includes(name)));
+    return isInUse ? STILL_STOPPING : undefined;
+  }
+
+  /** Adds the copies that these placements will write to the table. */
+  #record(placements: readonly TaskPlacement[]): readonly TaskPlacement[] {
+    for (const { taskId, nodeId } of placements) {
+      const task = this.#view.tasks.get(taskId);
+      const node = task?.spec.process.mounts && this.#view.nodes.get(nodeId);
+      const slot = task && node && getVolumeSlot(this.#view, task);
+      if (!task || !node || !slot) continue;
+      for (const name of listTaskVolumes(task)) {
+        const copies = this.#lookup(name);
+        const copy = copies.find((other) => other.nodeId === nodeId) ?? createCopy(name, node, 0);
+        if (copy.slots.includes(slot)) continue;
+        this.#planned.set(name, [...copies.filter((row) => row !== copy), addSlots(copy, [slot])]);
+      }
+    }
+    return placements;
+  }
+}
