@@ -29,6 +29,7 @@ import { until } from "../support/wait.ts";
 
 const DEADLINE_MS = 120_000;
 const REPLICAS = 5;
+const WRITERS = ["left", "right"];
 const WRITES_AT_ONCE = 16;
 const PASSPHRASE = "a passphrase for a test";
 const SERVER = `const path = process.env.SKEIN_SECRETS_DIR + "/word";
@@ -60,6 +61,9 @@ function hasPeers(release: Release): boolean {
   return release !== FIRST_RELEASE && process.getuid?.() === 0;
 }
 
+/** The first release did not tie a replica to its volume. Mounts may need root. */
+const hasVolumes = hasPeers;
+
 function describeUpgrade(release: Release, scratch: (name: string) => string): void {
   let built: BuiltRelease | undefined;
   let cluster: MixedCluster;
@@ -70,6 +74,7 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
     cluster = new MixedCluster(built.root, scratch);
     await cluster.start();
     if (hasPeers(release)) await cluster.startPeers();
+    if (hasVolumes(release)) await cluster.splitVolume();
   });
   afterEach(function showLogs() {
     if (this.currentTest?.state === "failed") cluster.printLogs();
@@ -111,6 +116,10 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
   it("upgrades the last worker", () => upgradeNext("worker"));
   if (hasPeers(release)) it("carries packets of adopted networks", () => cluster.expectPackets());
 
+  if (hasVolumes(release)) {
+    it("keeps the tasks of a split volume, and reports the split", () => cluster.expectSplit());
+  }
+
   it("has every write in the end", async () => {
     expect(await cluster.missingWrites()).to.deep.equal([]);
   });
@@ -134,6 +143,7 @@ class MixedCluster {
   readonly #sockets = taskDirectory("released");
   #originals: readonly string[] = [];
   #peers: readonly string[] = [];
+  #writers: readonly string[] = [];
 
   constructor(root: string, scratch: (name: string) => string) {
     this.#scratch = scratch;
@@ -203,6 +213,38 @@ class MixedCluster {
         });
       }
     }
+  }
+
+  /** Two start-first services write to one volume's name, each on its own worker. */
+  async splitVolume(): Promise<void> {
+    const start = async (name: string, at: number): Promise<void> => {
+      const place = `node.hostname==${this.#machines[3 + at]?.name}`;
+      const flags = `--name ${name} --constraint ${place} --update-order start-first --workdir /`;
+      const mount = ["--mount", "type=volume,source=files,target=/mnt"];
+      const command = ["sh", "-c", `echo ${name} >>/mnt/starts; exec sleep 9999`];
+      await this.#skein("run", ...flags.split(" "), ...mount, "--", ...command);
+      await this.#skein("service", "update", "--detach", "--constraint-rm", place, name);
+    };
+    await Promise.all(WRITERS.map(start));
+    this.#writers = await this.#listWriters();
+  }
+
+  async expectSplit(): Promise<void> {
+    expect(await this.#listWriters())
+      .to.have.length(2)
+      .and.deep.equal(this.#writers);
+    const { text } = await this.#first.skein("status");
+    expect(text).to.match(/files.*it is split.*\(left\.1\) and .*\(right\.1\)/s);
+    expect(text).to.contain("in a start-first update, two tasks write to volume files");
+    const update = "service update --force --update-monitor 100ms right".split(" ");
+    expect(await this.#skein(...update)).to.contain("otherwise use stop-first");
+    await until(DEADLINE_MS, "the new task has the old files", async () => {
+      return (await this.#skein("exec", "right.1", "cat", "/mnt/starts")).trim() === "right\nright";
+    });
+  }
+
+  async #listWriters(): Promise<readonly string[]> {
+    return (await Promise.all(WRITERS.map((name) => this.#processesOf(name)))).flat();
   }
 
   async remove(): Promise<void> {

@@ -5,6 +5,8 @@
 import { compareIds } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import { slotKey, type Task } from "@skein/common/model/task";
+import { groupVolumeClaims } from "@skein/common/model/volume-claims";
+import { hasVolumeTable } from "../volumes/copies.ts";
 import { parseAddressPool } from "./addresses.ts";
 import { checkBundleExists } from "./bundle-uses.ts";
 import { findNetworkViolations } from "./network-audit.ts";
@@ -23,7 +25,25 @@ export function findStoreViolations(view: ClusterView): readonly string[] {
     ...findNetworkViolations(view),
     ...versionFaults(view),
     ...bundleFaults(view),
+    ...volumeFaults(view),
   ];
+}
+
+/** V3 (volumes/writes.ts): a node's labels show the slots of its copies. */
+function volumeFaults(view: ClusterView): readonly string[] {
+  if (!hasVolumeTable(view)) return view.volumes.size === 0 ? [] : ["volumes before their table"];
+  return view.nodes.list().flatMap(({ id, spec }) => {
+    const copies = view.volumes.list().filter(({ nodeId }) => nodeId === id);
+    const stored = copies.flatMap(({ name, slots }) => slots.map((slot) => `${name}=${slot}`));
+    const shown = [...groupVolumeClaims(spec.labels)].flatMap(([name, slots]) =>
+      slots.map((slot) => `${name}=${slot}`),
+    );
+    const isSame = stored.sort().join() === shown.sort().join();
+    return [
+      ...differs(`volumesOfNode ${id}`, view.volumesOfNode(id), copies),
+      ...(isSame ? [] : [`node ${id} shows ${shown.join()}, but has ${stored.join()}`]),
+    ];
+  });
 }
 
 /** T1: every index lists what a scan finds, in the same order. */

@@ -22,6 +22,7 @@ import { FALLBACK_MAKERS } from "./random-fallbacks.testing.ts";
 import { HOLD_MAKERS } from "./random-holds.testing.ts";
 import { NETWORK_MAKERS, network } from "./random-networks.testing.ts";
 import { certified, trust } from "./random-trust.testing.ts";
+import { VOLUME_MAKERS, VOLUME_NAMES } from "./random-volumes.testing.ts";
 import { initCluster, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -92,8 +93,13 @@ function spec(n: number, name: string) {
   const attachments = [0, 1, 2]
     .slice(n % 3)
     .map((one) => ({ networkId: network(one), aliases: [] }));
+  const mounts = [pick(VOLUME_NAMES, n, ""), "data{{.Task.Slot}}"].map(
+    (source) => ({ kind: "volume", source, target: "/data" }) as const,
+  );
+  const { task: plain } = serviceSpec(name);
   const task = {
-    ...serviceSpec(name).task,
+    ...plain,
+    ...(n % 3 === 0 ? {} : { process: { ...plain.process, mounts } }),
     forceUpdate: n % 2,
     spread: TEXTS.slice(n % 3),
     ...(n % 4 === 1 ? { networks: attachments } : {}),
@@ -238,6 +244,7 @@ const MAKERS: readonly Maker[] = [
   ...NETWORK_MAKERS,
   ...FALLBACK_MAKERS,
   ...HOLD_MAKERS,
+  ...VOLUME_MAKERS,
   writeStack,
   writeStack,
   (view, { items }) => ({

@@ -79,7 +79,7 @@ describe("replacing a volume", () => {
   it("leaves only the archive's files", async () => {
     await store.receive("data", Readable.from([archive]), replace);
     expect(files()).to.deep.equal(["saved"]);
-    expect(readdirSync(root)).to.deep.equal(["data"]);
+    expect(readdirSync(root)).to.deep.equal([".removed", "data"]);
   });
 
   it("loses nothing if the archive is cut, its sender aborts, or a task has started", async () => {
