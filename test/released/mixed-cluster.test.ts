@@ -89,13 +89,7 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
     await cluster.underLoad(() => cluster.restart(machine, scratch("package")), machine);
   }
 
-  async function expectToWork(commandVersion: number): Promise<void> {
-    await cluster.underLoad(async () => {
-      await cluster.updateEveryTask();
-      await cluster.compareDigests();
-    });
-    expect(await cluster.commandVersion()).to.equal(commandVersion);
-  }
+  const expectToWork = (commandVersion: number) => cluster.expectToWork(commandVersion);
 
   it("upgrades a worker", () => upgradeNext("worker"));
   if (hasPeers(release) && release.carriesPackets) {
@@ -269,6 +263,14 @@ class MixedCluster {
     await act().finally(() => Promise.all(loads.map((load) => load.atLeast(0))));
     for (const load of loads) expect(failures(await load.atLeast(0))).to.deep.equal([]);
     expect(await this.#processesOf("steady")).to.deep.equal(this.#originals);
+  }
+
+  async expectToWork(commandVersion: number): Promise<void> {
+    await this.underLoad(async () => {
+      await this.updateEveryTask();
+      await this.compareDigests();
+    });
+    expect(await this.commandVersion()).to.equal(commandVersion);
   }
 
   /** Returns a machine of this role that still runs the release. The leader comes last. */

@@ -336,7 +336,7 @@ const simpleCommandSchema = variant("kind", [
     kind: v.literal("retire-volume"),
     name: shortText,
     nodeId: id<NodeId>(),
-    /** The node whose copy takes its place. Refused while a task on a ready node uses the old one. */
+    /** The node whose copy takes its place. Refused while a task on a ready node uses this one. */
     to: v.exactOptional(id<NodeId>()),
     /** Refused unless the row still has this version: a task may have written to it since. */
     version: v.exactOptional(count),

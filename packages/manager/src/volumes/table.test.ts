@@ -140,7 +140,7 @@ describe("the table of volumes", () => {
     });
   });
 
-  it("is filled from labels and jobs at the upgrade, which moves no task and reports a split", () => {
+  it("is filled from labels and jobs at the upgrade, moves no task and reports a split", () => {
     cluster = new VolumeCluster(VOLUMES_COMMAND_VERSION - 1);
     cluster.runOn("w1", "web", "files");
     cluster.runOn("w2", "worker", "files");

@@ -13,7 +13,8 @@ const ALLOW = `If that is safe for its files, add the service label ${VOLUME_SHA
 export function describeOverlap({ update, rollback, task }: ServiceSpec): string {
   const isUpdate = update !== undefined && update.order !== "stop-first";
   const change = isUpdate ? `${update.order} update` : `${rollback?.order} rollback`;
-  return `in a ${change}, two tasks write to volume ${listWritableSources(task).join(", ")} at once`;
+  const names = listWritableSources(task).join(", ");
+  return `in a ${change}, two tasks write to volume ${names} at once`;
 }
 
 /** `stored` is what `withVolumePolicy` made of the spec that the client sent. */
@@ -118,11 +119,13 @@ function listSecondWriters(name: string, users: readonly ServiceSpec[]): readonl
   });
 }
 
+/** Two services often run one command in different roles, which their environments choose. */
 function isSameProgram(a: ServiceSpec, b: ServiceSpec): boolean {
   const describe = ({ task: { process } }: ServiceSpec): readonly string[] => [
     process.image.replace(/@.*/, ""),
     ...process.command,
     ...process.args,
+    ...(isOneOffJob(a) ? [] : process.env),
   ];
   return isDeepEqual(describe(a), describe(b));
 }
