@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- [--kind raft|cluster] …` runs the simulators. `--seed N` runs one seed and prints
+ * `npm run sim -- [--kind KIND] …` runs the simulators. `--seed N` runs one seed and prints
  * its trace. `--start S --seeds N [--jobs J]` runs many. It prints each failing seed with the
  * command that repeats it, and a summary, even when it is interrupted.
  */
@@ -37,7 +37,7 @@ function item(seed: number): void {
 
 function parseKind(name: string): SimulationKind {
   if (isSimulationKind(name)) return name;
-  throw new Error(`--kind ${name}: there are raft and cluster`);
+  throw new Error(`--kind ${name}: there are raft, cluster and volumes`);
 }
 
 function randomSeed(): number {

@@ -5,6 +5,7 @@ import { ORCHESTRATOR_BUGS } from "./orchestrator-bugs.ts";
 import type { PlantedBug } from "./planted-bug.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
 import { STORE_BUGS, WAL_BUGS } from "./storage-bugs.ts";
+import { VOLUME_BUGS } from "./volume-bugs.ts";
 
 export const PLANTED_BUGS: readonly {
   readonly area: string;
@@ -19,4 +20,5 @@ export const PLANTED_BUGS: readonly {
   { area: "agent", bugs: AGENT_BUGS },
   { area: "timeouts", bugs: TIMEOUT_BUGS },
   { area: "orchestrator", bugs: ORCHESTRATOR_BUGS },
+  { area: "volumes", bugs: VOLUME_BUGS },
 ];

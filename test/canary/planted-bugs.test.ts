@@ -31,6 +31,7 @@ describe("planted bugs", function () {
   const sound = [
     { kind: "simulator", seeds: 4 },
     { kind: "raft simulator", seeds: 8 },
+    { kind: "volume simulator", seeds: 4 },
     { kind: "storm", seeds: 50 },
     { kind: "tests", files: ["packages/manager/src/wal/batch.test.ts"] },
   ] as const;

@@ -2,7 +2,7 @@
  * A seeded `Random` port: equal seeds give equal numbers on every machine. The generator is
  * xoshiro128** (Blackman and Vigna), and a 32-bit mixer expands the seed into its state.
  */
-import { assert } from "@skein/common/assert";
+import { assert, must } from "@skein/common/assert";
 import type { Random } from "@skein/common/io/random";
 
 const ID_ALPHABET = "0123456789abcdefghijklmnopqrstuvwxyz";
@@ -51,6 +51,10 @@ export class SimRandom implements Random {
   /** A whole number in min … max. */
   between(min: number, max: number): number {
     return min + this.below(max - min + 1);
+  }
+
+  pick<Item>(items: readonly Item[]): Item {
+    return must(items[this.below(items.length)], "an item");
   }
 
   /** True once in `oneIn` times on average; never when it is 0. */

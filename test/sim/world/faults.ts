@@ -18,34 +18,34 @@ const CALLS_TO_CRASH_MAX = 60;
 /** Each function starts a fault and returns its undo, or undefined if there is nothing to undo. */
 const FAULTS: Readonly<Record<string, Fault>> = {
   "kill manager": (world, random) => {
-    const node = pick(random, world.managers);
+    const node = random.pick(world.managers);
     node.killManager(random.once(2));
     return () => node.startManager();
   },
   "kill agent": (world, random) => {
-    const node = pick(random, world.workers);
+    const node = random.pick(world.workers);
     node.killWorker();
     return () => node.startWorker();
   },
   "lose machine": (world, random) => {
-    const node = pick(random, world.nodes);
+    const node = random.pick(world.nodes);
     node.lose();
     return () => node.startAll();
   },
   "stop node": (world, random) => {
-    const node = pick(random, world.nodes);
+    const node = random.pick(world.nodes);
     node.stop();
     return () => node.continue();
   },
   partition: (world, random) => {
-    const alone = pick(random, world.nodes).config.address;
+    const alone = random.pick(world.nodes).config.address;
     const rest = world.nodes.map((node) => node.config.address).filter((one) => one !== alone);
     world.network.partition([[alone], rest]);
     return () => world.network.heal();
   },
   "one-way cut": (world, random) => {
-    const from = pick(random, world.nodes);
-    const to = pick(random, world.nodes);
+    const from = random.pick(world.nodes);
+    const to = random.pick(world.nodes);
     if (from === to) return undefined;
     world.network.cut(from.config.address, to.config.address);
     return () => world.network.heal(from.config.address, to.config.address);
@@ -57,12 +57,12 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   // Wipe only while every manager votes, because losing two disks of three loses the cluster.
   "wipe manager": (world, random) => {
     if (world.managers.length < 3 || !world.everyManagerVotes()) return undefined;
-    const node = pick(random, world.managers);
+    const node = random.pick(world.managers);
     node.wipeManager();
     return () => node.startManager();
   },
   "slow disk": (world, random) => {
-    const node = pick(random, world.managers);
+    const node = random.pick(world.managers);
     node.slowDisk(random.between(5, 200));
     return () => node.slowDisk(1);
   },
@@ -71,7 +71,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     return () => world.network.setLatency(undefined);
   },
   "power cut at a disk call": (world, random) => {
-    const node = pick(random, world.managers);
+    const node = random.pick(world.managers);
     node.crashAtCall(random.between(1, CALLS_TO_CRASH_MAX));
     return () => {
       node.soundDisk();
@@ -79,7 +79,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     };
   },
   "failed sync": (world, random) => {
-    const node = pick(random, world.managers);
+    const node = random.pick(world.managers);
     node.failSyncs(random.between(1, CALLS_TO_CRASH_MAX));
     return () => {
       node.soundDisk();
@@ -96,7 +96,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   "stop majority": (world, random) => {
     const stopped = new Set<SimNode>();
     const majority = Math.floor(world.managers.length / 2) + 1;
-    while (stopped.size < majority) stopped.add(pick(random, world.managers));
+    while (stopped.size < majority) stopped.add(random.pick(world.managers));
     for (const node of stopped) node.stop();
     return () => {
       for (const node of stopped) node.continue();
@@ -107,7 +107,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     return undefined;
   },
   "task ends": (world, random) => {
-    const { machine } = pick(random, world.workers);
+    const { machine } = random.pick(world.workers);
     const running = machine.running();
     const process = running[random.below(Math.max(1, running.length))];
     if (process !== undefined) machine.end(process.spec.taskId, random.below(2));
@@ -152,10 +152,4 @@ export function injectFaults(world: World, milliseconds: number): Counts {
   }
   world.note("all faults healed");
   return counts;
-}
-
-function pick(random: SimRandom, nodes: readonly SimNode[]): SimNode {
-  const node = nodes[random.below(nodes.length)];
-  if (node === undefined) throw new Error("no node to pick");
-  return node;
 }

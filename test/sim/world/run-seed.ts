@@ -126,9 +126,8 @@ function watchSafety(world: World, safety: SafetyChecks): { stop(): void } {
   };
 }
 
-function nodesReady(world: World): boolean {
+export function nodesReady(world: World): boolean {
   const nodes = world.leader()?.manager?.view.nodes.list() ?? [];
-  return (
-    nodes.length === world.nodes.length && nodes.every((node) => node.status.state === "ready")
-  );
+  const expected = world.nodes.filter((node) => !node.isSwitchedOff);
+  return nodes.length === expected.length && nodes.every((node) => node.status.state === "ready");
 }

@@ -22,6 +22,15 @@ export interface SimTaskProcess {
   stopped: boolean;
 }
 
+/** What tasks do besides running, in a scenario that cares. */
+export interface SimWorkload {
+  prepare(spec: RunSpec): void;
+  /** Called when the agent asks for the start. The process begins a moment later. */
+  start(spec: RunSpec): void;
+  /** How long the process runs on after its stop signal. */
+  getStopMs(spec: RunSpec): number;
+}
+
 /** The state that survives an agent: the task processes and their exit codes. */
 export class SimMachine {
   readonly processes = new Map<TaskId, SimTaskProcess>();
@@ -29,6 +38,7 @@ export class SimMachine {
   engine: SimEngine | undefined;
   /** Called whenever a task's process starts. */
   began: ((spec: RunSpec) => void) | undefined;
+  workload: SimWorkload | undefined;
   #nextPid = 1000;
 
   pid(): number {
@@ -94,10 +104,13 @@ export class SimEngine implements TaskEngine {
     const pid = this.#machine.pid();
     const process: SimTaskProcess = { spec, pid, state: "prepared", exitCode: 0, stopped: false };
     this.#machine.processes.set(spec.taskId, process);
+    this.#machine.workload?.prepare(spec);
     this.#later(() => this.tell({ kind: "prepared", taskId: spec.taskId }));
   }
 
   start(taskId: TaskId): void {
+    const prepared = this.#machine.processes.get(taskId);
+    if (prepared !== undefined) this.#machine.workload?.start(prepared.spec);
     this.#later(() => {
       const process = this.#machine.processes.get(taskId);
       if (process?.state !== "prepared") return;
@@ -122,7 +135,8 @@ export class SimEngine implements TaskEngine {
     const process = this.#machine.processes.get(taskId);
     if (process === undefined) return;
     process.stopped = true;
-    this.#later(() => this.#machine.end(taskId, 143));
+    const stopMs = this.#machine.workload?.getStopMs(process.spec);
+    this.#later(() => this.#machine.end(taskId, 143), stopMs);
   }
 
   remove(taskId: TaskId): void {
@@ -137,8 +151,8 @@ export class SimEngine implements TaskEngine {
     this.#clock.deliver(0, () => this.tell({ kind: "exited", taskId, exitCode, stopped }));
   }
 
-  #later(what: () => void): void {
-    this.#clock.deliver(this.#random.between(1, 20), what);
+  #later(what: () => void, extraMs = 0): void {
+    this.#clock.deliver(this.#random.between(1, 20) + extraMs, what);
   }
 
   tell(event: EngineEvent): void {

@@ -2,7 +2,7 @@
  * One simulated machine: its disks, its task processes, and the manager and worker process on it.
  */
 import { assert } from "@skein/common/assert";
-import { type ClusterId, type RaftId, raftId } from "@skein/common/ids";
+import { type ClusterId, type NodeId, type RaftId, raftId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import type { NodeConfig } from "@skein/common/model/node-config";
@@ -53,7 +53,7 @@ export class SimNode {
   readonly machine = new SimMachine();
   readonly #options: SimNodeOptions;
   #managerDisk: NodeDisk;
-  readonly #workerDisk: NodeDisk;
+  #workerDisk: NodeDisk;
   readonly #offsets: SimProcessOptions;
   readonly #watchdog: SimWatchdog;
   #managerProcess: Process | undefined;
@@ -62,6 +62,8 @@ export class SimNode {
   #worker: Worker | undefined;
   #dataPlane: SimDataPlane | undefined;
   #lives = 0;
+  #hasWorkerStarted = false;
+  #isSwitchedOff = false;
   /** How often the manager's disk was wiped. Each wipe gives the manager a new Raft id. */
   #wipes = 0;
 
@@ -114,6 +116,16 @@ export class SimNode {
 
   get hasSession(): boolean {
     return this.#worker?.info().connected === true;
+  }
+
+  /** The worker, unless it is still starting or is stopped (SIGSTOP). */
+  get liveWorker(): Worker | undefined {
+    const isLive = this.#hasWorkerStarted && this.#workerProcess?.clock.state() === "running";
+    return isLive ? this.#worker : undefined;
+  }
+
+  get isSwitchedOff(): boolean {
+    return this.#isSwitchedOff;
   }
 
   get dataPlane(): SimDataPlane | undefined {
@@ -197,7 +209,7 @@ export class SimNode {
   }
 
   startWorker(): void {
-    if (this.#workerProcess !== undefined) return;
+    if (this.#workerProcess !== undefined || this.#isSwitchedOff) return;
     const process = this.#newProcess();
     this.#workerProcess = process;
     this.#workerDisk.attach(process.clock);
@@ -212,7 +224,7 @@ export class SimNode {
       engine: new SimEngine(this.machine, process.clock, random),
       dataPlane: this.#dataPlane,
       watchdog: this.#watchdog,
-      describe: () => describe(this.config),
+      describe: () => describe(this.config, this.machine),
       taskDefaults: { env: { PATH: "/bin" } },
       startsMax: 2,
       log: this.#log("worker"),
@@ -221,7 +233,11 @@ export class SimNode {
       published: () => undefined,
       ...this.#options.extras?.worker(this.name, process.clock),
     });
-    this.#worker.start((error) => assert(error === undefined, () => `${this.name}: ${error}`));
+    this.#hasWorkerStarted = false;
+    this.#worker.start((error) => {
+      assert(error === undefined, () => `${this.name}: ${error}`);
+      this.#hasWorkerStarted = true;
+    });
   }
 
   /** Kills the manager process. With `power`, unsynced data is lost as well. */
@@ -285,6 +301,21 @@ export class SimNode {
     this.killManager(true);
     this.killWorker(true);
     this.machine.lose();
+  }
+
+  /** Loses a worker's machine until `rejoin`. The end of a fault does not start it. */
+  switchOff(): void {
+    this.lose();
+    this.#isSwitchedOff = true;
+  }
+
+  /** Starts a machine that was switched off as a new node, with no record of its tasks. */
+  rejoin(nodeId: NodeId): void {
+    this.config = { ...this.config, nodeId };
+    this.#workerDisk = new NodeDisk(this.#options.random.fork(nodeId));
+    this.machine.processes.clear();
+    this.#isSwitchedOff = false;
+    this.startWorker();
   }
 
   /** Slows the manager's syncs by this factor. 1 restores normal speed. */
@@ -360,7 +391,10 @@ function buildConfiguration(members: NonNullable<NodeConfig["bootstrap"]>) {
   return { voters: members.map((member) => member.raftId).toSorted(), learners: [], addresses };
 }
 
-function describe(config: NodeConfig): ReturnType<Parameters<typeof createWorker>[0]["describe"]> {
+function describe(
+  config: NodeConfig,
+  { workload }: SimMachine,
+): ReturnType<Parameters<typeof createWorker>[0]["describe"]> {
   return {
     hostname: config.name,
     architecture: "x86_64",
@@ -372,6 +406,6 @@ function describe(config: NodeConfig): ReturnType<Parameters<typeof createWorker
     controlAddress: `${config.address}:${config.controlPort}`,
     dataAddress: `${config.address}:${config.dataPort}`,
     hostKey: config.name,
-    namespaces: [LEASES_CAPABILITY],
+    namespaces: [LEASES_CAPABILITY, ...(workload ? ["mounts"] : [])],
   };
 }

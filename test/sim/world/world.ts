@@ -26,6 +26,8 @@ export interface WorldOptions {
   readonly managers: number;
   readonly workers: number;
   readonly extras?: ExtraDeps;
+  /** Called for each manager process, before it starts. */
+  readonly follow?: (manager: Manager) => void;
 }
 
 export class World implements ClientWorld {
@@ -60,6 +62,7 @@ export class World implements ClientWorld {
           managerMade: (name, manager) => {
             this.watches.follow(name, manager);
             this.noHarm.follow(manager);
+            options.follow?.(manager);
           },
           count: (name, by) => this.counted.set(name, (this.counted.get(name) ?? 0) + by),
         }),
@@ -155,7 +158,7 @@ export class World implements ClientWorld {
 }
 
 /** Whether the failure is a refusal by the store. Any other failure is retried. */
-function isFinal(outcome: ReplicationError): boolean {
+export function isFinal(outcome: ReplicationError): boolean {
   const { code } = outcome;
   const retried = ["not-leader", "no-leader", "no-quorum", "overloaded", "outcome-unknown"];
   return !retried.includes(code) && code !== "stopping";

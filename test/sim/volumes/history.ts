@@ -1,0 +1,135 @@
+/** Follows the committed log for services and placements. Rows of volumes go only to the trace. */
+import { must } from "@skein/common/assert";
+import type { ServiceId, TaskId } from "@skein/common/ids";
+import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
+import type { Service, ServiceSpec, TaskSpec } from "@skein/common/model/service";
+import type { Task } from "@skein/common/model/task";
+import type { Manager } from "@skein/manager/manager";
+import type { ClusterView } from "@skein/manager/store/view";
+import type { World } from "../world/world.ts";
+import { isShared, listSources, SLOT_TEMPLATE } from "./specs.ts";
+
+export interface Placement {
+  readonly task: Task;
+  readonly machine: string;
+  readonly createdAt: number;
+  readonly at: number;
+  /** The service whose data the task uses. For a one-off job, that is the original. */
+  readonly owner: ServiceSpec;
+  /** "db.1". All tasks of a job are one replica, because they run one at a time. */
+  readonly replica: string;
+  readonly volumes: readonly string[];
+  /** Has the constraints that applied. */
+  readonly rules: TaskSpec;
+  /** All services of that moment. */
+  readonly services: readonly ServiceSpec[];
+}
+
+export class History {
+  readonly placements = new Map<TaskId, Placement>();
+  readonly removedAt = new Map<ServiceId, number>();
+  /** Until when a service allowed its tasks to overlap. */
+  readonly sharedUntil = new Map<ServiceId, number>();
+  /** Called when the leader lets a task start that it held back. */
+  promoted: ((placement: Placement) => void) | undefined;
+  readonly #createdAt = new Map<TaskId, number>();
+  readonly #world: World;
+  #view: ClusterView | undefined;
+  #index = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** The newest state that any manager has applied. */
+  get view(): ClusterView {
+    return must(this.#view, "a view");
+  }
+
+  get services(): readonly Service[] {
+    return this.view.services.list().filter(({ removed }) => removed !== true);
+  }
+
+  follow(manager: Manager): void {
+    manager.store.onChange((changes) => {
+      const index = changes[0]?.index ?? 0;
+      if (index <= this.#index) return;
+      this.#index = index;
+      this.#view = manager.view;
+      // The casts are safe: a change has the rows of its table.
+      for (const { table, before, after } of changes) {
+        if (table === "service") this.#serviceChanged((after ?? before) as Service, !after);
+        if (table === "task" && after) this.#taskChanged(before as Task | undefined, after as Task);
+        if (table === "volume") this.#world.note(describeRow(after ?? before, !after));
+      }
+    });
+  }
+
+  /** The tasks that were ever placed on this copy. */
+  listPlacements(name: string, machine: string): readonly Placement[] {
+    return [...this.placements.values()].filter(
+      (other) => other.machine === machine && other.volumes.includes(name),
+    );
+  }
+
+  #serviceChanged({ id, spec, removed }: Service, isGone: boolean): void {
+    const now = this.#world.clock.now();
+    if ((removed || isGone) && !this.removedAt.has(id)) this.removedAt.set(id, now);
+    if (isShared(spec)) this.sharedUntil.set(id, Infinity);
+    else if (this.sharedUntil.get(id) === Infinity) this.sharedUntil.set(id, now);
+  }
+
+  #taskChanged(before: Task | undefined, task: Task): void {
+    const { id, nodeId, desired, status } = task;
+    if (before === undefined) this.#createdAt.set(id, this.#world.clock.now());
+    const text = describeTask(task);
+    if (!before || describeTask(before) !== text) this.#world.note(text);
+    const known = this.placements.get(id);
+    if (known && before?.desired === "ready" && desired === "running") this.promoted?.(known);
+    if (!known && nodeId && status.state === "assigned") this.placements.set(id, this.#place(task));
+  }
+
+  #place(task: Task): Placement {
+    const { view } = this;
+    const { spec } = must(view.services.get(task.serviceId), "the service");
+    const machine = must(task.nodeId && view.nodes.get(task.nodeId), "a node").description.hostname;
+    const owner = view.serviceByName(spec.labels[ONE_OFF_LABEL] ?? "")?.spec ?? spec;
+    const number = spec.mode.kind === "replicated" ? task.slot : 1;
+    return {
+      task,
+      machine,
+      createdAt: must(this.#createdAt.get(task.id), "the task's creation"),
+      at: this.#world.clock.now(),
+      owner,
+      replica: `${owner.name}.${owner.mode.kind === "global" ? machine : number}`,
+      volumes: listMountedVolumes(task),
+      rules: getRules(view, task),
+      services: this.services.map((service) => service.spec),
+    };
+  }
+}
+
+export function listMountedVolumes({ spec, slot }: Task): readonly string[] {
+  return listSources(spec).map((source) => source.replace(SLOT_TEMPLATE, String(slot)));
+}
+
+/** A change of constraints alone makes no new version of a task. */
+export function getRules(view: ClusterView, task: Task): TaskSpec {
+  const service = view.services.get(task.serviceId);
+  return service?.taskIndex === task.taskIndex ? service.spec.task : task.spec;
+}
+
+export function labelTask({ serviceName, slot, id }: Task): string {
+  return `${serviceName}.${slot} (${id.slice(0, 5)})`;
+}
+
+export function describeTask(task: Task): string {
+  const { nodeId = "no node", desired, status } = task;
+  const error = status.error === undefined ? "" : `: ${status.error}`;
+  return `${labelTask(task)} on ${nodeId}, desired ${desired}, is ${status.state}${error}`;
+}
+
+function describeRow(row: unknown, isDeleted: boolean): string {
+  const keys = ["id", "identity", "slots", "hasData", "isMissing", "isRetired"];
+  return `${isDeleted ? "deleted row" : "row"} ${JSON.stringify(row, keys)}`;
+}

@@ -1,0 +1,88 @@
+/** A careless user, who runs one random command after the other and reads no warning. */
+import { requestId } from "@skein/common/ids";
+import type { Command } from "@skein/manager/store/command";
+import type { SimRandom } from "../sim-random.ts";
+import { isFinal } from "../world/world.ts";
+import type { VolumeWorld } from "./volume-world.ts";
+
+const RETRY_MS = 300;
+
+export type Done = (hasHappened: boolean) => void;
+
+export interface Action {
+  /** How often it is drawn, compared with the others. */
+  readonly weight: number;
+  run(operator: CarelessOperator, done: Done): void;
+}
+
+export class CarelessOperator {
+  readonly sim: VolumeWorld;
+  readonly random: SimRandom;
+  /** The actions that took effect. */
+  readonly counts: Record<string, number>;
+  readonly #actions: readonly (readonly [string, Action])[];
+  #state: "working" | "stopping" | "stopped" = "working";
+  #names = 0;
+
+  constructor(sim: VolumeWorld, actions: Readonly<Record<string, Action>>) {
+    this.sim = sim;
+    this.random = sim.world.random.fork("operator");
+    this.counts = Object.fromEntries(Object.keys(actions).map((name) => [name, 0]));
+    // Each seed leaves some actions out, so that the others meet more often.
+    this.#actions = Object.entries(actions)
+      .filter(([name]) => name === "deploys" || !this.random.once(4))
+      .flatMap((entry) => Array.from({ length: entry[1].weight }, () => entry));
+    this.#next();
+  }
+
+  stop(): void {
+    this.#state = "stopping";
+    this.sim.world.until("the operator is done", 60_000, () => this.#state === "stopped");
+  }
+
+  newName(prefix: string): string {
+    this.#names += 1;
+    return `${prefix}${this.#names}`;
+  }
+
+  choose<Item>(items: readonly Item[]): Item | undefined {
+    return items.length === 0 ? undefined : this.random.pick(items);
+  }
+
+  note(text: string): void {
+    this.sim.world.note(`operator: ${text}`);
+  }
+
+  /** Repeats one request until the store has answered, so the outcome is always known. */
+  send(command: Command, done: Done): void {
+    const { world } = this.sim;
+    const id = requestId(this.newName("operator-"));
+    let isAnswered = false;
+    const attempt = (): void => {
+      if (isAnswered) return;
+      world.clock.after(RETRY_MS, attempt);
+      world.leader()?.manager?.propose(command, id, (result) => {
+        if (isAnswered || !(result.ok || isFinal(result.error))) return;
+        isAnswered = true;
+        if (!result.ok) this.note(`${command.kind} is refused: ${result.error.code}`);
+        world.clock.after(0, () => done(result.ok));
+      });
+    };
+    attempt();
+  }
+
+  #next(): void {
+    const pauseMs = this.random.between(1, this.random.once(3) ? 30 : 900);
+    this.sim.world.clock.after(pauseMs, () => {
+      if (this.#state !== "working") {
+        this.#state = "stopped";
+        return;
+      }
+      const [name, action] = this.random.pick(this.#actions);
+      action.run(this, (hasHappened) => {
+        if (hasHappened) this.counts[name] = (this.counts[name] ?? 0) + 1;
+        this.#next();
+      });
+    });
+  }
+}

@@ -1,0 +1,52 @@
+/** Runs one seed of the volume simulator: a careless operator works between the cluster's faults. */
+import { VOLUMES_COMMAND_VERSION } from "@skein/manager/store/command-version";
+import { SeedError, type SeedReport } from "../report.ts";
+import { managersAgree, SafetyChecks } from "../world/checks.ts";
+import { injectFaults } from "../world/faults.ts";
+import { nodesReady } from "../world/run-seed.ts";
+import { watchData } from "./data-checks.ts";
+import { NODE_ACTIONS } from "./node-actions.ts";
+import { CarelessOperator } from "./operator.ts";
+import { checkProgress } from "./progress-checks.ts";
+import { SERVICE_ACTIONS } from "./service-actions.ts";
+import { VolumeWorld } from "./volume-world.ts";
+
+/** Faults often leave no leader, so the operator also gets time before and after them. */
+const CALM_MS = 8000;
+const FAULT_MS = 20_000;
+
+export function runVolumeSeed({ seed }: { readonly seed: number }): SeedReport {
+  const sim = new VolumeWorld(seed);
+  try {
+    return run(seed, sim);
+  } catch (error) {
+    throw new SeedError(error, sim.world.trace);
+  }
+}
+
+function run(seed: number, sim: VolumeWorld): SeedReport {
+  const { world, history } = sim;
+  for (const [at, { name }] of world.workers.entries()) {
+    sim
+      .disk(name)
+      .open(`old${at + 1}`)
+      .lines.push({ replica: "", at: 0 });
+  }
+  watchData(sim);
+  world.start();
+  world.until("nodes ready", 30_000, () => nodesReady(world));
+  const getVersion = (): number => history.view.cluster?.clusterVersion ?? 0;
+  world.until("a table of volumes", 30_000, () => getVersion() >= VOLUMES_COMMAND_VERSION);
+  const operator = new CarelessOperator(sim, { ...SERVICE_ACTIONS, ...NODE_ACTIONS });
+  world.run(CALM_MS);
+  injectFaults(world, FAULT_MS);
+  world.run(CALM_MS);
+  operator.stop();
+  checkProgress(sim);
+  world.until("managers agree", 30_000, () => managersAgree(world));
+  new SafetyChecks().checkDigests(world);
+  const { trace, clock } = world;
+  const operations = Object.values(operator.counts).reduce((sum, count) => sum + count, 0);
+  const counts = { ...operator.counts, ...sim.counts };
+  return { seed, trace, events: clock.ran(), virtualMs: clock.now(), operations, counts };
+}
