@@ -5,6 +5,7 @@
 import type { Node } from "@skein/common/model/node";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Task } from "@skein/common/model/task";
+import { isTerminal } from "@skein/common/model/task-state";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import { groupVolumeClaims } from "@skein/common/model/volume-claims";
 import { VOLUMES_COMMAND_VERSION } from "../store/command-version.ts";
@@ -29,6 +30,14 @@ export function listCopies(view: ClusterView, name: string): readonly VolumeCopy
 /** True if a task should rather wait for this copy than start on an empty directory. */
 export function isCopyWanted({ isRetired, hasData, slots }: VolumeCopy): boolean {
   return isRetired !== true && (hasData === true || slots.length > 0);
+}
+
+/** A global task leaves no slot in its row, and may write before the leader hears of its start. */
+export function isCopyInUse(view: ClusterView, { name, nodeId, isRetired }: VolumeCopy): boolean {
+  if (isRetired) return false;
+  return view
+    .tasksOfNode(nodeId)
+    .some((task) => !isTerminal(task.status.state) && listTaskVolumes(task).includes(name));
 }
 
 export function getCopyNodeName(view: ClusterView, copy: VolumeCopy): string {

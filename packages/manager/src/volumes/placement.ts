@@ -20,7 +20,7 @@ import type { ClusterView } from "../store/view.ts";
 import { createCopy, getCopyNodeName, getVolumeSlot, listCopies } from "./copies.ts";
 import { listTaskVolumes } from "./mounts.ts";
 import { isTaskPinned, needsExclusiveVolumes } from "./policy.ts";
-import type { CopyLookup } from "./select-copies.ts";
+import type { CopyChoices, CopyLookup } from "./select-copies.ts";
 import { listCommonNodes, listNodePreferences, selectCopies } from "./select-copies.ts";
 import { addSlots } from "./writes.ts";
 
@@ -29,6 +29,8 @@ const STILL_STOPPING = "the previous task is still stopping there";
 /** Lasts for one scheduler run, in which each placement counts for the later ones. */
 export class VolumePlacer {
   readonly #waiting: Task[] = [];
+  /** Tasks that could use any node, but each node that fits has lost its directory. */
+  readonly #blocked = new Map<Task, CopyChoices>();
   readonly #tracker: PlacementTracker;
   readonly #view: ClusterView;
   readonly #planned = new Map<string, readonly VolumeCopy[]>();
@@ -61,7 +63,17 @@ export class VolumePlacer {
     const [first] = free;
     if (first === undefined) return placements;
     const copies = [...new Set(free.flatMap(listTaskVolumes))].flatMap(this.#lookup);
-    const missing = new Set(copies.flatMap(({ isMissing, nodeId }) => (isMissing ? nodeId : [])));
+    const missing = new Map(
+      copies.filter((copy) => copy.isMissing).map((copy) => [copy.nodeId, copy]),
+    );
+    const fitting =
+      missing.size === 0 ? [] : [...nodes.values()].filter((row) => passesFilters(pipeline, row));
+    const blocking = fitting.flatMap(({ info }) => missing.get(info.id) ?? []);
+    if (first.pinnedTo === undefined && blocking.length > 0 && blocking.length === fitting.length) {
+      for (const task of free) this.#blocked.set(task, [blocking]);
+      this.#waiting.push(...free);
+      return placements;
+    }
     const admits = ({ id }: Node): boolean => !missing.has(id);
     const preferred = this.#placePreferred(group, first);
     const rest = placeFreely({ ...group, tasks: free.slice(preferred.length), admits });
@@ -78,7 +90,7 @@ export class VolumePlacer {
 
   #explain(task: Task): Omit<PlacementExplanation, "taskId"> {
     const view = this.#view;
-    const choices = selectCopies(view, task, this.#lookup);
+    const choices = this.#blocked.get(task) ?? selectCopies(view, task, this.#lookup);
     const [nodeId] = listCommonNodes(choices);
     const volumes = choices
       .flatMap((copies) => copies.find((copy) => copy.nodeId === nodeId) ?? copies.slice(0, 1))

@@ -14,7 +14,7 @@ import type { VolumeCopy } from "@skein/common/model/volume";
 import { findUnmetConstraint } from "../leader/scheduler/constraint.ts";
 import { getPlacementSpec } from "../leader/scheduler/pipeline.ts";
 import type { ClusterView } from "../store/view.ts";
-import { getVolumeSlot, isCopyWanted, listCopies, selectOwnCopies } from "./copies.ts";
+import { getVolumeSlot, isCopyInUse, isCopyWanted, listCopies, selectOwnCopies } from "./copies.ts";
 import { listTaskVolumes, listVolumeServices, listVolumeSources } from "./mounts.ts";
 import { findOwnerSpec, isPinnedToVolumes, isTaskPinned } from "./policy.ts";
 
@@ -35,7 +35,7 @@ export function selectCopies(
   const choices: (readonly VolumeCopy[])[] = own.map((copy) => [copy]);
   if (task.pinnedTo !== undefined) return choices;
   for (const name of names.filter((other) => !own.some((copy) => copy.name === other))) {
-    const copies = lookup(name).filter(isCopyWanted);
+    const copies = lookup(name).filter((copy) => isCopyWanted(copy) || isCopyInUse(view, copy));
     const isTied = own.length > 0;
     const beside = copies.filter(({ nodeId }) => nodeId === own[0]?.nodeId);
     const ranked = beside.length > 0 ? [beside] : rankCopies(view, task, copies);
@@ -74,8 +74,13 @@ function rankCopies(view: ClusterView, task: Task, copies: readonly VolumeCopy[]
   });
   const { constraints } = getPlacementSpec(view, task);
   const allowed = free.filter(({ nodeId }) => admits(constraints, view.nodes.get(nodeId)));
-  const isSettled = allowed.length > 0 || hasCopy;
-  const wanted = isSettled ? allowed : free.filter((copy) => !isUsedByOther(view, task, copy));
+  const isAbandoned = (copy: VolumeCopy): boolean => !isUsedByOther(view, task, copy);
+  // A renamed replica takes no other copy in place of its own: the one that was used last.
+  const renamed = free.filter((copy) => ranks.get(copy) === "renamed");
+  const reachable = renamed.filter((copy) => allowed.includes(copy));
+  const own = reachable.length > 0 ? reachable : renamed.filter(isAbandoned);
+  if (own.length > 0) return own.toSorted((a, b) => b.version - a.version).map((copy) => [copy]);
+  const wanted = allowed.length > 0 || hasCopy ? allowed : free.filter(isAbandoned);
   const groups = RANKS.map((rank) => wanted.filter((copy) => ranks.get(copy) === rank));
   return groups.filter((group) => group.length > 0);
 }

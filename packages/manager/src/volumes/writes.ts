@@ -26,11 +26,13 @@ import {
   createCopy,
   getVolumeSlot,
   hasVolumeTable,
+  isCopyInUse,
   isCopyWanted,
   listAllCopies,
   listOwnCopies,
 } from "./copies.ts";
 import { listTaskVolumes } from "./mounts.ts";
+import { isTaskPinned } from "./policy.ts";
 
 export function getOrCreateCopy(draft: StoreDraft, name: string, node: Node): VolumeCopy {
   return draft.volumes.get(volumeCopyKey(name, node.id)) ?? createCopy(name, node, draft.ctx.wall);
@@ -56,9 +58,13 @@ export function recordPlacement(draft: StoreDraft, task: Task, node: Node): void
   if (!hasVolumeTable(view)) return;
   const own = listOwnCopies(view, task);
   for (const name of listTaskVolumes(task)) {
+    const copy = getOrCreateCopy(draft, name, node);
+    const hasOwn = own.some((other) => other.name === name);
+    // A move has overtaken this placement, and the node will reject the task (assignment.ts).
+    if (hasOwn && copy.isRetired && isTaskPinned(view, task)) continue;
     // A slot that fails over keeps its first copy, so that `status` can name it.
-    const slot = own.some((copy) => copy.name === name) ? undefined : getVolumeSlot(view, task);
-    draft.volumes.put(addSlots(getOrCreateCopy(draft, name, node), slot ? [slot] : []));
+    const slot = hasOwn ? undefined : getVolumeSlot(view, task);
+    draft.volumes.put(addSlots(copy, slot ? [slot] : []));
   }
 }
 
@@ -89,7 +95,8 @@ export function findCopyTask(draft: StoreDraft, { name, nodeId }: VolumeCopy): T
 
 /** V2. The machine may have joined again as another node, and reported the same directories. */
 export function recordNodeRemoval(draft: StoreDraft, node: Node): void {
-  for (const copy of draft.view.volumesOfNode(node.id)) {
+  for (const row of draft.view.volumesOfNode(node.id)) {
+    const copy: VolumeCopy = isCopyInUse(draft.view, row) ? { ...row, hasData: true } : row;
     const same = listSameCopies(draft, copy).find(({ nodeId }) => draft.nodes.get(nodeId));
     if (same !== undefined && isCopyWanted(copy)) draft.volumes.put(addSlots(same, copy.slots));
     if (same !== undefined || !isCopyWanted(copy)) draft.volumes.remove(copy.id);

@@ -39,8 +39,11 @@ export class VolumeStartGuard {
     this.#deps = deps;
   }
 
-  /** G1. Rejects the task, before the engine can create an empty directory for it. */
-  mayPrepare(taskId: TaskId): boolean {
+  /**
+   * G1. Returns false if it has rejected the task. It runs before the engine can create an empty
+   * directory, and again before the start, which may come minutes later.
+   */
+  checkVolumes(taskId: TaskId): boolean {
     const { agent, disk, deliver, report } = this.#deps;
     const assignment = agent.task(taskId)?.assignment();
     if (disk === undefined || assignment?.spec.process.mounts === undefined) return true;
@@ -75,9 +78,9 @@ export class VolumeStartGuard {
     this.#timer?.cancel();
   }
 
-  /** Fetching an image can take minutes, so the disk is checked again. */
+  /** A task that fails here is rejected, and so does not count as a start. */
   #pass(event: EngineEvent): void {
-    if (event.kind !== "prepared" || this.mayPrepare(event.taskId)) this.#deps.deliver(event);
+    if (event.kind !== "prepared" || this.checkVolumes(event.taskId)) this.#deps.deliver(event);
   }
 
   #release(): void {
