@@ -203,10 +203,17 @@ const LONG: readonly Definition[] = [
       "test/sim/raft/raft-only.test.ts",
       "test/sim/recorded-machines.test.ts",
       "test/sim/singleton.test.ts",
+      "test/sim/volumes/volumes.test.ts",
       "test/sim/gossip/large.test.ts",
       "test/sim/gossip/properties.test.ts",
     ],
-    env: { ...LONG_ENV, SKEIN_SIM_SEEDS: "50", SKEIN_RAFT_SEEDS: "60", SKEIN_RECORDED_SEEDS: "12" },
+    env: {
+      ...LONG_ENV,
+      SKEIN_SIM_SEEDS: "50",
+      SKEIN_RAFT_SEEDS: "60",
+      SKEIN_RECORDED_SEEDS: "12",
+      SKEIN_VOLUME_SEEDS: "60",
+    },
   },
   {
     name: "older upgrades",

@@ -37,14 +37,16 @@ export function watchData(sim: VolumeWorld): void {
  */
 function listKnownLines(
   sim: VolumeWorld,
-  { at, machine }: Placement,
+  { at, order, machine }: Placement,
   directory: Directory,
 ): readonly Line[] {
   const isReported = directory.reportedAt < at;
   if (directory.machine === machine && !isReported) return [];
   return sim
     .listWantedLines(directory)
-    .filter((line) => line.at <= at && (isReported || line.replica !== ""));
+    .filter(
+      (line) => line.at <= at && (line.order ?? -1) < order && (isReported || line.replica !== ""),
+    );
 }
 
 function checkOwnData(sim: VolumeWorld, placement: Placement, directory: Directory): void {
@@ -53,7 +55,8 @@ function checkOwnData(sim: VolumeWorld, placement: Placement, directory: Directo
     const writers = listKnownLines(sim, placement, other).map(({ replica }) => replica);
     if (other === directory || writers.length === 0) continue;
     const text = `rule 1: ${describeStart(placement, directory)}`;
-    assert(other.machine !== directory.machine, `${text}, in place of a missing directory`);
+    // A machine that joins again is a new node. It has only the directories that it shows then.
+    assert(other.reportedBy !== placement.task.nodeId, `${text}, in place of a missing directory`);
     assert(!writers.includes(placement.replica), `${text}, but its data is on ${other.machine}`);
     if (former === undefined || !writers.includes(former)) continue;
     // The cluster sees no rename, only a new service. Another service's copy is as good a guess.
@@ -94,12 +97,7 @@ function listEarlierUsers(
   directory: Directory,
 ): readonly string[] {
   const placed = sim.history.listPlacements(directory.name, directory.machine);
-  // A global task has no choice, so its place in the same entry does not matter.
-  const earlier = placed.filter(
-    (other, index) =>
-      index < placed.indexOf(placement) ||
-      (other !== placement && other.at === placement.at && other.task.pinnedTo !== undefined),
-  );
+  const earlier = placed.filter(({ order }) => order < placement.order);
   return [...directory.lines, ...earlier.filter(({ at }) => at >= sim.getAskedAt(directory))].map(
     ({ replica }) => replica,
   );

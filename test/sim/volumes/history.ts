@@ -14,6 +14,8 @@ export interface Placement {
   readonly machine: string;
   readonly createdAt: number;
   readonly at: number;
+  /** Counts the placements, since one entry holds several. */
+  readonly order: number;
   /** The service whose data the task uses. For a one-off job, that is the original. */
   readonly owner: ServiceSpec;
   /** "db.1". All tasks of a job are one replica, because they run one at a time. */
@@ -100,8 +102,9 @@ export class History {
       machine,
       createdAt: must(this.#createdAt.get(task.id), "the task's creation"),
       at: this.#world.clock.now(),
+      order: this.placements.size,
       owner,
-      replica: `${owner.name}.${owner.mode.kind === "global" ? machine : number}`,
+      replica: `${owner.name}.${owner.mode.kind === "global" ? task.nodeId : number}`,
       volumes: listMountedVolumes(task),
       rules: getRules(view, task),
       services: this.services.map((service) => service.spec),

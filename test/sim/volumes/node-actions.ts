@@ -1,11 +1,13 @@
 /** What the careless operator does to nodes and to the volumes on them. */
 import { nodeId } from "@skein/common/ids";
+import { isTerminal } from "@skein/common/model/task-state";
 import type { VolumeCopy } from "@skein/common/model/volume";
 import { expandTaskMounts } from "@skein/worker/agent/run-spec";
 import type { Worker } from "@skein/worker/agent/worker";
 import { drainOne } from "../world/service-operations.ts";
 import type { SimNode } from "../world/sim-node.ts";
 import { checkPruned } from "./data-checks.ts";
+import { listMountedVolumes } from "./history.ts";
 import type { Action, CarelessOperator, Done } from "./operator.ts";
 import { listSources } from "./specs.ts";
 import type { VolumeWorld } from "./volume-world.ts";
@@ -127,7 +129,7 @@ function restore(operator: CarelessOperator, done: Done): void {
     retire(operator, copy, node, (isAccepted) => {
       const at = sim.world.clock.now() + 1;
       // A global task stays with its machine.
-      const moved = lines.filter(({ replica }) => isAccepted && !replica.endsWith(nodeName));
+      const moved = lines.filter(({ replica }) => isAccepted && !replica.includes(nodeName));
       target.lines.push(...moved.map(({ replica }) => ({ replica, at })));
       done(isAccepted);
     });
@@ -162,6 +164,12 @@ function retire(
   const { name, nodeName: machine } = copy;
   operator.note(`retire ${name} on ${machine}${to ? ` for ${to.name}` : ""}`);
   const askedAt = sim.world.clock.now();
+  // A replica that runs on a forgotten copy goes on using it.
+  const isInUse =
+    to === undefined &&
+    sim.history.view
+      .tasksOfNode(copy.nodeId)
+      .some((task) => !isTerminal(task.status.state) && listMountedVolumes(task).includes(name));
   const answered = sim.giveUp({ name, machine });
   const command = { kind: "retire-volume", name, nodeId: copy.nodeId } as const;
   operator.send({ ...command, ...(to && { to: to.config.nodeId }) }, (isAccepted) => {
@@ -170,7 +178,7 @@ function retire(
     const directory = present.get(name);
     // The cluster keeps no record of a retired copy that it cannot find.
     const isFound = !copy.isMissing && !hidden.has(name) && sim.history.view.nodes.get(copy.nodeId);
-    if (isAccepted && isFound && directory && directory.reportedAt < askedAt)
+    if (isAccepted && !isInUse && isFound && directory && directory.reportedAt < askedAt)
       sim.retiredAt.set(directory, askedAt);
     done(isAccepted);
   });

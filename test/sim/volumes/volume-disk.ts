@@ -1,4 +1,5 @@
 /** The named volumes of one simulated machine. They survive every crash, as synced files do. */
+import type { NodeId } from "@skein/common/ids";
 import type { FoundVolume } from "@skein/common/model/volume";
 import type { VolumeDisk } from "@skein/worker/volumes/reporter";
 import type { SimProcessClock } from "../sim-clock.ts";
@@ -10,6 +11,8 @@ export interface Line {
   readonly replica: string;
   /** When the task was placed, or the files were put there. */
   readonly at: number;
+  /** `Placement.order` of the task. */
+  readonly order?: number;
 }
 
 export interface Directory {
@@ -19,6 +22,8 @@ export interface Directory {
   readonly lines: Line[];
   /** When a leader first confirmed a report that listed it with files. */
   reportedAt: number;
+  /** The node that sent the last such report. */
+  reportedBy?: NodeId | undefined;
 }
 
 export class SimVolumeDisk {
@@ -55,7 +60,11 @@ export class SimVolumeDisk {
       confirmRemovals: (names) => {
         for (const name of names) if (!this.#removedSinceScan.has(name)) this.#removed.delete(name);
         const now = this.#world.clock.now();
-        for (const directory of filled) directory.reportedAt = Math.min(directory.reportedAt, now);
+        const node = this.#world.nodes.find(({ name }) => name === this.#machine);
+        for (const directory of filled) {
+          directory.reportedAt = Math.min(directory.reportedAt, now);
+          directory.reportedBy = node?.config.nodeId;
+        }
       },
       onChange: (listener) => {
         this.#changed = () => clock.deliver(0, listener);

@@ -136,11 +136,11 @@ export class VolumeWorld {
     };
     machine.began = ({ taskId }) => {
       const placement = must(this.history.placements.get(taskId), "the placement");
-      const { task, replica, at } = placement;
+      const { task, replica, at, order } = placement;
       for (const directory of must(this.#mounts.get(taskId), "the mounts")) {
         world.note(`${labelTask(task)} appends to ${directory.name} (${directory.identity})`);
         this.appending?.(placement, directory);
-        directory.lines.push({ replica, at });
+        directory.lines.push({ replica, at, order });
       }
       if (task.iteration === undefined) return;
       world.clock.after(random.between(100, 4000), () => machine.end(taskId, 0));

@@ -1,20 +1,15 @@
 import { expect } from "chai";
+import { IS_LONG } from "../../support/tier.ts";
 import { describeCounts, type SeedReport, sumCounts, zeros } from "../report.ts";
 import { listSeeds } from "../seeds.ts";
 import { runVolumeSeed } from "./run-volume-seed.ts";
 
-/** With this many seeds, every action and situation occurs at least once. */
-const SEEDS_FOR_COUNTS = 16;
-const SEEDS = listSeeds({ count: SEEDS_FOR_COUNTS, variable: "SKEIN_VOLUME_SEEDS" });
+const SEEDS = listSeeds({ count: 6, variable: "SKEIN_VOLUME_SEEDS" });
+/** Any change of the product changes what a seed does, so a rare situation may need more. */
+const SEEDS_FOR_COUNTS_MAX = 30;
 
 describe("volumes under a careless operator, simulated", () => {
   const reports: SeedReport[] = [];
-
-  after("what happened", () => {
-    console.log(`      ${describeCounts(sumCounts(reports))}`);
-    if (reports.length < SEEDS_FOR_COUNTS) return;
-    expect(zeros(sumCounts(reports)), "never happened").to.deep.equal([]);
-  });
 
   for (const seed of SEEDS) {
     it(`loses no data: npm run sim -- --kind volumes --seed ${seed}`, () => {
@@ -24,8 +19,21 @@ describe("volumes under a careless operator, simulated", () => {
     });
   }
 
-  it("gives the same trace for the same seed", () => {
-    const first = reports[0] ?? runVolumeSeed({ seed: 1 });
-    expect(runVolumeSeed(first).trace).to.deep.equal(first.trace);
+  it("reaches every action and situation", function () {
+    this.timeout(this.timeout() * SEEDS_FOR_COUNTS_MAX);
+    for (let seed = reports.length + 1; seed <= SEEDS_FOR_COUNTS_MAX; seed += 1) {
+      if (reports.length > 0 && zeros(sumCounts(reports)).length === 0) break;
+      console.log(`      also: npm run sim -- --kind volumes --seed ${seed}`);
+      reports.push(runVolumeSeed({ seed }));
+    }
+    console.log(`      ${describeCounts(sumCounts(reports))}`);
+    expect(zeros(sumCounts(reports)), "never happened").to.deep.equal([]);
   });
+
+  if (IS_LONG) {
+    it("gives the same trace for the same seed", () => {
+      const first = reports[0] ?? runVolumeSeed({ seed: 1 });
+      expect(runVolumeSeed(first).trace).to.deep.equal(first.trace);
+    });
+  }
 });
