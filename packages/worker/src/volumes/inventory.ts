@@ -68,6 +68,12 @@ export class VolumeInventory implements VolumeDisk {
     return { name, ...(identity && { identity }), ...(hasData && { hasData }) };
   }
 
+  /** True if someone has deleted `_data`, and only our own files are left. */
+  hasOnlyMetadata(name: string): boolean {
+    const entries = attempt(() => fs.readdirSync(join(this.#root, name)));
+    return entries?.every((entry) => entry === "volume.json" || entry === "identity") === true;
+  }
+
   /** Returns false if the disk has no room for the record. */
   recordRemoval(name: string): boolean {
     this.#removedSinceScan.add(name);

@@ -245,7 +245,8 @@ export async function transferVolume(deps: ContainerDeps, request: RouteRequest)
     const problem = checkTransferName(deps, request, name);
     if (problem !== undefined) throw new Error(problem);
     requireUnused();
-    requireTransferable(request, await deps.volumes.find(name));
+    const isGone = deps.volumes.inventory.hasOnlyMetadata(name);
+    requireTransferable(request, isGone ? undefined : await deps.volumes.find(name));
     if (query.get("check") === "true") return empty(204);
     if (incoming.method === "GET") {
       beginStream(response, "application/x-tar");

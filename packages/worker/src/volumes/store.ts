@@ -190,8 +190,9 @@ export class VolumeStore {
   #swap(name: string, incoming: string, options: ReceiveOptions): string | undefined {
     options.requireUnused();
     const path = join(this.#root, name);
+    const replaces = options.replaces || this.inventory.hasOnlyMetadata(name);
     const aside =
-      options.replaces && existsSync(path) ? mkdtempSync(join(this.#root, REPLACED)) : undefined;
+      replaces && existsSync(path) ? mkdtempSync(join(this.#root, REPLACED)) : undefined;
     if (aside !== undefined) renameSync(path, join(aside, name));
     try {
       renameSync(incoming, path);
