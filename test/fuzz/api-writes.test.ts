@@ -79,6 +79,7 @@ class Bench {
       secret: view.secretByName("secret"),
       node: view.nodes.list().find((node) => node.manager === undefined),
       swarm: view.cluster,
+      volume: view.volumes.list()[0],
     };
     const row = (name: string) => must(rows[name], name);
     const all = writeRequests({
@@ -150,6 +151,15 @@ class Bench {
     await create("POST /skein/v1/images", { action: "put", image: IMAGE });
     await create("POST /skein/v1/clients", CLIENT);
     await create("POST /skein/v1/alerts", { url: "https://hooks.example/a" });
+    const worker = this.#cluster.store.view.nodes.list().find(({ manager }) => !manager);
+    const spec = {
+      Role: "worker",
+      Availability: "active",
+      Labels: { "skein.volume.volume": "a.1" },
+    };
+    await create(`POST /nodes/${worker?.id}/update`, spec, {
+      query: { version: String(worker?.version) },
+    });
     for (const command of ["true", "false"]) {
       const services = { app: { image: "host", command, deploy: { replicas: 0 } } };
       await create("POST /skein/v1/stacks/stack", { Compose: { services } });

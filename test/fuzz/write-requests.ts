@@ -191,6 +191,12 @@ export function writeRequests(
     ],
     "DELETE /skein/v1/alerts/{id}": [{ id: "webhook" }],
     "POST /skein/v1/rebalance": [{ query: { service: "service", apply: "true", max: "1" } }],
+    "POST /skein/v1/volumes/{id}/retire": [
+      {
+        id: "volume",
+        query: { node: existing.id("node"), to: "n1", version: existing.version("volume") },
+      },
+    ],
     "POST /skein/v1/backup/report": [
       { body: { nodeId: "n1", report: { settings: "1", saved: { at: 1, file: "/a", bytes: 1 } } } },
     ],

@@ -15,6 +15,7 @@ import { liveTrafficSchema } from "./live.ts";
 import type { Endpoint } from "./routes.ts";
 import * as skein from "./skein-responses.ts";
 import { statusResponseSchema } from "./status-response.ts";
+import { volumeListSchema } from "./volume-responses.ts";
 
 const warnings = { Warnings: v.nullish(v.array(v.string())) };
 const created = v.object({ ID: v.string() });
@@ -61,6 +62,7 @@ export const RESPONSE_SCHEMAS = {
   "GET /skein/v1/at/services": v.array(engine.apiServiceSchema),
   "GET /skein/v1/at/tasks": v.array(engine.apiTaskSchema),
   "POST /skein/v1/rebalance": skein.rebalanceResponseSchema,
+  "GET /skein/v1/volumes": volumeListSchema,
   "POST /skein/v1/store-key": v.object({ id: v.string() }),
   "GET /skein/v1/backup/schedule": backupScheduleResponseSchema,
   "GET /skein/v1/clients": skein.clientListSchema,

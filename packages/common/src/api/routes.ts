@@ -50,6 +50,8 @@ const TABLE = [
   ["GET", "/skein/v1/timeline", "skein-timeline", "cluster"],
   ["GET", "/skein/v1/at/{id}", "skein-at", "cluster"],
   ["POST", "/skein/v1/rebalance", "skein-rebalance", "cluster"],
+  ["GET", "/skein/v1/volumes", "volume-copy-list", "cluster"],
+  ["POST", "/skein/v1/volumes/{id}/retire", "volume-copy-retire", "cluster"],
 
   ["POST", "/skein/v1/ca", "skein-ca", "cluster"],
   ["POST", "/skein/v1/store-key", "store-key-rotate", "cluster"],

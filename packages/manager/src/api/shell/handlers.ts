@@ -8,6 +8,7 @@ import type {
   TaskRouteName,
   UploadRouteName,
 } from "@skein/common/api/routes";
+import { VOLUME_HANDLERS } from "../../volumes/shell/routes.ts";
 import type { ApiHandler } from "./handler.ts";
 import { LOG_HANDLERS } from "./logs/handlers.ts";
 import { ALERT_HANDLERS } from "./routes/alerts.ts";
@@ -51,6 +52,7 @@ export function createHandlers(events: EventHub): ApiHandlers {
     ...UNSUPPORTED_HANDLERS,
     ...IMAGE_HANDLERS,
     ...BACKUP_HANDLERS,
+    ...VOLUME_HANDLERS,
     events: events.handler,
     "skein-rebalance": rebalanceHandler,
     "skein-package": packageDigestHandler,
