@@ -37,8 +37,8 @@ describe("a command line", function () {
       reason: /^Cannot run skein up: unknown option '--foo'\nRun: skein up --help$/,
     },
     {
-      args: ["volume", "rm", "data"],
-      reason: /'rm'\nUse docker volume rm on the volume's node\.$/,
+      args: ["volume", "create", "data"],
+      reason: /'create'\nUse docker volume create on the volume's node\.$/,
     },
     { args: ["--cluster", "two", "secret", "ps"], reason: /'ps'.*\nRun: skein secret --help$/ },
     { args: ["up", "--manager", "3"], reason: /Did you mean --managers\?/ },

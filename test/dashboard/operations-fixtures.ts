@@ -228,7 +228,11 @@ function listResources(state: DashboardState): ResourceLists {
   return {
     volumes: [
       { name: "shop_data", nodes: ["worker-2"], bytes: 31 * GIB, usedBy: ["shop_db", "backup"] },
-      { name: "shop_uploads", nodes: ["worker-3"], ...(!isBroken(state) && { bytes: GIB }) },
+      {
+        name: "shop_uploads",
+        nodes: ["worker-3"],
+        ...(isBroken(state) ? { state: "down" } : { bytes: GIB }),
+      },
       ...forEachUser((_, at) => ({ nodes: [`worker-${4 + (at % 17)}`], bytes: at * 2 ** 22 })),
     ],
     images: [

@@ -1,6 +1,7 @@
 /** A service stays with its volume, and follows it when it is moved. */
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
 import { useCluster } from "./support/suite.ts";
@@ -28,6 +29,21 @@ describe("a service with a local volume", function volumes() {
       "sleep",
       "999",
     );
+  };
+  const refusal = async (...args: string[]) => (await cluster().attempt("volume", ...args)).err;
+  const backup = () => join(cluster().stateDir, "dbdata.tar.gz");
+  const on = (name: string) => ({ node: cluster().node(name) });
+  const findDirectory = async (volume: string, node: string) =>
+    textAt((await cluster().request(`GET /volumes/${volume}`, on(node))).body, "Mountpoint");
+  const waitsBecause = (reason: string) =>
+    until(30_000, reason, async () => JSON.stringify(await cluster().tasks("db")).includes(reason));
+  const stop = async () => {
+    await cluster().skein("scale", "--detach", "db=0");
+    await until(30_000, "db has stopped", async () => (await cluster().tasks("db")).length === 0);
+  };
+  const expectFiles = async () => {
+    await until(30_000, "db runs", async () => (await cluster().running("db")).length === 1);
+    expect(await until(30_000, "db runs a command", () => inside(LOOK))).to.equal(files);
   };
   let files: string;
 
@@ -82,8 +98,7 @@ describe("a service with a local volume", function volumes() {
   });
 
   it("is backed up, and restored on another node with the same files", async () => {
-    const file = join(cluster().stateDir, "dbdata.tar.gz");
-    const refusal = async (...args: string[]) => (await cluster().attempt("volume", ...args)).err;
+    const file = backup();
     expect(await refusal("backup", "dbdata", file)).to.match(/^Cannot back up .*: it is in use/);
     await cluster().skein("volume", "backup", "--live", "dbdata", file);
     expect(await refusal("restore", "--replace", "dbdata", file)).to.contain("it is in use");
@@ -124,5 +139,124 @@ describe("a service with a local volume", function volumes() {
   it("stops warning when the volume is forgotten", async () => {
     await cluster().skein("volume", "forget", "cachedata");
     expect((await cluster().attempt("status")).out).not.to.contain("without its data");
+  });
+
+  it("lists each copy with its state, size and users", async () => {
+    await shows("cache.1", "volume", "ls");
+    const table = await cluster().skein("volume", "ls");
+    expect(table).to.match(/^cachedata +- +worker-1 +retired +\d+ kB$/m);
+    expect(table).to.match(/^dbdata +db.1 +worker-2 +ready +20 MB$/m);
+    const rows = JSON.parse(await cluster().skein("volume", "ls", "--json"));
+    expect(rows).to.have.length(2);
+    expect(rows[1]).to.include({
+      volume: "dbdata",
+      slot: "db.1",
+      node: "worker-2",
+      state: "ready",
+    });
+    const [copy] = JSON.parse(await cluster().skein("volume", "inspect", "dbdata"));
+    const identity = join(await findDirectory("dbdata", "worker-2"), "../identity");
+    expect(copy).to.deep.include({
+      identity: readFileSync(identity, "utf8").trim(),
+      usedBy: ["db"],
+    });
+  });
+
+  it("stops first although the update asks to start first", async () => {
+    const script = `trap 'sleep 0.5; echo stop >>.log; exit' TERM; cd /data; echo start >>.log; sleep 999 & wait`;
+    const flags = [
+      "--update-order",
+      "start-first",
+      "--update-monitor",
+      "1ms",
+      "-v",
+      "dbdata:/data",
+    ];
+    await cluster().skein("run", "--name", "writer", ...flags, "--", "sh", "-c", script);
+    const log = join(await findDirectory("dbdata", "worker-2"), ".log");
+    const read = () => readFileSync(log, "utf8").trim().split("\n");
+    await until(30_000, "the first start", () => read().includes("start"));
+    const { err } = await cluster().attempt("service", "update", "--detach", "--force", "writer");
+    expect(err).to.match(/stops first.*skein.update.volumes=shared/);
+    await until(30_000, "the second start", () => read().length === 3);
+    expect(read()).to.deep.equal(["start", "stop", "start"]);
+    await cluster().skein("rm", "writer");
+  });
+
+  it("keeps an idle service's volume and a retired copy in a prune", async () => {
+    await stop();
+    await until(30_000, "only the service is in the way", async () =>
+      (await refusal("rm", "dbdata")).includes("it is named by service db\nWith --force"),
+    );
+    for (const name of ["worker-1", "worker-2"]) {
+      await cluster().request("POST /volumes/create", { ...on(name), body: { Name: "spare" } });
+      const filters = encodeURIComponent('{"all":["1"]}');
+      const { body } = await cluster().request(`POST /volumes/prune?filters=${filters}`, on(name));
+      expect(body, name).to.deep.include({ VolumesDeleted: ["spare"] });
+    }
+  });
+
+  it("removes only the copy that is named, and none in use", async () => {
+    expect(await refusal("rm", "cachedata")).to.contain("it is on worker-1 (retired), worker-2");
+    expect(await refusal("rm", "-f", "--node", "worker-2", "cachedata")).to.contain("it is in use");
+    const directory = await findDirectory("cachedata", "worker-1");
+    expect(existsSync(directory)).to.equal(true);
+    await cluster().skein("volume", "rm", "--node", "worker-1", "cachedata");
+    expect(existsSync(directory)).to.equal(false);
+    expect(await cluster().skein("volume", "ls")).not.to.contain("worker-1");
+  });
+
+  it("waits while its directory is missing, until that is back", async () => {
+    const directory = dirname(await findDirectory("dbdata", "worker-2"));
+    const aside = join(cluster().stateDir, "aside");
+    renameSync(directory, aside);
+    await cluster().skein(
+      "service",
+      "update",
+      "--detach",
+      "--replicas=1",
+      "--restart-delay=0s",
+      "db",
+    );
+    await waitsBecause("its directory is missing there");
+    expect(await cluster().skein("volume", "ls")).to.match(/dbdata +db.1 +worker-2 +missing/);
+    expect(existsSync(directory)).to.equal(false);
+    renameSync(aside, directory);
+    await expectFiles();
+  });
+
+  it("is restored where its files were deleted, and a one-off command finds them", async () => {
+    await stop();
+    rmSync(await findDirectory("dbdata", "worker-2"), { recursive: true });
+    await cluster().skein("volume", "restore", "dbdata", backup());
+    expect(await cluster().skein("service", "run", "db", "sh", "-c", LOOK)).to.equal(files);
+    await cluster().skein("scale", "--detach", "db=1");
+    await expectFiles();
+  });
+
+  it("waits after its node is removed, until it is restored on another", async () => {
+    const { code, err } = await cluster().attempt("node", "rm", "--force", "worker-2");
+    expect(code).to.equal(0);
+    expect(err).to.contain("Volume dbdata was on worker-2. Tasks of db wait for it.");
+    expect(err).to.contain("Volume cachedata was on worker-2. No service waits for it.");
+    await waitsBecause("the node was removed");
+    await cluster().skein("volume", "restore", "--node", "worker-1", "dbdata", backup());
+    await expectFiles();
+    await cluster().skein("volume", "rm", "--force", "--node", "worker-2", "cachedata");
+    expect(await cluster().skein("volume", "ls")).not.to.contain("worker-2");
+  });
+
+  it("starts empty after docker volume rm", async () => {
+    await stop();
+    expect((await cluster().request("DELETE /volumes/dbdata", on("worker-1"))).status).to.equal(
+      204,
+    );
+    await cluster().skein("scale", "db=1");
+    expect(await inside("ls -A /data")).to.equal("");
+  });
+
+  it("warns of a second replica on its directory", async () => {
+    const { err } = await cluster().attempt("scale", "--detach", "db=2");
+    expect(err).to.contain("write to volume dbdata at once");
   });
 });

@@ -12,7 +12,7 @@ const USAGE_ERROR = 2;
 const BUG = 70;
 
 /** Volumes belong to one node, whose Docker API has these commands. */
-const DOCKER_VOLUME_VERBS = ["create", "inspect", "prune", "rm"];
+const DOCKER_VOLUME_VERBS = ["create", "prune"];
 
 const args = process.argv.slice(2);
 let program: Command;
@@ -85,7 +85,7 @@ function reportUsage(error: CommanderError): number {
   return USAGE_ERROR;
 }
 
-/** Never suggests the same verb of another noun: `service rm` is no substitute for `volume rm`. */
+/** Never suggests the same verb of another noun: `image prune` is not `volume prune`. */
 function suggestionsFor(command: string, verb: string): readonly string[] {
   if (command === program.name()) return findCommandsByVerb(verb);
   const isNodeLocal = command === "skein volume" && DOCKER_VOLUME_VERBS.includes(verb);

@@ -163,6 +163,8 @@ export interface ResourceRow {
   /** A network's driver, or how a certificate is renewed. */
   readonly type?: string;
   readonly subnets?: readonly string[];
+  /** Of a volume's copy, as in `skein volume ls`. */
+  readonly state?: string;
 }
 
 export interface ResourceList {

@@ -8,9 +8,11 @@ import {
   getCertificateSecretName,
   parseDomainLabel,
 } from "@skein/common/model/domain";
-import { parseVolumeClaims } from "@skein/common/model/volume-claims";
 import type { ResourceKind, ResourceList, ResourceRow } from "@skein/dashboard/details";
 import { textAt } from "../api/json-path.ts";
+import { describeCopyState } from "../commands/resource/volume-choice.ts";
+import { fetchVolumeList } from "../commands/resource/volume-table.ts";
+import { joinVolumeUsage } from "../commands/resource/volume-usage.ts";
 import { callApi, callRoute, getServiceName } from "../commands/shared/requests.ts";
 import { gatherFromNodes } from "./usage.ts";
 import type { ClusterWatch } from "./watch.ts";
@@ -42,24 +44,18 @@ async function indexServices(
   return index;
 }
 
-/** The claims add the volumes of nodes that do not respond, and users that are not running. */
 async function listVolumes(watch: Watch): Promise<ResourceList> {
-  const { lists, notes } = await gatherFromNodes(watch, "volumes");
-  const rows = new Map<string, ResourceRow>();
-  for (const [node, volumes] of lists) {
-    for (const { createdAt: at, ...volume } of volumes) {
-      const id = `${node}/${volume.name}`;
-      rows.set(id, { ...volume, id, at, nodes: [node] });
-    }
-  }
-  for (const { Spec, Description } of await callRoute(watch.api(), "GET /nodes", "list volumes")) {
-    for (const { volume: name, slot } of parseVolumeClaims(Spec.Labels)) {
-      const id = `${Description.Hostname}/${name}`;
-      const row = rows.get(id) ?? { id, name, nodes: [Description.Hostname], usedBy: [] };
-      rows.set(id, { ...row, usedBy: [...new Set([...row.usedBy, slot.replace(/\.\w+$/, "")])] });
-    }
-  }
-  return { rows: [...rows.values()], notes };
+  const [{ copies }, { lists, notes }] = await Promise.all([
+    fetchVolumeList(watch.api(), "list volumes"),
+    gatherFromNodes(watch, "volumes"),
+  ]);
+  const measured = lists.map(([node, volumes, nodeId]) => ({ node, nodeId, volumes }));
+  const rows = joinVolumeUsage(copies, measured).map((copy) => {
+    const { volume: name, node, nodeId, usedBy, bytes, createdAt: at } = copy;
+    const state = describeCopyState(copy);
+    return { id: `${nodeId}/${name}`, name, nodes: [node], usedBy, bytes, at, state };
+  });
+  return { rows, notes };
 }
 
 const knownImageIds = new WeakMap<Watch, ReadonlyMap<string, string>>();

@@ -110,7 +110,11 @@ export async function gatherFromNodes<Part extends "volumes" | "images">(
   watch: Watch,
   part: Part,
 ): Promise<{
-  readonly lists: readonly (readonly [node: string, list: NonNullable<MachineInfo[Part]>])[];
+  readonly lists: readonly (readonly [
+    node: string,
+    list: NonNullable<MachineInfo[Part]>,
+    id: string,
+  ])[];
   readonly notes: readonly string[];
 }> {
   const nodes = Object.values(watch.state().nodes);
@@ -119,7 +123,7 @@ export async function gatherFromNodes<Part extends "volumes" | "images">(
   const lists = nodes.flatMap(({ id, name }) => {
     const reading = readings.get(id) ?? { ok: false, error: "no response yet" };
     const list = reading.ok ? reading.value.info[part] : undefined;
-    if (list !== undefined) return [[name, list] as const];
+    if (list !== undefined) return [[name, list, id] as const];
     absent.push({ name, missing: reading.ok ? EARLIER_RELEASE : reading.error });
     return [];
   });

@@ -43,7 +43,20 @@ const UPDATED: Column = { ...CREATED, title: "Updated" };
 const NODES: Column = {
   title: "Stored on",
   value: ({ nodes }) => nodes?.[0],
-  cell: ({ nodes }) => nodes?.map((name) => <NodeLink key={name} name={name} />) ?? "cluster",
+  cell: ({ nodes, state }) =>
+    state === "node removed"
+      ? nodes?.join()
+      : (nodes?.map((name) => <NodeLink key={name} name={name} />) ?? "cluster"),
+};
+const COPY_STATE: Column = {
+  title: "State",
+  value: ({ state }) => state,
+  cell: ({ state = "ready" }) =>
+    state.startsWith("retired") ? (
+      state
+    ) : (
+      <StatusBadge label={state} tone={state === "ready" ? "good" : "bad"} />
+    ),
 };
 const USERS: Column = {
   title: "Used by",
@@ -71,7 +84,7 @@ const VIEWS: Readonly<Record<ResourceKind, View>> = {
   volumes: {
     summary: "on all nodes",
     hint: "Give a service one with --mount.",
-    columns: [NODES, SIZE, CREATED],
+    columns: [NODES, SIZE, COPY_STATE, CREATED],
   },
   images: {
     summary: "of the cluster and of single nodes",

@@ -7,23 +7,40 @@ import { dirname } from "node:path";
 import { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createGzip } from "node:zlib";
-import type { ApiNode } from "@skein/common/api/objects";
+import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { errorMessage } from "@skein/common/error-message";
-import { hasMessageCode } from "@skein/common/model/message-codes";
 import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
-import { validateVolumeName } from "@skein/common/model/volume-name";
 import { syncDirectory } from "@skein/common/system/fs/replace-file";
 import type { ApiCallError } from "../../api/client.ts";
 import { formatSystemError } from "../../local/paths.ts";
 import { formatSize } from "../../output/text.ts";
-import { callRoute, connectApi } from "../shared/requests.ts";
-import { CommandError, type GlobalFlags, print, printJson, printNotice } from "../shared/target.ts";
 import {
-  findVolumeNode,
-  getVolumePath,
-  listClaimsOn,
+  CommandError,
+  type GlobalFlags,
+  orFail,
+  print,
+  printJson,
+  printNotice,
+} from "../shared/target.ts";
+import {
+  chooseOnlyCopy,
+  chooseReplacedCopy,
+  explainUnreadableCopy,
+  isCopyLost,
+  listCurrentCopies,
+} from "./volume-choice.ts";
+import { editLabelledSlots } from "./volume-labels.ts";
+import {
+  beginVolumeOperation,
+  findCopyOnNode,
+  findNamedCopy,
+  prepareSwitch,
+  searchUnlistedCopies,
+} from "./volume-table.ts";
+import {
   openVolumeArchive,
-  setVolumeClaims,
+  prepareVolumeUpload,
+  requireUnusedVolume,
   toTransferError,
   type VolumeOperation,
 } from "./volume-transfer.ts";
@@ -36,9 +53,6 @@ interface Flags extends GlobalFlags {
   readonly replace?: boolean;
 }
 
-/** A node that does not say in this time whether it has the volume counts as unreachable. */
-const VOLUME_CHECK_TIMEOUT_MS = 15_000;
-
 export async function backUpVolume(volume: string, file: string, flags: Flags): Promise<void> {
   const what = `back up volume ${volume}`;
   if (flags.force !== true && existsSync(file)) {
@@ -46,9 +60,12 @@ export async function backUpVolume(volume: string, file: string, flags: Flags): 
       `Cannot ${what}: ${file} already exists\nChoose another file, or add --force.`,
     );
   }
-  const op = { api: await connectApi(flags, what), volume, what };
-  const node = await locateVolume(op, flags.node, "no reachable node has it");
-  const archive = await openVolumeArchive(op, node, flags.live === true ? "&live=true" : "");
+  const op = await beginVolumeOperation("back up", volume, flags);
+  const copy = await locateVolume(op, flags.node, "no reachable node has it");
+  // With --node, the user can still save a directory that has taken a missing copy's place.
+  const unreadable = flags.node === undefined ? explainUnreadableCopy(copy) : undefined;
+  if (unreadable) throw new CommandError(`Cannot ${what}: ${unreadable}\nRun: skein status`);
+  const archive = await openVolumeArchive(op, copy, flags.live === true ? "&live=true" : "");
   const temporary = `${file}.new-${process.pid}`;
   try {
     const output = createWriteStream(temporary, { flags: "wx", mode: 0o600, flush: true });
@@ -60,113 +77,79 @@ export async function backUpVolume(volume: string, file: string, flags: Flags): 
     const reason = isLocal
       ? `${file} cannot be written (${formatSystemError(error)})`
       : "the transfer was interrupted, or a task used the volume meanwhile\n" +
-        `The log of ${node.Description.Hostname} has the reason.`;
+        `The log of ${copy.node} has the reason.`;
     throw new CommandError(`Cannot ${what}: ${reason}`);
   } finally {
     await fs.rm(temporary, { force: true });
   }
   const { size: bytes } = await fs.stat(file);
-  const name = node.Description.Hostname;
-  if (flags.json === true) return printJson({ volume, node: name, file, bytes });
-  print(`Backed up volume ${volume} of ${name} to ${file} (${formatSize(bytes)})`);
+  if (flags.json === true) return printJson({ volume, node: copy.node, file, bytes });
+  print(`Backed up volume ${volume} of ${copy.node} to ${file} (${formatSize(bytes)})`);
 }
 
-/** The claims move last, so no task starts on the node before its data is complete. */
+/** The tasks switch last, so none starts on the node before its data is complete. */
 export async function restoreVolume(volume: string, file: string, flags: Flags): Promise<void> {
-  const what = `restore volume ${volume}`;
-  const op = { api: await connectApi(flags, what), volume, what };
-  const node = await locateVolume(op, flags.node, "no reachable node has it yet");
-  const previous = await findPreviousHolder(op, node, flags);
-  const path = `${getVolumePath(op, node)}${flags.replace === true ? "&replace=true" : ""}`;
-  // Check first: an error during a long upload would arrive only as a broken connection.
-  const checked = await op.api.call({ method: "POST", path: `${path}&check=true` });
-  if (!checked.ok) throw toRestoreError(op, checked.error, flags);
-  await verifyFile(file, what);
+  const op = await beginVolumeOperation("restore", volume, flags);
+  const target = await locateVolume(op, flags.node, "no reachable node has it yet");
+  const { node, nodeState } = target;
+  if (nodeState === "removed" || nodeState === "down") {
+    const reason = `${explainUnreadableCopy(target)}\nSpecify another node with --node.`;
+    throw new CommandError(`Cannot ${op.what}: ${reason}`);
+  }
+  const previous = await findReplacedCopy(op, target, flags);
+  const trySwitch = previous && (await prepareSwitch(op, previous, target));
+  const path = await prepareVolumeUpload(op, target, flags.replace === true);
+  await verifyFile(file, op.what);
   const content = () => createReadStream(file).compose(createGunzip());
   const sent = await op.api.upload(path, { type: "application/x-tar", content });
-  if (!sent.ok) throw toRestoreError(op, sent.error, flags);
-  const claims = [node, previous ?? []].flat().flatMap((holder) => listClaimsOn(holder, volume));
-  if (previous !== undefined || claims.length === 0) {
-    const placeholder = [{ volume, slot: RESTORED_VOLUME_SLOT }];
-    await setVolumeClaims(op, node, claims.length === 0 ? placeholder : claims);
+  if (!sent.ok) throw toRestoreError(op, sent.error);
+  if (trySwitch !== undefined && !(await trySwitch())) {
+    throw new CommandError(
+      `Cannot ${op.what}: it was used on ${previous?.node} in the meantime, so its tasks stay there\n` +
+        "Scale its services to 0, and repeat the command with --replace.",
+    );
   }
-  if (previous !== undefined) await setVolumeClaims(op, previous, []);
-  const name = node.Description.Hostname;
-  if (flags.json === true) return printJson({ volume, node: name, file });
-  print(`Restored volume ${volume} on ${name} from ${file}`);
+  if (previous === undefined && target.slots.length === 0) {
+    await editLabelledSlots(op, target, (now) => (now.length > 0 ? now : [RESTORED_VOLUME_SLOT]));
+  }
+  if (flags.json === true) return printJson({ volume, node, file });
+  print(`Restored volume ${volume} on ${node} from ${file}`);
   if (previous === undefined) return;
-  printNotice(
-    `Its tasks now run on ${name}. The files on ${previous.Description.Hostname} remain.`,
-  );
+  const files = isCopyLost(previous) ? "" : ` The files on ${previous.node} remain.`;
+  printNotice(`Its tasks now run on ${node}.${files}`);
 }
 
-/** Finds the node by its claim. Jobs and standalone containers leave none, so then it asks all. */
 async function locateVolume(
   op: VolumeOperation,
   named: string | undefined,
   otherwise: string,
-): Promise<ApiNode> {
-  const invalid = validateVolumeName(op.volume);
-  if (invalid !== undefined) throw new CommandError(`Cannot ${op.what}: ${invalid}`);
-  if (named !== undefined) return findVolumeNode(op, named);
-  const nodes = await callRoute(op.api, "GET /nodes", op.what);
-  const claimed = nodes.filter((node) => listClaimsOn(node, op.volume).length > 0);
-  const holders = claimed.length > 0 ? claimed : await searchNodes(op, nodes);
-  const [only] = holders;
-  const names = holders.map(({ Description }) => Description.Hostname).join(", ");
-  if (holders.length === 1 && only?.Status.State === "ready") return only;
-  const where = holders.length === 1 ? `its node ${names} is down` : `it is on ${names}`;
-  const reason = only === undefined ? otherwise : where;
-  throw new CommandError(`Cannot ${op.what}: ${reason}\nSpecify a node with --node.`);
+): Promise<ListedCopy> {
+  if (named !== undefined) return findCopyOnNode(op, named);
+  const current = listCurrentCopies(op.copies);
+  const copies = current.length > 0 ? current : [...op.copies, ...(await searchUnlistedCopies(op))];
+  const copy = orFail(chooseOnlyCopy(copies, "--node"), op.what);
+  if (copy !== undefined) return copy;
+  throw new CommandError(`Cannot ${op.what}: ${otherwise}\nSpecify a node with --node.`);
 }
 
-async function searchNodes(op: VolumeOperation, nodes: readonly ApiNode[]): Promise<ApiNode[]> {
-  const ready = nodes.filter(({ Status }) => Status.State === "ready");
-  const errors = await Promise.all(ready.map((node) => checkVolume(op, node)));
-  // Any refusal but "no such volume" comes from a node that has it.
-  return ready.filter((_, at) => {
-    const error = errors[at];
-    return (
-      error === undefined || (error.status === 409 && !hasMessageCode(error, "volume-missing"))
-    );
-  });
-}
-
-async function checkVolume(op: VolumeOperation, node: ApiNode): Promise<ApiCallError | undefined> {
-  const path = `${getVolumePath(op, node)}&check=true`;
-  const checked = await op.api.call({ method: "GET", path, timeoutMs: VOLUME_CHECK_TIMEOUT_MS });
-  return checked.ok ? undefined : checked.error;
-}
-
-/** The node whose tasks are to move to `target`, because the volume is restored there instead. */
-async function findPreviousHolder(
+/** The copy whose tasks are to move to `target`. Only a lost one is replaced without `--replace`. */
+async function findReplacedCopy(
   op: VolumeOperation,
-  target: ApiNode,
+  target: ListedCopy,
   { from, replace }: Flags,
-): Promise<ApiNode | undefined> {
-  const refuse = (reason: string) => new CommandError(`Cannot ${op.what}: ${reason}`);
-  if (from === undefined && listClaimsOn(target, op.volume).length > 0) return undefined;
-  const nodes =
+): Promise<ListedCopy | undefined> {
+  const others = op.copies.filter(({ nodeId }) => nodeId !== target.nodeId);
+  const copy =
     from === undefined
-      ? await callRoute(op.api, "GET /nodes", op.what)
-      : [await findVolumeNode(op, from)];
-  const holders = nodes.filter(
-    (node) => node.ID !== target.ID && listClaimsOn(node, op.volume).length > 0,
-  );
-  const [holder] = holders;
-  if (holder === undefined) return undefined;
-  const names = holders.map(({ Description }) => Description.Hostname).join(", ");
-  if (holders.length > 1)
-    throw refuse(`it is on ${names}\nSpecify the one to replace with --from.`);
-  if (replace !== true) {
+      ? orFail(chooseReplacedCopy(op.copies, target.nodeId), op.what)
+      : await findNamedCopy({ ...op, copies: others }, from, "--from");
+  if (copy === undefined || !others.includes(copy)) return undefined;
+  if (replace !== true && !isCopyLost(copy)) {
     const remedy = "Add --replace to use the restored volume instead.";
-    throw refuse(`it already exists on ${names}\n${remedy}`);
+    throw new CommandError(`Cannot ${op.what}: it already exists on ${copy.node}\n${remedy}`);
   }
-  const error = holder.Status.State === "ready" ? await checkVolume(op, holder) : undefined;
-  if (error !== undefined && hasMessageCode(error, "volume-in-use")) {
-    throw toTransferError(op, error);
-  }
-  return holder;
+  await requireUnusedVolume(op, copy);
+  return copy;
 }
 
 /** Reads the file to its end, where gzip has its checksum, before any of it is sent. */
@@ -181,12 +164,7 @@ async function verifyFile(file: string, what: string): Promise<void> {
   });
 }
 
-function toRestoreError(op: VolumeOperation, error: ApiCallError, flags: Flags): CommandError {
-  // A node of an earlier release ignores `replace`.
-  if (flags.replace === true && hasMessageCode(error, "volume-exists")) {
-    const reason = "its node runs an earlier release\nRun: skein upgrade";
-    return new CommandError(`Cannot ${op.what}: ${reason}`);
-  }
+function toRestoreError(op: VolumeOperation, error: ApiCallError): CommandError {
   if (error.status !== 0) return toTransferError(op, error);
   return new CommandError(
     `Cannot ${op.what}: the transfer was interrupted (${error.message})\n` +

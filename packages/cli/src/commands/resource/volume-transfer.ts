@@ -1,31 +1,35 @@
-/** The steps that moving, backing up and restoring a volume share. */
+/** The requests to a node about a volume's files. They pass through any manager. */
 import type { IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
-import type { ApiNode } from "@skein/common/api/objects";
-import type { VolumeClaim } from "@skein/common/model/volume-claims";
-import { parseVolumeClaims, withVolumeClaims } from "@skein/common/model/volume-claims";
+import type { ListedCopy } from "@skein/common/api/volume-responses";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { type ApiCallError, type ApiClient, readApiError } from "../../api/client.ts";
-import { callRoute, toCommandError, updateSpec } from "../shared/requests.ts";
-import type { CommandError } from "../shared/target.ts";
+import { toCommandError } from "../shared/requests.ts";
+import { CommandError } from "../shared/target.ts";
 
 /** What every step of a command needs. */
 export interface VolumeOperation {
   readonly api: ApiClient;
   readonly volume: string;
   readonly what: string;
+  /** As they were when the command began. */
+  readonly copies: readonly ListedCopy[];
 }
 
-export function getVolumePath({ volume }: VolumeOperation, node: ApiNode): string {
-  return `/skein/v1/nodes/${node.ID}/volume?name=${encodeURIComponent(volume)}`;
+/** A node that does not say in this time whether it has the volume counts as unreachable. */
+const VOLUME_CHECK_TIMEOUT_MS = 15_000;
+
+function getVolumePath({ volume, nodeId }: ListedCopy): string {
+  return `/skein/v1/nodes/${nodeId}/volume?name=${encodeURIComponent(volume)}`;
 }
 
 /** Returns the volume as a tar stream. `parameters` are appended to the query. */
 export async function openVolumeArchive(
   op: VolumeOperation,
-  node: ApiNode,
+  copy: ListedCopy,
   parameters = "",
 ): Promise<IncomingMessage> {
-  const path = `${getVolumePath(op, node)}${parameters}`;
+  const path = `${getVolumePath(copy)}${parameters}`;
   const opened = await op.api.stream({ method: "GET", path, timeoutMs: 0 });
   if (!opened.ok) throw toCommandError(opened.error, op.what);
   const archive = opened.value;
@@ -33,28 +37,49 @@ export async function openVolumeArchive(
   throw toTransferError(op, readApiError(archive, await text(archive)));
 }
 
+/** Why the node would refuse to send the volume, if it would. */
+export async function checkVolume(
+  op: VolumeOperation,
+  copy: ListedCopy,
+): Promise<ApiCallError | undefined> {
+  const path = `${getVolumePath(copy)}&check=true`;
+  const checked = await op.api.call({ method: "GET", path, timeoutMs: VOLUME_CHECK_TIMEOUT_MS });
+  return checked.ok ? undefined : checked.error;
+}
+
+export async function requireUnusedVolume(op: VolumeOperation, copy: ListedCopy): Promise<void> {
+  const error = copy.nodeState === "ready" ? await checkVolume(op, copy) : undefined;
+  if (error && hasMessageCode(error, "volume-in-use")) throw toTransferError(op, error);
+}
+
+/**
+ * Returns the path to upload to, if the node would accept the volume. A refusal during a long
+ * upload would arrive only as a broken connection.
+ */
+export async function prepareVolumeUpload(
+  op: VolumeOperation,
+  target: ListedCopy,
+  replaces: boolean,
+): Promise<string> {
+  const path = `${getVolumePath(target)}${replaces ? "&replace=true" : ""}`;
+  const checked = await op.api.call({ method: "POST", path: `${path}&check=true` });
+  if (checked.ok) return path;
+  // A node of an earlier release ignores `replace`.
+  if (replaces && hasMessageCode(checked.error, "volume-exists")) {
+    const reason = `${target.node} runs an earlier release\nRun: skein upgrade`;
+    throw new CommandError(`Cannot ${op.what}: ${reason}`);
+  }
+  throw toTransferError(op, checked.error);
+}
+
+/** The node refuses while a task or container uses the volume. */
+export async function deleteVolumeFiles(op: VolumeOperation, copy: ListedCopy): Promise<void> {
+  const deleted = await op.api.call({ method: "DELETE", path: getVolumePath(copy), timeoutMs: 0 });
+  if (!deleted.ok) throw toTransferError(op, deleted.error);
+}
+
 /** A node calls every transfer a move, because it does not know the command. */
 export function toTransferError({ what }: VolumeOperation, error: ApiCallError): CommandError {
   const message = error.message.replace(/^Cannot move volume .*?: /, "");
   return toCommandError({ ...error, message }, what);
-}
-
-export function listClaimsOn(node: ApiNode, volume: string): readonly VolumeClaim[] {
-  return parseVolumeClaims(node.Spec.Labels).filter((claim) => claim.volume === volume);
-}
-
-export async function setVolumeClaims(
-  op: VolumeOperation,
-  node: ApiNode,
-  claims: readonly VolumeClaim[],
-): Promise<void> {
-  const edit = ({ Spec }: ApiNode) => {
-    const others = parseVolumeClaims(Spec.Labels).filter(({ volume }) => volume !== op.volume);
-    return { ...Spec, Labels: withVolumeClaims(Spec.Labels, [...others, ...claims]) };
-  };
-  await updateSpec({ api: op.api, kind: "nodes", name: node.ID, what: op.what, edit });
-}
-
-export function findVolumeNode({ api, what }: VolumeOperation, name: string): Promise<ApiNode> {
-  return callRoute(api, "GET /nodes/{id}", what, { id: name });
 }

@@ -31,6 +31,26 @@ describe("the job of a one-off command", () => {
     expect(spec.Name).to.have.length(63);
   });
 
+  it("mounts the directories of the service, not those of its own name and slot", () => {
+    const expand = (Source: string, Mode: object = { Replicated: {} }) => {
+      const TaskTemplate = { ContainerSpec: { Mounts: [{ Type: "volume", Source }] } };
+      const Spec = { Name: "db", Labels: { tier: "gold" }, Mode, TaskTemplate };
+      const job = buildOneOffSpec({ ID: "id1", Spec } as unknown as ApiService, options);
+      return Object(job).TaskTemplate.ContainerSpec.Mounts[0].Source;
+    };
+    expect(expand("{{.Service.Name}}-{{ .Task.Slot }}")).to.equal("db-1");
+    expect(expand("{{.Service.ID}}-{{.Service.Labels.tier}}")).to.equal("id1-gold");
+    expect(expand("v{{.Task.Slot}}", { ReplicatedJob: {} })).to.equal("v0");
+    expect(expand("v{{.Task.Slot}}", { Global: {} })).to.equal("v{{.Node.ID}}");
+    expect(expand("{{.Service.Name}}-{{.Node.ID}}")).to.equal('{{"db"}}-{{.Node.ID}}');
+  });
+
+  it("may share a volume if the service may", () => {
+    const Labels = { "skein.update.volumes": "shared" };
+    const job = buildOneOffSpec({ ...service, Spec: { ...service.Spec, Labels } }, options);
+    expect(job["Labels"]).to.include(Labels);
+  });
+
   it("gets none of the service's requests", () => {
     expect(spec.TaskTemplate?.Networks).to.deep.equal([{ Target: "n1" }]);
     expect(spec.EndpointSpec?.Ports).to.equal(undefined);

@@ -2,6 +2,9 @@
 import type { ApiService } from "@skein/common/api/objects";
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
+import { expandServiceLabels, expandTemplateWith } from "@skein/common/model/template";
+import { fail } from "@skein/common/result";
+import { textAt } from "../../api/json-path.ts";
 import { getServiceName } from "../shared/requests.ts";
 import { ensureObjectAt, getContainerSpec, type SpecJson, stringsAt } from "./spec.ts";
 
@@ -12,21 +15,26 @@ export interface OneOffOptions {
   readonly command: readonly string[];
   /** "KEY=value" */
   readonly env: readonly string[];
-  /** The node that runs, or last ran, the service's first task. */
+  /** The slot of the service's first task, if it has one. */
+  readonly slot?: number | undefined;
+  /** The node that the job must run on. */
   readonly nodeId: string | undefined;
 }
 
 /** The longest name of a service. */
 const NAME_LENGTH_MAX = 63;
+/** Says that several tasks may write to the volumes at once, which holds for the job too. */
+const SHARING_LABEL = "skein.update.volumes";
 
-/** The job gets no ports, aliases or service labels, so no request for the service reaches it. */
+/** The job gets no ports, aliases or routing labels, so no request for the service reaches it. */
 export function buildOneOffSpec(service: ApiService, options: OneOffOptions): SpecJson {
   const name = getServiceName(service);
   const ending = `-run-${options.suffix}`;
   const { LogDriver: _driver, Networks = [], ...template } = service.Spec.TaskTemplate ?? {};
+  const sharing = service.Spec.Labels?.[SHARING_LABEL];
   const spec: SpecJson = {
     Name: `${name.slice(0, NAME_LENGTH_MAX - ending.length)}${ending}`,
-    Labels: { [ONE_OFF_LABEL]: name },
+    Labels: { [ONE_OFF_LABEL]: name, ...(sharing && { [SHARING_LABEL]: sharing }) },
     TaskTemplate: {
       ...structuredClone(template),
       Networks: Networks.map(({ Target }) => ({ Target })),
@@ -47,7 +55,10 @@ export function buildOneOffSpec(service: ApiService, options: OneOffOptions): Sp
     (entry) => !replaced.has(getVariableName(entry)),
   );
   container["Env"] = [...inherited, ...options.env];
-  if (options.nodeId !== undefined && hasNamedVolume(container)) {
+  for (const mount of listNamedVolumeMounts(container)) {
+    expandMount(mount, (text) => expandAsOriginal(text, service, options.slot));
+  }
+  if (options.nodeId !== undefined) {
     const placement = ensureObjectAt(spec, "TaskTemplate", "Placement");
     placement["Constraints"] = [
       ...stringsAt(placement, [], "Constraints"),
@@ -61,9 +72,30 @@ function getVariableName(entry: string): string {
   return entry.split("=")[0] ?? "";
 }
 
-/** On another node, a volume of the same name would be a new, empty one. */
-function hasNamedVolume({ Mounts: mounts }: SpecJson): boolean {
-  return (
-    Array.isArray(mounts) && mounts.some(({ Type, Source }) => Type === "volume" && Boolean(Source))
+export function listNamedVolumeMounts({ Mounts: mounts }: SpecJson): readonly SpecJson[] {
+  if (!Array.isArray(mounts)) return [];
+  return mounts.filter(({ Type, Source }) => Type === "volume" && Boolean(Source));
+}
+
+function expandMount(mount: SpecJson, expand: (text: string) => string): void {
+  mount["Source"] = expand(textAt(mount, "Source"));
+  const path = ["VolumeOptions", "DriverConfig", "Options"];
+  const device = textAt(mount, ...path, "device");
+  if (device !== "") ensureObjectAt(mount, ...path)["device"] = expand(device);
+}
+
+/** Fills in the fields that would differ for the job. Its node expands the others. */
+function expandAsOriginal(text: string, service: ApiService, slot: number | undefined): string {
+  const { Mode: mode = {}, Labels: labels = {} } = service.Spec;
+  const isGlobal = "Global" in mode || "GlobalJob" in mode;
+  const operands: Readonly<Record<string, string>> = {
+    ".Service.ID": `"${service.ID}"`,
+    ".Service.Name": `"${getServiceName(service)}"`,
+    ".Task.Slot": isGlobal ? ".Node.ID" : `"${"ReplicatedJob" in mode ? 0 : (slot ?? 1)}"`,
+  };
+  const filled = expandServiceLabels(text, labels).replaceAll(/\{\{.*?\}\}/g, (action) =>
+    action.replaceAll(/(\.\w+)+/g, (field) => operands[field] ?? field),
   );
+  const plain = expandTemplateWith(filled, (field) => fail(field));
+  return plain.ok ? plain.value : filled;
 }

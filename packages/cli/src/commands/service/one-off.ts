@@ -3,17 +3,24 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ApiTask } from "@skein/common/api/objects";
+import type { ApiService, ApiTask } from "@skein/common/api/objects";
 import { errorMessage } from "@skein/common/error-message";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { compareNames } from "../../output/order.ts";
+import { fetchVolumeList } from "../resource/volume-table.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues } from "../shared/flag-parsers.ts";
-import { callRoute, connectApi, getTaskSlot, listTasks } from "../shared/requests.ts";
+import {
+  callRoute,
+  connectApi,
+  getServiceName,
+  getTaskSlot,
+  listTasks,
+} from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, printNotice } from "../shared/target.ts";
 import { streamLogs } from "./logs.ts";
-import { buildOneOffSpec } from "./one-off-spec.ts";
+import { buildOneOffSpec, listNamedVolumeMounts } from "./one-off-spec.ts";
 
 interface OneOffFlags extends GlobalFlags {
   readonly env?: readonly string[];
@@ -60,7 +67,8 @@ async function runOneOff(name: string, args: readonly string[], flags: OneOffFla
     // After the service's name, the parser passes `--` on like any other argument.
     command: args[0] === "--" ? args.slice(1) : args,
     env: flags.env ?? [],
-    nodeId: first?.NodeID,
+    slot: first?.Slot,
+    nodeId: await findVolumeNode(api, service, first, what),
   });
   const stop = new AbortController();
   const interrupt = (signal: NodeJS.Signals): void => {
@@ -68,7 +76,8 @@ async function runOneOff(name: string, args: readonly string[], flags: OneOffFla
     stop.abort();
   };
   for (const signal of STOP_SIGNALS) process.once(signal, interrupt);
-  const { ID: id } = await callRoute(api, "POST /services/create", what, { body });
+  const { ID: id, Warnings } = await callRoute(api, "POST /services/create", what, { body });
+  Warnings?.forEach(printNotice);
   try {
     process.exitCode = await followJob({ api, id, what, signal: stop.signal });
   } catch (error) {
@@ -81,6 +90,24 @@ async function runOneOff(name: string, args: readonly string[], flags: OneOffFla
       printNotice(`Run: skein rm ${String(body["Name"])}`);
     }
   }
+}
+
+/**
+ * The node to constrain the job to. On another one, a volume of the same name is another directory.
+ * An ended task's volume may have been moved since, so the manager decides then, if it can.
+ */
+async function findVolumeNode(
+  api: ApiClient,
+  service: ApiService,
+  first: ApiTask | undefined,
+  what: string,
+): Promise<string | undefined> {
+  const mounts = listNamedVolumeMounts({ ...service.Spec.TaskTemplate?.ContainerSpec });
+  if (first === undefined || mounts.length === 0) return undefined;
+  const node = (await callRoute(api, "GET /nodes", what)).find(({ ID }) => ID === first.NodeID);
+  if (first.Status.State === "running" && node?.Status.State === "ready") return node.ID;
+  const { pinnedServices } = await fetchVolumeList(api, what);
+  return pinnedServices.includes(getServiceName(service)) ? undefined : node?.ID;
 }
 
 interface Job {

@@ -252,7 +252,8 @@ async function scale(pairs: readonly string[], flags: ServiceCommandFlags): Prom
     const what = `scale service ${name}`;
     const api = await connectApi(flags, what);
     const edit = (service: ApiService) => applyUpdateFlags(service, { ...flags, replicas });
-    const { id } = await updateSpec({ api, kind: "services", name, what, edit });
+    const { id, warnings } = await updateSpec({ api, kind: "services", name, what, edit });
+    warnings.forEach(printNotice);
     ids.push(id);
   }
   await finishServiceCommand(flags, ids);

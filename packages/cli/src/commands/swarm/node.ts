@@ -1,11 +1,14 @@
 /** `skein node …` manages nodes with Docker's commands and flags. */
 
 import type { ApiNode } from "@skein/common/api/objects";
+import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { explainEvenManagerCount } from "@skein/common/model/manager-count";
 import { isNodeReserved } from "@skein/common/model/node";
 import { Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { compareNames } from "../../output/order.ts";
+import { describeLostCopies } from "../resource/volume-loss.ts";
+import { fetchVolumeList } from "../resource/volume-table.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues, splitKeyValue } from "../shared/flag-parsers.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
@@ -18,7 +21,7 @@ import {
   listAtTime,
   updateSpec,
 } from "../shared/requests.ts";
-import { type GlobalFlags, print, printJson, printTable } from "../shared/target.ts";
+import { type GlobalFlags, print, printJson, printNotice, printTable } from "../shared/target.ts";
 import { addListFlags, type ListFlags, printTasksByOwner } from "../shared/tasks.ts";
 
 interface UpdateFlags extends GlobalFlags {
@@ -132,9 +135,25 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
   else print(name);
 }
 
-function remove(names: readonly string[], flags: RemoveFlags): Promise<void> {
+async function remove(names: readonly string[], flags: RemoveFlags): Promise<void> {
   const query = flags.force === true ? { force: "1" } : {};
-  return removeObjects({ noun: "node", path: createPathBuilder("/nodes"), query }, names, flags);
+  const what = `remove node ${names.join(", ")}`;
+  const api = await connectApi(flags, what);
+  const before = await fetchVolumeList(api, what);
+  try {
+    await removeObjects({ noun: "node", path: createPathBuilder("/nodes"), query }, names, flags);
+  } finally {
+    if (before.copies.length > 0) await printLostCopies(api, before.copies);
+  }
+}
+
+/** Never fails, because the nodes are removed by now. */
+async function printLostCopies(api: ApiClient, before: readonly ListedCopy[]): Promise<void> {
+  const lines = await fetchVolumeList(api, "list volumes").then(
+    ({ copies }) => describeLostCopies(before, copies),
+    () => ["To see whether tasks now wait for a volume, run: skein status"],
+  );
+  for (const line of lines) printNotice(line);
 }
 
 async function listNodes(flags: ListFlags): Promise<void> {

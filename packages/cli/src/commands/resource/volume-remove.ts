@@ -1,0 +1,76 @@
+/** `skein volume rm` deletes one copy of a volume, and `forget` gives one up but keeps its files. */
+import type { ListedCopy } from "@skein/common/api/volume-responses";
+import { CommandError, type GlobalFlags, orFail, print, printJson } from "../shared/target.ts";
+import { chooseOnlyCopy, isCopyLost, matchCopies, referToCopy } from "./volume-choice.ts";
+import {
+  beginVolumeOperation,
+  findSourceCopy,
+  refetchCopy,
+  retireListedCopy,
+  searchUnlistedCopies,
+} from "./volume-table.ts";
+import { deleteVolumeFiles, requireUnusedVolume, type VolumeOperation } from "./volume-transfer.ts";
+
+interface Flags extends GlobalFlags {
+  readonly node?: string;
+  readonly from?: string;
+  readonly force?: boolean;
+}
+
+export async function forgetVolume(volume: string, flags: Flags): Promise<void> {
+  const op = await beginVolumeOperation("forget", volume, flags);
+  const copy = await findSourceCopy(op, flags.from);
+  await retireListedCopy(op, copy);
+  const files = isCopyLost(copy) ? "" : "; its files remain";
+  print(`Tasks no longer wait for volume ${volume} on ${copy.node}${files}`);
+}
+
+/** As in Docker, a wrong name does not stop the other removals. */
+export async function removeVolumes(volumes: readonly string[], flags: Flags): Promise<void> {
+  const errors: string[] = [];
+  for (const volume of volumes) {
+    try {
+      await removeCopy(await beginVolumeOperation("remove", volume, flags), flags);
+      if (flags.json !== true) print(volume);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      errors.push(error.message);
+    }
+  }
+  if (errors.length > 0) throw new CommandError(errors.join("\n"));
+  if (flags.json === true) printJson({ removed: volumes });
+}
+
+async function removeCopy(op: VolumeOperation, { node, force }: Flags): Promise<void> {
+  const refuse = (reason: string) => new CommandError(`Cannot ${op.what}: ${reason}`);
+  const copy = await findCopy(op, node);
+  if (copy === undefined) {
+    const where = node === undefined ? "" : ` on ${node}`;
+    throw refuse(`there is no such volume${where}\nRun: skein volume ls`);
+  }
+  if (copy.nodeState === "down" && !isCopyLost(copy)) {
+    const forget = `skein volume forget --from ${referToCopy(copy, op.copies)} ${op.volume}`;
+    throw refuse(`its node ${copy.node} is down\nBring it back, or do without the data: ${forget}`);
+  }
+  await requireUnusedVolume(op, copy);
+  if (copy.services.length > 0 && copy.copyState !== "retired" && force !== true) {
+    throw refuse(
+      `it is named by service ${copy.services.join(", ")}\n` +
+        "With --force, the data is lost, and tasks start without it.",
+    );
+  }
+  // A directory in the place of a missing copy has other data, so it is not deleted.
+  if (isCopyLost(copy)) return retireListedCopy(op, copy);
+  await deleteVolumeFiles(op, copy);
+  // A node of an earlier release does not report the removal.
+  const left = await refetchCopy(op, copy);
+  if (left !== undefined && left.version === copy.version) await retireListedCopy(op, left);
+}
+
+async function findCopy(op: VolumeOperation, node?: string): Promise<ListedCopy | undefined> {
+  const select = (all: readonly ListedCopy[]) =>
+    node === undefined ? all : matchCopies(all, node);
+  const isReported = select(op.copies).some(({ identity }) => identity !== undefined);
+  const copies = isReported ? op.copies : [...op.copies, ...(await searchUnlistedCopies(op))];
+  return orFail(chooseOnlyCopy(select(copies), "--node"), op.what);
+}

@@ -1,0 +1,129 @@
+/** Reads and changes the cluster's record of which node has which volume. */
+import type { ListedCopy, VolumeList } from "@skein/common/api/volume-responses";
+import { hasMessageCode } from "@skein/common/model/message-codes";
+import { validateVolumeName } from "@skein/common/model/volume-name";
+import type { ApiClient, ApiRequest } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
+import { callApi, callRoute, connectApi, toCommandError } from "../shared/requests.ts";
+import { CommandError, type GlobalFlags, orFail } from "../shared/target.ts";
+import { chooseOnlyCopy, listCurrentCopies, matchCopies } from "./volume-choice.ts";
+import {
+  editLabelledSlots,
+  listLabelledCopies,
+  prepareLabelSwitch,
+  toCopyOnNode,
+} from "./volume-labels.ts";
+import { checkVolume, type VolumeOperation } from "./volume-transfer.ts";
+
+/** Lists the copies of one volume, or of all. */
+export async function fetchVolumeList(
+  api: ApiClient,
+  what: string,
+  name?: string,
+): Promise<VolumeList> {
+  const query = name === undefined ? {} : { name };
+  const listed = await tryCallRoute(api, "GET /skein/v1/volumes", { query });
+  if (listed.ok) return listed.value;
+  // An earlier release lacks the route, and denies unknown routes to a read-only client.
+  if (![403, 404].includes(listed.error.status)) throw toCommandError(listed.error, what);
+  const copies = (await callRoute(api, "GET /nodes", what)).flatMap(listLabelledCopies);
+  return { copies: copies.filter(({ volume }) => volume === (name ?? volume)), pinnedServices: [] };
+}
+
+export async function beginVolumeOperation(
+  verb: string,
+  volume: string,
+  flags: GlobalFlags,
+): Promise<VolumeOperation> {
+  const what = `${verb} volume ${volume}`;
+  const invalid = validateVolumeName(volume);
+  if (invalid !== undefined) throw new CommandError(`Cannot ${what}: ${invalid}`);
+  const api = await connectApi(flags, what);
+  return { api, volume, what, copies: (await fetchVolumeList(api, what, volume)).copies };
+}
+
+export async function refetchCopy(
+  { api, what }: VolumeOperation,
+  copy: ListedCopy,
+): Promise<ListedCopy | undefined> {
+  const { copies } = await fetchVolumeList(api, what, copy.volume);
+  return copies.find(({ nodeId }) => nodeId === copy.nodeId);
+}
+
+/** The copy that a node of the cluster has or will get. Of two namesakes, the ready one is meant. */
+export async function findCopyOnNode(op: VolumeOperation, reference: string): Promise<ListedCopy> {
+  const { api, what } = op;
+  const [ready, other] = (await callRoute(api, "GET /nodes", what)).filter(
+    ({ Description, Status }) => Description.Hostname === reference && Status.State === "ready",
+  );
+  const id = ready !== undefined && other === undefined ? ready.ID : reference;
+  const node = await callRoute(api, "GET /nodes/{id}", what, { id });
+  return op.copies.find(({ nodeId }) => nodeId === node.ID) ?? toCopyOnNode(op.volume, node);
+}
+
+/** The copy that the value of `flag` names. Its node may have been removed. */
+export async function findNamedCopy(
+  op: VolumeOperation,
+  reference: string,
+  flag: string,
+): Promise<ListedCopy> {
+  const listed = orFail(chooseOnlyCopy(matchCopies(op.copies, reference), flag), op.what);
+  return listed ?? (await findCopyOnNode(op, reference));
+}
+
+export async function findSourceCopy(op: VolumeOperation, from?: string): Promise<ListedCopy> {
+  if (from !== undefined) return await findNamedCopy(op, from, "--from");
+  const copy = orFail(chooseOnlyCopy(listCurrentCopies(op.copies), "--from"), op.what);
+  if (copy !== undefined) return copy;
+  throw new CommandError(
+    `Cannot ${op.what}: no service uses it (see skein volume ls)\nSpecify its node with --from.`,
+  );
+}
+
+/** Asks the nodes, because those of earlier releases do not report their volumes. */
+export async function searchUnlistedCopies(op: VolumeOperation): Promise<readonly ListedCopy[]> {
+  const candidates = (await callRoute(op.api, "GET /nodes", op.what))
+    .filter(({ ID, Status }) => Status.State === "ready" && matchCopies(op.copies, ID).length === 0)
+    .map((node) => toCopyOnNode(op.volume, node));
+  const errors = await Promise.all(candidates.map((copy) => checkVolume(op, copy)));
+  // Any refusal but "no such volume" comes from a node that has it.
+  return candidates.filter((_, at) => {
+    const error = errors[at];
+    return (
+      error === undefined || (error.status === 409 && !hasMessageCode(error, "volume-missing"))
+    );
+  });
+}
+
+/** Afterwards no task waits for the copy. Its files remain. */
+export async function retireListedCopy(op: VolumeOperation, copy: ListedCopy): Promise<void> {
+  if (copy.version === undefined) await editLabelledSlots(op, copy, () => []);
+  else await callApi(op.api, buildRetirement(copy), op.what);
+}
+
+/**
+ * Call it before the files are copied. The returned function gives the source's tasks to the
+ * target. It returns false, and changes nothing, if a task has used the source in between.
+ */
+export async function prepareSwitch(
+  op: VolumeOperation,
+  source: ListedCopy,
+  target: ListedCopy,
+): Promise<() => Promise<boolean>> {
+  if (source.version === undefined) return await prepareLabelSwitch(op, source, target);
+  return async () => {
+    const response = await op.api.call(buildRetirement(source, { to: target.nodeId }));
+    if (response.ok || hasMessageCode(response.error, "volume-in-use")) return response.ok;
+    throw new CommandError(
+      `${toCommandError(response.error, op.what).message}\n` +
+        `The files are complete on ${target.node}. If skein volume ls still shows the users on ` +
+        `${source.node}, repeat the command with --replace.`,
+    );
+  };
+}
+
+function buildRetirement(copy: ListedCopy, more: Record<string, string> = {}): ApiRequest {
+  const path = `/skein/v1/volumes/${encodeURIComponent(copy.volume)}/retire`;
+  const query = { node: copy.nodeId, version: String(copy.version), ...more };
+  return { method: "POST", path, query };
+}
