@@ -163,7 +163,8 @@ describe("a service with a local volume", function volumes() {
   });
 
   it("stops first although the update asks to start first", async () => {
-    const script = `trap 'sleep 0.5; echo stop >>.log; exit' TERM; cd /data; echo start >>.log; sleep 999 & wait`;
+    const trap = "trap 'sleep 0.5; echo stop >>.log; exit' TERM";
+    const script = `${trap}; cd /data; echo start >>.log; sleep 999 & wait`;
     const flags = [
       "--update-order",
       "start-first",

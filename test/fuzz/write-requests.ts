@@ -194,7 +194,7 @@ export function writeRequests(
     "POST /skein/v1/volumes/{id}/retire": [
       {
         id: "volume",
-        query: { node: existing.id("node"), to: "n1", version: existing.version("volume") },
+        query: { node: existing.id("node"), to: "manager-1", version: existing.version("volume") },
       },
     ],
     "POST /skein/v1/backup/report": [

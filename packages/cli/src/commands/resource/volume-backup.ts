@@ -105,7 +105,7 @@ export async function restoreVolume(volume: string, file: string, flags: Flags):
   if (!sent.ok) throw toRestoreError(op, sent.error);
   if (trySwitch !== undefined && !(await trySwitch())) {
     throw new CommandError(
-      `Cannot ${op.what}: it was used on ${previous?.node} in the meantime, so its tasks stay there\n` +
+      `Cannot ${op.what}: it was used on ${previous?.node} meanwhile, so its tasks stay there\n` +
         "Scale its services to 0, and repeat the command with --replace.",
     );
   }
@@ -132,7 +132,7 @@ async function locateVolume(
   throw new CommandError(`Cannot ${op.what}: ${otherwise}\nSpecify a node with --node.`);
 }
 
-/** The copy whose tasks are to move to `target`. Only a lost one is replaced without `--replace`. */
+/** The copy whose tasks are to move to `target`. One that is not lost needs `--replace`. */
 async function findReplacedCopy(
   op: VolumeOperation,
   target: ListedCopy,

@@ -62,7 +62,7 @@ export function chooseOnlyCopy(copies: Copies, flag: string): CopyChoice {
   return fail(`it is on ${places.sort().join(", ")}\nSpecify its node with ${flag}.`);
 }
 
-/** The copy whose tasks are to move to the node `targetId`, because the volume is restored there. */
+/** The copy whose tasks are to move to the node `targetId`, where the volume is restored. */
 export function chooseReplacedCopy(copies: Copies, targetId: string): CopyChoice {
   const own = copies.find(({ nodeId }) => nodeId === targetId);
   if (own !== undefined && hasSlots(own)) return ok(undefined);

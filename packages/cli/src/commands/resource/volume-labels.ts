@@ -1,4 +1,4 @@
-/** The node labels `skein.volume.*`. They are the record of volumes until a cluster has the table. */
+/** The node labels `skein.volume.*`. They record the volumes until a cluster has the table. */
 import type { ApiNode } from "@skein/common/api/objects";
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import {

@@ -57,7 +57,7 @@ function toSlotRows(copies: readonly MeasuredCopy[], isAll: boolean): readonly o
     .sort((a, b) => compareNames(a.volume, b.volume) || compareNames(a.slot, b.slot));
 }
 
-/** A service is shown by its slots, if it has any. Former users are shown until there is a new one. */
+/** A service is shown by its slots, if it has any. An unused copy shows its former users. */
 function listUsers({ slots, usedBy }: MeasuredCopy): readonly string[] {
   if (usedBy.length === 0) return slots;
   return usedBy.flatMap((name) => {

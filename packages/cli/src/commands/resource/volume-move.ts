@@ -8,7 +8,7 @@
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { errorMessage } from "@skein/common/error-message";
 import { CommandError, type GlobalFlags, print } from "../shared/target.ts";
-import { explainUnreadableCopy } from "./volume-choice.ts";
+import { explainUnreadableCopy, isCopyLost } from "./volume-choice.ts";
 import {
   beginVolumeOperation,
   findCopyOnNode,
@@ -31,8 +31,8 @@ export async function moveVolume(volume: string, to: string, flags: Flags): Prom
   const refuse = (reason: string) => new CommandError(`Cannot ${op.what}: ${reason}`);
   const source = await findSourceCopy(op, flags.from);
   const target = await findCopyOnNode(op, to);
-  const unreadable = explainUnreadableCopy(source);
-  if (unreadable !== undefined) {
+  if (isCopyLost(source)) {
+    const unreadable = explainUnreadableCopy(source);
     throw refuse(
       `${unreadable}\nTo use a backup: skein volume restore --node ${to} ${volume} FILE`,
     );

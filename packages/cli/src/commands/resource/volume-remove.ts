@@ -1,4 +1,4 @@
-/** `skein volume rm` deletes one copy of a volume, and `forget` gives one up but keeps its files. */
+/** `skein volume rm` deletes a copy of a volume. `forget` gives one up but keeps its files. */
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { CommandError, type GlobalFlags, orFail, print, printJson } from "../shared/target.ts";
 import { chooseOnlyCopy, isCopyLost, matchCopies, referToCopy } from "./volume-choice.ts";

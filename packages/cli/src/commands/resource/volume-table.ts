@@ -50,7 +50,7 @@ export async function refetchCopy(
   return copies.find(({ nodeId }) => nodeId === copy.nodeId);
 }
 
-/** The copy that a node of the cluster has or will get. Of two namesakes, the ready one is meant. */
+/** The copy that a node has or will get. Of two nodes with one name, the ready one is meant. */
 export async function findCopyOnNode(op: VolumeOperation, reference: string): Promise<ListedCopy> {
   const { api, what } = op;
   const [ready, other] = (await callRoute(api, "GET /nodes", what)).filter(
