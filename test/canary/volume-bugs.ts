@@ -2,7 +2,6 @@
 import type { PlantedBug } from "./planted-bug.ts";
 
 const MANAGER = "packages/manager/src/volumes";
-const WORKER = "packages/worker/src/volumes";
 const hunt = { kind: "volume simulator", seeds: 100 } as const;
 
 export const VOLUME_BUGS: readonly PlantedBug[] = [

@@ -78,13 +78,19 @@ function checkFurtherCopy(sim: VolumeWorld, placement: Placement, directory: Dir
   const isSibling = (user: string): boolean =>
     user !== replica && getServiceName(user) === owner.name;
   for (const other of sim.listDirectories(directory.name)) {
-    if (listKnownLines(sim, placement, other).length === 0) continue;
+    const lines = listKnownLines(sim, placement, other);
+    if (lines.length === 0) continue;
+    // The task follows its other volume. The opposite order in this entry would give the same.
+    const isBesideGlobal =
+      placement.volumes.length > 1 &&
+      lines.every((line) => line.at === placement.at && line.replica.includes(other.machine));
+    if (isBesideGlobal) continue;
     const users = [...other.lines, ...sim.history.listPlacements(other.name, other.machine)];
     const isTaken = users.some((user) => isSibling(user.replica));
     const isLost = sim.removedMachines.has(other.machine) && hasReplicas(placement);
     assert(
       owner.mode.kind === "global" || isTaken || isLost || isKeptAway(placement, other),
-      `rule 2: ${describeStart(placement, directory)}, which is empty, but ${other.machine} has data`,
+      `rule 2: ${describeStart(placement, directory)}, empty, but ${other.machine} has data`,
     );
     sim.count("further copies");
   }

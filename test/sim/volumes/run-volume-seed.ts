@@ -1,4 +1,4 @@
-/** Runs one seed of the volume simulator: a careless operator works between the cluster's faults. */
+/** Runs one seed of the volume simulator: a careless operator works between faults. */
 import { VOLUMES_COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { SeedError, type SeedReport } from "../report.ts";
 import { managersAgree, SafetyChecks } from "../world/checks.ts";
