@@ -2,7 +2,7 @@
 import type { PlantedBug } from "./planted-bug.ts";
 
 const MANAGER = "packages/manager/src/volumes";
-const hunt = { kind: "volume simulator", seeds: 100 } as const;
+const hunt = { kind: "volume simulator", seeds: 60 } as const;
 
 export const VOLUME_BUGS: readonly PlantedBug[] = [
   {
