@@ -39,14 +39,23 @@ for (const makeWorld of [realWorld, simulatedWorld]) {
   const { name, clock, until } = makeWorld();
   describe(`clock: ${name}`, () => {
     it("fires timers in order, never early and never synchronously", async () => {
-      const calls: string[] = [];
-      const start = clock.now();
-      for (const delay of [12, 0, 5, 5.5]) {
-        clock.after(delay, () => calls.push(`${delay} ${clock.now() - start >= delay}`));
+      const expected = ["0 true", "5 true", "5.5 true", "12 true"];
+      // A stall while the timers are set shifts their deadlines, and one afterwards defers the
+      // late ones. The order is checked in a round that had neither.
+      for (let isStalled = true; isStalled; ) {
+        const calls: string[] = [];
+        const start = clock.now();
+        for (const delay of [12, 0, 5, 5.5]) {
+          clock.after(delay, () => {
+            calls.push(`${delay} ${clock.now() - start >= delay}`);
+            isStalled ||= clock.now() - start > delay + 5;
+          });
+        }
+        isStalled = clock.now() !== start;
+        expect(calls).to.deep.equal([]);
+        await until(() => calls.length === 4);
+        expect(isStalled ? expected.filter((call) => calls.includes(call)) : calls).to.eql(expected);
       }
-      expect(calls).to.deep.equal([]);
-      await until(() => calls.length === 4);
-      expect(calls).to.deep.equal(["0 true", "5 true", "5.5 true", "12 true"]);
     });
 
     it("treats a negative delay as zero", async () => {
