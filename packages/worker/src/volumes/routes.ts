@@ -17,6 +17,7 @@ import { compareApiVersions } from "@skein/common/api/match-route";
 import { isTruthyParameter } from "@skein/common/api/query";
 import { formatWallTime } from "@skein/common/api/time";
 import { errorMessage } from "@skein/common/error-message";
+import { formatMachineFault } from "@skein/common/model/machine-fault";
 import { isTerminal } from "@skein/common/model/task-state";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import {
@@ -69,6 +70,11 @@ async function selectUnused(
 ): Promise<readonly Volume[]> {
   const { volumeReporter: reporter } = deps;
   const idle = volumes.filter(({ name }) => listVolumeUsers(deps, name).length === 0);
+  if (idle.length > 0 && deps.standalone.hasUnreadableRecords()) {
+    const faults = deps.standalone.faults().map(formatMachineFault).join("\n");
+    const reason = "a container whose record cannot be read may use them";
+    throw new ApiException(409, "volume-in-use", `Cannot ${what}: ${reason}\n${faults}`);
+  }
   if (reporter === undefined) return idle;
   const names = idle.map(({ name }) => name);
   const unused = await new Promise<readonly string[] | undefined>((resolve) =>

@@ -55,7 +55,10 @@ describe("the owner of a volume (needs root)", () => {
   });
 });
 
-describe("replacing a volume", () => {
+describe("replacing a volume (needs GNU tar)", () => {
+  before(function () {
+    if (process.platform !== "linux") this.skip();
+  });
   const replace = { replaces: true, requireUnused: () => undefined };
   let root = "";
   let store: VolumeStore;
