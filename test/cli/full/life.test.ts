@@ -1,6 +1,6 @@
 /** A cluster from `up` to `down`: signals, moved or damaged state directories, and shutdowns. */
 
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fieldAt, textAt } from "@skein/cli/api/json-path";
 import { killProcess } from "@skein/common/system/process/kill";
@@ -157,8 +157,9 @@ describe("the life of a local cluster", function () {
     // The cluster is still found from a shell without XDG_RUNTIME_DIR, and by its socket alone.
     expect((await shell.skein(["node", "ls", "--state-dir", stateDir])).code).to.equal(0);
     expect((await shell.skein(["node", "ls", "--host", api])).code).to.equal(0);
+    mkdirSync(`${stateDir}/manager-1/volumes/pgdata/_data`, { recursive: true });
     const gone = await shell.skein(["down", "--purge"], { env: { SKEIN_HOST: `unix://${api}` } });
-    expect(gone.out).to.match(/its data is deleted/);
+    expect(gone.out).to.match(/its data is deleted\.\nDeleted volume pgdata on manager-1\./);
     expect([stateDir, api].map((path) => existsSync(path))).to.deep.equal([false, false]);
   });
 

@@ -229,6 +229,18 @@ export function listRunningClusters(): readonly string[] {
   });
 }
 
+/** The volumes that a purge deletes. */
+export function listStoredVolumes(
+  stateDir: string,
+): readonly { readonly node: string; readonly name: string }[] {
+  const nodes = entries(stateDir).filter((entry) => NODE_DIRECTORY.test(entry));
+  return nodes.flatMap((node) =>
+    entries(join(stateDir, node, "volumes"))
+      .filter((name) => !name.startsWith("."))
+      .map((name) => ({ node, name })),
+  );
+}
+
 /** Deletes what is ours and nothing else; returns what was left. */
 export function purgeStateDirectory(stateDir: string, sockets: string): readonly string[] {
   for (const name of entries(stateDir).filter((entry) => NODE_DIRECTORY.test(entry))) {

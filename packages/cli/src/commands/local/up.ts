@@ -12,7 +12,11 @@ import { getLogoutWarning } from "../../local/logout.ts";
 import { hasMachineAddress, listMachineAddresses } from "../../local/machine-addresses.ts";
 import { getSocketDirectory } from "../../local/paths.ts";
 import { checkRunningBuild, readOwnBuild } from "../../local/running-build.ts";
-import { isClusterDirectory, listRunningClusters } from "../../local/state-directory.ts";
+import {
+  isClusterDirectory,
+  listRunningClusters,
+  listStoredVolumes,
+} from "../../local/state-directory.ts";
 import {
   type ClusterStartOptions,
   type ClusterStartResult,
@@ -316,11 +320,14 @@ async function down(flags: DownFlags): Promise<void> {
   }
   const progress = createProgressLine(process.stderr, flags.json !== true);
   progress.update("Stopping tasks and nodes …");
+  const deletedVolumes = flags.purge === true ? listStoredVolumes(stateDir) : [];
   const done = await stopLocalCluster(stateDir, flags.purge === true);
   progress.done();
   const { name, wasUp, purged, left } = orFail(done, what);
-  if (flags.json === true) return printJson({ name, down: true, wasUp, purged, left });
+  if (flags.json === true)
+    return printJson({ name, down: true, wasUp, purged, left, deletedVolumes });
   const state = purged ? "its data is deleted" : `its data is in ${stateDir}`;
   print(`Cluster ${name} is ${wasUp ? "down" : "already down"}; ${state}.`);
+  for (const volume of deletedVolumes) print(`Deleted volume ${volume.name} on ${volume.node}.`);
   if (left.length > 0) printNotice(`Unrelated files remain in ${stateDir}: ${left.join(", ")}`);
 }
