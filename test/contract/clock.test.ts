@@ -54,7 +54,9 @@ for (const makeWorld of [realWorld, simulatedWorld]) {
         isStalled = clock.now() !== start;
         expect(calls).to.deep.equal([]);
         await until(() => calls.length === 4);
-        expect(isStalled ? expected.filter((call) => calls.includes(call)) : calls).to.eql(expected);
+        expect(isStalled ? expected.filter((call) => calls.includes(call)) : calls).to.eql(
+          expected,
+        );
       }
     });
 

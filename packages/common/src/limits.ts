@@ -103,3 +103,5 @@ export const UPGRADE_READY_MS = 45_000;
  * issued after the backup. Versions of the two are thus never confused. etcd does the same.
  */
 export const RESTORE_INDEX_AHEAD = 1_000_000;
+/** Named volumes that a node reports. The cluster learns of further ones only from its tasks. */
+export const NODE_VOLUMES_MAX = 2000;

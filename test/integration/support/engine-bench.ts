@@ -15,8 +15,8 @@ import type { AdoptedTask, EngineEvent, RunSpec } from "@skein/worker/engine/eng
 import { TaskNamespaces } from "@skein/worker/engine/namespaces";
 import { createProcessEngine } from "@skein/worker/engine/process-engine";
 import { SecretFiles } from "@skein/worker/engine/secrets";
-import { VolumeStore } from "@skein/worker/volumes/store";
 import { prepareContainer } from "@skein/worker/images/prepare-container";
+import { VolumeStore } from "@skein/worker/volumes/store";
 import { expect } from "chai";
 import { removeScratch } from "../../support/remove-scratch.ts";
 import { WaitTimeoutError } from "../../support/wait.ts";

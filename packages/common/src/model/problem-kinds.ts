@@ -15,6 +15,7 @@ export const PROBLEM_SEVERITIES = {
   "disk-low": "warning",
   "manager-without-vote": "warning",
   "link-unstable": "warning",
+  "record-unreadable": "warning",
   "limit-reached": "warning",
   "update-failed": "critical",
   "crash-loop": "critical",

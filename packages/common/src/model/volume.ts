@@ -1,11 +1,9 @@
 /** A copy of a named volume: its directory on one node (docs/internals/volumes.md). */
 import * as v from "valibot";
 import type { NodeId } from "../ids.ts";
+import { NODE_VOLUMES_MAX } from "../limits.ts";
 import { count, type Decoded, id, shortText, strings } from "../schema.ts";
 import { type Task, taskName } from "./task.ts";
-
-/** Named volumes that a node reports. The cluster learns of further ones only from its tasks. */
-export const NODE_VOLUMES_MAX = 2000;
 
 const mark = v.exactOptional(v.literal(true));
 const volumeName = v.pipe(v.string(), v.maxLength(255));

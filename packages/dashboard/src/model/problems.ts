@@ -23,6 +23,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "disk-low": "* is low on disk space",
   "manager-without-vote": "* cannot vote",
   "link-unstable": "* keeps disconnecting",
+  "record-unreadable": "* has an unreadable record",
   "limit-reached": "* has reached a limit",
   "update-failed": "The update of * failed",
   "crash-loop": "* is in a crash loop",

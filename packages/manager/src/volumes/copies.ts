@@ -53,7 +53,11 @@ export function getVolumeSlot(view: ClusterView, task: Task): string | undefined
   const spec = findOwnerSpec(view, task);
   if (spec === undefined || isOneOffJob(spec)) return undefined;
   const { name, mode } = spec;
-  if (mode.kind === "replicated") return `${name}.${Math.max(1, task.slot)}`;
+  if (mode.kind === "replicated") {
+    // Scaling down may have removed slot 1.
+    const owner = task.iteration === undefined ? undefined : view.serviceByName(name);
+    return `${name}.${owner ? (view.slotsOfService(owner.id)[0]?.slot ?? 1) : task.slot}`;
+  }
   if (mode.kind !== "replicated-job") return undefined;
   return `${name}.${mode.concurrent === 0 ? task.slot : task.slot % mode.concurrent}`;
 }

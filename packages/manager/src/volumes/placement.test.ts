@@ -1,13 +1,13 @@
 import { parseVolumeClaims } from "@skein/common/model/volume-claims";
 import { type VolumeStorage, volumeStorageSchema } from "@skein/common/model/volume-options";
 import { expect } from "chai";
+import { FALLBACK_REPORT_MS } from "../leader/orchestrator/fallback.ts";
+import type { ServiceShape } from "../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster, serviceSpec, taskSpec } from "../leader/orchestrator/small-cluster.test.ts";
 import { VOLUME_WAIT_MS_DEFAULT } from "../limits.ts";
 import type { Command } from "../store/command.ts";
 import { requiredCommandVersion } from "../store/command-version.ts";
 import { isPinnedToVolumes, VOLUME_PLACEMENT_LABEL, withVolumePolicy } from "./policy.ts";
-import { FALLBACK_REPORT_MS } from "../leader/orchestrator/fallback.ts";
-import type { ServiceShape } from "../leader/orchestrator/small-cluster.test.ts";
-import { SmallCluster, serviceSpec, taskSpec } from "../leader/orchestrator/small-cluster.test.ts";
 
 function mounting(
   source: string,

@@ -57,6 +57,29 @@ describe("the table of volumes", () => {
     expect(cluster.where("web")).to.be.oneOf(["w1", "w3"]);
   });
 
+  it("runs a one-off command beside the first replica that is left", () => {
+    cluster.add("db", "data", { replicas: 2 });
+    cluster.setNode(cluster.where("db") ?? "", { availability: "drain" });
+    cluster.converge();
+    cluster.change("db", { replicas: 1 });
+    const left = cluster.where("db", 2);
+    cluster.add("db-run", "data", { ...JOB, labels: { [ONE_OFF_LABEL]: "db" } });
+    expect(cluster.where("db-run", 0)).to.equal(left);
+  });
+
+  it("does not use up restart attempts on a full disk or a missing volume", () => {
+    cluster.add("db", "data", {
+      task: { restart: { condition: "any", maxAttempts: 1, delayMs: 0 } },
+    });
+    const codes = ["disk-full", "volume-unavailable", "disk-full", "missing-file", "missing-file"];
+    for (const errorCode of codes) {
+      cluster.settle();
+      cluster.report(cluster.task("db", 1).id, { state: "rejected", errorCode });
+    }
+    cluster.settle();
+    expect(cluster.task("db", 1).generation).to.equal(codes.length);
+  });
+
   describe("with a database on w2", () => {
     beforeEach(() => {
       cluster.runOn("w2", "db", "data");

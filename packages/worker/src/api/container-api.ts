@@ -20,6 +20,7 @@ import { createRouter } from "@skein/common/system/http/router";
 import { metricsReply } from "@skein/common/system/http/system-routes";
 import { parseRecordingWindow } from "@skein/common/system/telemetry/node-recording";
 import { acceptBuildSession } from "../builder/builder.ts";
+import * as volumes from "../volumes/routes.ts";
 import { AttachedClients, attachContainer } from "./containers/attach.ts";
 import {
   serveContainerInspect,
@@ -39,7 +40,6 @@ import * as exec from "./exec/exec.ts";
 import { ExecRegistry, execToEngine } from "./exec/registry.ts";
 import { inspectMachine, upgradeMachine } from "./machine.ts";
 import * as networks from "./networks.ts";
-import * as volumes from "../volumes/routes.ts";
 
 /** Lines of the audit trail that a node returns by default. */
 const NODE_AUDIT_LINES = 100;

@@ -31,8 +31,8 @@ export function withBundleFetching(
       : await cache.open(bundle.digest, fetching);
     if (!waiting.delete(taskId)) return;
     if (problem === undefined) return engine.prepare(spec);
-    const error = withFullDiskCause(stateDir, `${what} cannot be fetched: ${problem}`);
-    emit({ kind: "rejected", taskId, error });
+    const error = `${what} cannot be fetched: ${problem}`;
+    emit(withFullDiskCause(stateDir, { kind: "rejected", taskId, error }));
   };
   return {
     onEvent: (listener) => {

@@ -2,6 +2,9 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DISK_FULL_REASON, isDiskFullError } from "@skein/common/system/fs/no-space";
+import type { EngineEvent } from "./engine.ts";
+
+type Rejection = Extract<EngineEvent, { readonly kind: "rejected" }>;
 
 /** More than the files that Skein writes to start a task. */
 const DISK_PROBE_BYTES = 256 * 1024;
@@ -25,12 +28,15 @@ export function isNodeError(error: unknown): boolean {
  * Adds a full disk to the reason why a task did not start. The reason alone often hides it: `crun`
  * cannot write its log, and a recursive `mkdir` of Node.js reports a missing file.
  */
-export function withFullDiskCause(directory: string, reason: string): string {
-  if (!isDiskFull(directory)) return reason;
+export function withFullDiskCause(directory: string, rejection: Rejection): Rejection {
+  if (!isDiskFull(directory)) return rejection;
+  const reason = rejection.error;
   const step = /^(cannot [a-z ]+): no (?:such file or directory|space left on device)$/.exec(
     reason,
   );
-  return step === null ? `${reason}; ${DISK_FULL_REASON}` : `${step[1]}: ${DISK_FULL_REASON}`;
+  const error =
+    step === null ? `${reason}; ${DISK_FULL_REASON}` : `${step[1]}: ${DISK_FULL_REASON}`;
+  return { ...rejection, error, errorCode: rejection.errorCode ?? "disk-full" };
 }
 
 /** Tries a write, since the count of free blocks knows neither quotas nor reserves. */

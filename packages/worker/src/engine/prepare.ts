@@ -7,6 +7,7 @@ import {
   FILE_MODE_EXECUTE,
   FILE_MODE_READ,
 } from "@skein/common/system/fs/file-access";
+import type { VolumeStore } from "../volumes/store.ts";
 import type { Cgroups } from "./cgroup.ts";
 import type { RunImageSpec, RunSpec } from "./engine.ts";
 import { buildSpawnCommand } from "./launch.ts";
@@ -25,7 +26,6 @@ import type { TaskFiles } from "./task-files.ts";
 import { planTaskMounts } from "./task-mounts.ts";
 import { checkTerminalSupport, createStdinPipe, wrapInTerminal } from "./terminal.ts";
 import { resolveHostUser, type TaskUser } from "./user.ts";
-import type { VolumeStore } from "../volumes/store.ts";
 
 export interface PreparedTask {
   readonly kind: "prepared";

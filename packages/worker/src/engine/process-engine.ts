@@ -520,7 +520,7 @@ export class ProcessEngine implements TaskEngine {
     if (this.#closed) return;
     const listener = must(this.#listener, "the engine's listener");
     if (event.kind !== "rejected") return listener(event);
-    listener({ ...event, error: withFullDiskCause(this.#deps.files.root, event.error) });
+    listener(withFullDiskCause(this.#deps.files.root, event));
   }
 
   #background(what: string, taskId: TaskId | undefined, work: () => Promise<unknown>): void {

@@ -8,11 +8,11 @@ import {
   listVolumeRestrictions,
 } from "@skein/common/model/volume-options";
 import { fail, ok, type Result } from "@skein/common/result";
+import { chownVolume, type VolumeStore } from "../volumes/store.ts";
 import { type NodeDnsFiles, planDnsFiles } from "./dns-files.ts";
 import type { RunSpec, TaskMount } from "./engine.ts";
 import { containsPath, type MountPlan, type PlannedMount } from "./mount-plan.ts";
 import type { FileOwner } from "./secrets.ts";
-import { chownVolume, type VolumeStore } from "../volumes/store.ts";
 
 export interface TaskMountDeps {
   /** The task's directory, where generated files are written. */
@@ -91,7 +91,7 @@ async function findVolume(
   // Docker would use the old volume. But the task was placed for the one in its spec.
   if (wanted !== undefined && !isSameVolumeSource(wanted, options ?? {})) {
     const has = options === undefined ? "no options" : "another device";
-    return fail(`volume ${name} exists on this node with ${has}; remove it, or use another name`);
+    return fail(`volume ${name} exists on this node with ${has}; use another name`);
   }
   if (options === undefined) return ok({ ...rest, source: volume.value.path });
   const source = await volumes.acquire(volume.value, taskId);

@@ -6,7 +6,8 @@
  */
 import type { SessionId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
-import { type FoundVolume, NODE_VOLUMES_MAX, type VolumeReport } from "@skein/common/model/volume";
+import { NODE_VOLUMES_MAX } from "@skein/common/limits";
+import type { FoundVolume, VolumeReport } from "@skein/common/model/volume";
 import type { VolumeCall, VolumeResponse } from "@skein/common/wire/volume-messages";
 
 /** How often the volumes are listed, to notice what happens outside Skein, such as an unmount. */

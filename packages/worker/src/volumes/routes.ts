@@ -33,12 +33,12 @@ import {
 import type { RouteRequest } from "@skein/common/system/http/router";
 import { hasQueryFlag, requireBody, requireFilters } from "@skein/common/system/http/router";
 import { withTaskImages } from "@skein/common/system/image/task-images";
-import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
-import { ANONYMOUS_VOLUME_LABEL } from "./inventory.ts";
-import type { Volume } from "./store.ts";
 import { listLocalContainers } from "../api/containers/lookup.ts";
 import type { ContainerDeps, LocalContainer } from "../api/deps.ts";
 import { decodeGoBody, volumeCreateShape } from "../api/request-shapes.ts";
+import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
+import { ANONYMOUS_VOLUME_LABEL } from "./inventory.ts";
+import type { Volume } from "./store.ts";
 
 export async function listVolumes(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
   const filters = requireFilters(request, ["dangling", "driver", "label", "name"]);

@@ -55,7 +55,8 @@ export class VolumeStartGuard {
       if (found !== undefined && (identity === undefined || identity === found.identity)) continue;
       const cause = found === undefined ? "is missing" : "is not the directory that has its data";
       report();
-      deliver({ kind: "rejected", taskId, error: `volume ${name} on ${nodeHostname} ${cause}` });
+      const error = `volume ${name} on ${nodeHostname} ${cause}`;
+      deliver({ kind: "rejected", taskId, error, errorCode: "volume-unavailable" });
       return false;
     }
     return true;

@@ -24,10 +24,10 @@ import { decodeJson } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
-import { HOST_TOOL_TIMEOUT_MS } from "../limits.ts";
 import { containsPath } from "../engine/mount-plan.ts";
 import { describeSystemError } from "../engine/resolve.ts";
 import type { FileOwner } from "../engine/secrets.ts";
+import { HOST_TOOL_TIMEOUT_MS } from "../limits.ts";
 import {
   ANONYMOUS_VOLUME_LABEL,
   type VolumeFile,

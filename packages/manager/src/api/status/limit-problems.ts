@@ -1,12 +1,11 @@
 /** Finds the limits that were reached without a request that the API could have refused. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import { PUBLISHED_PORTS_MAX, TASK_LISTEN_PORTS_MAX } from "@skein/common/limits";
+import { NODE_VOLUMES_MAX, PUBLISHED_PORTS_MAX, TASK_LISTEN_PORTS_MAX } from "@skein/common/limits";
 import { LIMIT_CHECK } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { PortSpec, Service } from "@skein/common/model/service";
 import { taskName } from "@skein/common/model/task";
-import { NODE_VOLUMES_MAX } from "@skein/common/model/volume";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 

@@ -1,5 +1,6 @@
 /** Finds the cluster's problems. Each names the object, what is wrong and the remedy. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { RECORDS_CHECK } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
@@ -165,7 +166,12 @@ function nodeProblems(
   { view, raft, isLocal = true }: ClusterProblemInput,
 ): readonly ClusterProblem[] {
   if (node.status.state === "ready")
-    return [...diskProblems(node, raft), ...voteProblems(node, raft), ...linkProblems(node)];
+    return [
+      ...diskProblems(node, raft),
+      ...voteProblems(node, raft),
+      ...linkProblems(node),
+      ...recordProblems(node),
+    ];
   const name = nodeName(node);
   // A machine that left and joined again appears twice under one name.
   const twins = view.nodes
@@ -231,6 +237,12 @@ function linkProblems(node: Node): readonly ClusterProblem[] {
   const { message: problem } = node.status;
   const remedy = "check its log and the leader's, and that both run the same release";
   return problem === "" ? [] : [{ ...aboutNode("link-unstable", node), problem, remedy }];
+}
+
+function recordProblems(node: Node): readonly ClusterProblem[] {
+  return (node.description.faults ?? [])
+    .filter(({ check }) => check === RECORDS_CHECK)
+    .map(({ problem, remedy }) => ({ ...aboutNode("record-unreadable", node), problem, remedy }));
 }
 
 /** Reports a root rotation that waits for nodes that are down. Ready nodes renew on their own. */

@@ -47,8 +47,14 @@ export function mayRestart(task: Task, others: readonly Task[]): boolean {
   // Once this version has passed its health check, a failing check may only mean that a dependency
   // is down. The service must still come back when the dependency does.
   const isProven = [task, ...others].some((other) => hasSpecVersionRun(other, task.taskIndex));
-  const counts = (other: Task): boolean => !isProven || other.status.unhealthy !== true;
+  const counts = (other: Task): boolean =>
+    !isNodeFailure(other) && (!isProven || other.status.unhealthy !== true);
   return !counts(task) || attemptsBefore(task, others.filter(counts)) < attemptsMax;
+}
+
+/** The node could not start the task, so the program has not been tried. */
+function isNodeFailure({ status: { errorCode } }: Task): boolean {
+  return errorCode === "disk-full" || errorCode === "volume-unavailable";
 }
 
 /** True if the task has this version and became `running`, which takes a passed health check. */

@@ -3,8 +3,8 @@ import { listImageVolumeWarnings } from "@skein/common/image/hidden-volumes";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { decodeImageConfig } from "@skein/common/system/image/documents";
-import type { ImageStore } from "@skein/common/system/image/image-store";
 import { resolveImage } from "@skein/common/system/image/image-reads";
+import type { ImageStore } from "@skein/common/system/image/image-store";
 
 /** An image that cannot be read gives no warning: its tasks report that. */
 export async function readImageVolumeWarnings(

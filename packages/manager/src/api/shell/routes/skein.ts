@@ -11,8 +11,8 @@ import {
   type Reply,
   typedJson,
 } from "@skein/common/system/http/reply";
-import { withVolumePolicy } from "../../../volumes/policy.ts";
 import { getPackageTarball } from "../../../trust/served-package.ts";
+import { withVolumePolicy } from "../../../volumes/policy.ts";
 import { nodeToEngine } from "../../engine/node.ts";
 import { serviceToEngine } from "../../engine/service.ts";
 import { readServiceSpec } from "../../engine/service-spec.ts";
