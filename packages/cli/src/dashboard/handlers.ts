@@ -287,6 +287,6 @@ async function callLauncher(
   );
   await watch.refresh();
   if (response?.ok === true) return;
-  const none = "the cluster's launcher is not running\nRun: skein down && skein up";
+  const none = "the cluster's launcher is not running\nRun: skein up --detach";
   throw new CommandError(`Cannot ${what}: ${response?.message ?? none}`);
 }

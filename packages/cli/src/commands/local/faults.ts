@@ -345,7 +345,7 @@ async function callLauncher(
   const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
   const response = await sendLauncherRequest(path, request, CLUSTER_STOP_TIMEOUT_MS);
   if (response?.ok === true) return response.message;
-  const none = "the cluster's launcher is not running\nRun: skein down && skein up";
+  const none = "the cluster's launcher is not running\nRun: skein up --detach";
   const older = "the cluster was started by an older version\nRun: skein down && skein up";
   const reason = response?.message.startsWith(MALFORMED_REQUEST_PREFIX) ? older : response?.message;
   throw new CommandError(`Cannot ${what}: ${reason ?? none}`);
