@@ -29,6 +29,7 @@ export interface Placement {
 
 export class History {
   readonly placements = new Map<TaskId, Placement>();
+  readonly waitReasons = new Set<string>();
   readonly removedAt = new Map<ServiceId, number>();
   /** Until when a service allowed its tasks to overlap. */
   readonly sharedUntil = new Map<ServiceId, number>();
@@ -84,6 +85,7 @@ export class History {
   #taskChanged(before: Task | undefined, task: Task): void {
     const { id, nodeId, desired, status } = task;
     if (before === undefined) this.#createdAt.set(id, this.#world.clock.now());
+    if (status.state === "pending" && status.error) this.waitReasons.add(status.error);
     const text = describeTask(task);
     if (!before || describeTask(before) !== text) this.#world.note(text);
     const known = this.placements.get(id);

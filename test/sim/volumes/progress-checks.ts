@@ -24,9 +24,8 @@ export function checkProgress(sim: VolumeWorld): void {
     if (fault === undefined) break;
     assert(world.clock.now() < end, `not settled: ${fault}`);
   }
-  for (const {
-    status: { error = "" },
-  } of history.view.pendingTasks()) {
+  if (history.view.pendingTasks().length > 0) sim.count("runs that ended with a task waiting");
+  for (const error of history.waitReasons) {
     if (error.includes("was removed")) sim.count("waits for a removed node");
     if (error.includes("is missing")) sim.count("waits for a missing directory");
     if (/does not meet|is drain/.test(error)) sim.count("waits for a node that is ruled out");

@@ -29,6 +29,7 @@ const SITUATIONS = [
   "volumes kept by prune",
   "directories replaced by empty ones",
   "directories that returned",
+  "runs that ended with a task waiting",
   "waits for a removed node",
   "waits for a missing directory",
   "waits for a node that is ruled out",
