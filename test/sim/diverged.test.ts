@@ -49,6 +49,7 @@ describe("a manager whose state has diverged", () => {
       secrets,
       bundles,
       images,
+      volumes: rows.volumes,
       configs: { listInSteps: () => toFinishedWork(changed) },
     };
     const restored = store.restore(view.index, concatBytes(snapshotSlices(astray, [])));
