@@ -38,11 +38,9 @@ if (asUser && process.getuid?.() !== 0) {
   process.exit(0);
 }
 
-if (node !== undefined) {
-  // Drop npm's PATH entries first: `npx skein` strips all up to them from the tasks' PATH.
-  const path = (process.env["PATH"] ?? "").replace(/^.*\/node-gyp-bin:/, "");
-  process.env["PATH"] = `${node}:${path}`;
-}
+// A user's shell lacks the entries that npm has added for this script, and tasks get its PATH.
+const path = (process.env["PATH"] ?? "").replace(/^.*\/node-gyp-bin:/, "");
+process.env["PATH"] = node === undefined ? path : `${node}:${path}`;
 const home = mkdtempSync(join(tmpdir(), "skein-main-job-"));
 if (asUser) chownSync(home, USER, USER);
 const stranger = new NewUser(home, asUser ? USER : undefined, from);

@@ -182,9 +182,8 @@ describe("the states of a container", function () {
       await until(60_000, "both mount their roots", () => {
         const work = (id: string) => join(directory, id, "container/work/work");
         const waiting = fs.readdirSync(directory).filter((id) => fs.existsSync(work(id)));
-        return (
-          waiting.filter((id) => fs.statSync(join(directory, id, "status")).size === 0).length === 2
-        );
+        const exitCode = (id: string) => fs.readFileSync(join(directory, id, "status"), "utf8");
+        return waiting.filter((id) => exitCode(id).trim() === "").length === 2;
       });
       await box.machine.kill();
       await box.machine.start();

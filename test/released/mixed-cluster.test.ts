@@ -62,7 +62,9 @@ function hasPeers(release: Release): boolean {
 }
 
 /** The first release did not tie a replica to its volume. Mounts may need root. */
-const hasVolumes = hasPeers;
+function hasVolumes(release: Release): boolean {
+  return release !== FIRST_RELEASE && process.getuid?.() === 0;
+}
 
 function describeUpgrade(release: Release, scratch: (name: string) => string): void {
   let built: BuiltRelease | undefined;
