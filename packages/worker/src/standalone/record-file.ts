@@ -18,7 +18,7 @@ const REPAIR = "Repair or restore the file in the node's state directory, and re
 export const UNREADABLE_NETWORKS: MachineFault = {
   check: RECORDS_CHECK,
   problem: "networks.json is unreadable, so the node's own bridge networks are missing",
-  remedy: `${REPAIR} To create the networks anew, rename the file instead.`,
+  remedy: `${REPAIR} To recreate the networks, rename the file instead.`,
 };
 
 export function describeUnreadableContainers([
