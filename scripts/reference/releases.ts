@@ -97,6 +97,16 @@ export const RELEASES: readonly Release[] = [
     formats: { COMMAND_VERSION: 9 },
     features: ["The table of volumes"],
   },
+  {
+    version: "0.5.0",
+    formats: { COMMAND_VERSION: 10 },
+    features: [
+      "Ports on a loopback address",
+      "the paths beside a Compose file on a remote cluster",
+      "a volume's `subpath`",
+      "the tmpfs options `exec`, `uid` and `gid`",
+    ],
+  },
 ];
 
 /** The formats of the last of these releases. */

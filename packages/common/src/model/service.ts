@@ -142,6 +142,8 @@ export const portSpecSchema = v.object({
   /** 0: assigned from 30000-32767. */
   publishedPort: count,
   mode: v.picklist(["ingress", "host"]),
+  /** The one loopback address at which the port answers. Since command version 10. */
+  hostAddress: v.exactOptional(shortText),
 });
 export type PortSpec = Decoded<typeof portSpecSchema>;
 

@@ -11,7 +11,7 @@ import type { TaskStatus } from "@skein/common/model/task";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. Raising it needs a new release. */
-export const COMMAND_VERSION = 9;
+export const COMMAND_VERSION = 10;
 /** The version that every binary supports. A new cluster starts with it. */
 export const COMMAND_VERSION_FIRST = 1;
 
@@ -41,6 +41,12 @@ export const DROPPED_SPECS_COMMAND_VERSION = 7;
 
 /** The command version that added the table of volumes. */
 export const VOLUMES_COMMAND_VERSION = 9;
+
+/** The command version that added a port's `hostAddress`. Older managers would drop the field. */
+export const PORT_ADDRESS_COMMAND_VERSION = 10;
+
+/** The command version that added mounts of a bundle or a subpath, and more tmpfs options. */
+export const MOUNT_SOURCES_COMMAND_VERSION = 10;
 
 /**
  * Command kinds added after the first version, with the version that added each. Older managers
@@ -154,6 +160,9 @@ const LATER_FIELDS: readonly LaterField[] = [
   serviceField(IMAGES_COMMAND_VERSION, ({ task }) => task.platforms !== undefined),
   serviceField(FORCE_UPDATE_COMMAND_VERSION, ({ task }) => task.forceUpdateHigh !== undefined),
   serviceField(DOMAIN_COMMAND_VERSION, ({ domain }) => domain !== undefined),
+  serviceField(PORT_ADDRESS_COMMAND_VERSION, ({ ports }) =>
+    ports.some(({ hostAddress }) => hostAddress !== undefined),
+  ),
   serviceField(HOST_NETWORK_COMMAND_VERSION, ({ task }) => task.hostNetwork === true),
   serviceField(UNCONFINED_COMMAND_VERSION, ({ task }) => task.process.rights?.unconfined === true),
   {

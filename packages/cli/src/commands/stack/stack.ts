@@ -1,20 +1,18 @@
 /** `skein stack …` deploys, updates and rolls back the contents of a Compose file as a unit. */
-import type { ApiService } from "@skein/common/api/objects";
-import type { StackChanges, StackResponse } from "@skein/common/api/skein-responses";
+import type { StackResponse } from "@skein/common/api/skein-responses";
+import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { escapeDollars } from "@skein/common/compose/interpolate";
 import { Option } from "commander";
 import { stringify } from "yaml";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
-import { plural } from "../../output/text.ts";
 import { readStackBuilds, withBuiltImages } from "../../stack/builds.ts";
 import { diffLines } from "../../stack/diff.ts";
 import { type LoadedStack, loadStack } from "../../stack/load.ts";
 import type { ResolvedStack } from "../../stack/resolve.ts";
 import { buildImage } from "../image/build-image.ts";
 import { REGISTRY_AUTH_OPTION } from "../image/resolve-image.ts";
-import { ConvergeError } from "../service/converge.ts";
 import { printServiceTable } from "../service/table.ts";
 import { getCommandPath, type SkeinCommand } from "../shared/command.ts";
 import { collectValues, parseCountFlag } from "../shared/flag-parsers.ts";
@@ -29,8 +27,13 @@ import {
   printTable,
 } from "../shared/target.ts";
 import { type ListFlags, printTaskTable } from "../shared/tasks.ts";
-import { waitForServices } from "./converge-all.ts";
-import { adviseOnStoppedRelease } from "./release-advice.ts";
+import {
+  addWaitFlags,
+  fetchStackServices,
+  printChanges,
+  type ReportFlags,
+  reportAndWait,
+} from "./report.ts";
 import { RESOLVE_IMAGE_MODES, type ResolveImageMode, resolveStackImages } from "./stack-images.ts";
 
 type FileFlags = GlobalFlags & {
@@ -38,17 +41,14 @@ type FileFlags = GlobalFlags & {
   readonly envFile?: readonly string[];
   readonly profile?: readonly string[];
 };
-type DeployFlags = FileFlags & {
-  readonly build?: boolean;
-  readonly plan?: boolean;
-  readonly detach?: boolean;
-  readonly note?: string;
-  readonly resolveImage?: ResolveImageMode;
-};
+type DeployFlags = FileFlags &
+  ReportFlags & {
+    readonly build?: boolean;
+    readonly note?: string;
+    readonly resolveImage?: ResolveImageMode;
+  };
 
 type Revision = StackResponse["Revisions"][number];
-
-const LABEL = "com.docker.stack.namespace";
 
 export function addStackCommands(program: SkeinCommand): void {
   const stack = program.subcommand("stack", "Manage stacks");
@@ -75,7 +75,7 @@ function addFileFlags(command: SkeinCommand): SkeinCommand {
 
 function addDeploy(parent: SkeinCommand): void {
   const prefix = getCommandPath(parent);
-  addFileFlags(parent.command("deploy [stack]"))
+  addWaitFlags(addFileFlags(parent.command("deploy [stack]")))
     .description("Create or update a stack from a Compose file")
     .option("--plan", "Show the changes without applying them")
     .option("--no-build", "Do not build images")
@@ -87,7 +87,6 @@ function addDeploy(parent: SkeinCommand): void {
     )
     .option(...REGISTRY_AUTH_OPTION)
     .option("--wait", "Wait for the tasks to run, and show logs on failure (default)")
-    .option("-d, --detach", "Exit immediately instead of waiting for the tasks to run")
     .option("--note <text>", "Description to store with the revision")
     .examples(`${prefix} deploy -c compose.yml shop`, `${prefix} deploy --plan shop`)
     .run(deploy);
@@ -119,7 +118,7 @@ function addShow(stack: SkeinCommand): void {
       const what = `list the tasks of stack ${name}`;
       const api = await connectApi(flags, what);
       await fetchStackServices(api, name, what);
-      await printTaskTable(api, [`label=${LABEL}=${name}`], flags);
+      await printTaskTable(api, [`label=${STACK_LABEL}=${name}`], flags);
     });
   stack
     .subcommand("services <stack>", "List the services of a stack")
@@ -138,14 +137,12 @@ function addShow(stack: SkeinCommand): void {
 }
 
 function addRollbackAndRemove(stack: SkeinCommand): void {
-  stack
-    .subcommand("rollback <stack>", "Roll back a stack to an earlier revision")
+  addWaitFlags(stack.subcommand("rollback <stack>", "Roll back a stack to an earlier revision"))
     .option(
       "--to <revision>",
       "Revision from skein stack history (default: the previous one that went live)",
       parseCountFlag,
     )
-    .option("-d, --detach", "Exit immediately instead of waiting for the tasks to run")
     .examples("skein stack rollback shop", "skein stack rollback --to 3 shop")
     .run(async (name: string, flags: DeployFlags & { readonly to?: number }) => {
       const what = `roll back stack ${name}`;
@@ -241,47 +238,6 @@ function encodeContents(stack: ResolvedStack, kind: "configs" | "secrets"): Reco
   );
 }
 
-/** Prints the changes. Then waits for every service to converge, unless detached. */
-async function reportAndWait(
-  api: ApiClient,
-  stack: string,
-  response: StackChanges,
-  flags: DeployFlags,
-): Promise<void> {
-  if (flags.json === true) printJson(response);
-  else printChanges(response);
-  if (flags.plan === true || flags.detach === true) return;
-  const names = response.Changes.filter(
-    (row) => row.Kind === "service" && row.Action !== "remove",
-  ).map((row) => row.Name);
-  try {
-    await waitForServices(api, names, flags.json === true);
-  } catch (error) {
-    if (!(error instanceof ConvergeError)) throw error;
-    const services = await fetchStackServices(api, stack, `watch stack ${stack}`).catch(() => []);
-    const advice = adviseOnStoppedRelease(stack, error.service, services);
-    throw advice === undefined ? error : new CommandError(`${error.reason}\n${advice}`);
-  }
-}
-
-const SIGNS: Readonly<Record<string, string>> = { create: "+", update: "~", remove: "-" };
-
-function printChanges(response: StackChanges): void {
-  const changes = response.Changes;
-  for (const row of changes) {
-    const sign = SIGNS[row.Action];
-    if (sign === undefined) continue;
-    print(`${paint(sign)} ${row.Kind} ${row.Name}`);
-  }
-  const unchanged = changes.filter((row) => row.Action === "keep").length;
-  if (unchanged > 0) print(`= ${plural(unchanged, "object")} unchanged`);
-}
-
-function paint(sign: string): string {
-  if (sign === "+") return colours.green(sign);
-  return sign === "-" ? colours.red(sign) : colours.yellow(sign);
-}
-
 async function listStacks(flags: GlobalFlags): Promise<void> {
   const what = "list stacks";
   const stacks = await callRoute(await connectApi(flags, what), "GET /skein/v1/stacks", what);
@@ -305,18 +261,6 @@ async function listServices(name: string, flags: GlobalFlags): Promise<void> {
   const services = await fetchStackServices(api, name, what);
   if (flags.json === true) return printJson(services);
   await printServiceTable(api, services);
-}
-
-/** Finds the stack's services by label, so that a stack made by `docker stack` works too. */
-async function fetchStackServices(
-  api: ApiClient,
-  name: string,
-  what: string,
-): Promise<readonly ApiService[]> {
-  const filters = JSON.stringify({ label: { [`${LABEL}=${name}`]: true } });
-  const services = await callRoute(api, "GET /services", what, { query: { filters, status: "1" } });
-  if (services.length > 0) return services;
-  throw new CommandError(`Cannot ${what}: stack ${name} not found\nRun: skein stack ls`);
 }
 
 async function fetchRevisions(name: string, flags: GlobalFlags): Promise<readonly Revision[]> {
