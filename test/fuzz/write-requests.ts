@@ -211,6 +211,7 @@ export function writeRequests(
 /** The other routes of the leader that are not reads, and why no request above covers them. */
 export const NOT_WRITES: Partial<Record<Endpoint, string>> = {
   "POST /skein/v1/plan": "a dry run",
+  "POST /skein/v1/paths/check": "a read",
   "POST /skein/v1/alerts/{id}/test": "it takes no input",
   "POST /skein/v1/backup": "a read",
   "POST /skein/v1/store-key": "it takes no input",

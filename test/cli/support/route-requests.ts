@@ -74,6 +74,7 @@ export const ROUTE_REQUESTS: Readonly<Record<Endpoint, RouteRow>> = {
   "POST /skein/v1/rebalance": [200],
   "GET /skein/v1/volumes": [200],
   "POST /skein/v1/volumes/{id}/retire": [404, { ...missing, query: "node=missing" }],
+  "POST /skein/v1/paths/check": [200, { body: { Paths: ["/", "/missing"] } }],
   "POST /skein/v1/ca": [403, { body: {} }],
   "POST /skein/v1/backup": [200, { body: (known: Known) => known.backupKey }],
   "GET /skein/v1/backup/schedule": [200],

@@ -12,6 +12,7 @@ import type { Decoded } from "../schema.ts";
 import * as engine from "./engine-responses.ts";
 import { gossipResponseSchema } from "./gossip-response.ts";
 import { liveTrafficSchema } from "./live.ts";
+import { pathCheckSchema } from "./path-check.ts";
 import type { Endpoint } from "./routes.ts";
 import * as skein from "./skein-responses.ts";
 import { statusResponseSchema } from "./status-response.ts";
@@ -63,6 +64,7 @@ export const RESPONSE_SCHEMAS = {
   "GET /skein/v1/at/tasks": v.array(engine.apiTaskSchema),
   "POST /skein/v1/rebalance": skein.rebalanceResponseSchema,
   "GET /skein/v1/volumes": volumeListSchema,
+  "POST /skein/v1/paths/check": pathCheckSchema,
   "POST /skein/v1/store-key": v.object({ id: v.string() }),
   "GET /skein/v1/backup/schedule": backupScheduleResponseSchema,
   "GET /skein/v1/clients": skein.clientListSchema,

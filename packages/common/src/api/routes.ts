@@ -52,6 +52,7 @@ const TABLE = [
   ["POST", "/skein/v1/rebalance", "skein-rebalance", "cluster"],
   ["GET", "/skein/v1/volumes", "volume-copy-list", "cluster"],
   ["POST", "/skein/v1/volumes/{id}/retire", "volume-copy-retire", "cluster"],
+  ["POST", "/skein/v1/paths/check", "path-check", "cluster"],
 
   ["POST", "/skein/v1/ca", "skein-ca", "cluster"],
   ["POST", "/skein/v1/store-key", "store-key-rotate", "cluster"],

@@ -40,6 +40,7 @@ import * as exec from "./exec/exec.ts";
 import { ExecRegistry, execToEngine } from "./exec/registry.ts";
 import { inspectMachine, upgradeMachine } from "./machine.ts";
 import * as networks from "./networks.ts";
+import { checkPaths } from "./path-check.ts";
 
 /** Lines of the audit trail that a node returns by default. */
 const NODE_AUDIT_LINES = 100;
@@ -91,6 +92,7 @@ const HANDLERS: Partial<Record<RouteName, Handler<State>>> = {
   "exec-inspect": (_deps, { subject }, { execs }) => json(execToEngine(execs.require(subject))),
   "machine-inspect": inspectMachine,
   "machine-upgrade": upgradeMachine,
+  "path-check": checkPaths,
   "skein-gossip": (deps) => json(deps.gossip()),
   "skein-audit": (deps, { query }) =>
     json(deps.audit(Number(query.get("tail") ?? NODE_AUDIT_LINES))),

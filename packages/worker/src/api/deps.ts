@@ -19,7 +19,7 @@ import type { StandaloneRuntime } from "../standalone/runtime.ts";
 import type { VolumeStore } from "../volumes/store.ts";
 
 export interface ContainerDeps {
-  readonly config: Pick<NodeConfig, "name" | "nodeId">;
+  readonly config: Pick<NodeConfig, "name" | "nodeId"> & Partial<Pick<NodeConfig, "local">>;
   readonly images: NodeImageService;
   readonly builder: Pick<ImageBuilder, "build" | "prune" | "usage" | "readContainer">;
   /** The error for creating an overlay network. Set when the node is in no cluster. */

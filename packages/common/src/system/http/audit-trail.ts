@@ -29,7 +29,7 @@ export interface AuditTrailOptions {
 
 const FILE = "audit.log";
 /** Dry-run routes. They change nothing and are not logged. */
-const DRY_RUN: ReadonlySet<RouteName> = new Set(["skein-plan"]);
+const DRY_RUN: ReadonlySet<RouteName> = new Set(["skein-plan", "path-check"]);
 /** Reads that are logged, because they reveal the key to the managers' disks. */
 const REVEALING: ReadonlySet<RouteName> = new Set(["swarm-unlock-key"]);
 

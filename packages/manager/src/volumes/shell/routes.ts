@@ -8,6 +8,7 @@ import type { Command } from "../../store/command.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { hasVolumeTable, listCopies } from "../copies.ts";
 import { buildVolumeList } from "../listing.ts";
+import { pathCheckHandler } from "./path-check.ts";
 
 const listHandler = skeinHandler("list volumes", ["name"], ({ view }, request) =>
   typedJson<"GET /skein/v1/volumes">(buildVolumeList(view, getParameter(request, "name"))),
@@ -61,4 +62,5 @@ function readRetirement(view: ClusterView, request: ApiRequest): Command {
 export const VOLUME_HANDLERS = {
   "volume-copy-list": listHandler,
   "volume-copy-retire": retireHandler,
+  "path-check": pathCheckHandler,
 } as const;

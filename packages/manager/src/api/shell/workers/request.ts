@@ -23,6 +23,7 @@ export interface NodeRequestOptions {
   /** Aborts a request that takes too long. */
   readonly signal?: AbortSignal;
   readonly path: string;
+  readonly body?: string;
   readonly timeoutMs: number;
   readonly bytesMax: number;
 }
