@@ -627,18 +627,25 @@ describe("errors in a stack", () => {
     expect(reasons({ services })).to.deep.equal(["services: dependency cycle: a -> b -> c -> a"]);
   });
 
-  it("allows waiting for completion only on a job", () => {
-    const services = (mode: string): YamlTree => ({
-      services: {
-        migrate: { image: "host", deploy: { mode } },
-        web: {
-          image: "host",
-          depends_on: { migrate: { condition: "service_completed_successfully" } },
-        },
-      },
+  it("makes a job of a service that another waits for to complete", () => {
+    const read = (init: object) => {
+      const depends_on = { init: { condition: "service_completed_successfully" } };
+      const services = { init: { image: "host", ...init }, web: { image: "host", depends_on } };
+      const stack = readComposeStack({ services });
+      if (!stack.ok) throw new Error(JSON.stringify(stack.error));
+      const [job, web] = stack.value.services.map(({ deploy }) => deploy);
+      expect(web?.mode).to.deep.equal({ Replicated: { Replicas: 1 } });
+      return { ...job, ignored: stack.value.ignored.map(({ path }) => path) };
+    };
+    const mode = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
+    expect(read({})).to.deep.include({ mode, restart: { Condition: "none" } });
+    expect(read({ restart: "on-failure" }).restart).to.deep.equal({ Condition: "on-failure" });
+    expect(read({ deploy: { mode: "replicated-job" } })).to.deep.include({ restart: undefined });
+    expect(read({ deploy: { mode: "global", update_config: { delay: "1s" } } })).to.deep.include({
+      mode: { GlobalJob: {} },
+      update: undefined,
+      ignored: ["services.init.deploy.update_config"],
     });
-    expect(reasons(services("replicated-job"))).to.deep.equal([]);
-    expect(reasons(services("replicated"))[0]).to.match(/migrate is not a job/);
   });
 
   it("(property) never throws on any tree, and key order does not matter", () => {

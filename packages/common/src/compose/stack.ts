@@ -7,6 +7,7 @@
 import { fail, ok, type Result } from "../result.ts";
 import { findDependencyCycle } from "./depends-on.ts";
 import { ComposeDiagnostics, ComposeField } from "./findings.ts";
+import { convertAwaitedToJobs } from "./jobs.ts";
 import type { StackNetwork } from "./networks.ts";
 import { DEFAULT_STACK_NETWORK, readExternalKey, readStackNetwork } from "./networks.ts";
 import { readKeyValueMap } from "./pairs.ts";
@@ -68,7 +69,7 @@ export function readComposeStack(
   checkNames(findings, services);
   checkReferences(findings, { services, networks, files });
   checkDependencies(findings, services);
-  const ordered = dropDependencyCycles(findings, services);
+  const ordered = dropDependencyCycles(findings, convertAwaitedToJobs(findings, services));
   if (findings.errors.length > 0) return fail(findings.errors);
   return ok({ services: ordered, networks, files, ignored: findings.ignored });
 }
@@ -159,21 +160,14 @@ function listVolumeKeys({ container }: StackService): readonly string[] {
 }
 
 function checkDependencies(findings: ComposeDiagnostics, services: readonly StackService[]): void {
-  const modes = new Map(
-    services.map((service) => [service.key, Object.keys(service.deploy.mode)[0] ?? ""]),
-  );
+  const keys = new Set(services.map(({ key }) => key));
   for (const service of services) {
     for (const { service: other, condition, required } of service.dependsOn) {
       const path = `services.${service.key}.depends_on.${other}`;
-      const mode = modes.get(other);
-      if (mode === undefined && required) {
-        // Swarm ignores `depends_on`, so its files often name a service of another stack.
-        if (condition === "service_started") findings.ignore(path, "no such service in the stack");
-        else findings.reject(path, "no such service");
-      }
-      if (mode === undefined || condition !== "service_completed_successfully") continue;
-      if (!mode.endsWith("Job"))
-        findings.reject(path, `${other} is not a job, so it never completes`);
+      if (keys.has(other) || !required) continue;
+      // Swarm ignores `depends_on`, so its files often name a service of another stack.
+      if (condition === "service_started") findings.ignore(path, "no such service in the stack");
+      else findings.reject(path, "no such service");
     }
   }
 }

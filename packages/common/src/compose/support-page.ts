@@ -58,7 +58,7 @@ Values that Docker Compose interprets differently:
 | a cycle in \`depends_on\` | dependencies without a condition are ignored, as in Swarm | rejected |
 | \`depends_on\` an unknown service | ignored if it has no condition, as in Swarm | rejected |
 | \`8080-8081:80\` | both ports lead to 80, as in Swarm | one of them |
-| the condition \`service_completed_successfully\` | only for jobs | for any service |
+| the condition \`service_completed_successfully\` | a job, run when it changes | run at every up |
 | an image's own command and directory | \`image: host\` has none: set a \`command\` | used |
 `;
 

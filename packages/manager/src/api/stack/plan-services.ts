@@ -1,10 +1,18 @@
 /** Plans a stack's services: creates, updates and removes them to match the Compose file. */
 
-import { type ApiError, apiError, badRequest, type Checked } from "@skein/common/api/api-error";
+import {
+  type ApiError,
+  apiError,
+  badRequest,
+  type Checked,
+  unimplemented,
+} from "@skein/common/api/api-error";
 import { type StackNameResolver, toServiceSpec } from "@skein/common/compose/engine-spec";
+import { isComposeJob } from "@skein/common/compose/jobs";
 import type { StackService } from "@skein/common/compose/service";
 import { type NetworkId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
+import { isJob } from "@skein/common/model/service-mode";
 import { ok } from "@skein/common/result";
 import { listSharingWarnings } from "../../volumes/warnings.ts";
 import { forceUpdateToEngine } from "../engine/force-update.ts";
@@ -131,12 +139,22 @@ function planService(
     return created.ok ? ok({ ...created.value, found }) : created;
   }
   if (!belongsToStack(request.name, found.spec.labels)) return notOwned(request, found);
+  if (isJob(found.spec.mode) !== isComposeJob(service)) return modeChanged(found);
   // A file has no key for `ForceUpdate`. Resetting it would replace the tasks (K1).
   const ForceUpdate = forceUpdateToEngine(found.spec.task);
   const kept = { ...body, TaskTemplate: { ...Object(body["TaskTemplate"]), ForceUpdate } };
   const update = { body: kept, version: found.version, rollback: undefined, ...defaults };
   const changed = buildServiceUpdate(found, { ...update, names: specNames });
   return changed.ok ? ok({ ...changed.value, found }) : changed;
+}
+
+/** A file can change a service's mode without naming it, through `depends_on`. */
+function modeChanged({ spec }: Service): Checked<never> {
+  const cause = isJob(spec.mode)
+    ? `it is a job, but not in the file; set deploy.mode: ${spec.mode.kind}, or`
+    : "the file makes it a job, by deploy.mode or service_completed_successfully;";
+  const remedy = `remove it first, which keeps its named volumes: skein rm ${spec.name}`;
+  return unimplemented(`service mode change is not allowed: ${cause} ${remedy}`);
 }
 
 /** Rejects a service that exists but does not belong to the stack (K2). */
