@@ -147,6 +147,10 @@ export const SECRET_DATA_BYTES_MAX = 512_000;
 
 /** A task with a volume keeps its slot this long while its node is down: time for a reboot. */
 export const VOLUME_WAIT_MS_DEFAULT = 5 * 60_000;
+/** How long a job's started task keeps its slot while its node is down: time for a reboot. */
+export const JOB_NODE_WAIT_MS_DEFAULT = 5 * 60_000;
+/** Retries of a scheduled run. Their delays add up to 92 s, time for a database to restart. */
+export const SCHEDULED_RETRIES_DEFAULT = 10;
 
 /** Total size of all bundles' archives. Every manager stores all of them. */
 export const BUNDLES_BYTES_MAX = 4 * 1024 ** 3;

@@ -1,7 +1,9 @@
 /** How a direct update, and the status of a service, relate to a stack's held changes. */
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import type { Service } from "@skein/common/model/service";
+import { taskName } from "@skein/common/model/task";
 import { listUnmetDependencies } from "../leader/orchestrator/dependencies.ts";
+import { listBlockingJobTasks } from "../leader/orchestrator/running-jobs.ts";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
 import { supportsHeldChanges } from "../store/held-changes.ts";
 import type { ClusterView } from "../store/view.ts";
@@ -17,14 +19,19 @@ export interface HeldChangeStatus {
 
 export function describeHeldChange(
   view: ClusterView,
-  { held, spec }: Service,
+  service: Service,
 ): HeldChangeStatus | undefined {
+  const { held, spec } = service;
   if (held === undefined) return undefined;
   const what = `${held.spec === undefined ? "removal" : "update"} is held`;
   const remedy = `deploy again with a fix, or skein stack rollback ${spec.labels[STACK_LABEL]}`;
   if (held.rejection !== undefined) return { text: `${what}: ${held.rejection}`, remedy };
   const unmet = listUnmetDependencies(view, held);
-  if (unmet.length === 0) return undefined;
+  if (unmet.length === 0) {
+    const isRemoval = held.spec === undefined;
+    const [task] = listBlockingJobTasks(view, service, { isRemoval, now: view.time });
+    return task && { text: `${what}: waiting for ${taskName(task)} to end` };
+  }
   const text = `${what}: waiting for ${unmet.map((row) => row.text).join(", ")}`;
   return unmet.some(({ hasFailed }) => hasFailed) ? { text, remedy } : { text };
 }

@@ -4,6 +4,7 @@ import { badRequest, type Checked } from "@skein/common/api/api-error";
 import type { JobSchedule, ServiceMode } from "@skein/common/model/service";
 import { getReplicas } from "@skein/common/model/service-mode";
 import { parseCron } from "../../leader/orchestrator/cron-schedule.ts";
+import { JOB_LABEL_VALUES } from "../../leader/orchestrator/job-policy.ts";
 import { SERVICE_REPLICAS_MAX, SPEC_SHORT_TEXT_MAX } from "../../limits.ts";
 import { parseEnumValue } from "./service-policies.ts";
 import type { EngineServiceSpec } from "./service-shape.ts";
@@ -59,6 +60,11 @@ export function validateServiceMode(
   const job = spec.Mode?.ReplicatedJob ?? spec.Mode?.GlobalJob;
   if (job !== undefined && (spec.UpdateConfig ?? spec.RollbackConfig) !== undefined) {
     return badRequest(`${what}: update and rollback settings do not apply to a job`);
+  }
+  for (const [key, allowed] of Object.entries(JOB_LABEL_VALUES)) {
+    const value = spec.Labels?.[key];
+    if (value === undefined || allowed.includes(value)) continue;
+    return badRequest(`${what}: label ${key} must be ${allowed.join(" or ")}, not ${value}`);
   }
   return validateSchedule(spec, what);
 }

@@ -2,6 +2,8 @@
 import { type Task, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
+import { getJobNodeDeadline } from "../../leader/orchestrator/job-policy.ts";
+import { getRestartCondition } from "../../leader/orchestrator/restart-policy.ts";
 import { decideSlot, getRejectedRetryTime } from "../../leader/orchestrator/slot-decision.ts";
 import { isServing, type SlotState } from "../../leader/orchestrator/slot-state.ts";
 import { findReplacementHoldDeadline } from "../../store/outage.ts";
@@ -42,9 +44,15 @@ export function describeSlotProblem(
 /** Explains why a task on a silent node has no replacement yet. */
 export function describeDeferredReplacement(
   view: ClusterView,
-  { nodeId, status }: Task,
+  task: Task,
   now: StoreTime,
 ): string | undefined {
+  const { nodeId, status } = task;
+  const end = getJobNodeDeadline(view, task);
+  if (end !== undefined && end > now && getRestartCondition(task) !== "none") {
+    const wait = `is not replaced for another ${formatShortDuration(end - now)}`;
+    return `${wait}: its node is down, and the job may still be running there`;
+  }
   const until = isTerminal(status.state)
     ? undefined
     : findReplacementHoldDeadline(view, nodeId, now);

@@ -1,9 +1,10 @@
 /**
  * Orders a deployment by `depends_on`. A service's change is held while a service that it needs
- * healthy or completed is changing too, or does not meet its condition.
+ * healthy or completed is changing too, or does not meet its condition. It is also held while it
+ * would disturb a running job (running-jobs.ts).
  *
  * Invariants:
- *   K4. Returning to a revision that was live holds nothing, and runs no job that others wait for.
+ *   K4. Returning to a revision that was live holds no update, and runs no job that others need.
  */
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
@@ -14,10 +15,11 @@ import {
   parseDependencies,
 } from "../../leader/orchestrator/dependencies.ts";
 import { summarizeJobRun } from "../../leader/orchestrator/job-run.ts";
+import { listBlockingJobTasks } from "../../leader/orchestrator/running-jobs.ts";
 import { explainDependencyWait } from "../../leader/scheduler/dependencies.ts";
 import type { CommandOf } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
-import { hasHeldChanges, supportsHeldChanges } from "../../store/held-changes.ts";
+import { hasHeldChanges, supportsHeldChanges, supportsJobHolds } from "../../store/held-changes.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { findStack, type StackRequest, type StackStep } from "./types.ts";
 
@@ -57,7 +59,10 @@ export class ReleasePlanner {
     const isRestored = this.#isSupported && this.#isRollback && isReleaseJob(spec, this.#specs);
     const write = isRestored ? { ...command, run: false } : command;
     if (found === undefined) return [write];
-    const dependsOn = this.#isSupported && isChanged(wanted) ? this.#findWait(spec) : undefined;
+    const mayWait = this.#isSupported && !this.#isRollback && isChanged(wanted);
+    const dependsOn = mayWait
+      ? (this.#findWait(spec) ?? this.#findJobWait(found, false))
+      : undefined;
     if (dependsOn !== undefined) return this.#hold(found, { spec, dependsOn });
     const discard = found.held === undefined ? [] : [buildHoldStep(found)];
     if (this.#needsRerun(wanted)) return [...discard, { ...command, run: true }];
@@ -69,9 +74,12 @@ export class ReleasePlanner {
     const waits = [...this.#wanted.values()]
       .filter((wanted) => this.#isSupported && isChanged(wanted))
       .flatMap(({ command }) => this.#findWait(command.spec)?.split(",") ?? []);
-    const isReplaced = this.#specs.some((spec) => sharesPortOrVolume(service, spec));
-    if (waits.length === 0 || isReplaced)
-      return [{ kind: "remove-service", serviceId: service.id }];
+    // A job often shares a volume with services that stay. Only a new one can be its successor.
+    const isReplaced = [...this.#wanted.values()]
+      .filter(({ found }) => service.job === undefined || found === undefined)
+      .some(({ command }) => sharesPortOrVolume(service, command.spec));
+    const isWaiting = waits.length > 0 || this.#findJobWait(service, true) !== undefined;
+    if (!isWaiting || isReplaced) return [{ kind: "remove-service", serviceId: service.id }];
     return this.#hold(service, { dependsOn: [...new Set(waits)].sort().join(",") });
   }
 
@@ -104,6 +112,14 @@ export class ReleasePlanner {
     });
     const unmet = listUnmetDependencies(this.#view, { dependsOn, index: this.#view.index });
     return isChanging || unmet.length > 0 ? dependsOn : undefined;
+  }
+
+  /** An empty list of services if the change must wait for a running job, or else undefined. */
+  #findJobWait(service: Service, isRemoval: boolean): "" | undefined {
+    const view = this.#view;
+    if (!supportsJobHolds(view)) return undefined;
+    const tasks = listBlockingJobTasks(view, service, { isRemoval, now: view.time });
+    return tasks.length === 0 ? undefined : "";
   }
 
   #hold(found: Service, change: Pick<HeldChange, "spec" | "dependsOn">): readonly StackStep[] {

@@ -9,7 +9,7 @@ import { expect } from "chai";
 import { ONE_OFF_KEEP_MS } from "../../leader/orchestrator/one-off.ts";
 import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
 import { COMMAND_VERSION } from "../../store/command-version.ts";
-import { adaptDirectUpdate } from "../held-changes.ts";
+import { adaptDirectUpdate, describeHeldChange } from "../held-changes.ts";
 import { describeJob } from "../status/job-summary.ts";
 import { findServiceProblems } from "../status/service-problems.ts";
 import { planStackDeployment, type StackDeployment } from "./deploy.ts";
@@ -187,6 +187,55 @@ describe("a release with a migration", () => {
     const stack = live(shop(1), new Stack(5, 5));
     expect(stack.deploy(shop(2)).warnings.join()).to.include("until all managers are upgraded");
     expect(stack.versions("web")).to.equal("v2");
+  });
+});
+
+describe("a deployment during a migration", () => {
+  const file = (release: number): Services => ({
+    ...shop(release),
+    db: program(release),
+    migrate: program(release, { depends_on: ["db"] }),
+  });
+
+  it("runs its own migration afterwards, and releases only its own version", () => {
+    const stack = live();
+    stack.deploy(shop(2));
+    stack.deploy(shop(3));
+    stack.wait();
+    expect([stack.versions("migrate"), stack.versions("web")]).to.deep.equal(["v2", "v1"]);
+    stack.end("migrate", "complete");
+    expect([stack.versions("migrate"), stack.versions("web")]).to.deep.equal(["v3", "v1"]);
+    stack.end("migrate", "complete");
+    expect(stack.versions("web")).to.equal("v3");
+  });
+
+  it("does not restart the database under it", () => {
+    const stack = new Stack();
+    stack.deploy(file(1));
+    stack.deploy(file(2));
+    stack.wait();
+    expect([stack.versions("db"), stack.versions("migrate")]).to.deep.equal(["v1", "v1"]);
+    expect(describeHeldChange(stack.view, stack.named("db"))?.text).to.match(/s_migrate.* to end/);
+    expect(stack.deploy(file(2)).command).to.equal(undefined);
+    stack.end("migrate", "complete");
+    expect([stack.versions("db"), stack.versions("migrate")]).to.deep.equal(["v2", "v2"]);
+  });
+
+  it("removes the job only when it has ended, and is live meanwhile", () => {
+    const stack = live();
+    stack.deploy(shop(2));
+    stack.deploy({ web: program(3) });
+    stack.deploy({ web: program(4) });
+    expect([stack.versions("migrate"), stack.versions("web")]).to.deep.equal(["v2", "v4"]);
+    expect(stack.revisions.filter((row) => row.abandoned).map((row) => row.number)).to.eql([2]);
+    stack.end("migrate", "complete");
+    expect(stack.view.serviceByName("s_migrate")).to.equal(undefined);
+  });
+
+  it("says what to do if depends_on would change a service's mode", () => {
+    const stack = new Stack();
+    stack.deploy({ migrate: program(1), web: program(1) });
+    expect(() => stack.deploy(shop(2))).to.throw(/makes it a job.*skein rm s_migrate/);
   });
 });
 

@@ -15,7 +15,7 @@ export function describeJob(
 ): { readonly job?: JobSummary } {
   const { job, spec } = service;
   if (job === undefined) return {};
-  const { tasks, ...run } = summarizeJobRun(view, service);
+  const { tasks, awaited: _awaited, ...run } = summarizeJobRun(view, service);
   const hasEnded = run.state === "complete" || run.state === "failed";
   const times = hasEnded ? tasks.map(({ updatedAt }) => updatedAt) : [];
   const at = times.reduce((last, time) => Math.max(last, time), job.startedAt ?? 0);

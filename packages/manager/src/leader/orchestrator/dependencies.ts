@@ -11,11 +11,14 @@
  */
 import { DEPENDS_ON_LABEL } from "@skein/common/compose/engine-spec";
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
+import type { Task } from "@skein/common/model/task";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { findNextNodeDeadline } from "./job-policy.ts";
 import { summarizeJobRun } from "./job-run.ts";
+import { listBlockingJobTasks } from "./running-jobs.ts";
 import { isTaskLive, isUnhealthy, listSlotStates } from "./slot-state.ts";
 import { isRollback } from "./update-config.ts";
 
@@ -48,14 +51,18 @@ export function listReleaseConditions({ labels }: ServiceSpec): readonly Depende
   return all.filter(({ condition }) => condition !== "service_started");
 }
 
-export function releaseHeldChanges({ view }: ControllerContext): ControllerDecision {
+export function releaseHeldChanges({ view, now }: ControllerContext): ControllerDecision {
   const commands: Command[] = [];
-  for (const { id: serviceId, held, removed } of view.services.list()) {
+  let awaited: readonly Task[] = [];
+  for (const service of view.services.list()) {
+    const { id: serviceId, held, removed } = service;
     if (held === undefined || held.rejection !== undefined || removed === true) continue;
     if (listUnmetDependencies(view, held).length > 0) continue;
-    commands.push({ kind: "release-service", serviceId, index: held.index });
+    const tasks = listBlockingJobTasks(view, service, { isRemoval: held.spec === undefined, now });
+    if (tasks.length > 0) awaited = awaited.concat(tasks);
+    else commands.push({ kind: "release-service", serviceId, index: held.index });
   }
-  return { commands };
+  return { commands, ...findNextNodeDeadline(view, awaited) };
 }
 
 export function listUnmetDependencies(

@@ -29,6 +29,7 @@ import { findUnmetConstraint } from "../scheduler/constraint.ts";
 import { getPlacementSpec } from "../scheduler/pipeline.ts";
 import type { FillSlotItem, SetDesiredStateItem } from "./fill-item.ts";
 import { buildFillSlotItem, buildShutdownItems } from "./fill-item.ts";
+import { isLeftToFinish } from "./job-policy.ts";
 import { getRestartCondition } from "./restart-policy.ts";
 import { isServing, isTaskWanted, listSlotStates } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
@@ -86,6 +87,7 @@ export function findMisplacedTasks(
   for (const task of view.tasksOfService(service.id)) {
     if (task.nodeId === undefined || isTerminal(task.status.state)) continue;
     if (task.pinnedTo !== undefined) continue; // global.ts removes its slot.
+    if (isLeftToFinish(view, service, task)) continue;
     const node = view.nodes.get(task.nodeId);
     const reason = node && explainMisfit(view, node, getPlacementSpec(view, task).constraints);
     if (reason !== undefined) items.push(...buildShutdownItems(task, reason));
@@ -122,7 +124,7 @@ function findOverLimit(view: ClusterView, service: Service): readonly SetDesired
     if (!acceptsNewTask(view, node, constraints)) return [];
     const count = (counts.get(node.id) ?? 0) + 1;
     counts.set(node.id, count);
-    if (count <= max) return [];
+    if (count <= max || isLeftToFinish(view, service, task)) return [];
     return buildShutdownItems(
       task,
       `node ${node.description.hostname} runs more than ${max} replicas`,

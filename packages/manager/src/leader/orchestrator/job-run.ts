@@ -4,11 +4,14 @@ import type { Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import type { ClusterView } from "../../store/view.ts";
 import { isJobSlotActive } from "./job.ts";
+import { listFinishingTasks } from "./job-policy.ts";
 import { listSlotStates } from "./slot-state.ts";
 
 export interface JobRun extends Pick<JobSummary, "state" | "completed" | "total"> {
   /** The current task of each slot. */
   readonly tasks: readonly Task[];
+  /** The tasks of an earlier run that must end before this run starts. */
+  readonly awaited: readonly Task[];
 }
 
 /** A run has failed once any of its slots has given up, because it can no longer complete. */
@@ -21,7 +24,10 @@ export function summarizeJobRun(view: ClusterView, service: Service): JobRun {
   const completed = states.length - open.length;
   const isCounted = spec.mode.kind === "replicated-job";
   const total = isCounted ? spec.mode.completions : Math.max(1, states.length);
-  const run = { completed, total, tasks: states.flatMap(({ task }) => task ?? []) };
+  const awaited = listFinishingTasks(view, service, view.time).filter(
+    ({ iteration }) => iteration !== job?.iteration,
+  );
+  const run = { completed, total, awaited, tasks: states.flatMap(({ task }) => task ?? []) };
   if (job?.restored === true) return { ...run, state: "restored" };
   if (job?.startedAt === undefined) return { ...run, state: "new" };
   if (completed >= total) return { ...run, state: "complete" };

@@ -1,7 +1,11 @@
+import type { TaskSpec } from "@skein/common/model/service";
 import { expect } from "chai";
+import { describeDeferredReplacement } from "../../api/explain/task-problem.ts";
+import { JOB_NODE_WAIT_MS_DEFAULT } from "../../limits.ts";
 import { runScheduledJobs } from "./cron.ts";
 import { reconcileJobs } from "./job.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { summarizeJobRun } from "./job-run.ts";
+import { type ServiceShape, SmallCluster } from "./small-cluster.test.ts";
 
 const HOUR = 3_600_000;
 const JOB = { kind: "replicated-job", completions: 3, concurrent: 2 } as const;
@@ -13,8 +17,10 @@ function cluster(): SmallCluster {
 }
 
 /** Ends every running task of the job. */
-function finish(sim: SmallCluster, state: "complete" | "failed" = "complete"): number {
-  const busy = sim.tasks("job").filter(({ status }) => status.state === "running");
+function finish(sim: SmallCluster, state: "complete" | "failed" = "complete", on?: string): number {
+  const busy = sim
+    .tasks("job")
+    .filter(({ status, nodeId }) => status.state === "running" && (on ?? nodeId) === nodeId);
   for (const { id } of busy) sim.report(id, { state });
   return busy.length;
 }
@@ -83,16 +89,6 @@ describe("jobs", () => {
     expect(wanted.map(({ iteration }) => iteration)).to.deep.equal([1, 1]);
   });
 
-  it("move to another node when theirs is lost", () => {
-    const sim = cluster();
-    sim.create("job", { mode: { ...JOB, completions: 2 } });
-    sim.converge();
-    sim.down("w1");
-    sim.converge();
-    const busy = sim.tasks("job").filter(({ desired }) => desired === "running");
-    expect(busy.map(({ nodeId }) => String(nodeId))).to.deep.equal(["w2", "w2"]);
-  });
-
   it("of the global kind complete once on every node, and on one that joins", () => {
     const sim = cluster();
     sim.create("job", { mode: { kind: "global-job" } });
@@ -103,6 +99,125 @@ describe("jobs", () => {
     expect(finish(sim)).to.equal(1);
     sim.converge();
     expect(finish(sim)).to.equal(0);
+  });
+});
+
+function running(sim: SmallCluster): readonly string[] {
+  return sim
+    .tasks("job")
+    .filter(({ desired, status }) => desired === "running" && status.state === "running")
+    .map(({ iteration, nodeId }) => `run ${iteration} on ${nodeId}`)
+    .sort();
+}
+
+function started(shape: ServiceShape = {}): SmallCluster {
+  const sim = cluster();
+  sim.create("job", { mode: { ...JOB, completions: 2 }, ...shape });
+  sim.converge();
+  expect(running(sim)).to.deep.equal(["run 0 on w1", "run 0 on w2"]);
+  return sim;
+}
+
+function change(sim: SmallCluster, task: Partial<TaskSpec> = { reservedNanoCpus: 1 }): void {
+  sim.change("job", { task });
+  sim.converge();
+}
+
+function wait(sim: SmallCluster, milliseconds: number): void {
+  sim.advance(milliseconds);
+  sim.converge();
+}
+
+describe("a job that is changed while it runs (J4)", () => {
+  for (const mode of [{ ...JOB, completions: 2 }, { kind: "global-job" }] as const) {
+    it(`starts again when the last task of a ${mode.kind} has ended`, () => {
+      const sim = started({ mode });
+      change(sim);
+      sim.changeLeader();
+      sim.report(sim.task("job", 0).id, { state: "failed" });
+      wait(sim, HOUR);
+      expect(running(sim)).to.have.length(1);
+      const { state, awaited } = summarizeJobRun(sim.view, sim.service("job"));
+      expect([state, awaited.length]).to.deep.equal(["waiting", 1]);
+      finish(sim);
+      sim.converge();
+      expect(running(sim)).to.deep.equal(["run 1 on w1", "run 1 on w2"]);
+    });
+
+    it(`lets a ${mode.kind} finish on a node that its new constraints rule out`, () => {
+      const sim = started({ mode });
+      change(sim, { constraints: ["node.hostname==w2"] });
+      expect(running(sim)).to.deep.equal(["run 0 on w1", "run 0 on w2"]);
+    });
+  }
+
+  it("runs only the newest of several changes", () => {
+    const sim = started();
+    change(sim);
+    change(sim, { reservedNanoCpus: 2 });
+    finish(sim);
+    sim.converge();
+    expect(running(sim)).to.deep.equal(["run 2 on w1", "run 2 on w2"]);
+  });
+
+  it("stops its tasks if the change is forced, or the label says so", () => {
+    const forced = started();
+    change(forced);
+    change(forced, { forceUpdate: 1 });
+    expect(running(forced)).to.deep.equal(["run 2 on w1", "run 2 on w2"]);
+    const labelled = started({ labels: { "skein.job.on-change": "replace" } });
+    change(labelled);
+    expect(running(labelled)).to.deep.equal(["run 1 on w1", "run 1 on w2"]);
+  });
+
+  it("waits for a silent node only for the stated time", () => {
+    const sim = started();
+    change(sim);
+    finish(sim, "complete", "w2");
+    sim.down("w1");
+    wait(sim, JOB_NODE_WAIT_MS_DEFAULT - 1);
+    expect(running(sim)).to.deep.equal(["run 0 on w1"]);
+    expect(sim.decide(reconcileJobs).again).to.equal(sim.now + 1);
+    wait(sim, 1);
+    expect(running(sim)).to.deep.equal(["run 1 on w2", "run 1 on w2"]);
+  });
+});
+
+describe("a job whose node is down (J5)", () => {
+  const moved = (sim: SmallCluster) =>
+    running(sim).filter((text) => text.endsWith("w2")).length > 1;
+
+  it("starts elsewhere after five minutes, and says so meanwhile", () => {
+    const sim = started();
+    sim.down("w1");
+    wait(sim, JOB_NODE_WAIT_MS_DEFAULT - 60_000);
+    expect(moved(sim)).to.equal(false);
+    const texts = sim
+      .tasks("job")
+      .map((task) => describeDeferredReplacement(sim.view, task, sim.now));
+    expect(texts.join()).to.match(/not replaced for another (1m|60).*may still be running/);
+    wait(sim, 60_000);
+    expect(moved(sim)).to.equal(true);
+  });
+
+  it("runs once if the node returns", () => {
+    const sim = started();
+    sim.down("w1");
+    wait(sim, 12_000);
+    sim.join("w1", { session: "s2" });
+    finish(sim);
+    wait(sim, HOUR);
+    expect(sim.tasks("job").map(({ status }) => status.state)).to.eql(["complete", "complete"]);
+  });
+
+  it("does not wait with a wait of 0s, after a shutdown, or on a drained node", () => {
+    const sims = [started({ labels: { "skein.placement.wait": "0s" } }), started(), started()];
+    sims[0]?.down("w1");
+    sims[1]?.down("w1", "it stopped", "stopped");
+    sims[2]?.down("w1");
+    sims[2]?.setNode("w1", { availability: "drain" });
+    for (const sim of sims) sim.converge();
+    expect(sims.map(moved)).to.deep.equal([true, true, true]);
   });
 });
 
@@ -166,6 +281,32 @@ describe("scheduled jobs", () => {
     replaced.advance(HOUR);
     replaced.converge();
     expect(replaced.service("job").job?.iteration).to.equal(1);
+  });
+
+  /** Fails the task of the next run until it is not retried, or 30 times. */
+  function countAttempts(sim: SmallCluster): number {
+    wait(sim, HOUR);
+    let attempts = 0;
+    for (; attempts < 30 && finish(sim, "failed") > 0; attempts += 1) wait(sim, 30_000);
+    return attempts;
+  }
+
+  function failing(shape: ServiceShape): SmallCluster {
+    const sim = cluster();
+    sim.create("job", { mode: { ...JOB, completions: 1, schedule: SCHEDULE }, ...shape });
+    return sim;
+  }
+
+  it("are retried ten times in each run, whatever the window", () => {
+    const sim = failing({ task: { restart: { condition: "any", windowMs: 1000 } } });
+    expect([countAttempts(sim), countAttempts(sim)]).to.deep.equal([11, 11]);
+    expect(summarizeJobRun(sim.view, sim.service("job")).state).to.equal("failed");
+  });
+
+  it("are retried as often as the user says, in each run", () => {
+    const sim = failing({ task: { restart: { condition: "any", maxAttempts: 2 } } });
+    expect([countAttempts(sim), countAttempts(sim)]).to.deep.equal([3, 3]);
+    expect(countAttempts(failing({ labels: { "skein.job.retries": "unlimited" } }))).to.equal(30);
   });
 
   it("run nothing twice when the wall clock is set back", () => {

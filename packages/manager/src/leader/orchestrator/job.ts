@@ -1,7 +1,8 @@
 /**
  * Jobs (Swarm's replicated-job and global-job) run tasks that are meant to end. Each run of a job
  * is an iteration. A change to the service, a forced update or the schedule starts the next
- * iteration, and the tasks of the previous iteration are removed.
+ * iteration, and the tasks of the previous iteration are removed. The new one waits for those that
+ * are left to finish (job-policy.ts).
  *
  * Invariants:
  *   J1. At most `concurrent` tasks of a run are active, and at most `completions` slots exist. When
@@ -13,12 +14,14 @@
 import { taskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
+import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { FillSlotItem } from "./fill-item.ts";
+import { findNextNodeDeadline, listFinishingTasks } from "./job-policy.ts";
 import { findIneligibleSlots, findNodesWithoutSlot } from "./node-slots.ts";
 import { decideSlot } from "./slot-decision.ts";
 import { listSlotStates, type SlotState } from "./slot-state.ts";
@@ -27,36 +30,43 @@ import { createServiceCache, decideChangedServices } from "./unchanged-services.
 const cache = createServiceCache();
 
 export function reconcileJobs(context: ControllerContext): ControllerDecision {
-  return decideChangedServices(cache, context, (service) => ({
-    commands:
-      isJob(service.spec.mode) && service.removed !== true ? decideRun(context, service) : [],
-  }));
+  return decideChangedServices(cache, context, (service) =>
+    isJob(service.spec.mode) && service.removed !== true
+      ? decideRun(context, service)
+      : { commands: [] },
+  );
 }
 
-function decideRun(context: ControllerContext, service: Service): readonly Command[] {
-  const { view } = context;
+function decideRun(context: ControllerContext, service: Service): ControllerDecision {
+  const { view, now } = context;
   const { job } = service;
-  if (job?.startedAt === undefined || job.restored === true) return [];
+  if (job?.startedAt === undefined || job.restored === true) return { commands: [] };
   const states = listSlotStates(view, service);
   const { mode } = service.spec;
   const end = mode.kind === "replicated-job" ? mode.completions : Number.POSITIVE_INFINITY;
   const isCurrent = ({ slot, task }: SlotState): boolean =>
     task?.iteration === job.iteration && slot.slot < end;
   const current = states.filter(isCurrent);
-  const past = states.filter((state) => !isCurrent(state));
+  const finishing = listFinishingTasks(view, service, now);
+  const kept = new Set<Task | undefined>(finishing);
+  const awaited = new Set<Task | undefined>(
+    finishing.filter((task) => task.iteration !== job.iteration),
+  );
+  const past = states.filter((state) => !isCurrent(state) && !awaited.has(state.task));
   const { id: serviceId } = service;
-  const unfit = findIneligibleSlots(view, service, current).filter((state) =>
-    isJobSlotActive(view, state),
+  const unfit = findIneligibleSlots(view, service, current).filter(
+    (state) => isJobSlotActive(view, state) && !kept.has(state.task),
   );
   const removed = [...past, ...unfit].map(({ slot }) => ({
     slot: slot.slot,
     generation: slot.generation,
   }));
-  const fills = newSlots(context, service, current);
-  return [
+  const fills = awaited.size > 0 ? [] : newSlots(context, service, current);
+  const commands: readonly Command[] = [
     ...batchCommands(removed, (items) => ({ kind: "remove-slots", serviceId, items })),
     ...batchCommands(fills, (items) => ({ kind: "fill-slots", serviceId, items })),
   ];
+  return { commands, ...findNextNodeDeadline(view, finishing) };
 }
 
 /** True if the slot has neither completed nor given up. */

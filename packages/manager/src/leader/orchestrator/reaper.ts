@@ -19,6 +19,7 @@ import type { ControllerContext, ControllerDecision } from "../../store/decision
 import { batchCommands } from "../../store/in-batches.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { SetDesiredStateItem } from "./fill-item.ts";
+import { getDefaultRetries } from "./job-policy.ts";
 import { getMaxAttempts, hasExitedOnItsOwn, hasSpecVersionRun } from "./restart-policy.ts";
 import { earlierDeadline, groupPreviousTasks, isTaskWanted } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
@@ -60,12 +61,14 @@ function reapService(context: ControllerContext, service: Service): ControllerDe
   return again === undefined ? { commands } : { commands, again };
 }
 
-/** Marks a task for removal, even an ended task, if its service or slot no longer exists. */
+/** Marks a task for removal, even an ended task, if its service, slot or run is gone. */
 function leftover(view: ClusterView, task: Task): readonly SetDesiredStateItem[] {
   if (task.desired === "remove") return [];
   const service = view.services.get(task.serviceId);
   const isKept = service !== undefined && service.removed !== true;
-  if (isKept && view.slots.get(slotKey(task.serviceId, task.slot)) !== undefined) return [];
+  const slot = isKept ? view.slots.get(slotKey(task.serviceId, task.slot)) : undefined;
+  const isOfThisRun = task.iteration === service?.job?.iteration;
+  if (slot !== undefined && (isOfThisRun || slot.taskId === task.id)) return [];
   const reason = isKept ? "scaled down" : "service was removed";
   return [{ taskId: task.id, desired: "remove", reason }];
 }
@@ -138,7 +141,8 @@ export function listSpareHistory(
   const tasks = view.tasksOfService(service.id).length;
   if (tasks <= view.slotsOfService(service.id).length) return [];
   // Restart attempts are counted from the history.
-  const keepMax = Math.max(keep, getMaxAttempts(service.spec.task));
+  const attempts = getMaxAttempts(service.spec.task) || (getDefaultRetries(service.spec) ?? 0);
+  const keepMax = Math.max(keep, attempts);
   return [...groupPreviousTasks(view, service).values()].map((left) => {
     const dead = left.filter((task) => isTerminal(task.status.state) && task.desired !== "remove");
     if (dead.length <= keepMax) return [];

@@ -37,19 +37,28 @@ export function hasExitedOnItsOwn(state: TaskState): boolean {
   return state === "complete" || state === "failed" || state === "rejected";
 }
 
-/** Whether the restart policy allows replacing a task that ended by itself. */
-export function mayRestart(task: Task, others: readonly Task[]): boolean {
+/**
+ * Whether the restart policy allows replacing a task that ended by itself. `defaultMax` limits the
+ * attempts of a spec without a limit. It has no window, and failed health checks count against it.
+ */
+export function mayRestart(task: Task, history: readonly Task[], defaultMax?: number): boolean {
   const condition = getRestartCondition(task);
   if (condition === "none") return false;
   if (condition === "on-failure" && task.status.state === "complete") return false;
   const attemptsMax = getMaxAttempts(task.spec);
-  if (attemptsMax === 0) return true;
+  const others = history.filter(({ iteration }) => iteration === task.iteration);
+  if (attemptsMax === 0) {
+    if (defaultMax === undefined || isNodeFailure(task)) return true;
+    const tried = others.filter((other) => !isNodeFailure(other));
+    return attemptsBefore(task, tried, 0) < defaultMax;
+  }
   // Once this version has passed its health check, a failing check may only mean that a dependency
   // is down. The service must still come back when the dependency does.
   const isProven = [task, ...others].some((other) => hasSpecVersionRun(other, task.taskIndex));
   const counts = (other: Task): boolean =>
     !isNodeFailure(other) && (!isProven || other.status.unhealthy !== true);
-  return !counts(task) || attemptsBefore(task, others.filter(counts)) < attemptsMax;
+  const windowMs = task.spec.restart?.windowMs ?? 0;
+  return !counts(task) || attemptsBefore(task, others.filter(counts), windowMs) < attemptsMax;
 }
 
 /** The node could not start the task, so the program has not been tried. */
@@ -80,8 +89,7 @@ export function planRestartDelay(task: Task, slot: Slot): RestartBackoff {
   return { failures: before + 1, startAt: storeTime(task.stateSince + delayMs) };
 }
 
-function attemptsBefore(task: Task, others: readonly Task[]): number {
-  const windowMs = task.spec.restart?.windowMs ?? 0;
+function attemptsBefore(task: Task, others: readonly Task[], windowMs: number): number {
   const from = windowMs === 0 ? 0 : task.stateSince - windowMs;
   return others.filter(
     (other) =>

@@ -11,6 +11,7 @@ import { type StoreTime, storeTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
 import { listOwnCopies } from "../../volumes/copies.ts";
 import { getDownNodeWaitMs, isPinnedToVolumes } from "../../volumes/policy.ts";
+import { getDefaultRetries, getJobNodeDeadline } from "./job-policy.ts";
 import {
   getRestartCondition,
   hasExitedOnItsOwn,
@@ -44,15 +45,18 @@ export type SlotDecision =
 const KEEP: SlotDecision = { kind: "keep" };
 
 export function decideSlot(view: ClusterView, { slot, task, others }: SlotState): SlotDecision {
+  const service = view.services.get(slot.serviceId);
   // A replacement would run the old version of a job that was rolled back.
-  if (view.services.get(slot.serviceId)?.job?.restored === true) return KEEP;
+  if (service?.job?.restored === true) return KEEP;
   if (task === undefined) return { kind: "replace", reason: "the task's record was deleted" };
+  // job.ts removes the slots of an earlier run. A replacement would start the next run too early.
+  if (task.iteration !== service?.job?.iteration) return KEEP;
   const { state } = task.status;
   if (hasExitedOnItsOwn(state)) {
-    if (!mayRestart(task, others())) return KEEP;
+    if (!mayRestart(task, others(), service && getDefaultRetries(service.spec))) return KEEP;
     const reason = endText(task);
     // The new version has not failed yet, so a corrected service starts without the restart delay.
-    const isOutdated = view.services.get(task.serviceId)?.taskIndex !== task.taskIndex;
+    const isOutdated = service?.taskIndex !== task.taskIndex;
     return {
       kind: "replace",
       reason,
@@ -133,8 +137,8 @@ export function getNodeWaitDeadline(
   }
   const status = view.nodes.get(task.nodeId)?.status;
   const spec = view.services.get(task.serviceId)?.spec;
-  if (status?.state !== "down" || spec === undefined || getDownNodeWaitMs(spec) === 0)
-    return undefined;
+  if (status?.state !== "down" || spec === undefined) return undefined;
+  if (getDownNodeWaitMs(spec) === 0) return getJobNodeDeadline(view, task);
   // A task that is tied to its volumes does not wait if the user gave up or replaced its data.
   const hasDataThere = listOwnCopies(view, task).some(({ nodeId }) => nodeId === task.nodeId);
   if (isPinnedToVolumes(spec) && (!hasDataThere || task.pinnedTo !== undefined)) return undefined;
