@@ -1,6 +1,12 @@
 /** Updates a service under load, breaks it, rolls it back, scales it and removes it. */
 
+import { once } from "node:events";
+import { type IncomingMessage, request } from "node:http";
+import type { Socket } from "node:net";
+import { text } from "node:stream/consumers";
 import { listAt, textAt } from "@skein/cli/api/json-path";
+import { must } from "@skein/common/assert";
+import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
 import type { LocalCluster } from "../support/local-cluster.ts";
 import { pause, timeUntil, until } from "../support/wait.ts";
@@ -119,6 +125,38 @@ describe("service changed", function serviceChanged() {
     );
     expect(again.code, again.err).to.equal(0);
     await waitForAllReplicas(cluster(), { name: "again", port: web.port }, 1);
+  });
+
+  it("an old task finishes a request from another node, but no upgraded connection", async () => {
+    const update = ["--update-order", "start-first", "--update-monitor", "100ms"];
+    const flags = [...update, "--stop-grace-period", "5m"];
+    const command = ["node", "test/failures/support/holding-server.cjs"];
+    const { name, port } = await runWeb(cluster(), { name: "slow", replicas: 1, flags, command });
+    const [old] = await cluster().running(name);
+    const others = cluster()
+      .nodes()
+      .filter((node) => node.id !== textAt(old, "NodeID"));
+    const at = { host: must(others[0], "another node").address, port, agent: false };
+    const headers = { connection: "upgrade", upgrade: "test" };
+    const upgraded = once(request({ ...at, headers }).end(), "upgrade");
+    const [, socket] = (await upgraded) as [IncomingMessage, Socket];
+    socket.on("error", () => undefined).resume();
+    const posted = once(request({ ...at, method: "POST" }).end(), "response");
+    const [response] = (await posted) as [IncomingMessage];
+    const body = text(response).catch(String);
+    const readStatus = async (key: string): Promise<string> =>
+      textAt((await cluster().request(`GET /tasks/${textAt(old, "ID")}`)).body, "Status", key);
+
+    await cluster().skein("service", "update", "--detach", "--force", name);
+    await until(30_000, "the old task waits", async () => {
+      return (await readStatus("Message")) === "draining: waiting for open requests";
+    });
+    killProcess(Number(response.headers["x-pid"]), "SIGUSR2");
+    expect(await body).to.equal(`(${textAt(old, "ID")})`);
+    await until(20_000, "the old task has ended", async () => {
+      return (await readStatus("State")) === "shutdown";
+    });
+    socket.destroy();
   });
 });
 

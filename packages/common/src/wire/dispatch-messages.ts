@@ -43,6 +43,8 @@ export const assignmentSchema = v.object({
   reportsUnhealthy: v.exactOptional(v.literal(true)),
   /** Replaces the spec's stop grace period, when the service has been given a longer one since. */
   stopGraceMs: v.exactOptional(count),
+  /** How long a task that must stop may wait for its open HTTP requests. Absent: not at all. */
+  drainTimeoutMs: v.exactOptional(count),
   address: v.exactOptional(shortText),
   generic: v.exactOptional(stringMap),
   /** See `Service.dockerDefaults`. */

@@ -433,7 +433,8 @@ function applyDataPlaneReport(
   task: AgentTask,
   message: Extract<MessageFromDataPlane, { readonly taskId: TaskId }>,
 ): void {
-  if (message.kind === "in-rotation") {
+  if (message.kind === "draining") task.updateDrain(message.awaitsRequests);
+  else if (message.kind === "in-rotation") {
     const { warning, closedPorts } = message;
     task.updateRotation({
       inRotation: true,

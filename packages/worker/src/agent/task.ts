@@ -12,6 +12,8 @@
  *   T3. The desired state only moves forward.
  *   T4. A task that has target ports and was in rotation is stopped only after the drain delay.
  *   T5. A terminal status never changes.
+ *   T6. A task waits for open requests only within the time that the leader gave with the order to
+ *       stop. The leader's deadlines for a successor allow for exactly that time.
  */
 
 import type { ContainerHealthReport } from "@skein/common/api/container-standalone";
@@ -73,6 +75,14 @@ export class AgentTask {
   private statusChanged = true;
   private recordChanged = false;
   private drainUntil: Instant | undefined;
+  /** Not in the record: after an agent restart, the wait must not begin again (T6). */
+  private drainTimeoutMs: number | undefined;
+  /** The end of the wait for open requests. It is fixed when the task leaves the rotation. */
+  private requestsUntil: Instant | undefined;
+  /** The data plane's last report. */
+  private awaitsRequests = false;
+  /** The drain delay is over, and the stop signal waits for open requests. */
+  private isWaiting = false;
   private stopAsked = false;
   /** This node is shutting down, so the task stops whatever the leader wants. */
   private leaving = false;
@@ -154,6 +164,7 @@ export class AgentTask {
   /** Takes the leader's assignment. For a known task, the spec stays as it was first received. */
   assign(assignment: Assignment): void {
     this.discarded = false;
+    this.drainTimeoutMs = assignment.drainTimeoutMs;
     const known = this.assigned;
     this.assigned = known === undefined ? assignment : mergeStopRules(known, assignment);
     if (this.assigned !== known) this.recordChanged = true;
@@ -240,6 +251,11 @@ export class AgentTask {
     const { inRotation, warning } = this.latest;
     const isChanged = inRotation !== before.inRotation || warning !== before.warning;
     if (isChanged || change.listens !== undefined) this.statusChanged = true;
+  }
+
+  /** Applies the data plane's report on the open requests of a draining task. */
+  updateDrain(awaitsRequests: boolean): void {
+    this.awaitsRequests = awaitsRequests;
   }
 
   /** Does whatever the current state requires. Idempotent. */
@@ -381,15 +397,41 @@ export class AgentTask {
     if (this.drainUntil === undefined && this.serves()) {
       // T4: leave the rotation first. The stop signal follows after the drain delay.
       this.drainUntil = later(ctx.now, DRAIN_DELAY_MS);
+      this.requestsUntil = later(ctx.now, this.drainTimeoutMs ?? 0);
       this.amend({ inRotation: false, message: "draining" });
       this.announce(ctx);
     }
-    if (this.drainUntil !== undefined && ctx.now < this.drainUntil) return;
+    if (this.drainUntil !== undefined && this.isDraining(this.drainUntil, ctx)) return;
     this.drainUntil = undefined;
     this.stopAsked = true;
     this.amend({ inRotation: false, message: "stopping" });
     const graceMs = this.assigned?.stopGraceMs;
     ctx.emit({ kind: "stop", taskId: this.taskId, ...(graceMs === undefined ? {} : { graceMs }) });
+  }
+
+  /** True until the drain delay is over, and then while the task waits for its open requests. */
+  private isDraining(until: Instant, ctx: TaskContext): boolean {
+    const { requestsUntil = ctx.now, isWaiting } = this;
+    if (!isWaiting && ctx.now < until) return true;
+    // A node's shutdown has its own deadlines, and a task that hangs would finish no request.
+    const isStuck = this.health?.state === "unhealthy" || this.latest.paused === true;
+    if (!this.awaitsRequests || this.leaving || isStuck) return false;
+    if (ctx.now >= requestsUntil) {
+      if (isWaiting) this.note(ctx, "warn", "stopping a task that still has open requests");
+      return false;
+    }
+    if (isWaiting) return true;
+    this.drainUntil = requestsUntil;
+    this.isWaiting = true;
+    this.amend({ message: "draining: waiting for open requests" });
+    this.note(ctx, "info", "waiting for a task's open requests before its stop signal");
+    return true;
+  }
+
+  private note(ctx: TaskContext, level: "info" | "warn", message: string): void {
+    const { taskId, drainTimeoutMs } = this;
+    const name = this.assigned && taskName(this.assigned);
+    ctx.emit({ kind: "note", level, message, fields: { taskId, name, drainTimeoutMs } });
   }
 
   private serves(): boolean {

@@ -108,10 +108,12 @@ export interface ClientRequest extends ClientInfo {
 
 interface Active {
   readonly route: RouteKey;
-  readonly client: ClientInfo;
+  readonly client: ClientRequest;
   readonly task: TaskId;
   readonly attempt: number;
   readonly retries: number;
+  /** False for a plain connection, and for a request after its upgrade. */
+  isRequest: boolean;
 }
 
 /** Deadlines are rounded up to this, so that a busy port does not re-arm a timer per connection. */
@@ -125,6 +127,8 @@ export class ProxyConnections {
   readonly #budget = new RetryBudget();
   readonly #pending = new IdMap<PendingConnection>();
   readonly #active = new IdMap<Active>();
+  /** The part of each task's load that is not HTTP requests. Requests thus need no counter. */
+  readonly #plain = new Map<TaskId, number>();
   readonly #usage: RouteUsageTable;
   /** By connection id: when to try the next backend in parallel. */
   readonly #races = new DeadlineQueue<number>(CONNECT_HEDGE_DELAY_MS, new IdMap());
@@ -175,7 +179,9 @@ export class ProxyConnections {
     usage.active += 1;
     usage.downSince = undefined;
     recordConnectTime(now, usage, pending);
-    this.#active.set(id, { route, client, task, attempt, retries });
+    const isRequest = client.request !== undefined;
+    this.#active.set(id, { route, client, task, attempt, retries, isRequest });
+    if (!isRequest) this.#countPlain(task, 1);
     this.#balancer.began(task);
     return losers.length === 0
       ? [{ kind: "pipe", id, attempt }]
@@ -198,6 +204,20 @@ export class ProxyConnections {
   /** The task that serves an active connection or request. */
   serving(id: number): TaskId | undefined {
     return this.#active.get(id)?.task;
+  }
+
+  /** The task has switched protocols, so the request goes on as a plain connection. */
+  upgraded(id: number): readonly ConnectionEffect[] {
+    const active = this.#active.get(id);
+    if (active?.isRequest !== true) return [];
+    active.isRequest = false;
+    this.#countPlain(active.task, 1);
+    return [];
+  }
+
+  /** The HTTP requests that this node has open with the task. */
+  openRequests(task: TaskId): number {
+    return this.#balancer.load(task) - (this.#plain.get(task) ?? 0);
   }
 
   /** The client disconnected, or its request is complete. */
@@ -442,9 +462,16 @@ export class ProxyConnections {
     if (active === undefined) return undefined;
     this.#active.delete(id);
     this.#balancer.ended(active.task);
+    if (!active.isRequest) this.#countPlain(active.task, -1);
     this.#usage.get(active.route).active -= 1;
     this.#usage.forgetUnused(active.route);
     return active;
+  }
+
+  #countPlain(task: TaskId, change: 1 | -1): void {
+    const count = (this.#plain.get(task) ?? 0) + change;
+    if (count > 0) this.#plain.set(task, count);
+    else this.#plain.delete(task);
   }
 
   #count(key: RouteKey, meter: ServiceCounter): void {
@@ -461,7 +488,7 @@ function rejected(id: number, code: RejectCode, reason: string): ConnectionEffec
 export interface PendingConnection {
   readonly id: number;
   readonly route: RouteKey;
-  readonly client: ClientInfo;
+  readonly client: ClientRequest;
   /** Tasks tried in this round. The latest, `last`, is added only if a retry is needed. */
   tried: Set<TaskId> | undefined;
   last: TaskId | undefined;
@@ -483,7 +510,7 @@ export interface PendingConnection {
 function createPendingConnection(
   id: number,
   route: RouteKey,
-  client: ClientInfo,
+  client: ClientRequest,
 ): PendingConnection {
   return {
     id,

@@ -165,7 +165,7 @@ describe("data plane", () => {
     const [connect] = plane.step({ kind: "asked", id: 2, publishedPort: 53, transport: "udp" });
     const target = { kind: "local", address: "127.65.0.5", port: 5353 };
     expect(connect).to.deep.include({ kind: "connect", taskId: LOCAL, target });
-    const stream = { kind: "stream", id: 3, taskId: LOCAL, port: 5353 } as const;
+    const stream = { kind: "stream", id: 3, link: 1, taskId: LOCAL, port: 5353 } as const;
     expect(plane.step({ ...stream, transport: "tcp" })[0]).to.include({ code: "unreachable" });
     const [relay] = plane.step({ ...stream, transport: "udp" });
     expect(relay).to.include({ kind: "relay", port: 5353, transport: "udp" });
@@ -211,7 +211,7 @@ class Plane {
   }
 
   stream(task: TaskId, port: number, id = 9): readonly DataPlaneEffect[] {
-    return this.step({ kind: "stream", id, taskId: task, port, transport: "tcp" });
+    return this.step({ kind: "stream", id, link: 1, taskId: task, port, transport: "tcp" });
   }
 
   taskOf(effects: readonly DataPlaneEffect[]): TaskId | undefined {

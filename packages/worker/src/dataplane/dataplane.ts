@@ -4,7 +4,7 @@
  * simulator perform them (docs/internals/data-plane.md).
  *
  * Parts: balancer.ts (choice of task), connections.ts (clients), published-ports.ts (listening
- * sockets), probe.ts (rotation). Each has its own invariants.
+ * sockets), probe.ts (rotation), drain-monitor.ts (open requests). Each has its own invariants.
  */
 import { must, unreachable } from "@skein/common/assert";
 import type { Machine, Wake } from "@skein/common/host/machine";
@@ -20,6 +20,7 @@ import {
   type ConnectTarget,
   ProxyConnections,
 } from "./connections.ts";
+import { type DrainEffect, DrainMonitor, type RelayedStream } from "./drain-monitor.ts";
 import type { DomainRule } from "./http/domain-response.ts";
 import { type ProbeEffect, type ProbeResult, ReadinessProber } from "./probe.ts";
 import type { LocalTask, MessageToDataPlane, PublishedPortId } from "./protocol.ts";
@@ -41,6 +42,8 @@ export type DataPlaneInput =
   | { readonly kind: "connected"; readonly id: number; readonly attempt: number }
   | { readonly kind: "connect-failed"; readonly id: number; readonly attempt: number }
   | { readonly kind: "closed"; readonly id: number }
+  /** The task answered a request with 101. */
+  | { readonly kind: "upgraded"; readonly id: number }
   /** The backend failed before the client got a byte from it, and the request is retryable. */
   | { readonly kind: "lost"; readonly id: number }
   /** A safe request waits for a response from a silent node. Repeated while that lasts. */
@@ -64,18 +67,24 @@ export type DataPlaneInput =
   | {
       readonly kind: "stream";
       readonly id: number;
+      /** Numbers the link that carries the stream. */
+      readonly link: number;
       readonly taskId: TaskId;
       readonly port: number;
       readonly transport: Transport;
     }
-  | { readonly kind: "stream-closed"; readonly id: number };
+  | { readonly kind: "stream-closed"; readonly id: number }
+  /** The answer to `ask-requests`. */
+  | ({ readonly kind: "link-requests"; readonly count: number } & RelayedStream);
 
 type StreamRequest = Extract<DataPlaneInput, { kind: "stream" }>;
+type TaskChange = Extract<DataPlaneInput, { kind: "task" | "task-gone" }>;
 
 export type DataPlaneEffect =
   | PortEffect
   | ConnectionEffect
   | ProbeEffect
+  | DrainEffect
   /** Connect to the task, then answer the other node with `accepted` or `unreachable`. */
   | {
       readonly kind: "relay";
@@ -137,7 +146,13 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   readonly #prober = new ReadinessProber((task, port) => this.#isServedElsewhere(task, port));
   readonly #connections: ProxyConnections;
   /** Streams from other nodes to tasks on this node. */
-  readonly #relayed = new Set<number>();
+  readonly #relayed = new Map<number, RelayedStream>();
+  readonly #drains = new DrainMonitor({
+    streams: () => this.#relayed.values(),
+    localRequests: (taskId) => this.openRequests(taskId),
+    isServedElsewhere: (task) =>
+      task.targetPorts.some((port) => this.#isServedElsewhere(task, port)),
+  });
   #table: readonly ServiceRoute[] = [];
   #refusedStreams = 0;
 
@@ -156,12 +171,11 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "addresses":
         return [...this.#ports.setHosts(input.hosts), ...this.#udpPorts.setHosts(input.hosts)];
       case "task":
-        return this.#prober.put(now, input.task);
+      case "task-gone":
+        return this.#taskChanged(now, input);
       case "hosts":
       case "certificate":
         return []; // The shell handles these.
-      case "task-gone":
-        return this.#prober.remove(input.taskId);
       case "handed-port":
         return this.#ports.handed(input.publishedPort, input.fd);
       case "port-opened":
@@ -176,6 +190,8 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
         return this.#connectFailed(now, input.id, input.attempt);
       case "closed":
         return this.#connections.closed(input.id);
+      case "upgraded":
+        return this.#connections.upgraded(input.id);
       case "lost":
         return this.#lost(now, input.id);
       case "hedge":
@@ -183,8 +199,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "cancel-hedge":
         return this.#connections.stopConnecting(input.id);
       case "turn":
-        this.#balancer.setPosition(input.publishedPort, input.turn);
-        return [];
+        return this.#turn(input);
       case "node-silent":
       case "node-answers":
         return this.#setResponsive(input.nodeId, input.kind === "node-answers");
@@ -195,8 +210,9 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "stream":
         return this.#stream(input);
       case "stream-closed":
-        this.#relayed.delete(input.id);
-        return [];
+        return this.#streamClosed(input.id);
+      case "link-requests":
+        return this.#drains.answered(input.link, input.taskId, input.count);
       case "wake":
         return this.#wake(now);
       case "scrape":
@@ -209,8 +225,33 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   }
 
   wakeAt(): Instant | undefined {
-    const part = earliest(this.#connections.wakeAt(), this.#prober.wakeAt());
+    const tasks = earliest(this.#prober.wakeAt(), this.#drains.wakeAt());
+    const part = earliest(this.#connections.wakeAt(), tasks);
     return earliest(part, earliest(this.#ports.wakeAt(), this.#udpPorts.wakeAt()));
+  }
+
+  /** The HTTP requests that entered at this node and are open with the task. */
+  openRequests(taskId: TaskId): number {
+    return this.#connections.openRequests(taskId);
+  }
+
+  #taskChanged(now: Instant, input: TaskChange): readonly DataPlaneEffect[] {
+    if (input.kind === "task-gone") {
+      this.#drains.remove(input.taskId);
+      return this.#prober.remove(input.taskId);
+    }
+    this.#drains.put(now, input.task);
+    return this.#prober.put(now, input.task);
+  }
+
+  #turn({ publishedPort, turn }: Extract<DataPlaneInput, { kind: "turn" }>): readonly never[] {
+    this.#balancer.setPosition(publishedPort, turn);
+    return [];
+  }
+
+  #streamClosed(id: number): readonly never[] {
+    this.#relayed.delete(id);
+    return [];
   }
 
   #portsFor({ transport }: PublishedPortId): PublishedPorts {
@@ -239,7 +280,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   #wake(now: Instant): readonly DataPlaneEffect[] {
     const connections = this.#connections.wake(now);
     const ports = [...this.#ports.wake(now), ...this.#udpPorts.wake(now)];
-    return [...connections, ...this.#prober.wake(now), ...ports];
+    return [...connections, ...this.#prober.wake(now), ...this.#drains.wake(now), ...ports];
   }
 
   #setResponsive(node: NodeId, responds: boolean): readonly DataPlaneEffect[] {
@@ -281,7 +322,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       this.#refusedStreams += 1;
       return [{ kind: "refuse-stream", id, ...error }];
     }
-    this.#relayed.add(id);
+    this.#relayed.set(id, request);
     const task = must(this.#prober.get(request.taskId), "the task of an admitted stream");
     return [{ kind: "relay", id, address: task.hostAddress, port, transport }];
   }

@@ -167,6 +167,8 @@ export type MessageFromDataPlane =
       readonly busy?: true;
       readonly closedPorts?: readonly number[];
     }
+  /** Whether a draining task has open HTTP requests, on any node, while another task serves. */
+  | { readonly kind: "draining"; readonly taskId: TaskId; readonly awaitsRequests: boolean }
   /** All `suspectNodes` that do not respond to this node. */
   | { readonly kind: "unreachable"; readonly nodes: readonly NodeId[] }
   /** Why a starting task does not serve. `ports` becomes the `warningPorts` of its status. */

@@ -15,6 +15,8 @@ describe("stream frames", () => {
     { kind: "reset" },
     { kind: "window", bytes: 4_000_000_000 },
     { kind: "got", bytes: 1 },
+    { kind: "requests", taskId: taskId("n3x5"), count: 0 },
+    { kind: "requests", taskId: taskId("n3x5"), count: 10_000 },
   ];
   for (const frame of frames) {
     it(`carries ${frame.kind}`, () => {
@@ -41,6 +43,8 @@ describe("stream frames", () => {
     ["an open of port 0", raw(7, ...new TextEncoder().encode("0 abc"))],
     ["an open of an unknown transport", raw(7, ...new TextEncoder().encode("80/dccp abc"))],
     ["an open of a path", raw(7, ...new TextEncoder().encode("80 a/b"))],
+    ["requests without a task", raw(12, ...new TextEncoder().encode("3 "))],
+    ["requests without a count", raw(12, ...new TextEncoder().encode("-1 abc"))],
     ["a refusal of 2000 bytes", raw(2, ...new Uint8Array(2000))],
   ];
   for (const [name, bytes] of bad) {

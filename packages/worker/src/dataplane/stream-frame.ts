@@ -39,7 +39,9 @@ export type StreamFrame =
   | { readonly kind: "got"; readonly bytes: number }
   /** Liveness check between the two data planes (stream 0). */
   | { readonly kind: "ping" }
-  | { readonly kind: "pong" };
+  | { readonly kind: "pong" }
+  /** The sender's open HTTP requests to a task (stream 0). Never sent unasked. */
+  | { readonly kind: "requests"; readonly taskId: TaskId; readonly count: number };
 
 export interface StreamFrameWithId {
   readonly stream: number;
@@ -59,6 +61,7 @@ export const STREAM_FRAME_KINDS = {
   pong: 10,
   /** Several frames in one message (stream-batch.ts). */
   batch: 11,
+  requests: 12,
 } as const;
 export const STREAM_HEAD_BYTES = 5;
 const TEXT_BYTES_MAX = 1024;
@@ -95,6 +98,8 @@ function encodeBody(frame: StreamFrame): StreamPayload {
       return encodeText(`${frame.code} ${frame.reason}`);
     case "open":
       return encodeText(`${frame.port}${frame.transport === "udp" ? "/udp" : ""} ${frame.taskId}`);
+    case "requests":
+      return encodeText(`${frame.count} ${frame.taskId}`);
     case "window":
     case "got":
       return u32(frame.bytes);
@@ -125,6 +130,8 @@ function decodeBody(kind: number | undefined, body: Uint8Array): Result<StreamFr
       return decodeOpen(body);
     case STREAM_FRAME_KINDS.got:
       return decodeBytes("got", body);
+    case STREAM_FRAME_KINDS.requests:
+      return decodeRequests(body);
     default:
       return fail(`unknown stream frame ${String(kind)}`);
   }
@@ -141,6 +148,12 @@ function decodeOpen(body: Uint8Array): Result<StreamFrame, string> {
   if (port === undefined || task === undefined || !TASK.test(task)) return fail("malformed open");
   const transport = udp === undefined ? "tcp" : "udp";
   return ok({ kind: "open", taskId: taskId(task), port: Number(port), transport });
+}
+
+function decodeRequests(body: Uint8Array): Result<StreamFrame, string> {
+  const [, count, task = ""] = /^(0|[1-9]\d{0,8}) (.+)$/.exec(decodeText(body) ?? "") ?? [];
+  if (!TASK.test(task)) return fail("malformed requests");
+  return ok({ kind: "requests", taskId: taskId(task), count: Number(count) });
 }
 
 function decodeRefused(body: Uint8Array): Result<StreamFrame, string> {

@@ -12,6 +12,7 @@ import {
 import { HALF_CLOSE_TIMEOUT_LABEL, parseIngressOptions } from "@skein/common/model/ingress-options";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { UPDATE_STANDBY_MS_MAX } from "../../limits.ts";
+import { DRAIN_TIMEOUT_LABEL } from "../../store/drain-timeout.ts";
 import {
   NODE_WAIT_LABEL,
   VOLUME_PLACEMENT_LABEL,
@@ -46,7 +47,13 @@ const LABEL_VALUES: Readonly<Record<string, readonly string[]>> = {
   [VOLUME_SHARING_LABEL]: ["exclusive", "shared"],
 };
 
-const DURATION_LABELS = [DEADLINE_LABEL, STANDBY_LABEL, NODE_WAIT_LABEL, HALF_CLOSE_TIMEOUT_LABEL];
+const DURATION_LABELS = [
+  DEADLINE_LABEL,
+  STANDBY_LABEL,
+  NODE_WAIT_LABEL,
+  HALF_CLOSE_TIMEOUT_LABEL,
+  DRAIN_TIMEOUT_LABEL,
+];
 const INGRESS_DURATION_LABELS = ["skein.lb.slow-start", "skein.http.answer-within"];
 
 /** The labels with their durations in the stored form. Inspect still shows what the client sent. */

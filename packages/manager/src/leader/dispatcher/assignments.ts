@@ -27,6 +27,7 @@ import { type Instant, later } from "@skein/common/time";
 import { encode } from "@skein/common/wire/codec";
 import type { Assignment, MessageToWorker, TaskReport } from "@skein/common/wire/dispatch-messages";
 import { STOP_GRACE_MS_DEFAULT } from "../../limits.ts";
+import { resolveDrainTimeoutMs } from "../../store/drain-timeout.ts";
 import { supportsFallbacks } from "../../store/fallback.ts";
 import type { SecretDecryptor } from "../../store/open-secret.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
@@ -212,7 +213,12 @@ function buildAssignment(view: ClusterView, task: Task, node: Node): Assignment 
   if (isWanted) return assignment;
   const stopGraceMs = resolveStopGraceMs(view, task);
   const isLonger = stopGraceMs > (task.spec.process.stopGraceMs ?? STOP_GRACE_MS_DEFAULT);
-  return { ...withoutSpec(assignment), ...(isLonger ? { stopGraceMs } : {}) };
+  const drainTimeoutMs = isTerminal(task.status.state) ? 0 : resolveDrainTimeoutMs(view, task);
+  return {
+    ...withoutSpec(assignment),
+    ...(isLonger ? { stopGraceMs } : {}),
+    ...(drainTimeoutMs > 0 ? { drainTimeoutMs } : {}),
+  };
 }
 
 /**

@@ -6,6 +6,7 @@ import { addStoreTime, type StoreTime } from "@skein/common/time";
 import { STOP_REPORT_MS_MAX } from "../../limits.ts";
 import type { CommandOf } from "../../store/command.ts";
 import type { ControllerContext } from "../../store/decision.ts";
+import { resolveDrainTimeoutMs } from "../../store/drain-timeout.ts";
 import { isFallbackTask } from "../../store/fallback.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
 import { isTaskLive, isTaskWanted } from "./slot-state.ts";
@@ -58,11 +59,11 @@ export function waitForPredecessors(
   before: readonly (Task | undefined)[],
 ): { readonly startAt?: StoreTime } {
   if (getUpdateConfig(service).order !== "stop-first") return {};
-  const graces = before.flatMap((task) =>
+  const stopTimes = before.flatMap((task) =>
     task !== undefined && isTaskLive(view, task) && !isFallbackTask(task)
-      ? [resolveStopGraceMs(view, task)]
+      ? [resolveDrainTimeoutMs(view, task) + resolveStopGraceMs(view, task)]
       : [],
   );
-  if (graces.length === 0) return {};
-  return { startAt: addStoreTime(now, Math.max(...graces) + STOP_REPORT_MS_MAX) };
+  if (stopTimes.length === 0) return {};
+  return { startAt: addStoreTime(now, Math.max(...stopTimes) + STOP_REPORT_MS_MAX) };
 }

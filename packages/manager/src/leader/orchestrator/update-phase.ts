@@ -9,9 +9,10 @@
 import type { TaskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import { hasWarningCode, type Task, type TaskStatus } from "@skein/common/model/task";
-import { TASK_STATES } from "@skein/common/model/task-state";
+import { isTerminal, TASK_STATES } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import {
+  STOP_REPORT_MS_MAX,
   UPDATE_PENDING_MS_MAX,
   UPDATE_ROTATION_MS_MAX,
   UPDATE_START_MS_MAX,
@@ -57,7 +58,7 @@ export function getUpdatePhase(
   if (isMoving) return { kind: "moving" };
   const isOver = TASK_STATES[task.status.state] > TASK_STATES.running;
   if (isOver || isServing(task)) return { kind: "settled", since: storeTime(task.stateSince) };
-  const until = getDeadline(service, task);
+  const until = storeTime(Math.max(getDeadline(service, task), getHeldDeadline(state, task)));
   if (until > now) return { kind: "waiting", until };
   // A task that got stuck in an earlier attempt is replaced when the user resends the update.
   return isCurrentAttempt(service, task) ? { kind: "failed", taskId: task.id } : { kind: "stale" };
@@ -99,6 +100,18 @@ function isMonitored(service: Service, { runningSince, stateSince }: Task): bool
 
 function getDeadline(service: Service, task: Task): StoreTime {
   return storeTime(task.stateSince + getTimeoutMs(service, task));
+}
+
+/**
+ * A held task cannot start while its predecessor finishes its requests and stops, nor get a node if
+ * it needs that task's port or resources. Returns 0 for a task that was not held.
+ */
+function getHeldDeadline({ slot, others }: SlotState, { status }: Task): number {
+  const { startAt, failures } = slot;
+  if (startAt === undefined || failures > 0) return 0;
+  if (TASK_STATES[status.state] > TASK_STATES.ready) return 0;
+  const ends = others().map((task) => (isTerminal(task.status.state) ? task.stateSince : startAt));
+  return Math.min(startAt, Math.max(0, ...ends)) + STOP_REPORT_MS_MAX;
 }
 
 /** How long a task may be in its state before the update has failed (O8). */

@@ -82,9 +82,13 @@ export class DataPlaneHost {
       },
       submit: (input: DataPlaneInput): void => this.#driver.submit(input),
     };
-    this.#dialer = new StreamDialer(network, clock, (nodeId, responds) => {
-      this.#driver.submit({ kind: responds ? "node-answers" : "node-silent", nodeId });
-      this.#reportUnreachable();
+    const plane = new DataPlane(config.nodeId);
+    this.#dialer = new StreamDialer(network, clock, {
+      liveness: (nodeId, responds) => {
+        this.#driver.submit({ kind: responds ? "node-answers" : "node-silent", nodeId });
+        this.#reportUnreachable();
+      },
+      countRequests: (taskId) => plane.openRequests(taskId),
     });
     const { address } = config;
     this.#extension = options.extension ?? {};
@@ -101,7 +105,7 @@ export class DataPlaneHost {
     this.#streams = new StreamServer({ tcp, connectUdp, ...shared });
     this.#metrics = new DataPlaneMetrics(metrics);
     this.#driver = new StateMachineDriver(
-      new DataPlane(config.nodeId),
+      plane,
       { timing: () => "now", perform: (effect) => this.#perform(effect) },
       options.clock,
     );
@@ -204,6 +208,8 @@ export class DataPlaneHost {
         return this.#streams.relay(effect);
       case "refuse-stream":
         return this.#streams.reject(effect.id, effect.code, effect.reason);
+      case "ask-requests":
+        return this.#streams.askRequests(effect.link, effect.taskId);
       case "report":
         return this.#report(effect);
       case "shut":

@@ -1,17 +1,17 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { clusterId, nodeId } from "@skein/common/ids";
+import { clusterId, nodeId, taskId } from "@skein/common/ids";
 import type { Link } from "@skein/common/io/network";
 import { expect } from "chai";
 import { decodeStreamMessage } from "../stream-batch.ts";
 import { decodeStreamFrame, encodeStreamFrame } from "../stream-frame.ts";
-import { MuxLink } from "./mux-link.ts";
+import { type MuxEvents, MuxLink } from "./mux-link.ts";
 
 const ignore = (): void => undefined;
 const PING = encodeStreamFrame(0, { kind: "ping" });
 const PONG = encodeStreamFrame(0, { kind: "pong" });
 
 /** `sent` ends the turn, and returns its messages. */
-async function open() {
+async function open(events: Partial<MuxEvents> = {}) {
   const messages: Uint8Array[] = [];
   const link: Link = {
     peer: { nodeId: nodeId("n"), role: "worker", clusterId: clusterId("c") },
@@ -22,7 +22,7 @@ async function open() {
     resume: ignore,
     close: (reason) => expect.fail(reason),
   };
-  const mux = new MuxLink(link, { open: ignore, idle: ignore, alive: ignore });
+  const mux = new MuxLink(link, { open: ignore, idle: ignore, alive: ignore, ...events });
   const sent = () => nextTurn().then(() => messages.splice(0));
   return { mux, sent, announcement: await sent() };
 }
@@ -39,6 +39,19 @@ describe("MuxLink", () => {
     for (const bytes of announcement) mux.message(bytes);
     const value = [1, 2].map((stream) => ({ stream, frame: { kind: "data", payload: "hello" } }));
     expect((await sendTwo()).map(decodeStreamMessage)).to.deep.equal([{ ok: true, value }]);
+  });
+
+  it("asks for open requests with a frame that older nodes know, and gets the answer", async () => {
+    const answers: unknown[] = [];
+    const asker = await open({ requests: (...answer) => answers.push(answer) });
+    const peer = await open({ countRequests: (task) => (task === "t1" ? 3 : 0) });
+    asker.mux.askRequests(taskId("t1"));
+    const question = await asker.sent();
+    const refused = { kind: "refused", code: "draining", reason: "t1" } as const;
+    expect(question).to.deep.equal([encodeStreamFrame(0, refused)]);
+    for (const bytes of question) peer.mux.message(bytes);
+    for (const bytes of await peer.sent()) asker.mux.message(bytes);
+    expect(answers).to.deep.equal([["t1", 3]]);
   });
 
   it("counts a frame as a sign of life only in the turn in which it arrived", async () => {

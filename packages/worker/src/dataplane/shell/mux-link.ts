@@ -1,4 +1,5 @@
 /** Either end of a `/stream` link. Dispatches frames to streams and enforces the link's budget. */
+import { type TaskId, taskId } from "@skein/common/ids";
 import type { Link } from "@skein/common/io/network";
 import { LinkFlowWindow } from "../link-budget.ts";
 import { decodeStreamMessage, StreamMessageWriter } from "../stream-batch.ts";
@@ -22,6 +23,10 @@ export interface MuxEvents {
   alive(): void;
   /** The other end wants new streams to take a new link. */
   retiring?(): void;
+  /** The other end has called `askRequests`. Returns the answer. */
+  countRequests?(task: TaskId): number;
+  /** The answer to `askRequests`. */
+  requests?(task: TaskId, count: number): void;
 }
 
 export class MuxLink {
@@ -105,6 +110,11 @@ export class MuxLink {
     this.send(0, { kind: "end" });
   }
 
+  /** Asks for the peer's open requests to a task. Older nodes ignore it, as they do `retire`. */
+  askRequests(task: TaskId): void {
+    this.send(0, { kind: "refused", code: "draining", reason: task });
+  }
+
   close(reason: string): void {
     this.#isClosed = true;
     this.#flush();
@@ -124,15 +134,28 @@ export class MuxLink {
     this.#events.retiring?.();
   }
 
+  #answerRequests(task: TaskId): void {
+    const count = this.#events.countRequests?.(task);
+    if (count !== undefined) this.send(0, { kind: "requests", taskId: task, count });
+  }
+
   #dispatch(stream: number, frame: StreamFrame): void {
     if (frame.kind === "data") this.#acknowledge(STREAM_HEAD_BYTES + frame.payload.length);
     if (frame.kind === "open") this.#events.open(stream, frame);
     else if (frame.kind === "got") this.#onAck(frame.bytes);
     else if (frame.kind === "ping") this.send(0, { kind: "pong" });
     else if (frame.kind === "pong") this.#isPingPending = false;
-    else if (frame.kind === "end" && stream === 0) this.#retiring();
-    else if (frame.kind === "accepted" && stream === 0) this.#unsent.usesBatches = true;
+    else if (frame.kind === "requests") this.#events.requests?.(frame.taskId, frame.count);
+    else if (stream === 0) this.#dispatchToLink(frame);
     else this.#streams.get(stream)?.frame(frame);
+  }
+
+  #dispatchToLink(frame: StreamFrame): void {
+    if (frame.kind === "end") this.#retiring();
+    else if (frame.kind === "accepted") this.#unsent.usesBatches = true;
+    else if (frame.kind === "refused" && frame.code === "draining") {
+      this.#answerRequests(taskId(frame.reason));
+    }
   }
 
   #scheduleTurnEnd(): void {

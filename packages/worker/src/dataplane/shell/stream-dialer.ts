@@ -3,7 +3,7 @@
  * New streams to a node share a dial in progress, so a burst of clients does not cause a burst of
  * handshakes.
  */
-import type { NodeId } from "@skein/common/ids";
+import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Link, LinkReceiver, Network } from "@skein/common/io/network";
 import { CONNECT_TIMEOUT_MS } from "../../limits.ts";
@@ -29,6 +29,13 @@ export interface StreamLinkRequest {
   failed(reason: string): void;
 }
 
+export interface StreamDialerEvents {
+  /** A linked node stops responding, or responds again. */
+  liveness(node: NodeId, responds: boolean): void;
+  /** A linked node asks for this node's open HTTP requests to one of its tasks. */
+  countRequests(task: TaskId): number;
+}
+
 export class StreamDialer {
   readonly #network: Network;
   readonly #clock: Clock;
@@ -37,19 +44,14 @@ export class StreamDialer {
   #nextLink = 0;
   #shut = false;
 
-  readonly #onLiveness: (node: NodeId, responds: boolean) => void;
+  readonly #events: StreamDialerEvents;
   readonly #silent = new Set<NodeId>();
   #watched: ReadonlySet<NodeId> = new Set();
 
-  /** `onLiveness` is called when a linked node stops responding, or responds again. */
-  constructor(
-    network: Network,
-    clock: Clock,
-    onLiveness: (node: NodeId, responds: boolean) => void,
-  ) {
+  constructor(network: Network, clock: Clock, events: StreamDialerEvents) {
     this.#network = network;
     this.#clock = clock;
-    this.#onLiveness = onLiveness;
+    this.#events = events;
   }
 
   /** Requests a link to the node, dialling if necessary. Returns a function that cancels. */
@@ -106,7 +108,7 @@ export class StreamDialer {
     if (responds === !this.#silent.has(nodeId)) return;
     if (responds) this.#silent.delete(nodeId);
     else this.#silent.add(nodeId);
-    this.#onLiveness(nodeId, responds);
+    this.#events.liveness(nodeId, responds);
   }
 
   /** Redials a silent or watched node. It may get no traffic that would show its state. */
@@ -129,6 +131,7 @@ export class StreamDialer {
         if (this.#needsLink(target)) this.#scheduleRedial(key, target);
       },
       responsive: (responds) => this.#setResponsive(target, responds),
+      countRequests: (task) => this.#events.countRequests(task),
     });
     this.#links.set(key, [...(this.#links.get(key) ?? []), link]);
     link.dial(this.#network, target);
@@ -149,6 +152,7 @@ function peerKey({ dataAddress, nodeId }: DataPlanePeer): string {
 interface LinkEvents {
   forget(): void;
   responsive(responds: boolean): void;
+  countRequests(task: TaskId): number;
 }
 
 const STREAM_NUMBER_MAX = 2 ** 32 - 1;
@@ -195,6 +199,7 @@ class DialledLink implements LinkReceiver {
       idle: () => this.#startIdleTimer(),
       alive: () => this.#onAlive(),
       retiring: () => this.#events.forget(),
+      countRequests: (task) => this.#events.countRequests(task),
     });
     this.#mux = mux;
     this.#events.responsive(true);

@@ -2,6 +2,7 @@
  * Serves `/stream`, by which other nodes reach this node's tasks. The state machine admits each
  * stream, and this file forwards its bytes.
  */
+import type { TaskId } from "@skein/common/ids";
 import type { Link, LinkAcceptor, LinkReceiver } from "@skein/common/io/network";
 import type { DataPlaneEffect, DataPlaneInput } from "../dataplane.ts";
 import type { StreamErrorCode, StreamFrame } from "../stream-frame.ts";
@@ -22,7 +23,7 @@ export interface StreamServerOptions {
 
 export class StreamServer {
   readonly #options: StreamServerOptions;
-  readonly #links = new Set<MuxLink>();
+  readonly #links = new Map<number, MuxLink>();
   readonly #streams = new Map<number, ServedStream>();
   #isRefusing = false;
 
@@ -31,7 +32,13 @@ export class StreamServer {
   }
 
   /** Accepts links on `/stream`. Every node of the cluster may open one. */
-  readonly accept: LinkAcceptor = () => new ServedLink((link) => this.#opened(link), this.#links);
+  readonly accept: LinkAcceptor = () => {
+    const id = this.#options.nextId();
+    return new ServedLink(
+      (link) => this.#opened(id, link),
+      () => this.#links.delete(id),
+    );
+  };
 
   relay({ id, address, port, transport }: Relay): void {
     const stream = this.#streams.get(id);
@@ -42,6 +49,10 @@ export class StreamServer {
 
   reject(id: number, code: StreamErrorCode, reason: string): void {
     this.#streams.get(id)?.reject(code, reason);
+  }
+
+  askRequests(link: number, taskId: TaskId): void {
+    this.#links.get(link)?.askRequests(taskId);
   }
 
   connections(): number {
@@ -59,25 +70,28 @@ export class StreamServer {
   }
 
   retire(): void {
-    for (const link of this.#links) link.retire();
+    for (const link of this.#links.values()) link.retire();
   }
 
   shut(): void {
-    for (const link of this.#links) link.close("the data plane is shutting down");
+    for (const link of this.#links.values()) link.close("the data plane is shutting down");
     for (const stream of this.#streams.values()) stream.linkClosed("shut");
   }
 
-  #opened(link: Link): MuxLink {
+  #opened(id: number, link: Link): MuxLink {
     const mux: MuxLink = new MuxLink(link, {
-      open: (stream, request) => this.#open(mux, stream, request),
+      open: (stream, request) => this.#open({ mux, link: id }, stream, request),
+      requests: (taskId, count) =>
+        this.#options.submit({ kind: "link-requests", link: id, taskId, count }),
       idle: () => undefined,
       alive: () => undefined,
     });
+    this.#links.set(id, mux);
     return mux;
   }
 
   #open(
-    mux: MuxLink,
+    { mux, link }: { readonly mux: MuxLink; readonly link: number },
     stream: number,
     { taskId, port, transport }: Extract<StreamFrame, { kind: "open" }>,
   ): void {
@@ -90,23 +104,22 @@ export class StreamServer {
       if (this.#streams.delete(id)) this.#options.submit({ kind: "stream-closed", id });
     };
     this.#streams.set(id, new ServedStream(mux, stream, ended));
-    this.#options.submit({ kind: "stream", id, taskId, port, transport });
+    this.#options.submit({ kind: "stream", id, link, taskId, port, transport });
   }
 }
 
 class ServedLink implements LinkReceiver {
   readonly #start: (link: Link) => MuxLink;
-  readonly #links: Set<MuxLink>;
+  readonly #ended: () => void;
   #mux: MuxLink | undefined;
 
-  constructor(start: (link: Link) => MuxLink, links: Set<MuxLink>) {
+  constructor(start: (link: Link) => MuxLink, ended: () => void) {
     this.#start = start;
-    this.#links = links;
+    this.#ended = ended;
   }
 
   opened(link: Link): void {
     this.#mux = this.#start(link);
-    this.#links.add(this.#mux);
   }
 
   message(bytes: Uint8Array): void {
@@ -115,7 +128,7 @@ class ServedLink implements LinkReceiver {
 
   closed(end: { readonly reason: string }): void {
     if (this.#mux === undefined) return;
-    this.#links.delete(this.#mux);
+    this.#ended();
     this.#mux.closed(end.reason);
   }
 }
