@@ -229,7 +229,7 @@ export class FakeCluster {
       findResult: (request) => store.requests.find(request),
       snapshot: () => store.snapshotSlices(),
       changes: () => store.changes(),
-      storeNow: () => store.view.time,
+      storeNow: () => storeTime(Math.round(performance.now() - this.#time)),
       watch: (onChange) => ({ cancel: store.onChange(onChange) }),
     };
     const trust = this.#caServer(port);

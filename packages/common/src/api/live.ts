@@ -7,6 +7,7 @@ import { availabilitySchema, nodeStateSchema, roleSchema } from "../model/node.t
 import { taskStateSchema } from "../model/task-state.ts";
 import { count, type Decoded, flag, text } from "../schema.ts";
 import { jobSummarySchema } from "./job-summary.ts";
+import { rolloutSchema } from "./rollout.ts";
 
 /** Managers are named by their node's id. */
 const liveRaftSchema = v.object({
@@ -100,6 +101,8 @@ const liveServiceSchema = v.object({
   /** The start of the command line, if the image is `host`. For display: it is not quoted. */
   command: v.exactOptional(text),
   job: v.exactOptional(jobSummarySchema),
+  /** A manager of an earlier release omits it. */
+  rollout: v.exactOptional(rolloutSchema),
 });
 export type LiveService = Decoded<typeof liveServiceSchema>;
 

@@ -18,6 +18,8 @@ export const REDACTED_MEMBERS: ReadonlyMap<string, Redaction> = new Map([
   // The old and new value of a changed field, in a service's history.
   ["before", "all"],
   ["after", "all"],
+  // The digest of a spec would confirm a guess at a variable's value.
+  ["specDigests", "all"],
 ]);
 
 const KEY_LENGTH_MAX = 16;

@@ -3,6 +3,7 @@ import * as v from "valibot";
 import { apiClientSchema } from "../model/client.ts";
 import { count, type Decoded, shortText } from "../schema.ts";
 import { jobSummarySchema } from "./job-summary.ts";
+import { rolloutSchema, specDigestsSchema } from "./rollout.ts";
 import { clusterProblemSchema } from "./status-response.ts";
 
 /** `reason` is absent if the node would take the task. */
@@ -21,6 +22,9 @@ export const explainResponseSchema = v.object({
   serving: v.exactOptional(v.number()),
   problems: v.exactOptional(v.array(clusterProblemSchema)),
   job: v.exactOptional(jobSummarySchema),
+  /** Only for a service. A manager of an earlier release omits it and `specDigests`. */
+  rollout: v.exactOptional(rolloutSchema),
+  specDigests: v.exactOptional(specDigestsSchema),
 });
 export type ExplainResponse = Decoded<typeof explainResponseSchema>;
 
@@ -207,5 +211,7 @@ export const deployedStackSchema = v.looseObject({
   ...stackChangesSchema.entries,
   Ignored: v.array(v.object({ Path: v.string(), Reason: v.string() })),
   Warnings: v.array(v.string()),
+  /** Of each service's requested spec, or null for its removal. Earlier releases omit it. */
+  SpecDigests: v.exactOptional(v.record(v.string(), v.nullable(v.string()))),
 });
 export type DeployedStack = Decoded<typeof deployedStackSchema>;

@@ -17,6 +17,7 @@ import { ok } from "@skein/common/result";
 import type { StoreTime } from "@skein/common/time";
 import { explainDomains } from "../../acme/problems.ts";
 import { nextCronTime, parseCron } from "../../leader/orchestrator/cron-schedule.ts";
+import { getRollout } from "../../leader/orchestrator/rollout.ts";
 import { isServing, listSlotStates, type SlotState } from "../../leader/orchestrator/slot-state.ts";
 import { getUpdatePhase } from "../../leader/orchestrator/update-phase.ts";
 import { isReservationInEffect } from "../../leader/scheduler/availability.ts";
@@ -27,6 +28,7 @@ import { findVolumeProblem } from "../../volumes/problems.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { resolveNode, resolveService, resolveTask } from "../resolve.ts";
 import { countServiceTasks } from "../services.ts";
+import { listSpecDigests } from "../spec-digests.ts";
 import { describeJob } from "../status/job-summary.ts";
 import { describeUpdateStatus, findServiceProblems } from "../status/service-problems.ts";
 import { explainMissingTasks } from "../status/unavailable-nodes.ts";
@@ -195,7 +197,8 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
   for (const state of states) {
     const { kind } = getUpdatePhase({ view, now, wall: 0, newId: () => "" }, service, state);
     const name = `${service.spec.name}.${state.slot.pinnedTo ?? state.slot.slot}`;
-    phases.set(kind, [...(phases.get(kind) ?? []), name]);
+    const names = phases.get(kind) ?? [];
+    if (names.length < NAMES_MAX) phases.set(kind, [...names, name]);
   }
   const problems = states.flatMap((state) => {
     const volume = state.task === undefined ? undefined : findVolumeProblem(view, state.task);
@@ -219,7 +222,7 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
       ...explainDomains(view, service, context.wall),
       ...(update?.state === "updating" || update?.state === "rollback_started"
         ? [...phases].flatMap(([kind, names]) =>
-            kind === "settled" ? [] : [`${kind}: ${names.slice(0, NAMES_MAX).join(", ")}`],
+            kind === "settled" ? [] : [`${kind}: ${names.join(", ")}`],
           )
         : []),
       ...[...new Set(problems)].slice(0, NAMES_MAX),
@@ -228,6 +231,8 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
     serving: states.filter(({ task }) => task !== undefined && isServing(task)).length,
     problems: [...findServiceProblems(view, service, now), ...missing],
     ...describeJob(view, service, context.wall),
+    rollout: getRollout(view, service, now),
+    specDigests: listSpecDigests(service),
   };
 }
 

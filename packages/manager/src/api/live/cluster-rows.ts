@@ -1,11 +1,15 @@
 /** Summary rows of nodes, services and tasks for the live stream: all at first, then changes. */
 
 import type { LiveNode, LiveService, LiveStreamLine, LiveTask } from "@skein/common/api/live";
+import type { Rollout } from "@skein/common/api/rollout";
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { type NodeId, nodeId, type ServiceId, serviceId } from "@skein/common/ids";
 import { isNodeReserved } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import { type Slot, slotKey, type Task, taskName } from "@skein/common/model/task";
+import type { StoreTime } from "@skein/common/time";
+import { getRollout } from "../../leader/orchestrator/rollout.ts";
+import { isDeepEqual } from "../../store/compare.ts";
 import { getDisplayError } from "../../store/display-text.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView, RowChange } from "../../store/view.ts";
@@ -16,14 +20,14 @@ import { listUnreachableTasks } from "../status/unreachable-tasks.ts";
 
 type Rows = Pick<LiveStreamLine, "nodes" | "services" | "tasks">;
 
-export function buildAllLiveRows(view: ClusterView): Rows {
+export function buildAllLiveRows(view: ClusterView, now: StoreTime = view.time): Rows {
   const services = view.services.list().map(({ id }) => id);
   return {
     nodes: buildRows(
       view.nodes.list().map(({ id }) => id),
       (id) => nodeRow(view, id),
     ),
-    services: buildRows(services, (id) => serviceRow(view, id)),
+    services: buildRows(services, (id) => serviceRow(view, id, now)),
     tasks: buildRows(
       view.slots.list().map(({ serviceId: id, slot }) => slotKey(id, slot)),
       (key) => taskRow(view, key),
@@ -38,6 +42,13 @@ export class ChangedRowTracker {
   readonly #slots = new Set<string>();
   /** The nodes of changed tasks. */
   readonly #hosts = new Set<NodeId>();
+  /** Open rollouts as they were last sent. Time or another service can change them. */
+  readonly #rollouts = new Map<ServiceId, Rollout>();
+
+  /** Returns every row. Later calls of `take` return the changes. */
+  takeAll(view: ClusterView, now: StoreTime = view.time): Rows {
+    return this.#rememberRollouts(buildAllLiveRows(view, now));
+  }
 
   get size(): number {
     return this.#nodes.size + this.#services.size + this.#slots.size;
@@ -57,20 +68,33 @@ export class ChangedRowTracker {
   }
 
   /** Returns the touched rows and clears the keys. Untouched tables are left out. */
-  take(view: ClusterView): Rows {
+  take(view: ClusterView, now: StoreTime = view.time): Rows {
     this.#addDependentRows(view);
+    for (const [id, sent] of this.#rollouts) {
+      const service = view.services.get(id);
+      if (service && !isDeepEqual(getRollout(view, service, now), sent)) this.#services.add(id);
+    }
     const rows: Rows = {
       ...(this.#nodes.size > 0 && {
         nodes: buildRows([...this.#nodes], (id) => nodeRow(view, id)),
       }),
       ...(this.#services.size > 0 && {
-        services: buildRows([...this.#services], (id) => serviceRow(view, id)),
+        services: buildRows([...this.#services], (id) => serviceRow(view, id, now)),
       }),
       ...(this.#slots.size > 0 && {
         tasks: buildRows([...this.#slots], (key) => taskRow(view, key)),
       }),
     };
     for (const keys of [this.#nodes, this.#services, this.#slots, this.#hosts]) keys.clear();
+    return this.#rememberRollouts(rows);
+  }
+
+  #rememberRollouts(rows: Rows): Rows {
+    for (const [id, row] of Object.entries(rows.services ?? {})) {
+      const rollout = row?.rollout;
+      if (rollout && rollout.state !== "complete") this.#rollouts.set(serviceId(id), rollout);
+      else this.#rollouts.delete(serviceId(id));
+    }
     return rows;
   }
 
@@ -107,7 +131,7 @@ function nodeRow(view: ClusterView, id: NodeId): LiveNode | null {
   return { name: nodeName(node), role, address, state, availability, at, ...reserved, ...tasks };
 }
 
-function serviceRow(view: ClusterView, id: ServiceId): LiveService | null {
+function serviceRow(view: ClusterView, id: ServiceId, now: StoreTime): LiveService | null {
   const service: Service | undefined = view.services.get(id);
   if (service === undefined || service.removed === true) return null;
   const { spec, ports, updateStatus, specIndex: version, taskIndex: taskVersion } = service;
@@ -126,6 +150,7 @@ function serviceRow(view: ClusterView, id: ServiceId): LiveService | null {
     ...(isHostImage(image) && { command: shortenCommand([...command, ...args].join(" ")) }),
     ...(stack !== undefined && { stack }),
     ...describeJob(view, service, service.updatedAt),
+    rollout: getRollout(view, service, now),
     ...(updateStatus && {
       update: { state: updateStatus.state, message: updateStatus.message },
     }),

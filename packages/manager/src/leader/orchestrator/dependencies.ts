@@ -14,12 +14,11 @@ import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/servi
 import type { Task } from "@skein/common/model/task";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
-import { isTaskUpToDate } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { findNextNodeDeadline } from "./job-policy.ts";
 import { summarizeJobRun } from "./job-run.ts";
+import { getSlotsRollout } from "./rollout-spec.ts";
 import { listBlockingJobTasks } from "./running-jobs.ts";
-import { isTaskLive, isUnhealthy, listSlotStates } from "./slot-state.ts";
 import { isRollback } from "./update-config.ts";
 
 export interface Dependency {
@@ -114,24 +113,14 @@ function checkCompleted(view: ClusterView, service: Service): UnmetDependency | 
 }
 
 function checkHealthy(view: ClusterView, service: Service): UnmetDependency | undefined {
-  const { name, mode } = service.spec;
-  const tasks = listSlotStates(view, service).flatMap(({ task }) => task ?? []);
-  // A global service keeps its slot on a node that is down, and must not block every release.
-  const expected = tasks.filter(
-    (task) => task.nodeId === undefined || view.nodes.get(task.nodeId)?.status.state !== "down",
-  );
-  const healthy = tasks
-    .filter((task) => task.desired === "running" && task.status.state === "running")
-    .filter((task) => isTaskLive(view, task) && !isUnhealthy(task))
-    .filter((task) => task.taskIndex === service.taskIndex || isTaskUpToDate(view, service, task));
-  const needed = mode.kind === "replicated" ? mode.replicas : expected.length;
-  const state = service.updateStatus?.state;
-  if (healthy.length >= needed && healthy.length > 0) {
-    // Until its monitor period is over, the update may still be rolled back.
-    return state === "updating" ? { name, text: `${name} to finish its update` } : undefined;
-  }
-  if (state === "paused") return fail(name, "has a paused update");
-  return { name, text: `${name} to be healthy (${healthy.length} of ${needed})` };
+  const { name } = service.spec;
+  const { state, cause, ready, desired } = getSlotsRollout(view, service).rollout;
+  if (state === "complete" && ready > 0) return undefined;
+  if (cause === "update-paused") return fail(name, "has a paused update");
+  // Until its monitor period is over, the update may still be rolled back.
+  if (cause === "updating" && ready >= desired)
+    return { name, text: `${name} to finish its update` };
+  return { name, text: `${name} to be healthy (${ready} of ${desired})` };
 }
 
 function fail(name: string, what: string): UnmetDependency {

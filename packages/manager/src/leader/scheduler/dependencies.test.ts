@@ -32,7 +32,12 @@ function run(bench: Bench, slots: Readonly<Record<number, string>>, service = "d
   bench.run(fillSlots(bench.store, service, slots));
   for (const task of Object.values(slots)) {
     bench.run(assign(task, "n1"));
-    bench.run(report(task, "n1", "running"));
+    const running = report(task, "n1", "running");
+    const items = running.items.map((item) => ({
+      ...item,
+      status: { ...item.status, inRotation: true },
+    }));
+    bench.run({ ...running, items });
   }
 }
 

@@ -9,7 +9,7 @@ import type { ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LiveRaftEvent, LiveStreamLine } from "@skein/common/api/live";
 import { errorReply } from "@skein/common/system/http/reply";
-import { buildAllLiveRows, ChangedRowTracker } from "../../live/cluster-rows.ts";
+import { ChangedRowTracker } from "../../live/cluster-rows.ts";
 import { LIVE_WATCHERS_MAX } from "../../live/limits.ts";
 import { RaftLogTailer } from "../../live/log-follower.ts";
 import { type RaftObserver, toLiveRaftStatus } from "../../live/raft-watch.ts";
@@ -128,7 +128,8 @@ class LiveStream {
 
   run(since: number, withRows: boolean): void {
     const before = this.#raft.eventsAfter(0).filter(({ at }) => at >= since);
-    const rows = withRows ? buildAllLiveRows(this.#backend.view) : {};
+    const { view } = this.#backend;
+    const rows = withRows ? this.#changedRows.takeAll(view, this.#backend.storeNow()) : {};
     this.#write({ whole: true, ...this.#raftUpdate(before), ...rows });
     const changes =
       withRows &&
@@ -184,7 +185,8 @@ class LiveStream {
     this.#isWaiting = false;
     const events = this.#raft.eventsAfter(this.#seen);
     this.#seen = this.#raft.count;
-    const line = { ...this.#raftUpdate(events), ...this.#changedRows.take(this.#backend.view) };
+    const rows = this.#changedRows.take(this.#backend.view, this.#backend.storeNow());
+    const line = { ...this.#raftUpdate(events), ...rows };
     if (Object.keys(line).length > 0 || this.#untilHeartbeatMs() === 0) this.#write(line);
     this.#isDirty = false;
     this.#wait(this.#untilHeartbeatMs());

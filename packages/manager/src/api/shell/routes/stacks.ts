@@ -12,6 +12,7 @@ import { encode } from "@skein/common/wire/codec";
 import type { CommandOf } from "../../../store/command.ts";
 import { readImageVolumeWarnings } from "../../../volumes/shell/image-warnings.ts";
 import { listPortWrites, validatePortLimit } from "../../port-limit.ts";
+import { listDeployedDigests } from "../../spec-digests.ts";
 import { planStackDeployment, planStackRemoval, type StackDeployment } from "../../stack/deploy.ts";
 import { listStacks, stackToJson } from "../../stack/list.ts";
 import {
@@ -108,10 +109,12 @@ async function deploy(
   const deployment = planStackDeployment(stackRequest, buildContext(backend));
   if (!deployment.ok) return { kind: "error", error: deployment.error };
   const { command, newPorts } = deployment.value;
+  // Taken with the plan: after the write, the store may show another client's change already.
+  let SpecDigests = listDeployedDigests(backend.view, deployment.value);
   const done = async (): Promise<Reply> => {
     const deployed = deploymentToJson(backend, stackRequest, deployment.value);
     const more = await readImageVolumeWarnings(backend.images, listWrittenSpecs(command));
-    return json({ ...deployed, Warnings: [...deployed.Warnings, ...more] });
+    return json({ ...deployed, Warnings: [...deployed.Warnings, ...more], SpecDigests });
   };
   if (command === undefined) return done();
   const verb = stackRequest.revision === undefined ? "deploy" : "roll back";
@@ -128,6 +131,7 @@ async function deploy(
     const rest = orThrow(
       ahead.value ? planStackDeployment(stackRequest, buildContext(backend)) : deployment,
     );
+    if (ahead.value) SpecDigests = listDeployedDigests(backend.view, rest);
     if (rest.command === undefined) return done();
     const written = await proposeWrite(backend, request, { command: rest.command, operation });
     return written.ok ? done() : written.error;

@@ -1,0 +1,195 @@
+/**
+ * The rollout of the spec in force, from the service's own slots (rollout.ts). The result does not
+ * depend on the time or on other services, so it is cached until the service's rows change.
+ */
+import type { SpecRollout } from "@skein/common/api/rollout";
+import { taskId } from "@skein/common/ids";
+import { findFailedTask, type Service, type UpdateStatus } from "@skein/common/model/service";
+import { getJobSchedule } from "@skein/common/model/service-mode";
+import { type Task, taskName } from "@skein/common/model/task";
+import { getDisplayError } from "../../store/display-text.ts";
+import { isTaskUpToDate } from "../../store/task-version.ts";
+import { isAwaitingCutover } from "../../store/traffic.ts";
+import type { ClusterView } from "../../store/view.ts";
+import { findMisplacedTasks } from "./enforce.ts";
+import { summarizeJobRun } from "./job-run.ts";
+import { findIneligibleSlots, findNodesWithoutSlot } from "./node-slots.ts";
+import {
+  checkNodeDown,
+  getSlotRollout,
+  type RolloutObstacle,
+  SLOT_IN_PROGRESS,
+  type SlotRollout,
+} from "./rollout-slot.ts";
+import { isServing, listSlotStates, type SlotState } from "./slot-state.ts";
+
+export interface SlotsRollout {
+  readonly rollout: SpecRollout;
+  /** When complete: the store time from which every task has run long enough to be trusted. */
+  readonly steadyAt?: number;
+  /** When progressing: the store time from which it is blocked, unless something changes. */
+  readonly until?: number;
+}
+
+/** The store returns the same row and list objects until they change. */
+const cache = new WeakMap<Service, { inputs: readonly unknown[]; result: SlotsRollout }>();
+
+export function getSlotsRollout(view: ClusterView, service: Service): SlotsRollout {
+  const { id } = service;
+  const inputs = [
+    view.slotsOfService(id),
+    view.tasksOfService(id),
+    view.nodes.list(),
+    view.cluster,
+  ];
+  const known = cache.get(service);
+  if (known?.inputs.every((input, at) => input === inputs[at])) return known.result;
+  const result = service.job === undefined ? checkService(view, service) : checkJob(view, service);
+  cache.set(service, { inputs, result });
+  return result;
+}
+
+const NO_NODE: SlotRollout = {
+  state: "blocked",
+  why: { cause: "no-node", reason: "no node is available for it" },
+};
+
+function checkService(view: ClusterView, service: Service): SlotsRollout {
+  const { states, desired, pending } = listDesiredSlots(view, service);
+  const hasSpec = createSpecTest(view, service);
+  const misplaced = new Set(findMisplacedTasks(view, service).map((item) => item.taskId));
+  let hasOldTask = false;
+  const slots = states.map((state) => {
+    const { task } = state;
+    if (task === undefined) return SLOT_IN_PROGRESS;
+    if (!hasSpec(task)) {
+      hasOldTask = true;
+      return checkNodeDown(view, task) ?? SLOT_IN_PROGRESS;
+    }
+    return misplaced.has(task.id) ? SLOT_IN_PROGRESS : getSlotRollout(view, service, state);
+  });
+  const counts = countSlots(slots, desired);
+  const { updateStatus: status } = service;
+  if (status?.state === "paused" || status?.state === "rollback_paused") {
+    const cause = status.state === "paused" ? "update-paused" : "rollback-paused";
+    return {
+      rollout: { state: "failed", ...counts, cause, ...describeFailedUpdate(view, status) },
+    };
+  }
+  const isRunning = status?.state === "updating" || status?.state === "rollback_started";
+  if (!isRunning && !hasOldTask && !isAwaitingCutover(service)) {
+    return combineSlots([...slots, ...pending], counts);
+  }
+  // The update decides what a failure means, and has a deadline for all but a node's return (O8).
+  const obstacles = slots.flatMap((slot) => (slot.state === "blocked" ? slot.why : []));
+  const lost = obstacles.find(({ cause }) => cause === "node-down");
+  if (lost !== undefined) return { rollout: { state: "blocked", ...counts, ...lost } };
+  const unplaced = obstacles.find(({ cause }) => cause === "no-node");
+  return { rollout: { state: "progressing", ...counts, cause: "updating", ...unplaced } };
+}
+
+interface DesiredSlots {
+  readonly states: readonly SlotState[];
+  readonly desired: number;
+  /** Stands for the slots that are yet to be added or removed. */
+  readonly pending: readonly SlotRollout[];
+}
+
+/** A global service keeps its slot on a node that is down, but a rollout does not wait for it. */
+function listDesiredSlots(view: ClusterView, service: Service): DesiredSlots {
+  const all = listSlotStates(view, service);
+  const { mode } = service.spec;
+  if (mode.kind === "replicated") {
+    const pending = all.length === mode.replicas ? [] : [SLOT_IN_PROGRESS];
+    return { states: all, desired: mode.replicas, pending };
+  }
+  const unfit = new Set(findIneligibleSlots(view, service, all));
+  const states = all
+    .filter((state) => !unfit.has(state))
+    .filter(({ slot }) => slot.pinnedTo && view.nodes.get(slot.pinnedTo)?.status.state !== "down");
+  const missing = findNodesWithoutSlot(view, service, all).length;
+  const desired = states.length + missing;
+  if (missing + unfit.size > 0) return { states, desired, pending: [SLOT_IN_PROGRESS] };
+  return { states, desired, pending: desired === 0 && all.length > 0 ? [NO_NODE] : [] };
+}
+
+/** A rollback keeps a serving task of an older version that equals the current one. */
+function createSpecTest(view: ClusterView, service: Service): (task: Task) => boolean {
+  // Comparing specs is slow, and the tasks of one version have the same.
+  const isEqual = new Map<number, boolean>();
+  return (task) => {
+    if (task.taskIndex === service.taskIndex) return true;
+    const known = isEqual.get(task.taskIndex) ?? isTaskUpToDate(view, service, task);
+    isEqual.set(task.taskIndex, known);
+    return known && isServing(task);
+  };
+}
+
+/** A schedule is the requested state of a scheduled job. Its runs are no rollouts. */
+function checkJob(view: ClusterView, service: Service): SlotsRollout {
+  const { mode } = service.spec;
+  const run = summarizeJobRun(view, service);
+  if (getJobSchedule(mode) !== undefined || run.state === "restored") {
+    return { rollout: { state: "complete", desired: 0, ready: 0, completed: 0 } };
+  }
+  const states = listSlotStates(view, service).filter(
+    ({ task }) => task !== undefined && task.iteration === service.job?.iteration,
+  );
+  const slots = states.map((state) => getSlotRollout(view, service, state));
+  const isGlobal = mode.kind === "global-job";
+  const missing = isGlobal ? findNodesWithoutSlot(view, service, states).length : 0;
+  const desired = isGlobal ? Math.max(1, states.length + missing) : run.total;
+  const counts = countSlots(slots, desired);
+  const [earlier] = run.awaited;
+  if (earlier !== undefined) {
+    const reason = `waiting for ${taskName(earlier)} of the earlier run to end`;
+    const why = { cause: "running-job", reason, taskId: earlier.id } as const;
+    return combineSlots([{ ...SLOT_IN_PROGRESS, why }], counts);
+  }
+  if (isGlobal && states.length + missing === 0) return combineSlots([NO_NODE], counts);
+  // Further slots wait for those that are open, so they are no progress of their own.
+  const isOpen = slots.some(({ state }) => state !== "completed");
+  const isChanging = missing > 0 || (!isOpen && states.length !== desired);
+  return combineSlots(isChanging ? [...slots, SLOT_IN_PROGRESS] : slots, counts);
+}
+
+type Counts = Pick<SpecRollout, "desired" | "ready" | "completed">;
+
+function countSlots(slots: readonly SlotRollout[], desired: number): Counts {
+  const count = (wanted: SlotRollout["state"]) =>
+    slots.reduce((sum, { state }) => sum + (state === wanted ? 1 : 0), 0);
+  return { desired, ready: count("ready"), completed: count("completed") };
+}
+
+/** One failed slot fails the rollout. It is blocked only when no slot makes progress. */
+function combineSlots(slots: readonly SlotRollout[], counts: Counts): SlotsRollout {
+  let steadyAt = 0;
+  let until: number | undefined;
+  let blocker: RolloutObstacle | undefined;
+  let awaited: RolloutObstacle | undefined;
+  for (const slot of slots) {
+    if (slot.state === "failed") return { rollout: { state: "failed", ...counts, ...slot.why } };
+    if (slot.state === "ready") steadyAt = Math.max(steadyAt, slot.steadyAt);
+    if (slot.state === "blocked") blocker ??= slot.why;
+    if (slot.state !== "progressing") continue;
+    until = Math.max(until ?? 0, slot.until);
+    awaited ??= slot.why;
+  }
+  if (until !== undefined) {
+    return { rollout: { state: "progressing", ...counts, ...(blocker ?? awaited) }, until };
+  }
+  if (blocker !== undefined) return { rollout: { state: "blocked", ...counts, ...blocker } };
+  return { rollout: { state: "complete", ...counts }, steadyAt };
+}
+
+/** Adds the error of the task that stopped an update to the update's message. */
+export function describeFailedUpdate(
+  view: ClusterView,
+  status: UpdateStatus,
+): Omit<RolloutObstacle, "cause"> {
+  const id = findFailedTask(status);
+  if (id === undefined) return { reason: status.message };
+  const task = view.tasks.get(taskId(id));
+  const error = task && (getDisplayError(task.status) ?? task.status.warning);
+  return { reason: `${status.message}${error === undefined ? "" : ` (${error})`}`, taskId: id };
+}
