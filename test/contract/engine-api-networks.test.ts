@@ -91,7 +91,6 @@ describe("engine-api: networks", () => {
     [{ Name: "a b" }, 400, "invalid network name"],
     [{ Name: "x", Driver: "macvlan" }, 501, "the driver macvlan is not supported"],
     [{ Name: "x", Driver: "bridge" }, 503, "worker is not responding"],
-    [{ Name: "x", Internal: true }, 501, "--internal"],
     [{ Name: "x", EnableIPv6: true }, 501, "loopback plane has no IPv6 (--ipv6)"],
     [{ Name: "x", IPAM: { Config: [{ Subnet: "fd00::/64" }] } }, 501, "requires --ipv6"],
     [{ Name: "x", Options: { mtu: "9000" } }, 501, "--opt mtu"],

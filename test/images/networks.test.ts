@@ -150,6 +150,31 @@ for (const uid of selectRows({ full: [NOBODY], long: [undefined] })) {
       expect(output).to.equal("fixedfixed1\n");
     });
 
+    it("keeps a container on its internal network, and publishes its port", async () => {
+      await cluster.skein("network", "create", "--internal", "inside");
+      const own = await findFreePort();
+      const run = (name: string, ...rest: readonly string[]) =>
+        cluster.skein("service", "create", "-d", `--name=${name}`, "--network=inside", ...rest);
+      const node = ["--workdir=/", "host", process.execPath, "-e", serving("both")];
+      const sealed = ["--constraint=node.hostname==worker-2", "--stop-grace-period=10ms", ...IMAGE];
+      await run("sealed", `--publish=127.0.0.1:${own}:80`, ...sealed, "sh", "-c", WEB);
+      await create("peer", "worker-1", "--network=inside", ...IMAGE, "sh", "-c", WEB);
+      await create("both", "worker-1", "--network=inside", ...node);
+      await run("open", ...node);
+
+      expect(await eventually("sealed.1", wget("peer", "both:8766"))).to.equal("1\nboth");
+      expect(await eventually("peer.1", wget("sealed"))).to.equal("1\n");
+      const lookup = "busybox nslookup -type=a outside.example 2>&1 || true";
+      expect(await shell("sealed.1", lookup)).to.match(/SERVFAIL|REFUSED/);
+      const served = await until(LIMIT_MS, "its port", () => fetch(`http://127.0.0.1:${own}/`));
+      expect(await served.text()).to.equal("1\n");
+      expect(await cluster.skein("service", "ls")).to.include(`127.0.0.1:${own}->80/tcp`);
+      await until(LIMIT_MS, "the plain process has its reason", async () =>
+        (await cluster.skein("service", "ps", "--no-trunc", "open")).includes("Use --own-network"),
+      );
+      await cluster.skein("service", "rm", "sealed", "peer", "both", "open");
+    });
+
     it("lets TCP and UDP out", async function () {
       if (OUTSIDE === undefined) this.skip();
       const server = createServer((_, response) => response.end("outside")).listen(0, OUTSIDE);

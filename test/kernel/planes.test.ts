@@ -311,6 +311,17 @@ for (const mode of selectRows({
       await first.request("DELETE /services/member");
     });
 
+    it("lets a health check call its own service, which then balances", async () => {
+      const check = `fetch("${toUrl("checked")}").then(() => process.exit())`;
+      const Healthcheck = { Test: ["CMD", process.execPath, "-e", check], StartPeriod: 3600e9 };
+      await createService("checked", ["front"], 2, { Healthcheck });
+      await until(DEADLINE_MS, "a task reaches both replicas", async () => {
+        const responses = await fetchMany("checked.1", toUrl("checked"), 2);
+        return responses.map(parseName).toSorted().join() === "checked.1,checked.2";
+      });
+      await first.request("DELETE /services/checked");
+    });
+
     it("isolates networks: addresses on another network are unreachable", async () => {
       const [, db = ""] = (await fetchFrom("db.1", toUrl(await findAddress("api")))).split(" ");
       expect(parseName(await fetchFrom("api.1", toUrl(db)))).to.equal("db.1");

@@ -27,6 +27,7 @@ export const PORTS = {
   task: 22,
   target: 3000,
   published: 8080,
+  private: 8081,
   open: 9001,
   closed: 9002,
   lo: 9003,
@@ -77,6 +78,8 @@ export class ReachCluster {
   readonly #pids = new Map<string, number>();
   readonly #addresses = new Map<string, string>();
   #build: Promise<unknown> | undefined;
+  /** An earlier release has no loopback ports, and no internal networks on the loopback plane. */
+  #isEarlier = false;
 
   constructor(plane: Plane) {
     this.#plane = plane;
@@ -88,8 +91,9 @@ export class ReachCluster {
     this.machines = [create(HOSTS.first), create(HOSTS.second)];
   }
 
-  async start(): Promise<void> {
+  async start({ isEarlier = false } = {}): Promise<void> {
     const [first, second] = this.machines;
+    this.#isEarlier = isEarlier;
     await this.#wire();
     await Promise.all([first.start(), second.start()]);
     expect((await first.init()).status).to.equal(200);
@@ -154,13 +158,16 @@ export class ReachCluster {
   }
 
   reaches(source: string, target: Target, transport: string): Promise<boolean> {
-    const [host, port] = this.#locate(target);
+    const [own, port] = this.#locate(target);
+    const isOnNode = source === "node" || source === "build";
+    const host = target === "private" && isOnNode ? "127.0.0.1" : own;
     const options = { host, port, transport, timeoutMs: SILENCE_MS };
     return this.probe(source === "node" ? "first" : source).call("probe", options);
   }
 
   /** Waits until every allowed path works. Returns the forbidden ones that worked meanwhile. */
-  async findForbiddenPaths(targets = Object.keys(TARGETS) as Target[]): Promise<string[]> {
+  async findForbiddenPaths(wanted = Object.keys(TARGETS) as Target[]): Promise<string[]> {
+    const targets = wanted.filter((target) => target !== "private" || !this.#isEarlier);
     const containers = this.#containers().filter((name) => !/local|remote|peer/.test(name));
     const build = this.#probes.has("build") ? ["build"] : [];
     const paths = ["outside", "neighbour", "node", ...build, ...containers].flatMap((source) =>
@@ -215,6 +222,7 @@ export class ReachCluster {
     const node = this.machines[0].address;
     const places = {
       published: [node, PORTS.published],
+      private: [node, PORTS.private],
       localTask: [this.address("local"), PORTS.task],
       remoteTask: [this.address("remote"), PORTS.task],
       container: [this.address("peer"), PORTS.task],
@@ -228,9 +236,9 @@ export class ReachCluster {
     return places[target];
   }
 
-  /** The loopback plane has no internal networks. */
   #containers(): readonly string[] {
-    const absent = this.#plane === "loopback" ? ["build", "internal"] : ["build"];
+    const absent =
+      this.#plane === "loopback" && this.#isEarlier ? ["build", "internal"] : ["build"];
     return SLEEPERS.filter((name) => !absent.includes(name));
   }
 
@@ -295,14 +303,18 @@ export class ReachCluster {
   }
 
   #createService(Name: string, Target: string): Promise<unknown> {
-    const Ports = (Name === "local" ? ["tcp", "udp"] : []).map((Protocol) => {
-      return { Protocol, TargetPort: PORTS.target, PublishedPort: PORTS.published };
-    });
+    const transports = Name === "local" ? ["tcp", "udp"] : [];
+    const numbers = this.#isEarlier ? [PORTS.published] : [PORTS.published, PORTS.private];
+    const Ports = transports.flatMap((Protocol) =>
+      numbers.map((PublishedPort) => ({ Protocol, TargetPort: PORTS.target, PublishedPort })),
+    );
+    const own = transports.map((each) => `127.0.0.1:${PORTS.private}:${PORTS.target}/${each}`);
     // A published TCP port is ready only if a process of the task listens on it.
     const server = `nc -ll -p ${PORTS.target} -e cat & exec "$@"`;
     const Command = [...(Name === "local" ? ["sh", "-c", server, "sh"] : []), ...this.#sleep(Name)];
     return this.#post("/services/create", {
       Name,
+      Labels: this.#isEarlier ? {} : { "skein.placement.ports": own.join() },
       TaskTemplate: {
         ContainerSpec: { Image: "box", Command },
         Networks: [{ Target }],

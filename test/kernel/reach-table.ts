@@ -21,6 +21,7 @@ type Row = readonly [string, Cell, Cell, Cell, Cell, Cell, Cell, Cell];
 // biome-ignore format: a table
 export const TARGETS = {
   published: ["A published port", "yes", "yes", "yes", "yes", "yes", "no", "yes"],
+  private: ["A port that is published on `127.0.0.1`", "no", "no", "yes", "no", "no", "no", "no"],
   localTask: ["Another port of a task on this node", "no", "no", "kernel", "yes", "no", "no", "no"],
   remoteTask: ["Another port of a task on another node", "no", "no", "no", "yes", "no", "no", "no"],
   container: ["Another port of a standalone container", "no", "no", "no", "no", "no", "no", "yes"],

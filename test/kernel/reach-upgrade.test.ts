@@ -8,6 +8,60 @@ import { DEADLINE_MS, HOSTS, PORTS, ReachCluster } from "./reach-cluster.ts";
 /** The last release whose nodes were open to their neighbours. */
 const RELEASE = RELEASES.find(({ commandVersion }) => commandVersion === 7);
 
+/** The last release that has no loopback ports, and would drop their address. */
+const WITHOUT_LOOPBACK_PORTS = RELEASES.find(({ commandVersion }) => commandVersion === 9);
+
+describe("who can reach whom beside a worker of an earlier release", function mixed() {
+  this.timeout(300_000);
+  let release: BuiltRelease | undefined;
+  let cluster: ReachCluster | undefined;
+
+  before("the release", function build() {
+    needContainerNetworks(this);
+    const wanted = WITHOUT_LOOPBACK_PORTS;
+    if (wanted !== undefined && hasRelease(wanted)) release = buildRelease(wanted);
+    else this.skip();
+  });
+  afterEach("no trace", () => cluster?.remove());
+  after("no release", () => release?.remove());
+
+  for (const plane of ["loopback", "kernel"] as const) {
+    it(`is as the table says on the ${plane} plane, and no loopback port is public`, async () => {
+      const mixed = new ReachCluster(plane);
+      cluster = mixed;
+      const [first, second] = mixed.machines;
+      const listOld = async (port: number) =>
+        (await mixed.listSockets(HOSTS.second)).filter((row) => row.port.startsWith(`${port}/`));
+      second.root = release?.root ?? "";
+      await mixed.start();
+      expect(await mixed.findForbiddenPaths()).to.deep.equal([]);
+      await until(
+        DEADLINE_MS,
+        "its table",
+        async () => (await listOld(PORTS.published)).length > 1,
+      );
+      expect(await listOld(PORTS.private)).to.deep.equal([]);
+
+      const flags = "--detach --name pinned --constraint node.hostname==host-2".split(" ");
+      const port = ["-p", "mode=host,published=8082,target=80"];
+      const label = ["--label", "skein.placement.ports=127.0.0.1:8082:80"];
+      await first.skein("service", "create", ...flags, ...port, ...label, "box", "sleep", "600");
+      await until(DEADLINE_MS, "the reason", async () => {
+        const { text } = await first.skein("service", "ps", "--no-trunc", "pinned");
+        return text.includes("loopback ports not supported on 1 node");
+      });
+
+      await second.stopWorker();
+      second.root = first.root;
+      await second.start();
+      for (const number of [PORTS.private, 8082]) {
+        await until(DEADLINE_MS, `port ${number}`, async () => (await listOld(number)).length > 0);
+        for (const { address } of await listOld(number)) expect(address).to.equal("127.0.0.1");
+      }
+    });
+  }
+});
+
 describe("who can reach whom after an upgrade", function upgrade() {
   this.timeout(300_000);
   let release: BuiltRelease | undefined;
@@ -28,7 +82,7 @@ describe("who can reach whom after an upgrade", function upgrade() {
       const [first] = cluster.machines;
       const current = first.root;
       for (const machine of cluster.machines) machine.root = release?.root ?? "";
-      await cluster.start();
+      await cluster.start({ isEarlier: true });
       expect(await cluster.findForbiddenPaths(["dns"])).to.include("outside to dns over udp");
       for (const machine of cluster.machines.toReversed()) {
         await machine.stopWorker();

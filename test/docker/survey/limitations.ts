@@ -80,7 +80,6 @@ const OTHER_PLANES: Refusal = {
 
 /** Supported flags that the survey's plane or machine may refuse. Keyed by command and flag. */
 export const REFUSED_HERE: Readonly<Record<string, Refusal>> = {
-  "network create --internal": OTHER_PLANES,
   "network create --ipv6": OTHER_PLANES,
   "run --memory-reservation": {
     message: /only with cgroup version 2/,

@@ -1,7 +1,9 @@
 /** A service's configuration, versions and ended tasks. None of them has a variable's value. */
+
 import type { ApiResources, ApiService, ApiTask } from "@skein/common/api/objects";
 import type { SpecChange } from "@skein/common/api/skein-responses";
 import { tryParseJson } from "@skein/common/json";
+import { formatHostPrefix } from "@skein/common/model/port-address";
 import type { DashboardAccess } from "@skein/dashboard/calls";
 import type {
   EndedTask,
@@ -47,8 +49,9 @@ export async function fetchServiceConfig(
     schedule: spec.Labels?.["skein.schedule"],
     urls: urls?.split(", ").filter((url) => /^https?:\/\//.test(url)) ?? [],
     ports: ports.map(
-      ({ PublishedPort, TargetPort, Protocol = "tcp", PublishMode }) =>
-        `${PublishedPort}:${TargetPort}/${Protocol}${PublishMode === "host" ? " (host mode)" : ""}`,
+      ({ HostIP, PublishedPort, TargetPort, Protocol = "tcp", PublishMode }) =>
+        `${formatHostPrefix(HostIP)}${PublishedPort}:${TargetPort}/${Protocol}` +
+        (PublishMode === "host" ? " (host mode)" : ""),
     ),
     mounts: (container.Mounts ?? []).map(formatMount),
     networks: (Networks ?? []).map(

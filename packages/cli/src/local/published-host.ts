@@ -26,7 +26,7 @@ export async function findFallbackHost(
 ): Promise<FallbackHost | undefined> {
   const ports = services
     .flatMap(({ Endpoint }) => Endpoint.Ports ?? [])
-    .flatMap(({ PublishedPort }) => PublishedPort ?? []);
+    .flatMap(({ HostIP, PublishedPort = [] }) => (HostIP === undefined ? PublishedPort : []));
   const local = ports.length === 0 ? undefined : findClusterOfApi(api);
   if (local === undefined) return undefined;
   const { stateDir, file } = local;

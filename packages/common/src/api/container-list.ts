@@ -224,7 +224,7 @@ function listTaskPorts({ ports, image }: ContainerInfo): readonly object[] {
 function toPortRow(port: ContainerInfo["ports"][number]): object {
   const target = { PrivatePort: port.targetPort, Type: port.protocol };
   if (port.mode !== "host" || port.publishedPort === 0) return target;
-  return { IP: "0.0.0.0", PublicPort: port.publishedPort, ...target };
+  return { IP: port.hostAddress ?? "0.0.0.0", PublicPort: port.publishedPort, ...target };
 }
 
 /** `volumePaths` has the directory of each volume by name. Only the container's node knows them. */

@@ -207,5 +207,7 @@ export interface ApiPublishedPort {
   readonly Protocol?: string;
   readonly TargetPort?: number;
   readonly PublishedPort?: number;
+  /** The one loopback address at which the port answers. Docker does not have it. */
+  readonly HostIP?: string;
   readonly PublishMode?: string;
 }

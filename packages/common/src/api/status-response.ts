@@ -40,6 +40,7 @@ const nodeSchema = v.object({
 export type StatusNode = Decoded<typeof nodeSchema>;
 
 const portSchema = v.object({
+  HostIP: v.exactOptional(v.string()),
   PublishedPort: v.exactOptional(v.number()),
   TargetPort: v.exactOptional(v.number()),
 });

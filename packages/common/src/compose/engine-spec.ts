@@ -5,6 +5,7 @@
 
 import type { ServiceFileReference } from "./files.ts";
 import type { SpecFields } from "./findings.ts";
+import { splitPortAddresses } from "./ports.ts";
 import { omitUndefined, type StackService } from "./service.ts";
 import { resolveVolumeMount } from "./volumes.ts";
 
@@ -27,9 +28,10 @@ export interface StackNameResolver {
 
 export function toServiceSpec(service: StackService, names: StackNameResolver): SpecFields {
   const { deploy } = service;
+  const { ports, labels } = splitPortAddresses(service.ports);
   return omitUndefined({
     Name: `${names.stack}_${service.key}`,
-    Labels: { ...deploy.labels, ...stackLabels(service, names) },
+    Labels: { ...deploy.labels, ...labels, ...stackLabels(service, names) },
     TaskTemplate: omitUndefined({
       ContainerSpec: containerSpec(service, names),
       Resources: deploy.resources,
@@ -50,7 +52,7 @@ export function toServiceSpec(service: StackService, names: StackNameResolver): 
     RollbackConfig: deploy.rollback,
     EndpointSpec: omitUndefined({
       Mode: deploy.endpointMode,
-      Ports: service.ports.length === 0 ? undefined : service.ports,
+      Ports: ports.length === 0 ? undefined : ports,
     }),
   });
 }

@@ -1,4 +1,12 @@
 /** `ports`: `[[host:]published:]target[/protocol]` with ranges, or the long form. */
+import {
+  explainPortAddress,
+  formatPortAddressLabel,
+  PORT_ADDRESS_LABEL,
+  PUBLIC_ADDRESS,
+  parsePortAddress,
+  readPortNumbers,
+} from "../model/port-address.ts";
 import type { ComposeField } from "./findings.ts";
 import { describeYamlValue, isMap, scalarText } from "./tree.ts";
 
@@ -8,18 +16,18 @@ export interface ComposePort {
   readonly TargetPort: number;
   readonly PublishedPort?: number;
   readonly PublishMode: string;
+  /** A loopback address. The Engine API has no such field: see `splitPortAddresses`. */
+  readonly HostIP?: string;
 }
 
 const LONG_KEYS = ["name", "mode", "target", "published", "protocol", "app_protocol", "host_ip"];
 /** Protocol names are case-insensitive, as in Docker. */
 const PROTOCOLS = ["tcp", "udp"];
-/** Host addresses that mean "all addresses". */
-const ALL_ADDRESSES = ["", "0.0.0.0", "[::]", "::"];
 /** Ranges are expanded port by port, so their size is limited. */
 const RANGE_MAX = 1000;
 
 const SHORT = new RegExp(
-  "^(?:(?<host>\\[[^\\]]*\\]|[^:]*):)??(?:(?<published>[\\d-]*):)?" +
+  "^(?:(?<host>\\[[^\\]]*\\]|::1|[^:]*):)??(?:(?<published>[\\d-]*):)?" +
     "(?<target>[\\d-]+)(?:/(?<protocol>\\w+))?$",
 );
 
@@ -39,6 +47,11 @@ export function readComposePorts(field: ComposeField): readonly ComposePort[] {
         item.reject(`port ${outside} is already published to target ${other}; choose another`);
       }
       targets.set(outside, target);
+      const { HostIP: address } = ports.get(`${outside}:${target}`) ?? port;
+      if (address !== port.HostIP) {
+        const own = address ?? port.HostIP;
+        item.reject(`a port has one address; keep the entry with ${own} and delete the other`);
+      }
       ports.set(`${outside}:${target}`, port);
     }
   }
@@ -50,12 +63,26 @@ export function readComposePorts(field: ComposeField): readonly ComposePort[] {
   );
 }
 
-/** A host address is refused, because ignoring it would open the port on more addresses. */
-function describeHostAddress(written: string): string {
-  return (
-    `a port cannot have its own host address; remove ${written} and choose the addresses of all ` +
-    "published ports with skein swarm update --publish-addr"
+/** The ports as the Engine API has them, and the service label that holds their addresses. */
+export function splitPortAddresses(all: readonly ComposePort[]): {
+  readonly ports: readonly object[];
+  readonly labels: Readonly<Record<string, string>>;
+} {
+  const addressed = all.flatMap((port) =>
+    port.HostIP === undefined ? [] : [{ hostAddress: port.HostIP, ...readPortNumbers(port) }],
   );
+  return {
+    ports: all.map(({ HostIP: _address, ...port }) => port),
+    labels:
+      addressed.length === 0 ? {} : { [PORT_ADDRESS_LABEL]: formatPortAddressLabel(addressed) },
+  };
+}
+
+/** Another address than a loopback one is refused: ignoring it would open the port on more. */
+function readAddress(field: ComposeField, written: string): Pick<ComposePort, "HostIP"> {
+  const address = written === "" ? PUBLIC_ADDRESS : parsePortAddress(written);
+  if (address === undefined) field.reject(explainPortAddress(written));
+  return address === undefined || address === PUBLIC_ADDRESS ? {} : { HostIP: address };
 }
 
 function shortForm(field: ComposeField): readonly ComposePort[] {
@@ -72,11 +99,9 @@ function shortForm(field: ComposeField): readonly ComposePort[] {
     field.reject(`must look like 8080:80, 8080:80/udp or 8000-8003:80-83, not ${written}`);
     return [];
   }
-  if (!ALL_ADDRESSES.includes(host)) {
-    field.reject(describeHostAddress(`${host}:`));
-    return [];
-  }
-  return pair(field, { targets, published, protocol, mode: "ingress" });
+  const address = readAddress(field, host);
+  const ports = pair(field, { targets, published, protocol, mode: "ingress" });
+  return ports.map((port) => ({ ...port, ...address }));
 }
 
 function longForm(field: ComposeField): readonly ComposePort[] {
@@ -90,16 +115,14 @@ function longForm(field: ComposeField): readonly ComposePort[] {
   if (!field.at("app_protocol").isAbsent) {
     field.findings.ignore(field.at("app_protocol").path, "the protocol is detected automatically");
   }
-  if (!ALL_ADDRESSES.includes(field.at("host_ip").text() ?? "")) {
-    field.at("host_ip").reject(describeHostAddress("host_ip"));
-  }
+  const address = readAddress(field.at("host_ip"), field.at("host_ip").text() ?? "");
   if (target === undefined || target < 1 || target > 65_535) {
     field.at("target").reject("must be a port from 1 to 65535");
     return [];
   }
   const named = name === undefined ? {} : { Name: name };
   const ports = pair(field, { targets: [target], published, protocol, mode });
-  return ports.map((port) => ({ ...named, ...port }));
+  return ports.map((port) => ({ ...named, ...port, ...address }));
 }
 
 interface Pairing {

@@ -99,9 +99,7 @@ export const COMPOSE_SERVICE_KEYS: Readonly<Record<string, ComposeKeySupport>> =
   pid: ignored("a container sees only its own processes"),
   pids_limit: limited("the same as deploy.resources.limits.pids"),
   platform: ignored("tasks are scheduled on nodes that match the image's platform"),
-  ports: limited(
-    "with ranges; no host address, for which there is skein swarm update --publish-addr",
-  ),
+  ports: limited("with ranges; a host address must be a loopback address, such as 127.0.0.1"),
   post_start: no("run it as part of the command"),
   pre_start: no("use a job and depends_on with service_completed_successfully"),
   pre_stop: no("handle the stop signal"),

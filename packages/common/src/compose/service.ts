@@ -21,7 +21,7 @@ import { readComposeLogging } from "./logging.ts";
 import { readComposeMounts } from "./mounts.ts";
 import { readServiceNetworks, type ServiceNetworkReference } from "./networks.ts";
 import { readKeyValueMap, readKeyValuePairs } from "./pairs.ts";
-import { readComposePorts } from "./ports.ts";
+import { type ComposePort, readComposePorts } from "./ports.ts";
 import { readComposePrivileges } from "./privileges.ts";
 import { COMPOSE_SERVICE_KEYS } from "./service-keys.ts";
 import { parseYamlBoolean } from "./tree.ts";
@@ -33,7 +33,7 @@ export interface StackService {
   readonly image: string;
   readonly container: SpecFields;
   readonly deploy: ComposeDeploy;
-  readonly ports: readonly object[];
+  readonly ports: readonly ComposePort[];
   readonly logDriver: SpecFields | undefined;
   readonly networks: readonly ServiceNetworkReference[];
   readonly configs: readonly ServiceFileReference[];

@@ -7,6 +7,7 @@ import type { NetworkId, NodeId, ServiceId, TaskId } from "../ids.ts";
 import { count, type Decoded, flag, id, shortText, strings } from "../schema.ts";
 import { ingressOptionsSchema } from "./ingress-options.ts";
 import { networkAddressSchema } from "./network.ts";
+import type { PortSpec } from "./service.ts";
 
 /**
  * Why a backend is used only when there is no better one, least serious reason first.
@@ -68,6 +69,13 @@ const portSchema = v.object({ publishedPort: count, targetPort: count });
 /** The protocol of a published port. */
 export type Transport = "tcp" | "udp";
 
+const loopbackPortSchema = v.object({
+  protocol: v.picklist(["tcp", "udp"]),
+  hostAddress: shortText,
+  publishedPort: count,
+  targetPort: count,
+});
+
 export const serviceRouteSchema = v.object({
   serviceId: id<ServiceId>(),
   name: shortText,
@@ -75,6 +83,11 @@ export const serviceRouteSchema = v.object({
   ports: v.array(portSchema),
   /** UDP ports, if there are any. */
   udpPorts: v.exactOptional(v.array(portSchema)),
+  /**
+   * Ports that answer at one loopback address. They are not in `ports` or `udpPorts`, because a
+   * worker of an earlier release would serve them on its public addresses.
+   */
+  loopbackPorts: v.exactOptional(v.array(loopbackPortSchema)),
   /**
    * The service's domains, on ports 80 and 443. Those are not in `ports`, because a worker of an
    * earlier release would serve them without TLS. `thumbprint` answers ACME challenges.
@@ -105,8 +118,30 @@ export const serviceRouteSchema = v.object({
 export type ServiceRoute = Decoded<typeof serviceRouteSchema>;
 export type RouteBackend = Decoded<typeof backendSchema>;
 
-export function hasPublishedPorts({ ports, udpPorts = [], domain }: ServiceRoute): boolean {
-  return ports.length + udpPorts.length > 0 || domain !== undefined;
+export type RoutePorts = Pick<ServiceRoute, "ports" | "udpPorts" | "loopbackPorts">;
+
+/** Sorts published ports into the lists of a route. The keys are in the schema's order. */
+export function toRoutePorts(published: readonly PortSpec[]): RoutePorts {
+  const listPublic = (transport: Transport): ServiceRoute["ports"] =>
+    published
+      .filter(({ protocol, hostAddress }) => protocol === transport && hostAddress === undefined)
+      .map(({ publishedPort, targetPort }) => ({ publishedPort, targetPort }));
+  const udpPorts = listPublic("udp");
+  const loopbackPorts = published.flatMap(({ protocol, hostAddress, publishedPort, targetPort }) =>
+    hostAddress === undefined || protocol === "sctp"
+      ? []
+      : [{ protocol, hostAddress, publishedPort, targetPort }],
+  );
+  return {
+    ports: listPublic("tcp"),
+    ...(udpPorts.length === 0 ? {} : { udpPorts }),
+    ...(loopbackPorts.length === 0 ? {} : { loopbackPorts }),
+  };
+}
+
+export function hasPublishedPorts(route: RoutePorts & Pick<ServiceRoute, "domain">): boolean {
+  const { ports, udpPorts = [], loopbackPorts = [], domain } = route;
+  return ports.length + udpPorts.length + loopbackPorts.length > 0 || domain !== undefined;
 }
 
 /** The tasks of a served route that other tasks can reach by address, in rotation or not. */

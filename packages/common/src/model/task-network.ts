@@ -5,3 +5,24 @@
 
 /** The value `own` gives the task its own network namespace. `host` uses the node's network. */
 export const TASK_NETWORK_LABEL = "skein.network";
+
+/** A node with this capability can keep tasks on internal networks, on the loopback plane. */
+export const INTERNAL_NETWORKS_CAPABILITY = "internal-networks";
+/** Why a task is refused that is only on internal networks, but has no network of its own. */
+export const NOT_ISOLATED_TEXT =
+  "a task in its node's network cannot be kept on internal networks. " +
+  "Use --own-network, or add a network that is not internal.";
+
+export function wantsOwnNetwork(
+  labels: Readonly<Record<string, string>>,
+  isImage: boolean,
+): boolean {
+  const label = labels[TASK_NETWORK_LABEL];
+  if (label === "own" || label === "host") return label === "own";
+  return isImage;
+}
+
+/** A task that is only on internal networks must reach nothing outside them. */
+export function isInternalOnly(networks: readonly { readonly internal?: boolean }[]): boolean {
+  return networks.length > 0 && networks.every(({ internal }) => internal === true);
+}

@@ -38,6 +38,11 @@ export const assignmentSchema = v.object({
   pinnedTo: v.exactOptional(id<NodeId>()),
   spec: taskSpecSchema,
   ports: v.array(portSpecSchema),
+  /**
+   * Host-mode ports with a loopback address. `ports` has them in ingress mode, because a worker of
+   * an earlier release would drop the address and serve them on its public addresses.
+   */
+  loopbackHostPorts: v.exactOptional(v.array(portSpecSchema)),
   desired: desiredStateSchema,
   /** The agent reports a running task that fails its health check, and the leader may stop it. */
   reportsUnhealthy: v.exactOptional(v.literal(true)),
@@ -60,6 +65,29 @@ export const assignmentSchema = v.object({
   nodeLabels: stringMap,
 });
 export type Assignment = Decoded<typeof assignmentSchema>;
+
+type AssignedPorts = Pick<Assignment, "ports" | "loopbackHostPorts">;
+
+export function encodeAssignedPorts(ports: Assignment["ports"]): AssignedPorts {
+  const own = ports.filter(({ mode, hostAddress }) => mode === "host" && hostAddress !== undefined);
+  if (own.length === 0) return { ports };
+  return {
+    ports: ports.map((port) => (own.includes(port) ? { ...port, mode: "ingress" } : port)),
+    loopbackHostPorts: own,
+  };
+}
+
+/** The task's ports as its service has them. */
+export function decodeAssignedPorts(assigned: AssignedPorts): Assignment["ports"] {
+  const { ports, loopbackHostPorts: own } = assigned;
+  if (own === undefined) return ports;
+  return ports.map(
+    (port) =>
+      own.find(
+        (row) => row.protocol === port.protocol && row.publishedPort === port.publishedPort,
+      ) ?? port,
+  );
+}
 
 /** A node as others need to know it. */
 export const clusterMemberSchema = v.object({

@@ -7,7 +7,8 @@
  *       matter.
  *   P2. The lowest free port of the range is assigned, so the result depends only on the state.
  *   P3. An update keeps an assigned port if the spec still leaves it open, because clients use it.
- *   P4. A port belongs to one service, unless all services on it have different request rules.
+ *   P4. A port belongs to one service, unless all services on it have different request rules and
+ *       the same address.
  */
 
 import { isDomainPort } from "@skein/common/model/domain";
@@ -83,7 +84,12 @@ function findConflict(view: StoreView, { port, rules }: PortRequest, old: Servic
     if (held === undefined || (held.mode === "host" && port.mode === "host")) continue;
     const theirs = listRoutingRules(holder.spec, held);
     const shares = held.mode === "ingress" && port.mode === "ingress" && port.protocol === "tcp";
-    if (!shares || rules.length === 0 || theirs.length === 0) {
+    if (
+      !shares ||
+      held.hostAddress !== port.hostAddress ||
+      rules.length === 0 ||
+      theirs.length === 0
+    ) {
       return portTaken(port.publishedPort, holder, held.mode);
     }
     const rule = rules.find((each) => theirs.includes(each));

@@ -3,8 +3,8 @@
  * not list them. The agent adds them to the table that it hands to the data plane.
  */
 import type { NodeId, ServiceId } from "@skein/common/ids";
-import type { ServiceRoute, Transport } from "@skein/common/model/routes";
-import type { Assignment } from "@skein/common/wire/dispatch-messages";
+import { type ServiceRoute, toRoutePorts } from "@skein/common/model/routes";
+import { type Assignment, decodeAssignedPorts } from "@skein/common/wire/dispatch-messages";
 import type { AgentTask } from "./task.ts";
 
 /**
@@ -21,9 +21,8 @@ export function buildHostPortRoutes(
     const { draining, stopAsked } = task.info();
     if (assignment?.address === undefined || state !== "running" || draining || stopAsked)
       return [];
-    const ports = listHostPorts(assignment, "tcp");
-    const udpPorts = listHostPorts(assignment, "udp");
-    if (ports.length + udpPorts.length === 0) return [];
+    const ports = listHostPorts(assignment);
+    if (ports.length === 0) return [];
     const { taskId, serviceId, serviceName: name, slot, address } = assignment;
     const own = [{ taskId, ...self, address }];
     return [
@@ -31,8 +30,7 @@ export function buildHostPortRoutes(
         // One route per task: another task of the service may hold another port of this node.
         serviceId: `${serviceId}.${slot}` as ServiceId,
         name,
-        ports,
-        ...(udpPorts.length === 0 ? {} : { udpPorts }),
+        ...toRoutePorts(ports),
         ...(inRotation === true ? { backends: own } : { backends: [], expected: own }),
         hostMode: true,
       },
@@ -40,12 +38,11 @@ export function buildHostPortRoutes(
   });
 }
 
-function listHostPorts({ ports }: Assignment, transport: Transport): ServiceRoute["ports"] {
-  return ports
-    .filter(({ mode, protocol }) => mode === "host" && protocol === transport)
-    .map(({ publishedPort, targetPort }) => ({ publishedPort, targetPort }));
+function listHostPorts(assignment: Assignment): Assignment["ports"] {
+  return decodeAssignedPorts(assignment).filter(({ mode }) => mode === "host");
 }
 
 export function hasHostPorts(task: AgentTask): boolean {
-  return task.assignment()?.ports.some(({ mode }) => mode === "host") === true;
+  const assignment = task.assignment();
+  return assignment !== undefined && listHostPorts(assignment).length > 0;
 }

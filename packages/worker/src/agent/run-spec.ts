@@ -21,6 +21,7 @@ import { deriveVolumeGid, type UidRange } from "@skein/common/model/service-user
 import { getTaskPort, SHARED_LOOPBACK } from "@skein/common/model/shared-loopback";
 import { normalizeSignal } from "@skein/common/model/signals";
 import { taskName } from "@skein/common/model/task";
+import { isInternalOnly, NOT_ISOLATED_TEXT } from "@skein/common/model/task-network";
 import { expandMounts, expandTemplate } from "@skein/common/model/template";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
@@ -75,10 +76,12 @@ export function buildRunSpec(
   defaults: TaskDefaults,
   values: ReadonlyMap<string, TaskFileValue> = new Map(),
 ): Result<RunSpec, string> {
+  const resolved = resolveTaskDefaults(assignment, defaults);
+  if (isInternalOnly(assignment.networks ?? []) && !hasOwnNetwork(resolved)) {
+    return fail(NOT_ISOLATED_TEXT);
+  }
   const named = expandTaskMounts(assignment);
-  const spec = named.ok
-    ? buildExpanded(named.value, resolveTaskDefaults(assignment, defaults), values)
-    : named;
+  const spec = named.ok ? buildExpanded(named.value, resolved, values) : named;
   return spec.ok && defaults.hasOneAddress ? adaptToSharedLoopback(spec.value, assignment) : spec;
 }
 
@@ -134,7 +137,7 @@ function buildExpanded(
     ...(spec.log?.name === "none" ? { dropOutput: true as const } : {}),
     ...optional("files", files.value),
     ...buildFileSystemSpec(assignment, given),
-    ...optional("networks", hasOwnNetwork(defaults) ? (assignment.networks ?? []) : undefined),
+    ...optional("networks", assignment.networks ?? (hasOwnNetwork(defaults) ? [] : undefined)),
     ...optional("image", own?.value.image),
     ...optional(
       "bundle",

@@ -1,7 +1,6 @@
 /** Which tasks get a network namespace of their own, and what follows for their addresses. */
 import { parsePinnedImage } from "@skein/common/image/reference";
-import type { ProcessSpec } from "@skein/common/model/service";
-import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
+import { wantsOwnNetwork } from "@skein/common/model/task-network";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import { getGatewayAddress } from "./address.ts";
 import type { TaskDefaults } from "./run-spec.ts";
@@ -18,13 +17,8 @@ export function resolveTaskDefaults(
   if (spec.hostNetwork === true) return { ...defaults, plane: "loopback" };
   const { plane, dns } = defaults;
   if (plane !== "loopback" || dns === undefined || address === undefined) return defaults;
-  if (defaults.hasOneAddress || !wantsOwnNetwork(spec.process)) return defaults;
+  const isImage = parsePinnedImage(spec.process.image) !== undefined;
+  if (defaults.hasOneAddress || !wantsOwnNetwork(spec.process.labels, isImage)) return defaults;
   const gateway = defaults.gateway ?? getGatewayAddress(dns.replace(/:\d+$/, ""));
   return { ...defaults, plane: "rootless", dns: `${gateway}:53` };
-}
-
-function wantsOwnNetwork({ image, labels }: ProcessSpec): boolean {
-  const label = labels[TASK_NETWORK_LABEL];
-  if (label === "own" || label === "host") return label === "own";
-  return parsePinnedImage(image) !== undefined;
 }

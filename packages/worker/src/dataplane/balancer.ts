@@ -14,6 +14,7 @@
  * B5. Nodes start their round robin at different backends.
  * B6. A port that is served stays served while it is in the table, however many ports are added.
  */
+
 import { compareIds, type NodeId, type ServiceId, type TaskId } from "@skein/common/ids";
 import { PUBLISHED_PORTS_MAX } from "@skein/common/limits";
 import { getCertificateSecretName, HTTP_PORT, HTTPS_PORT } from "@skein/common/model/domain";
@@ -32,6 +33,7 @@ import { type Instant, later } from "@skein/common/time";
 import { selectWithinLimit } from "@skein/common/within-limit";
 import { resolveHostModeOptions } from "./host-mode.ts";
 import { findCookie } from "./http/http-rewrite.ts";
+import { listRoutedPorts } from "./loopback-ports.ts";
 import { matchRoutingRule, type RequestTarget } from "./request-rules.ts";
 
 /** A failed backend is tried last for this long. The time doubles with each further failure. */
@@ -65,6 +67,8 @@ export interface PortRoute {
   readonly targetPort: number;
   readonly options: IngressOptions;
   readonly isHostMode: boolean;
+  /** Present if the port answers at this loopback address only. */
+  readonly hostAddress?: string;
   /** Present if the route is one of the service's domains. */
   readonly domain?: { readonly thumbprint: string | undefined };
   /** The least suspect tasks that listen on the target port, sorted by task id. */
@@ -298,6 +302,11 @@ function hasRoutingRule({ options }: { readonly options: IngressOptions }): bool
   return options.host !== undefined || options.path !== undefined;
 }
 
+/** Services on one port share its sockets, so they must agree on its address. */
+function canSharePort(a: PortRoute, b: PortRoute): boolean {
+  return hasRoutingRule(a) && hasRoutingRule(b) && a.hostAddress === b.hostAddress;
+}
+
 /**
  * The store lets services share a port only if each has a host or path rule. If they conflict
  * anyway, the service with the lowest id gets the port.
@@ -316,10 +325,9 @@ function portRoutes(
           routes.find(({ name, hostMode }) => name === serviceName && !hostMode),
         )
       : ingress;
-    const ports = transport === "tcp" ? route.ports : (route.udpPorts ?? []);
-    const listed = ports.map(({ publishedPort: port, targetPort }) => {
+    const listed = listRoutedPorts(route, transport).map(({ publishedPort: port, ...rest }) => {
       const key = transport === "tcp" ? `${port}/${serviceId}` : `${port}/udp/${serviceId}`;
-      return { key, port, targetPort, options };
+      return { key, port, options, ...rest };
     });
     for (const entry of transport === "tcp" ? [...listed, ...listDomainPorts(route)] : listed) {
       const { port } = entry;
@@ -328,7 +336,7 @@ function portRoutes(
       const service = { transport, serviceId, serviceName, isHostMode };
       const portRoute = { backends, joined: new Map(), next: 0, ...service, ...entry };
       if (before.length === 0) found.set(port, [portRoute]);
-      else if (transport === "tcp" && hasRoutingRule(portRoute) && before.every(hasRoutingRule))
+      else if (transport === "tcp" && before.every((other) => canSharePort(other, portRoute)))
         before.push(portRoute);
     }
   }

@@ -22,6 +22,7 @@ import {
 } from "./connections.ts";
 import { type DrainEffect, DrainMonitor, type RelayedStream } from "./drain-monitor.ts";
 import type { DomainRule } from "./http/domain-response.ts";
+import { indexLoopbackAddresses } from "./loopback-ports.ts";
 import { type ProbeEffect, type ProbeResult, ReadinessProber } from "./probe.ts";
 import type { LocalTask, MessageToDataPlane, PublishedPortId } from "./protocol.ts";
 import { type PortEffect, PublishedPorts, type PublishedSocketId } from "./published-ports.ts";
@@ -262,11 +263,12 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     this.#table = routes;
     const published = this.#balancer.replace(routes, now);
     this.#counters.retain(new Set(routes.map((route) => route.name)));
+    const loopback = indexLoopbackAddresses(this.#balancer.routes());
     const plan = buildServingPlan([...this.#balancer.routes()]);
     return [
       { kind: "serve", plan },
-      ...this.#ports.reconcile(published),
-      ...this.#udpPorts.reconcile(this.#balancer.udpPorts()),
+      ...this.#ports.reconcile(published, loopback.tcp),
+      ...this.#udpPorts.reconcile(this.#balancer.udpPorts(), loopback.udp),
       ...this.#connections.tableChanged(now),
     ];
   }

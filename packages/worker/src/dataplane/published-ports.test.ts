@@ -119,6 +119,45 @@ describe("published ports", () => {
   });
 });
 
+describe("a port with a loopback address (L5)", () => {
+  const own = new Map([[80, "127.0.0.1"]]);
+
+  it("listens there only, whatever the node's addresses are, and tells no launcher", () => {
+    const ports = onOneAddress();
+    expect(formatEffects(ports.reconcile([80], own))).to.deep.equal(["open-port 80 127.0.0.1"]);
+    expect(ports.opened(at(80, "127.0.0.1"))).to.deep.equal([]);
+    expect(ports.setHosts(["10.0.0.1", "10.0.0.2"])).to.deep.equal([]);
+    expect(formatEffects(ports.handed(80, 7))).to.deep.equal(["drop-socket 7"]);
+    expect(ports.openCount()).to.equal(1);
+  });
+
+  it("first closes the sockets that it had while it was public", () => {
+    const ports = onOneAddress();
+    ports.reconcile([80]);
+    ports.opened(at(80));
+    ports.handed(80, 7);
+    expect(formatEffects(ports.reconcile([80], own))).to.deep.equal([
+      "close-port 80 10.0.0.1",
+      "unlistened 80",
+      "close-handed 80",
+      "open-port 80 127.0.0.1",
+    ]);
+  });
+
+  it("is reported as taken, unless another node of the host may have it", () => {
+    const fail = (host: string): readonly string[] => {
+      const ports = new PublishedPorts();
+      ports.setHosts([host]);
+      ports.reconcile([80], own);
+      const effects = ports.failed(T0, at(80, "127.0.0.1"), IN_USE);
+      expect(ports.wakeAt()).to.equal(LISTEN_RETRY_MS);
+      return formatEffects(effects);
+    };
+    expect(fail("10.0.0.1")).to.deep.equal([`listen-failed 80 ${IN_USE}`]);
+    expect(fail("127.0.1.2")).to.deep.equal([]);
+  });
+});
+
 function onOneAddress(): PublishedPorts {
   const ports = new PublishedPorts();
   ports.setHosts(["10.0.0.1"]);

@@ -7,6 +7,8 @@
  *     once, and again only if it changes or the socket was open in between.
  * L3. Every socket that is handed over is adopted or dropped, so none stays open unserved.
  * L4. A change of the addresses, or a failure on one of them, leaves the other sockets open.
+ * L5. A port with a loopback address has one socket, at that address. It is never reported as
+ *     listening, because the launcher of a local cluster would then serve it on other addresses.
  */
 import { isLoopbackAlias } from "@skein/common/model/publish-addresses";
 import type { Transport } from "@skein/common/model/routes";
@@ -44,6 +46,10 @@ export class PublishedPorts {
   readonly #listening = new Set<number>();
   readonly #inherited = new Set<number>();
   #hosts: readonly string[] = [];
+  /** The address of each port that has its own (L5). */
+  #loopback: ReadonlyMap<number, string> = new Map();
+  /** Whether other nodes may be on this host. The first to bind a loopback port then serves it. */
+  #sharesMachine = false;
   /**
    * On a host with several nodes, no node owns 127.0.0.1. The first to bind a UDP port there serves
    * it. The others retry without a report, so one of them takes over when that node exits.
@@ -57,31 +63,37 @@ export class PublishedPorts {
 
   /** Sets the addresses on which every port listens. */
   setHosts(hosts: readonly string[]): readonly PortEffect[] {
-    const isShared =
-      this.#transport.transport === "udp" && hosts.length === 1 && hosts.every(isLoopbackAlias);
+    this.#sharesMachine = hosts.length === 1 && hosts.every(isLoopbackAlias);
+    const isShared = this.#transport.transport === "udp" && this.#sharesMachine;
     this.#sharedHost = isShared ? LOCALHOST : undefined;
     this.#hosts = isShared ? [...hosts, LOCALHOST] : hosts;
-    const effects = this.#sorted().flatMap((port) => this.#bind(port, this.#hosts));
+    const effects = this.#sorted().flatMap((port) => this.#bind(port, this.#listHosts(port)));
     this.#schedule();
     return effects;
   }
 
   /** Opens what is published and not open, closes what is no longer published. */
-  reconcile(published: readonly number[]): readonly PortEffect[] {
+  reconcile(
+    published: readonly number[],
+    loopback: ReadonlyMap<number, string> = new Map(),
+  ): readonly PortEffect[] {
     const wanted = new Set(published);
     const effects: PortEffect[] = [];
     for (const port of this.#sorted()) {
-      if (!wanted.has(port)) effects.push(...this.#close(port));
+      const hasMoved = loopback.get(port) !== this.#loopback.get(port);
+      if (!wanted.has(port) || hasMoved) effects.push(...this.#close(port));
     }
+    this.#loopback = loopback;
     for (const port of published) {
-      if (!this.#ports.has(port)) effects.push(...this.#bind(port, this.#hosts));
+      if (!this.#ports.has(port)) effects.push(...this.#bind(port, this.#listHosts(port)));
     }
     this.#schedule();
     return effects;
   }
 
   handed(port: number, fd: number): readonly PortEffect[] {
-    if (!this.#ports.has(port)) return [{ kind: "drop-socket", fd }]; // L3
+    const isWanted = this.#ports.has(port) && !this.#loopback.has(port);
+    if (!isWanted) return [{ kind: "drop-socket", fd }]; // L3
     const effects: PortEffect[] = this.#inherited.has(port)
       ? [{ kind: "close-handed", publishedPort: port }]
       : [];
@@ -107,7 +119,10 @@ export class PublishedPorts {
     sockets.set(host, { kind: "failed", reportedError: error, retryAt });
     this.#retryAt = earliest(this.#retryAt, retryAt);
     const reportedError = state.kind === "opening" ? state.reportedError : undefined;
-    if (reportedError === error || host === this.#sharedHost) return this.#report(port); // L2
+    const isShared = this.#loopback.has(port)
+      ? this.#sharesMachine && error.includes("EADDRINUSE")
+      : host === this.#sharedHost;
+    if (reportedError === error || isShared) return this.#report(port); // L2
     const message: MessageFromDataPlane = { kind: "listen-failed", ...this.#name(port), error };
     return [...this.#report(port), { kind: "post", message }];
   }
@@ -132,7 +147,14 @@ export class PublishedPorts {
   }
 
   openCount(): number {
-    return this.#listening.size;
+    const isOpen = ([port, host]: readonly [number, string]): boolean =>
+      this.#ports.get(port)?.get(host)?.kind === "open";
+    return this.#listening.size + [...this.#loopback].filter(isOpen).length;
+  }
+
+  #listHosts(port: number): readonly string[] {
+    const own = this.#loopback.get(port);
+    return own === undefined ? this.#hosts : [own];
   }
 
   #sorted(): readonly number[] {
@@ -176,6 +198,7 @@ export class PublishedPorts {
 
   /** A port is listening from when all its sockets have been tried, and while one is open. */
   #report(port: number): readonly PortEffect[] {
+    if (this.#loopback.has(port)) return []; // L5
     const kinds = [...(this.#ports.get(port) ?? [])]
       .filter(([host]) => host !== this.#sharedHost)
       .map(([, { kind }]) => kind);

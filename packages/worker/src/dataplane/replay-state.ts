@@ -17,6 +17,10 @@ export class AgentMessageCache {
 
   record(message: MessageToDataPlaneHost): void {
     if (message.kind === "task-gone") return void this.#last.delete(`task ${message.taskId}`);
+    if (message.kind === "task") this.#last.delete(`placed ${message.task.hostAddress}`);
+    if (message.kind === "placed" && message.client === undefined) {
+      return void this.#last.delete(`placed ${message.address}`);
+    }
     const key = cacheKey(message);
     if (key === undefined) return;
     this.#last.delete(key);
@@ -35,6 +39,7 @@ function cacheKey(message: MessageToDataPlaneHost): string | undefined {
     case "certificate":
       return `certificate ${message.name}`;
     case "placed":
+      return `placed ${message.address}`;
     case "handed-port":
     case "scrape":
     case "call":

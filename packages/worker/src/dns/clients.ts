@@ -10,8 +10,10 @@
  *     server. Unless a server knows the name, the task gets the node's short-lived NXDOMAIN, so it
  *     finds a new service soon.
  */
+
 import { parseSubnet, subnetContains } from "@skein/common/ipv4";
 import type { AttachedNetwork } from "@skein/common/model/network";
+import { isInternalOnly } from "@skein/common/model/task-network";
 import type { DnsQuestion, DnsResponse } from "./message.ts";
 import type { DnsNameTable } from "./name-table.ts";
 import { buildNegativeResponse, resolveDnsQuestion } from "./resolve.ts";
@@ -25,6 +27,8 @@ export interface DnsClientConfig {
   readonly servers?: readonly string[] | undefined;
   /** The aliases of `--link`, in lower case, each with the name that it stands for. */
   readonly links?: ReadonlyMap<string, string>;
+  /** Present while the task waits for its health check: the names that the check may call. */
+  readonly checkHosts?: readonly string[];
 }
 
 export interface DnsUpstream {
@@ -75,7 +79,11 @@ export class DnsClients {
     this.#rotation += 1;
     const config = this.#clients.get(source) ?? this.#unknown;
     const networks = config?.networks.map(({ networkId }) => networkId);
-    const client = { networks, links: config?.links, rotation: this.#rotation };
+    const starting = config?.checkHosts && {
+      addresses: config.networks.map(({ address }) => address),
+      checkHosts: config.checkHosts,
+    };
+    const client = { networks, links: config?.links, starting, rotation: this.#rotation };
     const response = resolveDnsQuestion(table, client, question);
     if (response !== undefined) return response;
     const isShort = question.name !== "" && !question.name.includes(".");
@@ -102,8 +110,7 @@ function listUpstreams(
     const isTask = address === source || networks.some((network) => isOn(network, address));
     return { address, port: 53, ...(isTask && { isTask }) };
   });
-  if (networks.length > 0 && networks.every(({ internal }) => internal))
-    return upstreams.filter(({ isTask }) => isTask);
+  if (isInternalOnly(networks)) return upstreams.filter(({ isTask }) => isTask);
   return upstreams.length === 0 ? undefined : upstreams;
 }
 

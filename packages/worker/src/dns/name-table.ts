@@ -16,6 +16,8 @@ export interface DnsService {
   readonly attachment: ServiceAttachment;
   readonly namedPorts: readonly { readonly name: string; readonly port: number }[];
   readonly tasks: readonly RouteBackend[];
+  /** The service's tasks that are not in rotation. */
+  readonly expected?: readonly RouteBackend[];
 }
 
 /** Maps cluster IPv4 addresses to the addresses that this node's tasks use. */
@@ -97,7 +99,7 @@ export class DnsNameTable {
     return toAddressData(this.#mapper.task(task, networkId), ipv6);
   }
 
-  #add({ name: service, names, backends }: ServiceRoute): void {
+  #add({ name: service, names, backends, expected = [] }: ServiceRoute): void {
     if (names === undefined) return;
     for (const attachment of names.attachments) {
       const { networkId } = attachment;
@@ -105,7 +107,7 @@ export class DnsNameTable {
         backend.networks?.some((n) => n.networkId === networkId),
       );
       const { dnsrr, namedPorts } = names;
-      const named = { service, dnsrr, attachment, namedPorts, tasks };
+      const named = { service, dnsrr, attachment, namedPorts, tasks, expected };
       for (const name of listNames(service, names.stack, attachment)) this.#put(name, named);
       const subnet6 = parseIpv6Subnet(attachment.subnet6 ?? "");
       if (subnet6 !== undefined) this.#ipv6.set(networkId, subnet6);

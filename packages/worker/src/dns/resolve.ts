@@ -11,6 +11,9 @@
  * R4. A name resolves to suspect tasks only if it has no better ones.
  * R5. A task's own names resolve whether or not it is in rotation, so that the members of a cluster
  *     can meet before they are healthy. They never hide the name of a service.
+ * R6. While a task waits for its health check, its service's name leads it to itself, if the check
+ *     names the service or the service has no other task. Otherwise the task may be looking for
+ *     peers to join, and must not find itself.
  */
 import { compareIds, type NetworkId } from "@skein/common/ids";
 import { formatIpv6 } from "@skein/common/ipv6";
@@ -28,11 +31,20 @@ const DNS_NEGATIVE_TTL_S = 1;
 /** The cluster's own zone: `api.skein.internal` is `api`. */
 export const CLUSTER_DNS_ZONE = "skein.internal";
 
+/** A task whose health check has not passed yet. */
+export interface StartingClient {
+  /** Its addresses on its networks. */
+  readonly addresses: readonly string[];
+  /** The names that its health check may call. */
+  readonly checkHosts: readonly string[];
+}
+
 export interface DnsClient {
   /** The querying task's networks. Undefined for the node itself, which can resolve every name. */
   readonly networks: readonly NetworkId[] | undefined;
   /** Aliases that only this client has, each with the name that it stands for. */
   readonly links?: ReadonlyMap<string, string> | undefined;
+  readonly starting?: StartingClient | undefined;
   /** Increases with every question, to rotate the order of addresses in answers. */
   readonly rotation: number;
 }
@@ -53,7 +65,10 @@ export function resolveDnsQuestion(
     : queried;
   const found = lookup(table, client, client.links?.get(name) ?? name);
   if (found?.kind === "none") return buildNegativeResponse(question, "nxdomain");
-  if (found !== undefined) return answerAddresses(table, client, { question, found });
+  if (found !== undefined) {
+    const own = found.kind === "service" ? findSelf(client, found, queried) : undefined;
+    return answerAddresses(table, client, { question, found: own ?? found });
+  }
   if (queried === CLUSTER_DNS_ZONE) return buildNegativeResponse(question, "noerror");
   return inZone ? buildNegativeResponse(question, "nxdomain") : undefined;
 }
@@ -106,6 +121,19 @@ function lookup(table: DnsNameTable, client: DnsClient, name: string): Found | u
   const services = visible(table, client, rest.join("."));
   const port = first.slice(1);
   return services.length === 0 ? undefined : { kind: "srv", services, port };
+}
+
+/** R6. */
+function findSelf({ starting }: DnsClient, { services }: Found, name: string): Found | undefined {
+  if (starting === undefined) return undefined;
+  const isSelf = ({ networks = [] }: RouteBackend): boolean =>
+    networks.some(({ address }) => starting.addresses.includes(address));
+  const all = services.flatMap(({ tasks, expected = [] }) => [...tasks, ...expected]);
+  if (!starting.checkHosts.includes(name) && !all.every(isSelf)) return undefined;
+  const own = services
+    .map((service) => ({ ...service, tasks: (service.expected ?? []).filter(isSelf) }))
+    .filter(({ tasks }) => tasks.length > 0);
+  return own.length === 0 ? undefined : { kind: "tasks", services: own };
 }
 
 function visible(table: DnsNameTable, client: DnsClient, name: string): readonly DnsService[] {

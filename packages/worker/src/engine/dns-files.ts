@@ -67,7 +67,8 @@ function buildHostsFile(spec: RunSpec, node: string): string {
 
 /** Programs look up their own name to tell others where they are. */
 function listOwnHosts(spec: RunSpec): readonly string[] {
-  const { networks = [], hostAddress = [] } = spec;
+  const { hostAddress = [], networkNamespace } = spec;
+  const networks = networkNamespace === undefined ? [] : (spec.networks ?? []);
   const hostname = getContainerHostname(spec);
   const names = [...new Set([hostname, hostname.replace(/\..*/s, "")])].join(" ");
   const attached = networks.flatMap((network) => [

@@ -56,7 +56,7 @@ export interface RunSpec {
   readonly rights?: TaskPrivileges & { readonly hostUts?: true };
   /** Kernel settings, applied only in the task's own namespaces. */
   readonly sysctls?: Readonly<Record<string, string>>;
-  /** The task's overlay networks, if the data plane gives it a network namespace. */
+  /** The task's overlay networks. It has their addresses only in a network namespace of its own. */
   readonly networks?: readonly AttachedNetwork[];
   /** Path of the task's network namespace. Absent: the task uses the node's network. */
   readonly networkNamespace?: string;

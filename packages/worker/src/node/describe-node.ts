@@ -5,7 +5,10 @@ import os from "node:os";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import type { NodeDescription } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { LOOPBACK_PORTS_CAPABILITY } from "@skein/common/model/port-address";
+import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
 import { LEASES_CAPABILITY } from "@skein/common/model/singleton";
+import { INTERNAL_NETWORKS_CAPABILITY } from "@skein/common/model/task-network";
 import {
   VOLUME_MOUNTS_CAPABILITY,
   VOLUME_OPTIONS_CAPABILITY,
@@ -38,6 +41,8 @@ export function describeNode(
     namespaces: [
       ...capabilities.namespaces,
       ...(HAS_PROCFS ? [LEASES_CAPABILITY] : []),
+      ...(HAS_PROCFS && !usesSharedLoopback(config) ? [INTERNAL_NETWORKS_CAPABILITY] : []),
+      LOOPBACK_PORTS_CAPABILITY,
       VOLUME_OPTIONS_CAPABILITY,
       ...(checkVolumeMountSupport() === undefined ? [VOLUME_MOUNTS_CAPABILITY] : []),
     ],

@@ -9,6 +9,7 @@ import type { ServiceRoute } from "@skein/common/model/routes";
 import { sharesNodeNetwork } from "../agent/address.ts";
 import type { DataPlaneChannel } from "../agent/worker.ts";
 import type { DnsClientMessage } from "../dataplane/protocol.ts";
+import { listCheckHosts } from "../dns/check-hosts.ts";
 import type {
   AdoptedTask,
   EngineEvent,
@@ -43,6 +44,8 @@ export class NetworkedEngine implements TaskEngine {
   readonly #post: (client: DnsClientMessage) => void;
   readonly #attachments: PlaneAttachments | undefined;
   readonly #addresses = new Map<TaskId, string>();
+  /** The tasks that have not been checked yet, as the DNS server knows them. */
+  readonly #unchecked = new Map<TaskId, Required<DnsClientMessage>>();
   #emit: (event: EngineEvent) => void = () => undefined;
 
   constructor(
@@ -84,7 +87,9 @@ export class NetworkedEngine implements TaskEngine {
     const { taskId, hostAddress: address, networks = [] } = spec;
     if (address === undefined) return this.#engine.prepare(spec);
     this.#addresses.set(taskId, address);
-    this.#post({ kind: "placed", address, client: { networks, servers: spec.names?.servers } });
+    const client = { networks, servers: spec.names?.servers };
+    this.#unchecked.set(taskId, { kind: "placed", address, client });
+    this.#post({ kind: "placed", address, client });
     if (sharesNodeNetwork(address)) return this.#engine.prepare(spec);
     this.#attaching.add(taskId);
     this.#plane.attach({ taskId, address, networks }).then(
@@ -106,7 +111,14 @@ export class NetworkedEngine implements TaskEngine {
     this.#engine.start(taskId);
   }
 
+  /** Only the first check reveals an image's command. The task's announcement ends its effect. */
   check(spec: HealthCheckSpec): void {
+    const placed = this.#unchecked.get(spec.taskId);
+    this.#unchecked.delete(spec.taskId);
+    if (placed !== undefined) {
+      const client = { ...placed.client, checkHosts: listCheckHosts(spec.argv, spec.env) };
+      this.#post({ ...placed, client });
+    }
     this.#engine.check(spec);
   }
 
@@ -127,6 +139,7 @@ export class NetworkedEngine implements TaskEngine {
   #detach(taskId: TaskId): void {
     const address = this.#addresses.get(taskId);
     this.#addresses.delete(taskId);
+    this.#unchecked.delete(taskId);
     if (address !== undefined) this.#post({ kind: "placed", address });
     this.#plane.detach(taskId);
   }

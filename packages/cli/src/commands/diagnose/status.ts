@@ -8,6 +8,7 @@ import {
   type StatusNode,
   type StatusService,
 } from "@skein/common/api/status-response";
+import { formatHostPrefix } from "@skein/common/model/port-address";
 import { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { READY_POLL_MS } from "../../limits.ts";
@@ -184,7 +185,10 @@ function staleNodeRow(node: StatusNode): readonly string[] {
 
 function serviceRow(service: StatusService, isStale: boolean): readonly string[] {
   const { text, isGood } = describeServiceState(service, isStale);
-  const ports = service.ports.map((port) => `${port.PublishedPort ?? 0}->${port.TargetPort ?? 0}`);
+  const ports = service.ports.map(
+    ({ HostIP, PublishedPort = 0, TargetPort = 0 }) =>
+      `${formatHostPrefix(HostIP)}${PublishedPort}->${TargetPort}`,
+  );
   return [
     service.name,
     isGood ? colours.green(text) : colours.yellow(text),

@@ -12,6 +12,7 @@ import {
   parseDomainLabel,
 } from "@skein/common/model/domain";
 import { readMessageValues } from "@skein/common/model/message-codes";
+import { formatPortHost } from "@skein/common/model/port-address";
 import { PUBLISH_ALL, selectListenAddresses } from "@skein/common/model/publish-addresses";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -445,13 +446,14 @@ function formatFirstError(tasks: readonly ApiTask[]): string {
 }
 
 /** Returns the URL of each published port, each after a comma. */
-export function formatServiceUrls(service: ApiService, host: string): string {
+export function formatServiceUrls(service: ApiService, publicHost: string): string {
   const labels = service.Spec.Labels ?? {};
   const name = labels["skein.http.host"];
   const path = labels["skein.http.path"] ?? "/";
   const domain = parseDomainLabel(labels[DOMAIN_LABEL] ?? "");
   return (service.Endpoint.Ports ?? [])
-    .map(({ PublishedPort = 0, PublishMode, Protocol = "tcp" }) => {
+    .map(({ HostIP, PublishedPort = 0, PublishMode, Protocol = "tcp" }) => {
+      const host = HostIP === undefined ? publicHost : formatPortHost(HostIP);
       if (domain.ok && isDomainPort({ protocol: Protocol, publishedPort: PublishedPort })) {
         const hosts = PublishedPort === HTTPS_PORT ? domain.value.hosts : [];
         return hosts.map((each) => `, https://${each}${path}`).join("");

@@ -4,6 +4,7 @@ import type { JobSummary } from "@skein/common/api/job-summary";
 import type { ApiPublishedPort, ApiService } from "@skein/common/api/objects";
 import { isNonManagerStatus, type ManagerStatusResponse } from "@skein/common/api/status-response";
 import { parsePinnedImage } from "@skein/common/image/reference";
+import { formatHostPrefix } from "@skein/common/model/port-address";
 import { PUBLISH_ADVERTISED, PUBLISH_ALL } from "@skein/common/model/publish-addresses";
 import type { ApiClient } from "../../api/client.ts";
 import { findFallbackHost } from "../../local/published-host.ts";
@@ -34,7 +35,9 @@ export async function printServiceTable(
     getServiceName(service),
     formatReplicas(service, jobs.get(service.ID)),
     formatCommand(service),
-    (service.Endpoint.Ports ?? []).map((port) => `${host}:${formatPort(port)}`).join(", "),
+    (service.Endpoint.Ports ?? [])
+      .map((port) => `${formatHostPrefix(port.HostIP) || `${host}:`}${formatPort(port)}`)
+      .join(", "),
   ]);
   printTable(HEADINGS, rows);
   if (fallback !== undefined) printNotice(fallback.notice);

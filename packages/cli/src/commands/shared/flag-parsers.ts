@@ -1,5 +1,7 @@
 /** Parsers for flag values. An invalid value is refused with an example of a valid one. */
+
 import { parseDuration } from "@skein/common/duration";
+import { parseAddressedPort } from "@skein/common/model/port-address";
 import { InvalidArgumentError } from "commander";
 
 export function parseCountFlag(value: string): number {
@@ -43,13 +45,15 @@ export function collectValues(value: string, previous: readonly string[] = []): 
 }
 
 export interface PublishedPortSpec {
+  /** The Engine API has no such field, so it goes into a label. */
+  readonly HostIP?: string;
   readonly PublishedPort?: number;
   readonly TargetPort: number;
   readonly Protocol: string;
   readonly PublishMode: string;
 }
 
-/** "8080:3000", "3000", "published=8080,target=3000,protocol=tcp". */
+/** "8080:3000", "3000", "127.0.0.1:8080:3000", "published=8080,target=3000,protocol=tcp". */
 export function parsePublishFlag(
   value: string,
   previous: readonly PublishedPortSpec[] = [],
@@ -57,7 +61,16 @@ export function parsePublishFlag(
   return [...previous, value.includes("=") ? longPublish(value) : shortPublish(value)];
 }
 
+function addressedPublish(value: string): PublishedPortSpec {
+  const port = parseAddressedPort(value);
+  if (!port.ok) throw new InvalidArgumentError(`${port.error}.`);
+  const { hostAddress: HostIP, publishedPort, targetPort, protocol } = port.value;
+  const base = { HostIP, TargetPort: targetPort, Protocol: protocol, PublishMode: "ingress" };
+  return publishedPort === 0 ? base : { ...base, PublishedPort: publishedPort };
+}
+
 function shortPublish(value: string): PublishedPortSpec {
+  if (/^(?:\[|\d+\.).*:.*:/.test(value)) return addressedPublish(value);
   const match = /^(?:(\d+):)?(\d+)(?:\/(tcp|udp|sctp))?$/.exec(value);
   if (match === null) throw new InvalidArgumentError('it must be like "8080:3000" or "3000".');
   const [, published, target = "", protocol = "tcp"] = match;

@@ -34,6 +34,6 @@ export function applyHostNetwork(
   );
 }
 
-function needsForwarding({ mode, publishedPort, targetPort }: PortSpec): boolean {
-  return mode !== "host" || publishedPort !== targetPort;
+function needsForwarding({ mode, publishedPort, targetPort, hostAddress }: PortSpec): boolean {
+  return mode !== "host" || hostAddress !== undefined || publishedPort !== targetPort;
 }

@@ -25,10 +25,15 @@ export interface ParsedNetworkSpec {
   readonly warnings: readonly string[];
 }
 
+type ClusterFeatures = Pick<Cluster, "plane" | "clusterVersion">;
+
+/** From this version on, every leader isolates the tasks of internal networks, on every plane. */
+const INTERNAL_NETWORKS_COMMAND_VERSION = 10;
+
 /** Rejects unsupported settings with a reason, instead of ignoring them. */
 export function readNetworkSpec(
   body: unknown,
-  plane: Cluster["plane"],
+  cluster: ClusterFeatures,
 ): Checked<ParsedNetworkSpec> {
   const decoded = decodeGoStruct(networkCreateShape, body);
   if (!decoded.ok) return badRequest(decoded.error);
@@ -41,7 +46,7 @@ export function readNetworkSpec(
   if (name === INGRESS_NETWORK_NAME) {
     return apiError(409, "network-name-taken", `network with name ${name} already exists`);
   }
-  const reason = findUnsupported(sent, plane);
+  const reason = findUnsupported(sent, cluster);
   if (reason !== undefined) return unsupported(`Cannot create network ${name}: ${reason}`);
   const invalid = validateNetworkMtu(options[MTU_OPTION], sent.EnableIPv6 === true);
   if (invalid !== undefined) return badRequest(`Cannot create network ${name}: ${invalid}`);
@@ -80,7 +85,7 @@ function splitPools(sent: EngineNetworkCreate) {
   return { config, config6, more: [...more, ...more6] };
 }
 
-function findUnsupported(sent: EngineNetworkCreate, plane: Cluster["plane"]): string | undefined {
+function findUnsupported(sent: EngineNetworkCreate, cluster: ClusterFeatures): string | undefined {
   const { Driver: driver = "overlay", Options: options = {} } = sent;
   const { config, config6, more } = splitPools(sent);
   if (!["overlay", "default", ""].includes(driver)) {
@@ -108,7 +113,7 @@ function findUnsupported(sent: EngineNetworkCreate, plane: Cluster["plane"]): st
     const support = classifyNetworkOption(key, value);
     if (support.kind === "refused") return support.reason;
   }
-  return findUnsupportedOnPlane(sent, plane);
+  return findUnsupportedOnPlane(sent, cluster);
 }
 
 /**
@@ -117,7 +122,7 @@ function findUnsupported(sent: EngineNetworkCreate, plane: Cluster["plane"]): st
  */
 function findUnsupportedOnPlane(
   sent: EngineNetworkCreate,
-  plane: Cluster["plane"],
+  { plane, clusterVersion }: ClusterFeatures,
 ): string | undefined {
   if (sent.EnableIPv6 === true && plane === "loopback") {
     return (
@@ -126,9 +131,10 @@ function findUnsupportedOnPlane(
     );
   }
   if (sent.Internal !== true || plane !== "loopback") return undefined;
+  if (clusterVersion >= INTERNAL_NETWORKS_COMMAND_VERSION) return undefined;
   return (
-    "tasks of the loopback plane share their node's network, so they cannot be isolated " +
-    "(--internal)\nUse the kernel or rootless plane."
+    "a manager runs an earlier release, which has no internal networks (--internal) on the " +
+    "loopback plane\nUpgrade all managers."
   );
 }
 

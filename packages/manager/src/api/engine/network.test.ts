@@ -31,6 +31,15 @@ function create(bench: Bench, pools: readonly object[], more: object = { EnableI
   return created.ok ? bench.say(created.value.command, { version: 2 }) : created.error.message;
 }
 
+describe("an internal network on the loopback plane", () => {
+  it("waits until every leader would isolate its tasks", () => {
+    const bench = cluster("loopback");
+    expect(create(bench, [], { Internal: true })).to.include("Upgrade all managers");
+    bench.run({ kind: "raise-version", version: 10 });
+    expect(create(bench, [], { Internal: true })).to.equal("accepted");
+  });
+});
+
 describe("networks with an address range", () => {
   const pool = {
     Subnet: "10.9.0.0/24",

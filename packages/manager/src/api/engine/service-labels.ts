@@ -10,6 +10,7 @@ import {
   toStoredDuration,
 } from "@skein/common/model/duration-label";
 import { HALF_CLOSE_TIMEOUT_LABEL, parseIngressOptions } from "@skein/common/model/ingress-options";
+import { PORT_ADDRESS_LABEL } from "@skein/common/model/port-address";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { UPDATE_STANDBY_MS_MAX } from "../../limits.ts";
 import { DRAIN_TIMEOUT_LABEL } from "../../store/drain-timeout.ts";
@@ -34,6 +35,7 @@ const KNOWN = [
     STANDBY_LABEL,
     DEADLINE_LABEL,
     STRATEGY_LABEL,
+    PORT_ADDRESS_LABEL,
     VOLUME_PLACEMENT_LABEL,
     VOLUME_SHARING_LABEL,
     NODE_WAIT_LABEL,

@@ -57,6 +57,7 @@ import {
 } from "./service-labels.ts";
 import { normalizeServiceMode, readServiceMode } from "./service-mode.ts";
 import { readRestartPolicy, readUpdateConfig, type UpdateOrder } from "./service-policies.ts";
+import { applyPortAddressLabel } from "./service-port-addresses.ts";
 import { readGenericResources, readUlimits, validateServiceSpec } from "./service-rules.ts";
 import {
   type EngineContainerSpec,
@@ -120,7 +121,9 @@ export function readServiceSpec(
   const named = resolveServiceNetworks(pinned.value, context.network);
   if (!named.ok) return named;
   const warnings = decoded.value.unknown.map((key) => `unknown field ${key} ignored`);
-  const plain = toServiceSpec(named.value);
+  const addressed = applyPortAddressLabel(toServiceSpec(named.value), context);
+  if (!addressed.ok) return addressed;
+  const plain = addressed.value;
   const { cluster } = context;
   const placed = named.value.isOnHost && cluster ? applyHostNetwork(plain, cluster) : ok(plain);
   if (!placed.ok) return placed;

@@ -105,6 +105,7 @@ export function portToEngine(port: PortSpec): ApiPublishedPort {
     TargetPort: port.targetPort,
     ...(port.publishedPort === 0 ? {} : { PublishedPort: port.publishedPort }),
     PublishMode: port.mode,
+    ...(port.hostAddress === undefined ? {} : { HostIP: port.hostAddress }),
   };
 }
 

@@ -53,7 +53,7 @@ export interface ApiBackend extends ReplicationAccess {
   storeNow(): StoreTime;
   metricsText(): string | Promise<string>;
   /** Resolves to why a port is not free on this node's addresses, or to undefined if it is free. */
-  checkPort(port: number): Promise<UnavailablePort | undefined>;
+  checkPort(port: number, hostAddress?: string): Promise<UnavailablePort | undefined>;
   /** The store's earlier result for this request, if it is still remembered (`Store.requests`). */
   findResult(request: RequestId): Result<CommandResult, CommandError> | undefined;
   /** The store's state as of this call, serialized lazily (`Store.snapshotSlices`). */

@@ -62,7 +62,8 @@ export function createApiBackend(options: ApiBackendOptions): ApiBackend {
       relay.report();
       return metrics.text();
     },
-    checkPort: (port) => checkPortIsFree(config, manager.view.cluster?.publishAddresses, port),
+    checkPort: (port, hostAddress) =>
+      checkPortIsFree(config, manager.view.cluster?.publishAddresses, { port, hostAddress }),
     findResult: (request) => manager.store.requests.find(request),
     snapshot: () => manager.store.snapshotSlices(),
     changes: () => manager.store.changes(),

@@ -37,7 +37,7 @@ export async function withAdmittedPorts(
   orThrow(validatePortLimit(view, { what, writes, pending: [...inProgress].flat() }));
   inProgress.add(writes);
   try {
-    return (await rejectPortsInUse(backend, newPorts)) ?? (await write());
+    return (await rejectPortsInUse(backend, newPorts, writes)) ?? (await write());
   } finally {
     inProgress.delete(writes);
   }
@@ -50,15 +50,19 @@ export async function withAdmittedPorts(
 async function rejectPortsInUse(
   backend: ApiBackend,
   newPorts: readonly number[],
+  writes: readonly PortWrite[],
 ): Promise<Reply | undefined> {
   const published = new Set(
     backend.view.services
       .list()
       .flatMap((service) => service.ports.map((row) => row.publishedPort)),
   );
+  const addresses = new Map(
+    writes.flatMap(({ ports }) => ports.map((row) => [row.publishedPort, row.hostAddress])),
+  );
   for (const port of newPorts) {
     if (published.has(port)) continue;
-    const reason = await backend.checkPort(port);
+    const reason = await backend.checkPort(port, addresses.get(port));
     if (reason === undefined) continue;
     const remedy = REMEDIES[reason.code];
     const message = `Cannot publish port ${port}: it is ${reason.message}\n${remedy}`;

@@ -8,6 +8,7 @@ import { taskId } from "@skein/common/ids";
 import { HTTPS_PORT } from "@skein/common/model/domain";
 import { readWarningPorts } from "@skein/common/model/message-codes";
 import { isOneOffJob } from "@skein/common/model/one-off";
+import { formatHostPrefix } from "@skein/common/model/port-address";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import type { Service, UpdateStatus } from "@skein/common/model/service";
 import { findFailedTask } from "@skein/common/model/service";
@@ -177,9 +178,10 @@ function unusedPorts(task: Task, problem: string): Advice {
 function suggestPort(task: Task): Omit<Advice, "problem"> {
   const { ports, serviceName, status } = task;
   const [wanted, own] = hasWarningCode(status, "wrong-address") ? listWarningPorts(task) : [];
-  const published = ports.find(({ targetPort }) => targetPort === wanted)?.publishedPort ?? 0;
+  const { publishedPort: published = 0, hostAddress } =
+    ports.find(({ targetPort }) => targetPort === wanted) ?? {};
   if (own === wanted || published === 0) return { remedy: "listen on $HOST and $PORT" };
-  const publish = `${published}:${own}`;
+  const publish = `${formatHostPrefix(hostAddress)}${published}:${own}`;
   const edit = `--publish-rm ${wanted} --publish-add ${publish}`;
   return { remedy: `skein service update ${edit} ${serviceName}`, publish };
 }

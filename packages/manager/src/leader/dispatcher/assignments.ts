@@ -26,6 +26,7 @@ import type { ValueRecorder } from "@skein/common/recording/draws";
 import { type Instant, later } from "@skein/common/time";
 import { encode } from "@skein/common/wire/codec";
 import type { Assignment, MessageToWorker, TaskReport } from "@skein/common/wire/dispatch-messages";
+import { encodeAssignedPorts } from "@skein/common/wire/dispatch-messages";
 import { STOP_GRACE_MS_DEFAULT } from "../../limits.ts";
 import { resolveDrainTimeoutMs } from "../../store/drain-timeout.ts";
 import { supportsFallbacks } from "../../store/fallback.ts";
@@ -258,7 +259,7 @@ function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignm
     slot,
     ...(task.pinnedTo === undefined ? {} : { pinnedTo: task.pinnedTo }),
     spec,
-    ports,
+    ...encodeAssignedPorts(ports),
     desired: getDesiredState(task),
     ...(supportsFallbacks(view) ? { reportsUnhealthy: true } : {}),
     // Without an address, a worker of any release runs the task in the node's network.

@@ -15,13 +15,14 @@ import { parsePinnedImage } from "@skein/common/image/reference";
 import { isDomainPort } from "@skein/common/model/domain";
 import { DEFAULT_INGRESS, readRouteOptions } from "@skein/common/model/ingress-options";
 import type { Node } from "@skein/common/model/node";
-import type {
-  RouteBackend,
-  ServiceDnsNames,
-  ServiceRoute,
-  Transport,
+import {
+  hasPublishedPorts,
+  type RouteBackend,
+  type ServiceDnsNames,
+  type ServiceRoute,
+  toRoutePorts,
 } from "@skein/common/model/routes";
-import type { Service } from "@skein/common/model/service";
+import type { PortSpec, Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { expandTemplate } from "@skein/common/model/template";
@@ -50,10 +51,9 @@ export function listRoutes(view: ClusterView): readonly ServiceRoute[] {
 /** Returns undefined if the service is removed, or has neither published ports nor DNS names. */
 function buildRoute(view: ClusterView, service: Service): ServiceRoute | undefined {
   if (service.removed === true) return undefined;
-  const ports = listIngressPorts(service, "tcp");
-  const udpPorts = listIngressPorts(service, "udp");
+  const ports = toRoutePorts(listIngressPorts(service));
   const names = buildDnsNames(view, service);
-  const hasPorts = ports.length + udpPorts.length > 0 || service.spec.domain !== undefined;
+  const hasPorts = hasPublishedPorts(ports) || service.spec.domain !== undefined;
   if (!hasPorts && names === undefined) return buildLabelRoute(service);
   const { serving, entitled } = chooseSets(view, service);
   const as = (tasks: readonly Task[], role: TaskRoutingRole): readonly RouteBackend[] =>
@@ -61,10 +61,9 @@ function buildRoute(view: ClusterView, service: Service): ServiceRoute | undefin
   const expected = as(entitled, "expected");
   const suspects = as(serving, "suspect");
   const named = names === undefined ? {} : { names };
-  const udp = udpPorts.length === 0 ? {} : { udpPorts };
   const { name } = service.spec;
   const options = { ...domainField(view, service), ...ingressField(service) };
-  const base = { serviceId: service.id, name, ports, ...udp, ...options, ...named };
+  const base = { serviceId: service.id, name, ...ports, ...options, ...named };
   // The keys are in the schema's order, because the leader signs the route's JSON text.
   return {
     ...base,
@@ -88,13 +87,10 @@ function domainField(view: ClusterView, service: Service): Pick<ServiceRoute, "d
   return { domain: { hosts, targetPort, ...(thumbprint === undefined ? {} : { thumbprint }) } };
 }
 
-function listIngressPorts(service: Service, transport: Transport): ServiceRoute["ports"] {
+function listIngressPorts(service: Service): readonly PortSpec[] {
   return service.ports
     .filter((port) => service.spec.domain === undefined || !isDomainPort(port))
-    .filter(({ mode, protocol, publishedPort }) => {
-      return mode === "ingress" && protocol === transport && publishedPort !== 0;
-    })
-    .map(({ publishedPort, targetPort }) => ({ publishedPort, targetPort }));
+    .filter(({ mode, publishedPort }) => mode === "ingress" && publishedPort !== 0);
 }
 
 /** A task's role in the serving table (D4). */

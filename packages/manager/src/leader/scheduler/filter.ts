@@ -10,9 +10,15 @@ import {
   type MachineCheck,
 } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
+import { LOOPBACK_PORTS_CAPABILITY } from "@skein/common/model/port-address";
 import { isSingleton, LEASES_CAPABILITY } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
-import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
+import {
+  INTERNAL_NETWORKS_CAPABILITY,
+  NOT_ISOLATED_TEXT,
+  TASK_NETWORK_LABEL,
+  wantsOwnNetwork,
+} from "@skein/common/model/task-network";
 import {
   VOLUME_MOUNTS_CAPABILITY,
   VOLUME_OPTIONS_CAPABILITY,
@@ -31,6 +37,8 @@ export interface TaskRequirements {
   /** Undefined allows any platform. */
   readonly platforms?: readonly string[] | undefined;
   readonly hostPorts: readonly string[];
+  /** The task is only on internal networks, and the plane does not isolate every task. */
+  readonly needsIsolation: boolean;
   /** The kinds of limit that the node must enforce: "cpu", "memory", "pids". */
   readonly limits: readonly string[];
   /** The first flag of the task that needs a mount namespace, such as "--mount", if any. */
@@ -218,6 +226,32 @@ const volumeMountsFilter: NodeFilter = {
     `a volume's file system cannot be mounted on ${formatNodeCount(count)}: that needs root`,
 };
 
+function hasOwnNetwork({ spec: { process } }: Task): boolean {
+  return wantsOwnNetwork(process.labels, parsePinnedImage(process.image) !== undefined);
+}
+
+/** A task in its node's network would reach everything that the node does. */
+const internalNetworksFilter: NodeFilter = {
+  name: "internal-networks",
+  applies: ({ needsIsolation }) => needsIsolation,
+  admits: ({ task }, { info }) =>
+    hasOwnNetwork(task) &&
+    info.node.description.namespaces?.includes(INTERNAL_NETWORKS_CAPABILITY) === true,
+  explain: (count) => `internal networks cannot be enforced on ${formatNodeCount(count)}`,
+  findCause: ({ task }) =>
+    hasOwnNetwork(task) ? "that needs Linux and a current Skein." : NOT_ISOLATED_TEXT,
+};
+
+/** An older worker would not publish a host-mode port that has a loopback address. */
+const loopbackPortsFilter: NodeFilter = {
+  name: "loopback-ports",
+  applies: ({ task }) => task.ports.some(({ mode, hostAddress }) => mode === "host" && hostAddress),
+  admits: (_needs, { info }) =>
+    info.node.description.namespaces?.includes(LOOPBACK_PORTS_CAPABILITY) === true,
+  explain: (count) =>
+    `loopback ports not supported on ${formatNodeCount(count)}: they need a current Skein`,
+};
+
 /** In Swarm's order. */
 export const nodeFilters: readonly NodeFilter[] = [
   readyFilter,
@@ -232,4 +266,6 @@ export const nodeFilters: readonly NodeFilter[] = [
   leasesFilter,
   volumeOptionsFilter,
   volumeMountsFilter,
+  internalNetworksFilter,
+  loopbackPortsFilter,
 ];

@@ -4,6 +4,7 @@ import type { MessageCode } from "@skein/common/model/message-codes";
 import type { Node } from "@skein/common/model/node";
 import type { TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
+import { isInternalOnly } from "@skein/common/model/task-network";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -30,6 +31,7 @@ export function buildPipeline(view: ClusterView, task: Task): FilterPipeline {
     mayUseReserved: (node) => acceptsNewTask(view, node, constraints),
     platforms: spec.platforms,
     hostPorts: hostPortKeys(task.ports),
+    needsIsolation: needsIsolation(view, task.spec),
     limits: listLimits(task.spec),
     mountFlag: findMountFlag(task.spec),
     generic: Object.entries(task.spec.generic ?? {}),
@@ -37,6 +39,11 @@ export function buildPipeline(view: ClusterView, task: Task): FilterPipeline {
   };
   const applicable = nodeFilters.filter((filter) => filter.applies(needs));
   return { needs, filters: applicable, constraintTexts: constraints };
+}
+
+function needsIsolation(view: ClusterView, { networks = [] }: TaskSpec): boolean {
+  const specs = networks.map(({ networkId }) => view.networks.get(networkId)?.spec ?? {});
+  return isInternalOnly(specs) && (view.cluster?.plane ?? "loopback") === "loopback";
 }
 
 function listLimits(spec: TaskSpec): readonly string[] {

@@ -25,9 +25,11 @@ export interface UnavailablePort {
 export async function checkPortIsFree(
   config: NodeConfig,
   setting: PublishAddresses | undefined,
-  port: number,
+  { port, hostAddress }: { readonly port: number; readonly hostAddress: string | undefined },
 ): Promise<UnavailablePort | undefined> {
-  for (const address of listCheckedAddresses(config, setting)) {
+  const addresses =
+    hostAddress === undefined ? listCheckedAddresses(config, setting) : [hostAddress];
+  for (const address of addresses) {
     const code = await tryListen(address, port);
     // An address that this machine has lost says nothing about the port, or about other nodes.
     if (code === undefined || code === "EADDRNOTAVAIL") continue;

@@ -9,6 +9,7 @@ import type { TaskId } from "@skein/common/ids";
 import { isContainerImage } from "@skein/common/image/reference";
 import { ok } from "@skein/common/result";
 import { ApiException, orThrow } from "@skein/common/system/http/reply";
+import { decodeAssignedPorts } from "@skein/common/wire/dispatch-messages";
 import { expandTaskMounts } from "../../agent/run-spec.ts";
 import { resolveTaskIdentity } from "../../agent/task-user.ts";
 import { REAP_WAIT_MS } from "../../limits.ts";
@@ -104,7 +105,7 @@ function toContainer(deps: ContainerDeps, task: ContainerTask): LocalContainer |
     spec,
     status,
     createdAt,
-    ports: assignment.ports,
+    ports: decodeAssignedPorts(assignment),
     ...(standalone && { standalone }),
     ...(health && { health }),
     ...(networks && { networks }),

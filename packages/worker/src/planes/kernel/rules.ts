@@ -21,6 +21,7 @@ import {
   type RouteBackend,
   type ServiceRoute,
 } from "@skein/common/model/routes";
+import { isInternalOnly } from "@skein/common/model/task-network";
 import { parseNodeHost } from "@skein/common/relay/node-address";
 import { NftBalancingChains } from "./balancing-chains.ts";
 import { ALIAS_GUARD_RULE, buildNftAliasRules } from "./client-address.ts";
@@ -29,6 +30,7 @@ import {
   EGRESS_CHAINS,
   EGRESS_GUARD_RULES,
   EGRESS_MARK,
+  EGRESS_RANGE,
   isRelayed,
 } from "./egress-rules.ts";
 import { listEncryptedBackends, listEncryptedNetworks } from "./encryption.ts";
@@ -99,6 +101,7 @@ export function buildNftRules(input: NftRulesInput): string {
       : []),
     ...`${COMMON_CHAINS}${node.isInner === true ? INNER_CHAINS : ENCRYPTED_CHAINS}`
       .replaceAll("ARRIVE-GUARD", node.isInner === true ? INNER_GUARD : guard)
+      .replaceAll("ADMIT-RELAYED", isRelaying ? admitRelayed(node.pool) : "")
       .replaceAll("REFUSE-UNSERVED", isRelaying ? REFUSE_UNSERVED : "")
       .replaceAll("PASS-WORLD", node.isInner === true ? `meta mark ${EGRESS_MARK} accept` : "")
       .replaceAll("OWN", `"${interfacePrefix(node.id)}*"`)
@@ -129,10 +132,7 @@ function buildNftTaskSets(input: NftRulesInput): readonly string[] {
     return listTaskAddresses(task).map((address) => `"${device}" . ${address}`);
   });
   const inner = tasks
-    .filter(
-      ({ networks }) =>
-        networks.length > 0 && networks.every((network) => network.internal === true),
-    )
+    .filter(({ networks }) => isInternalOnly(networks))
     .map(({ taskId }) => `"${taskInterfaceName(node.id, taskId)}"`);
   const encrypted = listEncryptedNetworks(input).flatMap(({ subnet = [] }) => subnet);
   return [
@@ -207,6 +207,11 @@ const INNER_GUARD = `iifname != lo udp dport ${TUNNEL_PORT} drop
   ${EGRESS_GUARD_RULES}
   ${ALIAS_GUARD_RULE}
   iifname OWN ip daddr != GATEWAY drop`;
+/** Lets internal networks reach relayed peers. The proxy sends nothing in `pool` outside. */
+function admitRelayed(pool: string): string {
+  const redirected = `ip daddr ${EGRESS_RANGE} ct status dnat`;
+  return `iifname @inner ${redirected} ct original ip daddr ${pool} accept`;
+}
 const REFUSE_UNSERVED = "ip saddr . ip daddr @ways meta l4proto tcp reject with tcp reset";
 
 /**
@@ -263,6 +268,7 @@ const REFUSAL = "ct direction reply ct status dnat ct status & assured == 0 tcp 
 const FILTER_CHAINS = `
 chain arrive {
   type filter hook input priority filter
+  ADMIT-RELAYED
   iifname @inner ct state new ip daddr != GATEWAY reject with icmp type admin-prohibited
   iifname @inner ct state new tcp dport != 53 reject with icmp type admin-prohibited
   iifname @inner ct state new udp dport != 53 reject with icmp type admin-prohibited

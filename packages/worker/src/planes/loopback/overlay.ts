@@ -26,7 +26,8 @@ import type {
 } from "../../dataplane/protocol.ts";
 import type { Conn, TcpBackend } from "../../dataplane/shell/conn.ts";
 import type { StreamDialer } from "../../dataplane/shell/stream-dialer.ts";
-import { DnsClients } from "../../dns/clients.ts";
+import { DnsClients, type DnsDecision } from "../../dns/clients.ts";
+import type { DnsQuestion } from "../../dns/message.ts";
 import { type AddressMapper, DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../../dns/name-table.ts";
 import { DnsForwarder, readSystemDnsUpstreams } from "../../dns/shell/forwarder.ts";
 import { DnsServer, type DnsServerOptions } from "../../dns/shell/server.ts";
@@ -115,8 +116,7 @@ export class OverlayServices {
     );
     const forwarder = new DnsForwarder(readSystemDnsUpstreams(dns.address), random);
     options.connector?.serve({
-      answer: ({ question }, source) =>
-        this.#dnsClients.decide(this.#inner.names(), question, source),
+      answer: ({ question }, source) => this.#answerInner(question, source),
       forwarder,
       relay: (client, to, onClosed) => this.#relay(client, to, onClosed),
     });
@@ -164,6 +164,13 @@ export class OverlayServices {
   shut(): void {
     this.retire();
     this.#server.shut();
+  }
+
+  /** A task that a new agent has not announced yet may be on internal networks only. */
+  #answerInner(question: DnsQuestion, source: string): DnsDecision {
+    const decision = this.#dnsClients.decide(this.#inner.names(), question, source);
+    const isWithheld = "upstreams" in decision && !this.#dnsClients.has(source);
+    return isWithheld ? { upstreams: [] } : decision;
   }
 
   #mayQuery(source: string): boolean {

@@ -1,5 +1,12 @@
 /** The kinds of flags that write into a service spec: one text, one number, a list, a map. */
+
 import { parseRawEnvFile } from "@skein/common/compose/env-file";
+import {
+  formatPortAddressLabel,
+  PORT_ADDRESS_LABEL,
+  parsePortAddressLabel,
+  readPortNumbers,
+} from "@skein/common/model/port-address";
 import { InvalidArgumentError, Option } from "commander";
 import { listAt, textAt } from "../../../api/json-path.ts";
 import { readTextFile } from "../../../stack/read-text.ts";
@@ -255,17 +262,41 @@ export function publishFlag(text: SpecFlagHelp): SpecFlag {
     write: (spec, value) => {
       // `parsePublishFlag` returns lists of ports.
       const given = value as readonly PublishedPortSpec[];
-      const endpoint = ensureObjectAt(spec, "EndpointSpec");
-      const targets = given.map((port) => port.TargetPort);
-      const remaining = getPublishedPorts(endpoint).filter(
-        (port) => !targets.includes(port.TargetPort),
+      replacePorts(
+        spec,
+        given.map((port) => port.TargetPort),
+        given,
       );
-      endpoint["Ports"] = [...remaining, ...given];
     },
   };
 }
 
-export function getPublishedPorts(endpoint: SpecJson): readonly PublishedPortSpec[] {
+/** Replaces the ports that lead to `targets`, and their entries in the label of addresses. */
+export function replacePorts(
+  spec: SpecJson,
+  targets: readonly number[],
+  given: readonly PublishedPortSpec[],
+): void {
+  const endpoint = ensureObjectAt(spec, "EndpointSpec");
+  const remaining = getPublishedPorts(endpoint).filter(
+    (port) => !targets.includes(port.TargetPort),
+  );
+  endpoint["Ports"] = [...remaining, ...given.map(({ HostIP: _address, ...port }) => port)];
+  const added = given.flatMap((port) =>
+    port.HostIP === undefined ? [] : [{ hostAddress: port.HostIP, ...readPortNumbers(port) }],
+  );
+  const text: unknown = Reflect.get(spec["Labels"] ?? {}, PORT_ADDRESS_LABEL);
+  if (text === undefined && added.length === 0) return;
+  const listed = parsePortAddressLabel(String(text ?? ""));
+  // The manager refuses a label that does not parse.
+  if (!listed.ok) return;
+  const kept = listed.value.filter((port) => !targets.includes(port.targetPort));
+  const labels = ensureObjectAt(spec, "Labels");
+  if (kept.length + added.length === 0) Reflect.deleteProperty(labels, PORT_ADDRESS_LABEL);
+  else labels[PORT_ADDRESS_LABEL] = formatPortAddressLabel([...kept, ...added]);
+}
+
+function getPublishedPorts(endpoint: SpecJson): readonly PublishedPortSpec[] {
   const found = endpoint["Ports"];
   // The cast is safe because callers read only `TargetPort`.
   return Array.isArray(found) ? (found as readonly PublishedPortSpec[]) : [];

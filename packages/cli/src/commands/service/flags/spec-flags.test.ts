@@ -23,6 +23,29 @@ function created(...args: readonly string[]): SpecJson {
 
 const CONTAINER = ["TaskTemplate", "ContainerSpec"];
 
+describe("a published port with an address", () => {
+  it("is listed in a label, which follows the ports", () => {
+    const label = (spec: SpecJson) => Object(spec["Labels"])["skein.placement.ports"];
+    const spec = created(
+      "-p",
+      "127.0.0.1:81:80",
+      "-p",
+      "[::1]::53/udp",
+      "-p",
+      "90:90",
+      "-l",
+      "a=b",
+    );
+    expect(label(spec)).to.equal("127.0.0.1:81:80,[::1]::53/udp");
+    expect(JSON.stringify(spec)).to.not.include("HostIP");
+    written("update", ["--publish-rm", "80", "--publish-add", "127.0.0.1:81:88"], spec);
+    expect(label(spec)).to.equal("[::1]::53/udp,127.0.0.1:81:88");
+    written("update", ["--publish-rm", "53", "--publish-rm", "88"], spec);
+    expect(label(spec)).to.equal(undefined);
+    expect(() => created("-p", "192.0.2.1:80:80")).to.throw("must be a loopback address");
+  });
+});
+
 describe("flags of service create", () => {
   const rows: readonly {
     readonly args: readonly string[];

@@ -19,7 +19,6 @@ import {
   choiceFlag,
   durationFlag,
   fieldFlag,
-  getPublishedPorts,
   getVariableName,
   mapFlags,
   numberFlag,
@@ -27,6 +26,7 @@ import {
   publishFlag,
   readEnvFileFlag,
   repeatableFlag,
+  replacePorts,
   type SpecFlag,
   type SpecFlagScope,
   stringListFlags,
@@ -66,7 +66,7 @@ const PORTS: readonly SpecFlag[] = [
   publishFlag({
     use: "create",
     flags: "-p, --publish <port>",
-    help: "Publish a port on every node, such as 8080:3000",
+    help: "Publish a port on every node, such as 8080:3000 or 127.0.0.1:8080:3000",
   }),
   publishFlag({
     use: "update",
@@ -81,10 +81,7 @@ const PORTS: readonly SpecFlag[] = [
     },
     (spec, args) => {
       const targets = args.map((arg) => parsePortFlag(arg.split("/")[0] ?? ""));
-      const endpoint = ensureObjectAt(spec, "EndpointSpec");
-      endpoint["Ports"] = getPublishedPorts(endpoint).filter(
-        (published) => !targets.includes(published.TargetPort),
-      );
+      replacePorts(spec, targets, []);
     },
   ),
 ];

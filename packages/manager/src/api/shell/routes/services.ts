@@ -10,6 +10,7 @@ import type { CommandResult } from "../../../store/command.ts";
 import { readImageVolumeWarnings } from "../../../volumes/shell/image-warnings.ts";
 import { listSharingWarnings } from "../../../volumes/warnings.ts";
 import { type ServiceRenderOptions, serviceToEngine } from "../../engine/service.ts";
+import { validatePortsStayPrivate } from "../../engine/service-port-addresses.ts";
 import type { ServiceSpecContext } from "../../engine/service-spec.ts";
 import { adaptDirectUpdate } from "../../held-changes.ts";
 import { resolveService } from "../../resolve.ts";
@@ -90,6 +91,7 @@ const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => 
       names: createNameResolvers(backend.view),
     }),
   );
+  if (!update.command.rollback) orThrow(validatePortsStayPrivate(service, update.command.spec));
   const { command, warnings, newPorts } = adaptDirectUpdate(backend.view, service, update);
   orThrow(validateFileReferences(backend.view, command.spec));
   countUnknown(backend, update.warnings);

@@ -1,0 +1,35 @@
+import { expect } from "chai";
+import { PORT_ADDRESS_LABEL } from "../model/port-address.ts";
+import { splitPortAddresses } from "./ports.ts";
+import { readComposeStack } from "./stack.ts";
+import type { YamlTree } from "./tree.ts";
+
+function read(...ports: readonly YamlTree[]): string | undefined {
+  const stack = readComposeStack({ services: { web: { image: "host", ports } } });
+  if (!stack.ok) return stack.error.map(({ reason }) => reason).join();
+  const split = splitPortAddresses(stack.value.services[0]?.ports ?? []);
+  expect(JSON.stringify(split.ports)).to.not.include("HostIP");
+  return split.labels[PORT_ADDRESS_LABEL];
+}
+
+describe("the host address of a Compose port", () => {
+  it("goes into a label, from every form", () => {
+    expect(read("80:80", "0.0.0.0:81:81", "[::]:82:82")).to.equal(undefined);
+    expect(read("80:80", "127.0.0.1:5432:5432")).to.equal("127.0.0.1:5432:5432");
+    expect(read("127.0.0.2::53/udp")).to.equal("127.0.0.2::53/udp");
+    expect(read("[::1]:80-81:90-91")).to.equal("[::1]:80:90,[::1]:81:91");
+    expect(read("::1:80:90")).to.equal("[::1]:80:90");
+    expect(read({ host_ip: "::1", target: 90, published: 80, mode: "host" })).to.equal(
+      "[::1]:80:90",
+    );
+  });
+
+  it("is one for each port", () => {
+    for (const ports of [
+      ["127.0.0.1:80:80", "80:80"],
+      ["80:80", "127.0.0.1:80:80"],
+    ]) {
+      expect(read(...ports)).to.include("keep the entry with 127.0.0.1");
+    }
+  });
+});
