@@ -210,6 +210,10 @@ export type StackChanges = Decoded<typeof stackChangesSchema>;
 export const deployedStackSchema = v.looseObject({
   ...stackChangesSchema.entries,
   Ignored: v.array(v.object({ Path: v.string(), Reason: v.string() })),
+  /** In a dry run: the copies of volumes that the client must upload first. */
+  Fills: v.exactOptional(
+    v.array(v.object({ Volume: v.string(), NodeID: v.string(), Node: v.string() })),
+  ),
   Warnings: v.array(v.string()),
   /** Of each service's requested spec, or null for its removal. Earlier releases omit it. */
   SpecDigests: v.exactOptional(v.record(v.string(), v.nullable(v.string()))),

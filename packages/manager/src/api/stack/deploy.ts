@@ -18,6 +18,7 @@ import { pinComposeImages } from "../find-image.ts";
 import { getStackFileStore } from "./file-store.ts";
 import { planStackFiles } from "./plan-files.ts";
 import { planStackNetworks, planUnusedNetworks } from "./plan-networks.ts";
+import { planStackPaths, type VolumeFill } from "./plan-paths.ts";
 import { planStackServices } from "./plan-services.ts";
 import type { StackChange, StackContext, StackRequest, StackStep } from "./types.ts";
 import { belongsToStack, findStack } from "./types.ts";
@@ -30,6 +31,8 @@ export interface StackDeployment {
   readonly warnings: readonly string[];
   /** Published ports that must be free. */
   readonly newPorts: readonly number[];
+  /** The command may be proposed only if there is none. */
+  readonly fills: readonly VolumeFill[];
 }
 
 export function planStackDeployment(
@@ -53,6 +56,8 @@ export function planStackDeployment(
   const names = { network: networks.value.names, file: files.value.names };
   const services = planStackServices(stack.services, { request, context, names });
   if (!services.ok) return services;
+  const paths = planStackPaths(request, context.view, services.value);
+  if (!paths.ok) return paths;
   const unused = planUnusedNetworks(request, context, networks.value, services.value.unchanged);
   const steps = [
     ...networks.value.before.steps,
@@ -66,13 +71,14 @@ export function planStackDeployment(
     ...services.value.changes,
     ...unused.changes,
   ];
-  const { warnings, newPorts } = services.value;
+  const { newPorts } = services.value;
+  const warnings = [...services.value.warnings, ...paths.value.warnings];
   const revision = {
     note: request.note,
     compose: JSON.stringify(pinComposeImages(context.view, withoutSecrets(request.compose))),
     files: files.value.rows,
   };
-  const found = { ignored: stack.ignored, warnings, newPorts };
+  const found = { ignored: stack.ignored, warnings, newPorts, fills: paths.value.fills };
   const input = { request, context, steps, revision };
   // Unused configs and secrets are removed only along with a real change. Otherwise the removal
   // would add a revision, which pushes an older revision out of the history.

@@ -39,6 +39,15 @@ export interface StackRequest {
   /** In a rollback, the revision whose files are used. */
   readonly revision?: StackRow["revisions"][number];
   readonly note: string;
+  /** Absent if the client does not know what becomes of the paths beside a Compose file. */
+  readonly paths?: {
+    /** The number of the revision on which the client based their kinds, or 0 for none. */
+    readonly revision?: number;
+    /** The volumes for which the client has the first files. */
+    readonly fill?: readonly string[];
+    /** The pinned references of the bundles that the client pushes after its dry run. */
+    readonly bundles?: readonly string[];
+  };
 }
 
 /** Encrypts secret values, and compares a value with a stored one. Errors are messages. */

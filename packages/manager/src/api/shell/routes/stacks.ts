@@ -15,6 +15,7 @@ import { listPortWrites, validatePortLimit } from "../../port-limit.ts";
 import { listDeployedDigests } from "../../spec-digests.ts";
 import { planStackDeployment, planStackRemoval, type StackDeployment } from "../../stack/deploy.ts";
 import { listStacks, stackToJson } from "../../stack/list.ts";
+import { readPathRequest, requireFilledVolumes } from "../../stack/plan-paths.ts";
 import {
   findStack,
   type StackContents,
@@ -43,7 +44,9 @@ const stackDeploy = linearizable(async (backend, request) => {
   const body = orThrow(jsonBody(request));
   const dry = orThrow(parseBoolParameter("dry-run", getParameter(request, "dry-run")));
   const read = orThrow(readDeployment(request.subject, body));
-  return deploy(backend, request, { stackRequest: read, dry });
+  const isAware = orThrow(parseBoolParameter("paths", getParameter(request, "paths")));
+  const paths = orThrow(readPathRequest(Reflect.get(Object(body), "Paths"), isAware));
+  return deploy(backend, request, { stackRequest: { ...read, ...paths }, dry });
 });
 
 const stackRollback = linearizable(async (backend, request) => {
@@ -108,6 +111,7 @@ async function deploy(
 ): Promise<Reply> {
   const deployment = planStackDeployment(stackRequest, buildContext(backend));
   if (!deployment.ok) return { kind: "error", error: deployment.error };
+  if (!dry) orThrow(requireFilledVolumes(stackRequest.name, deployment.value.fills));
   const { command, newPorts } = deployment.value;
   // Taken with the plan: after the write, the store may show another client's change already.
   let SpecDigests = listDeployedDigests(backend.view, deployment.value);
@@ -180,6 +184,13 @@ function deploymentToJson(
     Changes: done.changes.map(changeToJson),
     Ignored: done.ignored.map(({ path, reason }) => ({ Path: path, Reason: reason })),
     Warnings: done.warnings,
+    ...(done.fills.length > 0 && {
+      Fills: done.fills.map((fill) => ({
+        Volume: fill.volume,
+        NodeID: fill.nodeId,
+        Node: fill.node,
+      })),
+    }),
   };
 }
 
@@ -197,7 +208,7 @@ function buildContext(backend: ApiBackend): StackContext {
   };
 }
 
-const KEYS = ["Compose", "Configs", "Secrets", "Note"];
+const KEYS = ["Compose", "Configs", "Secrets", "Note", "Paths"];
 
 function readDeployment(name: string, body: unknown): Checked<StackRequest> {
   const what = `Cannot deploy stack ${name}`;
