@@ -39,13 +39,7 @@ export function toServiceSpec(service: StackService, names: StackNameResolver): 
       // `docker service update` reads `Placement` without checking that it exists.
       Placement: deploy.placement ?? {},
       LogDriver: service.logDriver,
-      Networks: service.networks.map(({ network, aliases }) => ({
-        Target: names.network(network),
-        // As in Docker, only user-defined networks have names.
-        ...(!["host", "bridge"].includes(names.network(network)) && {
-          Aliases: [...new Set([service.key, ...aliases])],
-        }),
-      })),
+      Networks: listNetworks(service, names),
     }),
     Mode: deploy.mode,
     UpdateConfig: deploy.update,
@@ -55,6 +49,17 @@ export function toServiceSpec(service: StackService, names: StackNameResolver): 
       Ports: ports.length === 0 ? undefined : ports,
     }),
   });
+}
+
+function listNetworks(service: StackService, names: StackNameResolver): readonly SpecFields[] {
+  if (service.isOnHostNetwork) return [{ Target: "host" }];
+  return service.networks.map(({ network, aliases }) => ({
+    Target: names.network(network),
+    // As in Docker, only user-defined networks have names.
+    ...(!["host", "bridge"].includes(names.network(network)) && {
+      Aliases: [...new Set([service.key, ...aliases])],
+    }),
+  }));
 }
 
 function stackLabels(

@@ -13,22 +13,24 @@ import {
 import { parseComposeSize } from "./units.ts";
 
 /**
- * Findings beyond this many are dropped. They are usually caused by the first ones, or the file is
+ * Errors beyond this many are dropped. They are usually caused by the first ones, or the file is
  * not a Compose file.
  */
-const FINDINGS_MAX = 50;
+const ERRORS_MAX = 50;
+/** A valid file may repeat a key in each of its services, and that must not hide the other keys. */
+const IGNORED_MAX = 1000;
 
 export class ComposeDiagnostics {
   readonly errors: ComposeDiagnostic[] = [];
   readonly ignored: ComposeDiagnostic[] = [];
 
   reject(path: string, reason: string): undefined {
-    if (this.errors.length < FINDINGS_MAX) this.errors.push({ path, reason });
+    if (this.errors.length < ERRORS_MAX) this.errors.push({ path, reason });
     return undefined;
   }
 
   ignore(path: string, reason: string): void {
-    if (this.ignored.length < FINDINGS_MAX) this.ignored.push({ path, reason });
+    if (this.ignored.length < IGNORED_MAX) this.ignored.push({ path, reason });
   }
 }
 

@@ -1,5 +1,6 @@
 /** `networks`: those of a service (a list or a map by name), and those of the stack. */
 import { classifyNetworkOption, MTU_OPTION, validateNetworkMtu } from "../model/network-options.ts";
+import { checkAccessKey } from "./access-keys.ts";
 import type { ComposeField, SpecFields } from "./findings.ts";
 import { readKeyValueMap } from "./pairs.ts";
 import { isList } from "./tree.ts";
@@ -17,13 +18,27 @@ export function readServiceNetworks(field: ComposeField): readonly ServiceNetwor
   return uses.length === 0 ? [{ network: DEFAULT_STACK_NETWORK, aliases: [] }] : uses;
 }
 
+/**
+ * True if `network_mode: host` applies. Swarm ignores the key, so a file that also has networks or
+ * ports may be meant for Swarm, and its tasks must not listen on the node's addresses.
+ */
+export function readNetworkMode(service: ComposeField): boolean {
+  const field = service.at("network_mode");
+  const mode = field.text();
+  if (!mode || checkAccessKey("network_mode", field) !== undefined) return false;
+  const other = ["networks", "ports"].find((key) => Object.keys(service.at(key).tree ?? {}).length);
+  if (mode === "host" && other === undefined) return true;
+  const remedy = mode === "host" ? `; for its node's, remove ${other}` : "";
+  field.findings.ignore(field.path, `the task is on the stack's networks${remedy}`);
+  return false;
+}
+
 function readNamedUses(field: ComposeField): readonly ServiceNetworkReference[] {
   if (isList(field.tree)) return field.texts().map((network) => ({ network, aliases: [] }));
   return field.entries().map(([network, item]) => {
     item.onlyKeys(["aliases", ...PINNED, ...ORDER, "driver_opts"], "a network of a service");
     for (const key of PINNED) {
-      if (!item.at(key).isAbsent)
-        item.at(key).reject("not supported: the cluster assigns task addresses");
+      if (!item.at(key).isAbsent) item.at(key).reject(NO_FIXED_ADDRESS);
     }
     for (const key of ORDER) {
       if (item.at(key).isAbsent) continue;
@@ -36,6 +51,8 @@ function readNamedUses(field: ComposeField): readonly ServiceNetworkReference[] 
   });
 }
 
+const NO_FIXED_ADDRESS =
+  "not supported: the cluster assigns task addresses; remove it, and refer to the service by name";
 const ORDER = ["priority", "gw_priority"];
 const PINNED = ["ipv4_address", "ipv6_address", "link_local_ips", "mac_address", "interface_name"];
 

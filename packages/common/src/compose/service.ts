@@ -19,7 +19,7 @@ import type { ComposeField, SpecFields } from "./findings.ts";
 import { readHealthcheck } from "./healthcheck.ts";
 import { readComposeLogging } from "./logging.ts";
 import { readComposeMounts } from "./mounts.ts";
-import { readServiceNetworks, type ServiceNetworkReference } from "./networks.ts";
+import { readNetworkMode, readServiceNetworks, type ServiceNetworkReference } from "./networks.ts";
 import { readKeyValueMap, readKeyValuePairs } from "./pairs.ts";
 import { type ComposePort, readComposePorts } from "./ports.ts";
 import { readComposePrivileges } from "./privileges.ts";
@@ -36,6 +36,8 @@ export interface StackService {
   readonly ports: readonly ComposePort[];
   readonly logDriver: SpecFields | undefined;
   readonly networks: readonly ServiceNetworkReference[];
+  /** `network_mode: host`. It replaces `networks`, which then has only the default network. */
+  readonly isOnHostNetwork: boolean;
   readonly configs: readonly ServiceFileReference[];
   readonly secrets: readonly ServiceFileReference[];
   readonly dependsOn: readonly ServiceDependency[];
@@ -64,6 +66,7 @@ export function readStackService(
     ports,
     logDriver: readComposeLogging(field.at("logging")),
     networks: readServiceNetworks(field.at("networks")),
+    isOnHostNetwork: readNetworkMode(field),
     configs: readFileReferences(field.at("configs"), "configs"),
     secrets: readFileReferences(field.at("secrets"), "secrets"),
     dependsOn: readDependsOn(field.at("depends_on")),

@@ -432,7 +432,7 @@ describe("errors in a stack", () => {
     ],
     ["a profile", { security_opt: ["seccomp=x"] }, /seccomp=x is not supported/],
     ["a host without an address", { extra_hosts: ["db"] }, /must look like db:10/],
-    ["a host address", { ports: ["127.0.0.1:80:80"] }, /remove 127.0.0.1: .*--publish-addr/],
+    ["a host address", { ports: ["192.0.2.1:80:80"] }, /use 127.0.0.1, or delete the port/],
     [
       "a port for two",
       { ports: ["80:80", "80:81"] },
@@ -563,10 +563,10 @@ describe("errors in a stack", () => {
 
   it("reports what has no effect", () => {
     const stack = readComposeStack({
-      services: { web: { image: "host", container_name: "x", expose: ["80"] } },
+      services: { web: { image: "host", domainname: "x", expose: ["80"] } },
     });
     expect(stack.ok && stack.value.ignored.map(({ path }) => path)).to.deep.equal([
-      "services.web.container_name",
+      "services.web.domainname",
       "services.web.expose",
     ]);
   });

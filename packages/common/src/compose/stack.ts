@@ -5,6 +5,7 @@
  * Source: Compose specification; version 3 of the older format is read as a part of it.
  */
 import { fail, ok, type Result } from "../result.ts";
+import { addServiceAliases } from "./aliases.ts";
 import { findDependencyCycle } from "./depends-on.ts";
 import { ComposeDiagnostics, ComposeField } from "./findings.ts";
 import { convertAwaitedToJobs } from "./jobs.ts";
@@ -60,8 +61,9 @@ export function readComposeStack(
   const volumes = sortedEntries(top.at("volumes")).map(([key, field]) =>
     readStackVolume(key, field),
   );
-  const services = sortedEntries(top.at("services")).map(([key, field]) =>
-    readStackService(key, field, volumes),
+  const services = addServiceAliases(
+    top.at("services"),
+    sortedEntries(top.at("services")).map(([key, field]) => readStackService(key, field, volumes)),
   );
   const networks = readNetworks(top.at("networks"), services);
   const files = [...readFiles(top.at("configs")), ...readFiles(top.at("secrets"))];

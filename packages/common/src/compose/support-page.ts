@@ -54,6 +54,7 @@ Values that Docker Compose interprets differently:
 | \`KEY= # note\` in an env file | empty, with a comment | \`# note\` |
 | \`command: a x && b\`, or another shell operator | \`a\` gets it all | \`a\` gets only \`x\` |
 | a service named \`a.b\` | rejected, as in Swarm | accepted |
+| a \`container_name\` that is taken, or no DNS name | ignored, with a warning | used or rejected |
 | a network's \`driver: bridge\` | an overlay network | a bridge |
 | a cycle in \`depends_on\` | dependencies without a condition are ignored, as in Swarm | rejected |
 | \`depends_on\` an unknown service | ignored if it has no condition, as in Swarm | rejected |

@@ -107,10 +107,19 @@ describe("a value of a service", () => {
     expect(read(service)).to.have.deep.nested.property("value.ignored", []);
   });
 
+  it("uses the node's network only if that opens no more than the file's ports", () => {
+    expect(parseService({ network_mode: "host", ports: [] }).isOnHostNetwork).to.equal(true);
+    expect(reported({ network_mode: "host" })).to.deep.equal([]);
+    const published = { network_mode: "host", ports: ["80:80"] };
+    expect(parseService(published).isOnHostNetwork).to.equal(false);
+    expect(reported(published).join()).to.match(/^network_mode: .*remove ports$/);
+  });
+
   const warnings: readonly (readonly [YamlMap, RegExp])[] = [
-    [{ network_mode: "host" }, /^network_mode: .*the external network host/],
+    [{ network_mode: "bridge" }, /^network_mode: .*the stack's networks$/],
+    [{ network_mode: "host", networks: ["default"] }, /^network_mode: .*remove networks$/],
     [{ privileged: true }, /^privileged: .*no further capabilities/],
-    [{ links: ["db:database"] }, /^links: .*aliases/],
+    [{ links: ["db:database"] }, /^links.0: db is not in the stack/],
     [{ devices: ["/dev/dri"] }, /^devices: .*bind mount/],
     [{ security_opt: ["systempaths:unconfined"] }, /^security_opt: .*stay masked/],
   ];

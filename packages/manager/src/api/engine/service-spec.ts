@@ -35,6 +35,7 @@ import type { Cluster } from "@skein/common/model/cluster";
 import { listEngineLabelWarnings } from "@skein/common/model/constraint";
 import { listDockerMountWarnings } from "@skein/common/model/docker-paths";
 import type { NetworkAttachmentSpec } from "@skein/common/model/network";
+import { isNetworkAlias } from "@skein/common/model/network-alias";
 import { findUnsupportedEndpointOption } from "@skein/common/model/network-options";
 import type { PortSpec, ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
@@ -418,7 +419,7 @@ function resolveServiceNetworks(
     if (attachments.some(({ networkId }) => networkId === found.value)) {
       return invalidArgument(`network ${target} is specified twice`);
     }
-    const bad = aliases.find((alias) => !ALIAS.test(alias));
+    const bad = aliases.find((alias) => !isNetworkAlias(alias));
     if (bad !== undefined) return invalidArgument(`invalid network alias ${JSON.stringify(bad)}`);
     attachments.push({ networkId: found.value, aliases });
   }
@@ -434,6 +435,3 @@ function resolveServiceNetworks(
   const overlays = attachments.filter(({ networkId }) => networkId !== BRIDGE_NETWORK);
   return ok({ engine: ordered.value.value, ...(overlays.length > 0 && { attachments: overlays }) });
 }
-
-/** An alias must be usable in a DNS name. */
-const ALIAS = /^[a-zA-Z0-9_](?:[a-zA-Z0-9_.-]{0,252}[a-zA-Z0-9_])?$/;

@@ -60,7 +60,7 @@ export function planStackServices(
   const wanted: Planned[] = [];
   const failures: Failure[] = [];
   for (const service of services) {
-    const planned = planService(service, input, names);
+    const planned = planKeepingNetworks(service, input, names);
     if (planned.ok) wanted.push(planned.value);
     else failures.push({ key: service.key, error: planned.error });
   }
@@ -116,6 +116,26 @@ function combineFailures(failures: readonly Failure[], { name }: StackRequest): 
   });
   const { status = 400, code = "bad-request" } = failures[0]?.error ?? {};
   return apiError(status, code, `Cannot deploy stack ${name}:${lines.join("")}`);
+}
+
+/**
+ * Swarm and releases before 0.5.0 ignore `network_mode: host`. Moving a service that they created
+ * would open all its ports on the node, although its file has not changed.
+ */
+function planKeepingNetworks(
+  service: StackService,
+  input: StackPlanInput,
+  names: StackNameResolver,
+): Checked<Planned> {
+  const name = `${input.request.name}_${service.key}`;
+  const isOnOverlay = input.context.view.serviceByName(name)?.spec.task.networks !== undefined;
+  if (!service.isOnHostNetwork || !isOnOverlay) return planService(service, input, names);
+  const planned = planService({ ...service, isOnHostNetwork: false }, input, names);
+  if (!planned.ok) return planned;
+  const warning =
+    `${name} stays on the stack's network, because network_mode: host applies only to a new ` +
+    "service; to move it, name the external network host under its networks";
+  return ok({ ...planned.value, warnings: [...planned.value.warnings, warning] });
 }
 
 function planService(

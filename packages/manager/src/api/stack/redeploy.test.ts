@@ -1,4 +1,4 @@
-import type { YamlTree } from "@skein/common/compose/tree";
+import type { YamlMap, YamlTree } from "@skein/common/compose/tree";
 import { fail } from "@skein/common/result";
 import { expect } from "chai";
 import { COMMAND_VERSION } from "../../store/command-version.ts";
@@ -15,8 +15,9 @@ describe("a stack that is deployed again", () => {
     let ids = 0;
     const secrets = { seal: () => fail("unused"), hasValue: () => fail("unused") };
     const context = { view, newId: () => `id${(ids += 1)}`, secrets, defaultDirectory: "/" };
-    const deploy = (deploy: YamlTree) => {
-      const compose = { services: { web: { image: "host", command: "sleep 9", deploy } } };
+    const deploy = (deploy: YamlTree, keys: YamlMap = {}) => {
+      const web = { image: "host", command: "sleep 9", deploy, ...keys };
+      const compose = { services: { web } };
       const request = { name: "app", compose, contents: undefined, note: "" };
       const plan = planStackDeployment(request, context);
       if (!plan.ok) throw new Error(plan.error.message);
@@ -47,6 +48,25 @@ describe("a stack that is deployed again", () => {
       expect(web().taskIndex).to.equal(taskIndex);
     });
   }
+
+  it("has a new service with network_mode: host on its node's network, and keeps it there", () => {
+    const { deploy, web } = createStack();
+    deploy({}, { network_mode: "host" });
+    expect(JSON.parse(web().spec.engine).TaskTemplate.Networks).to.deep.equal([{ Target: "host" }]);
+    const again = deploy({}, { network_mode: "host" });
+    expect([again.command, again.warnings]).to.deep.equal([undefined, []]);
+  });
+
+  it("moves no existing service to its node's network, and says how to", () => {
+    const { deploy, web } = createStack();
+    deploy({});
+    const { spec } = web();
+    const { warnings } = deploy({}, { network_mode: "host" });
+    expect(web().spec).to.deep.equal(spec);
+    expect(warnings.join()).to.match(
+      /^app_web stays on the stack's network.*external network host/,
+    );
+  });
 
   it("warns of a constraint on an engine label", () => {
     const placement = { constraints: ["engine.labels.disk==ssd"] };
