@@ -45,7 +45,8 @@ describe("who can reach whom beside a worker of an earlier release", function mi
       const flags = "--detach --name pinned --constraint node.hostname==host-2".split(" ");
       const port = ["-p", "mode=host,published=8082,target=80"];
       const label = ["--label", "skein.placement.ports=127.0.0.1:8082:80"];
-      await first.skein("service", "create", ...flags, ...port, ...label, "box", "sleep", "600");
+      const server = "box nc -ll -p 80 -e cat".split(" ");
+      await first.skein("service", "create", ...flags, ...port, ...label, ...server);
       await until(DEADLINE_MS, "the reason", async () => {
         const { text } = await first.skein("service", "ps", "--no-trunc", "pinned");
         return text.includes("loopback ports not supported on 1 node");
