@@ -1,4 +1,5 @@
 /** Deploys, updates, rolls back and removes stacks through the API, and checks errors. */
+import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
@@ -260,5 +261,16 @@ describe("stacks", () => {
     const gone = await requestApi(socket, "DELETE /skein/v1/stacks/theirs");
     expect(actions(gone.body as DeployResponse)).to.deep.equal(["remove service theirs_web"]);
     expect((await requestApi(socket, "GET /services/theirs_web")).status).to.equal(404);
+  });
+
+  it("keep the default order of a service with a domain, and are then unchanged", async () => {
+    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
+    const settings = { labels: { "skein.domain": "a.example" }, update_config: { delay: "1s" } };
+    const compose = { services: { web: web({ deploy: settings }) } };
+    await deploy("domain", compose);
+    expect((await deploy("domain", compose)).Changed).to.equal(false);
+    await deploy("domain", { services: { web: web({ deploy: settings, command: ["y"] }) } });
+    const { body } = await requestApi(socket, "GET /services/domain_web?insertDefaults=true");
+    expect(body).to.nested.include({ "Spec.UpdateConfig.Order": "start-first" });
   });
 });

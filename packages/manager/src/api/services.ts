@@ -26,6 +26,7 @@ import { bundleNotFound, bundleVersionNotFound } from "../store/errors.ts";
 import type { ClusterView } from "../store/view.ts";
 import { withVolumePolicy } from "../volumes/policy.ts";
 import { listOrderWarnings } from "../volumes/warnings.ts";
+import { listDefaultOrderWarnings, withDefaultOrder } from "./engine/default-order.ts";
 import type { ServiceTaskCounts } from "./engine/service.ts";
 import {
   type DefaultUserLookup,
@@ -66,14 +67,15 @@ export function buildServiceCreate(
   });
   if (!read.ok) return read;
   const { warnings } = read.value;
-  const spec = withVolumePolicy(read.value.spec);
+  const sent = withDefaultOrder(read.value.spec, body);
+  const spec = withVolumePolicy(sent);
   const id = serviceId(context.newId);
   const newPorts = listIngressPorts(spec.ports).filter((port) => port !== 0);
   const command = { kind: "create-service", serviceId: id, spec } as const;
   return ok({
     command,
     warnings,
-    orderWarnings: listOrderWarnings(read.value.spec, spec),
+    orderWarnings: listOrderWarnings(sent, spec),
     newPorts,
   });
 }
@@ -124,7 +126,8 @@ export function buildServiceUpdate(
   });
   if (!read.ok) return read;
   const { warnings } = read.value;
-  const spec = withVolumePolicy(read.value.spec, service.spec);
+  const sent = withDefaultOrder(read.value.spec, request.body, service.spec);
+  const spec = withVolumePolicy(sent, service.spec);
   if (spec.mode.kind !== service.spec.mode.kind) {
     return unimplemented("service mode change is not allowed");
   }
@@ -139,7 +142,10 @@ export function buildServiceUpdate(
       historyMax: SERVICE_HISTORY_MAX,
     },
     warnings,
-    orderWarnings: listOrderWarnings(read.value.spec, spec),
+    orderWarnings: [
+      ...listOrderWarnings(sent, spec),
+      ...listDefaultOrderWarnings(service.spec, spec),
+    ],
     newPorts: listIngressPorts(spec.ports).filter((port) => port !== 0 && !before.has(port)),
   });
 }

@@ -19,13 +19,18 @@ import type {
   PortSpec,
   Service,
   ServiceSpec,
+  UpdateConfig,
   UpdateStatus,
 } from "@skein/common/model/service";
 import { findFailedTask } from "@skein/common/model/service";
 import { hasIngressPort } from "../../store/ingress-address.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { addressesWithPrefix, ingressNetworkId, withPrefixLength } from "./network.ts";
-import { type EngineServiceSpec, serviceSpecShape } from "./service-shape.ts";
+import {
+  type EngineServiceSpec,
+  type EngineUpdateConfig,
+  serviceSpecShape,
+} from "./service-shape.ts";
 
 export interface ServiceTaskCounts {
   readonly running: number;
@@ -47,7 +52,7 @@ export interface ServiceRenderOptions {
 
 export function serviceToEngine(service: Service, view: ServiceRenderOptions): ApiService {
   const sent = serviceSpecToEngine(service.spec, view.listed);
-  const spec = view.insertDefaults ? insertSpecDefaults(sent) : sent;
+  const spec = view.insertDefaults ? insertSpecDefaults(sent, service.spec) : sent;
   const { previousSpec: previous, updateStatus: update, ports } = service;
   const vips = [
     ...ingressVip(service, view.view),
@@ -84,7 +89,7 @@ function heldChange({ spec, dependsOn, rejection }: HeldChange, listed: boolean)
  * Returns the spec as the client sent it. If the stored text does not decode, as may happen when
  * another release of Skein wrote it, returns just the name and image.
  */
-function serviceSpecToEngine(spec: ServiceSpec, listed: boolean): EngineServiceSpec {
+export function serviceSpecToEngine(spec: ServiceSpec, listed: boolean): EngineServiceSpec {
   const parsed = parseGoJson(spec.engine);
   const sent = parsed.ok ? withExactForceUpdate(parsed.value, spec.engine) : { Name: spec.name };
   const decoded = decodeGoStruct(serviceSpecShape, sent);
@@ -160,7 +165,10 @@ function serviceStatus(counts: ServiceTaskCounts): ApiServiceStatus {
 }
 
 /** Implements `insertDefaults=true`: fills omitted fields with the values that are in effect. */
-export function insertSpecDefaults(spec: EngineServiceSpec): EngineServiceSpec {
+export function insertSpecDefaults(
+  spec: EngineServiceSpec,
+  stored?: ServiceSpec,
+): EngineServiceSpec {
   const task = spec.TaskTemplate ?? {};
   const { Mode: endpointMode = "vip", ...endpoint } = spec.EndpointSpec ?? {};
   return {
@@ -180,10 +188,19 @@ export function insertSpecDefaults(spec: EngineServiceSpec): EngineServiceSpec {
         ...task.RestartPolicy,
       },
     },
-    UpdateConfig: { ...UPDATE_DEFAULTS, ...spec.UpdateConfig },
-    RollbackConfig: { ...UPDATE_DEFAULTS, ...spec.RollbackConfig },
+    UpdateConfig: insertUpdateDefaults(spec.UpdateConfig, stored?.update),
+    RollbackConfig: insertUpdateDefaults(spec.RollbackConfig, stored?.rollback),
     EndpointSpec: { Mode: endpointMode, ...endpoint },
   };
+}
+
+/** The default order depends on the service (default-order.ts). */
+function insertUpdateDefaults(
+  sent?: EngineUpdateConfig,
+  stored?: UpdateConfig,
+): EngineUpdateConfig {
+  const order = stored?.order === "start-first" ? stored.order : "stop-first";
+  return { ...UPDATE_DEFAULTS, ...sent, Order: sent?.Order || order };
 }
 
 const UPDATE_DEFAULTS = {
@@ -191,5 +208,4 @@ const UPDATE_DEFAULTS = {
   FailureAction: "pause",
   Monitor: toNanoseconds(5000),
   MaxFailureRatio: 0,
-  Order: "stop-first",
 } as const;

@@ -13,6 +13,7 @@ import {
 } from "@skein/common/system/http/reply";
 import { getPackageTarball } from "../../../trust/served-package.ts";
 import { withVolumePolicy } from "../../../volumes/policy.ts";
+import { withDefaultOrder } from "../../engine/default-order.ts";
 import { nodeToEngine } from "../../engine/node.ts";
 import { serviceToEngine } from "../../engine/service.ts";
 import { readServiceSpec } from "../../engine/service-spec.ts";
@@ -56,7 +57,8 @@ const planHandler = skeinHandler("plan", ["service"], (backend, request) => {
   });
   const context = { view: backend.view, now: backend.storeNow() };
   const parsed = orThrow(read);
-  const spec = withVolumePolicy(parsed.spec, current?.value.spec);
+  const before = current?.value.spec;
+  const spec = withVolumePolicy(withDefaultOrder(parsed.spec, body, before), before);
   const writes = [{ serviceId: current?.value.id ?? serviceId("planned"), ports: spec.ports }];
   orThrow(validatePortLimit(backend.view, { what: `Cannot plan service ${spec.name}`, writes }));
   const taken = current === undefined && backend.view.serviceByName(spec.name) !== undefined;
