@@ -20,6 +20,7 @@ import { createNetworkResolver } from "../networks.ts";
 import { buildServiceCreate, buildServiceUpdate, createNameResolvers } from "../services.ts";
 import type { StackFilePlan } from "./plan-files.ts";
 import type { StackNetworkPlan } from "./plan-networks.ts";
+import { allowPathBundles } from "./plan-paths.ts";
 import { ReleasePlanner, type WantedService } from "./plan-release.ts";
 import {
   belongsToStack,
@@ -148,7 +149,7 @@ function planService(
   const { defaultDirectory, userIn } = context;
   const defaults = { defaultDirectory, userIn };
   const network = createResolver(known.network, context);
-  const specNames = { ...createNameResolvers(context.view), network };
+  const specNames = { ...allowPathBundles(createNameResolvers(context.view), request), network };
   const found = context.view.serviceByName(name);
   if (found === undefined) {
     const created = buildServiceCreate(body, {
