@@ -202,6 +202,7 @@ const LONG: readonly Definition[] = [
       "test/sim/cluster.test.ts",
       "test/sim/raft/raft-only.test.ts",
       "test/sim/recorded-machines.test.ts",
+      "test/sim/rollout.test.ts",
       "test/sim/singleton.test.ts",
       "test/sim/volumes/volumes.test.ts",
       "test/sim/gossip/large.test.ts",

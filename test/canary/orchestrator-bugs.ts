@@ -79,4 +79,28 @@ export const ORCHESTRATOR_BUGS: readonly PlantedBug[] = [
     why: "a constraint is violated",
     hunt: { kind: "tests", files: [`${SCHEDULER}/constraint.test.ts`] },
   },
+  {
+    name: "a rollout takes a task of the previous spec for a new one",
+    edits: [
+      {
+        file: `${ORCHESTRATOR}/rollout-spec.ts`,
+        from: "return known && isServing(task);",
+        to: "return isServing(task);",
+      },
+    ],
+    why: "a deployment succeeds before its update has begun",
+    hunt: { kind: "tests", files: ["test/sim/rollout.test.ts"] },
+  },
+  {
+    name: "a rollout waits for a slot whose restart attempts are used up",
+    edits: [
+      {
+        file: `${ORCHESTRATOR}/rollout-slot.ts`,
+        from: 'return { state: "failed", why: { cause: "task-ended"',
+        to: 'return { state: "blocked", why: { cause: "task-ended"',
+      },
+    ],
+    why: "a command waits for minutes after the cluster has given up",
+    hunt: { kind: "tests", files: ["test/sim/rollout.test.ts"] },
+  },
 ];

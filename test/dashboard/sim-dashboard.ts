@@ -4,7 +4,7 @@ import { chooseRowSource, isManagerCurrent } from "@skein/cli/dashboard/row-sour
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { applyStateChange, withoutPrototypes } from "@skein/dashboard/model/tables";
 import type { DashboardState } from "@skein/dashboard/protocol";
-import { buildAllLiveRows, ChangedRowTracker } from "@skein/manager/api/live/cluster-rows";
+import { ChangedRowTracker } from "@skein/manager/api/live/cluster-rows";
 import { toLiveRaftStatus } from "@skein/manager/api/live/raft-watch";
 import { replicationStatus } from "@skein/manager/api/shell/manager-backend";
 import { buildClusterStatus } from "@skein/manager/api/status/cluster-status";
@@ -88,11 +88,12 @@ export class SimDashboard {
   }
 
   #takeRows(manager: Manager) {
-    if (this.#source?.manager === manager) return this.#source.changed.take(manager.view);
+    if (this.#source?.manager === manager)
+      return this.#source.changed.take(manager.view, manager.storeNow());
     this.#source?.cancel();
     const changed = new ChangedRowTracker();
     this.#source = { manager, changed, cancel: manager.store.onChange((all) => changed.add(all)) };
-    return { whole: true as const, ...buildAllLiveRows(manager.view) };
+    return { whole: true as const, ...changed.takeAll(manager.view, manager.storeNow()) };
   }
 
   #pollStatus(source: SimNode, now: number): void {

@@ -229,7 +229,10 @@ const PLANTED_BUGS: readonly PlantedBug[] = [
     "jobs count as services",
     "healthy headline",
     ({ services }) => ({
-      services: mapRows<DashboardService>(services, (row) => ({ ...row, mode: "replicated" })),
+      services: mapRows<DashboardService>(services, ({ rollout: _rollout, ...row }) => ({
+        ...row,
+        mode: "replicated",
+      })),
     }),
   ],
   [

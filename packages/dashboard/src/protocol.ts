@@ -181,6 +181,8 @@ export interface DashboardService {
   /** The number of its current spec `Version`. Scaling changes it, too. Absent in a past state. */
   readonly specVersion?: number;
   readonly update?: { readonly state: string; readonly message: string };
+  /** Of the spec in force. Absent in a past state, and from managers of earlier releases. */
+  readonly rollout?: "progressing" | "blocked" | "failed" | "complete";
   readonly stack?: string;
   /** Managers of earlier releases omit it, `stack` and `job`. */
   readonly image?: string;

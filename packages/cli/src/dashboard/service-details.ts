@@ -15,7 +15,7 @@ import { formatBytes } from "@skein/dashboard/model/usage";
 import type { ApiClient } from "../api/client.ts";
 import { fieldAt, listAt, textAt } from "../api/json-path.ts";
 import { tryCallRoute } from "../api/typed-call.ts";
-import { fetchPublishedHost, formatServiceUrls } from "../commands/service/converge.ts";
+import { fetchPublishedHost, formatServiceUrls } from "../commands/service/urls.ts";
 import { callRoute, getTaskSlot, listTasks } from "../commands/shared/requests.ts";
 import { listFileNames } from "./resources.ts";
 import type { ClusterWatch } from "./watch.ts";

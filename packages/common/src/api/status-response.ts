@@ -2,6 +2,7 @@
 import * as v from "valibot";
 import type { Decoded } from "../schema.ts";
 import { jobSummarySchema } from "./job-summary.ts";
+import { rolloutSchema } from "./rollout.ts";
 
 export const clusterProblemSchema = v.object({
   /**
@@ -54,6 +55,8 @@ const serviceSchema = v.object({
   completed: v.exactOptional(v.number()),
   /** Only for jobs. A manager of an earlier release omits it. */
   job: v.exactOptional(jobSummarySchema),
+  /** A manager of an earlier release omits it. */
+  rollout: v.exactOptional(rolloutSchema),
   /** What a change from a stack deployment waits for. */
   held: v.exactOptional(v.string()),
   /** The kind of its most serious problem, even if the list of problems is cut short. */

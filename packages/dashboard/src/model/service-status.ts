@@ -36,7 +36,7 @@ export function getServiceStatus(
   service: DashboardService,
   { stale }: Pick<DashboardCluster, "stale">,
 ): ServiceStatus {
-  const { mode, running, desired, update, problem } = service;
+  const { mode, running, desired, update, problem, rollout = "progressing" } = service;
   if (stale) return { kind: "unknown", label: "unknown", tone: "neutral" };
   if (mode === "job") return getJobStatus(service);
   if (problem === "crash-loop") return { kind: "crash-loop", label: "crash loop", tone: "bad" };
@@ -46,8 +46,9 @@ export function getServiceStatus(
     const label = update.state === "updating" ? "updating" : "rolling back";
     return { kind: "updating", label, tone: "neutral" };
   }
-  if (problem !== undefined || running < desired)
-    return degraded(running === 0 ? "down" : "degraded");
+  // While tasks start, and where no rollout is reported, the counts tell whether it works.
+  const isWorking = rollout === "progressing" ? running >= desired : rollout === "complete";
+  if (problem !== undefined || !isWorking) return degraded(running === 0 ? "down" : "degraded");
   if (desired === 0) return { kind: "stopped", label: "no replicas", tone: "neutral" };
   return { kind: "healthy", label: "healthy", tone: "good" };
 }

@@ -26,6 +26,12 @@ export function describeServiceState(
   const text = job === undefined ? `${running}/${desired}${done}` : formatJob(job, Date.now());
   if (isStale) return { text: `unknown (was ${text})`, isGood: false };
   if (problem === "crash-loop") return { text: `${text} (crash loop)`, isGood: false };
-  const isRunning = job === undefined ? running >= desired || done !== "" : !isJobFailing(job);
-  return { text, isGood: isRunning && problem === undefined };
+  const isWorking = job === undefined ? isServiceWorking(service) : !isJobFailing(job);
+  return { text, isGood: isWorking && problem === undefined };
+}
+
+/** A manager of an earlier release reports no rollout, so only the counts can tell. */
+function isServiceWorking({ rollout, running, desired, completed = 0 }: StatusService): boolean {
+  const { state = "progressing" } = rollout?.current ?? rollout ?? {};
+  return state === "progressing" ? running >= desired || completed > 0 : state === "complete";
 }

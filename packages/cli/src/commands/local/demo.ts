@@ -16,8 +16,8 @@ import { type LocalClusterNode, readClusterFile } from "../../local/cluster-file
 import { startNode } from "../../local/nodes.ts";
 import { listLiveNodePids } from "../../local/processes.ts";
 import { plural } from "../../output/text.ts";
-import { waitForService } from "../service/converge.ts";
 import { createServiceSpec, ensureObjectAt } from "../service/spec.ts";
+import { waitForService } from "../service/wait.ts";
 import { chooseTaskUser } from "../service/workdir.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parsePortFlag } from "../shared/flag-parsers.ts";

@@ -9,8 +9,10 @@ import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
 export interface FailureCause {
   /** The task that explains the failure. */
   readonly task?: ApiTask | undefined;
-  /** A program ran and ended, so its output is worth showing. Without an id, the last to end. */
-  readonly ended?: { readonly taskId?: string | undefined };
+  /** A task has ended or was rejected. Otherwise it runs or waits, to no avail. */
+  readonly hasEnded?: boolean;
+  /** The cluster has not given up. */
+  readonly isRetried?: boolean;
   /** The failure is that of an update, which is now in this state. */
   readonly update?: "paused" | "rollback_paused" | "rolled-back";
 }
@@ -50,8 +52,9 @@ export function sharesNodeNetwork({ TaskTemplate }: FailedService["spec"]): bool
 
 /** Returns `fix`, followed by the way to undo the change. */
 export function suggestRemedy(failed: FailedService, fix: string = suggestFix(failed)): string {
-  const { name, spec, cause: { task, update } = {} } = failed;
-  const remove = `To remove the service, run: skein service rm ${name}`;
+  const { name, spec, cause: { task, update, isRetried } = {} } = failed;
+  const retry = isRetried === true ? "The cluster keeps trying. " : "";
+  const remove = `${retry}To remove the service, run: skein service rm ${name}`;
   // `skein run nginx`: Docker's `run` takes an image where Skein's takes a program.
   if (update === undefined && hasTaskErrorCode(task, "missing-program")) {
     const { Command = [], Args = [] } = spec.TaskTemplate?.ContainerSpec ?? {};

@@ -11,13 +11,13 @@ import { chooseLocalNetworkMode } from "../../local/planes.ts";
 import { updateSpec } from "../shared/requests.ts";
 import { printNotice } from "../shared/target.ts";
 import { type FailedService, isBindConflict, sharesNodeNetwork, suggestRemedy } from "./advice.ts";
+import { ensureObjectAt, getContainerSpec, type SpecJson } from "./spec.ts";
 import {
   ConvergeError,
   type ConvergeOptions,
   type ConvergeResult,
   waitForService,
-} from "./converge.ts";
-import { ensureObjectAt, getContainerSpec, type SpecJson } from "./spec.ts";
+} from "./wait.ts";
 
 /** Marks an own network that `skein run` chose, so that the next `run --update` keeps it. */
 const AUTOMATIC_LABEL = "skein.network.automatic";
@@ -51,11 +51,10 @@ export async function waitForLocalService(
     const hint = hasOneAddress && { portHint: ONE_ADDRESS_HINT };
     return await waitForService({ ...options, ...hint, isRepairable });
   } catch (error) {
-    if (!(error instanceof ConvergeError) || !error.failed || !isConflict(error.failed))
-      throw error;
+    if (!(error instanceof ConvergeError) || !isConflict(error.failed)) throw error;
     const { failed, reason } = error;
     if (isRepairable(failed)) return switchNetwork(options);
-    throw new ConvergeError(reason, suggestRemedy(failed, findObstacle()), options.name, failed);
+    throw new ConvergeError(reason, suggestRemedy(failed, findObstacle()), failed);
   }
 }
 
@@ -96,7 +95,7 @@ function setNetwork(spec: SpecJson, isOwn: boolean): SpecJson {
 
 async function switchNetwork(options: ConvergeOptions): Promise<ConvergeResult> {
   const { api, id, name } = options;
-  const update = (isOwn: boolean): Promise<unknown> =>
+  const update = (isOwn: boolean) =>
     updateSpec({
       api,
       kind: "services",
@@ -108,15 +107,15 @@ async function switchNetwork(options: ConvergeOptions): Promise<ConvergeResult> 
     `${name} failed to listen: its port is already in use.\n` +
       "Each task now gets its own network (--own-network), and cannot reach this machine's 127.0.0.1.",
   );
-  await update(true);
+  const { version } = await update(true);
   try {
-    return await waitForService(options);
+    return await waitForService({ ...options, requested: { after: version } });
   } catch (error) {
-    if (!(error instanceof ConvergeError) || error.failed?.cause === undefined) throw error;
+    if (!(error instanceof ConvergeError) || !error.failed.cause?.hasEnded) throw error;
     await update(false);
     const { failed } = error;
     const undone = `An own network did not help, so ${name} uses this machine's again.`;
     const advice = suggestRemedy({ ...failed, cause: undefined }, `${undone}\n${LISTEN_REMEDY}`);
-    throw new ConvergeError(error.reason, advice, name, failed);
+    throw new ConvergeError(error.reason, advice, failed);
   }
 }

@@ -24,8 +24,14 @@ import {
 } from "../shared/requests.ts";
 import { CommandError, findLocalCluster, printNotice } from "../shared/target.ts";
 import { printSpecChanges } from "./changes.ts";
-import type { ServiceCommandFlags } from "./finish.ts";
-import { BUNDLE_OPTION, DETACH_OPTION, finishServiceCommand, QUIET_OPTION } from "./finish.ts";
+import type { ServiceCommandFlags, WrittenService } from "./finish.ts";
+import {
+  BUNDLE_OPTION,
+  DETACH_OPTION,
+  finishServiceCommand,
+  QUIET_OPTION,
+  TIMEOUT_OPTION,
+} from "./finish.ts";
 import { keepAutomaticNetwork } from "./fixed-port.ts";
 import { addSecretConfigFlags, resolveSecretConfigFlags } from "./flags/secret-config.ts";
 import { addSpecFlags, applyCreateFlags } from "./flags/spec-flags.ts";
@@ -53,8 +59,7 @@ interface RunFlags extends ServiceCommandFlags {
   readonly entrypoint?: unknown;
 }
 
-interface Started {
-  readonly id: string;
+interface Started extends WrittenService {
   /** The service is new, or none of its tasks served before. */
   readonly isFresh: boolean;
 }
@@ -84,6 +89,7 @@ export function addRunCommand(program: SkeinCommand): void {
     .option(...BUILD_ARG_OPTION, collectValues);
   addSecretConfigFlags(addSpecFlags(command, "create"), "create")
     .option(...DETACH_OPTION)
+    .option(...TIMEOUT_OPTION)
     .option(...QUIET_OPTION)
     .passThroughOptions()
     .examples(
@@ -113,7 +119,7 @@ async function run(line: RunLine, flags: RunFlags): Promise<void> {
     if (error !== undefined) throw new CommandError(error);
   }
   const finish = (started: Started): Promise<void> =>
-    finishServiceCommand(flags, [started.id], started);
+    finishServiceCommand(flags, [started], started);
   if (flags.watch !== true) return finish(await startAndWarn(line, flags));
   const name = flags.name ?? deriveNameFromDirectory(directory);
   const again = { ...flags, name, update: true };
@@ -174,7 +180,7 @@ async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Pr
   const created = await tryCallRoute(api, "POST /services/create", { body: spec });
   if (created.ok) {
     created.value.Warnings?.forEach(printNotice);
-    return { id: created.value.ID, isFresh: true };
+    return { id: created.value.ID, version: 0, isFresh: true };
   }
   const error = toCommandError(created.error, what);
   const exists = hasMessageCode(created.error, "service-name-taken");
@@ -184,9 +190,9 @@ async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Pr
   const explained = await tryCallRoute(api, "GET /skein/v1/explain/{name}", { id: other });
   const { serving, problems = [] } = explained.ok ? explained.value : {};
   if (exists && (flags.update === true || isInteractive(flags))) {
-    const id = await updateExisting(api, spec, flags);
-    if (id === undefined) throw error;
-    return { id, isFresh: serving === 0 };
+    const written = await updateExisting(api, spec, flags);
+    if (written === undefined) throw error;
+    return { ...written, isFresh: serving === 0 };
   }
   const isFailing = serving === 0 || problems.some(({ failures }) => failures !== undefined);
   if (!isFailing) throw error;
@@ -207,12 +213,12 @@ function isInteractive({ json }: RunFlags): boolean {
   return process.stdin.isTTY === true && process.stderr.isTTY === true && json !== true;
 }
 
-/** Shows the changes and applies them if the user agrees. Returns the id, or undefined if not. */
+/** Shows the changes and applies them if the user agrees. Returns undefined if not. */
 async function updateExisting(
   api: ApiClient,
   spec: SpecJson,
   flags: RunFlags,
-): Promise<string | undefined> {
+): Promise<WrittenService | undefined> {
   const name = flags.name ?? "";
   const what = `update service ${name}`;
   const current = await callRoute(api, "GET /services/{id}", what, { id: name, isExact: true });
@@ -226,9 +232,9 @@ async function updateExisting(
   printNotice(`${name} exists: ${plural(changes.length, "setting")} changed${code}`);
   printSpecChanges(changes, printNotice);
   if (flags.update !== true && !(await confirm("Roll it out? [Y/n] "))) return undefined;
-  const { id, warnings } = await updateSpec({ api, kind: "services", name, what, edit });
+  const { warnings, ...written } = await updateSpec({ api, kind: "services", name, what, edit });
   warnings.forEach(printNotice);
-  return id;
+  return written;
 }
 
 /** The spec for an existing service. It keeps its replicas unless `--replicas` is given. */

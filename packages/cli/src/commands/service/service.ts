@@ -11,8 +11,14 @@ import { createPathBuilder, removeObjects } from "../shared/remove.ts";
 import { callApi, callRoute, connectApi, getServiceName, updateSpec } from "../shared/requests.ts";
 import { CommandError, print, printJson, printJsonText, printNotice } from "../shared/target.ts";
 import { printSpecChanges } from "./changes.ts";
-import type { ServiceCommandFlags } from "./finish.ts";
-import { BUNDLE_OPTION, DETACH_OPTION, finishServiceCommand, QUIET_OPTION } from "./finish.ts";
+import type { ServiceCommandFlags, WrittenService } from "./finish.ts";
+import {
+  BUNDLE_OPTION,
+  DETACH_OPTION,
+  finishServiceCommand,
+  QUIET_OPTION,
+  TIMEOUT_OPTION,
+} from "./finish.ts";
 import { type NetworkUpdateFlags, resolveNetworkIds } from "./flags/network.ts";
 import { addSecretConfigFlags, resolveSecretConfigFlags } from "./flags/secret-config.ts";
 import { addSpecFlags, applyCreateFlags, applySpecFlags } from "./flags/spec-flags.ts";
@@ -58,6 +64,7 @@ function addShortVerbs(parent: SkeinCommand): void {
   parent
     .subcommand("scale <service=replicas...>", "Set the number of replicas of services")
     .option(...DETACH_OPTION)
+    .option(...TIMEOUT_OPTION)
     .examples(`${self} scale web=5`, `${self} scale web=2 api=4`)
     .run(scale);
   parent.subcommand("rm <service...>", "Remove services").examples(`${self} rm web`).run(remove);
@@ -67,6 +74,7 @@ function addRestart(program: SkeinCommand): void {
   program
     .subcommand("restart <service...>", "Restart services with a rolling update")
     .option(...DETACH_OPTION)
+    .option(...TIMEOUT_OPTION)
     .option(...QUIET_OPTION)
     .examples("skein restart web")
     .run(async (names: string[], flags: UpdateFlags) => {
@@ -81,6 +89,7 @@ function addCreate(service: SkeinCommand): void {
   addResolveImageFlags(command);
   addSecretConfigFlags(addSpecFlags(command, "create"), "create")
     .option(...DETACH_OPTION)
+    .option(...TIMEOUT_OPTION)
     .option(...QUIET_OPTION)
     .passThroughOptions()
     .examples(
@@ -102,6 +111,7 @@ function addChange(parent: SkeinCommand): void {
     .option("--force", "Replace the tasks even if nothing changed")
     .option("--rollback", "Roll back to the previous version")
     .option(...DETACH_OPTION)
+    .option(...TIMEOUT_OPTION)
     .option(...QUIET_OPTION)
     .examples(
       `${prefix} update --env-add GREETING=hi --update-order start-first web`,
@@ -115,6 +125,7 @@ function addChange(parent: SkeinCommand): void {
     .subcommand("rollback <service>", "Roll back a service to an earlier version")
     .option("--to <version>", "Version from skein service history (default: the previous one)")
     .option(...DETACH_OPTION)
+    .option(...TIMEOUT_OPTION)
     .option(...QUIET_OPTION)
     .examples(`${prefix} rollback web`, `${prefix} rollback --to 42 web`)
     .run((name: string, flags: UpdateFlags) => update(name, { ...flags, rollback: true }));
@@ -175,7 +186,7 @@ async function create(
   (await resolveSecretConfigFlags(api, flags, what))(spec);
   const created = await callRoute(api, "POST /services/create", what, { body: spec, headers });
   created.Warnings?.forEach(printNotice);
-  await finishServiceCommand(flags, [created.ID]);
+  await finishServiceCommand(flags, [{ id: created.ID, version: 0 }]);
 }
 
 async function update(name: string, flags: UpdateFlags): Promise<void> {
@@ -188,7 +199,7 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
       : await prepareServiceImage(api, flags.image, flags, what);
   const given = { ...flags, ...image, ...(await resolveNetworkIds(api, flags, what)) };
   const writeFiles = await resolveSecretConfigFlags(api, flags, what);
-  const { id, warnings } = await updateSpec({
+  const { warnings, ...written } = await updateSpec({
     api,
     kind: "services",
     name,
@@ -203,7 +214,7 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
     },
   });
   warnings.forEach(printNotice);
-  await finishServiceCommand(flags, [id]);
+  await finishServiceCommand(flags, [written]);
 }
 
 export function applyUpdateFlags(service: unknown, flags: UpdateFlags): SpecJson {
@@ -247,16 +258,16 @@ async function scale(pairs: readonly string[], flags: ServiceCommandFlags): Prom
     if (match !== null) return { name: match[1] ?? "", replicas: Number(match[2]) };
     throw new CommandError(`Cannot scale ${pair}: expected <service>=<replicas>, such as web=5`);
   });
-  const ids: string[] = [];
+  const written: WrittenService[] = [];
   for (const { name, replicas } of wanted) {
     const what = `scale service ${name}`;
     const api = await connectApi(flags, what);
     const edit = (service: ApiService) => applyUpdateFlags(service, { ...flags, replicas });
-    const { id, warnings } = await updateSpec({ api, kind: "services", name, what, edit });
+    const { warnings, ...service } = await updateSpec({ api, kind: "services", name, what, edit });
     warnings.forEach(printNotice);
-    ids.push(id);
+    written.push(service);
   }
-  await finishServiceCommand(flags, ids);
+  await finishServiceCommand(flags, written);
 }
 
 function remove(names: readonly string[], flags: ServiceCommandFlags): Promise<void> {

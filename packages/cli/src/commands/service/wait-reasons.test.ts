@@ -1,39 +1,41 @@
-import type { ApiTask } from "@skein/common/api/objects";
 import { expect } from "chai";
 import { WaitReasons } from "./wait-reasons.ts";
-
-function task(State: string, Err = "", DesiredState = "running"): ApiTask {
-  return { DesiredState, Status: { State, Err } } as ApiTask;
-}
 
 function problem(text: string) {
   return { object: "service web", problem: text, remedy: "skein explain web" };
 }
 
 describe("reasons to wait", () => {
-  const pending = [task("running"), task("pending", "no suitable node")];
+  const pending = { cause: "no-node" };
 
-  it("are due every 3 s while a task gets no node, or there is no task", () => {
-    for (const tasks of [pending, []]) {
-      const reasons = new WaitReasons();
-      const due = [0, 2999, 3000, 3100, 6000].map((now) => reasons.isDue(now, tasks));
-      expect(due).to.deep.equal([false, false, true, false, true]);
-    }
+  it("are due every 3 s while a task gets no node", () => {
+    const reasons = new WaitReasons("web");
+    const due = [0, 2999, 3000, 3100, 6000].map(
+      (now) => reasons.check(now, pending, [problem(String(now))]).length > 0,
+    );
+    expect(due).to.deep.equal([false, false, true, false, true]);
   });
 
-  it("are not due for tasks that start, or that are no longer wanted", () => {
-    const reasons = new WaitReasons();
-    const tasks = [task("starting"), task("pending"), task("pending", "no node", "shutdown")];
-    reasons.isDue(0, pending);
-    expect([5000, 10_000].some((now) => reasons.isDue(now, tasks))).to.equal(false);
+  it("are not due for tasks that start", () => {
+    const reasons = new WaitReasons("web");
+    reasons.check(0, pending);
+    const lines = [5000, 10_000].flatMap((now) => reasons.check(now, {}, [problem("a")]));
+    expect(lines).to.deep.equal([]);
+  });
+
+  it("name the earlier run that a job waits for", () => {
+    const reasons = new WaitReasons("job");
+    const waiting = { cause: "running-job", reason: "waiting for job.0" };
+    const lines = [0, 3000, 6000].flatMap((now) => reasons.check(now, waiting));
+    expect(lines).to.deep.equal(["job: waiting for job.0"]);
   });
 
   it("are printed once each, and five at most", () => {
-    const reasons = new WaitReasons();
+    const reasons = new WaitReasons("web");
     const lines = ["web: a", "  Remedy: skein explain web"];
-    expect(reasons.describe("web", [problem("a")])).to.deep.equal(lines);
-    expect(reasons.describe("web", [problem("a")])).to.deep.equal([]);
-    for (const text of "bcde") reasons.describe("web", [problem(text)]);
-    expect([0, 5000].some((now) => reasons.isDue(now, pending))).to.equal(false);
+    expect(reasons.describe([problem("a")])).to.deep.equal(lines);
+    expect(reasons.describe([problem("a")])).to.deep.equal([]);
+    for (const text of "bcde") expect(reasons.describe([problem(text)])).to.have.length(2);
+    expect(reasons.describe([problem("f")])).to.deep.equal([]);
   });
 });

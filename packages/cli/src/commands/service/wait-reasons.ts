@@ -1,38 +1,46 @@
 /**
- * Tells the user why a service's tasks get no node. The progress line cannot do that: it is cut to
- * the terminal's width, has no remedy, and is not shown in a pipe.
+ * Tells the user what a rollout waits for. The progress line cannot do that: it is cut to the
+ * terminal's width, has no remedy, and is not shown in a pipe.
  */
-import type { ApiTask } from "@skein/common/api/objects";
+import type { SpecRollout } from "@skein/common/api/rollout";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 
-/** A reason is printed once it has lasted this long, and the cluster is asked again as often. */
+/** A reason is printed once it has lasted this long, and the next one no sooner. */
 const REASON_DELAY_MS = 3000;
 /** The most reasons that one wait prints. They contain counts, which may keep changing. */
 const REASONS_MAX = 5;
+/** For these causes the service lists a problem, which has a remedy. */
+const UNPLACED = ["no-node", "dependency", "limits-unsupported"];
+const AWAITED = ["running-job", "node-down"];
 
 export class WaitReasons {
+  readonly #name: string;
   readonly #printed = new Set<string>();
   #since: number | undefined;
 
-  /** Whether to ask the cluster for the service's problems now. Call it at every poll. */
-  isDue(now: number, tasks: readonly ApiTask[]): boolean {
-    const isStalled = tasks.length === 0 || tasks.some(isWaitingForNode);
-    this.#since = isStalled ? (this.#since ?? now) : undefined;
-    if (now - (this.#since ?? now) < REASON_DELAY_MS) return false;
+  constructor(name: string) {
+    this.#name = name;
+  }
+
+  /** Returns the lines to print. Call it at every poll. */
+  check(
+    now: number,
+    { cause = "", reason = "" }: Pick<SpecRollout, "cause" | "reason">,
+    problems: readonly ClusterProblem[] = [],
+  ): readonly string[] {
+    const isAwaited = AWAITED.includes(cause);
+    this.#since = isAwaited || UNPLACED.includes(cause) ? (this.#since ?? now) : undefined;
+    if (now - (this.#since ?? now) < REASON_DELAY_MS) return [];
     this.#since = now;
-    return this.#printed.size < REASONS_MAX;
+    return this.describe(isAwaited ? [{ problem: reason }] : problems);
   }
 
-  /** Returns the lines to print: the first problem that is new, and its remedy. */
-  describe(name: string, problems: readonly ClusterProblem[] = []): readonly string[] {
+  /** Returns the lines for the first problem that is new, and its remedy. */
+  describe(problems: readonly { problem: string; remedy?: string }[] = []): readonly string[] {
     const found = problems.find(({ problem }) => !this.#printed.has(problem));
-    if (found === undefined) return [];
+    if (found === undefined || this.#printed.size >= REASONS_MAX) return [];
     this.#printed.add(found.problem);
-    return [`${name}: ${found.problem}`, `  Remedy: ${found.remedy}`];
+    const remedy = found.remedy === undefined ? [] : [`  Remedy: ${found.remedy}`];
+    return [`${this.#name}: ${found.problem}`, ...remedy];
   }
-}
-
-function isWaitingForNode({ Status, DesiredState }: ApiTask): boolean {
-  const isWanted = !["shutdown", "remove"].includes(DesiredState);
-  return isWanted && ["new", "pending"].includes(Status.State) && Boolean(Status.Err);
 }

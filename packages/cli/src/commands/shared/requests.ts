@@ -116,10 +116,14 @@ export interface SpecUpdate<Kind extends "services" | "nodes"> {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** Reads, edits and writes a spec. Retries after a concurrent change. */
+/** Reads, edits and writes a spec. Retries after a concurrent change. `version` is the one read. */
 export async function updateSpec<Kind extends "services" | "nodes">(
   update: SpecUpdate<Kind>,
-): Promise<{ readonly id: string; readonly warnings: readonly string[] }> {
+): Promise<{
+  readonly id: string;
+  readonly version: number;
+  readonly warnings: readonly string[];
+}> {
   const { api, what } = update;
   const kind: "services" | "nodes" = update.kind;
   for (let attempt = 1; ; attempt += 1) {
@@ -127,13 +131,14 @@ export async function updateSpec<Kind extends "services" | "nodes">(
       id: update.name,
       isExact: true,
     });
+    const version = found.Version.Index;
     const response = await tryCallRoute(api, `POST /${kind}/{id}/update`, {
       id: found.ID,
-      query: { version: String(found.Version.Index), ...update.query },
+      query: { version: String(version), ...update.query },
       headers: update.headers ?? {},
       body: update.edit(found as Parameters<typeof update.edit>[0]),
     });
-    if (response.ok) return { id: found.ID, warnings: response.value?.Warnings ?? [] };
+    if (response.ok) return { id: found.ID, version, warnings: response.value?.Warnings ?? [] };
     const stale = hasMessageCode(response.error, "version-conflict");
     if (!stale || attempt === UPDATE_ATTEMPTS_MAX) throw toCommandError(response.error, what);
   }

@@ -3,7 +3,7 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient } from "../../api/client.ts";
 import { createProgressLine } from "../../output/progress.ts";
-import { waitForService } from "../service/converge.ts";
+import { type ConvergeOptions, checkStillRequested, waitForService } from "../service/wait.ts";
 import { print } from "../shared/target.ts";
 
 /**
@@ -11,12 +11,23 @@ import { print } from "../shared/target.ts";
  */
 const POLL_STAGGER_MS = 20;
 
+export interface StackWaitOptions extends Pick<ConvergeOptions, "quiet" | "timeoutMs"> {
+  /** The requested spec of each service, or null. A manager of an earlier release reports none. */
+  readonly digests: Readonly<Record<string, string | null>> | undefined;
+}
+
 /** Prints results in the order of `names`, and the progress of the first that has none yet. */
 export async function waitForServices(
   api: ApiClient,
   names: readonly string[],
-  quiet: boolean,
+  { quiet, timeoutMs, digests }: StackWaitOptions,
 ): Promise<void> {
+  const startedAt = performance.now();
+  const getOptions = (name: string): ConvergeOptions => {
+    const digest = digests?.[name];
+    const requested = digest === undefined ? undefined : { digest };
+    return { api, id: name, name, quiet, requested, timeoutMs, startedAt, awaitsRelease: true };
+  };
   const progress = createProgressLine(process.stderr, !quiet);
   const done = new AbortController();
   setMaxListeners(0, done.signal);
@@ -27,11 +38,7 @@ export async function waitForServices(
   const watch = async (name: string, at: number): Promise<void> => {
     await pause(at);
     const { text } = await waitForService({
-      api,
-      id: name,
-      name,
-      quiet,
-      awaitsRelease: true,
+      ...getOptions(name),
       progress: {
         update: (line) => {
           if (at === printed && !done.signal.aborted) progress.update(line);
@@ -42,8 +49,13 @@ export async function waitForServices(
     });
     results.set(at, text);
     for (; results.has(printed) && !done.signal.aborted; printed += 1) {
-      if (!quiet) print(`${names[printed]} ${results.get(printed)}`);
+      const next = names[printed] ?? "";
+      if (!quiet && digests?.[next] !== null) print(`${next} ${results.get(printed)}`);
     }
   };
   await Promise.all(names.map(watch)).finally(() => done.abort());
+  // A later deployment may have changed a service that was done while the others were not.
+  for (const at of [...results.keys()].slice(0, -1)) {
+    await checkStillRequested(getOptions(names[at] ?? ""));
+  }
 }

@@ -1,42 +1,55 @@
 /** Prints what a deployment changed, and waits for its result. */
 import type { ApiService } from "@skein/common/api/objects";
-import type { StackChanges } from "@skein/common/api/skein-responses";
+import type { DeployedStack, StackChanges } from "@skein/common/api/skein-responses";
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import type { ApiClient } from "../../api/client.ts";
 import { plural } from "../../output/text.ts";
-import { ConvergeError } from "../service/converge.ts";
+import { DETACH_OPTION, TIMEOUT_OPTION } from "../service/finish.ts";
+import { ConvergeError, withInterruptNotice } from "../service/wait.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callRoute } from "../shared/requests.ts";
 import { CommandError, colours, type GlobalFlags, print, printJson } from "../shared/target.ts";
 import { waitForServices } from "./converge-all.ts";
 import { adviseOnStoppedRelease } from "./release-advice.ts";
 
-export type ReportFlags = GlobalFlags & { readonly plan?: boolean; readonly detach?: boolean };
+export type ReportFlags = GlobalFlags & {
+  readonly plan?: boolean;
+  readonly detach?: boolean;
+  readonly timeout?: number;
+};
 
 export function addWaitFlags(command: SkeinCommand): SkeinCommand {
-  return command.option("-d, --detach", "Exit immediately instead of waiting for the tasks to run");
+  return command.option(...DETACH_OPTION).option(...TIMEOUT_OPTION);
 }
 
 /** Prints the changes. Then waits for every service to converge, unless detached. */
 export async function reportAndWait(
   api: ApiClient,
   stack: string,
-  response: StackChanges,
+  response: StackChanges & Pick<DeployedStack, "SpecDigests">,
   flags: ReportFlags,
 ): Promise<void> {
   if (flags.json === true) printJson(response);
   else printChanges(response);
   if (flags.plan === true || flags.detach === true) return;
-  const names = response.Changes.filter(
-    (row) => row.Kind === "service" && row.Action !== "remove",
-  ).map((row) => row.Name);
+  // A removal can be held too. A manager of an earlier release does not report for how long.
+  const names = response.Changes.filter(({ Kind }) => Kind === "service")
+    .filter(({ Action }) => Action !== "remove" || response.SpecDigests !== undefined)
+    .map(({ Name }) => Name);
+  const options = {
+    quiet: flags.json === true,
+    timeoutMs: flags.timeout,
+    digests: response.SpecDigests,
+  };
   try {
-    await waitForServices(api, names, flags.json === true);
+    await withInterruptNotice(() => waitForServices(api, names, options));
   } catch (error) {
     if (!(error instanceof ConvergeError)) throw error;
     const services = await fetchStackServices(api, stack, `watch stack ${stack}`).catch(() => []);
-    const advice = adviseOnStoppedRelease(stack, error.service, services);
-    throw advice === undefined ? error : new CommandError(`${error.reason}\n${advice}`);
+    const advice = adviseOnStoppedRelease(stack, error.failed.name, services);
+    if (advice !== undefined) throw new CommandError(`${error.reason}\n${advice}`);
+    if (names.length === 1) throw error;
+    throw new CommandError(`${error.message}\nThe rollouts of the stack's other services go on.`);
   }
 }
 

@@ -16,6 +16,7 @@ import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import type { StoreTime } from "@skein/common/time";
 import type { MissingBundle } from "../../bundles/archive-diff.ts";
+import { getRollout } from "../../leader/orchestrator/rollout.ts";
 import type { RaftMemberInfo } from "../../replication/status.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -91,7 +92,8 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
     nodes: nodes.map((node) => nodeRow(node, raft, messages.get(node.id) ?? "")),
     services: services.map((service) => {
       const problem = worst.get(`service ${service.spec.name}`);
-      return { ...serviceRow(view, service, input.wall), ...(problem && { problem }) };
+      const rollout = getRollout(view, service, now);
+      return { ...serviceRow(view, service, input.wall), rollout, ...(problem && { problem }) };
     }),
     missingBundles: input.missingBundles,
     problems: problems.slice(0, STATUS_PROBLEMS_MAX),

@@ -1,0 +1,52 @@
+/** The addresses at which a service answers. */
+
+import { isIP } from "node:net";
+import type { ApiService } from "@skein/common/api/objects";
+import {
+  DOMAIN_LABEL,
+  HTTPS_PORT,
+  isDomainPort,
+  parseDomainLabel,
+} from "@skein/common/model/domain";
+import { formatPortHost } from "@skein/common/model/port-address";
+import { PUBLISH_ALL, selectListenAddresses } from "@skein/common/model/publish-addresses";
+import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
+
+/** Returns the URL of each published port, each after a comma. */
+export function formatServiceUrls(service: ApiService, publicHost: string): string {
+  const labels = service.Spec.Labels ?? {};
+  const name = labels["skein.http.host"];
+  const path = labels["skein.http.path"] ?? "/";
+  const domain = parseDomainLabel(labels[DOMAIN_LABEL] ?? "");
+  return (service.Endpoint.Ports ?? [])
+    .map(({ HostIP, PublishedPort = 0, PublishMode, Protocol = "tcp" }) => {
+      const host = HostIP === undefined ? publicHost : formatPortHost(HostIP);
+      if (domain.ok && isDomainPort({ protocol: Protocol, publishedPort: PublishedPort })) {
+        const hosts = PublishedPort === HTTPS_PORT ? domain.value.hosts : [];
+        return hosts.map((each) => `, https://${each}${path}`).join("");
+      }
+      if (labels["skein.tls"] === undefined || PublishMode === "host") {
+        return `, http://${host}:${PublishedPort}/`;
+      }
+      // The certificate is valid for the site's name, not for the node's address.
+      const site = name === undefined || name.startsWith("*") ? host : name;
+      return `, https://${site}${PublishedPort === 443 ? "" : `:${PublishedPort}`}${path}`;
+    })
+    .join("");
+}
+
+/**
+ * Returns an address on which published ports listen, or 127.0.0.1 for a local cluster. Undefined
+ * if `--publish-addr` has only prefixes, and none contains the node's address.
+ */
+export async function fetchPublishedHost(api: ApiClient): Promise<string | undefined> {
+  const info = await tryCallRoute(api, "GET /info");
+  const { NodeAddr: own = "", Cluster } = info.ok ? info.value.Swarm : {};
+  if (own === "" || own.startsWith("127.0.")) return "127.0.0.1";
+  const setting = Cluster?.Spec.PublishAddresses;
+  const interfaces = setting?.filter((entry) => isIP(entry) !== 0) ?? [];
+  const known = selectListenAddresses(setting, { address: own }, { interfaces, nodes: [] });
+  const [address] = setting?.includes(PUBLISH_ALL) === true ? [own] : known;
+  return address?.includes(":") === true ? `[${address}]` : address;
+}

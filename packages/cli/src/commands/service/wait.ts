@@ -1,0 +1,250 @@
+/** Waits for a service's rollout. Shows its progress, and turns its result into a text or error. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ApiService } from "@skein/common/api/objects";
+import type { Rollout, SpecRollout } from "@skein/common/api/rollout";
+import type { ExplainResponse } from "@skein/common/api/skein-responses";
+import type { ClusterProblem } from "@skein/common/api/status-response";
+import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
+import { findFallbackHost } from "../../local/published-host.ts";
+import { createProgressLine, type ProgressLine } from "../../output/progress.ts";
+import { callRoute, listTasks, toCommandError } from "../shared/requests.ts";
+import { CommandError, printNotice } from "../shared/target.ts";
+import { type FailedService, type FailureCause, suggestRemedy } from "./advice.ts";
+import { waitForCertificates } from "./certificates.ts";
+import { fetchLastOutput } from "./last-output.ts";
+import { PortHint } from "./port-hint.ts";
+import { type EstimateOptions, RolloutEstimator } from "./rollout-fallback.ts";
+import { RolloutWatch, type WatchOptions, type WatchResult } from "./rollout-watch.ts";
+import { fetchPublishedHost, formatServiceUrls } from "./urls.ts";
+import { WaitReasons } from "./wait-reasons.ts";
+
+export interface ConvergeOptions extends WatchOptions, EstimateOptions {
+  readonly api: ApiClient;
+  readonly id: string;
+  readonly name: string;
+  readonly quiet: boolean;
+  /** The tasks' output is already on the screen. */
+  readonly isFollowed?: boolean;
+  /** When the command began to wait, if it waits for several services. */
+  readonly startedAt?: number;
+  /** Printed if a task is slow to open its port, where the node cannot see what it listens on. */
+  readonly portHint?: string;
+  /** For a local cluster: `skein` with the flags that select it. */
+  readonly localCommand?: string;
+  /** True for a failure that the caller will repair. Its output is not printed. */
+  readonly isRepairable?: (failed: FailedService) => boolean;
+  /** A line that is shared with the watchers of other services. */
+  readonly progress?: ProgressLine;
+  /** Resolves when this watcher may poll again. */
+  readonly throttle?: () => Promise<void>;
+}
+
+export interface ConvergeResult {
+  /** "running: 3 of 3 running, http://127.0.0.1:8080/" */
+  readonly text: string;
+}
+
+/** A rollout has failed. Keeps the cause apart from the advice, which differs in a stack. */
+export class ConvergeError extends CommandError {
+  readonly reason: string;
+  readonly failed: FailedService;
+
+  constructor(reason: string, advice: string, failed: FailedService) {
+    super(`${reason}\n${advice}`);
+    this.reason = reason;
+    this.failed = failed;
+  }
+}
+
+/** The pause between two polls. */
+const POLL_MS = 100;
+const GOES_ON = "The rollout goes on without this command.";
+
+/** Resolves when the requested state is reached. Otherwise fails with the reason. */
+export async function waitForService(options: ConvergeOptions): Promise<ConvergeResult> {
+  const { name } = options;
+  const progress = options.progress ?? createProgressLine(process.stderr, !options.quiet);
+  const watch = new RolloutWatch(options, options.startedAt ?? performance.now());
+  const estimator = new RolloutEstimator(options);
+  const reasons = new WaitReasons(name);
+  const portHint = new PortHint(name, options.portHint);
+  try {
+    for (;;) {
+      const explained = await fetchExplanation(options);
+      if (explained === undefined) return { text: "removed" };
+      const reported = explained.rollout ?? (await estimateRollout(options, estimator, explained));
+      const now = performance.now();
+      const result = watch.check(reported, explained.specDigests, now);
+      const { kind, rollout } = result;
+      if (kind === "superseded") throw createSupersededError(name);
+      if (kind === "failed") return await failWithOutput(options, result, explained);
+      if (kind === "complete") return await describeResult(options, rollout, explained, progress);
+      const line = formatProgress(result, explained);
+      if (kind === "timed-out") {
+        const reason = `timed out after ${watch.limitMs / 1000} s with ${line}`;
+        throw new CommandError(
+          `Cannot wait for service ${name}: ${reason}\n${GOES_ON} Run: skein explain ${name}`,
+        );
+      }
+      printNotices(progress, reasons.check(now, rollout, explained.problems));
+      printNotices(progress, portHint.check(now, rollout.cause === "not-serving"));
+      progress.update(`${name}: ${line}`);
+      await sleep(POLL_MS);
+      await options.throttle?.();
+    }
+  } finally {
+    progress.done();
+  }
+}
+
+/** Fails if another change has replaced the requested one. For a wait that ended a while ago. */
+export async function checkStillRequested(options: ConvergeOptions): Promise<void> {
+  const { rollout, specDigests } = (await fetchExplanation(options)) ?? {};
+  const result = rollout && new RolloutWatch(options, 0).check(rollout, specDigests, 0);
+  if (result?.kind === "superseded") throw createSupersededError(options.name);
+}
+
+/** Runs a wait. A signal ends the process as usual, after a notice that nothing was cancelled. */
+export async function withInterruptNotice<T>(wait: () => Promise<T>): Promise<T> {
+  const signals = ["SIGINT", "SIGTERM"] as const;
+  const stop = (signal: NodeJS.Signals): void => {
+    printNotice(`${process.stderr.isTTY ? "\n" : ""}Stopped waiting. ${GOES_ON}`);
+    process.kill(process.pid, signal);
+  };
+  for (const signal of signals) process.once(signal, stop);
+  try {
+    return await wait();
+  } finally {
+    for (const signal of signals) process.off(signal, stop);
+  }
+}
+
+/** Returns undefined if the service is gone, as was requested. */
+async function fetchExplanation(options: ConvergeOptions): Promise<ExplainResponse | undefined> {
+  const { api, id, name, requested } = options;
+  const response = await tryCallRoute(api, "GET /skein/v1/explain/{name}", { id });
+  if (response.ok) return response.value;
+  const what = `watch service ${name}`;
+  if (response.error.status === 404) {
+    if (requested && "digest" in requested && requested.digest === null) return undefined;
+    throw new CommandError(`Cannot ${what}: it was removed`);
+  }
+  const { message } = toCommandError(response.error, what);
+  throw new CommandError(`${message}\nThe change was accepted. ${GOES_ON}`);
+}
+
+/** `codes` asks for `UpdateStatus.FailedTask`. */
+function fetchService({ api, id, name }: ConvergeOptions): Promise<ApiService> {
+  const query = { codes: "1" };
+  return callRoute(api, "GET /services/{id}", `watch service ${name}`, { id, query });
+}
+
+async function estimateRollout(
+  options: ConvergeOptions,
+  estimator: RolloutEstimator,
+  explained: ExplainResponse,
+): Promise<Rollout> {
+  const { api, id, name } = options;
+  const service = await fetchService(options);
+  const tasks = await listTasks(api, [`service=${id}`], `watch service ${name}`);
+  return estimator.estimate({ service, tasks, explained }, performance.now());
+}
+
+function createSupersededError(name: string): CommandError {
+  return new CommandError(
+    `Cannot deploy service ${name}: the change was superseded by a later update or rollback\n` +
+      `The cluster rolls out the later change instead. Run: skein service history ${name}`,
+  );
+}
+
+function printNotices(progress: ProgressLine, lines: readonly string[]): void {
+  if (lines.length > 0) progress.done();
+  lines.forEach(printNotice);
+}
+
+/** "2 of 3 running, updating" */
+function formatProgress({ rollout, rollback }: WatchResult, { job }: ExplainResponse): string {
+  const { cause, reason, ready, completed, desired } = rollout;
+  const detail = reason === undefined ? "" : ` (${reason})`;
+  if (cause === "held") return `the update held${detail}`;
+  const count = `${ready + completed} of ${desired} ${job === undefined ? "running" : "complete"}`;
+  if (rollback !== undefined) return `${count}, rolling back${detail}`;
+  return `${count}${cause === "updating" ? ", updating" : ""}${detail}`;
+}
+
+async function describeResult(
+  options: ConvergeOptions,
+  rollout: SpecRollout,
+  explained: ExplainResponse,
+  progress: ProgressLine,
+): Promise<ConvergeResult> {
+  const { api, name } = options;
+  const service = await fetchService(options);
+  // A global service without a node is complete, but the user expects a task.
+  if (service.Spec.Mode?.Global && rollout.desired === 0) {
+    printNotices(progress, new WaitReasons(name).describe(explained.problems));
+  }
+  printNotices(progress, await waitForCertificates(api, service, progress));
+  const fallback = await findFallbackHost(api, [service]);
+  if (fallback !== undefined) printNotices(progress, [fallback.notice]);
+  const host = fallback === undefined ? await fetchPublishedHost(api) : fallback.host;
+  const urls = host === undefined ? "" : formatServiceUrls(service, host);
+  return { text: `${formatEndState(service, rollout, explained)}${urls}` };
+}
+
+function formatEndState(
+  { Spec, JobStatus }: ApiService,
+  { ready, completed, desired }: SpecRollout,
+  { job }: ExplainResponse,
+): string {
+  const schedule = Spec.Labels?.["skein.schedule"];
+  const count = `${ready + completed} of ${desired}`;
+  if (JobStatus === undefined) {
+    return completed > 0 ? `running or complete: ${count}` : `running: ${count} running`;
+  }
+  if (schedule !== undefined) return `scheduled: ${schedule} (UTC)`;
+  return job?.state === "restored" ? "restored: not run again" : `complete: ${count} complete`;
+}
+
+const FAILED_UPDATES: Readonly<Record<string, FailureCause["update"]>> = {
+  "update-paused": "paused",
+  "rollback-paused": "rollback_paused",
+  "rolled-back": "rolled-back",
+};
+
+async function failWithOutput(
+  options: ConvergeOptions,
+  { rollout, rollback }: WatchResult,
+  { problems = [] }: ExplainResponse,
+): Promise<never> {
+  const { api, id, name, isFollowed = false, isRepairable, localCommand } = options;
+  const isRestored = rollback !== undefined && rollout.state === "complete";
+  const { cause: code = "", reason: text = "", taskId } = isRestored ? rollback : rollout;
+  const { Spec: spec } = await fetchService(options);
+  const tasks = await listTasks(api, [`service=${id}`], `watch service ${name}`);
+  const task = tasks.find(({ ID }) => ID === taskId);
+  const update = FAILED_UPDATES[code];
+  const hasEnded = code === "crash-loop" || code === "task-ended";
+  const hasOutput = update !== undefined || (hasEnded && task?.Status.State !== "rejected");
+  const output = hasOutput ? await fetchLastOutput(api, id, taskId) : [];
+  const problem = code === "wrong-address" ? problems.find(({ isFinal }) => isFinal) : undefined;
+  const own = problem === undefined ? text : formatPortProblem(problem);
+  const failure = rollback && !isRestored ? `${rollback.reason}, and then ${own}` : own;
+  const remedy = problem?.remedy.startsWith("skein ") ? problem.remedy : undefined;
+  const isRetried = code === "crash-loop" || rollout.state === "blocked";
+  const cause = { task, isRetried, hasEnded: hasOutput || hasEnded, ...(update && { update }) };
+  const failed = { name, spec, failure, cause, output, remedy, localCommand };
+  const lines = isFollowed || isRepairable?.(failed) ? [] : output;
+  for (const line of lines) printNotice(`  ${line}`);
+  const more = lines.length === 0 ? "" : "; its last output is above";
+  const reason = `Cannot run service ${name}: ${failure}${more}`;
+  throw new ConvergeError(reason, suggestRemedy(failed), failed);
+}
+
+/** "web.1 listens on 0.0.0.0:4000, not on 3000: -p 8080:4000" */
+export function formatPortProblem({ problem: text, publish }: ClusterProblem): string {
+  if (publish === undefined) return text;
+  return text.replace(/, not on \S+:(\d+): use \$HOST and \$PORT/, `, not on $1: -p ${publish}`);
+}

@@ -1,0 +1,117 @@
+/** The exit code and last words of commands that wait, against an in-process cluster. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { TaskStatus } from "@skein/common/model/task";
+import { COMMAND_VERSION } from "@skein/manager/store/command-version";
+import { expect } from "chai";
+import { FakeCluster } from "../support/fake-cluster.ts";
+import { until } from "../support/wait.ts";
+import { type RunOptions, Shell } from "./support/shell.ts";
+
+const OUTCOMES: Readonly<Record<string, Omit<TaskStatus, "at">>> = {
+  run: { state: "running", message: "started", inRotation: true },
+  done: { state: "complete", message: "finished", exitCode: 0 },
+  crash: { state: "failed", message: "started", error: "task: non-zero exit (1)" },
+  slow: { state: "preparing", message: "preparing" },
+};
+const GOES_ON = "The rollout goes on without this command.";
+const SUPERSEDED = "the change was superseded by a later update or rollback";
+
+describe("a command that waits for a rollout", function () {
+  this.timeout(120_000);
+  const shell = new Shell();
+  let cluster: FakeCluster;
+  before(async () => {
+    cluster = await FakeCluster.start();
+    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
+    // A task's first argument says what becomes of it.
+    cluster.start = ({ spec }) =>
+      OUTCOMES[spec.process.args[0] ?? ""] ?? { state: "rejected", message: "" };
+  });
+  after(() => Promise.all([cluster.close(), shell.close()]));
+
+  function skein(line: string, options: RunOptions = {}) {
+    const env = { SKEIN_HOST: `unix://${cluster.managers[0]?.socket}` };
+    return shell.skein(line.split(" "), { ...options, env });
+  }
+
+  function deploy(stack: string, services: string, flags = "") {
+    const file = join(shell.home, `${stack}-${cluster.store.view.index}.yml`);
+    writeFileSync(file, `services: {${services}}`);
+    return skein(`stack deploy -c ${file} ${flags}${stack}`);
+  }
+
+  const find = (name: string) => cluster.store.view.serviceByName(name);
+  const reach = (what: string, test: () => unknown) =>
+    until(60_000, what, async () => (test() ? true : undefined));
+
+  it("fails for a global service that crashes, and when restart attempts are used up", async () => {
+    const global = await skein("service create --name agent --mode global host crash");
+    expect(global.err).to.match(
+      /service agent: agent\.\w+ failed \d+ times.*\n.*\nThe cluster keeps/,
+    );
+    const once = await skein("service create --name once --restart-max-attempts 1 host crash");
+    expect(once.err).to.include("once.1 failed 2 times").and.not.include("keeps trying");
+    expect([global.code, once.code]).to.deep.equal([1, 1]);
+    await skein("rm agent");
+  });
+
+  it("says that the rollout goes on after a timeout or a signal", async () => {
+    const late = await skein("service create --name late --timeout 200ms host slow");
+    expect(late.err).to.include(`timed out after 0.2 s with 0 of 1 running\n${GOES_ON}`);
+    expect(late.code).to.equal(1);
+    const signalOn = { text: "Remedy", signal: "SIGINT" } as const;
+    const stopped = await skein("service create --constraint node.id==x host run", { signalOn });
+    expect(stopped.err).to.include(`Stopped waiting. ${GOES_ON}`);
+    expect(stopped.signal).to.equal("SIGINT");
+  });
+
+  it("fails if its update is superseded, though the later one succeeds", async () => {
+    const first = skein("service create --name web host slow");
+    await reach("web exists", () => find("web"));
+    const second = await skein("service update --args run --update-monitor 1ms web");
+    expect(second).to.include({ code: 0, out: "web is running: 1 of 1 running\n" });
+    expect((await first).err).to.include(`Cannot deploy service web: ${SUPERSEDED}`);
+    expect((await first).code).to.equal(1);
+  });
+
+  it("fails if its update is rolled back", async () => {
+    const flags = "--update-failure-action rollback --rollback-monitor 1ms";
+    await skein(`service create -d --name undone ${flags} host run`);
+    const { code, err } = await skein("service update --args crash undone");
+    expect(err).to.match(/update rolled back due to .*exit \(1\)\).*\nThe previous version runs/s);
+    expect(code).to.equal(1);
+  });
+
+  it("fails if its held change or its job's run is replaced by a later deployment", async () => {
+    const file = (job: string, web: string) =>
+      `job: {image: host, command: [${job}], deploy: {mode: replicated-job}}, ` +
+      `web: {image: host, command: [run, ${web}], ` +
+      "depends_on: {job: {condition: service_completed_successfully}}}";
+    await deploy("shop", file("done", "a"), "-d ");
+    const first = deploy("shop", file("run", "b"));
+    await reach("b is held", () => find("shop_web")?.held);
+    const second = deploy("shop", file("run", "c"));
+    expect((await first).err).to.include(`Cannot deploy service shop_web: ${SUPERSEDED}`);
+    await deploy("shop", file("run, again", "c"), "-d ");
+    expect((await second).err).to.include(`Cannot deploy service shop_job: ${SUPERSEDED}`);
+    expect([(await first).code, (await second).code]).to.deep.equal([1, 1]);
+  });
+
+  it("succeeds if a later deployment only adds a service", async () => {
+    const web = "web: {image: host, command: [run]}";
+    const first = deploy("site", web);
+    await reach("the service exists", () => find("site_web"));
+    await deploy("site", `${web}, more: {image: host, command: [slow]}`, "-d ");
+    expect((await first).code, (await first).err).to.equal(0);
+  });
+
+  it("waits for the removal of a job whose task still runs", async () => {
+    const none = "web: {image: host, command: [run], deploy: {replicas: 0}}";
+    const job = "job: {image: host, command: [run], deploy: {mode: replicated-job}}";
+    await deploy("old", `${none}, ${job}`, "-d ");
+    const { code, err } = await deploy("old", none, "--timeout 200ms ");
+    expect(err).to.include("waiting for old_job.0 to end");
+    expect(code).to.equal(1);
+  });
+});
