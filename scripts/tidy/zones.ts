@@ -31,6 +31,7 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "passwd",
     "resources",
     "shell-quote",
+    "subpath-script",
     "start-failure",
     "terminal-guard",
     "unsafe-mounts",

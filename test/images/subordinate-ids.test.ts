@@ -10,6 +10,7 @@ import { LocalCluster } from "../support/local-cluster.ts";
 import { until } from "../support/wait.ts";
 import { BUSYBOX, needContainerNetworks } from "./busybox.ts";
 import { grantIds } from "./support/grant-ids.ts";
+import { checkMountedStack } from "./support/mounted-stack.ts";
 
 describe("images of a user with subordinate ids", function () {
   this.timeout(120_000);
@@ -71,6 +72,21 @@ describe("images of a user with subordinate ids", function () {
       await cluster.request(`GET /containers/${textAt(container, "Id")}/top`),
     );
     expect(top).to.include("sleep 600").and.not.include("container/start");
+  });
+
+  it("mounts bundles, subpaths and a tmpfs, and refuses an id that it lacks", async () => {
+    const service = { image: "tools:v1", volumes: [`${BUSYBOX}:/bin/busybox:ro`] };
+    await checkMountedStack((...args) => cluster.skein(...args), scratch ?? "", service);
+    await cluster.skein("stack", "rm", "mounted");
+    await cluster.skein(
+      ..."service create -d --name far --restart-condition none".split(" "),
+      ...["--mount=type=tmpfs,dst=/t,tmpfs-opt=uid=4000000", "tools:v1", "true"],
+    );
+    await until(60_000, "the task is rejected", async () => {
+      const [task] = await cluster.tasks("far");
+      return textAt(task, "Status", "Err").includes("uid=4000000: the worker's user has no such");
+    });
+    await cluster.skein("rm", "far");
   });
 
   it("ends the task when the image's health check fails", async () => {

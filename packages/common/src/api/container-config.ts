@@ -9,6 +9,7 @@ import type { ProcessSpec, TaskSpec } from "../model/service.ts";
 import { ULIMIT_UNLIMITED } from "../model/ulimit.ts";
 import { SKEIN_VERSION } from "./api-version.ts";
 import { buildContainerLabels, type ContainerInfo, containerId } from "./container.ts";
+import { formatTmpfsSettings } from "./mount-options.ts";
 
 const NANOSECONDS_PER_MS = 1_000_000;
 
@@ -152,19 +153,26 @@ function toEngineMount(mount: Mount): object {
     ...(propagation && { Propagation: propagation }),
     ...(alone && { NonRecursive: true }),
   };
+  const subpath = mount.subpath && { Subpath: mount.subpath };
   const volume = {
+    ...(kind === "volume" && subpath),
     ...(labels && { Labels: labels }),
     ...(options && { DriverConfig: { Name: "local", Options: options } }),
   };
-  const tmpfs = { ...(sizeBytes && { SizeBytes: sizeBytes }), ...(mode && { Mode: mode }) };
+  const Options = formatTmpfsSettings(mount);
+  const tmpfs = {
+    ...(sizeBytes && { SizeBytes: sizeBytes }),
+    ...(mode && { Mode: mode }),
+    ...(Options.length > 0 && { Options }),
+  };
+  const groups = { BindOptions: bind, VolumeOptions: volume, TmpfsOptions: tmpfs };
   return {
     Type: kind,
     ...(source && { Source: source }),
     Target: target,
     ...(readOnly && { ReadOnly: true }),
-    ...((propagation || alone) && { BindOptions: bind }),
-    ...((labels || options) && { VolumeOptions: volume }),
-    ...((sizeBytes || mode) && { TmpfsOptions: tmpfs }),
+    ...Object.fromEntries(Object.entries(groups).filter(([, set]) => Object.keys(set).length > 0)),
+    ...(kind === "image" && subpath && { ImageOptions: subpath }),
   };
 }
 

@@ -1,9 +1,18 @@
+import { posix } from "node:path";
 import { expect } from "chai";
+import fc from "fast-check";
 import { readMountSettings, validateMountSettings } from "./container-mounts.ts";
 import type { EngineMount, EngineMountSettings } from "./container-shape.ts";
 
 const mount = (entry: EngineMount): EngineMountSettings => ({ Mounts: [entry] });
 const BIND: EngineMount = { Type: "bind", Source: "/data", Target: "/x" };
+const VOLUME: EngineMount = { Type: "volume", Source: "v1", Target: "/x" };
+const part = (Subpath: string): EngineMount => ({ ...VOLUME, VolumeOptions: { Subpath } });
+const tmpfs = (...Options: string[][]): EngineMount => ({
+  Type: "tmpfs",
+  Target: "/x",
+  TmpfsOptions: { Options },
+});
 
 describe("a task's mounts and name resolution", () => {
   const invalid: readonly (readonly [EngineMountSettings, string])[] = [
@@ -20,15 +29,21 @@ describe("a task's mounts and name resolution", () => {
     [mount({ ...BIND, BindOptions: { Propagation: "odd" } }), "invalid propagation mode: odd"],
     [mount({ Type: "tmpfs", Source: "a", Target: "/x" }), "field Source must not be specified"],
     [mount({ Type: "volume", Source: "a/b", Target: "/x" }), "invalid characters for a local"],
-    [mount({ Type: "npipe", Source: "a", Target: "/x" }), "must be bind, volume or tmpfs"],
+    [mount({ Type: "npipe", Source: "a", Target: "/x" }), "must be bind, volume, tmpfs or image"],
+    [mount({ Type: "image", Source: "nginx", Target: "/x" }), "only a bundle can be mounted"],
+    [mount({ ...part("a"), Source: "" }), "must not set Subpath when using anonymous volumes"],
+    [mount(part("/etc")), "subpath must be a relative path within the volume"],
+    [mount(tmpfs(["suid"])), "invalid option suid: must be exec, noexec, uid=ID or gid=ID"],
+    [mount(tmpfs(["uid", "1,dev"])), "uid must be a numeric id"],
+    [mount(tmpfs(["gid", "4294967295"])), "gid must be a numeric id"],
     [{ Mounts: [BIND, { ...BIND, Target: "/x/" }] }, "duplicate mount point: /x"],
     [{ Hosts: ["db 10.0.0.1"] }, "must be ADDRESS NAME"],
     [{ DNSConfig: { Nameservers: ["dns.example"] } }, "invalid IP address: dns.example"],
     [{ DNSConfig: { Options: ["a\nnameserver 1.1.1.1"] } }, "must not contain line breaks"],
   ];
-  for (const [container, part] of invalid) {
-    it(`refuses: ${part}`, () => {
-      expect(validateMountSettings(container)).to.include(part);
+  for (const [container, text] of invalid) {
+    it(`refuses: ${text}`, () => {
+      expect(validateMountSettings(container)).to.include(text);
     });
   }
 
@@ -41,6 +56,30 @@ describe("a task's mounts and name resolution", () => {
     const withOptions = volume({ DriverConfig: { Options: { o: "a" } } });
     expect(withOptions).to.include('missing required option: "device"');
     expect(volume({ DriverConfig: { Name: "local" }, NoCopy: true })).to.equal(undefined);
+  });
+
+  it("accepts exactly the subpaths that stay inside, and normalises them", () => {
+    const names = fc.array(fc.constantFrom("a", "b c", ".", "..", "...", ""), { minLength: 1 });
+    const check = (list: string[]): void => {
+      const subpath = list.join("/");
+      const clean = posix.normalize(subpath).replace(/(.)\/$/, "$1");
+      const isInside = !/^(\/|\.\.(\/|$))/.test(clean);
+      expect(validateMountSettings(mount(part(subpath))) === undefined).to.equal(isInside);
+      const [read] = readMountSettings(mount(part(subpath))).mounts ?? [];
+      if (isInside) expect(read?.subpath ?? ".").to.equal(clean);
+    };
+    fc.assert(fc.property(names, check), { seed: 1, numRuns: 300 });
+  });
+
+  it("reads a bundle as read-only, and the last of a tmpfs's options", () => {
+    const Mounts = [
+      { Type: "image", Source: "bundle:a", Target: "/b", ImageOptions: { Subpath: "./s/" } },
+      tmpfs(["noexec"], ["uid", "1"], ["exec"], ["uid", "0"]),
+    ];
+    expect(readMountSettings({ Mounts }).mounts).to.deep.equal([
+      { kind: "image", source: "bundle:a", target: "/b", readOnly: true, subpath: "s" },
+      { kind: "tmpfs", source: "", target: "/x", exec: true, uid: 0 },
+    ]);
   });
 
   it("is empty when nothing is requested", () => {

@@ -4,11 +4,13 @@
  */
 
 import * as v from "valibot";
+import { parseBundleReference } from "../bundle/reference.ts";
 import type { Mount } from "../model/mount.ts";
 import type { ProcessSpec } from "../model/service.ts";
 import { validateVolumeName } from "../model/volume-name.ts";
 import { getVolumeStorage, validateVolumeOptions } from "../model/volume-options.ts";
 import type { EngineMount, EngineMountSettings } from "./container-shape.ts";
+import { readTmpfsSettings } from "./mount-options.ts";
 
 type MountSettings = Pick<ProcessSpec, "mounts" | "readOnly" | "hosts" | "dns">;
 type Propagation = "private" | "slave" | "shared";
@@ -63,10 +65,42 @@ function validateMount(mount: EngineMount): string | undefined {
     return "paths must not contain line breaks or NUL characters";
   if (type === "bind") return validateBind(source, mount);
   if (type === "volume") return validateVolume(source, mount);
-  if (type !== "tmpfs") return `mount type unknown: must be bind, volume or tmpfs`;
+  if (type === "image") return validateImage(source, mount);
+  if (type !== "tmpfs") return "mount type unknown: must be bind, volume, tmpfs or image";
   if (source !== "") return "field Source must not be specified";
-  const hasOptions = mount.TmpfsOptions?.Options !== undefined;
-  return hasOptions ? "only the tmpfs options size and mode are supported" : undefined;
+  const settings = readTmpfsSettings(mount.TmpfsOptions?.Options ?? []);
+  return settings.ok ? undefined : settings.error;
+}
+
+function validateImage(source: string, { ImageOptions }: EngineMount): string | undefined {
+  if (source === "") return "field Source must not be empty";
+  if (parseBundleReference(source) !== undefined) return validateSubpath(ImageOptions?.Subpath);
+  return (
+    `only a bundle can be mounted, not the image ${source}\n` +
+    "Push the files with skein bundle push NAME DIR, and mount bundle:NAME."
+  );
+}
+
+function validateSubpath(subpath = ""): string | undefined {
+  if (/[\n\0]/.test(subpath)) return "paths must not contain line breaks or NUL characters";
+  const isLocal = cleanSubpath(subpath) !== undefined;
+  return isLocal ? undefined : "subpath must be a relative path within the volume";
+}
+
+/** Resolves "." and "..". Undefined if the path is absolute or leads outside. */
+function cleanSubpath(subpath: string): string | undefined {
+  if (subpath.startsWith("/")) return undefined;
+  const names: string[] = [];
+  for (const name of subpath.split("/")) {
+    if (name === ".." && names.pop() === undefined) return undefined;
+    if (!["", ".", ".."].includes(name)) names.push(name);
+  }
+  return names.join("/");
+}
+
+function readSubpath(sent = ""): Pick<Mount, "subpath"> {
+  const subpath = cleanSubpath(sent);
+  return subpath ? { subpath } : {};
 }
 
 function validateBind(
@@ -93,9 +127,8 @@ function validateVolume(source: string, { VolumeOptions: options = {} }: EngineM
     return `volume driver ${driver} is not supported: only local is available`;
   const invalid = validateVolumeOptions(Options);
   if (invalid !== undefined) return invalid;
-  if (options.Subpath !== undefined)
-    return "volume-subpath is not supported\nMount the entire volume.";
-  return source === "" ? undefined : validateVolumeName(source);
+  if (source !== "") return validateVolumeName(source) ?? validateSubpath(options.Subpath);
+  return options.Subpath ? "must not set Subpath when using anonymous volumes" : undefined;
 }
 
 function parsePropagation(text: string): Propagation | undefined {
@@ -118,21 +151,21 @@ export function readMountSettings(container: EngineMountSettings): MountSettings
 
 function readMount(mount: EngineMount): Mount {
   const { Type, Source: source = "", Target = "", ReadOnly, BindOptions, VolumeOptions } = mount;
-  const { SizeBytes = 0, Mode = 0 } = mount.TmpfsOptions ?? {};
   const base = {
     source,
     target: normalizePath(Target),
     ...(ReadOnly === true ? { readOnly: true } : {}),
   };
-  if (Type === "tmpfs") {
-    const size = SizeBytes > 0 ? { sizeBytes: SizeBytes } : {};
-    return { kind: "tmpfs", ...base, ...size, ...(Mode > 0 ? { mode: Mode } : {}) };
+  if (Type === "tmpfs") return { kind: "tmpfs", ...base, ...readTmpfs(mount) };
+  if (Type === "image") {
+    return { kind: "image", ...base, readOnly: true, ...readSubpath(mount.ImageOptions?.Subpath) };
   }
   if (Type === "volume") {
     const { Labels, DriverConfig: { Options: options = {} } = {} } = VolumeOptions ?? {};
     return {
       kind: "volume",
       ...base,
+      ...readSubpath(VolumeOptions?.Subpath),
       ...(Labels === undefined ? {} : { labels: Labels }),
       ...(Object.keys(options).length === 0 ? {} : { options, storage: getVolumeStorage(options) }),
     };
@@ -144,6 +177,16 @@ function readMount(mount: EngineMount): Mount {
     ...(BindOptions?.NonRecursive === true ? { alone: true } : {}),
     ...(propagation === "private" ? { private: true } : {}),
     ...(propagation === "slave" ? { slave: true } : {}),
+  };
+}
+
+function readTmpfs({ TmpfsOptions = {} }: EngineMount): Partial<Omit<Mount, "kind">> {
+  const { SizeBytes = 0, Mode = 0, Options = [] } = TmpfsOptions;
+  const settings = readTmpfsSettings(Options);
+  return {
+    ...(SizeBytes > 0 && { sizeBytes: SizeBytes }),
+    ...(Mode > 0 && { mode: Mode }),
+    ...(settings.ok && settings.value),
   };
 }
 

@@ -43,12 +43,12 @@ export const mountShape = goStruct("Mount", {
     }),
     "present",
   ],
-  ImageOptions: [goRaw, "present"],
+  ImageOptions: [goStruct("ImageOptions", { Subpath: [goString, "nonzero"] }), "present"],
   TmpfsOptions: [
     goStruct("TmpfsOptions", {
       SizeBytes: [int64, "nonzero"],
       Mode: [uint32, "nonzero"],
-      Options: [goRaw, "nonzero"],
+      Options: [goList(goList(goString)), "nonzero"],
     }),
     "present",
   ],

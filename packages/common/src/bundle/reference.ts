@@ -22,6 +22,17 @@ export function parseBundleReference(image: string): BundleReference | undefined
   return digest === undefined ? { name } : { name, digest };
 }
 
+/** The bundles that a task needs: the one that it runs in, and those that it mounts. */
+export function listProcessBundles(process: {
+  readonly image: string;
+  readonly mounts?: readonly { readonly kind: string; readonly source: string }[];
+}): readonly BundleReference[] {
+  const mounted = (process.mounts ?? []).filter(({ kind }) => kind === "image");
+  return [process.image, ...mounted.map(({ source }) => source)].flatMap(
+    (reference) => parseBundleReference(reference) ?? [],
+  );
+}
+
 export function formatBundleReference({ name, digest }: BundleReference): string {
   return digest === undefined ? `bundle:${name}` : `bundle:${name}@${digest}`;
 }

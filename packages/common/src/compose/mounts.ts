@@ -11,6 +11,13 @@ const LONG_KEYS = [
   ...["bind", "volume", "tmpfs", "image"],
 ];
 
+const OPTION_READERS = {
+  bind: bindOptions,
+  image: imageOptions,
+  tmpfs: (field: ComposeField) => readTmpfsOptions(field),
+  volume: volumeOptions,
+};
+
 /** `hasImage`: only an image has files that could be copied into a volume. */
 export function readComposeMounts(service: ComposeField, hasImage: boolean): readonly SpecFields[] {
   const mounts = new Map<string, SpecFields>();
@@ -70,7 +77,7 @@ function shortForm(field: ComposeField, hasImage: boolean): readonly SpecFields[
 
 function longForm(field: ComposeField, hasImage: boolean): readonly SpecFields[] {
   field.onlyKeys(LONG_KEYS, "a mount");
-  const type = field.at("type").oneOf(["bind", "tmpfs", "volume"]);
+  const type = field.at("type").oneOf(["bind", "image", "tmpfs", "volume"]);
   const target = field.at("target").text();
   if (type === undefined || target === undefined) {
     field.reject("must have a type and a target");
@@ -81,7 +88,7 @@ function longForm(field: ComposeField, hasImage: boolean): readonly SpecFields[]
     field.reject("a bind mount must have a source that is a path");
     return [];
   }
-  const options = { bind: bindOptions, volume: volumeOptions, tmpfs: readTmpfsOptions }[type];
+  const options = OPTION_READERS[type];
   for (const other of ["bind", "volume", "tmpfs", "image"]) {
     if (other === type || Object.keys(field.at(other).map()).length === 0) continue;
     field.findings.ignore(field.at(other).path, `the mount is of type ${type}`);
@@ -126,8 +133,14 @@ function volumeOptions(field: ComposeField, hasImage: boolean): SpecFields {
   return Object.keys(options).length === 0 ? {} : { VolumeOptions: options };
 }
 
+function imageOptions(field: ComposeField): SpecFields {
+  field.onlyKeys(["subpath"], "image");
+  const subpath = field.at("subpath").text();
+  return subpath === undefined ? {} : { ImageOptions: { Subpath: subpath } };
+}
+
 function withoutName(mount: SpecFields): SpecFields {
-  return mount["Type"] === "volume" ? { ...mount, Source: "" } : mount;
+  return mount["Type"] === "volume" && mount["Source"] ? { ...mount, Source: "name" } : mount;
 }
 
 function isPath(source: string): boolean {

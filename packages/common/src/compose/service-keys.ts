@@ -122,14 +122,14 @@ export const COMPOSE_SERVICE_KEYS: Readonly<Record<string, ComposeKeySupport>> =
   sysctls: limited(
     "message queue and shared memory parameters; network parameters if the task has its own network",
   ),
-  tmpfs: limited(`${MOUNTS}; options size, mode and ro, others cause a warning`),
+  tmpfs: limited(`${MOUNTS}; options size, mode, ro, exec, uid and gid, others cause a warning`),
   tty: yes("if the node has `script` from util-linux"),
   ulimits: limited("as, core, cpu, data, fsize, memlock, nofile, stack"),
   use_api_socket: no("mount /var/run/docker.sock, which gives the task its node's API"),
   user: yes(AS_ROOT),
   userns_mode: ignored("a task's user namespace depends on the user that its node runs as"),
   uts: no(UNSET),
-  volumes: limited(`${MOUNTS}; no subpath, and no shared propagation`),
+  volumes: limited(`${MOUNTS}; no shared propagation; the source of type image must be a bundle`),
   volumes_from: no("mount the same volume in both services"),
   working_dir: yes("defaults to the image's, or for `host` to the directory of the Compose file"),
 };

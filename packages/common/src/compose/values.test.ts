@@ -56,13 +56,20 @@ describe("a service with an image", () => {
 
 describe("a value of a service", () => {
   it("is a tmpfs size with a fraction, and other options are reported", () => {
-    const service = { tmpfs: "/t:size=1.5g,mode=755,ro,noexec,uid=7" };
+    const service = { tmpfs: "/t:size=1.5g,mode=755,ro,noexec,suid" };
     const TmpfsOptions = { SizeBytes: 1.5 * 1024 ** 3, Mode: 0o755 };
     expect(parseService(service).container["Mounts"]).to.deep.equal([
       { Type: "tmpfs", Target: "/t", ReadOnly: true, TmpfsOptions },
     ]);
     expect(reported(service)).to.deep.equal([
-      "tmpfs: option uid=7: only size, mode and ro can be set",
+      "tmpfs: option suid: only size, mode, ro, exec, uid and gid can be set",
+    ]);
+  });
+
+  it("is a tmpfs with exec and an owner", () => {
+    const Options = [["exec"], ["uid", "7"], ["gid", "8"]];
+    expect(parseService({ tmpfs: "/t:rw,exec,uid=7,gid=8" }).container["Mounts"]).to.deep.equal([
+      { Type: "tmpfs", Target: "/t", TmpfsOptions: { Options } },
     ]);
   });
 

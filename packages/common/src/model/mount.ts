@@ -4,9 +4,14 @@ import { count, type Decoded, flag, shortText, stringMap, strings, text } from "
 import { volumeStorageSchema } from "./volume-options.ts";
 
 export const mountSchema = v.object({
-  kind: v.picklist(["bind", "volume", "tmpfs"]),
-  /** A path on the node, a volume name (empty for an anonymous volume), or empty for tmpfs. */
+  kind: v.picklist(["bind", "volume", "tmpfs", "image"]),
+  /**
+   * A path on the node, a volume name (empty for an anonymous volume), or empty for tmpfs. The
+   * source of an `image` is a pinned bundle, since command version 10.
+   */
   source: text,
+  /** The file or directory of a volume or bundle to mount. Since command version 10. */
+  subpath: v.exactOptional(text),
   /** Absolute. */
   target: text,
   readOnly: v.exactOptional(flag),
@@ -24,8 +29,20 @@ export const mountSchema = v.object({
   storage: v.exactOptional(volumeStorageSchema),
   sizeBytes: v.exactOptional(count),
   mode: v.exactOptional(count),
+  /** Programs in a tmpfs may run. Like its owner, since command version 10. */
+  exec: v.exactOptional(v.literal(true)),
+  uid: v.exactOptional(count),
+  gid: v.exactOptional(count),
 });
 export type Mount = Decoded<typeof mountSchema>;
+
+/** Listed in a node's `namespaces` if its worker knows what `isExtendedMount` looks for. */
+export const EXTENDED_MOUNTS_CAPABILITY = "extended-mounts";
+
+/** True if a node older than 0.5.0 would drop a part of the mount, or fail to decode it. */
+export function isExtendedMount({ kind, subpath, exec, uid, gid }: Mount): boolean {
+  return kind === "image" || (subpath ?? exec ?? uid ?? gid) !== undefined;
+}
 
 /** Lines of resolv.conf. An empty list means the node's setting. */
 export const dnsSettingsSchema = v.object({

@@ -6,7 +6,8 @@ import { count, type Decoded, id, shortText, strings } from "../schema.ts";
 import { type Task, taskName } from "./task.ts";
 
 const mark = v.exactOptional(v.literal(true));
-const volumeName = v.pipe(v.string(), v.maxLength(255));
+export const VOLUME_NAME_MAX = 255;
+const volumeName = v.pipe(v.string(), v.maxLength(VOLUME_NAME_MAX));
 export const volumeNamesSchema = v.pipe(v.array(volumeName), v.maxLength(NODE_VOLUMES_MAX));
 
 /** The row outlives the services that use the copy, and its node. */
@@ -16,6 +17,7 @@ export const volumeCopySchema = v.object({
   version: count,
   createdAt: count,
   updatedAt: count,
+  /** Or the path of a bind source, since command version 10. */
   name: volumeName,
   nodeId: id<NodeId>(),
   /** For messages, once the node has been removed. */

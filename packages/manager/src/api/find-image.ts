@@ -1,6 +1,8 @@
 /** Resolves an image name in a spec to the stored image that it refers to now. */
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
-import { isMap, type YamlTree } from "@skein/common/compose/tree";
+import { formatBundleReference, parseBundleReference } from "@skein/common/bundle/reference";
+import { isList, isMap, type YamlTree } from "@skein/common/compose/tree";
+import { bundleId } from "@skein/common/ids";
 import { findImage, pinImageName } from "@skein/common/image/catalog";
 import { formatStoredImageName, parseImageReference } from "@skein/common/image/reference";
 import { ok } from "@skein/common/result";
@@ -36,8 +38,19 @@ export function pinComposeImages(view: ClusterView, compose: YamlTree): YamlTree
   const services = isMap(compose) ? compose["services"] : undefined;
   if (!isMap(compose) || !isMap(services)) return compose;
   const pinned = Object.entries(services).map(([name, service]) => {
-    const pin = isMap(service) ? pinImage(view, String(service["image"])) : undefined;
-    return [name, isMap(service) && pin?.ok ? { ...service, image: pin.value.image } : service];
+    if (!isMap(service)) return [name, service];
+    const pin = pinImage(view, String(service["image"]));
+    const { volumes } = service;
+    const mounts = isList(volumes) && { volumes: volumes.map((one) => pinMount(view, one)) };
+    return [name, { ...service, ...(pin.ok && { image: pin.value.image }), ...mounts }];
   });
   return { ...compose, services: Object.fromEntries(pinned) };
+}
+
+function pinMount(view: ClusterView, mount: YamlTree): YamlTree {
+  if (!isMap(mount) || mount["type"] !== "image") return mount;
+  const named = parseBundleReference(String(mount["source"]));
+  const digest = named && view.bundles.get(bundleId(named.name))?.versions[0]?.digest;
+  if (named === undefined || digest === undefined) return mount;
+  return { ...mount, source: formatBundleReference({ digest, ...named }) };
 }

@@ -25,6 +25,7 @@ import { DRAIN_OVERLAP_MS_MAX } from "../limits.ts";
 import type { CommandOf } from "../store/command.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
+import { isTiedByBind } from "../volumes/copies.ts";
 import { isPinnedToVolumes } from "../volumes/policy.ts";
 
 type Move = RebalanceResponse["moves"][number];
@@ -78,7 +79,11 @@ function planMoves(
   if (service.spec.mode.kind !== "replicated" || isBusy || isPinnedToVolumes(service.spec))
     return [];
   const movable = listSlotStates(view, service).filter(
-    ({ task }) => task !== undefined && isServing(task) && task.desired === "running",
+    ({ task }) =>
+      task !== undefined &&
+      isServing(task) &&
+      task.desired === "running" &&
+      !isTiedByBind(view, task),
   );
   const chosen: Chosen[] = [];
   while (chosen.length < limit) {

@@ -2,7 +2,8 @@
  * Which services and stacks need which version of a bundle. A service's history counts, because a
  * rollback must find what it had. So do the revisions of a stack.
  */
-import { parseBundleReference } from "@skein/common/bundle/reference";
+
+import { listProcessBundles } from "@skein/common/bundle/reference";
 import { type BundleId, bundleId, type ServiceId } from "@skein/common/ids";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { ok, type Result } from "@skein/common/result";
@@ -41,8 +42,8 @@ export function isBundleVersionUsed(view: ClusterView, id: BundleId, digest: str
 
 /** Names of the bundles that a service uses now or could be rolled back to. */
 export function listServiceBundles(service: Service): readonly BundleId[] {
-  const names = listServiceSpecs(service).flatMap(
-    (spec) => parseBundleReference(spec.task.process.image)?.name ?? [],
+  const names = listServiceSpecs(service).flatMap(({ task }) =>
+    listProcessBundles(task.process).map(({ name }) => name),
   );
   return [...new Set(names)].sort().map(bundleId);
 }
@@ -52,12 +53,13 @@ export function checkBundleExists(
   view: ClusterView,
   spec: ServiceSpec,
 ): Result<undefined, CommandError> {
-  const named = parseBundleReference(spec.task.process.image);
-  if (named === undefined) return ok(undefined);
-  const bundle = view.bundles.get(bundleId(named.name));
-  if (bundle === undefined) return bundleNotFound(named.name);
-  if (bundle.versions.some(({ digest }) => digest === named.digest)) return ok(undefined);
-  return bundleVersionNotFound(named.name, named.digest ?? "");
+  for (const named of listProcessBundles(spec.task.process)) {
+    const bundle = view.bundles.get(bundleId(named.name));
+    if (bundle === undefined) return bundleNotFound(named.name);
+    if (bundle.versions.some(({ digest }) => digest === named.digest)) continue;
+    return bundleVersionNotFound(named.name, named.digest ?? "");
+  }
+  return ok(undefined);
 }
 
 function listLiveServices(view: ClusterView): readonly Service[] {
@@ -65,10 +67,9 @@ function listLiveServices(view: ClusterView): readonly Service[] {
 }
 
 function listDigests(service: Service, id: BundleId): readonly string[] {
-  return listServiceSpecs(service).flatMap((spec) => {
-    const named = parseBundleReference(spec.task.process.image);
-    return named?.name === id && named.digest !== undefined ? [named.digest] : [];
-  });
+  return listServiceSpecs(service)
+    .flatMap(({ task }) => listProcessBundles(task.process))
+    .flatMap(({ name, digest }) => (name === id && digest !== undefined ? [digest] : []));
 }
 
 /** The service's current spec, a held one, and all specs that it can be rolled back to. */

@@ -3,7 +3,8 @@
  * newer version only when all its managers support it (docs/internals/store.md).
  */
 
-import type { Mount } from "@skein/common/model/mount";
+import { BIND_PLACEMENT_LABEL } from "@skein/common/model/bind-label";
+import { isExtendedMount, type Mount } from "@skein/common/model/mount";
 import type { NetworkSpec } from "@skein/common/model/network";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
@@ -150,6 +151,13 @@ function isServiceWrite(
   return command.kind === "create-service" || command.kind === "update-service";
 }
 
+/** The service specs that a command stores, at once or as a held change. */
+export function listWrittenSpecs(command: Command): readonly ServiceSpec[] {
+  if (command.kind === "write-stack") return command.steps.flatMap(listWrittenSpecs);
+  if (command.kind === "hold-service") return command.change?.spec ? [command.change.spec] : [];
+  return isServiceWrite(command) ? [command.spec] : [];
+}
+
 /** Fields added after the first version, with the version that added each, in any order. */
 const LATER_FIELDS: readonly LaterField[] = [
   networkField(IPV6_COMMAND_VERSION, ({ ipv6 }) => ipv6 === true),
@@ -157,6 +165,11 @@ const LATER_FIELDS: readonly LaterField[] = [
   networkField(DRIVER_OPTIONS_COMMAND_VERSION, ({ mtu }) => mtu !== undefined),
   mountField(SLAVE_MOUNT_COMMAND_VERSION, ({ slave }) => slave === true),
   mountField(DRIVER_OPTIONS_COMMAND_VERSION, ({ options }) => options !== undefined),
+  {
+    version: MOUNT_SOURCES_COMMAND_VERSION,
+    isUsedBy: (command) =>
+      listWrittenSpecs(command).some(({ task }) => task.process.mounts?.some(isExtendedMount)),
+  },
   serviceField(IMAGES_COMMAND_VERSION, ({ task }) => task.platforms !== undefined),
   serviceField(FORCE_UPDATE_COMMAND_VERSION, ({ task }) => task.forceUpdateHigh !== undefined),
   serviceField(DOMAIN_COMMAND_VERSION, ({ domain }) => domain !== undefined),
@@ -253,8 +266,10 @@ export function stripNewerFields(command: Command, version: number): Command {
 export function versionToPropose(command: Command): number {
   const steps = command.kind === "write-stack" ? command.steps : [command];
   const hasSingleton = steps.some((step) => isServiceWrite(step) && isSingleton(step.spec.task));
+  const hasBinds = listWrittenSpecs(command).some(({ labels }) => BIND_PLACEMENT_LABEL in labels);
   return Math.max(
     requiredCommandVersion(command),
+    hasBinds ? MOUNT_SOURCES_COMMAND_VERSION : COMMAND_VERSION_FIRST,
     hasSingleton ? SINGLETON_COMMAND_VERSION : COMMAND_VERSION_FIRST,
   );
 }

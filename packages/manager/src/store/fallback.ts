@@ -4,8 +4,8 @@
  */
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
+import { listPinningData } from "../volumes/binds.ts";
 import { listOwnCopies } from "../volumes/copies.ts";
-import { isTaskPinned } from "../volumes/policy.ts";
 import { FALLBACK_COMMAND_VERSION } from "./command-version.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -30,6 +30,8 @@ export function hasFallbackRecovered(view: ClusterView, task: Task): boolean {
 
 /** True if the user gave up the task's volume, and the replacement has made a new one. */
 function hasDataMoved(view: ClusterView, task: Task): boolean {
-  if (!isTaskPinned(view, task)) return false;
-  return listOwnCopies(view, task).some(({ nodeId }) => nodeId !== task.nodeId);
+  const names = listPinningData(view, task);
+  return listOwnCopies(view, task).some(
+    ({ name, nodeId }) => nodeId !== task.nodeId && names.includes(name),
+  );
 }

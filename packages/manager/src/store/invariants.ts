@@ -3,6 +3,7 @@
  * simulation run it after each command. Production code never does.
  */
 import { compareIds } from "@skein/common/ids";
+import { isBindName } from "@skein/common/model/bind-label";
 import type { Service } from "@skein/common/model/service";
 import { slotKey, type Task } from "@skein/common/model/task";
 import { groupVolumeClaims } from "@skein/common/model/volume-claims";
@@ -34,7 +35,9 @@ function volumeFaults(view: ClusterView): readonly string[] {
   if (!hasVolumeTable(view)) return view.volumes.size === 0 ? [] : ["volumes before their table"];
   return view.nodes.list().flatMap(({ id, spec }) => {
     const copies = view.volumes.list().filter(({ nodeId }) => nodeId === id);
-    const stored = copies.flatMap(({ name, slots }) => slots.map((slot) => `${name}=${slot}`));
+    const stored = copies
+      .filter(({ name }) => !isBindName(name))
+      .flatMap(({ name, slots }) => slots.map((slot) => `${name}=${slot}`));
     const shown = [...groupVolumeClaims(spec.labels)].flatMap(([name, slots]) =>
       slots.map((slot) => `${name}=${slot}`),
     );

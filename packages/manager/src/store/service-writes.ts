@@ -6,6 +6,7 @@ import { getJobSchedule } from "@skein/common/model/service-mode";
 import { slotKey } from "@skein/common/model/task";
 import { ok, type Result } from "@skein/common/result";
 import { SERVICE_HISTORY_MAX } from "../limits.ts";
+import { recordAddedBinds } from "../volumes/writes.ts";
 import { checkBundleExists } from "./bundle-uses.ts";
 import type { CommandError } from "./command.ts";
 import {
@@ -67,6 +68,7 @@ export function changeServiceSpec(
     ...nextRun(draft, service, { ...change, isDirty }),
     ...nextHistory(draft, service, change.historyMax),
   };
+  recordAddedBinds(draft, service, change.spec);
   if (isDirty) keepUnchangedTasks(draft, service, next);
   if (change.run === false) cancelUnstartedTasks(draft, service);
   const taken = reinstateStandbyTasks(draft, service, next);

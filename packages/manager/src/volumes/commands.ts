@@ -1,4 +1,5 @@
 /** The commands about volumes: a node reports its directories, and the user gives up a copy. */
+import { isBindName } from "@skein/common/model/bind-label";
 import type { Node } from "@skein/common/model/node";
 import { taskName } from "@skein/common/model/task";
 import type { FoundVolume, VolumeCopy, VolumeReport } from "@skein/common/model/volume";
@@ -9,6 +10,7 @@ import { isDeepEqual } from "../store/compare.ts";
 import type { CommandHandler } from "../store/draft.ts";
 import { objectNotFound, rejectCommand } from "../store/errors.ts";
 import type { ClusterView } from "../store/view.ts";
+import { tracksBinds } from "./binds.ts";
 import { createCopy } from "./copies.ts";
 import {
   addSlots,
@@ -52,7 +54,10 @@ export function planVolumeReport(
   const known = report.isPartial ? removed : view.volumesOfNode(node.id).map(({ name }) => name);
   const changes = new Map<string, VolumeCopy | undefined>();
   for (const name of new Set([...known, ...found.keys()])) {
-    if (validateVolumeName(name) !== undefined) continue;
+    // A node's own reports say nothing about bind sources.
+    const isLocated =
+      isBindName(name) && tracksBinds(view) && (found.has(name) || removed.has(name));
+    if (!isLocated && validateVolumeName(name) !== undefined) continue;
     const id = volumeCopyKey(name, node.id);
     const before = view.volumes.get(id);
     const volume = found.get(name);

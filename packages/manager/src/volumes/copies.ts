@@ -2,6 +2,7 @@
  * Reads the copies of volumes. Until every manager supports the table, they are derived from the
  * nodes' labels, so no reader has to know the difference.
  */
+import { isBindName } from "@skein/common/model/bind-label";
 import type { Node } from "@skein/common/model/node";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Task } from "@skein/common/model/task";
@@ -11,7 +12,7 @@ import { groupVolumeClaims } from "@skein/common/model/volume-claims";
 import { VOLUMES_COMMAND_VERSION } from "../store/command-version.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
-import { listTaskVolumes } from "./mounts.ts";
+import { listTaskData } from "./binds.ts";
 import { findOwnerSpec } from "./policy.ts";
 
 export function hasVolumeTable({ cluster }: ClusterView): boolean {
@@ -37,7 +38,7 @@ export function isCopyInUse(view: ClusterView, { name, nodeId, isRetired }: Volu
   if (isRetired) return false;
   return view
     .tasksOfNode(nodeId)
-    .some((task) => !isTerminal(task.status.state) && listTaskVolumes(task).includes(name));
+    .some((task) => !isTerminal(task.status.state) && listTaskData(view, task).includes(name));
 }
 
 export function getCopyNodeName(view: ClusterView, copy: VolumeCopy): string {
@@ -62,11 +63,15 @@ export function getVolumeSlot(view: ClusterView, task: Task): string | undefined
   return `${name}.${mode.concurrent === 0 ? task.slot : task.slot % mode.concurrent}`;
 }
 
-/** The copies that the task's slot has used, of the volumes that the task mounts. */
+/** The copies that the task's slot has used, of the volumes and bind sources that it mounts. */
 export function listOwnCopies(view: ClusterView, task: Task): readonly VolumeCopy[] {
-  return listTaskVolumes(task).flatMap((name) =>
+  return listTaskData(view, task).flatMap((name) =>
     selectOwnCopies(listCopies(view, name), getVolumeSlot(view, task), task),
   );
+}
+
+export function isTiedByBind(view: ClusterView, task: Task): boolean {
+  return listOwnCopies(view, task).some(({ name }) => isBindName(name));
 }
 
 /** Cached per list of copies. The store returns the same list until one of them changes. */

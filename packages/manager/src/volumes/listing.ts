@@ -1,9 +1,11 @@
 /** Describes the copies of volumes to clients. */
 import type { ListedCopy, VolumeList } from "@skein/common/api/volume-responses";
+import { isBindName } from "@skein/common/model/bind-label";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
 import type { VolumeCopy } from "@skein/common/model/volume";
 import type { ClusterView } from "../store/view.ts";
+import { listDataUsers } from "./binds.ts";
 import {
   getCopyNodeName,
   hasVolumeTable,
@@ -11,13 +13,13 @@ import {
   listAllCopies,
   listCopies,
 } from "./copies.ts";
-import { listVolumeServices } from "./mounts.ts";
 import { isPinnedToVolumes } from "./policy.ts";
 import { getSlotServices } from "./select-copies.ts";
 
-/** Lists the copies of one volume, or of all. */
+/** Lists the copies of one volume, or of all. A bind source is listed only if it is asked for. */
 export function buildVolumeList(view: ClusterView, only?: string): VolumeList {
-  const names = only === undefined ? listAllCopies(view).map(({ name }) => name) : [only];
+  const listAll = () => listAllCopies(view).flatMap(({ name }) => (isBindName(name) ? [] : name));
+  const names = only === undefined ? listAll() : [only];
   const services = hasVolumeTable(view) ? view.services.list() : [];
   const pinned = services.filter(({ removed, spec }) => !removed && followsCopies(spec));
   return {
@@ -27,8 +29,8 @@ export function buildVolumeList(view: ClusterView, only?: string): VolumeList {
 }
 
 function describeCopies(view: ClusterView, name: string): readonly ListedCopy[] {
-  const copies = listCopies(view, name);
-  const specs = listVolumeServices(view, name).map(({ spec }) => spec);
+  const copies = listCopies(view, name).filter((copy) => !isBindName(name) || isCopyWanted(copy));
+  const specs = listDataUsers(view, name);
   const wanted = copies.filter(isCopyWanted);
   const isOnly = (copy: VolumeCopy): boolean => wanted.length === 1 && wanted[0] === copy;
   return copies.map((copy) => ({

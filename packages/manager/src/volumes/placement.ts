@@ -17,9 +17,16 @@ import {
 import type { PlacementTracker, TaskPlacement } from "../leader/scheduler/placement-tracker.ts";
 import { isActiveTask } from "../store/task-writes.ts";
 import type { ClusterView } from "../store/view.ts";
+import { listBindPreferences, type NodeTest } from "./bind-preferences.ts";
+import {
+  describeData,
+  listPinningData,
+  listRecordedData,
+  listTaskBinds,
+  listTaskData,
+} from "./binds.ts";
 import { createCopy, getCopyNodeName, getVolumeSlot, listCopies } from "./copies.ts";
-import { listTaskVolumes } from "./mounts.ts";
-import { isTaskPinned, needsExclusiveVolumes } from "./policy.ts";
+import { needsExclusiveVolumes, VOLUME_SHARING_LABEL } from "./policy.ts";
 import type { CopyChoices, CopyLookup } from "./select-copies.ts";
 import { listCommonNodes, listNodePreferences, selectCopies } from "./select-copies.ts";
 import { addSlots } from "./writes.ts";
@@ -47,7 +54,7 @@ export class VolumePlacer {
     placeFreely: (group: TaskGroup) => readonly TaskPlacement[],
   ): readonly TaskPlacement[] {
     const view = this.#view;
-    if (!isTaskPinned(view, group.first)) return this.#record(placeFreely(group));
+    if (listPinningData(view, group.first).length === 0) return this.#record(placeFreely(group));
     const pipeline = buildPipeline(view, group.first);
     const nodes = new Map(this.#tracker.candidates(group.first).map((row) => [row.info.id, row]));
     const placements: TaskPlacement[] = [];
@@ -62,7 +69,9 @@ export class VolumePlacer {
     }
     const [first] = free;
     if (first === undefined) return placements;
-    const copies = [...new Set(free.flatMap(listTaskVolumes))].flatMap(this.#lookup);
+    const copies = [...new Set(free.flatMap((task) => listPinningData(view, task)))].flatMap(
+      this.#lookup,
+    );
     const missing = new Map(
       copies.filter((copy) => copy.isMissing).map((copy) => [copy.nodeId, copy]),
     );
@@ -75,8 +84,15 @@ export class VolumePlacer {
       return placements;
     }
     const admits = ({ id }: Node): boolean => !missing.has(id);
-    const preferred = this.#placePreferred(group, first);
-    const rest = placeFreely({ ...group, tasks: free.slice(preferred.length), admits });
+    const preferred: TaskPlacement[] = [];
+    const left = free.filter((task) => {
+      const shared = task === first ? listNodePreferences(view, task, this.#lookup) : [];
+      const own = listBindPreferences(view, task).map((test) => (n: Node) => test(n) && admits(n));
+      const placed = this.#placePreferred(group, task, [...shared, ...own]);
+      preferred.push(...placed);
+      return placed.length === 0;
+    });
+    const rest = placeFreely({ ...group, tasks: left, admits });
     return [...placements, ...this.#record([...preferred, ...rest])];
   }
 
@@ -94,7 +110,7 @@ export class VolumePlacer {
     const [nodeId] = listCommonNodes(choices);
     const volumes = choices
       .flatMap((copies) => copies.find((copy) => copy.nodeId === nodeId) ?? copies.slice(0, 1))
-      .map((copy) => `volume ${copy.name} on ${getCopyNodeName(view, copy)}`);
+      .map((copy) => `${describeData(copy.name)} on ${getCopyNodeName(view, copy)}`);
     if (volumes.length === 0) return { error: "waiting for its volumes" };
     const candidate = this.#tracker.candidates(task).find(({ info }) => info.id === nodeId);
     const why = nodeId
@@ -111,8 +127,12 @@ export class VolumePlacer {
     return unfit ?? this.#findObstacle(task, candidate.info.id);
   }
 
-  #placePreferred(group: TaskGroup, task: Task): readonly TaskPlacement[] {
-    for (const admits of listNodePreferences(this.#view, task, this.#lookup)) {
+  #placePreferred(
+    group: TaskGroup,
+    task: Task,
+    tests: readonly NodeTest[],
+  ): readonly TaskPlacement[] {
+    for (const admits of tests) {
       const { placements } = scheduleTaskGroup(this.#tracker, { ...group, tasks: [task], admits });
       if (placements.length > 0) return placements;
     }
@@ -120,19 +140,22 @@ export class VolumePlacer {
   }
 
   #findObstacle(task: Task, nodeId: NodeId): string | undefined {
-    const names = listTaskVolumes(task);
+    const names = listPinningData(this.#view, task);
     if (names.flatMap(this.#lookup).some((copy) => copy.isMissing && copy.nodeId === nodeId)) {
       return "its directory is missing there";
     }
     // The node itself makes a successor wait, but not before 0.4.0. A task that is held at `ready`
     // may prepare: promote.ts starts it after its predecessor.
     const spec = this.#view.services.get(task.serviceId)?.spec;
-    if (task.desired !== "running" || !spec || !needsExclusiveVolumes(spec)) return undefined;
+    if (task.desired !== "running" || !spec) return undefined;
+    const hasBinds = listTaskBinds(this.#view, task).length > 0;
+    const isShared = spec.labels[VOLUME_SHARING_LABEL] === "shared";
+    if (!needsExclusiveVolumes(spec) && (isShared || !hasBinds)) return undefined;
     const isInUse = this.#view
       .tasksOfNode(nodeId)
       .filter((other) => !isActiveTask(other) && !isTerminal(other.status.state))
       .filter((other) => maySucceed(task, other))
-      .some((other) => listTaskVolumes(other).some((name) => names.includes(name)));
+      .some((other) => listTaskData(this.#view, other).some((name) => names.includes(name)));
     return isInUse ? STILL_STOPPING : undefined;
   }
 
@@ -143,7 +166,7 @@ export class VolumePlacer {
       const node = task?.spec.process.mounts && this.#view.nodes.get(nodeId);
       const slot = task && node && getVolumeSlot(this.#view, task);
       if (!task || !node || !slot) continue;
-      for (const name of listTaskVolumes(task)) {
+      for (const name of listRecordedData(this.#view, task, node)) {
         const copies = this.#lookup(name);
         const copy = copies.find((other) => other.nodeId === nodeId) ?? createCopy(name, node, 0);
         if (copy.slots.includes(slot)) continue;

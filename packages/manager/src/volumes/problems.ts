@@ -1,5 +1,6 @@
 /** The problems that `skein status` reports about volumes. No remedy deletes data. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { isBindName } from "@skein/common/model/bind-label";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
@@ -18,8 +19,11 @@ type Advice = Pick<ClusterProblem, "problem" | "remedy">;
 /** Reports a task that is separated from its volume's data. */
 export function findVolumeProblem(view: ClusterView, task: Task): Advice | undefined {
   if (!isActiveTask(task)) return undefined;
-  const copies =
+  const all =
     task.nodeId === undefined ? selectCopies(view, task).flat() : listOwnCopies(view, task);
+  const copies = all.filter(({ name }) => !isBindName(name));
+  const bind = all.find(({ name }) => isBindName(name));
+  if (bind && copies.length === 0) return describeBindWait(view, task, bind);
   const unavailable = copies.find(
     ({ isMissing, nodeId }) => isMissing || view.nodes.get(nodeId)?.status.state !== "ready",
   );
@@ -33,6 +37,20 @@ export function findVolumeProblem(view: ClusterView, task: Task): Advice | undef
   return {
     problem: `${taskName(task)} is pending: ${task.status.error}`,
     remedy: `skein volume move --from ${referToNode(view, away)} ${away.name} NODE`,
+  };
+}
+
+function describeBindWait(view: ClusterView, task: Task, copy: VolumeCopy): Advice | undefined {
+  if (task.pinnedTo !== undefined || !hasErrorCode(task.status, "volume-unavailable")) {
+    return undefined;
+  }
+  const holder = getCopyNodeName(view, copy);
+  const first = view.nodes.get(copy.nodeId) === undefined ? "" : `let it run on ${holder}, or `;
+  return {
+    problem: `${taskName(task)} is pending: ${task.status.error}`,
+    remedy:
+      `${first}copy ${copy.name} to another node, constrain its services to that node, and run ` +
+      forgetCommand(view, copy),
   };
 }
 

@@ -6,6 +6,7 @@
  * rule out a copy that another service uses.
  */
 import type { NodeId } from "@skein/common/ids";
+import { isBindName } from "@skein/common/model/bind-label";
 import type { Node } from "@skein/common/model/node";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
@@ -14,9 +15,11 @@ import type { VolumeCopy } from "@skein/common/model/volume";
 import { findUnmetConstraint } from "../leader/scheduler/constraint.ts";
 import { getPlacementSpec } from "../leader/scheduler/pipeline.ts";
 import type { ClusterView } from "../store/view.ts";
+import { type NodeTest, testBindSources } from "./bind-preferences.ts";
+import { listDataUsers, listPinningData, listServiceBinds } from "./binds.ts";
 import { getVolumeSlot, isCopyInUse, isCopyWanted, listCopies, selectOwnCopies } from "./copies.ts";
-import { listTaskVolumes, listVolumeServices, listVolumeSources } from "./mounts.ts";
-import { findOwnerSpec, isPinnedToVolumes, isTaskPinned } from "./policy.ts";
+import { listVolumeSources } from "./mounts.ts";
+import { findOwnerSpec, isPinnedToVolumes } from "./policy.ts";
 
 export type CopyLookup = (name: string) => readonly VolumeCopy[];
 
@@ -28,9 +31,9 @@ export function selectCopies(
   task: Task,
   lookup: CopyLookup = (name) => listCopies(view, name),
 ): CopyChoices {
-  if (!isTaskPinned(view, task)) return [];
+  const names = listPinningData(view, task);
+  if (names.length === 0) return [];
   const slot = getVolumeSlot(view, task);
-  const names = listTaskVolumes(task);
   const own = names.flatMap((name) => selectOwnCopies(lookup(name), slot, task));
   const choices: (readonly VolumeCopy[])[] = own.map((copy) => [copy]);
   if (task.pinnedTo !== undefined) return choices;
@@ -59,7 +62,7 @@ export function listCommonNodes([first = [], ...rest]: CopyChoices): readonly No
 function isSpread(view: ClusterView, task: Task, name: string): boolean {
   const mode = findOwnerSpec(view, task)?.mode;
   const hasReplicas = mode?.kind === "replicated" && mode.replicas > 1;
-  return hasReplicas && listVolumeSources(task.spec).includes(name);
+  return hasReplicas && (isBindName(name) || listVolumeSources(task.spec).includes(name));
 }
 
 /** The copies that a slot without one of its own should take, in groups, best first (V4). */
@@ -124,8 +127,8 @@ function admits(constraints: readonly string[], node: Node | undefined): boolean
 
 function isUsedByOther(view: ClusterView, task: Task, { name, nodeId }: VolumeCopy): boolean {
   const owner = findOwnerSpec(view, task);
-  return listVolumeServices(view, name).some(
-    ({ spec }) =>
+  return listDataUsers(view, name).some(
+    (spec) =>
       spec !== owner && !isOneOffJob(spec) && admits(spec.task.constraints, view.nodes.get(nodeId)),
   );
 }
@@ -138,21 +141,24 @@ export function listNodePreferences(
   view: ClusterView,
   task: Task,
   lookup: CopyLookup,
-): readonly ((node: Node) => boolean)[] {
-  const own = listTaskVolumes(task);
+): readonly NodeTest[] {
+  const own = listPinningData(view, task);
   if (task.pinnedTo !== undefined || own.flatMap(lookup).some(isCopyWanted)) return [];
   const names = new Set(own);
   const related = new Set<ServiceSpec>();
   // A set visits what is added during the loop.
   for (const name of names) {
-    for (const { spec } of listVolumeServices(view, name)) {
-      if (related.has(spec) || !isPinnedToVolumes(spec)) continue;
+    for (const spec of listDataUsers(view, name)) {
+      const isPinned = isPinnedToVolumes(spec);
+      if (related.has(spec) || !(isPinned || isBindName(name))) continue;
       related.add(spec);
-      for (const source of listVolumeSources(spec.task)) names.add(source);
+      const volumes = isPinned ? listVolumeSources(spec.task) : [];
+      for (const source of [...volumes, ...listServiceBinds(spec)]) names.add(source);
     }
   }
   const constraints = [...related].flatMap((spec) => spec.task.constraints);
-  const suitsAll = (node: Node): boolean => admits(constraints, node);
+  const hasSources = testBindSources(view, [...names]);
+  const suitsAll = (node: Node): boolean => admits(constraints, node) && hasSources(node);
   const copies = [...names].flatMap(lookup).filter(({ isRetired }) => isRetired !== true);
   // After a rejection, an empty directory must not draw the successor back to the same node.
   const tiers = [copies.filter(isCopyWanted), task.generation === 1 ? copies : []];

@@ -6,10 +6,12 @@
  *   V1. The entry that assigns a task also records its copies, so a row precedes any data.
  *   V2. Only the user makes the cluster forget a copy that has data.
  *   V3. A node's labels `skein.volume.*` show the slots of its copies, and changing them changes
- *       the table.
+ *       the table. Bind sources have no labels.
  */
 import type { NodeId } from "@skein/common/ids";
+import { isBindName } from "@skein/common/model/bind-label";
 import type { Node } from "@skein/common/model/node";
+import type { Service, ServiceSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
@@ -22,6 +24,13 @@ import { VOLUME_CLAIMS_MAX } from "../limits.ts";
 import { isDeepEqual } from "../store/compare.ts";
 import type { StoreDraft } from "../store/draft.ts";
 import { nodeName } from "../store/node-name.ts";
+import {
+  hasLocalFiles,
+  listRecordedData,
+  listServiceBinds,
+  listTaskData,
+  tracksBinds,
+} from "./binds.ts";
 import {
   createCopy,
   getVolumeSlot,
@@ -57,7 +66,7 @@ export function recordPlacement(draft: StoreDraft, task: Task, node: Node): void
   const { view } = draft;
   if (!hasVolumeTable(view)) return;
   const own = listOwnCopies(view, task);
-  for (const name of listTaskVolumes(task)) {
+  for (const name of listRecordedData(view, task, node)) {
     const copy = getOrCreateCopy(draft, name, node);
     const hasOwn = own.some((other) => other.name === name);
     // A move has overtaken this placement, and the node will reject the task (assignment.ts).
@@ -68,13 +77,52 @@ export function recordPlacement(draft: StoreDraft, task: Task, node: Node): void
   }
 }
 
+/**
+ * A service's new spec names bind sources that its tasks have been using. Each slot keeps the node
+ * on which it last ran. The same change may replace those tasks, so no controller could do this.
+ */
+export function recordAddedBinds(draft: StoreDraft, service: Service, spec: ServiceSpec): void {
+  const { view } = draft;
+  const before = listServiceBinds(service.spec);
+  if (!tracksBinds(view) || listServiceBinds(spec).every((name) => before.includes(name))) return;
+  const newestFirst = view
+    .tasksOfService(service.id)
+    .filter((task) => task.status.state !== "rejected")
+    .toSorted(
+      (a, b) => rankUse(b) - rankUse(a) || b.createdAt - a.createdAt || b.generation - a.generation,
+    );
+  const done = new Set<string>();
+  for (const task of newestFirst) {
+    const node = task.nodeId && view.nodes.get(task.nodeId);
+    const slot = getVolumeSlot(view, task);
+    if (!node || hasLocalFiles(node) || done.has(slot ?? node.id)) continue;
+    done.add(slot ?? node.id);
+    for (const name of listServiceBinds(spec, task.spec).filter((one) => !before.includes(one))) {
+      // The slot may have failed over since it last had the label.
+      for (const { id } of view.copiesOfVolume(name)) {
+        const old = draft.volumes.get(id);
+        if (slot === undefined || old?.slots.includes(slot) !== true) continue;
+        draft.volumes.put({ ...old, slots: old.slots.filter((other) => other !== slot) });
+      }
+      const copy = addSlots(getOrCreateCopy(draft, name, node), slot ? [slot] : []);
+      draft.volumes.put(rankUse(task) > 0 ? { ...copy, hasData: true } : copy);
+    }
+  }
+}
+
+/** 2: the task runs. 1: it may have run. 0: it has not started yet. */
+function rankUse(task: Task): number {
+  if (isTerminal(task.status.state)) return 1;
+  return hasTaskStarted(task) ? 2 : 0;
+}
+
 export function hasTaskStarted({ status }: Task): boolean {
   return status.state === "starting" || status.state === "running" || status.exitCode !== undefined;
 }
 
 /** A rejected task wrote nothing, so its successor may try another node. */
 export function recordTaskState(draft: StoreDraft, task: Task, nodeId: NodeId): void {
-  for (const name of listTaskVolumes(task)) {
+  for (const name of listTaskData(draft.view, task)) {
     const copy = draft.volumes.get(volumeCopyKey(name, nodeId));
     if (copy === undefined || copy.hasData) continue;
     if (hasTaskStarted(task)) draft.volumes.put({ ...copy, hasData: true });
@@ -89,7 +137,7 @@ export function recordTaskState(draft: StoreDraft, task: Task, nodeId: NodeId): 
 export function findCopyTask(draft: StoreDraft, { name, nodeId }: VolumeCopy): Task | undefined {
   return draft.view.tasksOfNode(nodeId).find(({ id }) => {
     const task = draft.tasks.get(id);
-    return task && !isTerminal(task.status.state) && listTaskVolumes(task).includes(name);
+    return task && !isTerminal(task.status.state) && listTaskData(draft.view, task).includes(name);
   });
 }
 
@@ -141,6 +189,7 @@ export function writeVolumeLabels(draft: StoreDraft): void {
     const claims = [...new Set([...ids, ...draft.view.volumesOfNode(nodeId).map(({ id }) => id)])]
       .sort()
       .flatMap((id) => draft.volumes.get(id) ?? [])
+      .filter(({ name }) => !isBindName(name))
       .flatMap(({ name, slots }) => slots.map((slot) => ({ volume: name, slot })));
     const labels = withVolumeClaims(node.spec.labels, claims.slice(0, VOLUME_CLAIMS_MAX));
     if (isDeepEqual(labels, node.spec.labels)) continue;

@@ -14,10 +14,9 @@ import { parsePinnedImage } from "@skein/common/image/reference";
 import type { PlaneName } from "@skein/common/model/cluster";
 import { type ListenEnvMode, readListenEnvLabel } from "@skein/common/model/listen-env";
 import { LOCAL_PATH_LABEL } from "@skein/common/model/local-path";
-import type { Mount } from "@skein/common/model/mount";
 import type { Transport } from "@skein/common/model/routes";
 import type { ProcessSpec } from "@skein/common/model/service";
-import { deriveVolumeGid, type UidRange } from "@skein/common/model/service-user";
+import type { UidRange } from "@skein/common/model/service-user";
 import { getTaskPort, SHARED_LOOPBACK } from "@skein/common/model/shared-loopback";
 import { normalizeSignal } from "@skein/common/model/signals";
 import { taskName } from "@skein/common/model/task";
@@ -25,11 +24,12 @@ import { isInternalOnly, NOT_ISOLATED_TEXT } from "@skein/common/model/task-netw
 import { expandMounts, expandTemplate } from "@skein/common/model/template";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
-import type { RunImageSpec, RunSpec, TaskMount, TaskSecretFile } from "../engine/engine.ts";
+import type { RunImageSpec, RunSpec, TaskSecretFile } from "../engine/engine.ts";
 import { STOP_GRACE_DEFAULT_MS } from "../limits.ts";
 import { toHostAddress } from "./address.ts";
 import { expandFileTemplate, type FileTemplateContext } from "./file-template.ts";
 import type { TaskFileValue } from "./file-values.ts";
+import { toRunMount } from "./run-mounts.ts";
 import { resolveTaskDefaults } from "./task-network.ts";
 import { hasOwnNetwork, resolveTaskIdentity, type TaskUserSettings } from "./task-user.ts";
 
@@ -359,14 +359,14 @@ type FileSystemSpec = Pick<
 /** Builds the part of a run spec that sets a task's mounts, hosts entries and name servers. */
 function buildFileSystemSpec(
   { spec, networks }: Assignment,
-  { dns, plane, users }: TaskDefaults,
+  { dns, plane, users, bundles }: TaskDefaults,
 ): FileSystemSpec {
   const { mounts, readOnly, hosts, dns: names } = spec.process;
   // A task in its own network namespace may be unable to reach any other name server.
   const isNamed = networks !== undefined || (plane ?? "loopback") !== "loopback";
   const nameServer = isNamed ? toNameServer(dns) : undefined;
   return {
-    ...(mounts === undefined ? {} : { mounts: mounts.map((mount) => toRunMount(mount, users)) }),
+    ...(mounts && { mounts: mounts.map((mount) => toRunMount(mount, { users, bundles })) }),
     ...(readOnly === true ? { readOnly } : {}),
     ...(hosts === undefined ? {} : { hosts }),
     ...optional("hostGateway", hosts && plane === "kernel" ? nameServer : undefined),
@@ -378,27 +378,6 @@ function buildFileSystemSpec(
 /** resolv.conf cannot name a port, so only a server on port 53 can be listed there. */
 function toNameServer(dns: string | undefined): string | undefined {
   return dns?.endsWith(":53") === true ? dns.slice(0, -":53".length) : undefined;
-}
-
-function toRunMount(mount: Mount, users: UidRange | undefined): TaskMount {
-  const { kind, source, target, readOnly, labels = {}, options, sizeBytes, mode } = mount;
-  const base = { target, ...(readOnly === true ? { readOnly } : {}) };
-  if (kind === "volume") {
-    const group = users === undefined ? {} : { group: deriveVolumeGid(source, users) };
-    return { kind, ...base, name: source, labels, ...(options && { options }), ...group };
-  }
-  if (kind === "tmpfs") {
-    const size = sizeBytes === undefined ? {} : { sizeBytes };
-    return { kind, ...base, ...size, ...(mode === undefined ? {} : { mode }) };
-  }
-  return {
-    kind,
-    ...base,
-    source,
-    ...(mount.alone === true ? { alone: true } : {}),
-    ...(mount.private === true ? { private: true } : {}),
-    ...(mount.slave === true ? { slave: true } : {}),
-  };
 }
 
 /** Tells a task where to listen when all tasks share 127.0.0.1: each has one port of its own. */

@@ -1,9 +1,19 @@
-/** Wraps an engine so that a task's bundle or image is fetched before the task is prepared. */
+/** Wraps an engine so that a task's bundles and image are fetched before the task is prepared. */
 import type { TaskId } from "@skein/common/ids";
 import type { EngineEvent, RunSpec, TaskEngine } from "../engine/engine.ts";
 import { withFullDiskCause } from "../engine/node-failure.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import type { BundleCache } from "./bundle-cache.ts";
+
+type Needed = NonNullable<RunSpec["bundle"]> & { readonly isImage?: boolean };
+
+function listNeeded({ bundle, image, mounts = [] }: RunSpec): readonly Needed[] {
+  const mounted = mounts.flatMap((mount) => (mount.kind === "bind" && mount.bundle) || []);
+  return [
+    ...(bundle === undefined ? [] : [{ ...bundle, isImage: image !== undefined }]),
+    ...new Map(mounted.map((one) => [one.digest, one])).values(),
+  ];
+}
 
 export function withBundleFetching(
   engine: TaskEngine,
@@ -14,24 +24,29 @@ export function withBundleFetching(
   let emit: (event: EngineEvent) => void = () => undefined;
   /** Tasks that wait for a fetch. A task that is removed meanwhile is not prepared. */
   const waiting = new Set<TaskId>();
-  const prepare = async (spec: RunSpec): Promise<void> => {
-    const { bundle, taskId } = spec;
-    if (bundle === undefined) return engine.prepare(spec);
-    waiting.add(taskId);
-    const isImage = spec.image !== undefined;
-    const what = `${isImage ? "image" : "bundle"} ${bundle.name}`;
+  /** Resolves to the reason to reject the task, if there is one. */
+  const fetchOne = async (taskId: TaskId, { name, digest, isImage }: Needed) => {
+    const what = `${isImage ? "image" : "bundle"} ${name}`;
     const message = `fetching ${what}`;
     const fetching = () =>
       setImmediate(() => waiting.has(taskId) && emit({ kind: "fetching", taskId, message }));
     const problem = isImage
-      ? await images.unpack(bundle.digest, fetching).then(
+      ? await images.unpack(digest, fetching).then(
           () => undefined,
           (error: Error) => error.message,
         )
-      : await cache.open(bundle.digest, fetching);
+      : await cache.open(digest, fetching);
+    return problem === undefined ? undefined : `${what} cannot be fetched: ${problem}`;
+  };
+  const prepare = async (spec: RunSpec): Promise<void> => {
+    const { taskId } = spec;
+    const needed = listNeeded(spec);
+    if (needed.length === 0) return engine.prepare(spec);
+    waiting.add(taskId);
+    let error: string | undefined;
+    for (const one of needed) error ??= await fetchOne(taskId, one);
     if (!waiting.delete(taskId)) return;
-    if (problem === undefined) return engine.prepare(spec);
-    const error = `${what} cannot be fetched: ${problem}`;
+    if (error === undefined) return engine.prepare(spec);
     emit(withFullDiskCause(stateDir, { kind: "rejected", taskId, error }));
   };
   return {

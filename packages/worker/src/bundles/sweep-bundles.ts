@@ -1,6 +1,6 @@
 /** Periodically deletes the bundles that no task of this node has used for a while. */
 
-import { parseBundleReference } from "@skein/common/bundle/reference";
+import { listProcessBundles } from "@skein/common/bundle/reference";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import type { Worker } from "../agent/worker.ts";
 import type { NodeImageService } from "../images/node-images.ts";
@@ -15,10 +15,10 @@ export function startBundleSweeper(
   worker: Worker,
 ): () => void {
   let tasks = () => worker.tasks().filter((task) => !task.isTerminal());
-  const used = () => tasks().map((task) => task.assignment()?.spec.process.image ?? "");
-  images.hold(() => used().flatMap((image) => parsePinnedImage(image)?.digest ?? []));
-  const sweep = () =>
-    cache.sweep(new Set(used().flatMap((image) => parseBundleReference(image)?.digest ?? [])));
+  const used = () => tasks().flatMap((task) => task.assignment()?.spec.process ?? []);
+  images.hold(() => used().flatMap(({ image }) => parsePinnedImage(image)?.digest ?? []));
+  const bundles = () => used().flatMap(listProcessBundles);
+  const sweep = () => cache.sweep(new Set(bundles().flatMap(({ digest }) => digest ?? [])));
   const timer = setInterval(sweep, BUNDLE_SWEEP_MS).unref();
   return () => {
     clearInterval(timer);

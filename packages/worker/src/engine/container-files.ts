@@ -15,6 +15,8 @@ export interface FileMount {
   readonly target: string;
   /** A path on the node whose last component is not a link. */
   readonly source: string;
+  /** The mount shows this path below `source`. A link on the way makes the access fail (L1). */
+  readonly subpath?: string;
   readonly readOnly: boolean;
 }
 
@@ -74,11 +76,11 @@ export class ContainerFiles {
 
   /** Gives `use` a node path, valid only during the call. `use` must not follow a link (L1). */
   at<T>(path: string, use: (real: string) => T): T {
-    const { target, source } = this.findMount(path);
+    const { target, source, subpath = "" } = this.findMount(path);
     const open: number[] = [];
     try {
       let real = source;
-      for (const name of path.slice(target.length).split("/")) {
+      for (const name of `${subpath}/${path.slice(target.length)}`.split("/")) {
         if (name === "") continue;
         open.push(openSync(real, OPEN_DIRECTORY_FLAGS));
         real = `/proc/self/fd/${open.at(-1)}/${name}`;

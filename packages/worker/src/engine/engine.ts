@@ -6,6 +6,7 @@
 
 import type { TaskId } from "@skein/common/ids";
 import type { MessageCode } from "@skein/common/model/message-codes";
+import type { Mount } from "@skein/common/model/mount";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { TaskPrivileges } from "@skein/common/model/privileges";
 import type { ContainerOptions, HealthCheck } from "@skein/common/model/service";
@@ -127,6 +128,10 @@ export type TaskMount = { readonly target: string; readonly readOnly?: true } & 
       readonly volume?: true;
       /** Flags from the volume's options: "ro", "noexec", "nosuid". */
       readonly restrictions?: readonly string[];
+      /** Only this part of a volume is mounted. Other tasks may change it (subpath-script.ts). */
+      readonly subpath?: VolumeSubpath;
+      /** The source lies in this bundle, which must be fetched first and never be written to. */
+      readonly bundle?: { readonly name: string; readonly digest: string };
     }
   /** A directory on the node that outlives its tasks. It is created if missing. */
   | {
@@ -138,11 +143,21 @@ export type TaskMount = { readonly target: string; readonly readOnly?: true } & 
       readonly options?: Readonly<Record<string, string>>;
       /** The group shared by the tasks that mount the volume, so each can write to all files. */
       readonly group?: number;
+      readonly subpath?: string;
     }
   /** A file with this text. */
   | { readonly kind: "text"; readonly text: string }
-  | { readonly kind: "tmpfs"; readonly sizeBytes?: number; readonly mode?: number }
+  | ({ readonly kind: "tmpfs" } & Pick<Mount, "sizeBytes" | "mode" | "exec" | "uid" | "gid">)
 );
+
+export interface VolumeSubpath {
+  /** Relative to the volume's directory. */
+  readonly path: string;
+  /** The mode of the directories that have to be created, in octal. */
+  readonly mode: string;
+  /** Their owner, in `chown` syntax. Empty where there is only one id. */
+  readonly owner: string;
+}
 
 /** A secret or config file, written below the task's directory for that kind. */
 export interface TaskSecretFile {

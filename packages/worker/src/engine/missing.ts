@@ -7,7 +7,7 @@
 import { promises as fs } from "node:fs";
 import { basename, resolve } from "node:path";
 import type { MessageCode } from "@skein/common/model/message-codes";
-import type { RunSpec } from "./engine.ts";
+import type { RunSpec, TaskMount } from "./engine.ts";
 import { getSearchPath } from "./resolve.ts";
 
 /** Interpreters whose first argument is a script file if it has the given extension. */
@@ -63,6 +63,17 @@ export async function findMissingBindSource(
   for (const { kind, source = "" } of mounts) {
     if (kind !== "bind" || !(await isAbsent(source))) continue;
     return `invalid mount config for type "bind": bind source path does not exist: ${source}`;
+  }
+  return undefined;
+}
+
+/** The error for the first mount of a subpath that its bundle lacks. */
+export async function findMissingBundlePath(
+  mounts: readonly TaskMount[],
+): Promise<string | undefined> {
+  for (const mount of mounts) {
+    if (mount.kind !== "bind" || !mount.bundle || !(await isAbsent(mount.source))) continue;
+    return `the subpath to mount at ${mount.target} is not in bundle ${mount.bundle.name}`;
   }
   return undefined;
 }

@@ -11,6 +11,7 @@
 import type { TaskMount } from "./engine.ts";
 import { MOUNT_SHELL_FUNCTIONS } from "./mount-functions.ts";
 import { shellQuote } from "./shell-quote.ts";
+import { buildSubpathCommand, SUBPATH_FUNCTION } from "./subpath-script.ts";
 
 /** A mount after volumes have been resolved to bind mounts. */
 export type PlannedMount = Exclude<TaskMount, { readonly kind: "volume" }>;
@@ -35,6 +36,9 @@ export function buildMountScript(plan: MountPlan): readonly string[] {
   const sources = numbered.flatMap(({ mount, at }) => {
     if (mount.kind === "tmpfs") return [];
     if (mount.kind === "text") return [`take ${at} ${shellQuote(textFile(at))} --bind`];
+    if (mount.subpath !== undefined) {
+      return [`${buildSubpathCommand(mount.source, mount.subpath, `"$stage/${at}"`)} || exit 1`];
+    }
     return [
       `take ${at} ${shellQuote(mount.source)} ${mount.alone === true ? "--bind" : "--rbind"}`,
     ];
@@ -47,6 +51,7 @@ export function buildMountScript(plan: MountPlan): readonly string[] {
   const ordered = steps.toSorted((a, b) => depth(a.target) - depth(b.target));
   return [
     ...MOUNT_SHELL_FUNCTIONS,
+    ...(mounts.some((mount) => mount.kind === "bind" && mount.subpath) ? [SUBPATH_FUNCTION] : []),
     `as='${asUser.join(" ")}'`,
     `begin ${stages(plan).join(" ")}`,
     ...sources,
@@ -59,7 +64,9 @@ export function buildMountScript(plan: MountPlan): readonly string[] {
 function mountCommands(mount: PlannedMount, at: number): readonly string[] {
   const target = shellQuote(mount.target);
   const lock = mount.readOnly === true ? [`lock ${target}`] : [];
-  if (mount.kind === "tmpfs") return [`temporary ${target} ${tmpfsOptions(mount)}`, ...lock];
+  if (mount.kind === "tmpfs") {
+    return [`temporary ${target} ${listTmpfsOptions(mount).join(",")}`, ...lock];
+  }
   const isPrivate = mount.kind === "bind" && mount.private === true;
   const makePrivate = isPrivate ? [`try mount -n --make-rprivate ${target}`] : [];
   const isVolume = mount.kind === "bind" && mount.volume === true;
@@ -91,10 +98,14 @@ export function containsPath(folder: string, path: string): boolean {
   return `${path}/`.startsWith(folder.endsWith("/") ? folder : `${folder}/`);
 }
 
-function tmpfsOptions({ sizeBytes, mode = 0o1777 }: Extract<TaskMount, { kind: "tmpfs" }>): string {
-  const size = sizeBytes === undefined ? "" : `,size=${sizeBytes}`;
-  // Docker's default options for a tmpfs.
-  return `nosuid,nodev,noexec,mode=${mode.toString(8)}${size}`;
+/** The defaults are Docker's. */
+export function listTmpfsOptions(mount: Extract<TaskMount, { kind: "tmpfs" }>): readonly string[] {
+  const { sizeBytes: size, mode = 0o1777, exec, uid, gid } = mount;
+  const values = Object.entries({ mode: mode.toString(8), size, uid, gid });
+  return [
+    ...["nosuid", "nodev", ...(exec === true ? [] : ["noexec"])],
+    ...values.flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`)),
+  ];
 }
 
 function depth(path: string): number {

@@ -9,10 +9,11 @@ import {
 } from "@skein/common/system/fs/file-access";
 import type { VolumeStore } from "../volumes/store.ts";
 import type { Cgroups } from "./cgroup.ts";
-import type { RunImageSpec, RunSpec } from "./engine.ts";
+import type { RunImageSpec, RunSpec, TaskMount } from "./engine.ts";
 import { buildSpawnCommand } from "./launch.ts";
 import {
   findMissingBindSource,
+  findMissingBundlePath,
   findMissingProgramOrDir,
   findScriptArgument,
   type Rejection,
@@ -23,7 +24,7 @@ import { buildSetprivCommand } from "./privileges.ts";
 import { type ResolvedProgram, resolveProgram, withAccessiblePathFirst } from "./resolve.ts";
 import type { FileOwner, SecretFiles } from "./secrets.ts";
 import type { TaskFiles } from "./task-files.ts";
-import { planTaskMounts } from "./task-mounts.ts";
+import { checkTmpfsOwners, planTaskMounts } from "./task-mounts.ts";
 import { checkTerminalSupport, createStdinPipe, wrapInTerminal } from "./terminal.ts";
 import { resolveHostUser, type TaskUser } from "./user.ts";
 
@@ -77,7 +78,8 @@ export async function prepareTask(
   if (unsupported !== undefined) return fail(unsupported);
   const { image } = spec;
   if (image !== undefined) {
-    const absent = await findMissingBindSource(spec.mounts ?? []);
+    const { mounts = [] } = spec;
+    const absent = (await findMissingBundlePath(mounts)) ?? (await findMissingBindSource(mounts));
     if (absent !== undefined) return fail(absent);
     return (
       deps.prepareContainer?.(deps, { ...spec, image }) ?? fail("this engine cannot run images")
@@ -113,16 +115,31 @@ export async function prepareTask(
   if (onHost !== undefined) {
     return finish({ ...prepared, program: onHost.value, namespaces: undefined });
   }
-  const plan = await planTaskMounts(searchSpec, written.value?.mounts ?? [], {
+  const created = await createNamespaces(deps, searchSpec, written.value?.mounts ?? [], owner);
+  if (!created.ok) return created;
+  const program = { program: created.value.program, directory: spec.directory ?? "/" };
+  return finish({ ...prepared, program, namespaces: created.value });
+}
+
+async function createNamespaces(
+  deps: PrepareTaskDeps,
+  spec: RunSpec,
+  extra: readonly TaskMount[],
+  owner: FileOwner,
+): Promise<Result<OpenNamespaces, string>> {
+  const isRoot = process.getuid?.() === 0;
+  const invalid =
+    (await findMissingBundlePath(spec.mounts ?? [])) ??
+    (isRoot ? undefined : checkTmpfsOwners(spec, owner));
+  if (invalid !== undefined) return fail(invalid);
+  const plan = await planTaskMounts(spec, extra, {
     directory: deps.files.directory(spec.taskId),
     volumes: deps.volumes,
     hidden: deps.hidden(),
     owner,
+    scriptOwner: isRoot ? owner : undefined,
   });
-  const created = plan.ok ? await deps.namespaces.create(searchSpec, plan.value) : plan;
-  if (!created.ok) return created;
-  const program = { program: created.value.program, directory: spec.directory ?? "/" };
-  return finish({ ...prepared, program, namespaces: created.value });
+  return plan.ok ? deps.namespaces.create(spec, plan.value) : plan;
 }
 
 export async function createTaskStdin(

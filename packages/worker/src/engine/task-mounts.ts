@@ -10,7 +10,7 @@ import {
 import { fail, ok, type Result } from "@skein/common/result";
 import { chownVolume, type VolumeStore } from "../volumes/store.ts";
 import { type NodeDnsFiles, planDnsFiles } from "./dns-files.ts";
-import type { RunSpec, TaskMount } from "./engine.ts";
+import type { RunSpec, TaskMount, VolumeSubpath } from "./engine.ts";
 import { containsPath, type MountPlan, type PlannedMount } from "./mount-plan.ts";
 import type { FileOwner } from "./secrets.ts";
 
@@ -21,6 +21,8 @@ export interface TaskMountDeps {
   /** Directories with the node's keys, its sockets and other tasks' files. */
   readonly hidden: readonly string[];
   readonly owner: FileOwner;
+  /** The task's user, as its mount script names it. Absent where there is only one id. */
+  readonly scriptOwner: FileOwner | undefined;
 }
 
 /** On failure, returns the reason to reject the task. */
@@ -36,7 +38,7 @@ export async function planTaskMounts(
     ...keepDirectory(spec, deps.hidden),
   ];
   for (const mount of [...extra, ...(spec.mounts ?? [])]) {
-    const found = mount.kind === "volume" ? await findVolume(mount, spec, deps) : ok(mount);
+    const found = await planMount(mount, spec, deps);
     if (!found.ok) return found;
     mounts.push(found.value);
   }
@@ -49,6 +51,41 @@ export async function planTaskMounts(
   }
   const readOnly = spec.readOnly === true;
   return ok({ mounts, readOnly, hidden: deps.hidden, textFile, asUser: asUser(spec, deps) });
+}
+
+async function planMount(
+  mount: TaskMount,
+  spec: RunSpec,
+  deps: TaskMountDeps,
+): Promise<Result<PlannedMount, string>> {
+  if (mount.kind === "volume") return findVolume(mount, spec, deps);
+  if (mount.kind !== "tmpfs" || deps.scriptOwner !== undefined) return ok(mount);
+  // With one id, the tmpfs belongs to the task's user in any case.
+  const { uid: _uid, gid: _gid, ...rest } = mount;
+  return ok(rest);
+}
+
+/** For a task that has only the ids of `user`. Returns the reason to reject it. */
+export function checkTmpfsOwners({ mounts = [] }: RunSpec, user: FileOwner): string | undefined {
+  for (const mount of mounts) {
+    if (mount.kind !== "tmpfs") continue;
+    const key = (["uid", "gid"] as const).find((id) => (mount[id] ?? user[id]) !== user[id]);
+    if (key === undefined) continue;
+    return (
+      `cannot mount the tmpfs at ${mount.target} with ${key}=${mount[key]}: the worker does not ` +
+      `run as root, so the task has only ${key} ${user[key]}; use that, or remove the option`
+    );
+  }
+  return undefined;
+}
+
+function planSubpath(
+  { subpath: path, group }: Extract<TaskMount, { readonly kind: "volume" }>,
+  user: FileOwner | undefined,
+): { readonly subpath?: VolumeSubpath } {
+  if (path === undefined) return {};
+  const owner = user === undefined ? "" : `${user.uid}:${group ?? user.gid}`;
+  return { subpath: { path, owner, mode: group === undefined ? "755" : "2775" } };
 }
 
 async function readNodeDnsFiles(): Promise<NodeDnsFiles> {
@@ -71,10 +108,11 @@ function keepDirectory(
 async function findVolume(
   mount: Extract<TaskMount, { readonly kind: "volume" }>,
   { taskId }: RunSpec,
-  { directory, volumes, owner }: TaskMountDeps,
+  { directory, volumes, owner, scriptOwner }: TaskMountDeps,
 ): Promise<Result<PlannedMount, string>> {
   const { name, labels, options: wanted, target, readOnly, group } = mount;
-  const rest = { kind: "bind", volume: true, target, ...(readOnly && { readOnly }) } as const;
+  const settings = { ...(readOnly && { readOnly }), ...planSubpath(mount, scriptOwner) };
+  const rest = { kind: "bind", volume: true, target, ...settings } as const;
   if (name === "" && wanted === undefined) {
     const source = await fs.mkdtemp(join(directory, "mounts", "volume-"));
     await fs.chmod(source, 0o755);

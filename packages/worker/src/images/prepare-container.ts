@@ -25,7 +25,7 @@ import { readCapabilityBoundingSet } from "../engine/privileges.ts";
 import { DEFAULT_SEARCH_PATH } from "../engine/resolve.ts";
 import { getSecretFileOwner, getSecretFilePath, type WrittenSecrets } from "../engine/secrets.ts";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
-import { planTaskMounts } from "../engine/task-mounts.ts";
+import { checkTmpfsOwners, planTaskMounts } from "../engine/task-mounts.ts";
 import { wrapInTerminal } from "../engine/terminal.ts";
 import { findHostTool } from "../engine/tool.ts";
 import { buildContainerEnv } from "./container-env.ts";
@@ -34,6 +34,7 @@ import { listImageLayers, readCachedImageConfig } from "./image-layers.ts";
 import { orderOverlayLayers } from "./lower-layers.ts";
 import { resolveMountTargets } from "./mount-targets.ts";
 import { buildOciConfig, type ContainerPlan } from "./runtime-config.ts";
+import { stageMounts } from "./staged-mounts.ts";
 import {
   buildContainerStartScript,
   CONTAINER_SYSFS_DIRECTORY,
@@ -72,6 +73,9 @@ export async function prepareContainer(
   if (!init.ok) return init;
   const invalid = checkImageStopSignal(spec.image, config);
   if (invalid !== undefined) return fail(invalid);
+  const hasOneId = process.getuid?.() !== 0 && !hasSubordinates(spec);
+  const unmapped = hasOneId ? checkTmpfsOwners(spec, user.value) : undefined;
+  if (unmapped !== undefined) return fail(unmapped);
   await deps.files.create(spec.taskId);
   await layOut(join(directory, CONTAINER_DIRECTORY), layers);
   const merged = { ...spec, ...inheritFromImage(spec, config) };
@@ -86,7 +90,6 @@ export async function prepareContainer(
   const written = await writeConfig(deps, container);
   if (!written.ok) return written;
   const launch = buildLaunch(findHostTool("crun"), directory, { ...merged, ...written.value });
-  const hasOneId = process.getuid?.() !== 0 && !hasSubordinates(spec);
   return ok({ ...launch, isStuckAsRoot: hasOneId && user.value.uid === 0 });
 }
 
@@ -133,20 +136,23 @@ async function writeConfig(
   const own = join(directory, CONTAINER_DIRECTORY);
   const { directory: _cwd, bundle: _bundle, ...seen } = spec;
   const extra = [...(secrets.value?.mounts ?? []), ...helpers];
-  const place = { directory, volumes: deps.volumes, hidden: [], owner };
+  const isMapped = hasSubordinates(spec);
+  const scriptOwner = isRoot || isMapped ? user : undefined;
+  const place = { directory, volumes: deps.volumes, hidden: [], owner, scriptOwner };
   const mountPlan = await planTaskMounts(seen, extra, place);
   if (!mountPlan.ok) return mountPlan;
   const { mounts, textFile } = mountPlan.value;
   const targets = mounts.map(({ target }) => target);
   const resolved = await resolveMountTargets([join(own, "upper"), ...layers], targets);
   const directories = await directoriesAmong(mounts);
-  const isMapped = hasSubordinates(spec);
+  const placed = mounts.map((mount) => ({ ...mount, target: resolved.get(mount.target) ?? "" }));
+  const staged = await stageMounts(own, placed);
   const plan: ContainerPlan = {
     ...planProcess(container, secrets.value),
     isRoot: isRoot || isMapped,
     architecture: process.arch,
     readOnly: spec.readOnly === true,
-    mounts: mounts.map((mount) => ({ ...mount, target: resolved.get(mount.target) ?? "" })),
+    mounts: staged.mounts,
     textFile,
     isDirectory: (source) => directories.has(source),
     sysctls: spec.sysctls ?? {},
@@ -159,7 +165,9 @@ async function writeConfig(
   await fs.writeFile(join(own, "config.json"), text, { mode: 0o600 });
   const script = buildContainerStartScript({
     pidFile: CONTAINER_PID_FILE,
-    volumes: volumesToFill(spec, mounts, resolved),
+    staging: staged.script,
+    volumes: volumesToFill(spec, mounts, staged.mounts),
+    ids: listTmpfsIds(mounts),
     owners: isMapped ? listSecretOwners(container, secrets.value) : [],
     isLogged: spec.terminal !== true && spec.dropOutput !== true,
     programPidFile: spec.terminal === true ? PROGRAM_PID_FILE : undefined,
@@ -202,18 +210,28 @@ function hasSubordinates({ userNamespace }: RunSpec): boolean {
   return readFileSync(join(userNamespace, "../../uid_map"), "latin1").trim().includes("\n");
 }
 
-/** `resolved` has the real path of each target. */
+/** `staged` has the same mounts as `planned`, with the sources and targets that `crun` gets. */
 function volumesToFill(
   spec: ContainerRunSpec,
   planned: readonly PlannedMount[],
-  resolved: ReadonlyMap<string, string>,
+  staged: readonly PlannedMount[],
 ): ContainerStartPlan["volumes"] {
-  return planned.flatMap((mount) => {
+  return planned.flatMap((mount, at) => {
     const { target } = mount;
     if (mount.kind !== "bind" || !mount.volume || spec.image.noCopy?.includes(target)) return [];
-    if (mount.restrictions?.includes("ro") === true) return [];
-    return { source: mount.source, target: resolved.get(target) ?? target };
+    const final = staged[at];
+    if (mount.restrictions?.includes("ro") === true || final?.kind !== "bind") return [];
+    return { source: final.source, target: final.target, root: mount.source };
   });
+}
+
+function listTmpfsIds(mounts: readonly PlannedMount[]): ContainerStartPlan["ids"] {
+  return mounts.flatMap((mount) =>
+    (["uid", "gid"] as const).flatMap((kind) => {
+      const id = mount.kind === "tmpfs" ? mount[kind] : undefined;
+      return id === undefined ? [] : { kind, id };
+    }),
+  );
 }
 
 function findInit({ image }: ContainerRunSpec): Result<readonly TaskMount[], string> {

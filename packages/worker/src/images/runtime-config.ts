@@ -3,7 +3,7 @@
  * files and hostname, and uses its task's network.
  */
 import type { TaskPrivileges } from "@skein/common/model/privileges";
-import { containsPath, type PlannedMount } from "../engine/mount-plan.ts";
+import { containsPath, listTmpfsOptions, type PlannedMount } from "../engine/mount-plan.ts";
 import type { ContainerUser } from "../engine/passwd.ts";
 import { buildSeccompProfile } from "./seccomp.ts";
 
@@ -152,9 +152,7 @@ function toMount(mount: PlannedMount, at: number, plan: ContainerPlan): object {
   const { target: destination } = mount;
   const lock = mount.readOnly === true ? ["ro"] : [];
   if (mount.kind === "tmpfs") {
-    const { sizeBytes, mode = 0o1777 } = mount;
-    const size = sizeBytes === undefined ? [] : [`size=${sizeBytes}`];
-    const options = [...SAFE, `mode=${mode.toString(8)}`, ...size, ...lock];
+    const options = [...listTmpfsOptions(mount), ...lock];
     return { destination, type: "tmpfs", source: "tmpfs", options };
   }
   const source = mount.kind === "text" ? plan.textFile(at) : mount.source;

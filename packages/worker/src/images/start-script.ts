@@ -10,8 +10,12 @@ import { OVERLAY_MOUNT } from "./lower-layers.ts";
 export interface ContainerStartPlan {
   /** The file to which the script writes its pid. */
   readonly pidFile: string;
-  /** Volumes that get the image's files at `target` if they are empty. */
-  readonly volumes: readonly { readonly source: string; readonly target: string }[];
+  /** Lines that mount sources on private paths (staged-mounts.ts). */
+  readonly staging: readonly string[];
+  /** Volumes that get the image's files at `target` if they are empty. `root` holds `source`. */
+  readonly volumes: readonly Readonly<Record<"source" | "target" | "root", string>>[];
+  /** The owners of tmpfs mounts, which the user namespace must map. */
+  readonly ids: readonly { readonly kind: "uid" | "gid"; readonly id: number }[];
   /** Files whose owner the worker could not change itself. `owner` is in `chown` syntax. */
   readonly owners: readonly { readonly path: string; readonly owner: string }[];
   /** The container's output goes to files, not to a terminal or /dev/null. */
@@ -51,10 +55,19 @@ const FILL = `fill() (
   root=$(pwd -P)/rootfs
   cd -P "$root$2" 2>/dev/null || exit 0
   case $PWD/ in "$root"/*) ;; *) exit 0 ;; esac
-  exec 8<"$1/.."
+  exec 8<"$3/.."
   flock 8
   [ -n "$(ls -A "$1")" ] || cp -a . "$1"
 )`;
+
+/** KIND ID. The kernel would only say "invalid argument". */
+const MAPPED = `mapped() {
+  while read -r first _ count; do
+    [ "$2" -lt "$first" ] || [ "$2" -ge $((first + count)) ] || return 0
+  done <"/proc/self/$1_map"
+  echo "cannot mount a tmpfs with $1=$2: the worker's user has no such id in /etc/sub$1" >&2
+  return 1
+}`;
 
 /**
  * Programs reopen /dev/stdout, as any user, which would truncate a file. So they get pipes. On a
@@ -69,14 +82,18 @@ const PIPES = `mkfifo -m 666 out err || exit 126
 exec >out 2>err`;
 
 export function buildContainerStartScript(plan: ContainerStartPlan): string {
-  const { pidFile, volumes, owners, isLogged, programPidFile } = plan;
+  const { pidFile, staging, volumes, ids, owners, isLogged, programPidFile } = plan;
   return [
     MOUNT,
     SYSFS,
     MTAB,
+    ...(ids.length === 0 ? [] : [MAPPED]),
+    ...ids.map(({ kind, id }) => `mapped ${kind} ${id} || exit 126`),
+    ...staging,
     ...(volumes.length === 0 ? [] : [FILL]),
     ...volumes.map(
-      ({ source, target }) => `fill ${shellQuote(source)} ${shellQuote(target)} || exit 126`,
+      ({ source, target, root }) =>
+        `fill ${[source, target, root].map(shellQuote).join(" ")} || exit 126`,
     ),
     ...owners.map(({ path, owner }) => `chown ${owner} ${shellQuote(path)} || exit 126`),
     ...(isLogged ? [PIPES] : []),

@@ -3,6 +3,8 @@
 import { statSync } from "node:fs";
 import os from "node:os";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
+import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
+import { EXTENDED_MOUNTS_CAPABILITY } from "@skein/common/model/mount";
 import type { NodeDescription } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { LOOPBACK_PORTS_CAPABILITY } from "@skein/common/model/port-address";
@@ -44,6 +46,8 @@ export function describeNode(
       ...(HAS_PROCFS && !usesSharedLoopback(config) ? [INTERNAL_NETWORKS_CAPABILITY] : []),
       LOOPBACK_PORTS_CAPABILITY,
       VOLUME_OPTIONS_CAPABILITY,
+      EXTENDED_MOUNTS_CAPABILITY,
+      ...(config.local ? [LOCAL_FILES_CAPABILITY] : []),
       ...(checkVolumeMountSupport() === undefined ? [VOLUME_MOUNTS_CAPABILITY] : []),
     ],
     ...(faults.length === 0 ? {} : { faults }),

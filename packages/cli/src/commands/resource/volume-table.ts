@@ -1,5 +1,6 @@
 /** Reads and changes the cluster's record of which node has which volume. */
 import type { ListedCopy, VolumeList } from "@skein/common/api/volume-responses";
+import { isBindName } from "@skein/common/model/bind-label";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import type { ApiClient, ApiRequest } from "../../api/client.ts";
@@ -36,7 +37,8 @@ export async function beginVolumeOperation(
   flags: GlobalFlags,
 ): Promise<VolumeOperation> {
   const what = `${verb} volume ${volume}`;
-  const invalid = validateVolumeName(volume);
+  // The cluster also records where bind sources are, but it cannot read or move their files.
+  const invalid = verb === "forget" && isBindName(volume) ? undefined : validateVolumeName(volume);
   if (invalid !== undefined) throw new CommandError(`Cannot ${what}: ${invalid}`);
   const api = await connectApi(flags, what);
   return { api, volume, what, copies: (await fetchVolumeList(api, what, volume)).copies };

@@ -4,6 +4,7 @@
  */
 
 import { badRequest, type Checked } from "@skein/common/api/api-error";
+import { BIND_PLACEMENT_LABEL, parseBindLabel } from "@skein/common/model/bind-label";
 import {
   INGRESS_DURATION_FORM,
   readStoredDuration,
@@ -39,6 +40,7 @@ const KNOWN = [
     VOLUME_PLACEMENT_LABEL,
     VOLUME_SHARING_LABEL,
     NODE_WAIT_LABEL,
+    BIND_PLACEMENT_LABEL,
   ],
   ...["skein.schedule", "skein.schedule.missed", "skein.schedule.overlap"],
 ];
@@ -83,6 +85,8 @@ export function validateServiceLabels(sent: Labels, what: string): Checked<never
     if (value === undefined || values.includes(value)) continue;
     return badRequest(`${what}: label ${name} must be ${values.join(" or ")}, not ${value}`);
   }
+  const binds = parseBindLabel(labels[BIND_PLACEMENT_LABEL] ?? "");
+  if (!binds.ok) return badRequest(`${what}: label ${BIND_PLACEMENT_LABEL} ${binds.error}`);
   const order = labels[ORDER_LABEL];
   if (order !== undefined && parseEnumValue(UPDATE_ORDERS, order) === undefined) {
     const orders = UPDATE_ORDERS.join(", ");

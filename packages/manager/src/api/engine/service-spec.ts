@@ -57,6 +57,7 @@ import {
   toStoredLabels,
 } from "./service-labels.ts";
 import { normalizeServiceMode, readServiceMode } from "./service-mode.ts";
+import { pinMountedBundles } from "./service-mounts.ts";
 import { readRestartPolicy, readUpdateConfig, type UpdateOrder } from "./service-policies.ts";
 import { applyPortAddressLabel } from "./service-port-addresses.ts";
 import { readGenericResources, readUlimits, validateServiceSpec } from "./service-rules.ts";
@@ -117,7 +118,8 @@ export function readServiceSpec(
   if (missing !== undefined) {
     return unsupported(`Cannot ${context.verb} service ${engine.Name}: ${missing}`);
   }
-  const pinned = pinVersion(engine, context);
+  const mounted = pinMountedBundles(engine, context.bundle);
+  const pinned = mounted.ok ? pinVersion(mounted.value, context) : mounted;
   if (!pinned.ok) return pinned;
   const named = resolveServiceNetworks(pinned.value, context.network);
   if (!named.ok) return named;

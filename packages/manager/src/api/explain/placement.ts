@@ -7,6 +7,7 @@ import { buildPipeline } from "../../leader/scheduler/pipeline.ts";
 import { PlacementTracker } from "../../leader/scheduler/placement-tracker.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { describeData } from "../../volumes/binds.ts";
 import { selectCopies } from "../../volumes/select-copies.ts";
 
 /** Sorted by node name. */
@@ -30,7 +31,7 @@ export function explainNodeEligibility(
       const reason =
         elsewhere === undefined
           ? explainNodeRejection(pipeline, candidate)
-          : `does not have volume ${elsewhere.name}`;
+          : `does not have ${describeData(elsewhere.name)}`;
       return reason === undefined ? { node } : { node, reason };
     })
     .sort((a, b) => (a.node < b.node ? -1 : 1));

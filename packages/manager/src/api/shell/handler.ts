@@ -3,6 +3,8 @@
 import { ok, type Result } from "@skein/common/result";
 import { catchApiErrors, type Reply } from "@skein/common/system/http/reply";
 import type { Command, CommandResult } from "../../store/command.ts";
+import { listUnplacedBinds } from "../../volumes/locate-binds.ts";
+import { locateBinds } from "../../volumes/shell/ask-paths.ts";
 import { admitRequest } from "./admission.ts";
 import type { ApiBackend } from "./backend.ts";
 import { requestFailureReply } from "./reply.ts";
@@ -33,6 +35,8 @@ export async function proposeWrite(
   request: ApiRequest,
   { command, operation }: ApiWrite,
 ): Promise<Result<CommandResult, Reply>> {
+  const binds = listUnplacedBinds(backend.view, command);
+  if (binds.length > 0) await locateBinds(backend, binds);
   const outcome = await backend.propose(command, request.requestId);
   if (outcome.ok) return ok(outcome.value);
   return { ok: false, error: requestFailureReply(outcome.error, request, operation) };

@@ -13,6 +13,7 @@ import { readBody } from "@skein/common/system/http/http-server";
 import { REQUEST_ID_HEADER } from "@skein/common/system/http/reply";
 import { BODY_BYTES_MAX } from "../../limits.ts";
 import { undoForceUpdateRounding } from "../engine/force-update.ts";
+import { restoreMountFields } from "../engine/service-mounts.ts";
 import type { ApiAdmissionBudget } from "./budget.ts";
 
 /**
@@ -80,9 +81,10 @@ export function jsonBody(request: ApiRequest): Checked<unknown> {
   return parsed.ok ? parsed : badRequest(parsed.error);
 }
 
-/** Restores the exact `ForceUpdate` in a parsed service spec. `current` is being updated. */
+/** Restores what a client or the parser lost of a service spec. `current` is being updated. */
 export function restoreExactSpec(request: ApiRequest, parsed: unknown, current?: Service): unknown {
   const { body, headers } = request;
+  if (current !== undefined) restoreMountFields(parsed, current.spec, request.apiVersion);
   return withExactForceUpdate(parsed, body.toString("utf8"), (sent) =>
     current === undefined
       ? sent

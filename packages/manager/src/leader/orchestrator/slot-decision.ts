@@ -9,7 +9,7 @@ import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
-import { listOwnCopies } from "../../volumes/copies.ts";
+import { isTiedByBind, listOwnCopies } from "../../volumes/copies.ts";
 import { getDownNodeWaitMs, isPinnedToVolumes } from "../../volumes/policy.ts";
 import { getDefaultRetries, getJobNodeDeadline } from "./job-policy.ts";
 import {
@@ -97,7 +97,8 @@ function decideByNode(view: ClusterView, task: Task): SlotDecision | undefined {
   // stop-first service, a singleton or a task tied to its volume: they could compete for a lock.
   const spec = view.services.get(task.serviceId)?.spec;
   const mayOverlap = task.iteration === undefined && spec !== undefined && canStartFirst(spec);
-  const startFirst = mayOverlap && (isServing(task) || isUnhealthy(task));
+  const startFirst =
+    mayOverlap && (isServing(task) || isUnhealthy(task)) && !isTiedByBind(view, task);
   return { kind: "replace", reason, ...(startFirst ? { startFirst } : {}) };
 }
 

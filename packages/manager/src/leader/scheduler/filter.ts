@@ -9,6 +9,7 @@ import {
   IMAGE_CHECKS,
   type MachineCheck,
 } from "@skein/common/model/machine-fault";
+import { EXTENDED_MOUNTS_CAPABILITY, isExtendedMount } from "@skein/common/model/mount";
 import type { Node } from "@skein/common/model/node";
 import { LOOPBACK_PORTS_CAPABILITY } from "@skein/common/model/port-address";
 import { isSingleton, LEASES_CAPABILITY } from "@skein/common/model/singleton";
@@ -252,6 +253,17 @@ const loopbackPortsFilter: NodeFilter = {
     `loopback ports not supported on ${formatNodeCount(count)}: they need a current Skein`,
 };
 
+/** An older worker would drop a subpath, and show the task the whole volume. */
+const extendedMountsFilter: NodeFilter = {
+  name: "extended-mounts",
+  applies: ({ task }) => task.spec.process.mounts?.some(isExtendedMount) === true,
+  admits: (_needs, { info }) =>
+    info.node.description.namespaces?.includes(EXTENDED_MOUNTS_CAPABILITY) === true,
+  explain: (count) =>
+    `subpaths, bundle mounts and tmpfs options not supported on ${formatNodeCount(count)}: ` +
+    "they need Skein 0.5.0",
+};
+
 /** In Swarm's order. */
 export const nodeFilters: readonly NodeFilter[] = [
   readyFilter,
@@ -266,6 +278,7 @@ export const nodeFilters: readonly NodeFilter[] = [
   leasesFilter,
   volumeOptionsFilter,
   volumeMountsFilter,
+  extendedMountsFilter,
   internalNetworksFilter,
   loopbackPortsFilter,
 ];

@@ -1,11 +1,14 @@
 import { bundleId, serviceId, stackId } from "@skein/common/ids";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { expect } from "chai";
+import { STACK_REVISIONS_MAX } from "../../limits.ts";
 import type { Command, CommandOf } from "../command.ts";
+import { MOUNT_SOURCES_COMMAND_VERSION } from "../command-version.ts";
 import { findStoreViolations } from "../invariants.ts";
 import type { Bench } from "../testing.ts";
 import { createCluster, createService, serviceSpec, updateService } from "../testing.ts";
 
+const CURRENT = { version: MOUNT_SOURCES_COMMAND_VERSION };
 const digest = (n: number): string => `sha256:${String(n).repeat(64)}`;
 
 function push(name: string, n: number, more: Partial<CommandOf<"put-bundle">> = {}): Command {
@@ -42,6 +45,45 @@ describe("bundles", () => {
     expect(bench.say(push("web", 2))).to.equal("accepted; web: unchanged");
     bench.run(push("web", 1));
     expect(versions(bench, "web")).to.deep.equal(["1", "2"]);
+  });
+
+  it("stay while a service mounts them", () => {
+    bench.run({ kind: "raise-version", ...CURRENT });
+    const base = running("site", "host");
+    const mounts = [{ kind: "image", source: `bundle:web@${digest(1)}`, target: "/w" } as const];
+    const spec = { ...base, task: { ...base.task, process: { ...base.task.process, mounts } } };
+    expect(bench.say(createService("s1", spec), CURRENT)).to.include("bundle web not found");
+    bench.run(push("web", 1, { isTransient: true }));
+    bench.run(createService("s1", spec), CURRENT);
+    for (const n of [2, 3]) bench.run(push("web", n, { isTransient: true }));
+    expect(versions(bench, "web")).to.deep.equal(["3", "2", "1"]);
+    expect(bench.say(remove("web"))).to.include("used by service site");
+    bench.run({ kind: "remove-service", serviceId: serviceId("s1") });
+    expect(versions(bench, "web")).to.deep.equal([]);
+  });
+
+  it("go with the last revision that names them, if they are transient", () => {
+    const write = (name: string, compose?: string): void => {
+      const id = stackId(name);
+      const version = bench.store.view.stacks.get(id)?.version ?? 0;
+      const revision = compose === undefined ? {} : { revision: { note: "", compose, files: [] } };
+      bench.run(
+        { kind: "write-stack", stackId: id, name, version, steps: [], ...revision },
+        CURRENT,
+      );
+    };
+    bench.run({ kind: "raise-version", ...CURRENT });
+    const names = () => bench.store.view.bundles.list().map(({ id }) => id);
+    for (const name of ["both", "last", "old"]) bench.run(push(name, 1, { isTransient: true }));
+    bench.run(push("own", 1));
+    write("other", "bundle:both@");
+    write("shop", "bundle:old@ bundle:own@");
+    for (let n = 1; n < STACK_REVISIONS_MAX; n += 1) write("shop", "bundle:last@ bundle:both@");
+    expect(names()).to.include("old");
+    write("shop", "");
+    expect(names()).to.deep.equal(["both", "last", "own"]);
+    write("shop");
+    expect(names()).to.deep.equal(["both", "own"]);
   });
 
   it("keep the previous version and every version that is still referenced", () => {

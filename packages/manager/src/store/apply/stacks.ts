@@ -1,7 +1,9 @@
 /** Writes a stack's row, which holds its revisions. sequence.ts runs the command's steps. */
-import type { StackRevision } from "@skein/common/model/stack";
+import type { Stack, StackRevision } from "@skein/common/model/stack";
 import { STACK_REVISIONS_MAX } from "../../limits.ts";
-import type { CommandHandler } from "../draft.ts";
+import { listBundleUsers } from "../bundle-uses.ts";
+import { MOUNT_SOURCES_COMMAND_VERSION } from "../command-version.ts";
+import type { CommandHandler, StoreDraft } from "../draft.ts";
 import { objectNameTaken, objectNotFound, versionConflict } from "../errors.ts";
 import { hasHeldChanges } from "../held-changes.ts";
 
@@ -32,8 +34,20 @@ export const applyWriteStack: CommandHandler<"write-stack"> = (draft, command) =
     const revisions = trimRevisions([...earlier, next]);
     draft.stacks.put({ ...found, revisions });
   }
+  if (draft.ctx.commandVersion >= MOUNT_SOURCES_COMMAND_VERSION) releaseBundles(draft, found);
   return draft.accept(stackId);
 };
+
+/** Removes the transient bundles whose last user was a revision that has just been dropped. */
+function releaseBundles(draft: StoreDraft, before: Stack): void {
+  const kept = draft.stacks.get(before.id)?.revisions ?? [];
+  for (const { id, isTransient } of draft.view.bundles.list()) {
+    const isNamed = ({ compose }: StackRevision): boolean => compose.includes(`bundle:${id}@`);
+    if (isTransient !== true || !before.revisions.some(isNamed) || kept.some(isNamed)) continue;
+    // The view still has the stack, which is one user.
+    if (listBundleUsers(draft.view, id).length === 1) draft.bundles.remove(id);
+  }
+}
 
 function abandonLast(revisions: readonly StackRevision[]): readonly StackRevision[] {
   return revisions.map((row) => (row === revisions.at(-1) ? { ...row, abandoned: true } : row));

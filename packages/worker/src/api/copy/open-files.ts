@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, promises as fs, openSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { containerState } from "@skein/common/api/container";
@@ -19,9 +19,11 @@ import {
   type FileMount,
   OPEN_DIRECTORY_FLAGS,
 } from "../../engine/container-files.ts";
+import { containsPath } from "../../engine/mount-plan.ts";
 import { CONTAINER_DIRECTORY } from "../../engine/task-files.ts";
 import { findHostTool } from "../../engine/tool.ts";
 import { OVERLAY_MOUNT, orderOverlayLayers } from "../../images/lower-layers.ts";
+import { STAGED_DIRECTORY } from "../../images/staged-mounts.ts";
 import { HOST_TOOL_TIMEOUT_MS } from "../../limits.ts";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
 
@@ -117,20 +119,26 @@ async function listMounts(
 ): Promise<readonly FileMount[]> {
   const written = await fs.readFile(join(directory, "config.json"), "utf8").catch(() => "");
   const found = new Map<string, FileMount>();
-  const add = async (target: string, path: string, readOnly: boolean): Promise<void> => {
+  const add = async (target: string, path: string, readOnly: boolean, below = "") => {
     const source = path.startsWith("/") ? await fs.realpath(path).catch(() => "") : "";
-    if (source !== "") found.set(target, { target, source, readOnly });
+    if (source === "") return;
+    const real = await fs.realpath(join(source, below)).catch(() => join(source, below));
+    if (!containsPath(source, real)) throw new Error(`subpath ${below} leads out of its volume`);
+    found.set(target, { target, source, subpath: relative(source, real), readOnly });
   };
-  for (const { kind, source, target, readOnly = false } of spec.process.mounts ?? []) {
+  for (const { kind, source, target, readOnly = false, subpath } of spec.process.mounts ?? []) {
     const volume = kind === "volume" ? await volumes.find(source) : undefined;
     const path = volume === undefined ? ok(source) : await volumes.acquire(volume, user);
     if (!path.ok) throw new Error(path.error);
     const isLocked = listVolumeRestrictions(volume?.options ?? {}).includes("ro");
-    await add(target, path.value, readOnly || isLocked);
+    await add(target, path.value, readOnly || isLocked, subpath);
   }
   for (const { destination, source, options } of decodeJson(configSchema, written)?.mounts ?? []) {
     if (/^\/(proc|sys|dev)(\/|$)/.test(destination)) continue;
-    await add(destination, source, options.includes("ro") || options.includes("rro"));
+    // A staged source is empty here. The spec has the subpath, and an overlay links to its bundle.
+    const isStaged = containsPath(join(directory, STAGED_DIRECTORY), source);
+    const path = isStaged ? join(source, "../bundle") : source;
+    await add(destination, path, options.includes("ro") || options.includes("rro"));
   }
   return [...found.values()];
 }

@@ -97,7 +97,8 @@ function withVolumesFrom(
     const [name = "", mode] = entry.split(":");
     const other = findLocalContainer(deps, name);
     if (!other.ok) return badRequest(other.error.message);
-    for (const { kind, source, target, readOnly } of other.value.spec.process.mounts ?? []) {
+    for (const { kind, source, target, readOnly, subpath } of other.value.spec.process.mounts ??
+      []) {
       if (kind === "tmpfs" || isTaken(target)) continue;
       if (source === "")
         return badRequest(`Cannot share ${target} of ${name}: the volume has no name`);
@@ -106,6 +107,7 @@ function withVolumesFrom(
         Source: source,
         Target: target,
         ReadOnly: readOnly || mode === "ro",
+        ...(subpath !== undefined && { VolumeOptions: { Subpath: subpath } }),
       });
     }
   }

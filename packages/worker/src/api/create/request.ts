@@ -17,7 +17,12 @@ import type {
 } from "@skein/common/api/container-shape";
 import type { GoStruct } from "@skein/common/api/go-decode";
 import { parseGoJson } from "@skein/common/api/go-json";
-import { MOUNT_OPTIONS, PROPAGATION_OPTION, TMPFS_DEFAULTS } from "@skein/common/api/mount-options";
+import {
+  MOUNT_OPTIONS,
+  PROPAGATION_OPTION,
+  TMPFS_DEFAULTS,
+  TMPFS_LISTED_OPTIONS,
+} from "@skein/common/api/mount-options";
 import { getLogRetentionBytes, type LogDriver } from "@skein/common/model/log-options";
 import type { TaskSpec } from "@skein/common/model/service";
 import { readUlimit } from "@skein/common/model/ulimit";
@@ -259,6 +264,9 @@ function translateHostConfig(
 ): Result<EngineMountSettings & EnginePrivileges, string> {
   const { HostConfig: host = {}, Volumes = {} } = request;
   const mounts: EngineMount[] = [...(host.Mounts ?? [])];
+  if (mounts.some(({ Type }) => Type === "image")) {
+    return fail("--mount type=image is not supported: only a service can mount a bundle");
+  }
   for (const bind of host.Binds ?? []) {
     const mount = parseBind(bind);
     if (!mount.ok) return mount;
@@ -330,15 +338,18 @@ function parseBind(bind: string): Result<EngineMount, string> {
 }
 
 function parseTmpfs(target: string, options: string): Result<EngineMount, string> {
-  const TmpfsOptions: { SizeBytes?: number; Mode?: number } = {};
+  const TmpfsOptions: { SizeBytes?: number; Mode?: number; Options?: string[][] } = {};
   for (const option of options.split(",").filter((flag) => flag !== "")) {
     const [, size, unit = ""] = /^size=(\d+)([bkmg]?)$/i.exec(option) ?? [];
     const [, mode] = /^mode=([0-7]+)$/.exec(option) ?? [];
     if (size !== undefined)
       TmpfsOptions.SizeBytes = Number(size) * (UNITS[unit.toLowerCase()] ?? 1);
     else if (mode !== undefined) TmpfsOptions.Mode = Number.parseInt(mode, 8);
-    else if (!["ro", ...TMPFS_DEFAULTS].includes(option)) {
-      return fail(`--tmpfs …:${option} is not supported: only size, mode and ro are`);
+    else if (TMPFS_LISTED_OPTIONS.includes(option.replace(/=.*/, ""))) {
+      TmpfsOptions.Options = [...(TmpfsOptions.Options ?? []), option.split("=")];
+    } else if (!["ro", ...TMPFS_DEFAULTS].includes(option)) {
+      const known = "size, mode, ro, exec, uid and gid";
+      return fail(`--tmpfs …:${option} is not supported: only ${known} are`);
     }
   }
   const ReadOnly = options.split(",").includes("ro");

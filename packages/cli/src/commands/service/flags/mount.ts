@@ -53,6 +53,7 @@ const TEXTS: Readonly<Record<string, readonly string[]>> = {
   consistency: ["Consistency"],
   "bind-propagation": ["BindOptions", "Propagation"],
   "volume-subpath": ["VolumeOptions", "Subpath"],
+  "image-subpath": ["ImageOptions", "Subpath"],
   "volume-driver": ["VolumeOptions", "DriverConfig", "Name"],
 };
 const SWITCHES: Readonly<Record<string, readonly string[]>> = {
@@ -91,11 +92,13 @@ function writeKey(mount: SpecJson, key: string, text: string): void {
   else if (SWITCHES[key] !== undefined) put(SWITCHES[key], isOn(key, text));
   else if (key === "tmpfs-size") put(["TmpfsOptions", "SizeBytes"], parseSizeFlag(text));
   else if (key === "tmpfs-mode") put(["TmpfsOptions", "Mode"], octal(text));
-  else {
+  else if (key === "tmpfs-opt") {
+    const { Options = [] } = ensureObjectAt(mount, "TmpfsOptions");
+    put(["TmpfsOptions", "Options"], [Options, [text.split("=")]].flat());
+  } else {
     const keys = [TEXTS, SWITCHES, PAIRS].flatMap((table) => Object.keys(table));
-    throw new InvalidArgumentError(
-      `unknown key ${key} (choose one of ${[...keys, "tmpfs-size", "tmpfs-mode"].join(", ")}).`,
-    );
+    keys.push("tmpfs-size", "tmpfs-mode", "tmpfs-opt");
+    throw new InvalidArgumentError(`unknown key ${key} (choose one of ${keys.join(", ")}).`);
   }
 }
 

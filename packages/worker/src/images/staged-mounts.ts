@@ -1,0 +1,105 @@
+/**
+ * Sources that `crun` cannot take as they are. The start script mounts each on a private path
+ * first: a volume's subpath, and a bundle that lacks the mount points of the mounts below it.
+ */
+import { promises as fs } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { removeTree } from "@skein/common/system/bundle/unpack";
+import { containsPath, type PlannedMount } from "../engine/mount-plan.ts";
+import { shellQuote } from "../engine/shell-quote.ts";
+import { buildSubpathCommand, SUBPATH_FUNCTION } from "../engine/subpath-script.ts";
+import { OVERLAY_MOUNT } from "./lower-layers.ts";
+
+/** In the container's directory. Outside the container's namespace, its entries are empty. */
+export const STAGED_DIRECTORY = "staged";
+
+export interface StagedMounts {
+  /** In the order of the plan, with the sources that `crun` gets. */
+  readonly mounts: readonly PlannedMount[];
+  /** Lines for the start script. */
+  readonly script: readonly string[];
+}
+
+/** `planned` has resolved targets. */
+export async function stageMounts(
+  container: string,
+  planned: readonly PlannedMount[],
+): Promise<StagedMounts> {
+  const mounts = [...planned];
+  const commands: string[] = [];
+  for (const [at, mount] of planned.entries()) {
+    if (mount.kind !== "bind") continue;
+    const points = mount.bundle === undefined ? [] : await listMissingPoints(mount, planned);
+    if (mount.subpath === undefined && points.length === 0) continue;
+    const stage = join(container, STAGED_DIRECTORY, String(at));
+    const source = join(stage, "source");
+    await removeTree(stage);
+    await fs.mkdir(stage, { recursive: true });
+    mounts[at] = { ...mount, source };
+    commands.push(
+      mount.subpath === undefined
+        ? await layOutOverlay(stage, mount.source, points)
+        : buildSubpathCommand(mount.source, mount.subpath, shellQuote(source)),
+    );
+  }
+  const hasSubpath = planned.some((mount) => mount.kind === "bind" && mount.subpath);
+  const lines = commands.map((command) => `${command} || exit 126`);
+  return { mounts, script: hasSubpath ? [SUBPATH_FUNCTION, ...lines] : lines };
+}
+
+interface MountPoint {
+  /** Relative to the source of the bundle's mount. */
+  readonly path: string;
+  readonly isDirectory: boolean;
+}
+
+async function listMissingPoints(
+  { source, target }: Extract<PlannedMount, { readonly kind: "bind" }>,
+  planned: readonly PlannedMount[],
+): Promise<readonly MountPoint[]> {
+  const points: MountPoint[] = [];
+  const root = await fs.realpath(source);
+  for (const below of planned) {
+    if (below.target === target || !containsPath(target, below.target)) continue;
+    const path = await resolveMissing(join(root, relative(target, below.target)));
+    if (path === undefined || !containsPath(root, path)) continue;
+    points.push({ path: relative(root, path), isDirectory: await isDirectoryMount(below) });
+  }
+  return points;
+}
+
+/** Resolves the links in the part of `path` that exists. Undefined if all of it exists. */
+async function resolveMissing(path: string): Promise<string | undefined> {
+  for (let above = path; ; above = dirname(above)) {
+    const real = await fs.realpath(above).catch(() => undefined);
+    if (real !== undefined) return above === path ? undefined : join(real, relative(above, path));
+  }
+}
+
+/** A subpath that is missing will be created as a directory. */
+async function isDirectoryMount(mount: PlannedMount): Promise<boolean> {
+  if (mount.kind !== "bind") return mount.kind === "tmpfs";
+  const stats = await fs.stat(join(mount.source, mount.subpath?.path ?? "")).catch(() => undefined);
+  return stats?.isDirectory() ?? true;
+}
+
+/** Puts empty mount points in a layer under the bundle. Returns the command that mounts both. */
+async function layOutOverlay(
+  stage: string,
+  bundle: string,
+  points: readonly MountPoint[],
+): Promise<string> {
+  await fs.symlink(bundle, join(stage, "bundle"));
+  await fs.mkdir(join(stage, "source"));
+  for (const { path, isDirectory } of points) {
+    const point = join(stage, "points", path);
+    await fs.mkdir(isDirectory ? point : dirname(point), { recursive: true });
+    if (!isDirectory) await fs.writeFile(point, "");
+    // Override the umask: every user of the container must be able to pass.
+    for (let above = dirname(point); above !== stage; above = dirname(above)) {
+      await fs.chmod(above, 0o755);
+    }
+  }
+  const mount = `${OVERLAY_MOUNT} -o ro,userxattr,nodev,lowerdir=bundle:points overlay source`;
+  return `(cd ${shellQuote(stage)} && ${mount})`;
+}
