@@ -347,6 +347,18 @@ describe("a job", () => {
     });
   });
 
+  it("is no problem once it has succeeded", () => {
+    const stack = new Stack();
+    stack.create("s_dump", { mode });
+    for (const state of ["failed", "failed", "failed", "complete"] as const) {
+      stack.advance(1000);
+      stack.converge();
+      if (state === "complete") expect(stack.problems().join()).to.include("3 times in a row");
+      stack.end("dump", state);
+    }
+    expect(stack.problems()).to.deep.equal([]);
+  });
+
   it("that is one-off is removed some time after its end", () => {
     const stack = new Stack();
     stack.create("s_once", { mode, labels: { [ONE_OFF_LABEL]: "web" } });

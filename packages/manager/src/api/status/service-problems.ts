@@ -21,6 +21,7 @@ import {
 } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
+import { getRestartCondition } from "../../leader/orchestrator/restart-policy.ts";
 import { listensOnWrongAddress } from "../../leader/orchestrator/update-phase.ts";
 import { RESTART_STABLE_MS } from "../../limits.ts";
 import { getDisplayError } from "../../store/display-text.ts";
@@ -111,6 +112,7 @@ function crashLoop(task: Task, slot: Slot, now: StoreTime): Issue | undefined {
   if (slot.failures < 2 || state === "rejected" || (state === "running" && ranLong)) {
     return undefined;
   }
+  if (state === "complete" && getRestartCondition(task) !== "any") return undefined;
   const count = formatFailureCount(slot.failures);
   const why = error ?? slot.reason ?? "";
   return {
