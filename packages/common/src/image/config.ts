@@ -11,6 +11,12 @@ const optionalString = v.nullish(v.string(), "");
 /** Zero means the default. An invalid value becomes zero. */
 const amount = v.fallback(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), 0);
 
+const historyEntrySchema = v.object({
+  created_by: optionalString,
+  author: optionalString,
+  comment: optionalString,
+});
+
 export const imageConfigSchema = v.object({
   architecture: optionalString,
   os: optionalString,
@@ -39,6 +45,7 @@ export const imageConfigSchema = v.object({
     }),
     {},
   ),
+  history: v.fallback(v.optional(v.array(historyEntrySchema)), undefined),
   rootfs: v.object({
     /** Digests of the layers unpacked, the lowest first. */
     diff_ids: v.pipe(
@@ -60,6 +67,27 @@ export function resolveImageArgv(
   if (requested.command.length > 0) return [...requested.command, ...requested.args];
   const args = requested.args.length > 0 ? requested.args : (config.Cmd ?? []);
   return [...(config.Entrypoint ?? []), ...args];
+}
+
+const INSTRUCTION = new RegExp(
+  "^(ADD|ARG|CMD|COPY|ENTRYPOINT|ENV|EXPOSE|HEALTHCHECK|LABEL|MAINTAINER|ONBUILD|RUN|SHELL|" +
+    "STOPSIGNAL|USER|VOLUME|WORKDIR)\\s",
+  "i",
+);
+
+/**
+ * Skein's builder records a step as the bare instruction. BuildKit adds a comment and Kaniko an
+ * author, and Docker's classic builder and Buildah record a shell command.
+ */
+export function isBuiltBySkein({ history }: ImageConfig): boolean {
+  const last = history?.at(-1);
+  return INSTRUCTION.test(last?.created_by ?? "") && !last?.comment && !last?.author;
+}
+
+/** True if the image has `EXPOSE` for this port, or for any port if none is given. */
+export function exposesPort({ config }: ImageConfig, port: string | undefined): boolean {
+  const ports = Object.keys(config.ExposedPorts ?? {}).map((key) => key.split("/")[0]);
+  return port === undefined ? ports.length > 0 : ports.includes(port);
 }
 
 /** "linux/amd64" */

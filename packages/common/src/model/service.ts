@@ -308,6 +308,11 @@ export const serviceSchema = v.object({
    */
   dockerDefaults: v.exactOptional(v.literal(true)),
   /**
+   * Set when a stack's service is created, from command version 10. An image that was written for
+   * Docker then gets no `HOST` and `PORT` (listen-env.ts).
+   */
+  composeDefaults: v.exactOptional(v.literal(true)),
+  /**
    * Removed by the user; the row stays until its last task is gone, so that nothing is reused
    * early.
    */

@@ -54,6 +54,8 @@ export const assignmentSchema = v.object({
   generic: v.exactOptional(stringMap),
   /** See `Service.dockerDefaults`. */
   dockerDefaults: v.exactOptional(v.literal(true)),
+  /** See `Service.composeDefaults`. */
+  composeDefaults: v.exactOptional(v.literal(true)),
   /** The node rejects the task if it lacks one of these copies. */
   requiredVolumes: v.exactOptional(v.array(requiredVolumeSchema)),
   /** The task starts only after its predecessors on its writable volumes have ended. */

@@ -88,6 +88,9 @@ export const HEARTBEAT_COMMAND_VERSION = 5;
 /** The command version from which a new service gets `dockerDefaults`. */
 export const DOCKER_DEFAULTS_COMMAND_VERSION = 6;
 
+/** The command version from which a stack's new service gets `composeDefaults`. */
+export const COMPOSE_DEFAULTS_COMMAND_VERSION = 10;
+
 /** The command version that added `publishAddresses`. Older managers would drop the field. */
 const PUBLISH_ADDRESSES_COMMAND_VERSION = 6;
 

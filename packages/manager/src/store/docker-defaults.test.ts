@@ -1,7 +1,29 @@
+import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { serviceId } from "@skein/common/ids";
 import { expect } from "chai";
-import { DOCKER_DEFAULTS_COMMAND_VERSION } from "./command-version.ts";
+import {
+  COMPOSE_DEFAULTS_COMMAND_VERSION,
+  DOCKER_DEFAULTS_COMMAND_VERSION,
+} from "./command-version.ts";
 import { createCluster, createService, port, serviceSpec, updateService } from "./testing.ts";
+
+describe("a service's composeDefaults", () => {
+  it("is set only when a stack's service is created under its command version", () => {
+    const bench = createCluster();
+    const labels = { [STACK_LABEL]: "shop" };
+    bench.run({ kind: "raise-version", version: COMPOSE_DEFAULTS_COMMAND_VERSION - 1 });
+    bench.run(createService("old", serviceSpec("old", { labels })));
+    bench.run({ kind: "raise-version", version: COMPOSE_DEFAULTS_COMMAND_VERSION });
+    bench.run(createService("new", serviceSpec("new", { labels })));
+    bench.run(createService("plain"));
+    const services = bench.store.view.services.list();
+    expect(services.map(({ spec, composeDefaults }) => [spec.name, composeDefaults])).to.eql([
+      ["new", true],
+      ["old", undefined],
+      ["plain", undefined],
+    ]);
+  });
+});
 
 describe("a service's dockerDefaults", () => {
   it("is set at creation under its command version, and no update changes it", () => {

@@ -1,5 +1,7 @@
 /** What a container gets from its assignment and its image together. */
+import { recordBuildStep } from "@skein/common/dockerfile/stage-state";
 import type { ProcessSpec } from "@skein/common/model/service";
+import { decodeImageConfig } from "@skein/common/system/image/documents";
 import { expect } from "chai";
 import { getSecretFileOwner } from "../engine/secrets.ts";
 import { buildContainerEnv } from "../images/container-env.ts";
@@ -30,8 +32,64 @@ function container(more: Partial<ProcessSpec>, isNew = true) {
 }
 
 function env(imageEnv: readonly string[], more: Partial<ProcessSpec> = {}, isNew = true) {
-  return buildContainerEnv({ spec: container(more, isNew), imageEnv, hostname: "h", home: "/" });
+  const config = imageConfig({ Env: imageEnv });
+  return buildContainerEnv({ spec: container(more, isNew), config, hostname: "h", home: "/" });
 }
+
+function imageConfig(config: object, history: unknown = undefined) {
+  return decodeImageConfig(
+    Buffer.from(JSON.stringify({ config, history, rootfs: { diff_ids: [] } })),
+  );
+}
+
+describe("HOST and PORT in a new service of a stack", () => {
+  const EXPOSED = { ExposedPorts: { "80/tcp": {} } };
+  const names = (more: Partial<ProcessSpec> = {}, config = imageConfig(EXPOSED), ports = [80]) => {
+    const process = { image: IMAGE, ...more };
+    const task = assignment("t1", { address: "10.65.0.5", ports, process });
+    const built = buildRunSpec({ ...task, dockerDefaults: true, composeDefaults: true }, DEFAULTS);
+    if (!built.ok || built.value.image === undefined) throw new Error("not a container");
+    const spec = { ...built.value, image: built.value.image };
+    const all = buildContainerEnv({ spec, config, hostname: "h", home: "/" });
+    return ["HOST", "PORT"].filter((name) => name in all).join();
+  };
+
+  it("are left out if the image exposes the target port, or any port without a target", () => {
+    expect(names()).to.equal("");
+    expect(names({}, imageConfig(EXPOSED), [])).to.equal("");
+    expect(names({}, imageConfig(EXPOSED), [8080])).to.equal("HOST,PORT");
+    expect(names({}, imageConfig({}))).to.equal("HOST,PORT");
+  });
+
+  it("are set if the spec mentions one, or has the label", () => {
+    const specs: Partial<ProcessSpec>[] = [
+      { env: ["HOST=db"] },
+      { args: ["httpd -p $PORT"] },
+      { command: ["sh", "-c", `serve \${HOST}`] },
+      { labels: { "skein.listen-env": "auto" } },
+    ];
+    for (const spec of specs) expect(names(spec), JSON.stringify(spec)).to.equal("HOST,PORT");
+    expect(names({ env: ["DB_HOST=db"], args: [`\${PORT:-5432}`] })).to.equal("");
+  });
+
+  it("are set if Skein built the image, and not if another builder did", () => {
+    const rootfs = { type: "layers", diff_ids: [] };
+    const base = { architecture: "", os: "", config: {}, history: [], rootfs };
+    const { image } = recordBuildStep(
+      { image: base, args: new Map(), hasOwnCmd: false },
+      "EXPOSE 80",
+    );
+    expect(names({}, imageConfig(EXPOSED, image.history))).to.equal("HOST,PORT");
+    for (const last of [
+      { created_by: 'CMD ["odoo"]', comment: "buildkit.dockerfile.v0" },
+      { created_by: "RUN make", author: "kaniko" },
+      { created_by: '/bin/sh -c #(nop)  CMD ["odoo"]' },
+      null,
+    ]) {
+      expect(names({}, imageConfig(EXPOSED, [...image.history, last]))).to.equal("");
+    }
+  });
+});
 
 describe("a container's HOST and PORT", () => {
   const labelled = (value: string) => ({ labels: { "skein.listen-env": value } });

@@ -12,7 +12,11 @@
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import type { PlaneName } from "@skein/common/model/cluster";
-import { type ListenEnvMode, readListenEnvLabel } from "@skein/common/model/listen-env";
+import {
+  type ListenEnvMode,
+  mentionsListenEnv,
+  readListenEnvLabel,
+} from "@skein/common/model/listen-env";
 import { LOCAL_PATH_LABEL } from "@skein/common/model/local-path";
 import type { Transport } from "@skein/common/model/routes";
 import type { ProcessSpec } from "@skein/common/model/service";
@@ -237,7 +241,10 @@ function splitContainerEnv(
   }
   const expanded = expandTemplate(hostname, assignment);
   const named = expanded.ok && expanded.value !== "" ? { hostname: expanded.value } : {};
-  return ok({ env: Object.fromEntries(env), image: { ...image, ...named, defaultEnv } });
+  const isAutomatic = assignment.composeDefaults === true && label.value === undefined;
+  const mayOmit = isAutomatic && !mentionsListenEnv(assignment.spec.process);
+  const defaults = mayOmit ? ({ defaultEnv, mayOmitListenEnv: true } as const) : { defaultEnv };
+  return ok({ env: Object.fromEntries(env), image: { ...image, ...named, ...defaults } });
 }
 
 const LISTEN_ENV = ["HOST", "PORT"];

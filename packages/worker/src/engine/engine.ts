@@ -102,6 +102,8 @@ export interface RunImageSpec extends ContainerOptions {
   readonly hostname?: string;
   /** Variables that apply unless the image sets them. */
   readonly defaultEnv?: Readonly<Record<string, string>>;
+  /** `HOST` and `PORT` of `defaultEnv` do not apply if the image was written for Docker. */
+  readonly mayOmitListenEnv?: true;
   /** A directory that the task's environment refers to. It must be mounted in the container. */
   readonly preload?: string;
 }

@@ -1,4 +1,5 @@
 /** Merges the environment of a container's first process. */
+import { exposesPort, type ImageConfig, isBuiltBySkein } from "@skein/common/image/config";
 import type { RunImageSpec, RunSpec } from "../engine/engine.ts";
 import { DEFAULT_SEARCH_PATH } from "../engine/resolve.ts";
 
@@ -6,22 +7,26 @@ type Variables = Readonly<Record<string, string>>;
 
 export interface ContainerEnvInput {
   readonly spec: Pick<RunSpec, "env" | "terminal"> & {
-    readonly image: Pick<RunImageSpec, "defaultEnv">;
+    readonly image: Pick<RunImageSpec, "defaultEnv" | "mayOmitListenEnv">;
   };
-  /** The image's `ENV`, as "NAME=value". */
-  readonly imageEnv: readonly string[];
+  readonly config: ImageConfig;
   readonly hostname: string;
   readonly home: string;
 }
 
+/** An image that names its port knows where to listen, and may mean its database by both. */
+function selectDefaults(image: ContainerEnvInput["spec"]["image"], config: ImageConfig): Variables {
+  const { defaultEnv = {}, mayOmitListenEnv } = image;
+  const { HOST: _host, PORT: port, ...rest } = defaultEnv;
+  return mayOmitListenEnv && exposesPort(config, port) && !isBuiltBySkein(config)
+    ? rest
+    : defaultEnv;
+}
+
 /** Later layers win: Docker's defaults, Skein's defaults, the image, the task. */
-export function buildContainerEnv({
-  spec,
-  imageEnv,
-  hostname,
-  home,
-}: ContainerEnvInput): Variables {
-  const { defaultEnv = {} } = spec.image;
+export function buildContainerEnv({ spec, config, hostname, home }: ContainerEnvInput): Variables {
+  const defaultEnv = selectDefaults(spec.image, config);
+  const imageEnv = config.config.Env ?? [];
   const own: Variables = Object.fromEntries(
     imageEnv.map((line) => [line.replace(/=.*/s, ""), line.replace(/^[^=]*=?/, "")]),
   );

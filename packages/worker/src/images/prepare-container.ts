@@ -181,13 +181,12 @@ function planProcess(
   secrets: WrittenSecrets | undefined,
 ): Pick<ContainerPlan, "argv" | "user" | "hostname" | "rights" | "env" | "directory" | "terminal"> {
   const hostname = getContainerHostname(spec);
-  const imageEnv = config.config?.Env ?? [];
   return {
     argv,
     user,
     hostname,
     rights: spec.rights ?? {},
-    env: { ...buildContainerEnv({ spec, imageEnv, hostname, home: user.home }), ...secrets?.env },
+    env: { ...buildContainerEnv({ spec, config, hostname, home: user.home }), ...secrets?.env },
     directory: spec.directory ?? (config.config?.WorkingDir || "/"),
     terminal: spec.terminal === true,
   };

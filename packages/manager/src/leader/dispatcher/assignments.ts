@@ -266,6 +266,7 @@ function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignm
     ...(address === undefined || spec.hostNetwork === true ? {} : { address }),
     ...(task.generic === undefined ? {} : { generic: task.generic }),
     ...(view.services.get(serviceId)?.dockerDefaults && { dockerDefaults: true }),
+    ...(view.services.get(serviceId)?.composeDefaults && { composeDefaults: true }),
     ...(task.networks === undefined ? {} : { networks: task.networks.map(attachedTo(view)) }),
     ...buildVolumeRules(view, task, node.id),
     nodeId: node.id,

@@ -1,11 +1,15 @@
 /** Commands that create, update and remove services, and start runs of jobs. */
+import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import type { JobStatus, Service, UpdateStatus } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import { slotKey } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { checkBundleExists, listBundleUsers, listServiceBundles } from "../bundle-uses.ts";
 import type { CommandOf } from "../command.ts";
-import { DOCKER_DEFAULTS_COMMAND_VERSION } from "../command-version.ts";
+import {
+  COMPOSE_DEFAULTS_COMMAND_VERSION,
+  DOCKER_DEFAULTS_COMMAND_VERSION,
+} from "../command-version.ts";
 import { isSpecVersionCurrent } from "../compare.ts";
 import type { ApplyContext, CommandHandler, StoreDraft } from "../draft.ts";
 import {
@@ -50,6 +54,8 @@ export const applyCreateService: CommandHandler<"create-service"> = (draft, comm
     ...firstRun(command, ctx),
     ...vips.value,
     ...(version >= DOCKER_DEFAULTS_COMMAND_VERSION && { dockerDefaults: true }),
+    ...(version >= COMPOSE_DEFAULTS_COMMAND_VERSION &&
+      STACK_LABEL in spec.labels && { composeDefaults: true }),
   };
   draft.services.put(withIngressAddress(draft, service));
   return draft.accept(serviceId);
