@@ -247,6 +247,17 @@ for (const mode of selectRows({
       }
     });
 
+    it("lets a health check call its own service, which then balances", async () => {
+      const check = `fetch("${toUrl("checked")}").then(() => process.exit())`;
+      const Healthcheck = { Test: ["CMD", process.execPath, "-e", check], StartPeriod: 3600e9 };
+      await createService("checked", ["front"], 2, { Healthcheck });
+      await until(DEADLINE_MS, "a task reaches both replicas", async () => {
+        const responses = await fetchMany("checked.1", toUrl("checked"), 2);
+        return responses.map(parseName).toSorted().join() === "checked.1,checked.2";
+      });
+      await first.request("DELETE /services/checked");
+    });
+
     if (mode === "loopback") return;
 
     function itUnlessLoopback(what: string, test: Mocha.AsyncFunc): void {
@@ -309,17 +320,6 @@ for (const mode of selectRows({
       const vip = await findAddress("member");
       expect(await command("web.1", "reach", `${vip}:${PORT}`)).to.equal("ECONNREFUSED");
       await first.request("DELETE /services/member");
-    });
-
-    it("lets a health check call its own service, which then balances", async () => {
-      const check = `fetch("${toUrl("checked")}").then(() => process.exit())`;
-      const Healthcheck = { Test: ["CMD", process.execPath, "-e", check], StartPeriod: 3600e9 };
-      await createService("checked", ["front"], 2, { Healthcheck });
-      await until(DEADLINE_MS, "a task reaches both replicas", async () => {
-        const responses = await fetchMany("checked.1", toUrl("checked"), 2);
-        return responses.map(parseName).toSorted().join() === "checked.1,checked.2";
-      });
-      await first.request("DELETE /services/checked");
     });
 
     it("isolates networks: addresses on another network are unreachable", async () => {
