@@ -1,7 +1,10 @@
 /** For tests only: random commands that write the table of volumes. */
+import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { nodeId, sessionId } from "@skein/common/ids";
+import { BIND_PLACEMENT_LABEL } from "@skein/common/model/bind-label";
 import type { Command } from "./command.ts";
-import { VOLUMES_COMMAND_VERSION } from "./command-version.ts";
+import { MOUNT_SOURCES_COMMAND_VERSION, VOLUMES_COMMAND_VERSION } from "./command-version.ts";
+import { createService, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
 
 interface Numbers {
@@ -50,4 +53,36 @@ function label(view: ClusterView, { a, b }: Numbers): Command {
   return { kind: "update-node", nodeId: id, version, spec: { ...spec, labels } };
 }
 
-export const VOLUME_MAKERS = [report, report, retire, label];
+/** Writes a stack's service with a bind source, a subpath and a loopback port. */
+function bind(view: ClusterView, { a, b }: Numbers): Command {
+  const clusterVersion = view.cluster?.clusterVersion ?? 0;
+  if (clusterVersion < VOLUMES_COMMAND_VERSION) return report(view, { a, b });
+  if (clusterVersion < MOUNT_SOURCES_COMMAND_VERSION) {
+    return { kind: "raise-version", version: MOUNT_SOURCES_COMMAND_VERSION };
+  }
+  const found = b % 3 === 0 ? undefined : pick(view.services.list(), a);
+  const base = found?.spec ?? serviceSpec(`shop_${a}`);
+  const mounts = [
+    { kind: "bind", source: `/srv/${a % 2}/data`, target: "/data" },
+    { kind: "volume", source: "data", subpath: "a/b", target: "/part" },
+  ] as const;
+  const spec = {
+    ...base,
+    labels: {
+      [STACK_LABEL]: "shop",
+      ...(b % 4 > 0 && { [BIND_PLACEMENT_LABEL]: "/srv/0,/srv/1" }),
+    },
+    task: { ...base.task, process: { ...base.task.process, mounts: mounts.slice(0, 1 + (b % 2)) } },
+    ports: [{ ...port(30_000 + (a % 3), 2), hostAddress: "127.0.0.1" }],
+  };
+  if (found === undefined) return createService(spec.name, spec);
+  return {
+    kind: "update-service",
+    serviceId: found.id,
+    version: found.version,
+    spec,
+    rollback: false,
+  };
+}
+
+export const VOLUME_MAKERS = [report, report, retire, label, bind];
