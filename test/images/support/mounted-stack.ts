@@ -31,7 +31,7 @@ export async function checkMountedStack(
       { type: "volume", source: "data", target: "/site/a/data", volume: { subpath: "x/y" } },
       "data:/whole:ro",
     ],
-    configs: ["/site/bin/hook", "/site/a/data/hook"].map((target) => ({
+    configs: ["/site/bin/hook", "/site/a/data/hook", "/whole/hook"].map((target) => ({
       source: "hook",
       target,
       mode: 0o555,
@@ -41,11 +41,11 @@ export async function checkMountedStack(
   const file = join(scratch, "mounted.yaml");
   fs.writeFileSync(file, JSON.stringify({ services: { app }, volumes: { data: {} }, configs }));
   await skein("stack", "deploy", "-c", file, "mounted");
-  const script = `cat /site/page /one; /site/bin/hook; /site/a/data/hook
+  const script = `cat /site/page /one; /site/bin/hook; /site/a/data/hook; /whole/hook
     echo new >/site/a/data/new; cat /whole/x/y/new
     busybox cp /site/bin/hook /site/tmp; /site/tmp/hook; busybox stat -c %u:%g:%a /site/tmp
     (: >/site/new) 2>&1 | busybox grep -c Read-only`;
   expect(await skein("exec", "mounted_app.1", "sh", "-c", script)).to.equal(
-    "page\none\nhook\nhook\nnew\nhook\n1000:7:700\n1\n",
+    "page\none\nhook\nhook\nhook\nnew\nhook\n1000:7:700\n1\n",
   );
 }

@@ -2,6 +2,7 @@ import { sessionId } from "@skein/common/ids";
 import { BIND_PLACEMENT_LABEL, LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
 import { EXTENDED_MOUNTS_CAPABILITY, type Mount } from "@skein/common/model/mount";
 import { expect } from "chai";
+import fc from "fast-check";
 import { FALLBACK_REPORT_MS } from "../leader/orchestrator/fallback.ts";
 import type { ServiceShape } from "../leader/orchestrator/small-cluster.test.ts";
 import { serviceSpec, taskSpec } from "../leader/orchestrator/small-cluster.test.ts";
@@ -119,6 +120,32 @@ describe("a service with a labelled bind source", () => {
     cluster.create("worker", binding({ source: `${DATA}/` }));
     cluster.create("web", binding({ source: `${DATA}/media`, readOnly: true }));
     expect(new Set(["app", "worker", "web"].map((name) => cluster.where(name))).size).to.equal(1);
+  });
+
+  it("runs on one node only, whatever happens to services and nodes", () => {
+    const step = fc.tuple(fc.nat(7), fc.constantFrom("a", "b"), fc.constantFrom("w1", "w2", "w3"));
+    const check = (steps: (readonly [number, string, string])[]): void => {
+      cluster = new VolumeCluster();
+      const used = new Set<string>();
+      for (const [at, [action, name, node]] of steps.entries()) {
+        const actions = [
+          () => cluster.change(name, withMount({}, [`A=${at}`])),
+          () => cluster.change(name, { replicas: at % 2 }),
+          () => cluster.drop(name),
+          () => cluster.down(node),
+          () => cluster.join(node, { session: `s${at}` }),
+          () => cluster.setNode(node, { availability: at % 2 === 0 ? "drain" : "active" }),
+          () => cluster.setNode(node, { labels: {} }),
+          () => cluster.advance(600_000),
+        ];
+        if (cluster.view.serviceByName(name) !== undefined) actions[action]?.();
+        else if (cluster.tasks(name).length === 0) cluster.create(name, binding());
+        cluster.converge();
+        for (const { nodeId } of cluster.view.tasks.list()) if (nodeId) used.add(nodeId);
+      }
+      expect(used.size).to.be.at.most(1);
+    };
+    fc.assert(fc.property(fc.array(step, { minLength: 20 }), check), { seed: 1, numRuns: 20 });
   });
 
   for (const node of ["w1", "w2", "w3"]) {

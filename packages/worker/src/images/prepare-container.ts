@@ -146,7 +146,7 @@ async function writeConfig(
   const resolved = await resolveMountTargets([join(own, "upper"), ...layers], targets);
   const directories = await directoriesAmong(mounts);
   const placed = mounts.map((mount) => ({ ...mount, target: resolved.get(mount.target) ?? "" }));
-  const staged = await stageMounts(own, placed);
+  const staged = await stageMounts(own, placed, isRoot ? [] : listPrograms(spec, secrets.value));
   const plan: ContainerPlan = {
     ...planProcess(container, secrets.value),
     isRoot: isRoot || isMapped,
@@ -222,6 +222,13 @@ function volumesToFill(
     if (mount.restrictions?.includes("ro") === true || final?.kind !== "bind") return [];
     return { source: final.source, target: final.target, root: mount.source };
   });
+}
+
+/** The paths of the secrets and configs that have an executable mode. */
+function listPrograms({ files = [] }: RunSpec, written: WrittenSecrets | undefined): string[] {
+  return files.flatMap((file) =>
+    written && (file.mode & 0o111) !== 0 ? getSecretFilePath(written.directory, file) : [],
+  );
 }
 
 function listTmpfsIds(mounts: readonly PlannedMount[]): ContainerStartPlan["ids"] {

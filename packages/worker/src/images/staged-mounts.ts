@@ -1,6 +1,7 @@
 /**
  * Sources that `crun` cannot take as they are. The start script mounts each on a private path
- * first: a volume's subpath, and a bundle that lacks the mount points of the mounts below it.
+ * first: a volume's subpath, a bundle that lacks the mount points of the mounts below it, and a
+ * program on a file system whose `noexec` a user namespace may not lift.
  */
 import { promises as fs } from "node:fs";
 import { dirname, join, relative } from "node:path";
@@ -10,8 +11,23 @@ import { shellQuote } from "../engine/shell-quote.ts";
 import { buildSubpathCommand, SUBPATH_FUNCTION } from "../engine/subpath-script.ts";
 import { OVERLAY_MOUNT } from "./lower-layers.ts";
 
-/** In the container's directory. Outside the container's namespace, its entries are empty. */
-export const STAGED_DIRECTORY = "staged";
+/** In the container's directory. Outside the container's namespace, its sources are empty. */
+const STAGED_DIRECTORY = "staged";
+/** Beside a staged source: a link to the files that it shows, except for a subpath. */
+const ORIGIN = "origin";
+
+/** Where the node has the files of a mount, given the source in the container's configuration. */
+export function getMountOrigin(container: string, source: string): string {
+  const staged = join(container, STAGED_DIRECTORY);
+  const [number = ""] = relative(staged, source).split("/");
+  return containsPath(staged, source) ? join(staged, number, ORIGIN) : source;
+}
+
+/** Puts a layer with empty mount points under the bundle. */
+const OVERLAY = `${OVERLAY_MOUNT} -o ro,userxattr,nodev,lowerdir=${ORIGIN}:points overlay source`;
+/** The program may be a secret, so its copy stays in memory. */
+const COPY = `mount -n -t tmpfs -o nosuid,nodev,mode=755 skein source &&
+  cp -pL ${ORIGIN} source/program`;
 
 export interface StagedMounts {
   /** In the order of the plan, with the sources that `crun` gets. */
@@ -20,27 +36,32 @@ export interface StagedMounts {
   readonly script: readonly string[];
 }
 
-/** `planned` has resolved targets. */
+/** `planned` has resolved targets. `programs` are the sources to copy. */
 export async function stageMounts(
   container: string,
   planned: readonly PlannedMount[],
+  programs: readonly string[],
 ): Promise<StagedMounts> {
   const mounts = [...planned];
   const commands: string[] = [];
   for (const [at, mount] of planned.entries()) {
     if (mount.kind !== "bind") continue;
     const points = mount.bundle === undefined ? [] : await listMissingPoints(mount, planned);
-    if (mount.subpath === undefined && points.length === 0) continue;
+    const isProgram = programs.includes(mount.source);
+    if (mount.subpath === undefined && points.length === 0 && !isProgram) continue;
     const stage = join(container, STAGED_DIRECTORY, String(at));
     const source = join(stage, "source");
     await removeTree(stage);
     await fs.mkdir(stage, { recursive: true });
-    mounts[at] = { ...mount, source };
-    commands.push(
-      mount.subpath === undefined
-        ? await layOutOverlay(stage, mount.source, points)
-        : buildSubpathCommand(mount.source, mount.subpath, shellQuote(source)),
-    );
+    mounts[at] = { ...mount, source: isProgram ? join(source, "program") : source };
+    if (mount.subpath !== undefined) {
+      commands.push(buildSubpathCommand(mount.source, mount.subpath, shellQuote(source)));
+      continue;
+    }
+    await fs.symlink(mount.source, join(stage, ORIGIN));
+    await fs.mkdir(source);
+    await createMountPoints(stage, points);
+    commands.push(`(cd ${shellQuote(stage)} && ${isProgram ? COPY : OVERLAY})`);
   }
   const hasSubpath = planned.some((mount) => mount.kind === "bind" && mount.subpath);
   const lines = commands.map((command) => `${command} || exit 126`);
@@ -83,14 +104,7 @@ async function isDirectoryMount(mount: PlannedMount): Promise<boolean> {
   return stats?.isDirectory() ?? true;
 }
 
-/** Puts empty mount points in a layer under the bundle. Returns the command that mounts both. */
-async function layOutOverlay(
-  stage: string,
-  bundle: string,
-  points: readonly MountPoint[],
-): Promise<string> {
-  await fs.symlink(bundle, join(stage, "bundle"));
-  await fs.mkdir(join(stage, "source"));
+async function createMountPoints(stage: string, points: readonly MountPoint[]): Promise<void> {
   for (const { path, isDirectory } of points) {
     const point = join(stage, "points", path);
     await fs.mkdir(isDirectory ? point : dirname(point), { recursive: true });
@@ -100,6 +114,4 @@ async function layOutOverlay(
       await fs.chmod(above, 0o755);
     }
   }
-  const mount = `${OVERLAY_MOUNT} -o ro,userxattr,nodev,lowerdir=bundle:points overlay source`;
-  return `(cd ${shellQuote(stage)} && ${mount})`;
 }

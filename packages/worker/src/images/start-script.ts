@@ -89,13 +89,13 @@ export function buildContainerStartScript(plan: ContainerStartPlan): string {
     MTAB,
     ...(ids.length === 0 ? [] : [MAPPED]),
     ...ids.map(({ kind, id }) => `mapped ${kind} ${id} || exit 126`),
+    ...owners.map(({ path, owner }) => `chown ${owner} ${shellQuote(path)} || exit 126`),
     ...staging,
     ...(volumes.length === 0 ? [] : [FILL]),
     ...volumes.map(
       ({ source, target, root }) =>
         `fill ${[source, target, root].map(shellQuote).join(" ")} || exit 126`,
     ),
-    ...owners.map(({ path, owner }) => `chown ${owner} ${shellQuote(path)} || exit 126`),
     ...(isLogged ? [PIPES] : []),
     ...(programPidFile === undefined ? [] : [buildTerminalGuardScript(shellQuote(programPidFile))]),
     `echo $$ >${pidFile}`,

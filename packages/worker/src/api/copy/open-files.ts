@@ -23,7 +23,7 @@ import { containsPath } from "../../engine/mount-plan.ts";
 import { CONTAINER_DIRECTORY } from "../../engine/task-files.ts";
 import { findHostTool } from "../../engine/tool.ts";
 import { OVERLAY_MOUNT, orderOverlayLayers } from "../../images/lower-layers.ts";
-import { STAGED_DIRECTORY } from "../../images/staged-mounts.ts";
+import { getMountOrigin } from "../../images/staged-mounts.ts";
 import { HOST_TOOL_TIMEOUT_MS } from "../../limits.ts";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
 
@@ -135,9 +135,8 @@ async function listMounts(
   }
   for (const { destination, source, options } of decodeJson(configSchema, written)?.mounts ?? []) {
     if (/^\/(proc|sys|dev)(\/|$)/.test(destination)) continue;
-    // A staged source is empty here. The spec has the subpath, and an overlay links to its bundle.
-    const isStaged = containsPath(join(directory, STAGED_DIRECTORY), source);
-    const path = isStaged ? join(source, "../bundle") : source;
+    // A subpath has no origin, and so keeps its entry from the spec.
+    const path = getMountOrigin(directory, source);
     await add(destination, path, options.includes("ro") || options.includes("rro"));
   }
   return [...found.values()];
