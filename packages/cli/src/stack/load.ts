@@ -5,7 +5,7 @@
  */
 
 import { existsSync } from "node:fs";
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, relative, resolve } from "node:path";
 import type { ComposeVariables } from "@skein/common/compose/interpolate";
 import { finishComposeMerge, mergeComposeFiles } from "@skein/common/compose/merge";
 import { filterByProfiles, listProfiles } from "@skein/common/compose/profiles";
@@ -21,6 +21,7 @@ import {
 import { fail, ok, type Result } from "@skein/common/result";
 import { readStackBuilds, withBuiltImages } from "./builds.ts";
 import { ComposeLoader } from "./loader.ts";
+import { toPathKey } from "./project-paths/uses.ts";
 import type { StackEnvironment, StackFileContent } from "./resolve.ts";
 import { isHostImage, resolveStack } from "./resolve.ts";
 
@@ -52,6 +53,8 @@ export interface LoadedStack {
   readonly tree: YamlTree;
   readonly contents: readonly StackFileContent[];
   readonly around: StackEnvironment;
+  /** By absolute source: the key of each bind mount's path that is relative, such as `./data`. */
+  readonly pathKeys: ReadonlyMap<string, string>;
   /** Variables that were used, have no default and are not set. */
   readonly unset: readonly string[];
   /** Formats a finding, such as one from the cluster, with its file and line. */
@@ -110,6 +113,12 @@ export function loadComposeTree(options: StackLoadOptions): Result<LoadedStack, 
     name: own ?? basename(directory),
     ...resolved.value,
     around: { variables, directory },
+    pathKeys: new Map(
+      [...loader.relativeSources].map(([source, isInHome]) => {
+        const base = isInHome ? (process.env["HOME"] ?? "/") : directory;
+        return [source, toPathKey(`${isInHome ? "~" : "."}/${relative(base, source)}`)];
+      }),
+    ),
     unset: [...loader.unset],
     formatFinding: (finding) => loader.formatFinding(finding),
   });

@@ -8,7 +8,7 @@ import { type ComposeVariables, interpolateTree } from "@skein/common/compose/in
 import { mergeComposeFiles } from "@skein/common/compose/merge";
 import type { ComposeDiagnostic, YamlTree } from "@skein/common/compose/tree";
 import { isList, isMap, scalarText } from "@skein/common/compose/tree";
-import { resolveComposePaths } from "./paths.ts";
+import { listRelativeBinds, resolveComposePaths } from "./paths.ts";
 import { readTextFile } from "./read-text.ts";
 import { parseYamlFile } from "./read-yaml.ts";
 import type { YamlLineIndex } from "./yaml-lines.ts";
@@ -33,6 +33,8 @@ interface EnvSource {
 export class ComposeLoader {
   readonly errors: string[] = [];
   readonly unset = new Set<string>();
+  /** The sources of relative bind mounts. True if only `~` leads to one. */
+  readonly relativeSources = new Map<string, boolean>();
   /** In the order in which they were read. */
   readonly #lines = new Map<string, YamlLineIndex>();
 
@@ -136,6 +138,9 @@ export class ComposeLoader {
         continue;
       }
       for (const name of filled.value.unset) this.unset.add(name);
+      for (const { source, isInHome } of listRelativeBinds(filled.value.value, at.directory)) {
+        this.relativeSources.set(source, isInHome && this.relativeSources.get(source) !== false);
+      }
       merged = mergeComposeFiles(merged, resolveComposePaths(filled.value.value, at.directory));
     }
     return merged;

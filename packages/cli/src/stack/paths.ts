@@ -6,6 +6,7 @@ import { isList, isMap, mapAt, scalarText } from "@skein/common/compose/tree";
 import { isContainerImage } from "@skein/common/image/reference";
 import { getVolumeStorage } from "@skein/common/model/volume-options";
 import { isRemoteBuildContext } from "./builds.ts";
+import { listVolumeItems, readComposeMount } from "./project-paths/uses.ts";
 
 /** Resolves every path in `tree` that refers to this machine against `directory`. */
 export function resolveComposePaths(tree: YamlTree, directory: string): YamlTree {
@@ -24,6 +25,21 @@ export function resolveComposePaths(tree: YamlTree, directory: string): YamlTree
     );
   }
   return result;
+}
+
+/** The bind mounts whose source is not written as an absolute path, with that source resolved. */
+export function listRelativeBinds(
+  tree: YamlTree,
+  directory: string,
+): readonly { readonly source: string; readonly isInHome: boolean }[] {
+  return Object.values(mapAt(tree, "services"))
+    .flatMap(listVolumeItems)
+    .flatMap((item) => {
+      const written = scalarText(isMap(item) ? item["source"] : item) ?? "/";
+      const { isBind, source } = readComposeMount(mountPath(item, directory));
+      const isRelative = isBind && !written.startsWith("/");
+      return isRelative ? [{ source, isInHome: /^~(?:[/:]|$)/.test(written) }] : [];
+    });
 }
 
 function servicePaths(service: YamlTree, directory: string): YamlTree {

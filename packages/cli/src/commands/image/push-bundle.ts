@@ -5,6 +5,7 @@
 import { statSync } from "node:fs";
 import os from "node:os";
 import { basename, resolve } from "node:path";
+import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import { formatBundleReference } from "@skein/common/bundle/reference";
 import {
   listBundleDirectory,
@@ -23,6 +24,8 @@ import { CommandError, orFail, printNotice } from "../shared/target.ts";
 export interface BundlePushOptions {
   readonly name: string;
   readonly directory: string;
+  /** What to pack of the directory. By default, all that is not ignored. */
+  readonly entries?: readonly BundleEntry[];
   readonly quiet?: boolean;
   /** If false, the bundle is removed with the last service that uses it. */
   readonly isPersistent?: boolean;
@@ -43,7 +46,7 @@ export async function pushBundle(
   options: BundlePushOptions,
   what: string,
 ): Promise<PushedBundle> {
-  const { name, directory, quiet = false, isPersistent = false } = options;
+  const { name, directory, entries, quiet = false, isPersistent = false } = options;
   const root = resolve(directory);
   if (statSync(root, { throwIfNoEntry: false })?.isDirectory() !== true) {
     throw new CommandError(`Cannot ${what}: ${root} is not a directory`);
@@ -51,7 +54,7 @@ export async function pushBundle(
   const progress = createProgressLine(process.stderr, !quiet);
   try {
     progress.update(`Packing ${root}`);
-    const listing = orFail(await list(root), what);
+    const listing = entries ? { entries, leftOut: [] } : orFail(await list(root), what);
     const pack = (): AsyncIterable<Uint8Array> => packDirectory(root, listing.entries);
     const { digest, bytes } = await digestArchive(pack());
     for (const path of listing.leftOut)

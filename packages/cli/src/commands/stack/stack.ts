@@ -1,7 +1,8 @@
 /** `skein stack …` deploys, updates and rolls back the contents of a Compose file as a unit. */
-import type { StackResponse } from "@skein/common/api/skein-responses";
+import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { escapeDollars } from "@skein/common/compose/interpolate";
+import { ok } from "@skein/common/result";
 import { Option } from "commander";
 import { stringify } from "yaml";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
@@ -9,7 +10,7 @@ import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
 import { readStackBuilds, withBuiltImages } from "../../stack/builds.ts";
 import { diffLines } from "../../stack/diff.ts";
-import { type LoadedStack, loadStack } from "../../stack/load.ts";
+import { type LoadedStack, loadStack, type StackLoadOptions } from "../../stack/load.ts";
 import type { ResolvedStack } from "../../stack/resolve.ts";
 import { buildImage } from "../image/build-image.ts";
 import { REGISTRY_AUTH_OPTION } from "../image/resolve-image.ts";
@@ -27,6 +28,7 @@ import {
   printTable,
 } from "../shared/target.ts";
 import { type ListFlags, printTaskTable } from "../shared/tasks.ts";
+import { diffPathRecords, listUnsentPaths } from "./diff-paths.ts";
 import {
   addWaitFlags,
   fetchStackServices,
@@ -34,6 +36,12 @@ import {
   type ReportFlags,
   reportAndWait,
 } from "./report.ts";
+import {
+  deployWithPaths,
+  describeUploads,
+  prepareProjectPaths,
+  readRevisionPaths,
+} from "./send-paths.ts";
 import { RESOLVE_IMAGE_MODES, type ResolveImageMode, resolveStackImages } from "./stack-images.ts";
 
 type FileFlags = GlobalFlags & {
@@ -128,10 +136,11 @@ function addShow(stack: SkeinCommand): void {
     .subcommand("history <stack>", "List the revisions of a stack")
     .examples("skein stack history shop")
     .run(history);
-  stack
-    .subcommand("diff <stack> [from] [to]", "Compare two revisions, by default the last two")
+  addFileFlags(
+    stack.subcommand("diff <stack> [from] [to]", "Compare two revisions, by default the last two"),
+  )
     .examples("skein stack diff shop", "skein stack diff shop 3 5")
-    .run((name: string, from: string | undefined, to: string | undefined, flags: GlobalFlags) =>
+    .run((name: string, from: string | undefined, to: string | undefined, flags: FileFlags) =>
       diff(name, [from, to], flags),
     );
 }
@@ -168,19 +177,22 @@ function addRollbackAndRemove(stack: SkeinCommand): void {
     });
 }
 
-function load(flags: FileFlags, what: string): LoadedStack {
+function toLoadOptions(flags: FileFlags): StackLoadOptions {
   const environment = new Map(
     Object.entries(process.env).flatMap(([name, value]) =>
       value === undefined ? [] : [[name, value] as const],
     ),
   );
-  const options = {
+  return {
     files: flags.composeFile ?? [],
     envFiles: flags.envFile ?? [],
     profiles: flags.profile,
     environment,
   };
-  const loaded = loadStack(options);
+}
+
+function load(flags: FileFlags, what: string): LoadedStack {
+  const loaded = loadStack(toLoadOptions(flags));
   if (!loaded.ok) throw new CommandError(`Cannot ${what}:${lines(loaded.error)}`);
   for (const name of loaded.value.unset)
     printNotice(`variable ${name} is not set, using an empty string`);
@@ -193,11 +205,14 @@ function lines(all: readonly string[]): string {
 }
 
 async function deploy(given: string | undefined, flags: DeployFlags): Promise<void> {
-  const stack = load(flags, `deploy stack ${given ?? ""}`.trim());
-  const name = given ?? stack.name;
+  const loaded = load(flags, `deploy stack ${given ?? ""}`.trim());
+  const name = given ?? loaded.name;
   const what = `deploy stack ${name}`;
   const api = await connectApi(flags, what);
-  const built = await buildStackImages(api, { ...stack, name }, flags);
+  const session = { api, flags, what };
+  const prepared = await prepareProjectPaths(session, { ...loaded, name });
+  const paths = typeof prepared === "string" ? undefined : prepared;
+  const built = await buildStackImages(api, paths?.stack ?? { ...loaded, name }, flags);
   const mode = flags.resolveImage ?? "always";
   const { tree, headers } = await resolveStackImages(api, { name, tree: built.tree }, mode, what);
   const body = {
@@ -205,16 +220,20 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
     Configs: encodeContents(built, "configs"),
     Secrets: encodeContents(built, "secrets"),
     ...(flags.note === undefined ? {} : { Note: flags.note }),
+    ...(paths && { Paths: describeUploads(paths) }),
   };
-  const query = flags.plan === true ? { "dry-run": "1" } : {};
-  const result = await tryCallRoute(api, "POST /skein/v1/stacks/{id}", {
-    id: name,
-    query,
-    headers,
-    body,
-  });
-  if (!result.ok) throw toCommandError(withLineNumbers(result.error, stack), what);
-  const response = result.value;
+  const send = async (isDry: boolean): Promise<DeployedStack> => {
+    const query = {
+      ...(isDry && { "dry-run": "1" }),
+      ...(prepared !== "unsupported" && { paths: "1" }),
+    };
+    const options = { id: name, query, headers, body };
+    const result = await tryCallRoute(api, "POST /skein/v1/stacks/{id}", options);
+    if (result.ok) return result.value;
+    throw toCommandError(withLineNumbers(result.error, loaded), what);
+  };
+  const isPlan = flags.plan === true;
+  const response = await (paths ? deployWithPaths(session, paths, { send, isPlan }) : send(isPlan));
   for (const row of response.Ignored) {
     printNotice(`${row.Path} has no effect: ${row.Reason}`);
   }
@@ -285,9 +304,10 @@ async function history(name: string, flags: GlobalFlags): Promise<void> {
 async function diff(
   name: string,
   [from, to]: readonly [string | undefined, string | undefined],
-  flags: GlobalFlags,
+  flags: FileFlags,
 ): Promise<void> {
   const revisions = await fetchRevisions(name, flags);
+  await warnOfUnsentPaths(revisions.at(-1), flags);
   const find = (wanted: string | undefined, fallback: number): Revision => {
     const found =
       wanted === undefined
@@ -306,12 +326,24 @@ async function diff(
   const changed = [
     ...diffLines(stringify(older.Compose), stringify(newer.Compose)),
     ...listChangedFiles(older, newer),
+    ...diffPathRecords(readRevisionPaths(older), readRevisionPaths(newer)),
   ];
   if (flags.json === true) return printJson({ From: older, To: newer, Lines: changed });
   for (const line of changed) {
     if (line.startsWith("+")) print(colours.green(line));
     else print(line.startsWith("-") ? colours.red(line) : line);
   }
+}
+
+/** The command works in any directory, so a project that was not named may fail to load. */
+async function warnOfUnsentPaths(revision: Revision | undefined, flags: FileFlags): Promise<void> {
+  const record = revision && readRevisionPaths(revision);
+  if (record === undefined || record.size === 0) return;
+  const project = flags.composeFile
+    ? ok(load(flags, "load the Compose file"))
+    : loadStack(toLoadOptions(flags));
+  if (!project.ok) return;
+  for (const warning of await listUnsentPaths(project.value, record)) printNotice(warning);
 }
 
 /** A revision does not hold the contents of its files, but other contents have another name. */

@@ -1,0 +1,184 @@
+/**
+ * Works out what must be sent for each path, and refuses what cannot be.
+ *
+ * Invariants:
+ *   P5. No byte of a key file is in a config, a bundle or a digest.
+ *   P6. What is stored elsewhere is empty in the directory around it, and mounted at its place.
+ */
+import { createHash } from "node:crypto";
+import { posix } from "node:path";
+import { BundleArchiveValidator, type BundleEntry } from "@skein/common/bundle/archive-rules";
+import { fail, ok, type Result } from "@skein/common/result";
+import { CONFIG_BYTES_MAX } from "../../limits.ts";
+import { formatSize } from "../../output/text.ts";
+import { type DecidedPath, type PathFacts, suggestKind } from "./decide.ts";
+import { countBytes } from "./guess.ts";
+import {
+  PATH_BUNDLE_BYTES_MAX,
+  PATH_ENTRIES_MAX,
+  PATH_KEY_FILES_MAX,
+  PATH_SECRET_BYTES_MAX,
+  PATH_VOLUME_BYTES_MAX,
+} from "./limits.ts";
+import type { PathEntry, PathScan } from "./scan.ts";
+import { findSubpath } from "./uses.ts";
+
+export interface PlannedPath extends DecidedPath {
+  /** The paths in this directory that are stored elsewhere (P6). */
+  readonly inner: readonly DecidedPath[];
+  /** Empty for a bind mount and a missing path. */
+  readonly entries: readonly PathEntry[];
+  /** Undefined if there is nothing to send, for a secret, and with a `problem`. */
+  readonly digest: string | undefined;
+  /** Why the files cannot be sent, with the remedy. */
+  readonly problem: string | undefined;
+}
+
+export function planPathContents(
+  path: DecidedPath,
+  all: readonly DecidedPath[],
+  facts: Pick<PathFacts, "scan" | "uid">,
+): PlannedPath {
+  const { kind } = path.place;
+  const inner = listInnerPaths(path, all);
+  const nothing = { ...path, inner, entries: [], digest: undefined, problem: undefined };
+  if (kind === "bind") return nothing;
+  const emptied = inner.flatMap(({ source }) => findSubpath(path.source, source) ?? []);
+  const scan = facts.scan(path.source, { emptied, isBundle: kind !== "volume" });
+  const { entries } = scan;
+  const problem = kind === "volume" ? checkData(path, scan) : checkCode(path, scan);
+  if (problem !== undefined) return { ...nothing, problem };
+  const isSent = kind === "volume" ? hasData(entries, facts.uid) : kind !== "secret";
+  return { ...nothing, entries, digest: isSent ? digestEntries(path, entries) : undefined };
+}
+
+function listInnerPaths(path: DecidedPath, all: readonly DecidedPath[]): readonly DecidedPath[] {
+  const isBelow = (outer: DecidedPath, { source }: DecidedPath): boolean =>
+    findSubpath(outer.source, source) !== undefined;
+  const isShownBy = ({ place }: DecidedPath, other: DecidedPath): boolean =>
+    place.kind === other.place.kind && (place.kind === "bind" || place.name === other.place.name);
+  const holders = all.filter(({ place }) => place.kind === "volume" || place.kind === "bind");
+  return holders.filter((other) => {
+    const outer = [path, ...holders.filter((each) => isBelow(path, each))].findLast((each) =>
+      isBelow(each, other),
+    );
+    return outer !== undefined && isBelow(path, other) && !isShownBy(outer, other);
+  });
+}
+
+/** An empty directory counts only if someone has set its owner or mode for the program. */
+function hasData([root, other]: readonly PathEntry[], uid: number | undefined): boolean {
+  if (root === undefined) return false;
+  if (root.kind !== "directory" || other !== undefined) return true;
+  return root.uid !== uid || (root.mode & 0o002) !== 0;
+}
+
+/** Leaves out owners and modes, which differ between checkouts. */
+function digestEntries({ place }: DecidedPath, entries: readonly PathEntry[]): string {
+  const hash = createHash("sha256");
+  for (const entry of entries) {
+    const isSecret = entry.isKey && place.kind !== "volume";
+    const fields = [entry.path, entry.kind, isExecutableFile(entry), isSecret ? "" : entry.detail];
+    hash.update(JSON.stringify(fields));
+  }
+  return hash.digest("hex").slice(0, 16);
+}
+
+export function isExecutableFile({ kind, mode }: PathEntry): boolean {
+  return kind === "file" && (mode & 0o100) !== 0;
+}
+
+function nameEntry({ key }: DecidedPath, { path }: PathEntry): string {
+  return path === "" ? key : `${key}/${path}`;
+}
+
+function checkData(path: DecidedPath, scan: PathScan): string | undefined {
+  if (!scan.isTruncated) return checkEntries(path, scan);
+  const size = `${formatSize(PATH_VOLUME_BYTES_MAX)} or ${PATH_ENTRIES_MAX} files`;
+  return `${path.key} has more than ${size}, the most that fills a volume\n${suggestCopy(path)}`;
+}
+
+function suggestCopy({ source }: DecidedPath): string {
+  return `Copy it to ${source} on a node, where it then stays a bind mount.`;
+}
+
+function checkEntries(path: DecidedPath, { entries }: PathScan): string | undefined {
+  const entry = entries.find(({ kind }) => kind === "special" || kind === "unreadable");
+  if (entry === undefined) return undefined;
+  const name = nameEntry(path, entry);
+  if (entry.kind === "unreadable") {
+    return `${name} cannot be read (${entry.detail})\nDeploy as a user who can read it.`;
+  }
+  const remedy =
+    entry.path === ""
+      ? "Use its absolute path on the nodes."
+      : "Stop the program that uses the directory, and remove that file if it remains.";
+  return `${name} is a socket, pipe or device, which cannot be sent\n${remedy}`;
+}
+
+function checkCode(path: DecidedPath, scan: PathScan): string | undefined {
+  const { key, place } = path;
+  const [root] = scan.entries;
+  const instead = (kind: DecidedPath["place"]["kind"]): string =>
+    `To send it as a ${kind}, ${suggestKind(path, kind)}.`;
+  if (root === undefined) {
+    return `${key} is sent as a ${place.kind}, and does not exist\nCreate it, or remove the mount.`;
+  }
+  const unreadable = checkEntries(path, scan);
+  if (unreadable !== undefined) return unreadable;
+  if (root.kind === "directory" && place.kind !== "bundle") {
+    return `${key} is a directory, and cannot be a ${place.kind}\n${instead("bundle")}`;
+  }
+  if (root.isKey && place.kind !== "secret") {
+    return `${key} is a key file, and a ${place.kind} is not encrypted\n${instead("secret")}`;
+  }
+  const bytesMax = { config: CONFIG_BYTES_MAX, secret: PATH_SECRET_BYTES_MAX }[String(place.kind)];
+  if (scan.isTruncated || countBytes(scan.entries) > (bytesMax ?? PATH_BUNDLE_BYTES_MAX)) {
+    const size = formatSize(bytesMax ?? PATH_BUNDLE_BYTES_MAX);
+    const other = place.kind === "config" ? "bundle" : "volume";
+    return `${key} is too large for a ${place.kind}, which holds ${size}\n${instead(other)}`;
+  }
+  const invalid = root.kind === "directory" ? checkBundle(path, scan.entries) : undefined;
+  if (invalid === undefined) return undefined;
+  return `${invalid}\nList what is not needed in ${key}/.skeinignore. ${instead("volume")}`;
+}
+
+function checkBundle(path: DecidedPath, entries: readonly PathEntry[]): string | undefined {
+  const keys = entries.filter(isSecretEntry);
+  if (keys.length > PATH_KEY_FILES_MAX) {
+    return `${path.key} has more than ${PATH_KEY_FILES_MAX} key files`;
+  }
+  const large = keys.find(({ bytes }) => bytes > PATH_SECRET_BYTES_MAX);
+  if (large !== undefined) return `${nameEntry(path, large)} is a key file too large for a secret`;
+  const checked = validateBundle(toBundleEntries(entries, ""));
+  return checked.ok ? undefined : `${path.key}: ${checked.error}`;
+}
+
+function validateBundle(entries: readonly BundleEntry[]): Result<undefined, string> {
+  const rules = new BundleArchiveValidator();
+  for (const entry of entries) {
+    const invalid = rules.add(entry);
+    if (invalid !== undefined) return fail(invalid);
+  }
+  const invalid = rules.end();
+  return invalid === undefined ? ok(undefined) : fail(invalid);
+}
+
+/** An empty file has nothing to hide, and a secret cannot be empty. */
+export function isSecretEntry({ isKey, bytes }: PathEntry): boolean {
+  return isKey && bytes > 0;
+}
+
+/** Key files are empty (P5). A single file is the only entry of its bundle, named `fileName`. */
+export function toBundleEntries(
+  entries: readonly PathEntry[],
+  fileName: string,
+): readonly BundleEntry[] {
+  return entries.flatMap((entry): readonly BundleEntry[] => {
+    const { kind, path, detail, isKey, bytes } = entry;
+    if (kind === "directory") return path === "" ? [] : [{ kind, path }];
+    if (kind === "link") return [{ kind, path, target: detail }];
+    const file = { bytes: isKey ? 0 : bytes, isExecutable: isExecutableFile(entry) };
+    return [{ kind: "file", path: path || posix.basename(fileName), ...file }];
+  });
+}

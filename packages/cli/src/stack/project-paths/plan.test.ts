@@ -1,0 +1,295 @@
+import { execFileSync } from "node:child_process";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { readPathRecord } from "@skein/common/compose/path-record";
+import { readComposeStack } from "@skein/common/compose/stack";
+import { mapAt, type YamlMap } from "@skein/common/compose/tree";
+import { packDirectory } from "@skein/common/system/bundle/pack";
+import { expect } from "chai";
+import { loadStack } from "../load.ts";
+import { toBundleEntries } from "./contents.ts";
+import { derivePathName, type PathFacts } from "./decide.ts";
+import { planProjectPaths, reportPaths } from "./plan.ts";
+import { needsBundle, rewriteComposePaths } from "./rewrite.ts";
+import { createPathScanner } from "./scan.ts";
+import { listProjectPaths } from "./uses.ts";
+import { packVolumePaths } from "./volume-archive.ts";
+
+const PEM = `-----BEGIN PRIVATE KEY-----\n${"A".repeat(64)}\n`;
+const IMAGE = `bundle:b@sha256:${"0".repeat(64)}`;
+const volumeOf = (key: string): string => `app_${derivePathName("app", key)}`;
+
+let root = "";
+const scratch: string[] = [];
+
+/** Starts another checkout. */
+function checkOut(files: Readonly<Record<string, string>> = {}): void {
+  root = fs.mkdtempSync(join(tmpdir(), "skein-paths-"));
+  scratch.push(root);
+  write(files);
+}
+
+function write(files: Readonly<Record<string, string>>): void {
+  for (const [name, text] of Object.entries(files)) {
+    fs.mkdirSync(dirname(join(root, name)), { recursive: true });
+    fs.writeFileSync(join(root, name), text, { mode: 0o644 });
+  }
+}
+
+function node(Hostname: string, found: readonly string[] = [], error?: string) {
+  const Found = found.map((path) => join(root, path));
+  return { ID: Hostname, Hostname, Found, ...(error && { Error: error }) };
+}
+
+function labelled(volumes: readonly string[], kinds: string): YamlMap {
+  return { volumes, deploy: { labels: { "skein.paths": kinds } } };
+}
+
+type Services = Readonly<Record<string, readonly string[] | YamlMap>>;
+
+/** Throws the reasons of a refusal. `after` has the facts for the next deployment. */
+async function deploy(given: Services, known: Partial<PathFacts> = {}, more: YamlMap = {}) {
+  const services = Object.entries(given).map(([key, body]) => [
+    key,
+    { image: "box", ...(Array.isArray(body) ? { volumes: body } : body) },
+  ]);
+  write({ "compose.yml": JSON.stringify({ ...more, services: Object.fromEntries(services) }) });
+  const files = [join(root, "compose.yml")];
+  const loaded = loadStack({ files, envFiles: [], profiles: [], environment: new Map() });
+  if (!loaded.ok) throw new Error(loaded.error.join("\n"));
+  const found = listProjectPaths(loaded.value.tree, loaded.value.pathKeys);
+  if (!found.ok) throw new Error(found.error.map(({ reason }) => reason).join("\n"));
+  const sources = found.value.map(({ source }) => source);
+  const facts: PathFacts = {
+    ...{ stack: "app", stored: new Map(), binds: [], volumes: new Set(), isLocal: false },
+    ...{ nodes: [node("n1"), node("n2")], hostname: "laptop", uid: process.getuid?.() },
+    scan: await createPathScanner(sources, loaded.value.tree),
+    ...known,
+  };
+  const planned = planProjectPaths(found.value, facts);
+  if (!planned.ok) throw new Error(planned.error.map(({ reason }) => reason).join("\n"));
+  const plan = planned.value;
+  const bundles = new Map(plan.paths.filter(needsBundle).map(({ key }) => [key, { image: IMAGE }]));
+  const tree = rewriteComposePaths(loaded.value.tree, { ...plan, bundles, facts });
+  expect(readComposeStack(tree)).not.to.have.property("error");
+  const filled = new Map([...plan.fills.keys()].map((name) => [name, ["n1"]]));
+  const volumes = new Set([...facts.volumes, ...Object.keys(mapAt(tree, "volumes"))]);
+  return {
+    plan,
+    tree,
+    service: (key: string) => mapAt(mapAt(tree, "services"), key),
+    kinds: Object.fromEntries(plan.paths.map(({ key, place }) => [key, place.kind])),
+    warnings: reportPaths(plan, facts, filled).flatMap(({ Warnings }) => Warnings),
+    after: { stored: new Map([...facts.stored, ...readPathRecord(tree)]), volumes },
+  };
+}
+
+function refusal(attempt: Promise<unknown>): Promise<string> {
+  return attempt.then(() => "accepted", String);
+}
+
+function inVolume(key: string, target: string, subpath?: string) {
+  const volume = { nocopy: true, ...(subpath && { subpath }) };
+  return { type: "volume", source: volumeOf(key), target, volume };
+}
+
+describe("paths beside a Compose file", () => {
+  beforeEach(() => checkOut());
+  afterEach(() => {
+    for (const path of scratch.splice(0)) fs.rmSync(path, { recursive: true });
+  });
+
+  it("give the same tree in another checkout, also one without the data", async () => {
+    const code = { "a.conf": "a", ".env": "A=1", "www/index.html": "hi" };
+    const web = ["./a.conf:/a.conf", "./.env:/.env", "./www:/www:ro", "./data:/data", "/srv:/srv"];
+    write({ ...code, "data/table": "1", "db.sqlite": "1" });
+    const first = await deploy({ web, db: ["./db.sqlite:/db.sqlite"] });
+    expect(Object.values(first.kinds).join()).to.equal("secret,config,volume,volume,bundle");
+    expect(first.service("web")["volumes"]).to.include("/srv:/srv");
+    checkOut(code);
+    const second = await deploy({ web, db: ["./db.sqlite:/db.sqlite"] }, first.after);
+    expect(JSON.stringify(second.tree)).to.equal(JSON.stringify(first.tree));
+    expect([second.plan.fills.size, second.warnings]).to.deep.equal([0, []]);
+    const { volumes } = first.after;
+    const again = await deploy({ db: ["./db.sqlite:/db.sqlite"] }, { volumes });
+    expect(again.service("db")).to.deep.equal(first.service("db"));
+  });
+
+  it("fill a volume once, and then warn of local changes", async () => {
+    write({ "data/table": "1" });
+    const first = await deploy({ db: ["./data:/data"] });
+    expect([...first.plan.fills.keys()]).to.deep.equal([volumeOf("./data")]);
+    expect((await deploy({ db: ["./data:/data"] }, first.after)).warnings).to.deep.equal([]);
+    write({ "data/table": "2" });
+    const second = await deploy({ db: ["./data:/data"] }, first.after);
+    expect([second.plan.fills.size, second.tree]).to.deep.equal([0, first.tree]);
+    expect(second.warnings.join()).to.include("./data has local changes that were not sent");
+  });
+
+  it("keep their kinds until a label changes them", async () => {
+    const first = await deploy({ web: ["./www:/www:ro"] });
+    write({ "www/index.html": "hi" });
+    const nodes = [node("n1", ["www"])];
+    const second = await deploy({ web: ["./www:/www:ro"] }, { ...first.after, nodes });
+    expect(second.kinds).to.deep.equal({ "./www": "volume" });
+    expect(second.warnings.join()).to.include("skein.paths=./www=bundle");
+    const third = await deploy({ web: labelled(["./www:/www:ro"], "./www=bundle") }, second.after);
+    expect(third.warnings.join()).to.include(`was a volume ${volumeOf("./www")}`);
+    expect((await deploy({ web: ["./www:/www"] }, third.after)).kinds["./www"]).to.equal("bundle");
+    const back = await deploy({ web: labelled(["./www:/www"], "volume") }, third.after);
+    expect(back.service("web")["volumes"]).to.deep.equal([inVolume("./www", "/www")]);
+    expect(back.plan.fills.size).to.equal(0);
+  });
+
+  it("refuse labels that name no path or disagree", async () => {
+    expect(await refusal(deploy({ a: labelled(["./a:/a"], "./b=bind") }))).to.include("mounts ./a");
+    const both = { a: labelled(["./a:/a"], "bind"), b: labelled(["./a:/a"], "volume") };
+    expect(await refusal(deploy(both))).to.include("bind in another service");
+  });
+
+  it("share one volume if they are nested, also after the outer one has left", async () => {
+    write({ "data/app.conf": "a" });
+    const b = ["./data/sub/:/sub", "./data/app.conf:/app.conf:ro"];
+    const first = await deploy({ a: ["./data:/data"], b });
+    const conf = { ...inVolume("./data", "/app.conf", "app.conf"), read_only: true };
+    const mounts = [inVolume("./data", "/sub", "sub"), conf];
+    expect(first.service("b")["volumes"]).to.deep.equal(mounts);
+    const { volumes } = first.after;
+    expect((await deploy({ b }, { volumes })).service("b")["volumes"]).to.deep.equal(mounts);
+  });
+
+  it("mount an earlier volume at its place in a directory around it", async () => {
+    const first = await deploy({ db: ["./data/db:/db"] });
+    const second = await deploy({ db: ["./data:/all"] }, first.after);
+    const mounts = [inVolume("./data", "/all"), inVolume("./data/db", "/all/db")];
+    expect(second.service("db")["volumes"]).to.deep.equal(mounts);
+    expect((await deploy({ db: ["./data:/all"] }, second.after)).tree).to.deep.equal(second.tree);
+  });
+
+  it("keep keys and data out of a bundle, and mount them at their places", async () => {
+    const keys = { "app/.env": "A=hidden", "app/tls/server": PEM, "app/pw": "hidden" };
+    write({ ...keys, "app/run.sh": "echo", "app/files/photo": "hidden" });
+    fs.chmodSync(join(root, "app/tls/server"), 0o600);
+    const services = { web: ["./app:/app:ro"], db: ["./app/files:/files"] };
+    const more = { secrets: { pw: { file: "./app/pw" } } };
+    const { plan, tree, service } = await deploy(services, {}, more);
+    const entries = toBundleEntries(plan.paths[0]?.entries ?? [], "");
+    const archive = String(await buffer(packDirectory(join(root, "app"), entries)));
+    expect(archive)
+      .to.include("echo")
+      .and.not.to.match(/hidden|PRIVATE/);
+    const secrets = service("web")["secrets"] as readonly YamlMap[];
+    expect(secrets.map(({ target, mode }) => `${target} ${mode}`)).to.deep.equal([
+      ...["/app/.env 0444", "/app/pw 0444", "/app/tls/server 0400"],
+    ]);
+    const files = { ...inVolume("./app/files", "/app/files"), read_only: true };
+    expect(service("web")["volumes"]).to.deep.include(files);
+    write({ "app/.env": "A=another", "app/pw": "another" });
+    expect((await deploy(services, {}, more)).tree).to.deep.equal(tree);
+  });
+
+  it("record nothing that depends on the contents of a key file in a volume", async () => {
+    const record = async (text: string) => {
+      write({ "data/.env": text });
+      fs.utimesSync(join(root, "data/.env"), 1, 1);
+      return (await deploy({ db: ["./data:/data"] })).plan.record;
+    };
+    expect(await record("A=1")).to.deep.equal(await record("A=2"));
+  });
+
+  it("refuse a config that has become a key, or is gone", async () => {
+    write({ "a.conf": "a" });
+    const services = { web: ["./a.conf:/a.conf"] };
+    const { after } = await deploy(services);
+    write({ "a.conf": PEM });
+    expect(await refusal(deploy(services, after))).to.include("skein.paths=./a.conf=secret");
+    checkOut();
+    expect(await refusal(deploy(services, after))).to.include("does not exist");
+  });
+
+  it("keep a script executable, and send an empty file as a bundle", async () => {
+    write({ "init.sh": "echo", "empty.conf": "" });
+    fs.chmodSync(join(root, "init.sh"), 0o700);
+    const web = (await deploy({ web: ["./init.sh:/i.sh", "./empty.conf:/e:ro"] })).service("web");
+    expect(web).to.have.nested.property("configs[0].mode", "0555");
+    expect(web["volumes"]).to.deep.equal([{ type: "image", source: IMAGE, target: "/e" }]);
+  });
+
+  it("refuse what cannot be sent, unless its volume exists", async () => {
+    write({ "www/a": "a", "data/a": "a" });
+    const { after } = await deploy({ db: ["./data:/data"] });
+    fs.symlinkSync("../data", join(root, "www/out"));
+    expect(await refusal(deploy({ web: ["./www:/www:ro"] }))).to.include("points outside");
+    execFileSync("mkfifo", [join(root, "data/pipe")]);
+    expect(await refusal(deploy({ db: ["./data:/data"] }))).to.include("./data/pipe is a socket");
+    const { warnings } = await deploy({ db: ["./data:/data"] }, after);
+    expect(warnings.join()).to.include("was not compared");
+    checkOut({ "data/big": "" });
+    fs.truncateSync(join(root, "data/big"), 3 * 2 ** 30);
+    expect(await refusal(deploy({ db: ["./data:/data"] }))).to.include("Copy it to");
+  });
+
+  it("stay bind mounts on this machine, for host programs and in an existing stack", async () => {
+    const volumes = ["./a,b:/a", "./c:/c:ro"];
+    const binds = [
+      { service: "db", source: join(root, "a,b"), target: "/elsewhere" },
+      { service: "db", source: "/old/checkout/c", target: "/c" },
+    ];
+    const host = { image: "host", command: "true", volumes };
+    const existing = await deploy({ db: volumes }, { binds });
+    const others = [await deploy({ db: volumes }, { isLocal: true }), await deploy({ db: host })];
+    for (const { kinds, service } of [existing, ...others]) {
+      expect(Object.values(kinds)).to.deep.equal(["bind", "bind"]);
+      const labels = { "skein.placement.binds": join(root, "a%2Cb") };
+      expect(service("db")["deploy"]).to.deep.equal({ labels });
+    }
+    expect(existing.service("db")["volumes"]).to.include("/old/checkout/c:/c:ro");
+    checkOut();
+    expect((await deploy({ db: volumes }, existing.after)).tree).to.deep.equal(existing.tree);
+  });
+
+  it("tie the readers of a bind mount and the users of its parts to the same source", async () => {
+    const services = { a: ["./data:/data:ro"], b: ["./data/b:/b"], c: ["./data/c:/c:ro"] };
+    const { service } = await deploy(services, { isLocal: true });
+    const labels = { "skein.placement.binds": join(root, "data") };
+    for (const key of ["a", "b", "c"]) expect(service(key)["deploy"]).to.deep.equal({ labels });
+  });
+
+  it("stay bind mounts on the nodes that have them", async () => {
+    write({ "a.conf": "a" });
+    const nodes = [node("n1", ["data", "a.conf"]), node("n2"), node("n3", [], "it is down")];
+    const services = { db: ["./data:/data"], web: ["./a.conf:/a.conf:ro"] };
+    const { kinds, service } = await deploy(services, { nodes });
+    expect(Object.values(kinds)).to.deep.equal(["bind", "bind"]);
+    const placement = { constraints: ["node.id not in (n2)"] };
+    expect(service("web")["deploy"]).to.deep.equal({ placement });
+    const onNode = await deploy(services, { nodes, hostname: "n1" });
+    expect(onNode.kinds).to.deep.equal({ "./a.conf": "config", "./data": "bind" });
+  });
+
+  it("get no new volume while a node cannot be asked", async () => {
+    const nodes = [node("n1"), node("n2", [], "it is down")];
+    expect(await refusal(deploy({ db: ["./data:/d"] }, { nodes }))).to.include("n2 may have data");
+    const { after } = await deploy({ db: labelled(["./data:/d"], "./data=volume") }, { nodes });
+    const later = await deploy({ db: ["./data:/d"] }, { ...after, nodes });
+    expect(later.kinds).to.deep.equal({ "./data": "volume" });
+  });
+
+  it("are packed with their modes, links and missing directories", async () => {
+    const long = "n".repeat(150);
+    write({ [`data/${long}`]: "text", "data/empty": "" });
+    fs.chmodSync(join(root, "data"), 0o700);
+    fs.symlinkSync("/run/db.sock", join(root, "data/link"));
+    const { plan } = await deploy({ a: ["./data:/data"], b: ["./data/new/sub:/sub"] });
+    const input = await buffer(packVolumePaths(plan.fills.get(volumeOf("./data")) ?? [], {}));
+    execFileSync("tar", ["-C", root, "-xpf", "-"], { input });
+    const at = (path: string): string => join(root, "_data", path);
+    expect(fs.statSync(at("")).mode & 0o777).to.equal(0o700);
+    expect(fs.readdirSync(at(""))).to.have.members([long, "empty", "link", "new"]);
+    expect(fs.readFileSync(at(long), "utf8")).to.equal("text");
+    expect(fs.readlinkSync(at("link"))).to.equal("/run/db.sock");
+    expect(fs.statSync(at("new/sub")).isDirectory()).to.equal(true);
+  });
+});

@@ -1,0 +1,166 @@
+/**
+ * Plans the paths beside a Compose file, and says what each became (docs/internals/stacks.md).
+ *
+ * Invariant P7: a volume is offered its files only before its first deployment, or while the
+ * cluster has no copy of it. The node refuses them if it has one.
+ */
+import type { PathKind, PathRecord, StoredPath } from "@skein/common/compose/path-record";
+import { fail, ok, type Result } from "@skein/common/result";
+import { plural } from "../../output/text.ts";
+import { isSecretEntry, type PlannedPath, planPathContents } from "./contents.ts";
+import { decidePaths, listHolders, type PathError, type PathFacts, suggestKind } from "./decide.ts";
+import { guessPathKind } from "./guess.ts";
+import { listLackingNodes } from "./rewrite.ts";
+import { isWritablePath, type ProjectPath } from "./uses.ts";
+
+export interface PathPlan {
+  readonly paths: readonly PlannedPath[];
+  readonly record: PathRecord;
+  /** The volumes that need their first files, each with its paths. */
+  readonly fills: ReadonlyMap<string, readonly PlannedPath[]>;
+}
+
+export function planProjectPaths(
+  found: readonly ProjectPath[],
+  facts: PathFacts,
+): Result<PathPlan, readonly PathError[]> {
+  const decided = decidePaths(found, facts);
+  if (!decided.ok) return decided;
+  const paths = decided.value.map((path) => planPathContents(path, decided.value, facts));
+  const errors = paths.flatMap((path) => {
+    const isFilled = path.place.kind === "volume" && facts.volumes.has(path.place.name);
+    return path.problem === undefined || isFilled ? [] : [{ path, reason: path.problem }];
+  });
+  if (errors.length > 0) return fail(errors);
+  const record = new Map(paths.map((path) => [path.key, toStoredPath(path, facts)]));
+  return ok({ paths, record, fills: listFills(paths, facts) });
+}
+
+/** A volume's digest stays that of the files that filled it. */
+function toStoredPath(path: PlannedPath, facts: PathFacts): StoredPath {
+  const { digest } = findFilledRecord(path, facts) ?? path;
+  return { ...path.place, ...(digest !== undefined && { digest }) };
+}
+
+function findFilledRecord({ key, place }: PlannedPath, facts: PathFacts): StoredPath | undefined {
+  const stored = facts.stored.get(key);
+  const isSame = stored?.kind === "volume" && place.kind === "volume" && stored.name === place.name;
+  return isSame && facts.volumes.has(place.name) ? stored : undefined;
+}
+
+/** P7. An interrupted first deployment may have filled only some of a global service's copies. */
+function listFills(paths: readonly PlannedPath[], facts: PathFacts): PathPlan["fills"] {
+  const volumes = paths.filter(({ place }) => place.kind === "volume");
+  const deployed = new Set([...facts.stored.values()].map(({ name }) => name));
+  const names = [...new Set(volumes.map(({ place }) => place.name))].filter(
+    (name) => !deployed.has(name) || !facts.volumes.has(name),
+  );
+  return new Map(
+    names.flatMap((name) => {
+      const parts = volumes.filter(({ place }) => place.name === name);
+      const hasFiles = parts.some(({ digest }) => digest !== undefined);
+      const isWhole = parts.every(({ problem }) => problem === undefined);
+      return hasFiles && isWhole ? [[name, parts] as const] : [];
+    }),
+  );
+}
+
+export interface PathReport {
+  readonly Path: string;
+  readonly Kind: PathKind;
+  readonly Name: string;
+  readonly Description: string;
+  readonly Warnings: readonly string[];
+}
+
+/** `filled` has the nodes that this deployment fills, by volume. */
+export function reportPaths(
+  plan: PathPlan,
+  facts: PathFacts,
+  filled: ReadonlyMap<string, readonly string[]>,
+): readonly PathReport[] {
+  return plan.paths.map((path) => {
+    const { kind, name } = path.place;
+    const nodes = filled.get(name) ?? [];
+    const stored = plan.record.get(path.key) ?? path.place;
+    const details =
+      kind === "volume" ? describeVolume(path, nodes, facts) : describeOther(path, facts);
+    const warnings = [
+      ...warnOfNewKind(path, facts),
+      ...(kind === "volume" && nodes.length === 0 ? warnOfUnsentData(path, facts) : []),
+      ...(kind === "bind" ? warnOfBind(path, facts) : []),
+    ];
+    const Description = [describeStoredPath(stored), ...details].join(", ");
+    const Name = toClusterName(stored, facts.stack);
+    return { Path: path.key, Kind: kind, Name, Description, Warnings: warnings };
+  });
+}
+
+function toClusterName({ kind, name }: StoredPath, stack: string): string {
+  return kind === "config" || kind === "secret" ? `${stack}_${name}` : name;
+}
+
+/** Other contents of a config or secret get a numbered name, so this omits the name. */
+export function describeStoredPath({ kind, name, subpath }: StoredPath): string {
+  if (kind === "bind") return `bind mount of ${name}`;
+  if (kind === "config" || kind === "secret") return kind;
+  return `${subpath === undefined ? "" : `${subpath} in `}${kind} ${name}`;
+}
+
+function describeVolume(path: PlannedPath, nodes: readonly string[], facts: PathFacts): string[] {
+  if (nodes.length > 1) return [`filled as separate copies on ${nodes.join(" and ")}`];
+  if (nodes.length === 1) return [`filled on ${nodes.join()}`];
+  return facts.volumes.has(path.place.name) || path.digest !== undefined ? [] : ["empty at first"];
+}
+
+function describeOther(path: PlannedPath, facts: PathFacts): readonly string[] {
+  const { kind, name } = path.place;
+  if (kind === "bind") {
+    if (listLackingNodes(path, facts).length === 0) return [];
+    const holders = listHolders(name, facts).map(({ Hostname }) => Hostname);
+    return [`found only on ${holders.sort().join(" and ")}`];
+  }
+  const keys = kind === "bundle" ? path.entries.filter(isSecretEntry).length : 0;
+  return [
+    ...(keys > 0 ? [`with ${plural(keys, "key file as a secret", "key files as secrets")}`] : []),
+    ...(isWritablePath(path) ? ["read-only"] : []),
+  ];
+}
+
+function warnOfNewKind({ key, place }: PlannedPath, facts: PathFacts): readonly string[] {
+  const stored = facts.stored.get(key);
+  if (stored === undefined || (stored.kind !== "volume" && stored.kind !== "bind")) return [];
+  if (stored.kind === place.kind && stored.name === place.name) return [];
+  return [
+    `${key} was a ${describeStoredPath(stored)}. Those files stay, and are no longer mounted`,
+  ];
+}
+
+function warnOfUnsentData(path: PlannedPath, facts: PathFacts): readonly string[] {
+  const { key, source, place, digest, problem } = path;
+  if (problem !== undefined) {
+    return [`${key} was not compared with volume ${place.name}: ${problem.split("\n")[0]}`];
+  }
+  const filled = findFilledRecord(path, facts);
+  if (digest === undefined || digest === filled?.digest) return [];
+  const guess = guessPathKind(path, facts.scan(source, { emptied: [], isBundle: true }));
+  const other = path.entries[0]?.kind === "directory" ? "bundle" : "config";
+  const kind = guess !== "volume" ? guess : path.entries[0]?.isKey === true ? "secret" : other;
+  const cause = filled === undefined ? "was not sent" : "has local changes that were not sent";
+  return [
+    `${key} ${cause}: volume ${place.name} exists, and is never overwritten\n` +
+      `If no service writes to it, ${suggestKind(path, kind)}.`,
+  ];
+}
+
+function warnOfBind(path: PlannedPath, facts: PathFacts): readonly string[] {
+  const { key, place, uses } = path;
+  const isKnown = facts.nodes.every(({ Error: error }) => error === undefined);
+  if (facts.isLocal || !isKnown || listHolders(place.name, facts).length > 0) return [];
+  const guess = guessPathKind(path, facts.scan(path.source, { emptied: [], isBundle: true }));
+  const canSend = uses.every(({ isContainer }) => isContainer);
+  return [
+    `${key} stays a bind mount, but no node has ${place.name}\nCreate it on the nodes.` +
+      (canSend ? ` To send it as a ${guess} instead, ${suggestKind(path, guess)}.` : ""),
+  ];
+}
