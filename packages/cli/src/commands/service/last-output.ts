@@ -2,6 +2,7 @@
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
 import { LOG_TAIL_TIMEOUT_MS } from "../../limits.ts";
 import { removeColours } from "../../output/terminal.ts";
 import { listTasks } from "../shared/requests.ts";
@@ -23,15 +24,28 @@ export async function fetchLastOutput(
     const ended = (await listTasks(api, [`service=${service}`], what))
       .filter(({ Status }) => ["failed", "complete"].includes(Status.State))
       .sort((a, b) => a.Status.Timestamp.localeCompare(b.Status.Timestamp));
-    const query = { follow: "0", timestamps: "0", tail: String(LINES) };
+    const last = task ?? ended.at(-1)?.ID ?? (await findDeletedTask(api, service));
+    const query = {
+      follow: "0",
+      timestamps: "0",
+      tail: String(LINES),
+      ...(last && { deleted: "1" }),
+    };
     const options = { query, what, timeoutMs: LOG_TAIL_TIMEOUT_MS };
-    for await (const line of streamLogs(api, task ?? ended.at(-1)?.ID ?? service, options)) {
+    for await (const line of streamLogs(api, last ?? service, options)) {
       lines.push(removeColours(line.text));
     }
   } catch {
     // The failure is still reported, without the output.
   }
   return lines.slice(-LINES);
+}
+
+/** With a task history of 1, an ended task is deleted as soon as it is replaced. */
+async function findDeletedTask(api: ApiClient, id: string): Promise<string | undefined> {
+  const deleted = await tryCallRoute(api, "GET /skein/v1/services/{id}/deleted-tasks", { id });
+  const newestFirst = deleted.ok ? deleted.value : [];
+  return newestFirst.find(({ state }) => state === "failed" || state === "complete")?.id;
 }
 
 /** Returns the last line that names an error, or else the last that is not part of a stack. */

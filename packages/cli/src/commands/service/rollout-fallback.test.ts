@@ -117,6 +117,20 @@ describe("the estimate of a rollout for an older manager", () => {
     expect(estimate(once, [failed]).reason).to.equal("web.1 failed once (task: non-zero exit (4))");
   });
 
+  it("fails when the restart attempts are used up", () => {
+    const { Spec, ...rest } = service(1);
+    const limited = {
+      ...rest,
+      Spec: { ...Spec, TaskTemplate: { RestartPolicy: { MaxAttempts: 1 } } },
+    };
+    const last = task("failed", { desired: "running" });
+    expect(estimate(limited, [last]).state).to.equal("blocked");
+    expect(estimate(limited, [task("failed"), last])).to.include({
+      state: "failed",
+      cause: "task-ended",
+    });
+  });
+
   it("ignores the failures of a slot that runs again, and those before the last change", () => {
     const failed = task("failed");
     expect(estimate(service(2), [failed, failed, failed, task("running")]).state).to.equal(

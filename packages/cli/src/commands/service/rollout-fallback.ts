@@ -138,6 +138,8 @@ function findRepeatedFailure(
 ): Outcome | undefined {
   const since = Date.parse(service.JobStatus?.LastExecution ?? service.UpdatedAt);
   const condition = getRestartCondition(service);
+  const attemptsMax =
+    service.Spec.TaskTemplate?.RestartPolicy?.MaxAttempts || Number.POSITIVE_INFINITY;
   const isLongRunning = service.JobStatus === undefined && condition === "any";
   const ends = ["failed", "rejected", ...(isLongRunning ? ["complete"] : [])];
   const alive = new Set(tasks.filter(isAlive).map(getTaskSlot));
@@ -147,9 +149,12 @@ function findRepeatedFailure(
   for (const last of listNewest(ended).filter((task) => !alive.has(getTaskSlot(task)))) {
     const count = ended.filter((task) => getTaskSlot(task) === getTaskSlot(last)).length;
     const countMax = last.Status.State === "rejected" ? REJECTIONS_MAX : FAILURES_MAX;
-    if (count < (attemptsMin ?? (condition === "none" ? 1 : countMax))) continue;
+    // A task that the cluster replaces is no longer wanted.
+    const isFinal =
+      condition === "none" || (count > attemptsMax && last.DesiredState === "running");
+    if (!isFinal && count < (attemptsMin ?? countMax)) continue;
     const reason = `${getServiceName(service)}.${getTaskSlot(last)} ${describeExit(last, count)}`;
-    const cause = condition === "none" ? "task-ended" : "crash-loop";
+    const cause = isFinal ? "task-ended" : "crash-loop";
     return { state: "failed", cause, reason, taskId: last.ID };
   }
   return undefined;
