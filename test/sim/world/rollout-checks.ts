@@ -21,7 +21,7 @@ interface Started {
 }
 
 export class RolloutChecks {
-  /** How often each mode was seen at rest in each state: "global failed". */
+  /** The states in which each mode was seen at rest: "global failed". */
   readonly results = new Set<string>();
   readonly #world: World;
   readonly #started = new Map<TaskId, Started>();
@@ -42,6 +42,8 @@ export class RolloutChecks {
     this.#requested.delete(spec.name);
     write();
     this.#requested.set(spec.name, spec);
+    // The controllers have not reacted yet, so the old tasks still look as if all were well.
+    this.#check();
   }
 
   /** Call it when no fault is active and the cluster has stopped acting. */
@@ -59,6 +61,11 @@ export class RolloutChecks {
   }
 
   #poll(): void {
+    this.#check();
+    this.#world.clock.after(POLL_MS, () => this.#poll());
+  }
+
+  #check(): void {
     for (const { view, service, spec, state } of this.#listRollouts()) {
       const stopped = findStoppedUpdate(service, spec);
       assert(!stopped || state === "failed", () => `${spec.name} is ${state}, but ${stopped}`);
@@ -66,7 +73,6 @@ export class RolloutChecks {
       const lack = this.#findLack(view, service, spec, false);
       assert(lack === undefined, () => `${spec.name} is complete, but ${lack}`);
     }
-    this.#world.clock.after(POLL_MS, () => this.#poll());
   }
 
   #listRollouts() {
