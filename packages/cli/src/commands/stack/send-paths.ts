@@ -20,6 +20,7 @@ import { tryCallRoute } from "../../api/typed-call.ts";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";
 import { formatSystemError } from "../../local/paths.ts";
 import { createProgressLine } from "../../output/progress.ts";
+import { findMissingBinds, listRequiredBinds } from "../../stack/absolute-binds.ts";
 import type { LoadedStack } from "../../stack/load.ts";
 import { type PlannedPath, toBundleEntries } from "../../stack/project-paths/contents.ts";
 import type { DeployedBind, PathFacts } from "../../stack/project-paths/decide.ts";
@@ -77,10 +78,7 @@ export async function prepareProjectPaths(
   stack: LoadedStack,
 ): Promise<PreparedPaths | "none" | "unsupported"> {
   const { api, what } = session;
-  const refuse = (findings: readonly ComposeDiagnostic[]): CommandError => {
-    const lines = findings.map((found) => stack.formatFinding(found).replaceAll("\n", "\n    "));
-    return new CommandError(`Cannot ${what}:${lines.map((line) => `\n  ${line}`).join("")}`);
-  };
+  const refuse = (findings: readonly ComposeDiagnostic[]) => toRefusal(what, stack, findings);
   const found = listProjectPaths(stack.tree, stack.pathKeys);
   if (!found.ok) throw refuse(found.error);
   if (found.value.length === 0) return "none";
@@ -111,6 +109,33 @@ export async function prepareProjectPaths(
     });
   const rewritten = { ...stack, tree, contents: [...stack.contents, ...sent] };
   return { stack: rewritten, plan, facts, bundles, revision: revisions.at(-1)?.Number ?? 0 };
+}
+
+function toRefusal(what: string, stack: LoadedStack, findings: readonly ComposeDiagnostic[]) {
+  const lines = findings.map((found) => stack.formatFinding(found).replaceAll("\n", "\n    "));
+  return new CommandError(`Cannot ${what}:${lines.map((line) => `\n  ${line}`).join("")}`);
+}
+
+/**
+ * Refuses a new bind mount whose absolute source is on no node. A detached deployment only gets a
+ * warning, because its tasks may wait for the path.
+ */
+export async function checkAbsoluteBinds(
+  session: PathSession,
+  stack: LoadedStack,
+  isDetached: boolean,
+): Promise<void> {
+  const required = listRequiredBinds(stack.tree).filter((use) => !stack.pathKeys.has(use.source));
+  if (required.length === 0) return;
+  const deployed = await fetchDeployedBinds(session, stack.name);
+  const added = required.filter(
+    (use) =>
+      !deployed.some(({ service, source }) => service === use.service && source === use.source),
+  );
+  const nodes = await checkPathsOnNodes(session, [...new Set(added.map(({ source }) => source))]);
+  const missing = nodes === undefined ? [] : findMissingBinds(added, nodes);
+  if (missing.length > 0 && !isDetached) throw toRefusal(session.what, stack, missing);
+  for (const finding of missing) printNotice(stack.formatFinding(finding));
 }
 
 type Revisions = StackResponse["Revisions"];

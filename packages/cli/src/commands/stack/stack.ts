@@ -10,6 +10,7 @@ import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
 import { readStackBuilds, withBuiltImages } from "../../stack/builds.ts";
 import { diffLines } from "../../stack/diff.ts";
+import { formatIgnoredKeys } from "../../stack/ignored-keys.ts";
 import { type LoadedStack, loadStack, type StackLoadOptions } from "../../stack/load.ts";
 import type { ResolvedStack } from "../../stack/resolve.ts";
 import { buildImage } from "../image/build-image.ts";
@@ -37,6 +38,7 @@ import {
   reportAndWait,
 } from "./report.ts";
 import {
+  checkAbsoluteBinds,
   deployWithPaths,
   describeUploads,
   prepareProjectPaths,
@@ -210,6 +212,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   const what = `deploy stack ${name}`;
   const api = await connectApi(flags, what);
   const session = { api, flags, what };
+  await checkAbsoluteBinds(session, { ...loaded, name }, flags.detach === true);
   const prepared = await prepareProjectPaths(session, { ...loaded, name });
   const paths = typeof prepared === "string" ? undefined : prepared;
   const built = await buildStackImages(api, paths?.stack ?? { ...loaded, name }, flags);
@@ -234,9 +237,8 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   };
   const isPlan = flags.plan === true;
   const response = await (paths ? deployWithPaths(session, paths, { send, isPlan }) : send(isPlan));
-  for (const row of response.Ignored) {
-    printNotice(`${row.Path} has no effect: ${row.Reason}`);
-  }
+  const ignored = response.Ignored.map((row) => ({ path: row.Path, reason: row.Reason }));
+  for (const line of formatIgnoredKeys(ignored)) printNotice(line);
   for (const warning of response.Warnings) printNotice(warning);
   await reportAndWait(api, name, response, flags);
 }
@@ -363,7 +365,7 @@ async function buildStackImages(
   flags: { readonly build?: boolean; readonly plan?: boolean },
 ): Promise<ResolvedStack> {
   const { builds, findings } = readStackBuilds(stack, stack.name);
-  for (const { path, reason } of findings.ignored) printNotice(`${path} has no effect: ${reason}`);
+  for (const line of formatIgnoredKeys(findings.ignored)) printNotice(line);
   const images = new Map<string, string>();
   for (const [service, build] of builds) {
     const [name = ""] = build.tags;

@@ -73,10 +73,15 @@ export function compareSources(a: ProjectPath, b: ProjectPath): number {
   return a.source < b.source ? -1 : Number(a.source > b.source);
 }
 
-function listUses(service: string, body: YamlTree): readonly PathUse[] {
+export function runsContainer(body: YamlTree): boolean {
   const hasBuild = isMap(body) && Boolean(body["build"]);
   const image = isMap(body) ? scalarText(body["image"]) : undefined;
-  const isContainer = hasBuild || isContainerImage(image ?? "");
+  return hasBuild || isContainerImage(image ?? "");
+}
+
+/** The service's bind mounts, also those with absolute sources. */
+export function listUses(service: string, body: YamlTree): readonly PathUse[] {
+  const isContainer = runsContainer(body);
   return listVolumeItems(body).flatMap((item, index) => {
     const mount = readComposeMount(item);
     // A template gives each task its own source, which only its node can know.
