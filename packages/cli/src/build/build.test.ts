@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { expect } from "chai";
-import { readStackBuilds, withBuiltImages } from "../stack/builds.ts";
+import { groupEqualBuilds, readStackBuilds, withBuiltImages } from "../stack/builds.ts";
 import { loadStack } from "../stack/load.ts";
 import { readBuildContext } from "./context.ts";
 
@@ -103,6 +103,15 @@ describe("what is sent to a builder", () => {
     };
     const { builds } = readStackBuilds(load({ "a.yml": JSON.stringify({ services }) }), "shop");
     expect([...builds.keys()]).to.deep.equal(["db", "tools", "base", "app"]);
+  });
+
+  it("builds an image once for the services that share it", () => {
+    const app = { image: "app", build: { dockerfile_inline: "FROM scratch", args: { A: 1 } } };
+    const other = { ...app, build: { ...app.build, args: { A: 2 } } };
+    const services = { web: app, other, queue: app, unnamed: { build: app.build } };
+    const { builds } = readStackBuilds(load({ "a.yml": JSON.stringify({ services }) }), "shop");
+    const groups = groupEqualBuilds(builds).map((group) => group.services.join());
+    expect(groups).to.deep.equal(["web,queue", "other", "unnamed"]);
   });
 
   it("names the profiles if every service has one", () => {

@@ -1,5 +1,6 @@
 /** The `build` keys of a Compose file. The cluster never sees them: it gets the built images. */
 import { resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { ComposeDiagnostics, ComposeField } from "@skein/common/compose/findings";
 import { extraHostsToList, pairsToMap } from "@skein/common/compose/merge-rules";
 import { isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
@@ -33,6 +34,22 @@ export function readStackBuilds(project: Project, stack: string): StackBuilds {
     builds.set(key, readBuild(service.at("build"), image, project));
   }
   return { builds: orderBuilds(builds, mapAt(project.tree, "services")), findings };
+}
+
+interface SharedBuild {
+  readonly build: ImageBuildOptions;
+  readonly services: string[];
+}
+
+/** Services that have the same `build` and `image` need only one build. Keeps the order. */
+export function groupEqualBuilds(builds: StackBuilds["builds"]): readonly SharedBuild[] {
+  const groups: SharedBuild[] = [];
+  for (const [service, build] of builds) {
+    const group = groups.find((other) => isDeepStrictEqual(other.build, build));
+    if (group === undefined) groups.push({ build, services: [service] });
+    else group.services.push(service);
+  }
+  return groups;
 }
 
 /** The images that a Dockerfile may use: after FROM, in `from=`, or as the default of an ARG. */

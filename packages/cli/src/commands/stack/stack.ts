@@ -8,7 +8,7 @@ import { stringify } from "yaml";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
-import { readStackBuilds, withBuiltImages } from "../../stack/builds.ts";
+import { groupEqualBuilds, readStackBuilds, withBuiltImages } from "../../stack/builds.ts";
 import { diffLines } from "../../stack/diff.ts";
 import { formatIgnoredKeys } from "../../stack/ignored-keys.ts";
 import { type LoadedStack, loadStack, type StackLoadOptions } from "../../stack/load.ts";
@@ -367,15 +367,19 @@ async function buildStackImages(
   const { builds, findings } = readStackBuilds(stack, stack.name);
   for (const line of formatIgnoredKeys(findings.ignored)) printNotice(line);
   const images = new Map<string, string>();
-  for (const [service, build] of builds) {
+  for (const { build, services } of groupEqualBuilds(builds)) {
     const [name = ""] = build.tags;
-    images.set(service, name);
+    const use = (image: string): void => {
+      for (const service of services) images.set(service, image);
+    };
+    use(name);
     if (flags.build === false) continue;
     // `--plan` rebuilds no existing image. It builds a missing one, or the cluster would pull it.
     const inspect = { method: "GET", path: `/images/${name}/json` } as const;
     const isReused = flags.plan === true && (await api.call(inspect)).ok;
-    if (isReused) printNotice(`${name} would be built first, which may update ${service}`);
-    else images.set(service, (await buildImage(api, build, {})).Pinned);
+    if (isReused)
+      printNotice(`${name} would be built first, which may update ${services.join(", ")}`);
+    else use((await buildImage(api, build, {})).Pinned);
   }
   return withBuiltImages(stack, images);
 }
