@@ -18,6 +18,7 @@ const REMEDIES: Readonly<Record<UnavailablePort["code"], string>> = {
   privileged:
     "Publish a port from 1024 up, or lower the sysctl net.ipv4.ip_unprivileged_port_start.",
   "in-use": "Stop that program, or publish another port.",
+  dns: "Publish another port.",
 };
 
 /** The writes in progress at each manager. Only the leader writes, so it sees them all. */

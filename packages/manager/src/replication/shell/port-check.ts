@@ -3,7 +3,7 @@
  * service is created, so a port that another program uses is rejected immediately instead of
  * failing later on every node.
  */
-import { createServer } from "node:net";
+import { createServer, isIPv4 } from "node:net";
 import { networkInterfaces } from "node:os";
 import { dirname, resolve } from "node:path";
 import type { NodeConfig } from "@skein/common/model/node-config";
@@ -15,8 +15,10 @@ import type { SocketOwner } from "@skein/common/system/process/socket-owner";
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
 import { wouldShadowListener } from "@skein/common/system/wildcard-port";
 
+const DNS_PORT = 53;
+
 export interface UnavailablePort {
-  readonly code: "privileged" | "in-use";
+  readonly code: "privileged" | "in-use" | "dns";
   /** Completes the sentence "The port is …". */
   readonly message: string;
 }
@@ -27,8 +29,9 @@ export async function checkPortIsFree(
   setting: PublishAddresses | undefined,
   { port, hostAddress }: { readonly port: number; readonly hostAddress: string | undefined },
 ): Promise<UnavailablePort | undefined> {
-  const addresses =
-    hostAddress === undefined ? listCheckedAddresses(config, setting) : [hostAddress];
+  const listening = hostAddress === undefined ? listAddresses(config, setting) : [hostAddress];
+  // A conflict on a server's other addresses leaves the port usable.
+  const addresses = config.local ? listening : listening.slice(0, 1);
   for (const address of addresses) {
     const code = await tryListen(address, port);
     // An address that this machine has lost says nothing about the port, or about other nodes.
@@ -38,7 +41,10 @@ export async function checkPortIsFree(
     if (code !== "EADDRINUSE")
       return { code: "in-use", message: `not available on ${address} (${code})` };
     const owners = await findPortListeners(address, port);
-    if (owners.some(isOurs)) continue;
+    if (owners.some(isOurs)) {
+      if (config.local || !isBlockedByDns(port, listening)) continue;
+      return { code: "dns", message: `in use on ${address} by the node's own DNS server` };
+    }
     // The port may be free by now: the ingress closes it a moment after a service was removed.
     if (owners.length === 0 && (await tryListen(address, port)) === undefined) continue;
     const owner = owners.map(describeOwner)[0] ?? "another program";
@@ -47,8 +53,17 @@ export async function checkPortIsFree(
   return undefined;
 }
 
-/** The first address on which the port will listen. A conflict on another leaves it usable. */
-function listCheckedAddresses(
+/**
+ * A node serves DNS at its own address, which is the first. True if that leaves a published port
+ * no IPv4 address that other machines can reach.
+ */
+export function isBlockedByDns(port: number, [first = "", ...others]: readonly string[]): boolean {
+  const isReachable = (address: string): boolean => isIPv4(address) && !address.startsWith("127.");
+  return port === DNS_PORT && isReachable(first) && !others.some(isReachable);
+}
+
+/** The addresses on which the port will listen. */
+function listAddresses(
   config: NodeConfig,
   setting: PublishAddresses | undefined,
 ): readonly string[] {
@@ -56,7 +71,7 @@ function listCheckedAddresses(
   const interfaces = Object.values(networkInterfaces()).flatMap((all = []) =>
     all.map(({ address }) => address),
   );
-  return selectListenAddresses(setting, config, { interfaces, nodes: [] }).slice(0, 1);
+  return selectListenAddresses(setting, config, { interfaces, nodes: [] });
 }
 
 function tryListen(host: string, port: number): Promise<string | undefined> {
