@@ -126,6 +126,7 @@ describe("paths beside a Compose file", () => {
     const second = await deploy({ db: ["./data:/data"] }, first.after);
     expect([second.plan.fills.size, second.tree]).to.deep.equal([0, first.tree]);
     expect(second.warnings.join()).to.include("./data has local changes that were not sent");
+    expect(second.warnings.join()).not.to.include("skein.paths");
   });
 
   it("keep their kinds until a label changes them", async () => {
@@ -136,7 +137,7 @@ describe("paths beside a Compose file", () => {
     expect(second.kinds).to.deep.equal({ "./www": "volume" });
     expect(second.warnings.join()).to.include("skein.paths=./www=bundle");
     const third = await deploy({ web: labelled(["./www:/www:ro"], "./www=bundle") }, second.after);
-    expect(third.warnings.join()).to.include(`was a volume ${volumeOf("./www")}`);
+    expect(third.warnings.join()).to.include(`no longer a volume ${volumeOf("./www")}`);
     expect((await deploy({ web: ["./www:/www"] }, third.after)).kinds["./www"]).to.equal("bundle");
     const back = await deploy({ web: labelled(["./www:/www"], "volume") }, third.after);
     expect(back.service("web")["volumes"]).to.deep.equal([inVolume("./www", "/www")]);
@@ -265,6 +266,8 @@ describe("paths beside a Compose file", () => {
     expect(Object.values(kinds)).to.deep.equal(["bind", "bind"]);
     const placement = { constraints: ["node.id not in (n2)"] };
     expect(service("web")["deploy"]).to.deep.equal({ placement });
+    const forced = await deploy({ db: labelled(["./data:/data"], "volume") }, { nodes });
+    expect(forced.warnings.join()).to.include("no longer a bind mount");
     const onNode = await deploy(services, { nodes, hostname: "n1" });
     expect(onNode.kinds).to.deep.equal({ "./a.conf": "config", "./data": "bind" });
   });
@@ -291,5 +294,10 @@ describe("paths beside a Compose file", () => {
     expect(fs.readFileSync(at(long), "utf8")).to.equal("text");
     expect(fs.readlinkSync(at("link"))).to.equal("/run/db.sock");
     expect(fs.statSync(at("new/sub")).isDirectory()).to.equal(true);
+    for (const text of ["longer text", "t"]) {
+      write({ [`data/${long}`]: text });
+      const packed = buffer(packVolumePaths(plan.fills.get(volumeOf("./data")) ?? [], {}));
+      expect(await refusal(packed)).to.include("changed while it was read");
+    }
   });
 });

@@ -127,13 +127,14 @@ function describeOther(path: PlannedPath, facts: PathFacts): readonly string[] {
   ];
 }
 
-function warnOfNewKind({ key, place }: PlannedPath, facts: PathFacts): readonly string[] {
-  const stored = facts.stored.get(key);
-  if (stored === undefined || (stored.kind !== "volume" && stored.kind !== "bind")) return [];
-  if (stored.kind === place.kind && stored.name === place.name) return [];
-  return [
-    `${key} was a ${describeStoredPath(stored)}. Those files stay, and are no longer mounted`,
-  ];
+function warnOfNewKind({ key, source, place }: PlannedPath, facts: PathFacts): readonly string[] {
+  // A label may override a path that the nodes have, also in a stack without a record.
+  const isOnNodes = place.kind === "volume" && listHolders(source, facts).length > 0;
+  const bind = isOnNodes ? ({ kind: "bind", name: source } as const) : undefined;
+  const before = facts.stored.get(key) ?? bind;
+  if (before === undefined || (before.kind !== "volume" && before.kind !== "bind")) return [];
+  if (before.kind === place.kind && before.name === place.name) return [];
+  return [`${key} is no longer a ${describeStoredPath(before)}. Those files stay, unmounted`];
 }
 
 function warnOfUnsentData(path: PlannedPath, facts: PathFacts): readonly string[] {
@@ -143,14 +144,16 @@ function warnOfUnsentData(path: PlannedPath, facts: PathFacts): readonly string[
   }
   const filled = findFilledRecord(path, facts);
   if (digest === undefined || digest === filled?.digest) return [];
-  const guess = guessPathKind(path, facts.scan(source, { emptied: [], isBundle: true }));
-  const other = path.entries[0]?.kind === "directory" ? "bundle" : "config";
-  const kind = guess !== "volume" ? guess : path.entries[0]?.isKey === true ? "secret" : other;
+  // Nothing that looks like data is suggested for a config or a bundle, which are not encrypted.
+  const uses = path.uses.map((use) => ({ ...use, access: "ro" as const }));
+  const scan = facts.scan(source, { emptied: [], isBundle: true });
+  const kind = guessPathKind({ ...path, uses }, scan);
+  const remedy =
+    kind === "volume"
+      ? ""
+      : `\nIf it is configuration or code that no service writes to, ${suggestKind(path, kind)}.`;
   const cause = filled === undefined ? "was not sent" : "has local changes that were not sent";
-  return [
-    `${key} ${cause}: volume ${place.name} exists, and is never overwritten\n` +
-      `If no service writes to it, ${suggestKind(path, kind)}.`,
-  ];
+  return [`${key} ${cause}: volume ${place.name} exists, and is never overwritten${remedy}`];
 }
 
 function warnOfBind(path: PlannedPath, facts: PathFacts): readonly string[] {

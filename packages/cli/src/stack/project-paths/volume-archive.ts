@@ -28,11 +28,22 @@ export function packVolumePaths(
       if (kind === "directory") await append({ ...header, type: "directory" });
       else if (kind === "link") await append({ ...header, type: "symlink", linkname: detail });
       else if (bytes === 0) await append(header);
-      else await pipeline(createReadStream(source), pack.entry({ ...header, size: bytes }));
+      else await pipeline(readWhole(source, bytes), pack.entry({ ...header, size: bytes }));
     }
     // It comes last, because a node takes an archive that has it for complete.
     await append({ name: "volume.json", mode: 0o600 }, JSON.stringify({ createdAt, labels }));
   });
+}
+
+/** A file that grows or shrinks ends the stream with the reason. */
+async function* readWhole(source: string, bytes: number): AsyncIterable<Uint8Array> {
+  let count = 0;
+  for await (const chunk of createReadStream(source)) {
+    count += chunk.length;
+    if (count > bytes) break;
+    yield chunk;
+  }
+  if (count !== bytes) throw new Error(`${source} changed while it was read; stop its writer`);
 }
 
 /** Adds the directories that do not exist here, as Compose would create them. */

@@ -1,0 +1,133 @@
+/** Paths beside a Compose file, deployed to two nodes that do not have the project's directory. */
+
+import { cpSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect } from "chai";
+import { needContainerNetworks } from "../images/busybox.ts";
+import { makeImage } from "../support/image.ts";
+import { Machine } from "../support/machine.ts";
+import { removeScratch } from "../support/remove-scratch.ts";
+import { eventually } from "../support/wait.ts";
+import { BridgedHosts } from "./network.ts";
+
+const DEADLINE_MS = 60_000;
+const COMPOSE = `
+x-box: &box
+  image: tools:v1
+  user: app
+  command: [sleep, "999"]
+  stop_grace_period: 1ms
+  deploy: { update_config: { monitor: 1ms } }
+services:
+  web:
+    <<: *box
+    environment: [RELEASE]
+    volumes: [./site.conf:/etc/site.conf, "./app:/app:ro", ./data:/data, ./db.sqlite:/db.sqlite]
+  worker:
+    <<: *box
+    user: root
+    volumes: [./data/inbox:/inbox]
+`;
+
+describe("paths beside a Compose file, on remote nodes", function projectPaths() {
+  this.timeout(180_000);
+  const hosts = new BridgedHosts(2);
+  const scratch = mkdtempSync(join(tmpdir(), "skein-project-"));
+  const checkouts = join(scratch, "checkouts");
+  const hide = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none "$0" && exec "$@"'];
+  const on = (at: number) => ({
+    address: hosts.address(at),
+    inside: [...hosts.inside(at), ...hide, checkouts],
+  });
+  const manager = new Machine(1, on(1));
+  const worker = new Machine(2, on(2));
+
+  before("a cluster with an image, and a project", async function start() {
+    needContainerNetworks(this);
+    write({ "compose.yml": COMPOSE, ".env": "RELEASE=1", "site.conf": "one {{.Node}}\n" });
+    write({ "app/main.sh": "code-1\n", "app/.env": "key-1\n", "data/seed": "seed\n" });
+    write({ "db.sqlite": "rows\n" });
+    await hosts.make();
+    await Promise.all([manager.start(), worker.start()]);
+    expect((await manager.init()).status).to.equal(200);
+    expect((await worker.join(manager, (await manager.tokens()).Worker)).status).to.equal(200);
+    await skein("image", "load", makeImage(join(scratch, "image")).archive);
+  });
+  after("no trace", async () => {
+    await worker.remove();
+    await manager.remove();
+    await hosts.remove();
+    removeScratch(scratch);
+  });
+
+  it("are only listed by a plan", async () => {
+    expect(await deploy("first", "--plan")).to.match(/^\.\/data: volume app_data-\w+, filled on/m);
+    for (const noun of ["volume", "bundle", "config", "service"]) {
+      expect(await skein(noun, "ls")).not.to.include("app_");
+    }
+  });
+
+  it("reach the tasks, which share the data", async () => {
+    const output = await deploy("first");
+    expect(output).to.include("./site.conf: config").and.include("1 key file");
+    await inside("worker", "echo marker > /inbox/marker");
+    expect(await readAll()).to.equal("one {{.Node}} code-1 key-1 seed marker rows");
+  });
+
+  it("change nothing when another checkout deploys them", async () => {
+    cpSync(join(checkouts, "first"), join(checkouts, "second"), { recursive: true });
+    expect(JSON.parse(await deploy("second", "--json"))).to.include({ Changed: false });
+  });
+
+  it("take changed configuration and code, and keep the data", async () => {
+    write({ ".env": "RELEASE=2", "site.conf": "two\n", "data/seed": "local\n" });
+    write({ "app/main.sh": "code-2\n", "app/.env": "key-2\n" });
+    expect(await deploy("first")).to.include("./data has local changes that were not sent");
+    expect(await readAll()).to.equal("two code-2 key-2 seed marker rows");
+    const diff = await skein("stack", "diff", "app", "-c", join(checkouts, "first/compose.yml"));
+    expect(diff).to.include("~ path ./site.conf: config").and.include("./data has local changes");
+  });
+
+  it("roll back with the revision", async () => {
+    await skein("stack", "rollback", "app");
+    expect(await readAll()).to.equal("one {{.Node}} code-1 key-1 seed marker rows");
+  });
+
+  it("find their volumes again after the stack was removed", async () => {
+    await skein("stack", "rm", "app");
+    await eventually(DEADLINE_MS, "no bundle is left", async () => {
+      expect(await skein("bundle", "ls")).not.to.include("app_");
+    });
+    expect(await deploy("first")).to.include("./data was not sent");
+    expect(await readAll()).to.equal("two code-2 key-2 seed marker rows");
+  });
+
+  function write(files: Readonly<Record<string, string>>): void {
+    for (const [name, text] of Object.entries(files)) {
+      const path = join(checkouts, "first", name);
+      mkdirSync(dirname(path), { recursive: true });
+      writeFileSync(path, text);
+    }
+  }
+
+  async function skein(...args: readonly string[]): Promise<string> {
+    const { code, text } = await manager.skein(...args);
+    expect(code, text).to.equal(0);
+    return text;
+  }
+
+  function deploy(checkout: string, ...flags: readonly string[]): Promise<string> {
+    const file = join(checkouts, checkout, "compose.yml");
+    return skein("deploy", "--resolve-image", "never", "-c", file, ...flags, "app");
+  }
+
+  function inside(service: string, script: string): Promise<string> {
+    return skein("exec", `app_${service}`, "sh", "-c", script);
+  }
+
+  async function readAll(): Promise<string> {
+    const files = "/etc/site.conf /app/main.sh /app/.env /data/seed /data/inbox/marker /db.sqlite";
+    return (await inside("web", `cat ${files}`)).trim().replaceAll("\n", " ");
+  }
+});
