@@ -321,10 +321,12 @@ async function fillVolume(
     await editLabelledSlots(op, copy, (now) => (now.length > 0 ? now : [RESTORED_VOLUME_SLOT]));
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
+    const { copies } = await fetchVolumeList(api, what, volume).catch(() => ({ copies: [] }));
     // The node's own remedy is for `skein volume restore`, and would overwrite the volume.
-    const [cause = ""] = error.message.replace(/; use --replace.*/, "").split("\n");
-    const remedy = `No service was changed. Stop what writes to ${key}, and deploy again.`;
-    throw new CommandError(`${cause}\n${remedy}`);
+    const [cause] = copies.some((other) => other.nodeId === nodeId)
+      ? [`Cannot ${what}: volume ${volume} has appeared on ${node}, and is not overwritten`]
+      : error.message.replace(/; use --replace.*/, "").split("\n");
+    throw new CommandError(`${cause}\nNo service was changed. Deploy again.`);
   } finally {
     progress.done();
   }
