@@ -202,8 +202,19 @@ async function fetchDeployedBinds(
   });
 }
 
-/** Returns undefined if the cluster is too old. */
+/** Returns undefined if the cluster is too old. Asks once more if a node gave no answer. */
 async function checkPathsOnNodes(
+  session: PathSession,
+  paths: readonly string[],
+): Promise<readonly NodePaths[] | undefined> {
+  const first = await askNodes(session, paths);
+  const hasAnswered = (node: NodePaths): boolean => node.Error === undefined;
+  if (first === undefined || first.every(hasAnswered)) return first;
+  const second = await askNodes(session, paths);
+  return second?.map((node) => first.filter(hasAnswered).find(({ ID }) => ID === node.ID) ?? node);
+}
+
+async function askNodes(
   { api, what }: PathSession,
   paths: readonly string[],
 ): Promise<readonly NodePaths[] | undefined> {
