@@ -166,6 +166,12 @@ export const PARITY: readonly ParitySection[] = [
       "gives a task files, volumes and names of its own",
     ],
     [
+      "mounts: image",
+      "limited: only [bundles](../guides/volumes.md#mount-a-part-of-a-volume-or-a-bundle)",
+      "test/images/volume-options.test.ts",
+      "gives a service a bundle with mounts below it",
+    ],
+    [
       "read-only, host, dns, dns-search, dns-option",
       "yes, on nodes with mount namespaces",
       "test/docker/services.test.ts",

@@ -10,7 +10,8 @@ describe("the live stream", () => {
       const timer = setInterval(changed, 20).unref();
       return { cancel: () => clearInterval(timer) };
     };
-    const backend = { wall: () => 7, raft: { count: 0, eventsAfter: () => [], watch } };
+    const raft = { count: 0, eventsAfter: () => [], watch };
+    const backend = { wall: () => 7, storeNow: () => 7, raft };
     const request = {
       query: new URLSearchParams("only=raft"),
       budget: { writable: async () => true },
