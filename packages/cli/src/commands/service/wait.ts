@@ -60,6 +60,8 @@ export class ConvergeError extends CommandError {
 
 /** The pause between two polls. */
 const POLL_MS = 100;
+/** How long a wait outlasts a cluster that does not respond: time for a manager to restart. */
+const UNREACHABLE_MS_MAX = 60_000;
 const GOES_ON = "The rollout goes on without this command.";
 
 /** Resolves when the requested state is reached. Otherwise fails with the reason. */
@@ -123,8 +125,8 @@ export async function withInterruptNotice<T>(wait: () => Promise<T>): Promise<T>
 
 /** Returns undefined if the service is gone, as was requested. */
 async function fetchExplanation(options: ConvergeOptions): Promise<ExplainResponse | undefined> {
-  const { api, id, name, requested } = options;
-  const response = await tryCallRoute(api, "GET /skein/v1/explain/{name}", { id });
+  const { name, requested } = options;
+  const response = await pollExplanation(options);
   if (response.ok) return response.value;
   const what = `watch service ${name}`;
   if (response.error.status === 404) {
@@ -133,6 +135,21 @@ async function fetchExplanation(options: ConvergeOptions): Promise<ExplainRespon
   }
   const { message } = toCommandError(response.error, what);
   throw new CommandError(`${message}\nThe change was accepted. ${GOES_ON}`);
+}
+
+/** A lost connection or an election says nothing about the rollout, so the poll is repeated. */
+async function pollExplanation({ api, id, timeoutMs, throttle }: ConvergeOptions) {
+  const deadline =
+    performance.now() + Math.min(timeoutMs || UNREACHABLE_MS_MAX, UNREACHABLE_MS_MAX);
+  for (;;) {
+    const response = await tryCallRoute(api, "GET /skein/v1/explain/{name}", { id });
+    if (response.ok) return response;
+    const { status, code } = response.error;
+    const isUnavailable = status === 0 || status === 503 || code === "no-leader";
+    if (!isUnavailable || performance.now() >= deadline) return response;
+    await sleep(POLL_MS);
+    await throttle?.();
+  }
 }
 
 /** `codes` asks for `UpdateStatus.FailedTask`. */

@@ -1,0 +1,27 @@
+import { fail, ok } from "@skein/common/result";
+import { expect } from "chai";
+import { checkStillRequested } from "./wait.ts";
+
+describe("a wait for a rollout", () => {
+  const LOST = fail({ status: 0, message: "connection reset" });
+  const EXPLAINED = ok({ kind: "service", id: "s1", name: "web", lines: [] });
+
+  /** The last response repeats. Resolves to the error's text, if there is one. */
+  function poll(responses, more = {}): Promise<string> {
+    const api = { call: async () => (responses.length > 1 ? responses.shift() : responses[0]) };
+    const options = { api, id: "web", name: "web", quiet: true, ...more };
+    return checkStillRequested(options as never).then(() => "", String);
+  }
+
+  it("outlasts a lost connection and an election", async () => {
+    expect(await poll([LOST, fail({ status: 503, message: "no leader" }), EXPLAINED])).to.equal("");
+  });
+
+  it("gives up at its timeout, and says that the rollout goes on", async () => {
+    expect(await poll([LOST], { timeoutMs: 1 })).to.match(/connection reset.*rollout goes on/s);
+  });
+
+  it("does not repeat a poll that was refused", async () => {
+    expect(await poll([fail({ status: 403, message: "denied" }), EXPLAINED])).to.include("denied");
+  });
+});
