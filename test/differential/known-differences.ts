@@ -26,7 +26,9 @@ const INSIDE: readonly KnownDifference[] = [
   {
     topic: "`HOST` and `PORT` in a service",
     docker: "Not set",
-    skein: "Set unless the image sets them. `skein.listen-env=never` turns that off",
+    skein:
+      "Set unless the image sets them, but [not for most images in a stack]" +
+      "(environment.md#set-in-tasks). `skein.listen-env=never` turns that off",
     reason: "Many programs read them to choose where they listen",
     subjects: /^task/,
     facts: { "env HOST": "=0.0.0.0" },
