@@ -14,7 +14,7 @@ import {
   writePackage,
 } from "@skein/common/system/install/program-package";
 import { DIGEST_EVERY_ENTRIES } from "@skein/manager/replication/state-audit";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
+import { COMMAND_VERSION, VOLUMES_COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { failures, Load } from "../failures/support/load.ts";
 import { commandProgram, PORT, PROGRAM } from "../kernel/program.ts";
@@ -113,7 +113,8 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
   if (hasPeers(release)) it("carries packets of adopted networks", () => cluster.expectPackets());
 
   if (hasVolumes(release)) {
-    it("keeps the tasks of a split volume, and reports the split", () => cluster.expectSplit());
+    it("keeps the tasks of a split volume, and reports the split", () =>
+      cluster.expectSplit(release));
   }
 
   it("has every write in the end", async () => {
@@ -225,15 +226,19 @@ class MixedCluster {
     this.#writers = await this.#listWriters();
   }
 
-  async expectSplit(): Promise<void> {
+  async expectSplit({ commandVersion }: Release): Promise<void> {
     expect(await this.#listWriters())
       .to.have.length(2)
       .and.deep.equal(this.#writers);
     const { text } = await this.#first.skein("status");
     expect(text).to.match(/files.*it is split.*\(left\.1\) and .*\(right\.1\)/s);
-    expect(text).to.contain("in a start-first update, two tasks write to volume files");
+    // Since the table of volumes, such a service is stored as stop-first.
+    const overlaps = commandVersion < VOLUMES_COMMAND_VERSION;
+    const warning = "in a start-first update, two tasks write to volume files";
+    expect(text.includes(warning), text).to.equal(overlaps);
     const update = "service update --force --update-monitor 100ms right".split(" ");
-    expect(await this.#skein(...update)).to.contain("otherwise use stop-first");
+    const output = await this.#skein(...update);
+    expect(output.includes("otherwise use stop-first"), output).to.equal(overlaps);
     await until(DEADLINE_MS, "the new task has the old files", async () => {
       return (await this.#skein("exec", "right.1", "cat", "/mnt/starts")).trim() === "right\nright";
     });
