@@ -97,8 +97,12 @@ export class History {
     const { view } = this;
     const { spec } = must(view.services.get(task.serviceId), "the service");
     const machine = must(task.nodeId && view.nodes.get(task.nodeId), "a node").description.hostname;
-    const owner = view.serviceByName(spec.labels[ONE_OFF_LABEL] ?? "")?.spec ?? spec;
-    const number = spec.mode.kind === "replicated" ? task.slot : 1;
+    const original = view.serviceByName(spec.labels[ONE_OFF_LABEL] ?? "");
+    const owner = original?.spec ?? spec;
+    // A one-off job uses the data of the first replica, and scaling down may have removed slot 1.
+    const [first] =
+      original && owner.mode.kind === "replicated" ? view.slotsOfService(original.id) : [];
+    const number = spec.mode.kind === "replicated" ? task.slot : (first?.slot ?? 1);
     return {
       task,
       machine,
