@@ -7,7 +7,7 @@ describe("a wait for a rollout", () => {
   const EXPLAINED = ok({ kind: "service", id: "s1", name: "web", lines: [] });
 
   /** The last response repeats. Resolves to the error's text, if there is one. */
-  function poll(responses, more = {}): Promise<string> {
+  function poll(responses: unknown[], more = {}): Promise<string> {
     const api = { call: async () => (responses.length > 1 ? responses.shift() : responses[0]) };
     const options = { api, id: "web", name: "web", quiet: true, ...more };
     return checkStillRequested(options as never).then(() => "", String);
