@@ -16,7 +16,7 @@ const MISCONFIGURED: ReadonlySet<string | undefined> = new Set([
 /**
  * Names the spec that a command wrote. An update is accepted only if the spec is unchanged since
  * the version that it read, so its spec is the first `after` that version. A new service's is the
- * first after 0. A stack's deployment is told the digest, which is null if it removes the service.
+ * first after 0. A stack's deployment returns the digest, which is null if it removes the service.
  */
 export type RequestedSpec = { readonly after: number } | { readonly digest: string | null };
 

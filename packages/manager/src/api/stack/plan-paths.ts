@@ -226,12 +226,12 @@ class FillPlanner {
       const suitsAll = related.every((other) =>
         passesFilters(buildPipeline(view, toSampleTask(other)), candidate),
       );
-      const wishes = [
+      const criteria = [
         names.every((name) => this.#hasCopy(name, node)),
         ...[hasData([spec], node), hasData(related, node), running.has(node.id)],
         ...[suitsAll, hasRoom(related, candidate)],
       ];
-      return [...wishes.map((isMet) => Number(!isMet)), tasks];
+      return [...criteria.map((isMet) => Number(!isMet)), tasks];
     };
     // A task waits for the node that has its data, even if that is full or drained now.
     const fitting = this.#candidates.filter((candidate) => {
