@@ -111,6 +111,7 @@ export const RELEASES: readonly Release[] = [
       "no `HOST` and `PORT` for Docker's images in a stack",
     ],
   },
+  { version: "0.6.0", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

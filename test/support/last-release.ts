@@ -34,6 +34,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "933a52118baa7c42a8f86b61aae9ea7495c59b7e", commandVersion: 7, carriesPackets: true },
   { commit: "2f626462a48878b860b2f5b5e6267adc1295e66c", commandVersion: 8, carriesPackets: true },
   { commit: "8b368171c4af9287098fc779b969034a02b0ca08", commandVersion: 9, carriesPackets: true },
+  { commit: "4157a2ed26faa9dc4474455755fc64eaa442c0aa", commandVersion: 10, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
