@@ -132,6 +132,8 @@ export const fromWorkerSchema = variant("kind", [
     description: nodeDescriptionSchema,
     /** The state of every task the agent knows, so that the leader misses nothing. */
     tasks: v.array(taskReportSchema),
+    /** The machine's boot ID. Absent before 0.6.0, and on a system that has none. */
+    bootId: v.exactOptional(shortText),
   }),
   v.object({ kind: v.literal("heartbeat") }),
   v.object({ kind: v.literal("taken"), version: count }),

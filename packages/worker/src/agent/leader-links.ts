@@ -12,6 +12,7 @@ import { decode, encode } from "@skein/common/wire/codec";
 import {
   DISPATCH_DEFLATE_QUERY,
   type LeaseRequest,
+  type MessageFromWorker,
   type MessageToWorker,
   toNodeSchema,
   toWorkerSchema,
@@ -42,6 +43,8 @@ export interface LeaderLinksDeps {
   /** Absent in a simulation. The leader then compresses nothing. */
   readonly inflate?: (bytes: Uint8Array) => Result<Uint8Array, DecodeError>;
   readonly network: Network;
+  /** Absent on a system that has none. */
+  readonly bootId?: string | undefined;
   readonly log: Log;
   readonly metrics: Metrics;
   /** Receives the leader's list of manager addresses, plus the address that reached the leader. */
@@ -97,7 +100,10 @@ export class LeaderLinks {
     this.#links.set(number, { address, dial, parts: new TableAssembler() });
   }
 
-  send(number: number, bytes: Uint8Array): void {
+  send(number: number, message: MessageFromWorker): void {
+    const { bootId } = this.#deps;
+    const isHello = message.kind === "hello" && bootId !== undefined;
+    const bytes = encode(isHello ? { ...message, bootId } : message);
     // If the link is closed or over its limit, `send` fails and `closed` then tells the agent.
     this.#links.get(number)?.link?.send(bytes);
   }

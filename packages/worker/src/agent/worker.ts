@@ -18,7 +18,6 @@ import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost } from "@skein/common/model/node-config";
 import type { PublishAddresses } from "@skein/common/model/publish-addresses";
 import { isTerminal, TASK_STATES, type TaskState } from "@skein/common/model/task-state";
-import { encode } from "@skein/common/wire/codec";
 import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
 import type { LogRequest } from "@skein/common/wire/log-messages";
 import type {
@@ -326,7 +325,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       case "dial":
         return this.#links.dial(effect.link, this.#gossip.moves.resolve(effect.address));
       case "send":
-        return this.#links.send(effect.link, encode(effect.message));
+        return this.#links.send(effect.link, effect.message);
       case "close":
         return this.#links.close(effect.link, effect.reason);
       case "prepare":

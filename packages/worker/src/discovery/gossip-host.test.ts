@@ -3,6 +3,7 @@ import { noMetrics } from "@skein/common/io/metrics";
 import { systemRandom } from "@skein/common/system/system-random";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
+import { readGossipedBootId } from "./boot-key.ts";
 import { GossipHost, type GossipHostDeps } from "./gossip-host.ts";
 
 const never = () => ({ cancel: () => undefined });
@@ -35,5 +36,14 @@ describe("gossip host", () => {
     const update = { complete: true, base: 0, version: 1, remove: [], index: 1 } as const;
     host.applyLeaderTable({ kind: "members", ...update, put });
     expect(reported).to.have.members(["10.0.0.4", "10.0.0.5"]);
+  });
+
+  it("publishes the boot ID when it starts", () => {
+    const ignore = () => undefined;
+    const deps = { ...DEPS, bootId: "boot-1", disk: { open: ignore } } as unknown as GossipHostDeps;
+    const listener = { declaredDead: ignore, routes: ignore, hosts: ignore };
+    const host = new GossipHost(deps, { ...listener, isConnected: () => false });
+    host.start();
+    expect(readGossipedBootId(host.gossip, nodeId("here"))).to.equal("boot-1");
   });
 });

@@ -42,6 +42,7 @@ import type {
   MessageToDataPlane,
   ServedTable,
 } from "../dataplane/protocol.ts";
+import { GOSSIP_BOOT_KEY } from "./boot-key.ts";
 import { EndpointPublisher, type EndpointWrite, toFramedWrite } from "./endpoints.ts";
 import { type GossipCache, GossipCacheFile } from "./gossip-cache.ts";
 import { GossipLinks } from "./gossip-links.ts";
@@ -51,6 +52,8 @@ import { SignedTableVerifier } from "./table-verifier.ts";
 
 export interface GossipHostDeps {
   readonly config: NodeConfig;
+  /** Absent on a system that has none. */
+  readonly bootId?: string | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly network: Network;
@@ -130,7 +133,8 @@ export class GossipHost {
 
   /** Loads the tables that the previous process saved, and begins to dial. */
   start(): void {
-    const { config } = this.#deps;
+    const { config, bootId } = this.#deps;
+    if (bootId !== undefined) this.#write({ key: GOSSIP_BOOT_KEY, value: bootId });
     this.#write({ key: "node", value: JSON.stringify([config.name, config.role]) });
     this.#cache.read((cache) => {
       for (const { owner, index, values, signed } of cache?.owners ?? []) {

@@ -7,6 +7,7 @@ import { toDialAddress, withOwnAddress } from "@skein/common/relay/own-address";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
 import { inflateMessage } from "@skein/common/system/link/deflate";
+import { findBootId } from "@skein/common/system/process/boot-id";
 import { systemRandom } from "@skein/common/system/system-random";
 import { mergeMetricsTexts } from "@skein/common/system/telemetry/metrics";
 import { exportNodeRecording } from "@skein/common/system/telemetry/node-recording";
@@ -213,6 +214,7 @@ function buildWorker(
   const fatal = (reason: string): never => host.stop(`Cannot continue: ${reason}`);
   return createWorker({
     ...adapters,
+    bootId: findBootId(),
     network: reach.network,
     ...(overlays && { attachments: overlays.client }),
     ...connectToNetworkPlane(

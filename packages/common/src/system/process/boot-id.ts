@@ -16,3 +16,9 @@ export function readBootId(path = "/proc/sys/kernel/random/boot_id"): string {
     throw error;
   }
 }
+
+/** Undefined on a system that has no boot id. */
+export function findBootId(): string | undefined {
+  const bootId = readBootId();
+  return bootId === NO_BOOT_ID ? undefined : bootId;
+}

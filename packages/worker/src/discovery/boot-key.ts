@@ -1,0 +1,13 @@
+/** Each node gossips its machine's boot ID, so that its peers notice a reboot. */
+import type { Gossip } from "@skein/common/gossip/gossip";
+import type { NodeId } from "@skein/common/ids";
+
+export const GOSSIP_BOOT_KEY = "boot";
+
+/**
+ * The last boot ID that a node gossiped, even if it is dead now. Undefined if none has arrived: a
+ * node before 0.6.0 sends none.
+ */
+export function readGossipedBootId(gossip: Gossip, node: NodeId): string | undefined {
+  return gossip.inspect().spaces.value(node, GOSSIP_BOOT_KEY);
+}
