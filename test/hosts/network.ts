@@ -20,10 +20,17 @@ const TRANSLATION = `
   add chain ip skein out { type nat hook postrouting priority 100; }
   add rule ip skein out oifname eth0 masquerade`;
 
+/** A host keeps its hardware address when it boots, so its neighbors' caches stay right. */
+function formatMac(at: number): string {
+  return `02:00:00:00:00:${at.toString(16).padStart(2, "0")}`;
+}
+
 export class BridgedHosts {
   readonly #name: string;
   readonly #subnet: string;
   readonly #count: number;
+  /** For each host, the hosts whose packets it does not receive. */
+  readonly #blocked = new Map<number, readonly number[]>();
 
   constructor(count: number) {
     this.#count = count;
@@ -32,7 +39,8 @@ export class BridgedHosts {
   }
 
   async make(): Promise<void> {
-    await ip(`link add ${this.#name} type bridge`);
+    // Without an address of its own, a bridge changes it when a port is replaced.
+    await ip(`link add ${this.#name} address ${formatMac(254)} type bridge`);
     await ip(`address add ${this.#subnet}.254/24 dev ${this.#name}`);
     await ip(`link set ${this.#name} up`);
     for (const at of this.#all()) await this.#add(at);
@@ -40,12 +48,7 @@ export class BridgedHosts {
 
   /** Removes everything, even if `make` failed halfway. */
   async remove(): Promise<void> {
-    for (const at of this.#all()) {
-      // Deleting the namespace frees the veth only later, which would block the next run.
-      await ip(`link delete ${this.#cable(at)}`).catch(() => undefined);
-      await ip(`netns delete ${this.#space(at)}`).catch(() => undefined);
-      await ip(`netns delete ${this.#space(at)}r`).catch(() => undefined);
-    }
+    for (const at of this.#all()) await this.#delete(at);
     await ip(`link delete ${this.#name}`).catch(() => undefined);
   }
 
@@ -129,11 +132,55 @@ export class BridgedHosts {
     await ip(`link set ${this.#cable(at)} ${state}`);
   }
 
+  /** Silently drops all packets between the two groups, until `heal`. Both still reach the rest. */
+  async partition(some: readonly number[], others: readonly number[]): Promise<void> {
+    for (const at of [...some, ...others]) {
+      const peers = some.includes(at) ? others : some;
+      this.#blocked.set(at, [...(this.#blocked.get(at) ?? []), ...peers]);
+    }
+    await Promise.all([...some, ...others].map((at) => this.#applyPartition(at)));
+  }
+
+  async heal(): Promise<void> {
+    const hosts = [...this.#blocked.keys()];
+    this.#blocked.clear();
+    await Promise.all(hosts.map((at) => this.#applyPartition(at)));
+  }
+
+  #applyPartition(at: number): Promise<unknown> {
+    const rules = [
+      "add table inet partition",
+      "add chain inet partition in { type filter hook prerouting priority -500; }",
+      "flush chain inet partition in",
+      ...(this.#blocked.get(at) ?? []).map(
+        (peer) => `add rule inet partition in iifname eth0 ether saddr ${formatMac(peer)} drop`,
+      ),
+    ];
+    return this.#run(this.#space(at), "nft", rules.join("\n"));
+  }
+
+  /**
+   * Gives the host the network of a machine that has just booted: its first address, and no
+   * sockets, rules or tracked connections. A partition stays.
+   */
+  async reset(at: number): Promise<void> {
+    await this.#delete(at);
+    await this.#add(at);
+  }
+
+  async #delete(at: number): Promise<void> {
+    // Deleting the namespace frees the veth only later, which would block the next one.
+    await ip(`link delete ${this.#cable(at)}`).catch(() => undefined);
+    await ip(`netns delete ${this.#space(at)}`).catch(() => undefined);
+    await ip(`netns delete ${this.#space(at)}r`).catch(() => undefined);
+  }
+
   async #add(at: number): Promise<void> {
     const space = this.#space(at);
     const cable = this.#cable(at);
     await ip(`netns add ${space}`);
-    await ip(`link add ${cable} type veth peer name eth0 netns ${space}`);
+    if (this.#blocked.has(at)) await this.#applyPartition(at);
+    await ip(`link add ${cable} type veth peer name eth0 address ${formatMac(at)} netns ${space}`);
     await ip(`link set ${cable} master ${this.#name}`);
     await ip(`link set ${cable} up`);
     await ip(`-n ${space} address add ${this.address(at)}/24 dev eth0`);

@@ -159,7 +159,7 @@ describe("running an app in production", function () {
     });
     await hosts.make();
     for (const at of [1, 2, 3]) {
-      const server = new Server(`server-${at}`, hosts.address(at), hosts.inside(at));
+      const server = new Server(`server-${at}`, hosts, at);
       servers.push(server);
       await server.sh(`mount --bind ${home}/hosts /etc/hosts`);
       await startSshd(server);

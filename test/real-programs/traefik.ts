@@ -115,8 +115,8 @@ describe("Traefik and Prometheus on two servers", function () {
     needContainerNetworks(this);
     scratch = mkdtempSync(join(tmpdir(), "skein-traefik-"));
     await hosts.make();
-    manager = new Server("host-1", hosts.address(1), hosts.inside(1));
-    worker = new Server("host-2", hosts.address(2), hosts.inside(2));
+    manager = new Server("host-1", hosts, 1);
+    worker = new Server("host-2", hosts, 2);
     servers = [manager, worker];
   });
   afterEach("logs of a failure", async function () {
