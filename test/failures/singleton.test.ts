@@ -91,6 +91,11 @@ describe(`a singleton${REPEAT}`, function singleton() {
     );
   }
 
+  function readGuardPid({ node, task }: { node: string; task: string }): number {
+    const tasks = join(getNodeDirectory(cluster().stateDir, node), "tasks");
+    return JSON.parse(readFileSync(join(tasks, task, "guard.json"), "utf8")).pid;
+  }
+
   before("it runs", async () => {
     directory = mkdtempSync(join(tmpdir(), "skein-singleton-"));
     const file = join(directory, "pids");
@@ -133,16 +138,26 @@ describe(`a singleton${REPEAT}`, function singleton() {
     });
   }
 
+  it("is killed by its agent when its node is cut off and its guard is frozen", async () => {
+    const old = await nextLine();
+    const guard = readGuardPid(old);
+    try {
+      killProcess(guard, "SIGSTOP");
+      await cluster().skein("partition", old.node, "/", "rest");
+      const { token } = await nextLine(old.node);
+      await nextLine(old.node);
+      const tokens = lines().map((line) => line.token);
+      expect(tokens.lastIndexOf(old.token)).to.be.below(tokens.indexOf(token));
+    } finally {
+      killProcess(guard, "SIGCONT");
+      await cluster().skein("heal");
+    }
+  });
+
   it("is killed by its guard when a frozen machine thaws, and has the smaller token", async () => {
     const old = await nextLine();
     const node = cluster().node(old.node);
-    const record = join(
-      getNodeDirectory(cluster().stateDir, node.name),
-      "tasks",
-      old.task,
-      "guard.json",
-    );
-    const guard: number = JSON.parse(readFileSync(record, "utf8")).pid;
+    const guard = readGuardPid(old);
     const tasks = cluster().taskPids(node);
     try {
       for (const pid of [guard, node.pids.worker, ...tasks]) killProcess(pid, "SIGSTOP");

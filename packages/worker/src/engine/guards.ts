@@ -7,13 +7,14 @@ import { fileURLToPath } from "node:url";
 import type { TaskId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import { readBootId } from "@skein/common/system/process/boot-id";
-import { killProcessGroup } from "@skein/common/system/process/kill";
+import { killProcess } from "@skein/common/system/process/kill";
 import {
   readLeaseDeadline,
   readProcessIdentity,
   readUptimeMs,
   writeLeaseDeadline,
 } from "./lease-file.ts";
+import { findTaskCgroup, killTaskQuickly } from "./quick-kill.ts";
 import { isProcessAlive, readProcessStat } from "./stat.ts";
 import type { TaskWatchdog } from "./watchdog.ts";
 
@@ -40,6 +41,7 @@ export class GuardProcessWatchdog implements TaskWatchdog {
     try {
       if (readLeaseDeadline(directory) !== deadline) writeLeaseDeadline(directory, deadline);
       const guard = readProcessIdentity(directory, "guard.json");
+      if (guard === undefined) this.#holdBack(directory);
       if (guard === undefined || !isProcessAlive(guard, this.#bootId))
         this.#start(directory, deadline);
       // Check the time last: this process may have been frozen at any line above.
@@ -47,10 +49,20 @@ export class GuardProcessWatchdog implements TaskWatchdog {
     } catch (error) {
       this.#log.write("error", "cannot guard a singleton", { task: taskId, error: String(error) });
     }
-    // Killing the wrapper shell's group is enough: the engine then kills the remaining processes.
+    // The engine notices the wrapper's end, and kills what this has missed.
     const wrapper = readProcessIdentity(directory, "task.json");
     if (wrapper !== undefined && isProcessAlive(wrapper, this.#bootId))
-      killProcessGroup(wrapper.pid, "SIGKILL");
+      killTaskQuickly(wrapper, this.#bootId, findTaskCgroup(taskId, wrapper));
+  }
+
+  /**
+   * Stops the wrapper, which has yet to start the program. The guard continues it. Under overload,
+   * a guard may take longer to start than the lease lasts.
+   */
+  #holdBack(directory: string): void {
+    const wrapper = readProcessIdentity(directory, "task.json");
+    if (wrapper !== undefined && isProcessAlive(wrapper, this.#bootId))
+      killProcess(wrapper.pid, "SIGSTOP");
   }
 
   #start(directory: string, deadline: number): void {

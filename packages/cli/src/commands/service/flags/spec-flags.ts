@@ -255,7 +255,7 @@ const SINGLETON: readonly SpecFlag[] = [
     use: "both",
     option: new Option(
       "--singleton",
-      "Run one task at a time, also in a partition; overload can cause a brief overlap",
+      "Run one task at a time, also in a partition, unless its node's worker and guard are both frozen",
     ),
     write: writeSingleton,
   },
