@@ -34,6 +34,9 @@ export function isNodeReserved(spec: Pick<NodeSpec, "availability" | "labels">):
 export const nodeTlsSchema = v.object({ issuer: shortText, roots: strings });
 export type NodeTls = Decoded<typeof nodeTlsSchema>;
 
+/** In `namespaces`: the worker is started again if it ends, and its data plane serves meanwhile. */
+export const LIVE_RESTORE_CAPABILITY = "live-restore";
+
 /** What a node reports about itself at the start of each session and on each change. */
 export const nodeDescriptionSchema = v.object({
   hostname: shortText,

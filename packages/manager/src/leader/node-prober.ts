@@ -1,6 +1,6 @@
 /**
- * Dials workers that have no session, to find out whether their processes have ended. Each dial is
- * a TLS handshake, and hundreds at once would cost the leader its term, so the rate is limited.
+ * Dials nodes that have no session, to find out whether their processes have ended. Each dial is a
+ * TLS handshake, and hundreds at once would cost the leader its term, so the rate is limited.
  */
 import type { NodeId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
@@ -73,12 +73,11 @@ export class NodeProber {
     }
   }
 
-  #begin({ nodeId, session, address }: Probe): void {
+  #begin(probe: Probe): void {
     this.#begun += 1;
-    this.#dialOnce({ nodeId, address, triesLeft: PROBE_TRIES }, (outcome) => {
-      if (this.#closed) return;
-      const base = { kind: "probed", nodeId, outcome } as const;
-      this.#done(session === undefined ? base : { ...base, session });
+    this.#dialOnce({ ...probe, triesLeft: PROBE_TRIES }, (outcome) => {
+      const { address: _address, ...probed } = probe;
+      if (!this.#closed) this.#done({ ...probed, kind: "probed", outcome });
     });
   }
 
@@ -87,7 +86,7 @@ export class NodeProber {
    * immediately is therefore inconclusive, and is retried until it is refused or answered.
    */
   #dialOnce(
-    probe: { readonly nodeId: NodeId; readonly address: string; readonly triesLeft: number },
+    probe: Probe & { readonly triesLeft: number },
     report: (outcome: ProbeResult["outcome"]) => void,
   ): void {
     const { clock, network } = this.#deps;
@@ -96,7 +95,7 @@ export class NodeProber {
     const since = clock.now();
     let isOpened = false;
     network.dial(
-      { address, path: "/ping", expect: nodeId },
+      { address, path: probe.target === "data-plane" ? "/stream" : "/ping", expect: nodeId },
       {
         opened: (link) => {
           isOpened = true;

@@ -5,7 +5,7 @@ import os from "node:os";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
 import { EXTENDED_MOUNTS_CAPABILITY } from "@skein/common/model/mount";
-import type { NodeDescription } from "@skein/common/model/node";
+import { LIVE_RESTORE_CAPABILITY, type NodeDescription } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { LOOPBACK_PORTS_CAPABILITY } from "@skein/common/model/port-address";
 import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
@@ -17,6 +17,7 @@ import {
 } from "@skein/common/model/volume-options";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
+import { findOwnInstallation } from "../upgrade/begin-upgrade.ts";
 import { checkVolumeMountSupport } from "../volumes/mounts.ts";
 
 const NANO_CPUS = 1_000_000_000;
@@ -48,6 +49,7 @@ export function describeNode(
       VOLUME_OPTIONS_CAPABILITY,
       EXTENDED_MOUNTS_CAPABILITY,
       ...(config.local ? [LOCAL_FILES_CAPABILITY] : []),
+      ...(findOwnInstallation() === undefined ? [] : [LIVE_RESTORE_CAPABILITY]),
       ...(checkVolumeMountSupport() === undefined ? [VOLUME_MOUNTS_CAPABILITY] : []),
     ],
     ...(faults.length === 0 ? {} : { faults }),

@@ -4,7 +4,8 @@
  *
  * - lost: the session closed. The node is probed once. A refused connection proves that the worker
  *   has ended; otherwise the silence timeout decides.
- * - restarting: the worker announced a restart.
+ * - restarting: the worker announced a restart, or has crashed and will be started again. Its data
+ *   port is probed, and each response moves the deadline, up to a limit (restart-wait.ts).
  * - returning: this leader is new, so nodes get time to reconnect. The node is probed after 1 s, or
  *   later in a large cluster. It takes two refused dials to prove that the worker has ended, since
  *   it may just be starting.
@@ -12,14 +13,18 @@
  * Invariant D8: every absence has a deadline, and a reason to show the user when it expires.
  */
 import { compareIds, type NodeId, type SessionId } from "@skein/common/ids";
+import type { DownCause } from "@skein/common/model/node";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
 import type { NodeDeadline, NodeTimeouts } from "./node-timeouts.ts";
 import type { DispatcherInput } from "./protocol.ts";
+import type { RestartEvidence } from "./restart-wait.ts";
 
 /** A new leader probes the nodes that have not reconnected after this time. */
 const DISPATCH_RECONNECT_PROBE_MS = 1000;
 /** Delay before a new leader repeats a refused probe: the worker may just be starting. */
 const DISPATCH_PROBE_RETRY_MS = 250;
+/** Pause between the probes of a restarting node's data port. */
+const DISPATCH_DATA_PROBE_MS = 500;
 
 export interface DisconnectedNode {
   readonly kind: "lost" | "restarting" | "returning";
@@ -39,16 +44,30 @@ export interface DisconnectedNode {
   readonly refusals: number;
   /** Another node reported a refused connection. Our next probe confirms or clears the report. */
   readonly isReported?: boolean;
+  /** Set while the node's data port is probed. */
+  readonly restart?: RestartWait;
+  /** The cause to store when `until` passes. Absent means `silent`. */
+  readonly cause?: DownCause;
+}
+
+export interface RestartWait {
+  readonly evidence: Exclude<RestartEvidence, "none">;
+  /** The worker must be back by then, however long the data port responds. */
+  readonly limit: NodeDeadline;
+  /** The worker announced nothing, and its process is known to have ended. */
+  readonly isCrash: boolean;
 }
 
 export interface ExpiredDisconnect {
   readonly nodeId: NodeId;
   readonly reason: string;
+  readonly cause: DownCause;
 }
 
 export type ProbeResult = Extract<DispatcherInput, { readonly kind: "probed" }>;
 
 const PROCESS_EXITED = "worker process exited: connection refused";
+export const RESTART_OVERDUE = "did not reconnect after its restart";
 const UNREACHABLE = "cannot be reached by other nodes: connection refused";
 
 export class DisconnectedNodes {
@@ -66,9 +85,34 @@ export class DisconnectedNodes {
   }
 
   restarting(nodeId: NodeId, session: SessionId | undefined, until: Instant): void {
-    const reason = "did not reconnect after its restart";
-    const base = { kind: "restarting", session, until, reason } as const;
+    const base = { kind: "restarting", session, until, reason: RESTART_OVERDUE } as const;
     this.absences.set(nodeId, { ...base, probeAt: undefined, refusals: 0 });
+  }
+
+  /** From now on the absent node is waited for only while its data port responds (D14). */
+  watchDataPort(now: Instant, nodeId: NodeId, restart: RestartWait, silence: NodeDeadline): void {
+    const session = this.absences.get(nodeId)?.session;
+    const base = { kind: "restarting", session, restart, probeAt: now, refusals: 0 } as const;
+    this.absences.set(nodeId, { ...base, ...chooseDeadline(restart, silence) });
+  }
+
+  /**
+   * Records the result of a probe of the data port. `silence` is the deadline if this response is
+   * the last. If the result proves that the node is down, returns the reason.
+   */
+  dataPortProbed(now: Instant, result: ProbeResult, silence: NodeDeadline): string | undefined {
+    const { nodeId, session, outcome } = result;
+    const absence = this.absences.get(nodeId);
+    if (absence?.restart === undefined || absence.session !== session) return undefined;
+    const { restart } = absence;
+    if (outcome === "refused" && restart.isCrash) return PROCESS_EXITED;
+    const isOn =
+      outcome === "answered" || (outcome === "refused" && restart.evidence === "refusal");
+    const next = chooseDeadline(restart, silence);
+    const deadline = isOn && next.until >= absence.until ? next : {};
+    const probeAt = later(now, DISPATCH_DATA_PROBE_MS);
+    this.absences.set(nodeId, { ...absence, ...deadline, probeAt });
+    return undefined;
   }
 
   returning(
@@ -122,6 +166,7 @@ export class DisconnectedNodes {
   probed(now: Instant, { nodeId, session, outcome }: ProbeResult): string | undefined {
     const absence = this.absences.get(nodeId);
     if (absence === undefined || absence.session !== session) return undefined;
+    if (absence.restart !== undefined) return undefined;
     if (absence.isReported === true && outcome !== "answered") return UNREACHABLE;
     if (outcome !== "refused") {
       this.absences.set(nodeId, { ...absence, isReported: false });
@@ -156,7 +201,7 @@ export class DisconnectedNodes {
         continue;
       }
       this.absences.delete(nodeId);
-      due.push({ nodeId, reason: overdue.reason });
+      due.push({ nodeId, reason: overdue.reason, cause: absence.cause ?? "silent" });
     }
     return due;
   }
@@ -187,4 +232,12 @@ export class DisconnectedNodes {
     }
     return first;
   }
+}
+
+function chooseDeadline(
+  { limit, isCrash }: RestartWait,
+  silence: NodeDeadline,
+): Required<Pick<DisconnectedNode, "until" | "reason" | "cause">> {
+  if (silence.at < limit.at) return { until: silence.at, reason: silence.reason, cause: "silent" };
+  return { until: limit.at, reason: limit.reason, cause: isCrash ? "ended" : "silent" };
 }

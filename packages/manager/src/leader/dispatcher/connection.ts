@@ -12,6 +12,7 @@ import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { Node, NodeDescription } from "@skein/common/model/node";
 import { type Instant, instant, later } from "@skein/common/time";
 import { DISPATCH_VERSION, type TaskReport } from "@skein/common/wire/dispatch-messages";
+import { RESTART_OVERDUE } from "./absence.ts";
 import type { AssignmentStream } from "./assignments.ts";
 import type { NodeDeadline, NodeTimeouts } from "./node-timeouts.ts";
 import type { TaskStatusQueue } from "./status-queue.ts";
@@ -26,7 +27,7 @@ export interface WorkerConnection {
   heardAt: Instant;
   /** A stall of this manager has restarted the current silence. */
   isForgiven: boolean;
-  /** The worker announced a restart. Silence is tolerated until this time. */
+  /** The worker announced a restart. It may stay away until this time. */
   patientUntil: Instant | undefined;
   /** The worker announced that it stops for good. The node is down, but its reports still count. */
   isLeaving: boolean;
@@ -77,8 +78,8 @@ export function getHeartbeatDeadline(
     return { at: later(heardAt, DISPATCH_HELLO_TIMEOUT_MS), reason: "timed out waiting for hello" };
   }
   const silence = timeouts.silence(heardAt);
-  return patientUntil !== undefined && patientUntil > silence.at
-    ? { at: patientUntil, reason: "did not reconnect after its restart" }
+  return !timeouts.probesDataPorts && patientUntil !== undefined && patientUntil > silence.at
+    ? { at: patientUntil, reason: RESTART_OVERDUE }
     : silence;
 }
 

@@ -238,7 +238,8 @@ describe("a node", () => {
   it("that announced a restart has until then", () => {
     const stage = staged();
     stage.send(1, { kind: "leaving", restarting: true, backWithinMs: 20_000 });
-    expect(stage.close(1)).to.deep.equal([]);
+    stage.dataPorts.set("w1", "answered");
+    expect(stage.close(1)).to.deep.equal(["probe w1 at w1:4789"]);
     beat(stage, [2], 19);
     expect(stage.state("w1")).to.equal("ready");
     beat(stage, [2], 1);
@@ -248,6 +249,7 @@ describe("a node", () => {
   it("that announced a restart has 60 s at most, with its connection open or not", () => {
     const stage = staged();
     stage.send(1, { kind: "leaving", restarting: true, backWithinMs: 3_600_000 });
+    stage.dataPorts.set("w1", "answered");
     beat(stage, [2], 59);
     expect(stage.state("w1")).to.equal("ready");
     beat(stage, [2], 1);
@@ -388,8 +390,10 @@ describe("a new leader", () => {
     stage.change((cluster) =>
       cluster.apply({ kind: "register-manager", nodeId: nodeId("m2"), manager }),
     );
+    stage.dataPorts.set("m2", "answered");
     stage.changeLeader(raftId("r2"));
-    expect(stage.advance(1000)).to.deep.equal(["probe w1 at w1:7946", "probe w2 at w2:7946"]);
+    const probes = stage.advance(1000).filter((line) => line.endsWith(":7946"));
+    expect(probes).to.deep.equal(["probe w1 at w1:7946", "probe w2 at w2:7946"]);
     beat(stage, [], 58);
     expect(stage.state("w1")).to.match(/^down/);
     expect(stage.state("m2")).to.equal("ready");

@@ -11,6 +11,7 @@ import type {
 } from "@skein/common/wire/dispatch-messages";
 import type { Command } from "../../store/command.ts";
 import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import type { ProbeResult } from "./absence.ts";
 import { affectsDispatcher } from "./affected-by-change.ts";
 import { describeDispatcherEffect } from "./describe.ts";
 import { createDispatcher, type Dispatcher } from "./dispatcher.ts";
@@ -27,6 +28,8 @@ export class DispatcherHarness {
   showsMembers = false;
   /** The manager's recent delay, as the dispatcher reads it. */
   delayMs = 0;
+  /** How each node's data port responds to a probe. The probe of any other gets no result. */
+  readonly dataPorts = new Map<string, ProbeResult["outcome"]>();
   readonly open: { readonly token: number; readonly command: Command }[] = [];
   /** Called with every message a worker gets. */
   receive: (connection: number, message: MessageToWorker) => void = () => undefined;
@@ -128,6 +131,10 @@ export class DispatcherHarness {
   #perform(effect: DispatcherEffect): readonly string[] {
     if (effect.kind === "send") this.receive(effect.connection, effect.message);
     if (effect.kind === "close") this.closed(effect.connection);
+    if (effect.kind === "probe" && effect.target === "data-plane") {
+      const outcome = this.dataPorts.get(effect.nodeId);
+      return outcome === undefined ? [] : this.step({ ...effect, kind: "probed", outcome });
+    }
     if (effect.kind !== "propose") return [];
     if (this.commitsAtOnce) return this.#commit(effect.token, effect.command);
     this.open.push(effect);

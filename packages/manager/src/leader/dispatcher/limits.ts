@@ -4,6 +4,8 @@
 export const DISPATCH_CONNECTIONS_MAX = 10_000;
 /** Longest time that the leader waits for a worker that announced a restart. */
 export const DISPATCH_RESTART_MS_MAX = 60_000;
+/** Longest time that the leader waits for a worker that crashed, while its data plane serves. */
+export const DISPATCH_CRASH_MS_MAX = 15_000;
 /** When this many task statuses are queued across all nodes, they are proposed without delay. */
 export const DISPATCH_REPORTS_WAITING_MAX = 1000;
 /** Most unstored task statuses per session. A worker that sends more must reconnect. */

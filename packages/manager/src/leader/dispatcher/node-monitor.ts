@@ -8,14 +8,20 @@ import type { NodeId, RaftId, SessionId } from "@skein/common/ids";
 import type { DownCause, Node } from "@skein/common/model/node";
 import { earliest, type Instant, later } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
-import { type DisconnectedNode, DisconnectedNodes, type ProbeResult } from "./absence.ts";
+import {
+  type DisconnectedNode,
+  DisconnectedNodes,
+  type ProbeResult,
+  RESTART_OVERDUE,
+} from "./absence.ts";
 import type { WorkerConnection } from "./connection.ts";
 import type { ConnectionTable } from "./connection-table.ts";
 import { type NodeDownDecision, NodeDownDecisions } from "./down-decisions.ts";
-import { DISPATCH_RESTART_MS_MAX } from "./limits.ts";
+import { DISPATCH_CRASH_MS_MAX, DISPATCH_RESTART_MS_MAX } from "./limits.ts";
 import type { NodeTimeouts } from "./node-timeouts.ts";
 import type { PendingProposals } from "./pending-proposals.ts";
 import type { DispatcherContext } from "./protocol.ts";
+import { getRestartEvidence } from "./restart-wait.ts";
 
 export class NodeMonitor {
   private readonly view: ClusterView;
@@ -49,7 +55,7 @@ export class NodeMonitor {
     for (const { id, status, manager } of this.view.nodes.list()) {
       if (status.state !== "ready") continue;
       if (transferredBy !== undefined && manager?.raftId === transferredBy) {
-        this.absent.restarting(id, status.session, later(now, DISPATCH_RESTART_MS_MAX));
+        this.awaitRestart(now, id, later(now, DISPATCH_RESTART_MS_MAX));
       } else this.absent.returning(probeFrom, id, status.session, deadline);
     }
   }
@@ -70,11 +76,10 @@ export class NodeMonitor {
   /** Starts watching a node whose connection has closed (D9). */
   disconnected(now: Instant, { nodeId, heardAt, patientUntil }: WorkerConnection): void {
     if (!this.needsWatch(nodeId)) return;
-    const session = this.findSession(nodeId);
     if (patientUntil !== undefined && patientUntil > now) {
-      this.absent.restarting(nodeId, session, patientUntil);
+      this.awaitRestart(now, nodeId, patientUntil);
     } else {
-      this.absent.lost(now, nodeId, session, this.patience.disconnected(heardAt));
+      this.absent.lost(now, nodeId, this.findSession(nodeId), this.patience.disconnected(heardAt));
     }
   }
 
@@ -111,12 +116,25 @@ export class NodeMonitor {
   }
 
   probed(ctx: DispatcherContext, result: ProbeResult): void {
-    const reason = this.absent.probed(ctx.now, result);
-    if (reason !== undefined) this.markDown(ctx, result.nodeId, reason, "ended");
+    const { now } = ctx;
+    const { nodeId, target, outcome } = result;
+    const silence = this.patience.restarting(now);
+    const reason =
+      target === "data-plane"
+        ? this.absent.dataPortProbed(now, result, silence)
+        : this.absent.probed(now, result);
+    if (reason === undefined) return;
+    const isCrash = target === undefined && outcome === "refused";
+    if (!isCrash || getRestartEvidence(this.view.nodes.get(nodeId)) !== "answer") {
+      return this.markDown(ctx, nodeId, reason, "ended");
+    }
+    // Its init system starts the worker again, and its data plane may still serve the tasks.
+    const limit = { at: later(now, DISPATCH_CRASH_MS_MAX), reason };
+    this.absent.watchDataPort(now, nodeId, { evidence: "answer", limit, isCrash }, silence);
   }
 
   /**
-   * Handles a failure reported by gossip. A session or an announced restart overrules the report.
+   * Handles a failure reported by gossip. A session or a restart overrules the report.
    */
   gossiped(
     ctx: DispatcherContext,
@@ -138,14 +156,19 @@ export class NodeMonitor {
   flush(ctx: DispatcherContext): void {
     const at = this.wakeAt();
     if (at === undefined || at > ctx.now) return;
-    for (const [nodeId, { session }] of this.absent.takeProbes(ctx.now)) {
-      const address = this.view.nodes.get(nodeId)?.description.controlAddress ?? "";
-      if (address === "") continue;
-      const probe = { kind: "probe", nodeId, address } as const;
+    for (const [nodeId, { session, restart }] of this.absent.takeProbes(ctx.now)) {
+      const { controlAddress = "", dataAddress = "" } =
+        this.view.nodes.get(nodeId)?.description ?? {};
+      const port =
+        restart === undefined
+          ? { address: controlAddress }
+          : ({ address: dataAddress, target: "data-plane" } as const);
+      if (port.address === "") continue;
+      const probe = { kind: "probe", nodeId, ...port } as const;
       ctx.emit(session === undefined ? probe : { ...probe, session });
     }
-    for (const { nodeId, reason } of this.absent.takeDue(ctx.now, this.patience)) {
-      this.markDown(ctx, nodeId, reason);
+    for (const { nodeId, reason, cause } of this.absent.takeDue(ctx.now, this.patience)) {
+      this.markDown(ctx, nodeId, reason, cause);
     }
     for (const command of this.pending.retries(ctx.now)) {
       this.ledger.propose(ctx, command, { kind: "judge", nodeId: command.nodeId });
@@ -163,6 +186,14 @@ export class NodeMonitor {
 
   wakeAt(): Instant | undefined {
     return earliest(this.absent.wakeAt(), this.pending.wakeAt());
+  }
+
+  private awaitRestart(now: Instant, nodeId: NodeId, until: Instant): void {
+    this.absent.restarting(nodeId, this.findSession(nodeId), until);
+    const evidence = getRestartEvidence(this.view.nodes.get(nodeId));
+    if (evidence === "none" || !this.patience.probesDataPorts) return;
+    const restart = { evidence, limit: { at: until, reason: RESTART_OVERDUE }, isCrash: false };
+    this.absent.watchDataPort(now, nodeId, restart, this.patience.restarting(now));
   }
 
   private needsWatch(nodeId: NodeId): boolean {

@@ -52,6 +52,8 @@ export interface NodeDeadline {
 
 export class NodeTimeouts {
   heartbeatMs: number;
+  /** Not set in the recordings of earlier releases, which trusted an announced restart. */
+  readonly probesDataPorts: boolean | undefined;
   private readonly managerDelayMs: (() => number) | undefined;
   /** Absent in the recordings of earlier releases, which did not spread reconnects. */
   private readonly view: ClusterView | undefined;
@@ -63,6 +65,7 @@ export class NodeTimeouts {
   /** Without `managerDelayMs` the deadlines are fixed, as in the recordings of earlier releases. */
   constructor(heartbeatMs: number, managerDelayMs: (() => number) | undefined, view?: ClusterView) {
     this.view = view;
+    this.probesDataPorts = managerDelayMs !== undefined;
     this.heartbeatMs = heartbeatMs;
     this.managerDelayMs = managerDelayMs;
   }
@@ -89,9 +92,14 @@ export class NodeTimeouts {
 
   /** The deadline of a node that must find this new leader. */
   returning(now: Instant): NodeDeadline {
-    const ms = Math.max(DISPATCH_RECONNECT_MS_MIN, DISPATCH_RECONNECT_PERIODS * this.heartbeatMs);
-    const { at, reason } = silentFor(now, ms + this.dialDelaysMs());
+    const { at, reason } = silentFor(now, this.reconnectMs());
     return { at, reason: `${reason} after a change of leader` };
+  }
+
+  /** The deadline of a node whose worker restarts, and whose data port responded at `heardAt`. */
+  restarting(heardAt: Instant): NodeDeadline {
+    const { at, reason } = silentFor(heardAt, this.reconnectMs());
+    return { at, reason: `data plane ${reason} while the worker was away` };
   }
 
   /** Gossip's own timeouts stand for the default silence. A longer period adds the difference. */
@@ -142,6 +150,11 @@ export class NodeTimeouts {
     const seconds = Math.floor((now - at) / 1000);
     const more = seconds === 0 ? "" : `, and ${seconds} s more because the cluster is slow`;
     return { kind: "expired", reason: reason + more };
+  }
+
+  private reconnectMs(): number {
+    const ms = Math.max(DISPATCH_RECONNECT_MS_MIN, DISPATCH_RECONNECT_PERIODS * this.heartbeatMs);
+    return ms + this.dialDelaysMs();
   }
 
   private dialDelaysMs(): number {

@@ -22,6 +22,7 @@ export type DispatcherInput =
       readonly kind: "probed";
       readonly nodeId: NodeId;
       readonly session?: SessionId;
+      readonly target?: "data-plane";
       readonly outcome: "refused" | "answered" | "unknown";
     }
   /** The store changed; the view shows the result already. */
@@ -35,11 +36,12 @@ export type DispatcherEffect =
   | { readonly kind: "send"; readonly connection: number; readonly message: MessageToWorker }
   /** The dispatcher has already forgotten the connection, and ignores a later `closed` for it. */
   | { readonly kind: "close"; readonly connection: number; readonly reason: string }
-  /** Dial the worker once; the result is `probed`. */
+  /** Dial the worker once, or the data plane if that is the `target`. The result is `probed`. */
   | {
       readonly kind: "probe";
       readonly nodeId: NodeId;
       readonly session?: SessionId;
+      readonly target?: "data-plane";
       readonly address: string;
     }
   | { readonly kind: "propose"; readonly token: number; readonly command: Command };

@@ -1,0 +1,25 @@
+/**
+ * How long the leader waits for a worker that restarts. The node's tasks run on meanwhile, unless
+ * its machine goes off. So the leader dials the node's data port, and waits only while that
+ * responds.
+ *
+ * Invariant D14: an absent node that can be dialled is marked down when its data port has not
+ * responded for as long as a new leader waits for a node, whatever its worker announced.
+ */
+import { LIVE_RESTORE_CAPABILITY, type Node } from "@skein/common/model/node";
+import { parseNodeAddress } from "@skein/common/relay/node-address";
+
+/**
+ * What shows that a node's tasks still run while its worker is away.
+ *
+ * - answer: its data plane is a process of its own, and must accept a link.
+ * - refusal: its data plane may end with the worker. A refused dial shows that the machine is on.
+ * - none: the node is relayed, and only its worker can take a call. It cannot be checked.
+ */
+export type RestartEvidence = "answer" | "refusal" | "none";
+
+export function getRestartEvidence(node: Node | undefined): RestartEvidence {
+  const { dataAddress = "", namespaces = [] } = node?.description ?? {};
+  if (dataAddress === "" || parseNodeAddress(dataAddress).via !== undefined) return "none";
+  return namespaces.includes(LIVE_RESTORE_CAPABILITY) ? "answer" : "refusal";
+}
