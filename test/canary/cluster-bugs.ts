@@ -97,7 +97,7 @@ export const DISPATCHER_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${DISPATCHER}/routes.ts`,
-        from: `if (role === "none" || isOnReadyNode(view, task)) return role;`,
+        from: "if (isOnReadyNode(view, task)) return role;",
         to: "if (view !== undefined) return role;",
       },
     ],

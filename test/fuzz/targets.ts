@@ -30,6 +30,10 @@ import {
   relayJoinedSchema,
   toRelayClientSchema,
 } from "@skein/common/wire/relay-messages";
+import {
+  withdrawalRequestSchema,
+  withdrawalResponseSchema,
+} from "@skein/common/wire/withdrawal-messages";
 import { serviceSpecShape } from "@skein/manager/api/engine/service-shape";
 import {
   callBatchSchema,
@@ -138,6 +142,8 @@ export const TARGETS: readonly Target[] = [
   message("/calls, answers", callResponseBatchSchema),
   message("/dispatch, to the leader", fromNodeSchema),
   message("/dispatch, to the worker", toNodeSchema),
+  message("/withdrawals, request", withdrawalRequestSchema),
+  message("/withdrawals, answer", withdrawalResponseSchema),
   message("/gossip", gossipMessageSchema),
   message("/logs, request", logRequestSchema),
   message("/logs, credit", logCreditSchema),

@@ -42,6 +42,7 @@ import { WriteLatency } from "./replication/write-latency.ts";
 import type { Command } from "./store/command.ts";
 import type { Store } from "./store/store.ts";
 import type { ClusterView } from "./store/view.ts";
+import { createWithdrawalResponder } from "./withdrawals/responder.ts";
 
 export class Manager {
   readonly #deps: ManagerDeps & TableEncoderDeps;
@@ -146,6 +147,7 @@ export class Manager {
     const { config, network, extraPaths } = this.#deps;
     const dispatch: LinkAcceptor = (peer, query) =>
       this.#duties === undefined ? redirectWorker(this.status()) : this.#duties.accept(peer, query);
+    const isLeader = (): boolean => this.#duties !== undefined;
     this.#listener = network.listen(
       `${getListenHost(config)}:${config.managerPort}`,
       {
@@ -153,6 +155,7 @@ export class Manager {
         "/snapshot": restrictToManagers(this.#snapshots.transfers.accept),
         "/members": restrictToManagers(this.#membership.accept),
         "/dispatch": dispatch,
+        "/withdrawals": createWithdrawalResponder({ ...this.#deps, view: this.view, isLeader }),
         "/ping": () => createNoopLinkReceiver,
         ...extraPaths,
       },

@@ -69,6 +69,7 @@ export type LinkPath =
   | "/members"
   | "/bundles"
   | "/dispatch"
+  | "/withdrawals"
   | "/api"
   | "/calls"
   | "/logs"

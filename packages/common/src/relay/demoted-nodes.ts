@@ -19,6 +19,7 @@ const NEEDS_MANAGER: Readonly<Record<LinkPath, boolean | ((query: Query) => bool
   "/node": true,
   "/bundles": (query) => query.has("keep") || query.has("have"),
   "/dispatch": false,
+  "/withdrawals": false,
   "/log-copies": false,
   "/stream": false,
   "/ping": false,

@@ -44,6 +44,8 @@ export const assignmentSchema = v.object({
    */
   loopbackHostPorts: v.exactOptional(v.array(portSpecSchema)),
   desired: desiredStateSchema,
+  /** The store's index when the leader sent this. An older replica may not know the task yet. */
+  index: v.exactOptional(count),
   /** The agent reports a running task that fails its health check, and the leader may stop it. */
   reportsUnhealthy: v.exactOptional(v.literal(true)),
   /** Replaces the spec's stop grace period, when the service has been given a longer one since. */

@@ -239,6 +239,10 @@ export class LeaderRuntime {
       const attachments = this.#options.view.nodes.get(worker.nodeId)?.attachments?.length ?? 0;
       return encode({ ...message, attachments, volumes: true });
     }
+    if (message.kind === "assignments") {
+      const { index } = this.#options.view;
+      return encode({ ...message, put: message.put.map((item) => Object.assign({ index }, item)) });
+    }
     return encode(message);
   }
 }

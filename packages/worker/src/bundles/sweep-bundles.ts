@@ -14,7 +14,9 @@ export function startBundleSweeper(
   images: NodeImageService,
   worker: Worker,
 ): () => void {
-  let tasks = () => worker.tasks().filter((task) => !task.isTerminal());
+  // Without a leader an ended task may start again, and then no manager may have its image.
+  let tasks = () =>
+    worker.tasks().filter((task) => !task.isTerminal() || task.desired() === "running");
   const used = () => tasks().flatMap((task) => task.assignment()?.spec.process ?? []);
   images.hold(() => used().flatMap(({ image }) => parsePinnedImage(image)?.digest ?? []));
   const bundles = () => used().flatMap(listProcessBundles);

@@ -19,6 +19,7 @@ import {
   type GossipInput,
   MEMBERS_NAMESPACE,
   type MemberInfo,
+  ROUTES_NAMESPACE,
   type SignedTable,
   STORE_NAMESPACES,
 } from "@skein/common/gossip/protocol";
@@ -151,9 +152,14 @@ export class GossipHost {
 
   /** Passes a members or routes update from the leader to gossip. */
   applyLeaderTable(message: StoreTableMessage): void {
-    const { complete, index, kind, remove, signed } = message;
+    if (message.kind === "routes") this.#leaderIndex = message.index ?? this.#leaderIndex;
+    this.applyManagerTable(message);
+  }
+
+  /** The same for a table from any manager. Gossip ignores it unless it is newer than its own. */
+  applyManagerTable(message: StoreTableMessage): void {
+    const { complete, index, remove, signed } = message;
     if (index === undefined) return; // An old leader that predates gossip.
-    if (kind === "routes") this.#leaderIndex = index;
     const { owner, put } = encodeTableEntries(message);
     this.#guard.setSignature(owner, index, signed);
     // The same table may come again, now with a signature.
@@ -163,6 +169,13 @@ export class GossipHost {
     // Gossip ignores a table that it has, but the leader has just confirmed the cached one.
     this.#cachedMembersIndex = undefined;
     this.#membersChanged();
+  }
+
+  /** The newest routes that gossip has. `isFromLeader`: this process got them in a session. */
+  newestRoutes() {
+    const [, , index] = this.gossip.inspect().spaces.version(ROUTES_NAMESPACE);
+    const routes = this.#table.decodeRoutes(this.gossip);
+    return { index, routes, isFromLeader: index <= this.#leaderIndex };
   }
 
   /** Sees a message from the agent to the data plane. Returns true if it must not be forwarded. */

@@ -93,16 +93,21 @@ export class ServingTable {
     if (this.#fromLeader !== undefined && (isConnected || this.#fromLeader.index >= index)) {
       return this.#fromLeader.routes;
     }
+    const own = this.#fromLeader?.routes.filter(({ hostMode }) => hostMode) ?? []; // V5
+    return [...this.decodeRoutes(gossip), ...own].toSorted((a, b) =>
+      compareIds(a.serviceId, b.serviceId),
+    );
+  }
+
+  /** The routes that gossip has, as their manager signed them. */
+  decodeRoutes(gossip: Gossip): readonly ServiceRoute[] {
     const decoded = new Map<string, ServiceRoute | undefined>();
     for (const [, value] of gossip.values(ROUTES_NAMESPACE)) {
       const known = this.#decoded.get(value);
       decoded.set(value, known ?? decodeJson(serviceRouteSchema, value));
     }
     this.#decoded = decoded;
-    const own = this.#fromLeader?.routes.filter(({ hostMode }) => hostMode) ?? []; // V5
-    return [...decoded.values(), ...own]
-      .filter((route) => route !== undefined)
-      .toSorted((a, b) => compareIds(a.serviceId, b.serviceId));
+    return [...decoded.values()].filter((route) => route !== undefined);
   }
 }
 

@@ -10,6 +10,7 @@ import { ACCOUNT_SECRET_NAME } from "../../acme/records.ts";
 import type { ClusterView, RowChange, TableName } from "../../store/view.ts";
 import { listAttachmentRouteIds } from "./attachment-routes.ts";
 import { getTaskRoutingRole } from "./routes.ts";
+import { mayBootWithoutLeader, mayHaveStoppedTasks } from "./stopped-tasks.ts";
 
 /** Callbacks that tell the dispatcher what is affected. */
 export interface DispatcherChangeCallbacks {
@@ -54,7 +55,7 @@ export function notifyDispatcherOfChange(
   switch (change.table) {
     case "task":
       // The table's name determines the type of its rows (store/view.ts).
-      taskChanged(change as Rows<Task>, listener);
+      taskChanged(view, change as Rows<Task>, listener);
       return;
     case "node":
       // The table's name determines the type of its rows here too.
@@ -96,10 +97,15 @@ function secretChanged(
   for (const { id, spec } of view.services.list()) if (spec.domain) listener.route(id);
 }
 
-function taskChanged({ before, after }: Rows<Task>, listener: DispatcherChangeCallbacks): void {
+function taskChanged(
+  view: ClusterView,
+  { before, after }: Rows<Task>,
+  listener: DispatcherChangeCallbacks,
+): void {
   const task = after ?? before;
   if (task === undefined) return;
-  if (routeFingerprint(before) !== routeFingerprint(after)) listener.route(task.serviceId);
+  const isRouted = routeFingerprint(before) !== routeFingerprint(after);
+  if (isRouted || mayHaveStoppedTasks(view, task.serviceId)) listener.route(task.serviceId);
   if (before?.nodeId !== undefined) listener.assignment(before.nodeId, task.id);
   if (after?.nodeId !== undefined && after.nodeId !== before?.nodeId) {
     listener.assignment(after.nodeId, task.id);
@@ -132,7 +138,8 @@ function nodeChanged(
 
 function nodeRouteFingerprint(node: Node | undefined): string {
   if (node === undefined) return "";
-  return `${node.status.state === "ready"} ${node.description.dataAddress}`;
+  const { status, description } = node;
+  return `${status.state === "ready"} ${mayBootWithoutLeader(node)} ${description.dataAddress}`;
 }
 
 function labelFingerprint(node: Node | undefined): string {

@@ -2,6 +2,7 @@
 
 import { nodeId } from "@skein/common/ids";
 import { getReplicas } from "@skein/common/model/service-mode";
+import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
 import { expect } from "chai";
 import fc from "fast-check";
 import { listAssignments } from "./assignments.ts";
@@ -104,7 +105,11 @@ class Play {
     this.#workers.set(connection, { model: new WorkerModel(), node: name });
     if (silent) this.#silent.add(connection);
     this.stage.connect(connection, name);
-    this.stage.send(connection, hello(name));
+    const message = hello(name);
+    // The routes keep the stopped tasks of such a node.
+    const namespaces = name === "n0" ? [] : [LOCAL_RESTARTS_CAPABILITY];
+    const description = { ...message.description, namespaces };
+    this.stage.send(connection, { ...message, description });
     this.#deliver();
   }
 

@@ -7,6 +7,7 @@
  *       is sent first. A task that should run but is not in rotation is "expected": it gets traffic
  *       as soon as its own node announces it by gossip. A task that fails its health check, or
  *       has served on a node that is now down, is a "suspect": it gets traffic if no backend does.
+ *       A task that its node may start again without a leader is expected too (stopped-tasks.ts).
  *   D12. A blue-green service has two sets of tasks, and one set gets the traffic. A single message
  *        switches between them.
  */
@@ -29,6 +30,7 @@ import { expandTemplate } from "@skein/common/model/template";
 import { listAcmeHosts, readAccountThumbprint } from "../../acme/records.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { TableSource } from "./broadcast-table.ts";
+import { isStoppedWithNode, mayBootWithoutLeader } from "./stopped-tasks.ts";
 
 export const routeTable: TableSource<ServiceId, ServiceRoute> = {
   listRows: listRoutes,
@@ -107,11 +109,13 @@ export function getTaskRoutingRole({ desired, nodeId, address, status }: Task): 
 
 function resolveRouteRole(view: ClusterView, task: Task): TaskRoutingRole {
   const role = getTaskRoutingRole(task);
-  if (role === "none" || isOnReadyNode(view, task)) return role;
+  if (role === "none") return isStoppedWithNode(view, task) ? "expected" : role;
+  if (isOnReadyNode(view, task)) return role;
   // `inRotation: false` counts too: the task may only have been busy at its last report.
   const { state, inRotation } = task.status;
   const hasServed = state === "running" && inRotation !== undefined;
-  return hasServed || role === "suspect" ? "suspect" : "none";
+  if (hasServed || role === "suspect") return "suspect";
+  return mayBootWithoutLeader(task.nodeId && view.nodes.get(task.nodeId)) ? "expected" : "none";
 }
 
 function isOnReadyNode(view: ClusterView, { nodeId }: Task): boolean {

@@ -25,7 +25,11 @@ export class TaskFileQueue {
 
   enqueue(assignment: Assignment): void {
     if (!mayStart(assignment)) return;
-    for (const file of assignment.spec.process.files ?? []) this.wanted.set(file.id, file);
+    for (const file of assignment.spec.process.files ?? []) this.add(file);
+  }
+
+  add(file: TaskFile): void {
+    this.wanted.set(file.id, file);
   }
 
   hasPending(): boolean {
