@@ -49,6 +49,14 @@ const volumeSchema = v.object({
   usedBy: v.array(v.string()),
 });
 
+const leaderlessTaskSchema = v.object({
+  name: v.string(),
+  /** A task's state, or `waiting` or `withdrawn`, which have a reason. */
+  state: v.string(),
+  reason: v.optional(v.string()),
+});
+export type LeaderlessTask = Decoded<typeof leaderlessTaskSchema>;
+
 export const machineInfoSchema = v.object({
   name: v.string(),
   /** Skein's version. On an installed node it includes a digest of the program's files. */
@@ -58,6 +66,8 @@ export const machineInfoSchema = v.object({
   installed: v.boolean(),
   /** Whether the node has a session with the leader. */
   connected: v.boolean(),
+  /** The node's last assignments, while it has no such session. Earlier releases omit them. */
+  withoutLeader: v.optional(v.array(leaderlessTaskSchema)),
   uptimeMs: v.number(),
   wall: v.number(),
   diskBytes: v.number(),

@@ -24,6 +24,11 @@ import {
   tryConnectApi,
 } from "../shared/target.ts";
 import {
+  fetchLeaderlessTasks,
+  type LeaderlessNode,
+  printLeaderlessTasks,
+} from "./leaderless-tasks.ts";
+import {
   checkFutureNode,
   checkNodes,
   checkOwnNode,
@@ -52,20 +57,23 @@ export interface Diagnosis {
   readonly quorum: { readonly hasQuorum: boolean; readonly text: string };
   readonly problems: readonly ClusterProblem[];
   readonly machines: MachineFindings;
+  readonly withoutLeader?: LeaderlessNode | undefined;
 }
 
 export async function printDiagnosis(
   api: ApiClient,
   flags: DoctorFlags,
-  { quorum, problems, machines }: Diagnosis,
+  { quorum, problems, machines, withoutLeader }: Diagnosis,
 ): Promise<void> {
   const findings = [...problems, ...machines.findings];
   setDoctorExitCode(flags, quorum.hasQuorum, findings);
-  if (flags.json === true) return printJson({ quorum, findings, notes: machines.notes });
+  if (flags.json === true)
+    return printJson({ quorum, findings, notes: machines.notes, withoutLeader });
   printText(quorum.text);
   await printProblems(api, problems);
   for (const line of formatMachineFindings(machines)) print(line);
   if (findings.length === 0 && quorum.hasQuorum) print(colours.green("No problems found."));
+  printLeaderlessTasks(withoutLeader);
 }
 
 export async function diagnoseRemoteCluster(flags: DoctorFlags): Promise<void> {
@@ -77,6 +85,7 @@ export async function diagnoseRemoteCluster(flags: DoctorFlags): Promise<void> {
   }
   const api = orFail(connected, what);
   const status = await callRoute(api, "GET /skein/v1/status", what);
+  const withoutLeader = await fetchLeaderlessTasks(api, status);
   if (isNonManagerStatus(status)) {
     const hasQuorum = status.node !== null && status.connected;
     const quorum = { hasQuorum, text: formatNonManagerStatus(status) };
@@ -84,7 +93,7 @@ export async function diagnoseRemoteCluster(flags: DoctorFlags): Promise<void> {
       status.node === null
         ? await checkWithoutNode(flags)
         : await checkNodes(api, [{ id: SELF_NODE_ID, name: status.node.name }]);
-    return printDiagnosis(api, flags, { quorum, problems: [], machines });
+    return printDiagnosis(api, flags, { quorum, problems: [], machines, withoutLeader });
   }
   const { voters, contact } = status.quorum;
   const quorum = summarizeQuorum(status, status.leader !== null && contact >= quorumSize(voters));
@@ -93,7 +102,8 @@ export async function diagnoseRemoteCluster(flags: DoctorFlags): Promise<void> {
   const nodes = status.nodes.filter(({ id, state }) =>
     quorum.hasQuorum ? state === "ready" : id === status.answeredBy.id,
   );
-  return printDiagnosis(api, flags, { quorum, problems, machines: await checkNodes(api, nodes) });
+  const machines = await checkNodes(api, nodes);
+  return printDiagnosis(api, flags, { quorum, problems, machines, withoutLeader });
 }
 
 /** `skein doctor --machine`. */

@@ -34,6 +34,7 @@ import {
   printTable,
   printText,
 } from "../shared/target.ts";
+import { fetchLeaderlessTasks, printLeaderlessTasks } from "./leaderless-tasks.ts";
 import { applyLocalRemedies } from "./local-remedies.ts";
 import { formatNonManagerStatus } from "./non-manager-status.ts";
 import { describeServiceState, mayBeOutOfDate, reportsNoMajority } from "./status-text.ts";
@@ -82,13 +83,19 @@ async function status(flags: StatusFlags): Promise<void> {
     }
     const notices = local === undefined ? [] : await fetchLauncherNotices(local);
     const dashboard = local && findRunningDashboard(local.stateDir)?.url;
+    const withoutLeader = local ? undefined : await fetchLeaderlessTasks(api, response);
     if (flags.json === true) {
-      return printJson({ ...response, launcher: notices, ...(dashboard && { dashboard }) });
+      const optional = { ...(dashboard && { dashboard }), ...(withoutLeader && { withoutLeader }) };
+      return printJson({ ...response, launcher: notices, ...optional });
     }
-    if (isNonManagerStatus(response)) return printText(formatNonManagerStatus(response));
+    if (isNonManagerStatus(response)) {
+      printText(formatNonManagerStatus(response));
+      return printLeaderlessTasks(withoutLeader);
+    }
     const problems = await applyLocalRemedies(local?.stateDir, response.problems);
     beginScreen(flags);
     showStatus(response, local !== undefined);
+    printLeaderlessTasks(withoutLeader);
     if (problems.length + notices.length > 0) print("");
     for (const line of notices) printText(`${colours.yellow("!")} ${line}`);
     await printProblems(api, problems);
