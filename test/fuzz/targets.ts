@@ -19,6 +19,7 @@ import {
 import { decode, encode } from "@skein/common/wire/codec";
 import { fromNodeSchema, toNodeSchema } from "@skein/common/wire/dispatch-messages";
 import { gossipMessageSchema } from "@skein/common/wire/gossip-messages";
+import { identityAnswerSchema } from "@skein/common/wire/identity-messages";
 import { logCopyResponseSchema, logCopySchema } from "@skein/common/wire/log-copy-messages";
 import {
   logCreditSchema,
@@ -144,6 +145,7 @@ export const TARGETS: readonly Target[] = [
   message("/dispatch, to the worker", toNodeSchema),
   message("/withdrawals, request", withdrawalRequestSchema),
   message("/withdrawals, answer", withdrawalResponseSchema),
+  message("/identity", identityAnswerSchema),
   message("/gossip", gossipMessageSchema),
   message("/logs, request", logRequestSchema),
   message("/logs, credit", logCreditSchema),

@@ -23,6 +23,7 @@ import { DiskHealthMonitor, fastestPeerMs } from "./replication/disk-watch.ts";
 import { encodeCommand } from "./replication/encode-command.ts";
 import { checkCanPropose } from "./replication/errors.ts";
 import { initCluster } from "./replication/first-command.ts";
+import { showsLostEntries } from "./replication/outdated-log.ts";
 import { RaftPeers } from "./replication/peers.ts";
 import { PendingProposals, type ProposalCallback } from "./replication/proposals.ts";
 import { createRaftHost } from "./replication/raft-host.ts";
@@ -404,7 +405,11 @@ export class Manager {
       incarnation: this.#deps.incarnation,
       clusterVersion: () => this.view.cluster?.clusterVersion ?? 0,
       expelled: (expulsion) => this.#membership.expelled(expulsion),
-      received: (from, message) => submit({ kind: "receive", from, message }),
+      received: (from, message) => {
+        const isOutdated = message.kind === "heartbeat" && showsLostEntries(message, this.#raft);
+        if (isOutdated) this.#membership.expelled("disk-lost");
+        else submit({ kind: "receive", from, message });
+      },
       digest: (from, message) => this.#audit?.receive(from, message),
       linked: (peer) => {
         this.#membership.changed();

@@ -77,6 +77,7 @@ export type LinkPath =
   | "/node"
   | "/stream"
   | "/ping"
+  | "/identity"
   | "/gossip"
   | "/relay"
   | "/back";

@@ -23,6 +23,7 @@ const NEEDS_MANAGER: Readonly<Record<LinkPath, boolean | ((query: Query) => bool
   "/log-copies": false,
   "/stream": false,
   "/ping": false,
+  "/identity": false,
   "/gossip": false,
   "/relay": false,
   "/back": false,

@@ -14,7 +14,14 @@ import { fail, ok, type Result } from "../result.ts";
 import { type Decoded, decodeWith, flag, id, shortText } from "../schema.ts";
 
 /** The paths that can be relayed between nodes that cannot dial each other. */
-const RELAYED = ["/gossip", "/stream", "/logs", "/node", "/ping"] as const satisfies LinkPath[];
+const RELAYED = [
+  "/gossip",
+  "/stream",
+  "/logs",
+  "/node",
+  "/ping",
+  "/identity",
+] as const satisfies LinkPath[];
 const relayedPathSchema = v.picklist(RELAYED);
 export type RelayedPath = (typeof RELAYED)[number];
 

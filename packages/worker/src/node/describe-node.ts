@@ -1,6 +1,5 @@
 /** The description of this node that is sent to the leader. */
 
-import { statSync } from "node:fs";
 import os from "node:os";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
@@ -15,7 +14,7 @@ import {
   VOLUME_MOUNTS_CAPABILITY,
   VOLUME_OPTIONS_CAPABILITY,
 } from "@skein/common/model/volume-options";
-import { readBootId } from "@skein/common/system/process/boot-id";
+import { readHostKey } from "@skein/common/system/config/own-machine";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
 import { findOwnInstallation } from "../upgrade/begin-upgrade.ts";
 import { checkVolumeMountSupport } from "../volumes/mounts.ts";
@@ -39,7 +38,7 @@ export function describeNode(
     address: config.address,
     controlAddress: `${config.address}:${config.controlPort}`,
     dataAddress: `${config.address}:${config.dataPort}`,
-    hostKey: hostKey(),
+    hostKey: readHostKey(),
     ...capabilities,
     namespaces: [
       ...capabilities.namespaces,
@@ -55,10 +54,4 @@ export function describeNode(
     ...(faults.length === 0 ? {} : { faults }),
     ...(config.apiPort === undefined ? {} : { apiAddress: `${config.address}:${config.apiPort}` }),
   };
-}
-
-/** The boot id and network namespace, which are equal for nodes that share a loopback. */
-function hostKey(): string {
-  if (!HAS_PROCFS) return os.hostname();
-  return `${readBootId()}:${statSync("/proc/self/ns/net").ino}`;
 }

@@ -1,0 +1,135 @@
+/** Asks whether a node's identity runs on another machine (docs/internals/trust.md). */
+import type { Clock } from "../io/clock.ts";
+import type { Link, LinkCloseInfo, Network } from "../io/network.ts";
+import { parseNodeAddress, parseNodeHost } from "../relay/node-address.ts";
+import { decode } from "../wire/codec.ts";
+import {
+  formatIdentityQuestion,
+  type IdentityAnswer,
+  type IdentityQuestion,
+  identityAnswerSchema,
+} from "../wire/identity-messages.ts";
+
+/** The longest wait for an answer. It covers a manager's own dial to a silent machine. */
+export const IDENTITY_ANSWER_MS_MAX = 5000;
+/**
+ * A node that starts at its previous address waits only this long for silent managers. It has most
+ * likely rebooted, and its peers check it again when it dials them.
+ */
+export const IDENTITY_REBOOT_MS_MAX = 1000;
+
+export interface IdentityCheckDeps {
+  readonly network: Pick<Network, "dial">;
+  readonly clock: Pick<Clock, "after">;
+}
+
+/** The machine that ran an identity last, as far as it is known. */
+export interface IdentityHolder {
+  /** Empty if it is not known. */
+  readonly hostKey: string;
+  /** Its control address, which may name a relay. */
+  readonly address: string;
+  readonly dataAddress?: string | undefined;
+}
+
+export type IdentityCheckResult = IdentityAnswer & {
+  /** Why no answer came. */
+  readonly failure?: LinkCloseInfo["kind"];
+};
+
+type Done = (result: IdentityCheckResult) => void;
+type Target = Parameters<Network["dial"]>[0];
+
+/**
+ * Asks the machine itself. While its worker restarts, its data plane may still respond. That port
+ * does not say which machine it is, so it counts only if both the boot and the host differ.
+ */
+export function askHolder(
+  deps: IdentityCheckDeps,
+  question: IdentityQuestion,
+  { hostKey, address, dataAddress }: IdentityHolder,
+  done: Done,
+): void {
+  const { nodeId: expect, machine } = question;
+  const query = formatIdentityQuestion(question);
+  request(deps, { address, path: "/identity", query, expect }, (result) => {
+    const isElsewhere =
+      hostKey !== machine.hostKey && parseNodeHost(address) !== parseNodeHost(machine.address);
+    if (result.failure !== "refused" || !isElsewhere || dataAddress === undefined) {
+      return done(result);
+    }
+    const usedAt = parseNodeAddress(address).address;
+    request(deps, { address: dataAddress, path: "/stream", expect }, done, { usedAt });
+  });
+}
+
+/**
+ * Asks the previous machine and all managers at once. Any of them can refuse this machine. It is
+ * accepted once a manager has agreed and the previous machine has not objected, or nobody answers.
+ */
+export function checkOwnIdentity(
+  deps: IdentityCheckDeps,
+  question: IdentityQuestion,
+  { previous, managers }: { previous: IdentityHolder; managers: readonly string[] },
+  done: (usedAt: string | undefined) => void,
+): void {
+  const hasMoved = previous.address !== question.machine.address;
+  let waiting = managers.length + 1;
+  let awaitsPrevious = hasMoved;
+  let hasAgreed = false;
+  let isOver = false;
+  const finish = (usedAt?: string): void => {
+    if (isOver) return;
+    isOver = true;
+    timer.cancel();
+    done(usedAt);
+  };
+  const limitMs = hasMoved ? IDENTITY_ANSWER_MS_MAX : IDENTITY_REBOOT_MS_MAX;
+  const timer = deps.clock.after(limitMs, () => finish());
+  const answered = ({ usedAt }: IdentityCheckResult): void => {
+    waiting -= 1;
+    if (usedAt !== undefined || waiting === 0 || (hasAgreed && !awaitsPrevious)) finish(usedAt);
+  };
+  askHolder(deps, question, previous, (result) => {
+    awaitsPrevious = false;
+    answered(result);
+  });
+  const query = formatIdentityQuestion(question);
+  for (const address of managers) {
+    request(deps, { address, path: "/identity", query, expectRole: "manager" }, (result) => {
+      hasAgreed ||= result.failure === undefined;
+      answered(result);
+    });
+  }
+}
+
+/** Calls `done` once. With `ifOpened`, an open link is the answer. */
+function request(
+  { network, clock }: IdentityCheckDeps,
+  target: Target,
+  done: Done,
+  ifOpened?: IdentityAnswer,
+): void {
+  let link: Link | undefined;
+  let isOver = false;
+  const finish: Done = (result) => {
+    if (isOver) return;
+    isOver = true;
+    timer.cancel();
+    if (link === undefined) dial.cancel();
+    else link.close("identity check done");
+    done(result);
+  };
+  const timer = clock.after(IDENTITY_ANSWER_MS_MAX, () => finish({ failure: "timeout" }));
+  const dial = network.dial(target, {
+    opened: (opened) => {
+      link = opened;
+      if (ifOpened !== undefined) finish(ifOpened);
+    },
+    message: (bytes) => {
+      const answer = decode(identityAnswerSchema, bytes);
+      finish(answer.ok ? answer.value : { failure: "protocol" });
+    },
+    closed: ({ kind }) => finish({ failure: kind }),
+  });
+}
