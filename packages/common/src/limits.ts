@@ -105,3 +105,9 @@ export const UPGRADE_READY_MS = 45_000;
 export const RESTORE_INDEX_AHEAD = 1_000_000;
 /** Named volumes that a node reports. The cluster learns of further ones only from its tasks. */
 export const NODE_VOLUMES_MAX = 2000;
+
+// Restarts
+/** Longest restart delay for a task that keeps failing. */
+export const RESTART_BACKOFF_MS_MAX = 30_000;
+/** A task that ran this long resets the restart backoff. */
+export const RESTART_STABLE_MS = 10_000;

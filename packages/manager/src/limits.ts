@@ -71,10 +71,6 @@ export const RAFT_READS_MAX = 4096;
 export const RAFT_MEMBERS_MAX = 16;
 
 // Orchestrator and scheduler
-/** Longest restart delay for a task that keeps failing. */
-export const RESTART_BACKOFF_MS_MAX = 30_000;
-/** A task that ran this long resets the restart backoff. */
-export const RESTART_STABLE_MS = 10_000;
 /** Stop grace period of a service that sets none (Docker's default). */
 export const STOP_GRACE_MS_DEFAULT = 10_000;
 /** How long after the grace period a replacement still waits for the old task's last report. */

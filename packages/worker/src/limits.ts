@@ -104,3 +104,9 @@ export const ACCESS_FILE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** With less free space a node takes no new tasks, until twice as much is free. */
 export const NODE_FREE_BYTES_MIN = 4 * 1024 * 1024;
+
+// Local restarts
+/** A node without a session restarts its tasks after this long. An election takes less. */
+export const LEADERLESS_MS = 3000;
+/** The same wait after the agent's start, when the managers may be starting too. */
+export const LEADERLESS_AFTER_START_MS = 10_000;

@@ -16,6 +16,7 @@ export function watchData(sim: VolumeWorld): void {
   sim.appending = (placement, directory) => {
     checkOverlap(sim, placement, directory);
     countStart(sim, placement, directory);
+    checkLocalRestart(sim, placement, directory);
     // The user gave up this copy after the task was placed on it.
     if (placement.at <= sim.getGivenUpAt(directory)) return;
     checkOwnData(sim, placement, directory);
@@ -29,6 +30,21 @@ export function watchData(sim: VolumeWorld): void {
       sim.count("stops beyond the leader's deadline");
     }
   };
+}
+
+/** A task that its node starts again must find what it wrote, whatever has happened since. */
+function checkLocalRestart(sim: VolumeWorld, placement: Placement, directory: Directory): void {
+  const { task } = placement;
+  const earlier = sim.writtenBy.get(`${task.id}/${directory.name}`);
+  sim.writtenBy.set(`${task.id}/${directory.name}`, directory);
+  if (earlier === undefined) return;
+  const text = `${describeStart(placement, directory)} again`;
+  assert(task.iteration === undefined, `${text}, but it belongs to a job`);
+  assert(earlier === directory, `rule 1: ${text}, but it wrote to ${earlier.identity}`);
+  sim.count("starts without a leader");
+  if (sim.history.view.tasks.get(task.id)?.desired !== "running") {
+    sim.count("starts of outdated assignments");
+  }
 }
 
 /**

@@ -3,6 +3,7 @@ import { VOLUMES_COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { SeedError, type SeedReport } from "../report.ts";
 import { managersAgree, SafetyChecks } from "../world/checks.ts";
 import { injectFaults } from "../world/faults.ts";
+import { restartInIsolation } from "../world/leaderless.ts";
 import { nodesReady } from "../world/run-seed.ts";
 import { watchData } from "./data-checks.ts";
 import { NODE_ACTIONS } from "./node-actions.ts";
@@ -40,6 +41,7 @@ function run(seed: number, sim: VolumeWorld): SeedReport {
   const operator = new CarelessOperator(sim, { ...SERVICE_ACTIONS, ...NODE_ACTIONS });
   world.run(CALM_MS);
   injectFaults(world, FAULT_MS);
+  restartInIsolation(world, world.random.fork("isolation"));
   world.run(CALM_MS);
   operator.stop();
   checkProgress(sim);

@@ -19,6 +19,8 @@ const SITUATIONS = [
   "starts of global tasks",
   "starts of jobs",
   "starts of one-off jobs",
+  "starts without a leader",
+  "starts of outdated assignments",
   "further copies",
   "allowed overlaps",
   "stops beyond the leader's deadline",
@@ -48,6 +50,8 @@ export class VolumeWorld {
   readonly removedMachines = new Set<string>();
   /** When the user gave up a directory but left its files. */
   readonly retiredAt = new Map<Directory, number>();
+  /** The directory that each task has appended to, by "task/volume". */
+  readonly writtenBy = new Map<string, Directory>();
   readonly restored = new Set<Directory>();
   /** Called before a task appends to a directory. */
   appending: ((placement: Placement, directory: Directory) => void) | undefined;

@@ -20,6 +20,8 @@ export interface SimTaskProcess {
   state: "prepared" | "running" | "exited";
   exitCode: number;
   stopped: boolean;
+  /** It ran when the machine was lost. */
+  isLost?: true;
 }
 
 /** What tasks do besides running, in a scenario that cares. */
@@ -64,7 +66,10 @@ export class SimMachine {
   /** Loses the machine: all its processes end at once, and no engine is told. */
   lose(): void {
     this.engine = undefined;
-    for (const { spec } of this.running()) this.end(spec.taskId, 137);
+    for (const process of this.running()) {
+      process.isLost = true;
+      this.end(process.spec.taskId, 137);
+    }
   }
 }
 
@@ -91,9 +96,10 @@ export class SimEngine implements TaskEngine {
       .toSorted((a, b) => compareIds(a.spec.taskId, b.spec.taskId))
       .map((process): AdoptedTask => {
         const { taskId } = process.spec;
+        const { isLost } = process;
         return process.state === "running"
           ? { taskId, state: "running", pid: process.pid }
-          : { taskId, state: "exited", exitCode: process.exitCode };
+          : { taskId, state: "exited", exitCode: process.exitCode, ...(isLost && { isLost }) };
       });
     this.#clock.deliver(1, () => done(found));
   }

@@ -4,6 +4,7 @@
  */
 import { assert, must } from "@skein/common/assert";
 import { routesAgree, served } from "./checks.ts";
+import { tryLostMajority } from "./leaderless.ts";
 import type { World } from "./world.ts";
 
 /** The time to replace a leader that hears no follower. Much shorter than the link timeout. */
@@ -16,6 +17,7 @@ const CUT_MS = 60_000;
 export function tryLosses(world: World): void {
   if (world.managers.length > 1) tryDeafLeader(world);
   tryCutWorkers(world);
+  tryLostMajority(world);
   tryLostMachines(world);
 }
 

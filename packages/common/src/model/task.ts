@@ -1,4 +1,4 @@
-/** A task: one attempt to run a replica. It is never restarted or moved, only replaced. */
+/** A task: one attempt to run a replica. A leader never restarts or moves it, only replaces it. */
 import * as v from "valibot";
 import type { NodeId, ServiceId, TaskId } from "../ids.ts";
 import { count, type Decoded, flag, id, shortText, stringMap } from "../schema.ts";
@@ -142,6 +142,13 @@ export const OOM_KILLED_SUFFIX = "killed for lack of memory";
 
 /** The error prefix of a task whose container could not start, as in Swarm. */
 export const START_FAILED_PREFIX = "starting container failed: ";
+
+/** The prefix of the message of a task that its node started again under the same id. */
+export const LOCAL_RESTART_PREFIX = "restarted by its node without a leader";
+
+export function isRestartedLocally({ message }: TaskStatus): boolean {
+  return message.startsWith(LOCAL_RESTART_PREFIX);
+}
 
 /** The suffix of a warning that waiting may cure. Managers up to 0.2.0 decide by it. */
 export const NOT_LISTENING_YET_SUFFIX = " yet";

@@ -54,6 +54,7 @@ export type VolumeReport = Decoded<typeof volumeReportSchema>;
 
 /** A copy that must exist before a task may start. */
 export const requiredVolumeSchema = v.pick(volumeCopySchema, ["name", "identity"]);
+export type RequiredVolume = Decoded<typeof requiredVolumeSchema>;
 
 type Replica = Pick<Task, "serviceName" | "slot" | "pinnedTo" | "desired">;
 

@@ -52,6 +52,11 @@ export const assignmentSchema = v.object({
   stopGraceMs: v.exactOptional(count),
   /** How long a task that must stop may wait for its open HTTP requests. Absent: not at all. */
   drainTimeoutMs: v.exactOptional(count),
+  /**
+   * Whether the node may start the task again without a leader: false for a job's task. Leaders up
+   * to 0.5.0 do not say, and their tasks wait.
+   */
+  restartable: v.exactOptional(flag),
   address: v.exactOptional(shortText),
   generic: v.exactOptional(stringMap),
   /** See `Service.dockerDefaults`. */
@@ -106,6 +111,13 @@ export type ClusterMember = Decoded<typeof clusterMemberSchema>;
 export const taskReportSchema = v.object({ taskId: id<TaskId>(), status: taskStatusSchema });
 export type TaskReport = Decoded<typeof taskReportSchema>;
 
+const helloTaskReportSchema = v.object({
+  ...taskReportSchema.entries,
+  /** The node lacks a secret or config of the task, and could not restart it without a leader. */
+  needsFiles: v.exactOptional(v.literal(true)),
+});
+export type HelloTaskReport = Decoded<typeof helloTaskReportSchema>;
+
 /** A node requests the leases of its singleton tasks. `askedAt` is on the node's own clock. */
 const leaseRequestSchema = v.object({
   kind: v.literal("lease"),
@@ -133,7 +145,7 @@ export const fromWorkerSchema = variant("kind", [
     availability: availabilitySchema,
     description: nodeDescriptionSchema,
     /** The state of every task the agent knows, so that the leader misses nothing. */
-    tasks: v.array(taskReportSchema),
+    tasks: v.array(helloTaskReportSchema),
     /** The machine's boot ID. Absent before 0.6.0, and on a system that has none. */
     bootId: v.exactOptional(shortText),
   }),

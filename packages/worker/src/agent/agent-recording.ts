@@ -14,6 +14,7 @@ import { Agent } from "./agent.ts";
 import { DeadNodeOutbox } from "./dead-node-outbox.ts";
 import { TaskFileCache } from "./file-values.ts";
 import { HealthMonitor } from "./health.ts";
+import { LocalRestarts } from "./local-restarts.ts";
 import type { AgentEffect, AgentInput, AgentOptions } from "./protocol.ts";
 import { AgentSession } from "./session.ts";
 import { AgentShutdown } from "./shutdown.ts";
@@ -28,6 +29,7 @@ const classes = {
   Departure: AgentShutdown,
   FileValues: TaskFileCache,
   Health: HealthMonitor,
+  LocalRestarts,
   Session: AgentSession,
   SessionStreams,
   StartGate: TaskStartLimiter,

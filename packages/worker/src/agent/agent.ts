@@ -3,7 +3,8 @@
  * agent/agent.go, worker.go). The shell performs its effects; the simulator runs it unchanged.
  *
  * A lost session, a lost quorum or an agent restart does not affect tasks. A task ends only by a
- * leader's assignment, by itself, or when this node shuts down on purpose.
+ * leader's assignment, by itself, or when this node shuts down on purpose. Without a leader, the
+ * agent starts ended tasks again (local-restarts.ts).
  *
  * Invariants, checked by invariants.ts:
  *   A1. A task's record is handed to the database before the engine is called for the task.
@@ -20,6 +21,7 @@ import type { LinkCloseInfo } from "@skein/common/io/network";
 import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { isSingleton } from "@skein/common/model/singleton";
+import type { TaskStatus } from "@skein/common/model/task";
 import { passThroughValue } from "@skein/common/recording/draws";
 import { earliest, type Instant } from "@skein/common/time";
 import type { Assignment, MessageToWorker } from "@skein/common/wire/dispatch-messages";
@@ -30,7 +32,15 @@ import { DeadNodeOutbox } from "./dead-node-outbox.ts";
 import { TaskFileCache } from "./file-values.ts";
 import { buildWorkerHello } from "./hello.ts";
 import { buildHostPortRoutes, hasHostPorts } from "./host-ports.ts";
-import type { AgentEffect, AgentInput, AgentOptions, AgentSessionInfo } from "./protocol.ts";
+import { LocalRestarts } from "./local-restarts.ts";
+import type {
+  AgentEffect,
+  AgentInput,
+  AgentOptions,
+  AgentSessionInfo,
+  GateInput,
+  WaitingTask,
+} from "./protocol.ts";
 import { AgentSession } from "./session.ts";
 import { AgentShutdown } from "./shutdown.ts";
 import { TaskStartLimiter } from "./start-limiter.ts";
@@ -54,6 +64,8 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
   private readonly files = new TaskFileCache();
   private readonly departure = new AgentShutdown();
   private readonly starts: TaskStartLimiter;
+  /** Absent if turned off, and in the recordings of releases up to 0.5.0. */
+  private readonly restarts: LocalRestarts | undefined;
   private left = false;
   private isOutdated = false; // The node's description changed after the last hello.
 
@@ -61,6 +73,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     this.options = options;
     this.session = new AgentSession(options.managers, options.random);
     this.starts = new TaskStartLimiter(options.startsMax);
+    this.restarts = options.restartsLocally === true ? new LocalRestarts(this.byId) : undefined;
   }
 
   step(now: Instant, input: AgentInput | Wake): readonly AgentEffect[] {
@@ -73,9 +86,11 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
       files: this.files.values,
       starts: this.starts,
       noted: this.options.noted ?? passThroughValue,
+      holds: (task) => this.restarts?.holds(task) === true,
       emit: (effect) => effects.push(effect),
     };
     this.handle(input, ctx);
+    if (this.session.hasBegun()) this.restarts?.followSession(this.session.isLive(), now);
     this.report(ctx);
     this.finishLeaving(ctx);
     return effects;
@@ -86,7 +101,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     let at = earliest(this.session.wakeAt(), this.departure.wakeAt());
     if (this.session.isLive()) at = earliest(at, this.outbox.deadline());
     for (const task of this.timed) at = earliest(at, task.wakeAt());
-    return at;
+    return earliest(at, this.restarts?.wakeAt());
   }
 
   /** Every task in order of id: for `/info`, invariants.ts and describe.ts. */
@@ -96,6 +111,10 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
 
   task(taskId: TaskId): AgentTask | undefined {
     return this.byId.get(taskId);
+  }
+
+  waitingTasks(): readonly WaitingTask[] {
+    return this.restarts?.listReasons() ?? [];
   }
 
   info(): AgentSessionInfo {
@@ -130,6 +149,10 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
         return this.described(ctx);
       case "leave":
         return this.leave(input, ctx);
+      case "gate":
+        return this.admit(input, ctx);
+      case "withdrawn":
+        return this.withdrawn(input, ctx);
       default:
         return unreachable(input);
     }
@@ -148,6 +171,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
       this.byId.set(found.taskId, task);
       task.found(found, ctx);
     }
+    this.restarts?.restore(input.records, input.found, ctx);
     for (const task of this.tasks()) {
       if (this.departure.endsTasks()) task.leave();
       this.advance(task, ctx);
@@ -160,17 +184,40 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     // A slow leader stores the batch in the end, or gives up and closes the session itself.
     if (this.outbox.maybeOverdue(ctx.now)) this.session.expectHeartbeatAcks(ctx.now);
     for (const task of this.timed) this.advance(task, ctx);
+    this.restarts?.wake(ctx);
+  }
+
+  private admit(input: GateInput, ctx: TaskContext): void {
+    for (const { id, ...value } of input.files) this.files.put(id, value);
+    for (const task of this.restarts?.admit(input, ctx) ?? []) {
+      this.byId.set(task.taskId, task);
+      this.advance(task, ctx);
+    }
+    this.files.forget(this.byId.values());
+  }
+
+  /** During a session only the leader's word counts. */
+  private withdrawn(
+    fields: { readonly taskId: TaskId; readonly reason: string },
+    ctx: TaskContext,
+  ) {
+    const { taskId, reason } = fields;
+    const task = this.byId.get(taskId);
+    if (this.session.isLive() || task?.desired() !== "running") return;
+    const message = "a task is no longer wanted";
+    ctx.emit({ kind: "note", level: "warn", message, fields: { taskId, reason } });
+    task.want("shutdown");
+    this.advance(task, ctx);
   }
 
   private opened(link: number, ctx: TaskContext): void {
     if (!this.session.owns(link)) return;
     this.session.opened(ctx.now);
     this.isOutdated = false;
-    ctx.emit({
-      kind: "send",
-      link,
-      message: buildWorkerHello(this.options, this.tasks(), this.outbox),
-    });
+    const reports = this.tasks()
+      .filter((task) => task.assignment() !== undefined)
+      .map((task) => ({ taskId: task.taskId, status: this.reportOf(task) }));
+    ctx.emit({ kind: "send", link, message: buildWorkerHello(this.options, reports, this.outbox) });
   }
 
   /** Redials even if the handshake is unfinished: the current link uses the old certificate. */
@@ -268,11 +315,12 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
 
   private assigned(message: Received<"assignments">, ctx: TaskContext): void {
     if (!this.streams.assignments.follows(message)) return this.gap("assignments", ctx);
-    for (const assignment of message.put) this.put(assignment, ctx);
-    this.files.forget(this.byId.values());
     const removed = message.complete
       ? findUnassignedTasks(this.tasks(), message.put)
       : message.remove;
+    this.restarts?.applyStops(message.put, removed);
+    for (const assignment of message.put) this.put(assignment, ctx);
+    this.files.forget(this.byId.values());
     for (const taskId of removed) this.discard(taskId, ctx);
     const link = this.session.link();
     ctx.emit({ kind: "send", link, message: { kind: "taken", version: message.version } });
@@ -288,7 +336,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     }
     const task = known ?? new AgentTask(assignment.taskId, ctx.wall);
     this.byId.set(assignment.taskId, task);
-    task.assign(assignment);
+    task.assign(this.restarts?.confirm(assignment) ?? assignment);
     if (needsLease(task)) this.session.spreadReconnects(undefined);
     this.advance(task, ctx);
   }
@@ -329,6 +377,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
 
   private engine(event: EngineEvent, ctx: TaskContext): void {
     const task = this.byId.get(event.taskId);
+    if (event.kind === "prepared") this.restarts?.setVolumes(event.taskId, event.volumes);
     task?.engine(event, ctx);
     this.advance(task, ctx);
     for (const next of this.starts.next(event)) this.advance(this.byId.get(next), ctx);
@@ -343,10 +392,15 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
   }
 
   private leave(
-    options: { readonly keepTasks: boolean; readonly backWithinMs: number },
+    options: {
+      readonly keepTasks: boolean;
+      readonly backWithinMs: number;
+      readonly machineStops?: boolean;
+    },
     ctx: TaskContext,
   ) {
     if (!this.departure.begin(options)) return;
+    this.restarts?.leave(options);
     if (this.session.isLive()) this.announceLeave(ctx);
     if (options.keepTasks) return;
     for (const task of this.tasks()) {
@@ -375,22 +429,31 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     // A1: the record is saved before the effects that `advance` emits for the engine.
     const held: AgentEffect[] = [];
     task.advance({ ...ctx, emit: (effect) => held.push(effect) });
+    const releasesOthers = this.restarts?.observe(task, ctx) === true;
     const changes = task.takeChanges();
+    const { isChanged = false, ...restart } = this.restarts?.takeRecord(task.taskId) ?? {};
     const assignment = task.assignment();
-    if (changes.record && assignment !== undefined) {
-      const record = { assignment, status: task.status() };
+    if ((changes.record || isChanged) && assignment !== undefined) {
+      const record = { assignment, status: task.status(), ...restart };
       ctx.emit({ kind: "save", entry: { kind: "task", record } });
     }
-    if (changes.status) this.outbox.add(task.taskId, task.status());
+    if (changes.status) this.outbox.add(task.taskId, this.reportOf(task));
     if (changes.status && hasHostPorts(task)) this.sendRoutes(ctx);
     for (const effect of held) ctx.emit(effect);
     if (task.wakeAt() === undefined) this.timed.delete(task);
     else this.timed.add(task);
     if (task.isTerminal() && task.isDiscarded()) this.forget(task, ctx);
+    if (releasesOthers)
+      for (const other of this.tasks()) this.advance(this.byId.get(other.taskId), ctx);
+  }
+
+  private reportOf(task: AgentTask): TaskStatus {
+    return this.restarts?.report(task) ?? task.status();
   }
 
   private forget(task: AgentTask, ctx: TaskContext): void {
     this.byId.delete(task.taskId);
+    this.restarts?.forget(task.taskId);
     ctx.emit({ kind: "save", entry: { kind: "forget", taskId: task.taskId } });
     ctx.emit({ kind: "remove", taskId: task.taskId });
   }

@@ -44,6 +44,10 @@ export function describeAgentEffect(effect: AgentEffect): string {
     case "stop":
     case "remove":
       return `${effect.kind} ${effect.taskId}`;
+    case "ask-gate":
+      return `ask-gate ${effect.requests.map((one) => one.assignment.taskId).join(",")}`;
+    case "restarted":
+      return `restarted ${effect.taskId} after ${effect.after}`;
     case "data-plane":
       return `data-plane ${describeToDataPlane(effect.message)}`;
     case "learnt":

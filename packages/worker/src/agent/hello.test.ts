@@ -1,13 +1,13 @@
+import { taskId } from "@skein/common/ids";
 import { MESSAGE_BYTES_MAX } from "@skein/common/limits";
-import { instant, wallTime } from "@skein/common/time";
+import { instant } from "@skein/common/time";
 import { decode, encode } from "@skein/common/wire/codec";
 import { fromWorkerSchema } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
 import { TASKS_MAX } from "../limits.ts";
-import { assignment, DESCRIPTION } from "./fixtures.ts";
+import { DESCRIPTION } from "./fixtures.ts";
 import { buildWorkerHello } from "./hello.ts";
 import { StatusOutbox } from "./status-outbox.ts";
-import { AgentTask } from "./task.ts";
 
 describe("the hello of a full node whose tasks have long errors", () => {
   it("names every task, and each status arrives in a message that a leader reads", () => {
@@ -17,10 +17,10 @@ describe("the hello of a full node whose tasks have long errors", () => {
       message: "",
       error: `${"x".repeat(2000)}: why`,
     } as const;
-    const tasks = Array.from({ length: TASKS_MAX }, (_, at) => {
-      const assigned = assignment(String(at).padStart(25, "t"));
-      return AgentTask.restored(assigned.taskId, { assignment: assigned, status }, wallTime(1));
-    });
+    const tasks = Array.from({ length: TASKS_MAX }, (_, at) => ({
+      taskId: taskId(String(at).padStart(25, "t")),
+      status,
+    }));
     const outbox = new StatusOutbox();
     const node = { name: "w", availability: "active", describe: () => DESCRIPTION } as const;
     const hello = buildWorkerHello(node, tasks, outbox);

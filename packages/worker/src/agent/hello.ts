@@ -12,11 +12,10 @@ import { DISPATCH_VERSION } from "@skein/common/wire/dispatch-messages";
 import { STATUS_BATCH_BYTES } from "../limits.ts";
 import type { AgentOptions } from "./protocol.ts";
 import { type StatusOutbox, truncateStatus } from "./status-outbox.ts";
-import type { AgentTask } from "./task.ts";
 
 export function buildWorkerHello(
   node: Pick<AgentOptions, "name" | "availability" | "describe" | "noted">,
-  tasks: readonly AgentTask[],
+  tasks: readonly TaskReport[],
   outbox: StatusOutbox,
 ): MessageFromWorker {
   const { name, availability, describe, noted = passThroughValue } = node;
@@ -36,21 +35,19 @@ export function buildWorkerHello(
  * through the outbox.
  */
 function buildReports(
-  tasks: readonly AgentTask[],
+  tasks: readonly TaskReport[],
   outbox: StatusOutbox,
   noted: ValueRecorder,
 ): readonly TaskReport[] {
   let bytes = 0;
-  return tasks
-    .filter((task) => task.assignment() !== undefined)
-    .map((task) => {
-      const { taskId } = task;
-      const status = truncateStatus(task.status());
-      bytes += encode({ taskId, status }).length;
-      if (noted(bytes <= STATUS_BATCH_BYTES)) return { taskId, status };
-      outbox.add(taskId, status);
-      // The store never moves a state backwards, so this is harmless for a task that is further on.
-      const state = TASK_STATES[status.state] < TASK_STATES.preparing ? status.state : "preparing";
-      return { taskId, status: { state, at: status.at, message: "" } };
-    });
+  return tasks.map((task) => {
+    const { taskId } = task;
+    const status = truncateStatus(task.status);
+    bytes += encode({ taskId, status }).length;
+    if (noted(bytes <= STATUS_BATCH_BYTES)) return { taskId, status };
+    outbox.add(taskId, status);
+    // The store never moves a state backwards, so this is harmless for a task that is further on.
+    const state = TASK_STATES[status.state] < TASK_STATES.preparing ? status.state : "preparing";
+    return { taskId, status: { state, at: status.at, message: "" } };
+  });
 }

@@ -37,7 +37,7 @@ export function checkAgentInvariants(
   }
 }
 
-/** If a leader assigns a forgotten task again, that is a new attempt under the old id. */
+/** A local restart, or a forgotten task that is assigned again, is a new run under the old id. */
 function forgetTask(taskId: TaskId, history: AgentHistory): void {
   history.statuses.delete(taskId);
   history.saved.delete(taskId);
@@ -54,6 +54,7 @@ function checkHistory(taskId: TaskId, status: TaskStatus, history: AgentHistory)
 }
 
 function checkEffect(effect: AgentEffect, history: AgentHistory): void {
+  if (effect.kind === "restarted") forgetTask(effect.taskId, history);
   if (effect.kind === "save" && effect.entry.kind === "task") {
     history.saved.add(effect.entry.record.assignment.taskId);
   }

@@ -10,6 +10,7 @@ import type { Availability, NodeDescription } from "@skein/common/model/node";
 import type { ValueRecorder } from "@skein/common/recording/draws";
 import type { WallTime } from "@skein/common/time";
 import type {
+  Assignment,
   CaUpdate,
   MessageFromWorker,
   MessageToWorker,
@@ -17,7 +18,33 @@ import type {
 import type { MessageFromDataPlane, MessageToDataPlane } from "../dataplane/protocol.ts";
 import type { AdoptedTask, EngineEvent, HealthCheckSpec, RunSpec } from "../engine/engine.ts";
 import type { TaskDefaults } from "./run-spec.ts";
-import type { TaskDatabaseEntry, TaskRecord } from "./task-record.ts";
+import type { RestartCause, TaskDatabaseEntry, TaskRecord } from "./task-record.ts";
+
+/** A task that the agent wants to start without a leader. */
+export interface GateRequest {
+  readonly assignment: Assignment;
+  readonly cause: RestartCause;
+}
+
+/** The host's response to `ask-gate` (restart-gate.ts). */
+export interface GateInput {
+  readonly kind: "gate";
+  readonly admitted: readonly TaskId[];
+  readonly refused: readonly { readonly taskId: TaskId; readonly reason: string }[];
+  /** The values of the tasks' secrets and configs. */
+  readonly files: readonly {
+    readonly id: string;
+    readonly data: Uint8Array;
+    readonly isTemplate?: true;
+  }[];
+}
+
+/** A task that would run if the node had a leader. */
+export interface WaitingTask {
+  readonly taskId: TaskId;
+  readonly name: string;
+  readonly reason: string;
+}
 
 export type AgentInput =
   /** The first input: the records in the database and the tasks that the engine found. */
@@ -40,8 +67,17 @@ export type AgentInput =
   | { readonly kind: "described" }
   /**
    * A planned shutdown. With `keepTasks`, the agent returns within `backWithinMs` to adopt them.
+   * With `machineStops`, the tasks that it stops may start again after the next boot.
    */
-  | { readonly kind: "leave"; readonly keepTasks: boolean; readonly backWithinMs: number };
+  | {
+      readonly kind: "leave";
+      readonly keepTasks: boolean;
+      readonly backWithinMs: number;
+      readonly machineStops?: boolean;
+    }
+  | GateInput
+  /** Without a session, the node has learned from a peer that the task is no longer wanted. */
+  | { readonly kind: "withdrawn"; readonly taskId: TaskId; readonly reason: string };
 
 export type AgentEffect =
   | { readonly kind: "dial"; readonly link: number; readonly address: string }
@@ -53,6 +89,15 @@ export type AgentEffect =
   | { readonly kind: "check"; readonly spec: HealthCheckSpec }
   | { readonly kind: "stop"; readonly taskId: TaskId; readonly graceMs?: number }
   | { readonly kind: "remove"; readonly taskId: TaskId }
+  | { readonly kind: "ask-gate"; readonly requests: readonly GateRequest[] }
+  /** An ended task begins its next run. `after` says what ended the last one. */
+  | {
+      readonly kind: "restarted";
+      readonly taskId: TaskId;
+      readonly name: string;
+      readonly count: number;
+      readonly after: string;
+    }
   | { readonly kind: "data-plane"; readonly message: MessageToDataPlane }
   /** An update from the store for gossip to spread. Precedes the `data-plane` effect it causes. */
   | {
@@ -88,6 +133,8 @@ export interface AgentOptions {
   readonly describe: () => NodeDescription;
   /** The maximum number of tasks that start at the same time. */
   readonly startsMax: number;
+  /** The agent starts its tasks again while it has no leader (local-restarts.ts). */
+  readonly restartsLocally?: boolean;
   /** Absent if the agent is not recorded. */
   readonly noted?: ValueRecorder;
 }

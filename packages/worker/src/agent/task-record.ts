@@ -5,9 +5,30 @@
 
 import type { TaskId } from "@skein/common/ids";
 import { taskStatusSchema } from "@skein/common/model/task";
-import { type Decoded, id, strings } from "@skein/common/schema";
+import { requiredVolumeSchema } from "@skein/common/model/volume";
+import { count, type Decoded, id, shortText, strings } from "@skein/common/schema";
 import { assignmentSchema } from "@skein/common/wire/dispatch-messages";
 import * as v from "valibot";
+
+const restartCauseSchema = v.picklist(["exit", "reboot", "shutdown"]);
+/** The task ended by itself, was lost with its machine, or was stopped as the machine shut down. */
+export type RestartCause = Decoded<typeof restartCauseSchema>;
+
+/** What a restart without a leader needs (local-restarts.ts). Releases up to 0.5.0 ignore it. */
+const restartRecordSchema = v.object({
+  /** Why the current run ended. Absent if it has not, or if it was meant to. */
+  cause: v.exactOptional(restartCauseSchema),
+  /** The task has been `running`, so the store may have it in that state. */
+  hasRun: v.exactOptional(v.literal(true)),
+  /** The copies of volumes that the task was prepared with. */
+  volumes: v.exactOptional(v.array(requiredVolumeSchema)),
+  /** How often the node has restarted the task, and after what it last did: "exit code 1". */
+  count: v.exactOptional(count),
+  after: v.exactOptional(shortText),
+  /** The wall times of the restarts that count against the policy's maximum. */
+  attempts: v.exactOptional(v.array(count)),
+});
+export type RestartRecord = Decoded<typeof restartRecordSchema>;
 
 /**
  * `assignment` holds the last desired state; `status` is exact once terminal, else a lower bound.
@@ -15,6 +36,7 @@ import * as v from "valibot";
 export const taskRecordSchema = v.object({
   assignment: assignmentSchema,
   status: taskStatusSchema,
+  restart: v.exactOptional(restartRecordSchema),
 });
 export type TaskRecord = Decoded<typeof taskRecordSchema>;
 

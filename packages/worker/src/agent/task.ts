@@ -1,7 +1,7 @@
 /**
  * One task on this node (swarmkit agent/exec/controller.go, design/task_model.md): accepted ->
  * preparing -> ready -> (desired running) starting -> running -> complete, failed, shutdown or
- * rejected.
+ * rejected. A restart without a leader is a new instance with the same id (local-restarts.ts).
  *
  * Level-triggered: inputs only update state (desired state, engine events, the drain timer). Then
  * `advance` does whatever that state requires; calling it again does nothing.
@@ -20,12 +20,7 @@ import type { ContainerHealthReport } from "@skein/common/api/container-standalo
 import { assert } from "@skein/common/assert";
 import { serviceId, type TaskId } from "@skein/common/ids";
 import type { MessageCode } from "@skein/common/model/message-codes";
-import {
-  OOM_KILLED_SUFFIX,
-  START_FAILED_PREFIX,
-  type TaskStatus,
-  taskName,
-} from "@skein/common/model/task";
+import { START_FAILED_PREFIX, type TaskStatus, taskName } from "@skein/common/model/task";
 import type { DesiredState, TaskState } from "@skein/common/model/task-state";
 import { DESIRED_STATES, isTerminal, transitionOwner } from "@skein/common/model/task-state";
 import type { ValueRecorder } from "@skein/common/recording/draws";
@@ -41,6 +36,14 @@ import type { AgentContext } from "./protocol.ts";
 import { buildRunSpec, listTargetPorts, type TaskDefaults } from "./run-spec.ts";
 import type { TaskStartLimiter } from "./start-limiter.ts";
 import { resolveTaskDefaults } from "./task-network.ts";
+import {
+  buildFinalStatus,
+  type Details,
+  describeRejection,
+  type ProcessEnd,
+  type StartError,
+  withHealth,
+} from "./task-status.ts";
 import { pickWarning, type TaskWarning, toWarning, withoutWarning } from "./task-warning.ts";
 
 /** From "draining" to the stop signal: nodes have taken the task out of rotation by then. */
@@ -60,10 +63,9 @@ export interface TaskContext extends AgentContext {
   readonly files: ReadonlyMap<string, TaskFileValue>;
   readonly starts: TaskStartLimiter;
   readonly noted: ValueRecorder;
+  /** True if the task may be neither prepared nor started yet (local-restarts.ts). */
+  readonly holds?: (task: AgentTask) => boolean;
 }
-
-type StartError = Omit<Extract<EngineEvent, { readonly kind: "rejected" }>, "kind" | "taskId">;
-type Details = Partial<Omit<TaskStatus, "state" | "at">>;
 
 export class AgentTask {
   readonly taskId: TaskId;
@@ -167,6 +169,10 @@ export class AgentTask {
     this.drainTimeoutMs = assignment.drainTimeoutMs;
     const known = this.assigned;
     this.assigned = known === undefined ? assignment : mergeStopRules(known, assignment);
+    // A task from before 0.6.0 that has ended has no record of its volumes, so it cannot restart.
+    const { restartable } = assignment;
+    if (restartable !== undefined && this.assigned.restartable === undefined && !this.isTerminal())
+      this.assigned = { ...this.assigned, restartable };
     if (this.assigned !== known) this.recordChanged = true;
     this.want(assignment.desired);
   }
@@ -266,6 +272,8 @@ export class AgentTask {
       this.recordChanged = true;
     }
     if (this.wantsStop()) return this.stop(ctx);
+    const isUnstarted = this.latest.state === "accepted" || this.latest.state === "ready";
+    if (isUnstarted && ctx.holds?.(this) === true) return;
     if (this.latest.state === "accepted") this.prepare(ctx);
     const isDue = this.latest.state === "ready" && this.wanted === "running";
     if (isDue && ctx.starts.admits(this.taskId)) {
@@ -523,52 +531,5 @@ function mergeStopRules(known: Assignment, next: Assignment): Assignment {
     ...known,
     ...(reportsUnhealthy === undefined ? {} : { reportsUnhealthy }),
     ...(stopGraceMs === undefined ? {} : { stopGraceMs }),
-  };
-}
-
-/** The status of a running task that has become unhealthy with `error`, or healthy without one. */
-function withHealth(status: TaskStatus, error: string | undefined): TaskStatus {
-  const { unhealthy: _flag, error: _error, ...rest } = status;
-  if (error === undefined) return { ...rest, message: "healthy" };
-  return { ...rest, message: "unhealthy", error, unhealthy: true };
-}
-
-function describeRejection({ error, errorCode }: StartError): Details {
-  return errorCode === undefined ? { error } : { error, errorCode };
-}
-
-interface EndContext {
-  /** The task was asked to stop. */
-  readonly stopped: boolean;
-  /** The health check's error, if the task was unhealthy. */
-  readonly unhealthy: string | undefined;
-  readonly assignment: Assignment | undefined;
-  /** The message of the task's last status. */
-  readonly message: string;
-}
-
-type ProcessEnd = Pick<AdoptedTask, "exitCode" | "outOfMemory"> & { readonly killReason?: string };
-
-/** The final status of a task whose process has ended. */
-function buildFinalStatus(
-  { exitCode = 137, outOfMemory, killReason }: ProcessEnd,
-  { stopped, unhealthy, assignment, message }: EndContext,
-): Omit<TaskStatus, "at"> {
-  if (unhealthy !== undefined) {
-    const status = { state: "failed", message: "unhealthy", error: unhealthy, exitCode } as const;
-    return assignment?.reportsUnhealthy ? { ...status, unhealthy: true } : status;
-  }
-  if (stopped) return { state: "shutdown", message: "shutdown", exitCode };
-  if (exitCode === 0) return { state: "complete", message: "finished", exitCode };
-  const cause = outOfMemory ? OOM_KILLED_SUFFIX : killReason;
-  const error = `task: non-zero exit (${exitCode})${cause === undefined ? "" : `: ${cause}`}`;
-  const errorCode: MessageCode = "non-zero-exit";
-  return {
-    state: "failed",
-    message,
-    error,
-    errorCode,
-    exitCode,
-    ...(outOfMemory && { outOfMemory }),
   };
 }

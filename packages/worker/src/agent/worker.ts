@@ -39,7 +39,8 @@ import type { Agent } from "./agent.ts";
 import { createRecordedAgent } from "./agent-recording.ts";
 import { LeaderLinks, type LeaderLinksDeps } from "./leader-links.ts";
 import { LeasedEngine } from "./leased-engine.ts";
-import type { AgentEffect, AgentInput, AgentOptions } from "./protocol.ts";
+import type { AgentEffect, AgentInput, AgentOptions, WaitingTask } from "./protocol.ts";
+import { type KeptFiles, type RestartGate, RestartHost } from "./restart-gate.ts";
 import type { TaskDefaults } from "./run-spec.ts";
 import type { AgentTask } from "./task.ts";
 import { openTaskDatabase, type TaskDatabase } from "./task-database.ts";
@@ -66,6 +67,12 @@ export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps {
   readonly taskDefaults: TaskDefaults;
   /** The maximum number of tasks that start at the same time: one per available CPU. */
   readonly startsMax: number;
+  /** False: only a leader starts tasks, as up to 0.5.0. */
+  readonly restartsLocally?: boolean;
+  /** Is asked before each start without a leader. Absent: it refuses nothing. */
+  readonly restartGate?: RestartGate;
+  /** Absent: a task with secrets or configs starts only under a leader. */
+  readonly keptFiles?: KeptFiles;
   /** The task database failed: the process must end; the tasks run on. */
   readonly fatal: (reason: string) => void;
   /** Receives the leader's notices about this node's role, root certificates and removed nodes. */
@@ -83,6 +90,8 @@ export interface WorkerLeaveOptions {
   /** True: tasks run on, and the agent is back within `backWithinMs`. */
   readonly keepTasks: boolean;
   readonly backWithinMs: number;
+  /** The machine shuts down. Without a leader, the next boot starts the stopped tasks again. */
+  readonly machineStops?: boolean;
 }
 
 export interface WorkerInfo {
@@ -106,6 +115,10 @@ export interface Worker {
   /** All tasks that the agent holds, running or ended, in order of id. */
   tasks(): readonly AgentTask[];
   task(taskId: TaskId): AgentTask | undefined;
+  /** The tasks that would run if the node had a leader, and why each waits. */
+  waitingTasks(): readonly WaitingTask[];
+  /** Stops a task for good, because a peer knows that it is no longer wanted. */
+  withdraw(taskId: TaskId, reason: string): void;
   /** Calls `listener` after a task may have changed. */
   watchTasks(listener: (taskId: TaskId) => void): { cancel(): void };
   /** The output of this node's tasks, until it is complete or closed. */
@@ -137,6 +150,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
   readonly #engine: LeasedEngine;
   readonly volumeReporter: VolumeReporter | undefined;
   readonly #volumeGuard: VolumeStartGuard;
+  readonly #restarts: RestartHost;
   readonly #gossip: GossipHost;
   readonly tailer: LogTailer;
   readonly #logs: LogServer;
@@ -164,6 +178,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       wall: () => clock.wall(),
       describe: deps.describe,
       startsMax: deps.startsMax,
+      restartsLocally: deps.restartsLocally ?? true,
     };
     const { agent, machine } = createRecordedAgent(options, deps.recording?.recorder);
     this.#agent = agent;
@@ -179,7 +194,14 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       report: () => this.volumeReporter?.report(),
       deliver: (event) => this.#fromEngine(event),
     });
-    const submit = (input: AgentInput): void => this.#driver.submit(input);
+    const submit = (input: AgentInput): void => this.#submit(input);
+    this.#restarts = new RestartHost({
+      agent,
+      gate: deps.restartGate,
+      files: deps.keptFiles,
+      checkVolumes: (assignment) => this.#volumeGuard.findMissingVolume(assignment),
+      submit,
+    });
     this.#links = new LeaderLinks(deps, submit, this.#engine, this.volumeReporter);
     this.#gossip = new GossipHost(deps, {
       declaredDead: (nodeId, evidence) =>
@@ -229,6 +251,14 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     return this.#agent.task(taskId);
   }
 
+  waitingTasks(): readonly WaitingTask[] {
+    return this.#agent.waitingTasks();
+  }
+
+  withdraw(taskId: TaskId, reason: string): void {
+    this.#driver.submit({ kind: "withdrawn", taskId, reason });
+  }
+
   watchTasks(listener: (taskId: TaskId) => void): { cancel(): void } {
     this.#watchers.add(listener);
     return { cancel: () => this.#watchers.delete(listener) };
@@ -266,6 +296,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     }
     const info = this.#agent.info();
     metrics.gauge("skein_worker_connected", info.connected ? 1 : 0);
+    metrics.gauge("skein_worker_waiting_tasks", this.#agent.waitingTasks().length);
     metrics.gauge("skein_worker_unreported_statuses", info.unreported);
     this.#gossip.report();
     metrics.gauge("skein_worker_log_requests", this.#logs.count());
@@ -312,6 +343,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       done(error);
     });
     for (const entry of entries) this.#noteEnd(entry);
+    this.#restarts.prune();
   }
 
   failed(error: string): void {
@@ -325,7 +357,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       case "dial":
         return this.#links.dial(effect.link, this.#gossip.moves.resolve(effect.address));
       case "send":
-        return this.#links.send(effect.link, effect.message);
+        return this.#links.send(effect.link, this.#restarts.addFileRequests(effect.message));
       case "close":
         return this.#links.close(effect.link, effect.reason);
       case "prepare":
@@ -344,6 +376,10 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
         this.tailer.finish(effect.taskId);
         this.#taskChanged(effect.taskId);
         return this.#engine.remove(effect.taskId);
+      case "ask-gate":
+        return this.#restarts.ask(effect.requests);
+      case "restarted":
+        return this.#noteRestart(effect);
       case "data-plane":
         return this.postToDataPlane(effect.message);
       case "learnt":
@@ -364,6 +400,18 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     }
   }
 
+  #submit(input: AgentInput): void {
+    this.#driver.submit(input);
+    if (input.kind === "received" && input.message.kind === "file")
+      this.#restarts.keep([input.message]);
+  }
+
+  #noteRestart(effect: Extract<AgentEffect, { readonly kind: "restarted" }>): void {
+    const { kind: _, ...fields } = effect;
+    this.#deps.log.write("warn", "restarting a task without a leader", fields);
+    this.#deps.metrics.count("skein_agent_local_restarts_total");
+  }
+
   #restore(
     database: TaskDatabase,
     found: readonly AdoptedTask[],
@@ -373,7 +421,17 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       this.tailer.track(task.taskId, true);
       if (task.state === "exited") this.tailer.finish(task.taskId);
     }
-    this.#driver.submit({ kind: "restore", ...database.contents(), found });
+    const contents = database.contents();
+    const assignments = new Map(
+      contents.records.map((one) => [one.assignment.taskId, one.assignment]),
+    );
+    const withVolumes = found.map((task) =>
+      task.state === "running"
+        ? { ...task, ...this.#volumeGuard.listCopies(assignments.get(task.taskId)) }
+        : task,
+    );
+    this.#driver.submit({ kind: "restore", ...contents, found: withVolumes });
+    this.#restarts.prune();
     const { config, network } = this.#deps;
     const address = `${getListenHost(config)}:${config.controlPort}`;
     const { extraPaths, images } = this.#deps;

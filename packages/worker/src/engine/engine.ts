@@ -10,6 +10,7 @@ import type { Mount } from "@skein/common/model/mount";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { TaskPrivileges } from "@skein/common/model/privileges";
 import type { ContainerOptions, HealthCheck } from "@skein/common/model/service";
+import type { RequiredVolume } from "@skein/common/model/volume";
 import type { ContainerResources } from "./resources.ts";
 
 /** A task with templates expanded and everything resolved that does not touch the system. */
@@ -177,7 +178,13 @@ export type EngineEvent =
   /** The task's bundle or image is being downloaded, or it waits for a volume. */
   | { readonly kind: "fetching"; readonly taskId: TaskId; readonly message: string }
   /** Everything is in place, the process has not started. `startsMax` is the node's limit now. */
-  | { readonly kind: "prepared"; readonly taskId: TaskId; readonly startsMax?: number }
+  | {
+      readonly kind: "prepared";
+      readonly taskId: TaskId;
+      readonly startsMax?: number;
+      /** The copies of its named volumes. volumes/start-guard.ts adds them. */
+      readonly volumes?: RequiredVolume[];
+    }
   /** The task cannot start. `error` is the system's message. */
   | {
       readonly kind: "rejected";
@@ -263,6 +270,10 @@ export interface AdoptedTask {
   readonly isStarting?: true;
   readonly pid?: number;
   readonly exitCode?: number;
+  /** It ran when the machine went down. */
+  readonly isLost?: true;
+  /** As in the event `prepared`, for a running task. */
+  readonly volumes?: RequiredVolume[];
   /** Why its container could not start. */
   readonly error?: string;
   readonly outOfMemory?: true;
@@ -278,6 +289,7 @@ export interface TaskEngine {
    * Lists the tasks that a previous agent left. Running ones are adopted and later emit `exited`.
    */
   adopt(done: (found: readonly AdoptedTask[]) => void): void;
+  /** A task that has ended may be prepared again. It keeps its output and its writable layer. */
   prepare(spec: RunSpec): void;
   start(taskId: TaskId): void;
   /** Always followed by `checked`, unless the task ends first. */

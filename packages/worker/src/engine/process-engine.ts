@@ -139,6 +139,10 @@ export class ProcessEngine implements TaskEngine {
     this.#preparations.add(taskId, (dropped) =>
       this.#attempt("prepare", taskId, async () => {
         this.#recordBoot();
+        // The agent may have rejected an earlier run after it was prepared.
+        const earlier = this.#processes.get(taskId);
+        if (earlier?.kind === "prepared") earlier.namespaces?.close();
+        this.#processes.delete(taskId);
         const resolved = await this.#deps.resolveMounts?.(spec, this.directory(taskId));
         const prepared = await prepareTask(this.#deps, resolved?.spec ?? spec);
         if (prepared.ok) this.#processes.set(taskId, prepared.value);
@@ -393,8 +397,8 @@ export class ProcessEngine implements TaskEngine {
   ): Promise<AdoptedTask | undefined> {
     const record = await this.#deps.files.readRecord(taskId);
     if (record === undefined) {
-      // The task may have started before the machine crashed, and a task never runs twice.
-      if (!this.#isBootRecorded) return { taskId, state: "exited", exitCode: KILLED };
+      // The task may have started before the machine crashed.
+      if (!this.#isBootRecorded) return { taskId, state: "exited", exitCode: KILLED, isLost: true };
       // Nothing ever ran here (E2): the agent prepares it again if it is still wanted.
       if (retained?.has(taskId) === true) return undefined;
       // The previous engine may still be removing it. No leftover may keep the node from starting.
@@ -419,13 +423,14 @@ export class ProcessEngine implements TaskEngine {
       };
     }
     await this.#destroy(tree);
-    const exitCode = (await this.#deps.files.readStatus(taskId)) ?? KILLED;
-    const end = { exitCode, ...this.#deps.cgroups.readExitCause(taskId) };
+    const exitCode = await this.#deps.files.readStatus(taskId);
+    const end = { exitCode: exitCode ?? KILLED, ...this.#deps.cgroups.readExitCause(taskId) };
+    const isLost = exitCode === undefined && bootId !== this.#bootId;
     const directory = this.directory(taskId);
     // A machine crash may have lost the file that proves the start.
     const hasStarted = bootId !== this.#bootId || hasContainerStarted(directory, record);
     const failure = hasStarted ? {} : readStartError(directory, record, end);
-    return { taskId, state: "exited", ...end, ...failure };
+    return { taskId, state: "exited", ...end, ...failure, ...(isLost && { isLost }) };
   }
 
   /** Records this boot's id before a task directory is made. Older tasks are adopted by then. */

@@ -43,6 +43,9 @@ export interface WrittenSecrets {
   readonly mounts: readonly TaskMount[];
 }
 
+/** Starts the names of the files of node/kept-files.ts. The dot keeps them apart from task ids. */
+export const KEPT_FILE_PREFIX = "kept.";
+
 const KINDS = { secret: "secrets", config: "configs" } as const;
 
 export class SecretFiles {
@@ -112,7 +115,7 @@ export class SecretFiles {
   /** Removes the files of tasks that ended while no agent was running. */
   sweep(running: ReadonlySet<string>): void {
     for (const name of this.#names()) {
-      if (!running.has(name)) this.remove(name as TaskId);
+      if (!running.has(name) && !name.startsWith(KEPT_FILE_PREFIX)) this.remove(name as TaskId);
     }
   }
 

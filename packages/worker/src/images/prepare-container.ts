@@ -13,6 +13,7 @@ import {
 } from "@skein/common/image/config";
 import { capabilityName } from "@skein/common/model/privileges";
 import { fail, ok, type Result } from "@skein/common/result";
+import { removeTree } from "@skein/common/system/bundle/unpack";
 import { buildUnshareCommand, hasSubordinateIds } from "@skein/common/system/process/id-map";
 import { buildCrunRunArgs, CONTAINER_PID_FILE, PROGRAM_PID_FILE } from "../engine/container.ts";
 import { getContainerHostname } from "../engine/dns-files.ts";
@@ -29,6 +30,7 @@ import { checkTmpfsOwners, planTaskMounts } from "../engine/task-mounts.ts";
 import { wrapInTerminal } from "../engine/terminal.ts";
 import { findHostTool } from "../engine/tool.ts";
 import { buildContainerEnv } from "./container-env.ts";
+import { removeDeviceNodes } from "./device-nodes.ts";
 import { checkImageStopSignal, inheritFromImage } from "./image-defaults.ts";
 import { listImageLayers, readCachedImageConfig } from "./image-layers.ts";
 import { orderOverlayLayers } from "./lower-layers.ts";
@@ -63,7 +65,8 @@ export async function prepareContainer(
   }
   const layers = orderOverlayLayers(await listImageLayers(bundles, config));
   const directory = deps.files.directory(spec.taskId);
-  // A standalone container that starts again may have changed its users.
+  await clearLastRun(join(directory, CONTAINER_DIRECTORY));
+  // A container that starts again may have changed its users.
   const files = await readPasswdFiles([join(directory, CONTAINER_DIRECTORY, "upper"), ...layers]);
   const user = findContainerUser(spec.user ?? config.config.User, files, spec.rights?.groups);
   if (!user.ok) return user;
@@ -91,6 +94,14 @@ export async function prepareContainer(
   if (!written.ok) return written;
   const launch = buildLaunch(findHostTool("crun"), directory, { ...merged, ...written.value });
   return ok({ ...launch, isStuckAsRoot: hasOneId && user.value.uid === 0 });
+}
+
+/** A container that starts again keeps only its writable layer. */
+async function clearLastRun(container: string): Promise<void> {
+  for (const name of await fs.readdir(container).catch(() => [])) {
+    // Under an earlier release, the container may have created a device node.
+    await (name === "upper" ? removeDeviceNodes : removeTree)(join(container, name));
+  }
 }
 
 /** Links the layers under short names, because all must fit in one line of mount options. */

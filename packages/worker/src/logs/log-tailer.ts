@@ -56,6 +56,8 @@ export class LogTailer {
   readonly #expected = new Set<TaskId>();
   /** Tasks that ended, maybe before their files were open. */
   readonly #ended = new Set<TaskId>();
+  /** Ended tasks that run again. They are tailed anew once their files are closed. */
+  readonly #restarted = new Set<TaskId>();
   readonly #queue: (() => void)[] = [];
   readonly #watchers = new Set<(task: TaskId) => void>();
   #polling = 0;
@@ -74,6 +76,7 @@ export class LogTailer {
   /** Starts tailing. With `adopted`, output that has no timestamp yet is flagged as found late. */
   track(task: TaskId, adopted: boolean): void {
     this.#expected.delete(task);
+    if (this.#ended.has(task)) this.#restarted.add(task);
     if (this.#open.has(task)) return;
     this.#open.set(task, OUTPUT_STREAMS.length);
     for (const name of OUTPUT_STREAMS) this.#openStream(task, name, adopted);
@@ -83,6 +86,7 @@ export class LogTailer {
    * Call when the task has ended or failed to start. Checks its files once more and closes them.
    */
   finish(task: TaskId): void {
+    this.#restarted.delete(task);
     if (this.#expected.delete(task)) this.#notify(task);
     if (this.#open.has(task)) this.#ended.add(task);
     for (const name of OUTPUT_STREAMS) {
@@ -259,6 +263,7 @@ export class LogTailer {
     }
     this.#open.delete(task);
     this.#ended.delete(task);
+    if (this.#restarted.delete(task)) this.track(task, false);
     this.#notify(task);
   }
 

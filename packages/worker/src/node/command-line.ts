@@ -40,6 +40,7 @@ const PROGRAM: DaemonUsage = {
       about: "plane of a cluster created here: loopback, rootless, kernel",
     },
     { name: "--allow-disk-secrets", about: "allow storing the secrets of tasks on a disk" },
+    { name: "--no-local-restarts", about: "start no task while this node has no leader" },
     {
       name: "--dns-allow",
       value: "RANGES",

@@ -7,14 +7,11 @@ import type { NodeId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
-import { removeTree } from "@skein/common/system/bundle/unpack";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import { buildRunSpec, type TaskDefaults } from "../agent/run-spec.ts";
 import type { Cgroups } from "../engine/cgroup.ts";
 import type { RunSpec } from "../engine/engine.ts";
 import type { ProcessEngine } from "../engine/process-engine.ts";
-import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
-import { removeDeviceNodes } from "../images/device-nodes.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import type { VolumeStore } from "../volumes/store.ts";
 import { buildLinkEnv, listLinkedHosts } from "./links.ts";
@@ -126,12 +123,7 @@ function toRunSpec(options: StandaloneOptions, record: ContainerRecord): RunSpec
   return { ...rest, name, ...(resources && { resources }), ...shared };
 }
 
-/** Deletes the last run's state, but keeps the output and the container's writable layer. */
+/** Deletes the record of the last run's process. The engine clears the container's files. */
 async function clearLastRun(directory: string): Promise<void> {
   for (const name of ["status", "task.json"]) await fs.rm(join(directory, name), { force: true });
-  const container = join(directory, CONTAINER_DIRECTORY);
-  for (const name of await fs.readdir(container).catch(() => [])) {
-    // Under an earlier release, the container may have created a device node.
-    await (name === "upper" ? removeDeviceNodes : removeTree)(join(container, name));
-  }
 }

@@ -8,13 +8,12 @@
  */
 import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
-import type { Mount } from "@skein/common/model/mount";
 import { taskName } from "@skein/common/model/task";
 import { TASK_STATES } from "@skein/common/model/task-state";
-import { maySucceed } from "@skein/common/model/volume";
+import { maySucceed, type RequiredVolume } from "@skein/common/model/volume";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import type { Agent } from "../agent/agent.ts";
-import { expandTaskMounts } from "../agent/run-spec.ts";
+import { listVolumeMounts, listWritableVolumes } from "../agent/task-conflict.ts";
 import type { EngineEvent } from "../engine/engine.ts";
 import type { VolumeDisk } from "./reporter.ts";
 
@@ -44,22 +43,37 @@ export class VolumeStartGuard {
    * directory, and again before the start, which may come minutes later.
    */
   checkVolumes(taskId: TaskId): boolean {
-    const { agent, disk, deliver, report } = this.#deps;
+    const { agent, deliver, report } = this.#deps;
     const assignment = agent.task(taskId)?.assignment();
-    if (disk === undefined || assignment?.spec.process.mounts === undefined) return true;
+    const error = assignment && this.findMissingVolume(assignment);
+    if (error === undefined) return true;
+    report();
+    deliver({ kind: "rejected", taskId, error, errorCode: "volume-unavailable" });
+    return false;
+  }
+
+  /** Describes a copy that the assignment requires and the disk lacks. */
+  findMissingVolume(assignment: Assignment): string | undefined {
+    const { disk } = this.#deps;
+    if (disk === undefined || assignment.spec.process.mounts === undefined) return undefined;
     const { requiredVolumes = [], nodeHostname } = assignment;
     // Each directory has its identity before a task can write to it.
-    for (const { source } of listVolumeMounts(assignment)) disk.inspect(source);
+    this.listCopies(assignment);
     for (const { name, identity } of requiredVolumes) {
       const found = disk.inspect(name);
       if (found !== undefined && (identity === undefined || identity === found.identity)) continue;
       const cause = found === undefined ? "is missing" : "is not the directory that has its data";
-      report();
-      const error = `volume ${name} on ${nodeHostname} ${cause}`;
-      deliver({ kind: "rejected", taskId, error, errorCode: "volume-unavailable" });
-      return false;
+      return `volume ${name} on ${nodeHostname} ${cause}`;
     }
-    return true;
+    return undefined;
+  }
+
+  /** The copies on the disk that the task mounts. Empty if it has none. */
+  listCopies(assignment: Assignment | undefined): { readonly volumes?: RequiredVolume[] } {
+    const volumes = (assignment ? listVolumeMounts(assignment) : [])
+      .flatMap(({ source }) => this.#deps.disk?.inspect(source) ?? [])
+      .map(({ name, identity }) => (identity === undefined ? { name } : { name, identity }));
+    return volumes.length === 0 ? {} : { volumes };
   }
 
   /** Passes an event of the engine on, or holds it back (G2). */
@@ -81,7 +95,10 @@ export class VolumeStartGuard {
 
   /** A task that fails here is rejected, and so does not count as a start. */
   #pass(event: EngineEvent): void {
-    if (event.kind !== "prepared" || this.checkVolumes(event.taskId)) this.#deps.deliver(event);
+    const { agent, deliver } = this.#deps;
+    if (event.kind !== "prepared") return deliver(event);
+    if (!this.checkVolumes(event.taskId)) return undefined;
+    return deliver({ ...event, ...this.listCopies(agent.task(event.taskId)?.assignment()) });
   }
 
   #release(): void {
@@ -108,14 +125,4 @@ export class VolumeStartGuard {
       .filter((other) => maySucceed(own, other))
       .find((other) => listWritableVolumes(other).some((name) => names.includes(name)));
   }
-}
-
-function listVolumeMounts(assignment: Assignment): readonly Mount[] {
-  const expanded = expandTaskMounts(assignment);
-  const mounts = (expanded.ok && expanded.value.spec.process.mounts) || [];
-  return mounts.filter(({ kind, source }) => kind === "volume" && source !== "");
-}
-
-function listWritableVolumes(assignment: Assignment): readonly string[] {
-  return listVolumeMounts(assignment).flatMap(({ source, readOnly }) => (readOnly ? [] : source));
 }

@@ -12,7 +12,7 @@ import type { TaskId } from "@skein/common/ids";
 import type { Cluster } from "@skein/common/model/cluster";
 import type { OverlayNetwork } from "@skein/common/model/network";
 import type { HealthCheck, TaskSpec } from "@skein/common/model/service";
-import type { Task, TaskStatus } from "@skein/common/model/task";
+import { isRestartedLocally, type Task, type TaskStatus } from "@skein/common/model/task";
 import { isTerminal, type TaskState } from "@skein/common/model/task-state";
 import { getDisplayError } from "../../store/display-text.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -186,8 +186,9 @@ function statusToEngine(task: Task, view: TaskRenderContext): ApiTaskStatus {
   const held = status.state === "running" ? ports.filter(({ mode }) => mode === "host") : [];
   const paused = status.paused && "paused, health checks suspended; resume with docker unpause";
   // A warning is shown as the error, because `service ps` has no other column for it.
-  const shown =
+  const problem =
     getDisplayError(status) ?? describeUnreachableTask(view, task) ?? paused ?? status.warning;
+  const shown = problem ?? (isRestartedLocally(status) ? status.message : undefined);
   const known = status.pid !== undefined || status.exitCode !== undefined;
   return {
     Timestamp: formatWallTime(status.at),

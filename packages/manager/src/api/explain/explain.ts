@@ -11,7 +11,13 @@ import { formatMachineFault } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
-import { type Slot, slotKey, type Task, taskName } from "@skein/common/model/task";
+import {
+  isRestartedLocally,
+  type Slot,
+  slotKey,
+  type Task,
+  taskName,
+} from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { ok } from "@skein/common/result";
 import type { StoreTime } from "@skein/common/time";
@@ -202,7 +208,7 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
   }
   const problems = states.flatMap((state) => {
     const volume = state.task === undefined ? undefined : findVolumeProblem(view, state.task);
-    return volume?.problem ?? describeSlotProblem(view, state, now) ?? [];
+    return volume?.problem ?? describeSlotProblem(view, state, now) ?? describeRestart(state) ?? [];
   });
   const missing = explainMissingTasks(view, service);
   const held = describeHeldChange(view, service);
@@ -234,6 +240,11 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
     rollout: getRollout(view, service, now),
     specDigests: listSpecDigests(service),
   };
+}
+
+function describeRestart({ task }: SlotState): string | undefined {
+  if (task === undefined || !isRestartedLocally(task.status)) return undefined;
+  return `${taskName(task)} was ${task.status.message}`;
 }
 
 /** The most names or problems to list, so that the output stays readable. */

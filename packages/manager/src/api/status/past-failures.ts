@@ -1,10 +1,10 @@
 /** Finds failures that a service has recovered from, but that still need attention. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { RESTART_STABLE_MS } from "@skein/common/limits";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { Service } from "@skein/common/model/service";
 import { type Task, taskName } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
-import { RESTART_STABLE_MS } from "../../limits.ts";
 import type { ClusterView } from "../../store/view.ts";
 
 /** This many failures of a replica within the window are a crash loop. The history keeps four. */

@@ -5,6 +5,7 @@
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { taskId } from "@skein/common/ids";
+import { RESTART_STABLE_MS } from "@skein/common/limits";
 import { HTTPS_PORT } from "@skein/common/model/domain";
 import { readWarningPorts } from "@skein/common/model/message-codes";
 import { isOneOffJob } from "@skein/common/model/one-off";
@@ -23,7 +24,6 @@ import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
 import { getRestartCondition } from "../../leader/orchestrator/restart-policy.ts";
 import { listensOnWrongAddress } from "../../leader/orchestrator/update-phase.ts";
-import { RESTART_STABLE_MS } from "../../limits.ts";
 import { getDisplayError } from "../../store/display-text.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { findVolumeProblem } from "../../volumes/problems.ts";

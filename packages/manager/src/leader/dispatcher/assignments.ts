@@ -25,7 +25,11 @@ import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { ValueRecorder } from "@skein/common/recording/draws";
 import { type Instant, later } from "@skein/common/time";
 import { encode } from "@skein/common/wire/codec";
-import type { Assignment, MessageToWorker, TaskReport } from "@skein/common/wire/dispatch-messages";
+import type {
+  Assignment,
+  HelloTaskReport,
+  MessageToWorker,
+} from "@skein/common/wire/dispatch-messages";
 import { encodeAssignedPorts } from "@skein/common/wire/dispatch-messages";
 import { STOP_GRACE_MS_DEFAULT } from "../../limits.ts";
 import { resolveDrainTimeoutMs } from "../../store/drain-timeout.ts";
@@ -84,9 +88,10 @@ export class AssignmentStream {
   }
 
   /** Builds the session's first message. `known` lists the tasks from the worker's hello. */
-  complete(now: Instant, view: ClusterView, known: readonly TaskReport[]): MessageToWorker {
+  complete(now: Instant, view: ClusterView, known: readonly HelloTaskReport[]): MessageToWorker {
     const all = listAssignments(view, this.nodeId);
     const states = new Map(known.map(({ taskId, status }) => [taskId, status.state]));
+    const lacking = new Set(known.filter((one) => one.needsFiles).map(({ taskId }) => taskId));
     const bytes = all.reduce((sum, item) => sum + encodedSize(item), 0);
     const fits = this.noted(bytes <= DISPATCH_BATCH_BYTES);
     const put: Assignment[] = [];
@@ -100,7 +105,7 @@ export class AssignmentStream {
       this.stamps.set(item.taskId, fingerprint(item));
       // A task that has reached `preparing` has its files. In an earlier state it still needs them.
       const isPrepared = state !== undefined && TASK_STATES[state] >= TASK_STATES.preparing;
-      if (!isPrepared) this.files.enqueue(item);
+      if (!isPrepared || lacking.has(item.taskId)) this.files.enqueue(item);
     }
     return this.message(now, true, { put, remove: [] });
   }
@@ -237,7 +242,9 @@ function withoutSpec(assignment: Assignment): Assignment {
   const { taskId, serviceId, serviceName, slot, desired, nodeId, nodeHostname } = assignment;
   const task = { taskId, serviceId, serviceName, slot, desired, nodeId, nodeHostname };
   const rule = assignment.reportsUnhealthy && { reportsUnhealthy: assignment.reportsUnhealthy };
-  return { ...task, spec: NO_SPEC, ports: [], nodeLabels: {}, ...rule };
+  const { restartable } = assignment;
+  const restart = restartable === undefined ? {} : { restartable };
+  return { ...task, spec: NO_SPEC, ports: [], nodeLabels: {}, ...rule, ...restart };
 }
 
 /** Caches the encoded size of each spec, since the tasks of a service share one. */
@@ -262,6 +269,7 @@ function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignm
     ...encodeAssignedPorts(ports),
     desired: getDesiredState(task),
     ...(supportsFallbacks(view) ? { reportsUnhealthy: true } : {}),
+    restartable: task.iteration === undefined,
     // Without an address, a worker of any release runs the task in the node's network.
     ...(address === undefined || spec.hostNetwork === true ? {} : { address }),
     ...(task.generic === undefined ? {} : { generic: task.generic }),

@@ -10,6 +10,7 @@
  *        running update.
  */
 import type { TaskId } from "@skein/common/ids";
+import { getMaxAttempts } from "@skein/common/model/restart-backoff";
 import type { Service } from "@skein/common/model/service";
 import { slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal, TASK_STATES } from "@skein/common/model/task-state";
@@ -20,7 +21,7 @@ import { batchCommands } from "../../store/in-batches.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { SetDesiredStateItem } from "./fill-item.ts";
 import { getDefaultRetries } from "./job-policy.ts";
-import { getMaxAttempts, hasExitedOnItsOwn, hasSpecVersionRun } from "./restart-policy.ts";
+import { hasExitedOnItsOwn, hasSpecVersionRun } from "./restart-policy.ts";
 import { earlierDeadline, groupPreviousTasks, isTaskWanted } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
 

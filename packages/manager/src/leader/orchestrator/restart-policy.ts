@@ -7,22 +7,17 @@
  * set a fixed delay. The window of `maxAttempts` is measured back from the task's end, so the
  * result does not depend on when it is computed.
  */
+
+import { RESTART_STABLE_MS } from "@skein/common/limits";
+import {
+  getMaxAttempts,
+  getRestartDelayMs,
+  isNodeFailure,
+} from "@skein/common/model/restart-backoff";
 import type { TaskSpec } from "@skein/common/model/service";
 import type { Slot, Task } from "@skein/common/model/task";
 import type { TaskState } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
-import { RESTART_BACKOFF_MS_MAX, RESTART_STABLE_MS } from "../../limits.ts";
-
-/**
- * Restart delay after a task's second failure in a row (the first restart is immediate). It doubles
- * up to the maximum.
- */
-const RESTART_BACKOFF_MS_MIN = 250;
-/**
- * Ended tasks kept per slot to count restart attempts. A higher maximum of attempts is treated as
- * this value.
- */
-const RESTART_ATTEMPTS_MAX = 100;
 
 export type RestartCondition = NonNullable<TaskSpec["restart"]>["condition"];
 
@@ -48,32 +43,22 @@ export function mayRestart(task: Task, history: readonly Task[], defaultMax?: nu
   const attemptsMax = getMaxAttempts(task.spec);
   const others = history.filter(({ iteration }) => iteration === task.iteration);
   if (attemptsMax === 0) {
-    if (defaultMax === undefined || isNodeFailure(task)) return true;
-    const tried = others.filter((other) => !isNodeFailure(other));
+    if (defaultMax === undefined || isNodeFailure(task.status)) return true;
+    const tried = others.filter((other) => !isNodeFailure(other.status));
     return attemptsBefore(task, tried, 0) < defaultMax;
   }
   // Once this version has passed its health check, a failing check may only mean that a dependency
   // is down. The service must still come back when the dependency does.
   const isProven = [task, ...others].some((other) => hasSpecVersionRun(other, task.taskIndex));
   const counts = (other: Task): boolean =>
-    !isNodeFailure(other) && (!isProven || other.status.unhealthy !== true);
+    !isNodeFailure(other.status) && (!isProven || other.status.unhealthy !== true);
   const windowMs = task.spec.restart?.windowMs ?? 0;
   return !counts(task) || attemptsBefore(task, others.filter(counts), windowMs) < attemptsMax;
-}
-
-/** The node could not start the task, so the program has not been tried. */
-function isNodeFailure({ status: { errorCode } }: Task): boolean {
-  return errorCode === "disk-full" || errorCode === "volume-unavailable";
 }
 
 /** True if the task has this version and became `running`, which takes a passed health check. */
 export function hasSpecVersionRun(task: Task, taskIndex: number): boolean {
   return task.taskIndex === taskIndex && task.runningSince !== undefined;
-}
-
-/** The most restart attempts that the spec allows. 0 means no limit. */
-export function getMaxAttempts({ restart }: TaskSpec): number {
-  return Math.min(restart?.maxAttempts ?? 0, RESTART_ATTEMPTS_MAX);
 }
 
 export interface RestartBackoff {
@@ -85,7 +70,7 @@ export interface RestartBackoff {
 /** The delay counts from the task's end, so a leader change does not make it longer. */
 export function planRestartDelay(task: Task, slot: Slot): RestartBackoff {
   const before = ranLong(task) ? 0 : slot.failures;
-  const delayMs = task.spec.restart?.delayMs ?? backoffMs(before);
+  const delayMs = getRestartDelayMs(task.spec, before);
   return { failures: before + 1, startAt: storeTime(task.stateSince + delayMs) };
 }
 
@@ -103,12 +88,4 @@ function ranLong(task: Task): boolean {
   return (
     task.runningSince !== undefined && task.stateSince - task.runningSince >= RESTART_STABLE_MS
   );
-}
-
-/** 0, 250 ms, 500 ms, 1 s, … up to the maximum. */
-function backoffMs(failuresBefore: number): number {
-  if (failuresBefore === 0) return 0;
-  // The exponent is bounded, so that a slot that fails for weeks does not overflow.
-  const doublings = Math.min(failuresBefore - 1, 16);
-  return Math.min(RESTART_BACKOFF_MS_MIN * 2 ** doublings, RESTART_BACKOFF_MS_MAX);
 }

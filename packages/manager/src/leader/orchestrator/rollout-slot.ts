@@ -1,10 +1,10 @@
 /** What one slot contributes to a rollout (rollout.ts). The result does not depend on the time. */
 import type { RolloutCause } from "@skein/common/api/rollout";
+import { RESTART_STABLE_MS } from "@skein/common/limits";
 import type { Service } from "@skein/common/model/service";
 import { hasErrorCode, type Task, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { storeTime } from "@skein/common/time";
-import { RESTART_STABLE_MS } from "../../limits.ts";
 import { getDisplayError } from "../../store/display-text.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";

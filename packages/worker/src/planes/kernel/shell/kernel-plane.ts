@@ -78,6 +78,12 @@ export interface KernelPlaneOptions {
   readonly access?: NamespaceAccess;
 }
 
+/** A task whose namespace lingers, or is being removed. */
+interface EndedTask {
+  readonly timer: NodeJS.Timeout;
+  removal?: Promise<void>;
+}
+
 export class KernelPlane implements NetworkPlane {
   readonly #node: NodeNetworkConfig;
   readonly #log: Log;
@@ -86,6 +92,7 @@ export class KernelPlane implements NetworkPlane {
   readonly #namespaces: NetworkNamespaces;
   readonly #rules: NftRuleTable;
   readonly #tasks = new Map<TaskId, TaskNetworkConfig>();
+  readonly #ended = new Map<TaskId, EndedTask>();
   /** The cached listing of the kernel's links. Undefined if it must be read again. */
   #links: KernelLinks | undefined;
   #tunnels: readonly string[] = [];
@@ -152,6 +159,11 @@ export class KernelPlane implements NetworkPlane {
 
   async attach(task: NetworkPlaneTask): Promise<TaskNamespaces> {
     const { taskId } = task;
+    // A task that starts again reuses its namespace, unless that is already being removed.
+    const ended = this.#ended.get(taskId);
+    clearTimeout(ended?.timer);
+    this.#ended.delete(taskId);
+    if (ended?.removal !== undefined) await ended.removal;
     try {
       await this.#namespaces.create(task, this.#mtu);
     } finally {
@@ -194,8 +206,15 @@ export class KernelPlane implements NetworkPlane {
     this.#awaited.delete(taskId);
     if (!this.#tasks.has(taskId)) return;
     this.#drain(taskId);
-    const timer = setTimeout(() => void this.remove(taskId), KERNEL_LINGER_MS);
-    timer.unref();
+    if (this.#ended.has(taskId)) return;
+    const ended: EndedTask = {
+      timer: setTimeout(() => {
+        ended.removal = this.remove(taskId).finally(() => {
+          if (this.#ended.get(taskId) === ended) this.#ended.delete(taskId);
+        });
+      }, KERNEL_LINGER_MS).unref(),
+    };
+    this.#ended.set(taskId, ended);
   }
 
   handle(message: MessageToDataPlane): void {

@@ -1,0 +1,60 @@
+/** Builds the statuses that follow from a task's health and from its end. */
+import type { MessageCode } from "@skein/common/model/message-codes";
+import { OOM_KILLED_SUFFIX, type TaskStatus } from "@skein/common/model/task";
+import type { Assignment } from "@skein/common/wire/dispatch-messages";
+import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
+
+export type StartError = Omit<
+  Extract<EngineEvent, { readonly kind: "rejected" }>,
+  "kind" | "taskId"
+>;
+export type Details = Partial<Omit<TaskStatus, "state" | "at">>;
+
+/** The status of a running task that has become unhealthy with `error`, or healthy without one. */
+export function withHealth(status: TaskStatus, error: string | undefined): TaskStatus {
+  const { unhealthy: _flag, error: _error, ...rest } = status;
+  if (error === undefined) return { ...rest, message: "healthy" };
+  return { ...rest, message: "unhealthy", error, unhealthy: true };
+}
+
+export function describeRejection({ error, errorCode }: StartError): Details {
+  return errorCode === undefined ? { error } : { error, errorCode };
+}
+
+interface EndContext {
+  /** The task was asked to stop. */
+  readonly stopped: boolean;
+  /** The health check's error, if the task was unhealthy. */
+  readonly unhealthy: string | undefined;
+  readonly assignment: Assignment | undefined;
+  /** The message of the task's last status. */
+  readonly message: string;
+}
+
+export type ProcessEnd = Pick<AdoptedTask, "exitCode" | "outOfMemory"> & {
+  readonly killReason?: string;
+};
+
+/** The final status of a task whose process has ended. */
+export function buildFinalStatus(
+  { exitCode = 137, outOfMemory, killReason }: ProcessEnd,
+  { stopped, unhealthy, assignment, message }: EndContext,
+): Omit<TaskStatus, "at"> {
+  if (unhealthy !== undefined) {
+    const status = { state: "failed", message: "unhealthy", error: unhealthy, exitCode } as const;
+    return assignment?.reportsUnhealthy ? { ...status, unhealthy: true } : status;
+  }
+  if (stopped) return { state: "shutdown", message: "shutdown", exitCode };
+  if (exitCode === 0) return { state: "complete", message: "finished", exitCode };
+  const cause = outOfMemory ? OOM_KILLED_SUFFIX : killReason;
+  const error = `task: non-zero exit (${exitCode})${cause === undefined ? "" : `: ${cause}`}`;
+  const errorCode: MessageCode = "non-zero-exit";
+  return {
+    state: "failed",
+    message,
+    error,
+    errorCode,
+    exitCode,
+    ...(outOfMemory && { outOfMemory }),
+  };
+}
