@@ -1,3 +1,4 @@
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   mkdirSync,
   mkdtempSync,
@@ -83,6 +84,26 @@ describe("replacing a volume (needs GNU tar)", () => {
     await store.receive("data", Readable.from([archive]), replace);
     expect(files()).to.deep.equal(["saved"]);
     expect(readdirSync(root)).to.deep.equal([".removed", "data"]);
+  });
+
+  it("keeps file capabilities and other extended attributes (needs root)", async function () {
+    if (process.getuid?.() !== 0 || spawnSync("python3", ["-V"]).status !== 0) this.skip();
+    // CAP_NET_BIND_SERVICE, permitted and effective, in revision 2 of the kernel's format.
+    const capability = "0100000200040000000000000000000000000000";
+    const attributes = { "security.capability": capability, "trusted.a": "01", "user.b": "02" };
+    const python = (code: string) => {
+      const program = `import json, os, sys; path = sys.argv[1]; ${code}`;
+      return String(execFileSync("python3", ["-c", program, join(root, "data/_data/saved")]));
+    };
+    const pairs = JSON.stringify(Object.entries(attributes));
+    python(`[os.setxattr(path, key, bytes.fromhex(value)) for key, value in ${pairs}]`);
+    const output = new PassThrough();
+    const read = buffer(output);
+    await store.send("data", output);
+    output.end();
+    await store.receive("data", Readable.from([await read]), replace);
+    const found = "{key: os.getxattr(path, key).hex() for key in os.listxattr(path)}";
+    expect(JSON.parse(python(`print(json.dumps(${found}))`))).to.include(attributes);
   });
 
   it("loses nothing if the archive is cut, its sender aborts, or a task has started", async () => {

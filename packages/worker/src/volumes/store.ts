@@ -22,7 +22,7 @@ import {
 import { fail, ok, type Result } from "@skein/common/result";
 import { decodeJson } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
-import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
+import { canMapMultipleUids, wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
 import { containsPath } from "../engine/mount-plan.ts";
 import { describeSystemError } from "../engine/resolve.ts";
@@ -319,10 +319,19 @@ async function packVolume(directory: string, output: Writable, isLive: boolean):
   await waitForSuccess(tar, isLive ? 1 : 0);
 }
 
+/**
+ * By default tar stores all extended attributes, but extracts only `user.*`. An SELinux label
+ * belongs to the machine that set it.
+ */
+function selectAttributes(): readonly string[] {
+  if (process.getuid?.() === 0) return ["--xattrs-include=*", "--xattrs-exclude=security.selinux"];
+  const capabilities = canMapMultipleUids() ? ["--xattrs-include=security.capability"] : [];
+  return ["--xattrs-include=user.*", ...capabilities];
+}
+
 async function unpackVolume(directory: string, input: Readable): Promise<void> {
-  const tar = spawn(
-    ...wrapInUserNamespace("tar", ["-C", directory, ...PRESERVE_OPTIONS, "-xpf", "-", ...MEMBERS]),
-  );
+  const options = ["-C", directory, ...PRESERVE_OPTIONS, ...selectAttributes()];
+  const tar = spawn(...wrapInUserNamespace("tar", [...options, "-xpf", "-", ...MEMBERS]));
   tar.stdin.on("error", () => input.resume()); // The exit status of tar reports the error.
   const received = finished(input);
   received.catch(() => tar.kill());
