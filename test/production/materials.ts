@@ -7,7 +7,8 @@ import { BUSYBOX } from "../images/busybox.ts";
 const POSTGRES = "/usr/lib/postgresql";
 const VERSION = fs.existsSync(POSTGRES) ? fs.readdirSync(POSTGRES).at(-1) : undefined;
 const HOME = `${POSTGRES}/${VERSION}`;
-export const HAS_POSTGRES = fs.existsSync(`${HOME}/bin/postgres`);
+export const POSTGRES_BIN = `${HOME}/bin`;
+export const HAS_POSTGRES = fs.existsSync(`${POSTGRES_BIN}/postgres`);
 
 const PROGRAMS = "postgres initdb psql pg_dump pg_restore pg_isready".split(" ");
 const TOOLS = "cat chmod chown date httpd ln mv sh su sync".split(" ");
@@ -31,7 +32,10 @@ export const POSTGRES_SETTINGS = [
 export function writePostgresFiles(root: string): void {
   const programs = PROGRAMS.map((name) => `${HOME}/bin/${name}`);
   const modules = ["plpgsql", "dict_snowball"].map((name) => `${HOME}/lib/${name}.so`);
-  const linked = String(execFileSync("ldd", programs)).matchAll(/(\/\S+) \(0x/g);
+  // The drill mounts Node.js into the image.
+  const linked = String(execFileSync("ldd", [...programs, process.execPath])).matchAll(
+    /(\/\S+) \(0x/g,
+  );
   const libraries = [...linked].map(([, path = ""]) => path);
   const shared = `/usr/share/postgresql/${VERSION}`;
   for (const path of new Set([...programs, ...modules, ...libraries, shared])) {

@@ -1,0 +1,31 @@
+/**
+ * The long form of the drill. It starts on the last release, and lasts `SKEIN_DRILL_SECONDS`.
+ * production.test.ts ends with the short form.
+ */
+import { must } from "@skein/common/assert";
+import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
+import { Drill } from "./drill/drill.ts";
+import { CHOSEN_STEPS, DRILL_SEED } from "./drill/plan.ts";
+import { DEADLINE_MS, useSite } from "./site.ts";
+
+const SECONDS = Number(process.env["SKEIN_DRILL_SECONDS"] ?? 300);
+const LAST_RELEASE = must(RELEASES.at(-1), "a release");
+/** A certificate is renewed a few times in an hour, and outlasts every step. */
+const CERTIFICATE_SECONDS = 900;
+
+describe("the drill", function () {
+  this.timeout(SECONDS * 1000 + 10 * DEADLINE_MS);
+  const site = useSite(CERTIFICATE_SECONDS);
+  let release: BuiltRelease | undefined;
+  after(() => release?.remove());
+
+  it(`seed ${DRILL_SEED}, ${SECONDS} s: no row is lost, and the app recovers`, async () => {
+    if (CHOSEN_STEPS === undefined && hasRelease(LAST_RELEASE)) {
+      release = buildRelease(LAST_RELEASE);
+    }
+    await site.createCluster(release?.root);
+    await site.importPostgres();
+    await site.selectPebble();
+    await new Drill(site).run({ seconds: SECONDS, startsOnLastRelease: release !== undefined });
+  });
+});

@@ -1,0 +1,127 @@
+/**
+ * Takes the production guide's cluster through seeded faults, deployments and an upgrade, under
+ * load. docs/internals/testing.md lists what must hold.
+ */
+import { AssertionError } from "chai";
+import { WaitTimeoutError } from "../../support/wait.ts";
+import { ALL, DATABASE_AT, poll, type Site } from "../site.ts";
+import { measureRecovery } from "./outages.ts";
+import * as plan from "./plan.ts";
+import { describeProcesses } from "./probes.ts";
+import { Referee } from "./referee.ts";
+import { Steps } from "./steps.ts";
+
+/** Lines of each server's log that are shown for a step that failed. */
+const LOG_LINES_MAX = 80;
+const DEPLOYMENT: plan.Step = { kind: "deploy", at: DATABASE_AT, holdMs: 0 };
+
+export interface DrillOptions {
+  /** After the first round, steps begin until this time has passed. */
+  readonly seconds: number;
+  readonly startsOnLastRelease: boolean;
+}
+
+export class Drill {
+  readonly #site: Site;
+  readonly #referee: Referee;
+  readonly #steps: Steps;
+  readonly #done: string[] = [];
+
+  constructor(site: Site) {
+    this.#site = site;
+    this.#referee = new Referee(site);
+    this.#steps = new Steps(site, this.#referee);
+  }
+
+  /** Deploys the drill's app, and then runs the steps. */
+  async run(options: DrillOptions): Promise<void> {
+    const referee = this.#referee;
+    this.#steps.isOnLastRelease = options.startsOnLastRelease;
+    await this.#steps.deploy();
+    try {
+      await this.#startClients();
+      await this.#showProcesses("at the start");
+      await this.#runSteps(options);
+    } catch (error) {
+      if (!referee.failures.includes(error as Error)) referee.fail(error as Error);
+    }
+    // A drill that was cut short must not hide a lost row.
+    await referee.finish().catch((error) => {
+      if (referee.failures.length === 0) referee.fail(error);
+      else referee.note(`cannot read the table: ${error}`);
+    });
+    await this.#showProcesses("at the end");
+    this.#throwFailures(options);
+  }
+
+  async #startClients(): Promise<void> {
+    const { posts } = this.#referee;
+    const outage = this.#referee.allowFailures(ALL);
+    for (const at of ALL) posts.use(at);
+    await poll("every server has the certificate", () => measureRecovery(posts.all, outage.from));
+    await this.#referee.endStep([]);
+  }
+
+  async #runSteps({ seconds, startsOnLastRelease }: DrillOptions): Promise<void> {
+    const end = performance.now() + seconds * 1000;
+    for (const step of plan.CHOSEN_STEPS ?? plan.planFirstRound(startsOnLastRelease)) {
+      await this.#runStep(step);
+    }
+    if (plan.CHOSEN_STEPS !== undefined) return;
+    let isFirst = true;
+    for (const step of plan.planLaterSteps()) {
+      if (performance.now() >= end) return;
+      if (isFirst) await this.#showProcesses(`from now on, server-${step.spared} stays on`);
+      isFirst = false;
+      await this.#runStep(step);
+    }
+  }
+
+  async #runStep(step: plan.Step): Promise<void> {
+    if (await this.#steps.needsSpreading(step)) await this.#runStep(DEPLOYMENT);
+    const referee = this.#referee;
+    const [began, failures] = [performance.now(), referee.failures.length];
+    this.#done.push(plan.describeStep(step));
+    referee.note(`step ${this.#done.length}: ${this.#done.at(-1)}`);
+    try {
+      await referee.sockets.fill();
+      await referee.endStep(await this.#steps.run(step));
+    } catch (error) {
+      referee.fail(error as Error);
+      throw error;
+    } finally {
+      if (referee.failures.length > failures) await this.#showLogs(began);
+    }
+  }
+
+  async #showLogs(since: number): Promise<void> {
+    console.log(this.#referee.describeFailedPosts(since).join("\n"));
+    const first = `{"time":"${new Date(performance.timeOrigin + since).toISOString()}`;
+    for (const { log } of this.#site.servers) {
+      const lines = log.split("\n").filter((line) => line.startsWith("{") && line >= first);
+      console.log(lines.slice(-LOG_LINES_MAX).join("\n"));
+    }
+    const show = "skein status; timeout 10 skein service ps shop_web shop_db";
+    console.log(await this.#site.server(DATABASE_AT).sh(show).catch(String));
+  }
+
+  async #showProcesses(when: string): Promise<void> {
+    this.#referee.note(`Skein's processes, ${when}:`);
+    for (const server of this.#site.servers.filter(({ isOn }) => isOn)) {
+      for (const line of await describeProcesses(server)) console.log(`        ${line}`);
+    }
+  }
+
+  /** The runner repeats a file that only ran out of time, and never one with a wrong result. */
+  #throwFailures({ seconds }: DrillOptions): void {
+    const { failures } = this.#referee;
+    if (failures.length === 0) return;
+    const message = [
+      ...failures.map((failure) => failure.message),
+      `Steps: ${this.#done.join(", ")}`,
+      `Again with: SKEIN_DRILL_SEED=${plan.DRILL_SEED} SKEIN_DRILL_SECONDS=${seconds}`,
+    ].join("\n");
+    const isOnlyLate = failures.every((failure) => failure instanceof WaitTimeoutError);
+    throw isOnlyLate ? new WaitTimeoutError(message) : new AssertionError(message);
+  }
+}

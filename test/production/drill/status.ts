@@ -1,0 +1,83 @@
+/** Compares `skein status` with the servers and with what the clients see. */
+import type { ManagerStatusResponse } from "@skein/common/api/status-response";
+import { ALL, DATABASE_AT, poll, type Site } from "../site.ts";
+import type { Posts } from "./posts.ts";
+import { countReplicas } from "./probes.ts";
+
+const REPLICAS = 3;
+/** Several times what the detection of a silent node, or a replacement, takes. */
+const AGREEMENT_MS = 30_000;
+/** A replica that has acknowledged no request for so long gets none. */
+const RECENT_MS = 3000;
+
+export class StatusChecks {
+  readonly #site: Site;
+  readonly #posts: Posts;
+
+  constructor(site: Site, posts: Posts) {
+    this.#site = site;
+    this.#posts = posts;
+  }
+
+  /** The servers in `reachable` have a leader, and `status` counts exactly their tasks. */
+  async expectCluster(reachable: readonly number[]): Promise<void> {
+    const servers = reachable.map((at) => this.#site.server(at));
+    const names = servers.map(({ name }) => name);
+    const what = `status agrees with the clients of ${names.join(", ")}`;
+    await this.#expect(reachable[0] ?? 0, what, async (status) => {
+      const counts = await Promise.all(servers.map(countReplicas));
+      const countRunning = (name: string) =>
+        status.services.find((service) => service.name === name)?.running;
+      const hasDatabase = reachable.includes(DATABASE_AT);
+      const ready = status.nodes.filter(({ state }) => state === "ready").map(({ name }) => name);
+      const isWhole = reachable.length === ALL.length;
+      return {
+        "has a leader": [status.leader !== null, true],
+        "managers in contact": [status.quorum.contact, reachable.length],
+        "ready nodes": [ready.sort().join(), names.join()],
+        databases: [countRunning("shop_db"), Number(hasDatabase)],
+        replicas: [countRunning("shop_web"), REPLICAS],
+        "processes of the app": [counts.reduce((sum, count) => sum + count), REPLICAS],
+        "replicas that clients reach": [this.#countReached(reachable), hasDatabase ? REPLICAS : 0],
+        problems: [isWhole ? listProblems(status).join("; ") : "", ""],
+      };
+    });
+  }
+
+  async expectNoMajority(at: number): Promise<void> {
+    await this.#expect(at, `status on server-${at} names the lost majority`, ({ problems }) => ({
+      "no majority": [problems.some(({ kind }) => kind === "no-majority"), true],
+    }));
+  }
+
+  #countReached(entries: readonly number[]): number {
+    const recent = this.#posts.listSince(performance.now() - RECENT_MS);
+    const posts = recent.filter(({ entry }) => entries.includes(entry));
+    return new Set(posts.flatMap(({ replica }) => replica ?? [])).size;
+  }
+
+  async #expect(
+    at: number,
+    what: string,
+    compare: (status: ManagerStatusResponse) => Comparisons | Promise<Comparisons>,
+  ): Promise<void> {
+    const check = async () => {
+      const status = JSON.parse(await this.#site.server(at).sh("skein status --json"));
+      const differences = Object.entries(await compare(status))
+        .filter(([, [found, wanted]]) => found !== wanted)
+        .map(([name, [found, wanted]]) => `${name}: ${found}, not ${wanted || Number(wanted)}`);
+      if (differences.length > 0) throw new Error(differences.join("; "));
+      return true;
+    };
+    await poll(what, check, AGREEMENT_MS);
+  }
+}
+
+type Comparisons = Readonly<Record<string, readonly [found: unknown, wanted: unknown]>>;
+
+/** The short form's certificates last only seconds, so a step can delay a renewal too long. */
+function listProblems({ problems }: ManagerStatusResponse): readonly string[] {
+  return problems
+    .filter(({ kind }) => !kind?.includes("certificate"))
+    .map(({ object, problem }) => `${object}: ${problem}`);
+}

@@ -1,0 +1,191 @@
+/**
+ * The machines of docs/operations/production.md: three servers with sshd, the user's laptop, and
+ * Pebble as the certificate authority. The page's own commands set them up.
+ */
+import { execFile, execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { connect, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { must } from "@skein/common/assert";
+import { findPackageRoot } from "@skein/common/system/install/program-package";
+import { findHostTool } from "@skein/worker/engine/tool";
+import { expect } from "chai";
+import { BridgedHosts } from "../hosts/network.ts";
+import { needContainerNetworks } from "../images/busybox.ts";
+import { HAS_PEBBLE, Pebble } from "../support/pebble.ts";
+import { Server } from "../support/server.ts";
+import { pause, until } from "../support/wait.ts";
+import * as materials from "./materials.ts";
+
+const ROOT = findPackageRoot();
+const PAGE = readFileSync(join(ROOT, "docs/operations/production.md"), "utf8");
+const POLL_MS = 250;
+export const DOMAIN = "shop.example";
+export const DEADLINE_MS = 120_000;
+/** The servers' numbers. */
+export const ALL: readonly number[] = [1, 2, 3];
+/** The page's Compose file puts the database on this server. */
+export const DATABASE_AT = 2;
+
+/** Returns the code blocks of a section of the page. */
+export function readBlocks(heading: string, language = "sh"): readonly string[] {
+  const section = PAGE.split("\n## ").find((part) => part.startsWith(`${heading}\n`)) ?? "";
+  const blocks = [...section.matchAll(new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, "gs"))];
+  expect(blocks, heading).not.to.have.length(0);
+  return blocks.map(([, block = ""]) => block);
+}
+
+/** Like `until`, for a check that starts a program or makes a request. */
+export function poll<T>(
+  what: string,
+  check: Parameters<typeof until<T>>[2],
+  limitMs = DEADLINE_MS,
+): Promise<T> {
+  return until<T>(limitMs, what, async () => {
+    await pause(POLL_MS);
+    return check();
+  });
+}
+
+/** Adds the hooks that create and remove a site to the enclosing suite. */
+export function useSite(certificateSeconds: number): Site {
+  const site = new Site();
+  before("three servers and a laptop", async function () {
+    needContainerNetworks(this);
+    if (!HAS_PEBBLE || !materials.HAS_POSTGRES || !existsSync("/usr/sbin/sshd")) {
+      console.log("    skipped: this machine lacks pebble, postgresql or openssh-server");
+      this.skip();
+    }
+    await site.make(certificateSeconds);
+  });
+  afterEach("logs of a failure", async function () {
+    if (this.currentTest?.state !== "failed") return;
+    for (const { log } of site.servers) console.log(log.split("\n").slice(-30).join("\n"));
+    console.log(await site.laptop("skein status; skein logs --tail 10 shop").catch(String));
+  });
+  after(() => site.remove());
+  return site;
+}
+
+export class Site {
+  readonly hosts = new BridgedHosts(ALL.length);
+  /** The address of the laptop and of Pebble. */
+  readonly outside = this.hosts.address(254);
+  readonly servers: Server[] = [];
+  /** The user's home directory on the laptop. The servers see it too. */
+  home = "";
+  /** The root of the certificates that Pebble issues. */
+  authority = "";
+  /** Runs when an order is halfway done. Pebble's validation waits for it. */
+  onValidation: (() => Promise<unknown>) | undefined;
+  #pebble: Pebble | undefined;
+
+  readonly #relay = createServer({ allowHalfOpen: true }, (client) => {
+    client.on("error", () => undefined);
+    void (this.onValidation?.() ?? Promise.resolve()).finally(() => {
+      const node = connect(80, this.hosts.address(2)).on("error", () => client.destroy());
+      client.pipe(node).pipe(client);
+    });
+  });
+
+  /** The app's directory on the laptop. */
+  get app(): string {
+    return join(this.home, "app");
+  }
+
+  server(at: number): Server {
+    return must(this.servers[at - 1], `server ${at}`);
+  }
+
+  async make(certificateSeconds: number): Promise<void> {
+    const home = mkdtempSync(join(tmpdir(), "skein-laptop-"));
+    this.home = home;
+    execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", join(home, "key")]);
+    const ssh = `-F /dev/null -i ${home}/key -o UserKnownHostsFile=${home}/known_hosts`;
+    const trust = "-o StrictHostKeyChecking=accept-new";
+    materials.writeFiles(home, {
+      "bin/ssh": `#!/bin/sh\nexec ${findHostTool("ssh")} ${ssh} ${trust} "$@"`,
+      "app/compose.yml": readBlocks("Deploy", "yaml").join(""),
+      hosts: `127.0.0.1 localhost\n${this.hosts.address(2)} ${DOMAIN}\n`,
+    });
+    await this.hosts.make();
+    const keys = `-h ${home}/key -o AuthorizedKeysFile=${home}/key.pub -o StrictModes=no`;
+    // With another home, the login shell does not run this machine's startup files.
+    const login = "-o UsePAM=no -o SetEnv=HOME=/run";
+    for (const at of ALL) {
+      const server = new Server(`server-${at}`, this.hosts, at);
+      this.servers.push(server);
+      await server.addStartupCommand(`mount --bind ${home}/hosts /etc/hosts
+        mkdir -p /run/sshd; /usr/sbin/sshd -f /dev/null ${login} ${keys}`);
+    }
+    await once(this.#relay.listen(80, this.outside), "listening");
+    this.#pebble = new Pebble(this.outside);
+    this.#pebble.setHosts({ [DOMAIN]: this.outside });
+    this.authority = await this.#pebble.start(certificateSeconds);
+  }
+
+  async remove(): Promise<void> {
+    this.#pebble?.stop();
+    this.#relay.close();
+    for (const server of this.servers) await server.remove();
+    await this.hosts.remove();
+    if (this.home !== "") rmSync(this.home, { recursive: true, force: true });
+  }
+
+  /** Runs commands on the user's machine, and returns their stdout and stderr. */
+  async laptop(script = ""): Promise<string> {
+    const { home } = this;
+    const PATH = `${home}/bin:${ROOT}/packages/cli/bin:${process.env["PATH"]}`;
+    const env = { PATH, HOME: home, TMPDIR: home, SKEIN_BACKUP_PASSPHRASE: "open sesame 1234" };
+    const args = ["-ec", `exec 2>&1\n${this.#withAddresses(script)}`];
+    const ran = promisify(execFile)("sh", args, { env, cwd: this.app });
+    const { stdout } = await ran.catch((error) => {
+      throw new Error(`${script}\n${error.stdout}`);
+    });
+    return stdout;
+  }
+
+  /** A built checkout stands in for the unpacked package, and `startNode` for systemd. */
+  async createCluster(checkout = ROOT): Promise<void> {
+    const [first, ...others] = this.servers as [Server, ...Server[]];
+    const script = this.#withAddresses(readBlocks("Create the cluster").join(""));
+    const [, install, ...commands] = script.split("\n");
+    await first.sh(`cd /run; ln -s ${checkout} package; ${install}`);
+    await first.startNode();
+    const output = await first.sh(commands.join("\n"));
+    const line = [...output.matchAll(/\(cd .*\)/g)].at(-1)?.[0].replace(/\)$/, " --no-service)");
+    for (const server of others) {
+      const [, join = ""] = /then run: (.*)/.exec(await server.sh(`! ${line}`)) ?? [];
+      await server.startNode();
+      expect(await server.sh(join)).to.include("joined as a manager");
+    }
+    await this.laptop(readBlocks("Connect")[0]);
+    await this.waitForManagers();
+  }
+
+  waitForManagers(): Promise<unknown> {
+    return poll("three managers", async () => {
+      const nodes = await this.laptop("skein node ls");
+      return nodes.match(/ready .*(leader|reachable)/gi)?.length === ALL.length;
+    });
+  }
+
+  /** Stands in for the registry that has `postgres:17`. */
+  async importPostgres(): Promise<void> {
+    const root = join(this.home, "postgres");
+    materials.writePostgresFiles(root);
+    const changes = materials.POSTGRES_SETTINGS.map((line) => `--change '${line}'`).join(" ");
+    await this.server(1).sh(`tar -c -C ${root} . | docker import ${changes} - postgres:17`);
+  }
+
+  async selectPebble(): Promise<void> {
+    await this.laptop(`skein swarm update ${this.#pebble?.flags.join(" ")}`);
+  }
+
+  #withAddresses(script: string): string {
+    return script.replace(/10\.0\.0\.(\d)/g, (_, at) => this.hosts.address(Number(at)));
+  }
+}
