@@ -8,6 +8,7 @@ import { BugError } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
 import { type NodeConfig, nodeConfigSchema } from "@skein/common/model/node-config";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
+import type { ClusterTrust } from "@skein/common/model/trust";
 import { withOwnAddress } from "@skein/common/relay/own-address";
 import { RelayNetwork } from "@skein/common/relay/relay-network";
 import { RelayServer } from "@skein/common/relay/relay-server";
@@ -64,7 +65,10 @@ import {
 } from "./replication/shell/member-log.ts";
 import { requestFromWorker, restartAsNewCluster } from "./replication/shell/worker-request.ts";
 import { CaServer } from "./trust/ca-server.ts";
-import { IdentityWatcher } from "./trust/identity-watcher.ts";
+import { MemberCheck } from "./trust/member-check.ts";
+import { listUnappliedTrusts } from "./trust/own-authority.ts";
+import { followOwnIdentity } from "./trust/own-identity.ts";
+import type { MemberKnowledge } from "./trust/peer-standing.ts";
 import { TableSigner } from "./trust/table-signer.ts";
 
 /** How long a graceful stop waits for the leader to transfer its leadership. */
@@ -76,6 +80,7 @@ interface Adapters {
   readonly log: JsonLog;
   readonly metrics: MetricsRegistry;
   readonly tls: TlsNetwork;
+  readonly check: MemberCheck;
   /** Wraps `tls` to reach workers that cannot be dialled directly. */
   readonly network: RelayNetwork;
   readonly signer: TableSigner;
@@ -129,6 +134,7 @@ async function main(): Promise<void> {
 let apiServer: ApiServer | undefined;
 let running: Manager | undefined;
 let trustService: CaServer | undefined;
+let unappliedTrusts: readonly ClusterTrust[] = [];
 let issuer: CertificateIssuer | undefined;
 let clients: TlsApiListener | undefined;
 let logCopies: LogCopyStore | undefined;
@@ -165,21 +171,38 @@ function openTrust(adapters: Adapters, manager: Manager): ApiBackend {
     if (changes.some(({ table }) => table === "cluster")) clients?.clientsChanged();
   });
   trust.changed();
-  const changed = (next: NodeIdentity): void => {
-    tls.setIdentity(next);
-    adapters.signer.setIdentity(next);
-    clients?.setIdentity(next);
-  };
-  new IdentityWatcher({ directory, log: adapters.log, changed });
   return {
     ...base,
     trust,
+    identity: followIdentity(adapters, base, trust),
     raft,
     recording,
     leave: () => requestFromWorker("leave"),
     forceNewCluster: () => restartAsNewCluster(stateDir),
     audit: new AuditTrail({ stateDir, log: adapters.log }),
   };
+}
+
+function followIdentity(adapters: Adapters, backend: ApiBackend, trust: CaServer) {
+  return followOwnIdentity({
+    ...adapters,
+    backend,
+    trust,
+    directory: join(stateDir, "identity"),
+    unapplied: unappliedTrusts,
+    show: (next) => adapters.tls.setIdentity(next),
+    changed: (next) => {
+      adapters.signer.setIdentity(next);
+      clients?.setIdentity(next);
+    },
+  });
+}
+
+function readMemberKnowledge(): MemberKnowledge | undefined {
+  if (running === undefined) return undefined;
+  const { view, ready: isLeader, lastLeaderNode: lastLeader } = running;
+  const { configuration, leader } = running.status().raft;
+  return { view, configuration, isLeader, hasLeader: leader !== undefined, lastLeader };
 }
 
 function createAdapters(directory: string): Adapters {
@@ -194,7 +217,9 @@ function createAdapters(directory: string): Adapters {
   const logger = createJsonLog({ node: config.name, role: "manager", level: "info" });
   addProcessMetrics(metrics);
   watchEventLoopLag(metrics);
+  const check = new MemberCheck(readMemberKnowledge, () => clock.now());
   const tls = createTlsNetwork({
+    check,
     identity: identity.value,
     clock,
     log: logger,
@@ -220,7 +245,7 @@ function createAdapters(directory: string): Adapters {
       running === undefined ? config.managers : listManagerAddresses(running.status()),
     isUnreachable: () => false,
   });
-  const base = { config, identity: identity.value, log: logger, metrics, clock, random };
+  const base = { config, identity: identity.value, log: logger, metrics, clock, random, check };
   return { ...base, tls, network, relay: relayServer, signer: new TableSigner(identity.value) };
 }
 
@@ -237,6 +262,7 @@ function createManager(adapters: Adapters, { member, opened }: OpenedMemberLog):
   markMemberStarted(stateDir, raftId);
   if (replaced) logger.write("warn", "Raft log is missing, rejoining as a new member", { raftId });
   const { storage, recovered, state } = opened;
+  unappliedTrusts = listUnappliedTrusts(recovered);
   const sweeper = new IdleGarbageCollector(adapters.clock);
   return new Manager({
     ...adapters,

@@ -6,6 +6,7 @@ import { ApiClient, simplifyErrorMessage } from "../api/client.ts";
 import { tryCallRoute } from "../api/typed-call.ts";
 import { CLUSTER_READY_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
 import { type ClusterFile, type LocalClusterNode, toSocketPath } from "./cluster-file.ts";
+import { rejoinExpiredNodes } from "./rejoin-expired.ts";
 
 /** A larger cluster gets this long for each node, since all of them start on the same cores. */
 const UP_NODE_READY_MS = 10_000;
@@ -77,11 +78,20 @@ export async function waitForNodesReady(
   const deadline = performance.now() + getReadyTimeoutMs(nodes.length);
   let missing = "no response from the API";
   let respondedAt: number | undefined;
+  let mayBeExpired = isResumed;
   while (performance.now() < deadline) {
     if (cluster.stopping) return "the cluster was stopped during startup";
     const response = await tryCallRoute(client, "GET /nodes", { timeoutMs: 5000 });
     if (!response.ok) missing = simplifyErrorMessage(response.error);
-    else {
+    else if (mayBeExpired) {
+      // This comes first, because the store lists an expired node as ready for a while.
+      const failed = await rejoinExpiredNodes(cluster.file, response.value);
+      if (failed === undefined) {
+        mayBeExpired = false;
+        continue;
+      }
+      missing = failed;
+    } else {
       respondedAt ??= performance.now();
       const isSettled = isResumed && performance.now() - respondedAt >= NODE_UNLISTED_MS;
       const readiness = checkNodeReadiness(response.value, nodes, isSettled);

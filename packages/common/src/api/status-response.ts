@@ -101,6 +101,8 @@ const nonManagerSchema = v.union([
     connected: v.boolean(),
     managers: v.array(v.string()),
     running: v.number(),
+    /** What keeps the node from its cluster, if it knows. */
+    problems: v.exactOptional(v.array(clusterProblemSchema)),
   }),
 ]);
 export type NonManagerStatusResponse = Decoded<typeof nonManagerSchema>;

@@ -2,7 +2,7 @@
  * Messages on `/ca`, as JSON over HTTPS with one request per connection. This is the only path open
  * to peers without a certificate. `GET /ca/root` returns the root certificates. `POST /ca/join`
  * takes a token and a public key. `POST /ca/renew` takes a public key from a node that shows its
- * certificate.
+ * certificate. `POST /ca/rejoin` takes a token from a node that shows an expired certificate.
  */
 
 import * as v from "valibot";
@@ -35,6 +35,10 @@ export type JoinRequest = Decoded<typeof joinRequestSchema>;
 export const renewRequestSchema = v.object({ publicKey: base64, proof: base64, addresses });
 export type CertificateRenewRequest = Decoded<typeof renewRequestSchema>;
 
+/** The TLS handshake proves that the sender holds the node's key, so a copy of this is useless. */
+export const rejoinRequestSchema = v.object({ token: shortText, addresses });
+export type RejoinRequest = Decoded<typeof rejoinRequestSchema>;
+
 /** Requests a client certificate for the API: `POST /skein/v1/clients`. */
 export const clientRequestSchema = v.object({
   name: v.pipe(v.string(), v.regex(/^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,62}$/, "Invalid name")),
@@ -51,6 +55,7 @@ export type ClientCertificateRequest = Decoded<typeof clientRequestSchema>;
 export const caRequestSchema = v.variant("kind", [
   v.object({ kind: v.literal("join"), request: joinRequestSchema }),
   v.object({ kind: v.literal("renew"), nodeId: id<NodeId>(), request: renewRequestSchema }),
+  v.object({ kind: v.literal("rejoin"), certificatePem: text, request: rejoinRequestSchema }),
 ]);
 export type CaRequest = Decoded<typeof caRequestSchema>;
 

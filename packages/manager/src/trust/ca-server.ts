@@ -30,12 +30,17 @@ import {
   signClientCertificate,
 } from "@skein/common/system/tls/certificates";
 import { wallTime } from "@skein/common/time";
+import { REJOIN_UNSUPPORTED_MESSAGE } from "@skein/common/trust/expiry";
 import {
   type CaRequest,
   type CertificateRenewRequest,
+  caErrorSchema,
   type IssuedCertificate,
+  issuedCertificateSchema,
   type JoinRequest,
   joinRequestSchema,
+  type RejoinRequest,
+  rejoinRequestSchema,
   renewRequestSchema,
 } from "@skein/common/wire/ca-messages";
 import type { ReplicationAccess } from "../replication/shell/access.ts";
@@ -46,9 +51,11 @@ import type { ClusterView } from "../store/view.ts";
 import { forwardCaRequest } from "./forward-request.ts";
 import { deriveNodeId, issueNodeCertificate, verifyKeyProof } from "./issue.ts";
 import { Keyring } from "./keyring.ts";
+import { isCurrentManager } from "./peer-standing.ts";
 import { RootRotationReporter } from "./rotation-reporter.ts";
 import { getPackageTarball } from "./served-package.ts";
 import { type StoreKeyFiles, StoreKeyRotation } from "./store-key-rotation.ts";
+import { verifyRejoin } from "./verify-rejoin.ts";
 import { verifyJoinToken } from "./verify-token.ts";
 
 export interface CaServerDeps {
@@ -148,11 +155,22 @@ export class CaServer {
     return ok({ storeKey, authority: open.value.signer });
   }
 
-  /** Decides a join or a renewal. Runs on the leader. */
+  /** Decides a join, a rejoin or a renewal. Runs on the leader. */
   decide(request: CaRequest): Promise<Result<IssuedCertificate, CaError>> {
+    if (request.kind === "rejoin") return this.#rejoin(request.certificatePem, request.request);
     return request.kind === "join"
       ? this.#join(request.request)
       : this.#renew(request.nodeId, request.request);
+  }
+
+  /** Has the leader decide a request of this manager itself. */
+  async askLeader(request: CaRequest): Promise<Result<IssuedCertificate, string>> {
+    const { status, text } = await this.#respond(request);
+    const body = tryParseJson(text.toString());
+    const issued = decodeWith(issuedCertificateSchema, body);
+    if (issued.ok) return issued;
+    const error = decodeWith(caErrorSchema, body);
+    return fail(error.ok ? error.value.message : `status ${status}`);
   }
 
   /** Issues a certificate for an API client. The client must already be in the store. */
@@ -218,7 +236,8 @@ export class CaServer {
     return this.#respond(request.value);
   }
 
-  #decode({ method, path, body, peer }: CaHttpRequest): Result<CaRequest, CaError> {
+  #decode(call: CaHttpRequest): Result<CaRequest, CaError> {
+    const { method, path, body, peer, certificatePem } = call;
     const text = body.toString("utf8");
     if (method === "POST" && path === "/ca/join") {
       const request = decodeWith(joinRequestSchema, tryParseJson(text));
@@ -234,6 +253,15 @@ export class CaServer {
       if (!request.ok) return malformed(request.error.reason);
       return ok({ kind: "renew", nodeId: peer.nodeId, request: request.value });
     }
+    if (method === "POST" && path === "/ca/rejoin") {
+      if (certificatePem === undefined) {
+        const message = "a rejoin requires the node's certificate and its key";
+        return fail({ status: 403, code: "certificate", message });
+      }
+      const request = decodeWith(rejoinRequestSchema, tryParseJson(text));
+      if (!request.ok) return malformed(request.error.reason);
+      return ok({ kind: "rejoin", certificatePem, request: request.value });
+    }
     return fail({ status: 404, code: "path", message: `nothing is served at ${method} ${path}` });
   }
 
@@ -246,6 +274,9 @@ export class CaServer {
     }
     const response = await forwardCaRequest(backend, request);
     if (response === undefined) return caErrorResponse(503, "unreachable", "no leader: try again");
+    // This manager has decoded the request, so a leader that cannot is older.
+    if (request.kind === "rejoin" && response.status === 400)
+      return caErrorResponse(501, "unsupported", REJOIN_UNSUPPORTED_MESSAGE);
     return { ...response, type: "application/json" };
   }
 
@@ -286,9 +317,21 @@ export class CaServer {
     if (node === undefined) {
       return fail({ status: 403, code: "node-not-found", message: `node ${id} is not known` });
     }
-    // A demoted node keeps a manager certificate until it has left the Raft configuration.
-    const isManager = node.spec.role === "manager" || node.manager !== undefined;
-    return this.#issue(id, isManager ? "manager" : "worker", request);
+    return this.#issue(id, isCurrentManager(node) ? "manager" : "worker", request);
+  }
+
+  async #rejoin(
+    certificatePem: string,
+    { token, addresses }: RejoinRequest,
+  ): Promise<Result<IssuedCertificate, CaError>> {
+    const { view } = this.#deps.backend;
+    const open = view.cluster === undefined ? fail("no cluster") : this.keyring.open(view.cluster);
+    if (!open.ok) return unavailable(open.error);
+    const tokenRole = verifyJoinToken(token, open.value);
+    const node = tokenRole.ok ? verifyRejoin(view, certificatePem, tokenRole.value) : tokenRole;
+    if (!node.ok) return fail({ status: 403, ...node.error });
+    const { nodeId, role, publicKey } = node.value;
+    return this.#issue(nodeId, role, { publicKey, addresses });
   }
 
   async #admit(command: CommandOf<"admit-node">): Promise<Result<void, CaError>> {

@@ -60,7 +60,7 @@ export class Keyring {
     return id === undefined ? keys[0] : keys.find((key) => key.id === id);
   }
 
-  open(cluster: Cluster): Result<DecryptedTrust, string> {
+  open(cluster: Pick<Cluster, "id" | "trust">): Result<DecryptedTrust, string> {
     const { trust } = cluster;
     if (trust === undefined) return fail("this cluster has no certificate authority yet");
     if (this.#opened?.trust === trust) return ok(this.#opened.open);

@@ -5,10 +5,15 @@
 
 import type { RequestListener } from "node:http";
 import { NOT_A_MANAGER_MESSAGE } from "@skein/common/api/api-version";
-import type { NonManagerStatusResponse } from "@skein/common/api/status-response";
+import type { ClusterProblem, NonManagerStatusResponse } from "@skein/common/api/status-response";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { empty, errorReply, json, type Reply } from "@skein/common/system/http/reply";
-import { createRouter, NOT_FOUND_REPLY, type RouteRequest } from "@skein/common/system/http/router";
+import {
+  createRouter,
+  NOT_FOUND_REPLY,
+  type RouteRequest,
+  requireBody,
+} from "@skein/common/system/http/router";
 import {
   ALREADY_IN_SWARM_REPLY,
   infoReply,
@@ -19,6 +24,7 @@ import {
 } from "@skein/common/system/http/system-routes";
 import type { WorkerInfo } from "../agent/worker.ts";
 import type { NodeImageService } from "../images/node-images.ts";
+import { SWARM_BODY_BYTES_MAX } from "../limits.ts";
 import { type ContainerApi, createBugReporter } from "./container-api.ts";
 
 export interface WorkerApiDeps {
@@ -31,6 +37,11 @@ export interface WorkerApiDeps {
   readonly metricsText: () => Promise<string>;
   /** Leaves the cluster. Undefined in a local cluster, which only its launcher changes. */
   readonly leave?: (() => Promise<void>) | undefined;
+  /** Reports an expired certificate, and replaces it on `swarm join`. */
+  readonly expiry?: {
+    problems(): readonly ClusterProblem[];
+    rejoin(body: Buffer): Promise<Reply>;
+  };
   /** Receives an error that a request handler threw, to log and count it. */
   readonly bug: (error: unknown) => void;
 }
@@ -47,7 +58,9 @@ export function createWorkerApi(deps: WorkerApiDeps): RequestListener {
       metrics: async () => metricsReply(await deps.metricsText()),
       "skein-status": () => json(buildStatus(deps)),
       "swarm-init": () => ALREADY_IN_SWARM_REPLY,
-      "swarm-join": () => ALREADY_IN_SWARM_REPLY,
+      "swarm-join": async (request) =>
+        deps.expiry?.rejoin(await requireBody(request, SWARM_BODY_BYTES_MAX)) ??
+        ALREADY_IN_SWARM_REPLY,
       "swarm-leave": (request) => leaveSwarm(deps, request),
     },
     scopes: {
@@ -70,14 +83,15 @@ async function leaveSwarm({ leave }: WorkerApiDeps, { response }: RouteRequest):
   return empty();
 }
 
-async function serveInfo({ config, info, images }: WorkerApiDeps): Promise<Reply> {
+async function serveInfo({ config, info, images, expiry }: WorkerApiDeps): Promise<Reply> {
+  const [expired] = expiry?.problems() ?? [];
   const { connected, managers, running, ended } = info();
   const swarm = {
     NodeID: config.nodeId,
     NodeAddr: config.address,
     LocalNodeState: "active",
     ControlAvailable: false,
-    Error: connected ? "" : "no manager can be reached",
+    Error: connected ? "" : (expired?.problem ?? "no manager can be reached"),
     // Docker also gives the managers' ids, but a worker knows only their addresses.
     RemoteManagers: managers.map((address) => ({ NodeID: "", Addr: address })),
   };
@@ -87,8 +101,11 @@ async function serveInfo({ config, info, images }: WorkerApiDeps): Promise<Reply
 }
 
 /** The worker's own status. Only a manager can report on the whole cluster. */
-function buildStatus({ config, info }: WorkerApiDeps): NonManagerStatusResponse {
+function buildStatus({ config, info, expiry }: WorkerApiDeps): NonManagerStatusResponse {
   const { connected, managers, running } = info();
   const { name, nodeId, role, address } = config;
-  return { node: { id: nodeId, name, role, address }, stale: true, connected, managers, running };
+  const node = { id: nodeId, name, role, address };
+  const problems = expiry?.problems() ?? [];
+  const known = problems.length > 0 && { problems: [...problems] };
+  return { node, stale: true, connected, managers, running, ...known };
 }

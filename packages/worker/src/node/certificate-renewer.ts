@@ -1,7 +1,8 @@
 /**
  * Keeps this node's certificate valid and its role current. It renews at a random moment between 50
- * and 80 % of the lifetime, when the role changes, and when the signing root changes. Only this
- * process writes the files. The data plane and the manager process reread them.
+ * and 80 % of the lifetime, when the role changes, and when the signing root changes.
+ * The data plane and the manager process reread the files. An expired certificate is replaced by
+ * the manager process or by `swarm join`, and adopted here.
  */
 
 import { X509Certificate } from "node:crypto";
@@ -80,6 +81,22 @@ export class CertificateRenewer {
     return isSignedByManager(table, this.#identity, isDenied);
   }
 
+  get identity(): NodeIdentity {
+    return this.#identity;
+  }
+
+  /** Takes the identity that is on disk now, if this class did not write it. */
+  adopt(identity: NodeIdentity): void {
+    if (this.#closed || identity.certificatePem === this.#identity.certificatePem) return;
+    this.#identity = identity;
+    this.#failures = 0;
+    this.#dueAt = undefined;
+    this.#renewAt = this.#pickRenewalTime();
+    if (identity.role === "worker") removeStoreKeys(this.#options.directory);
+    this.#notifyChanged(true);
+    this.#arm();
+  }
+
   /** The details of the node's current certificate. */
   tls(): NodeTls {
     return describeNodeTls(this.#identity);
@@ -138,6 +155,7 @@ export class CertificateRenewer {
 
   async #renew(): Promise<void> {
     this.#isRenewing = true;
+    const before = this.#identity.certificatePem;
     const reason = await this.#requestRenewal().catch((error: unknown) => String(error));
     this.#isRenewing = false;
     if (this.#closed) return;
@@ -145,7 +163,8 @@ export class CertificateRenewer {
     metrics.count("skein_identity_renewals_total", 1, {
       result: reason === undefined ? "ok" : "failed",
     });
-    if (reason === undefined) {
+    // A certificate that was adopted meanwhile needs no retry.
+    if (reason === undefined || this.#identity.certificatePem !== before) {
       this.#failures = 0;
       this.#renewAt = this.#pickRenewalTime();
       // If the issuer's clock is far behind, the new certificate is due already. Do not loop.

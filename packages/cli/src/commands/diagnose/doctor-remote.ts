@@ -36,7 +36,7 @@ import {
   formatMachineFindings,
   type MachineFindings,
 } from "./machine-checks.ts";
-import { formatNonManagerStatus } from "./non-manager-status.ts";
+import { formatNonManagerStatus, listOwnProblems } from "./non-manager-status.ts";
 
 export interface DoctorFlags extends GlobalFlags {
   readonly strict?: boolean;
@@ -93,7 +93,8 @@ export async function diagnoseRemoteCluster(flags: DoctorFlags): Promise<void> {
       status.node === null
         ? await checkWithoutNode(flags)
         : await checkNodes(api, [{ id: SELF_NODE_ID, name: status.node.name }]);
-    return printDiagnosis(api, flags, { quorum, problems: [], machines, withoutLeader });
+    const problems = listOwnProblems(status);
+    return printDiagnosis(api, flags, { quorum, problems, machines, withoutLeader });
   }
   const { voters, contact } = status.quorum;
   const quorum = summarizeQuorum(status, status.leader !== null && contact >= quorumSize(voters));

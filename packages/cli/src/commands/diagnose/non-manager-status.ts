@@ -1,10 +1,14 @@
 /** Describes the status of a machine that is not a manager. */
 
-import type { NonManagerStatusResponse } from "@skein/common/api/status-response";
+import type { ClusterProblem, NonManagerStatusResponse } from "@skein/common/api/status-response";
 import { escapeLine } from "../../output/terminal.ts";
 import { plural } from "../../output/text.ts";
 
 export type { ManagerStatusResponse } from "@skein/common/api/status-response";
+
+export function listOwnProblems(status: NonManagerStatusResponse): readonly ClusterProblem[] {
+  return status.node === null ? [] : (status.problems ?? []);
+}
 
 export function formatNonManagerStatus(status: NonManagerStatusResponse): string {
   if (status.node === null) {

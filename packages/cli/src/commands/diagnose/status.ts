@@ -36,7 +36,7 @@ import {
 } from "../shared/target.ts";
 import { fetchLeaderlessTasks, printLeaderlessTasks } from "./leaderless-tasks.ts";
 import { applyLocalRemedies } from "./local-remedies.ts";
-import { formatNonManagerStatus } from "./non-manager-status.ts";
+import { formatNonManagerStatus, listOwnProblems } from "./non-manager-status.ts";
 import { describeServiceState, mayBeOutOfDate, reportsNoMajority } from "./status-text.ts";
 
 const PROBLEMS_TIMEOUT_MS = 40 * READY_POLL_MS;
@@ -90,6 +90,7 @@ async function status(flags: StatusFlags): Promise<void> {
     }
     if (isNonManagerStatus(response)) {
       printText(formatNonManagerStatus(response));
+      await printProblems(api, listOwnProblems(response));
       return printLeaderlessTasks(withoutLeader);
     }
     const problems = await applyLocalRemedies(local?.stateDir, response.problems);

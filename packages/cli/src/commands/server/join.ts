@@ -6,6 +6,7 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
+import { isValidAt } from "@skein/common/trust/expiry";
 import { parseJoinToken } from "@skein/common/trust/join-token";
 import { ApiClient } from "../../api/client.ts";
 import { CLUSTER_READY_TIMEOUT_MS } from "../../limits.ts";
@@ -74,11 +75,12 @@ async function joinCluster(address: string | undefined, flags: JoinFlags): Promi
     previous !== undefined && (member !== undefined || wasRunning)
       ? previous
       : await installFiles(installation, { ...flags, service: false });
-  if (member !== undefined) await prepareReturn(installation, settings, { member, remote, root });
+  const needsCertificate =
+    member === undefined || (await prepareReturn(installation, settings, { member, remote, root }));
   await startInstalledNode(installation, settings, wasRunning);
   const api = new ApiClient([settings.socket]);
   try {
-    if (member === undefined) await requestJoin(api, remote, flags);
+    if (needsCertificate) await requestJoin(api, remote, flags);
   } catch (error) {
     if (!wasRunning) await stopSupervisor(installation);
     throw error;
@@ -126,12 +128,15 @@ interface Return {
   readonly root: string;
 }
 
-/** A node that has joined before keeps its identity, and follows a local cluster's new address. */
+/**
+ * A node that has joined before keeps its identity, and follows a local cluster's new address.
+ * Returns true if its certificate has expired.
+ */
 async function prepareReturn(
   installation: Installation,
   { dataDir }: InstallSettings,
   { member, remote, root }: Return,
-): Promise<void> {
+): Promise<boolean> {
   const { readNodeIdentity } = await import("@skein/common/system/tls/identity");
   const identity = readNodeIdentity(join(dataDir, "identity"));
   if (!identity.ok) throw new Error(identity.error.reason);
@@ -139,12 +144,15 @@ async function prepareReturn(
     const leave = `${formatOwnCommand(installation)} leave`;
     throw new Error(`this machine is in another cluster\nRun: ${leave}`);
   }
+  const isExpired = !isValidAt(identity.value, Date.now());
   const [address = ""] = remote.split(":");
   const { portMap, managers } = member;
-  if (portMap === undefined || portMap.address === address || managers.includes(remote)) return;
+  if (portMap === undefined || portMap.address === address || managers.includes(remote))
+    return isExpired;
   const moved = { ...member, portMap: { ...portMap, address } };
   replaceFile(join(dataDir, "node.json"), `${JSON.stringify(moved, null, 2)}\n`);
   await endInstalledWorker(installation);
+  return isExpired;
 }
 
 async function waitForLeader(api: ApiClient, skein: string): Promise<void> {

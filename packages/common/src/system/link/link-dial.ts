@@ -9,6 +9,7 @@ import type { LinkCloseInfo, LinkPath, PeerIdentity } from "../../io/network.ts"
 import { DIAL_TIMEOUT_MS, LINK_REJECTION_BYTES_MAX } from "../../limits.ts";
 import { formatDemotion } from "../../relay/demoted-nodes.ts";
 import { type NodeIdentity, type PeerCertificate, readPeerCertificate } from "../tls/identity.ts";
+import { formatUnknownManager, judgePeer, type PeerCheck } from "./peer-check.ts";
 import { WEBSOCKET_OPTIONS } from "./ws-link.ts";
 
 export const LINK_PROTOCOL_HEADER = "x-skein-protocol";
@@ -50,6 +51,7 @@ export interface LinkDialOptions {
   readonly delay: (start: () => void) => void;
   readonly clock: Clock;
   readonly isDemoted: (node: NodeId) => boolean;
+  readonly check: PeerCheck | undefined;
   /** Called after the handshake, even if the peer then refuses the link. */
   readonly verified: (certificate: PeerCertificate) => void;
   readonly opened: (socket: TLSSocket, ws: WebSocket, certificate: PeerCertificate) => void;
@@ -131,11 +133,20 @@ export class LinkDial {
     socket.once("secureConnect", () => {
       this.#restartDeadline();
       const certificate = this.#identifyPeer(socket);
-      if (certificate !== undefined) this.#options.verified(certificate);
+      if (certificate === undefined) return;
+      const { check, target, verified } = this.#options;
+      if (judgePeer(check, certificate, target.path) === "accepted") return verified(certificate);
+      // Fail before the response is read, so that not even a rejection by this peer counts.
+      cacheSession(undefined);
+      this.#fail(
+        "forbidden",
+        `${target.address}: ${formatUnknownManager(certificate.peer.nodeId)}`,
+      );
     });
     socket.on("session", (ticket) => {
       const certificate = this.#identifyPeer(socket);
-      if (certificate !== undefined) cacheSession({ ticket, certificate });
+      // The peer may have a better certificate in a moment, which a resumed session would hide.
+      if (certificate?.isSelfIssued === false) cacheSession({ ticket, certificate });
     });
     this.#socket = socket;
     return socket;

@@ -6,6 +6,7 @@
  * refused. Except for `/ca`, it gets nothing else: every request passes `authorize` first. Until
  * then it counts against HANDSHAKES_MAX and has DIAL_TIMEOUT_MS.
  */
+import { X509Certificate } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
 import type { Socket } from "node:net";
@@ -24,8 +25,14 @@ import { DIAL_TIMEOUT_MS, HANDSHAKES_MAX, LINK_REJECTION_BYTES_MAX } from "../..
 import { fail, ok, type Result } from "../../result.ts";
 import { readBody } from "../http/http-server.ts";
 import { HandshakeLimiter } from "../tls/handshake-limiter.ts";
-import { type NodeIdentity, type PeerCertificate, readPeerCertificate } from "../tls/identity.ts";
+import {
+  isSignedByRoot,
+  type NodeIdentity,
+  type PeerCertificate,
+  readPeerCertificate,
+} from "../tls/identity.ts";
 import { LINK_ADDRESS_HEADER, LINK_PROTOCOL_HEADER, LINK_REJECTION_HEADER } from "./link-dial.ts";
+import { formatUnknownManager, judgePeer, type PeerCheck } from "./peer-check.ts";
 import { truncateUtf8, WEBSOCKET_OPTIONS } from "./ws-link.ts";
 
 /** Longest request on `/ca`: a key, a proof, a token and a few addresses. */
@@ -54,11 +61,13 @@ export interface AcceptedLink {
 /** A request on `/ca`, the only path open to unauthenticated peers. */
 export interface CaHttpRequest {
   readonly method: string;
-  /** "/ca/root", "/ca/join", "/ca/renew". */
+  /** "/ca/root", "/ca/join", "/ca/renew", "/ca/rejoin". */
   readonly path: string;
   readonly body: Buffer;
   /** Undefined if the caller has no valid node certificate. */
   readonly peer: PeerIdentity | undefined;
+  /** The caller's certificate. The handshake has proved its key, but nobody has verified it. */
+  readonly certificatePem?: string | undefined;
   readonly remote: string;
 }
 
@@ -87,6 +96,7 @@ export interface LinkListenerOptions {
   readonly isRemoved: (node: string) => boolean;
   /** Returns the peer with its current role. */
   readonly resolve: (peer: PeerIdentity) => PeerIdentity;
+  readonly check: PeerCheck | undefined;
   readonly wall: () => number;
   /** If undefined, `/ca` is not served. */
   readonly ca: CaRequestHandler | undefined;
@@ -238,7 +248,9 @@ export class LinkListener {
       const peer = authorized.ok ? this.#options.resolve(authorized.value.peer) : undefined;
       const [path] = splitOnce(request.url ?? "/", "?");
       const remote = formatRemote(request.socket);
-      send(await ca({ method: request.method ?? "", path, body: body.value, peer, remote }));
+      const certificatePem = readShownCertificate(request.socket)?.toString();
+      const method = request.method ?? "";
+      send(await ca({ method, path, body: body.value, peer, certificatePem, remote }));
     } finally {
       this.#caCalls -= 1;
     }
@@ -323,21 +335,36 @@ export class LinkListener {
     const socket = request.socket;
     if (!(socket instanceof TLSSocket)) return fail(notANode());
     if (!socket.authorized)
-      return fail(untrusted(errorMessage(socket.authorizationError ?? "none")));
+      return fail(
+        this.#explainUntrusted(socket, errorMessage(socket.authorizationError ?? "none")),
+      );
     const certificate = readPeerCertificate(socket);
     if (certificate === undefined) return fail(notANode());
     // OpenSSL does not verify the certificate of a resumed session again.
     if (socket.isSessionReused() && this.#options.wall() > certificate.notAfter)
-      return fail(untrusted("CERT_HAS_EXPIRED"));
+      return fail(this.#explainUntrusted(socket, "CERT_HAS_EXPIRED"));
     const { peer } = certificate;
     const own = this.#identity.clusterId;
-    if (this.#options.isRemoved(peer.nodeId)) {
-      const reason = `Node ${peer.nodeId} was removed from the cluster.`;
-      return fail({ status: 403, cause: "removed", reason });
+    if (this.#options.isRemoved(peer.nodeId)) return fail(removed(peer));
+    if (peer.clusterId !== own) {
+      const reason = `This node belongs to cluster ${own}, not ${peer.clusterId}.`;
+      return fail({ status: 403, cause: "cluster", reason });
     }
-    if (peer.clusterId === own) return ok(certificate);
-    const reason = `This node belongs to cluster ${own}, not ${peer.clusterId}.`;
-    return fail({ status: 403, cause: "cluster", reason });
+    const verdict = judgePeer(this.#options.check, certificate, request.url ?? "/");
+    if (verdict === "accepted") return ok(certificate);
+    if (verdict === "removed") return fail(removed(peer));
+    return fail({ status: 403, cause: "certificate", reason: formatUnknownManager(peer.nodeId) });
+  }
+
+  /** OpenSSL reports only its last error, so a wrong date says nothing about the signature. */
+  #explainUntrusted(socket: TLSSocket, code: string): Rejection {
+    const { check, isRemoved } = this.#options;
+    if (check === undefined || !DATE_ERRORS.includes(code)) return untrusted(code);
+    const [shown, certificate] = [readShownCertificate(socket), readPeerCertificate(socket)];
+    if (!shown || !certificate || !isSignedByRoot(shown, this.#identity.caPem))
+      return untrusted(code);
+    const isGone = isRemoved(certificate.peer.nodeId) || check.expired(certificate) === "removed";
+    return isGone ? removed(certificate.peer) : untrusted(code);
   }
 
   #open(
@@ -388,6 +415,17 @@ export function buildTlsServerOptions(identity: NodeIdentity) {
     key: identity.privateKeyPem,
     minVersion: "TLSv1.3",
   } as const;
+}
+
+const DATE_ERRORS = ["CERT_HAS_EXPIRED", "CERT_NOT_YET_VALID"];
+
+function readShownCertificate(socket: Socket): X509Certificate | undefined {
+  const raw = socket instanceof TLSSocket ? socket.getPeerCertificate()?.raw : undefined;
+  return raw === undefined ? undefined : new X509Certificate(raw);
+}
+
+function removed({ nodeId }: PeerIdentity): Rejection {
+  return { status: 403, cause: "removed", reason: `Node ${nodeId} was removed from the cluster.` };
 }
 
 function untrusted(code: string): Rejection {

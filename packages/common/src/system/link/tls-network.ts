@@ -20,6 +20,7 @@ import type { NodeConfig } from "../../model/node-config.ts";
 import { type PortMap, toMappedAddress } from "../../model/port-map.ts";
 import { DemotedNodes, needsManager } from "../../relay/demoted-nodes.ts";
 import { untilTickMs } from "../../time.ts";
+import { isValidAt } from "../../trust/expiry.ts";
 import { hasRelayCaller } from "../../wire/relay-messages.ts";
 import { DelayQueue } from "../delay-queue.ts";
 import { systemRandom } from "../system-random.ts";
@@ -34,6 +35,7 @@ import type {
 } from "./link-listener.ts";
 import { buildTlsServerOptions, LinkListener } from "./link-listener.ts";
 import { MappedListener } from "./mapped-listener.ts";
+import type { PeerCheck } from "./peer-check.ts";
 import { PeerExpiry } from "./peer-expiry.ts";
 import { checkRenewal, type NodeDirectory } from "./renewal-check.ts";
 import { type LinkTrafficStats, type PartitionMode, WsLink } from "./ws-link.ts";
@@ -59,6 +61,8 @@ export interface TlsNetworkOptions {
   readonly claim?: (where: ListenAddress) => ListenAddress;
   /** Serves `/ca` on every listener. If absent, unauthenticated peers are always refused. */
   readonly ca?: CaRequestHandler;
+  /** Checks peers against the present members. If absent, self-issued certificates are refused. */
+  readonly check?: PeerCheck;
   /** For tests of version mismatch. */
   readonly protocol?: number;
 }
@@ -204,6 +208,7 @@ class WsNetwork implements TlsNetwork {
       identity: this.#identity,
       isRemoved: (node) => this.#removed.has(node),
       resolve: (peer) => this.demoted.resolve(peer),
+      check: this.#options.check,
       wall: () => this.#options.clock.wall(),
       ca: this.#options.ca,
       accept: this.#guardAcceptors(accept),
@@ -248,6 +253,7 @@ class WsNetwork implements TlsNetwork {
       delay: (start) => this.#handshakes.run(start),
       clock: this.#options.clock,
       isDemoted: (node) => this.demoted.has(node),
+      check: this.#options.check,
       verified: (certificate) => this.#expiry.observe(certificate),
       opened: (socket, ws, certificate) => {
         const { peer } = certificate;
@@ -384,10 +390,10 @@ class WsNetwork implements TlsNetwork {
     this.#options.log.write("warn", "link ended", { peer: nodeId, remote: link.remote, ...end });
   }
 
-  /** A resumed session would not show that the peer's certificate has expired. */
+  /** A resumed session would not show that the peer's certificate has expired, or is new. */
   #findSession(address: string): CachedTlsSession | undefined {
     const session = this.#sessions.get(address);
-    return session && this.#options.clock.wall() < session.certificate.notAfter
+    return session && isValidAt(session.certificate, this.#options.clock.wall())
       ? session
       : undefined;
   }

@@ -8,6 +8,7 @@ import type { ConnectionOptions, PeerCertificate } from "node:tls";
 import { tryParseJson } from "../../json.ts";
 import { fail, ok, type Result } from "../../result.ts";
 import { decodeWith } from "../../schema.ts";
+import { NEW_NODE_REMEDY, REJOIN_UNSUPPORTED_MESSAGE } from "../../trust/expiry.ts";
 import { parseJoinToken, tokenDigest } from "../../trust/join-token.ts";
 import {
   buildKeyProofText,
@@ -17,11 +18,12 @@ import {
   issuedCertificateSchema,
   type JoinRequest,
   type KeyProofPurpose,
+  type RejoinRequest,
 } from "../../wire/ca-messages.ts";
 import { fetchHttpText, type HttpRequestOptions } from "../http/client.ts";
 import { generateNodeKey } from "./certificates.ts";
 import type { IdentityPems, NodeIdentity } from "./identity.ts";
-import { parseNodeSubject, splitPemCertificates } from "./identity.ts";
+import { parseNodeSubject, SELF_ISSUED_OU, splitPemCertificates } from "./identity.ts";
 
 /** Longest response on `/ca`: certificates and the addresses of managers. */
 const CA_RESPONSE_BYTES_MAX = 256 * 1024;
@@ -30,7 +32,13 @@ const CA_TIMEOUT_MS = 10_000;
 
 export interface CaClientError {
   /** After `unreachable`, the caller may safely try another manager. */
-  readonly code: "invalid-token" | "wrong-cluster" | "unreachable" | "refused" | "malformed";
+  readonly code:
+    | "invalid-token"
+    | "wrong-cluster"
+    | "unreachable"
+    | "refused"
+    | "malformed"
+    | "unsupported";
   readonly message: string;
 }
 
@@ -93,6 +101,30 @@ export async function renewNodeCertificate(
   return parseIssued(await callCa(manager, "/ca/renew", { body, tls }), key);
 }
 
+/** Requests a certificate for the same node and key. The present one may have expired. */
+export async function requestRejoinCertificate(
+  identity: NodeIdentity,
+  manager: string,
+  request: RejoinRequest,
+): Promise<Result<IssuedCertificate, CaClientError>> {
+  const token = parseJoinToken(request.token);
+  if (!token.ok) return fail({ code: "invalid-token", message: token.error });
+  const roots = splitPemCertificates(identity.caPem);
+  const at = roots.findIndex((pem) => digestRootCertificate(pem) === token.value.digest);
+  if (at === -1) {
+    const message =
+      "the token names a root CA that this node does not know: it is from another cluster, " +
+      `or from before or after a rotation of the root\nCheck the token. ${NEW_NODE_REMEDY}`;
+    return fail({ code: "wrong-cluster", message });
+  }
+  // A root before the token's was replaced, perhaps because its key was stolen.
+  const tls = { ca: roots.slice(at), cert: identity.certificatePem, key: identity.privateKeyPem };
+  const response = await callCa(manager, "/ca/rejoin", { body: request, tls });
+  if (!response.ok && response.error.code === "unsupported")
+    return fail({ code: "unsupported", message: REJOIN_UNSUPPORTED_MESSAGE });
+  return response.ok ? parseIssuedCertificate(response.value) : response;
+}
+
 /** Fetches the root certificate whose digest the token names. */
 export async function fetchRootCertificate(
   remote: string,
@@ -132,11 +164,16 @@ function parseIssued(
   key: NodeKeyPair,
 ): Result<IssuedIdentity, CaClientError> {
   if (!response.ok) return response;
-  const issued = decodeWith(issuedCertificateSchema, tryParseJson(response.value.text));
-  if (!issued.ok) return fail({ code: "malformed", message: issued.error.reason });
+  const issued = parseIssuedCertificate(response.value);
+  if (!issued.ok) return issued;
   const { caPem, certificatePem } = issued.value;
   const identity = { caPem, certificatePem, privateKeyPem: key.privateKeyPem };
   return ok({ issued: issued.value, identity });
+}
+
+function parseIssuedCertificate({ text }: CaResponse): Result<IssuedCertificate, CaClientError> {
+  const issued = decodeWith(issuedCertificateSchema, tryParseJson(text));
+  return issued.ok ? issued : fail({ code: "malformed", message: issued.error.reason });
 }
 
 interface CaResponse {
@@ -144,7 +181,7 @@ interface CaResponse {
 }
 
 interface CaRequest {
-  readonly body?: JoinRequest | CertificateRenewRequest;
+  readonly body?: JoinRequest | CertificateRenewRequest | RejoinRequest;
   readonly tls: Pick<ConnectionOptions, "ca" | "cert" | "key" | "rejectUnauthorized">;
 }
 
@@ -174,6 +211,8 @@ async function callCa(
 
 /** Checks the role instead of the host name: a worker must not be able to collect secrets. */
 function requireManager(_host: string, certificate: PeerCertificate): Error | undefined {
+  if (certificate.subject.OU === SELF_ISSUED_OU)
+    return new Error("its certificate has expired, and the managers have no leader yet");
   const role = parseNodeSubject(certificate.subject)?.role;
   return role === "manager" ? undefined : new Error("it is not a manager of the cluster");
 }
@@ -186,5 +225,6 @@ function parseResponse(status: number, text: string): Result<CaResponse, CaClien
     return fail({ code: "malformed", message });
   }
   const { code, message } = error.value;
+  if (code === "path") return fail({ code: "unsupported", message });
   return fail({ code: code === "unreachable" ? "unreachable" : "refused", message });
 }

@@ -1,7 +1,7 @@
 /**
  * The cluster's certificate authority: an ECDSA P-256 root that signs node certificates in Docker
  * Swarm's form (CN = node id, OU = role, O = cluster id). The X.509 library takes 20 MB and 100 ms
- * to load, so it is loaded at the first use, which only `skein up` and a signing leader ever reach.
+ * to load, so it is loaded at the first use, which only `skein up` and a manager that signs reach.
  */
 
 import type { KeyObject } from "node:crypto";
@@ -16,6 +16,7 @@ import {
   NODE_ROLE_OUS,
   type NodeIdentity,
   READ_ONLY_CLIENT_OU,
+  SELF_ISSUED_OU,
 } from "./identity.ts";
 
 /** The root's certificate and key. Their holder can issue node certificates for this cluster. */
@@ -40,6 +41,8 @@ export interface NodeCertificateRequest {
   /** IP addresses and host names of the node. */
   readonly addresses: readonly string[];
   readonly now: WallTime;
+  /** A manager signs it for itself, without a leader. */
+  readonly isSelfIssued?: boolean;
 }
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -112,9 +115,10 @@ export async function signNodeCertificate(
   const { nodeId, role, clusterId, now, publicKey, lifeMs } = request;
   const root = await loadIssuer(authority);
   const life = validity(now, lifeMs ?? NODE_CERTIFICATE_VALIDITY_MS);
+  const unit = request.isSelfIssued === true ? SELF_ISSUED_OU : NODE_ROLE_OUS[role];
   const certificate = await x509.X509CertificateGenerator.create({
     ...life,
-    subject: [{ O: [clusterId] }, { OU: [NODE_ROLE_OUS[role]] }, { CN: [nodeId] }],
+    subject: [{ O: [clusterId] }, { OU: [unit] }, { CN: [nodeId] }],
     issuer: root.subjectName,
     publicKey,
     signingKey: root.key,
@@ -242,6 +246,10 @@ function alternativeNames(request: NodeCertificateRequest): X509.JsonGeneralName
 export function generateNodeKey(): { readonly privateKeyPem: string; readonly publicKey: Buffer } {
   const pair = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   return { privateKeyPem: exportPem(pair.privateKey), publicKey: exportPublic(pair.privateKey) };
+}
+
+export function toNodeKeyPair(privateKeyPem: string): ReturnType<typeof generateNodeKey> {
+  return { privateKeyPem, publicKey: exportPublic(createPrivateKey(privateKeyPem)) };
 }
 
 function exportPem(key: KeyObject): string {

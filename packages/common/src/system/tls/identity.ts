@@ -1,6 +1,7 @@
 /**
  * A node's identity on disk and in a certificate. The worker process owns the files; the manager
- * process of the same node reads them again when they change.
+ * process of the same node reads them again when they change. Either may replace an expired
+ * certificate, but then keeps the key.
  *
  * Files: `ca.crt` (every root the node trusts), `node.crt`, `node.key`. The key and certificate are
  * replaced as a pair: the new key is written to `node.key.next` before the certificate changes. So
@@ -52,6 +53,12 @@ export const API_CLIENT_OU = "skein-client";
 /** A read-only client has another unit, so that nodes that cannot restrict it refuse it. */
 export const READ_ONLY_CLIENT_OU = "skein-reader";
 
+/**
+ * The unit of a certificate that a manager signed for itself after its own had expired. Only
+ * managers can check that its holder still is one, so to all others it is no node certificate.
+ */
+export const SELF_ISSUED_OU = "skein-self-issued";
+
 const FILES = { ca: "ca.crt", certificate: "node.crt", key: "node.key", nextKey: "node.key.next" };
 const ID = /^[\w.:-]{1,64}$/;
 
@@ -72,14 +79,25 @@ export interface PeerCertificate {
   readonly peer: PeerIdentity;
   readonly notBefore: WallTime;
   readonly notAfter: WallTime;
+  /** The certificate alone then proves nothing: see `SELF_ISSUED_OU`. */
+  readonly isSelfIssued?: boolean;
 }
 
 /** Returns undefined if the other end showed no node certificate. */
 export function readPeerCertificate(socket: TLSSocket): PeerCertificate | undefined {
   const { subject, valid_from: from, valid_to: to } = socket.getPeerCertificate();
-  const peer = parseNodeSubject(subject ?? {});
+  const isSelfIssued = subject?.OU === SELF_ISSUED_OU;
+  const peer = parseNodeSubject({ ...subject, ...(isSelfIssued && { OU: NODE_ROLE_OUS.manager }) });
   if (peer === undefined) return undefined;
-  return { peer, notBefore: wallTime(Date.parse(from)), notAfter: wallTime(Date.parse(to)) };
+  const [notBefore, notAfter] = [wallTime(Date.parse(from)), wallTime(Date.parse(to))];
+  return { peer, notBefore, notAfter, isSelfIssued };
+}
+
+/** Whether one of the roots signed the certificate. Its dates are ignored. */
+export function isSignedByRoot(certificate: X509Certificate, caPem: string): boolean {
+  return splitPemCertificates(caPem).some((pem) =>
+    certificate.verify(new X509Certificate(pem).publicKey),
+  );
 }
 
 /** Returns undefined if the subject is not a client of this cluster. */
@@ -96,13 +114,12 @@ export function parseClientSubject(
 export function parseNodeIdentity(pems: IdentityPems): Result<NodeIdentity, IdentityError> {
   try {
     const certificate = new X509Certificate(pems.certificatePem);
-    const roots = splitPemCertificates(pems.caPem).map((pem) => new X509Certificate(pem));
     const identity = parseNodeSubject(certificate.toLegacyObject().subject);
     if (identity === undefined) return invalid(`subject ${JSON.stringify(certificate.subject)}`);
     if (!certificate.checkPrivateKey(createPrivateKey(pems.privateKeyPem))) {
       return invalid("the key does not belong to the certificate");
     }
-    if (!roots.some((root) => certificate.verify(root.publicKey))) {
+    if (!isSignedByRoot(certificate, pems.caPem)) {
       return invalid("the certificate is not signed by the cluster's root");
     }
     const notBefore = wallTime(Date.parse(certificate.validFrom));
@@ -138,6 +155,14 @@ export function writeNodeIdentity(directory: string, identity: IdentityPems): vo
   replaceFile(join(directory, FILES.certificate), identity.certificatePem);
   renameSync(join(directory, FILES.nextKey), join(directory, FILES.key));
   syncDirectory(directory);
+}
+
+/** Replaces the certificate by one for the same key. Throws file system errors. */
+export function writeNodeCertificate(directory: string, pems: Omit<IdentityPems, "privateKeyPem">) {
+  // Both processes of a node may write, so each has its own temporary file.
+  const temporary = join(directory, `certificate.${process.pid}.new`);
+  replaceFile(join(directory, FILES.ca), pems.caPem, temporary);
+  replaceFile(join(directory, FILES.certificate), pems.certificatePem, temporary);
 }
 
 /** Returns the key in plain text, decrypting it if the cluster uses autolock. */

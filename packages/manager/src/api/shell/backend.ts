@@ -17,6 +17,7 @@ import type { UnavailablePort } from "../../replication/shell/port-check.ts";
 import type { CommandError, CommandResult } from "../../store/command.ts";
 import type { RowChange } from "../../store/view.ts";
 import type { CaServer } from "../../trust/ca-server.ts";
+import type { OwnIdentity } from "../../trust/own-identity.ts";
 import type { Webhook } from "../alerts/webhooks.ts";
 import type { RaftObserver } from "../live/raft-watch.ts";
 
@@ -36,6 +37,8 @@ export interface ApiBackend extends ReplicationAccess {
   readonly logCopies?: Pick<LogCopyStore, "read" | "listDeleted">;
   /** The certificate authority. Absent in a simulation. */
   readonly trust?: CaServer;
+  /** This node's own certificate. Absent in a simulation. */
+  readonly identity?: OwnIdentity;
   /** Records the writes of this node's clients. Absent in a simulation. */
   readonly audit?: AuditTrail;
   /** Sends a test message. Resolves to the reason if that fails. Absent in a simulation. */

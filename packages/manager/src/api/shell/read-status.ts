@@ -20,6 +20,7 @@ export function readClusterStatus(backend: ApiBackend): ManagerStatusResponse {
     missingBundles: backend.bundles?.missing() ?? [],
     now: backend.storeNow(),
     wall: backend.wall(),
+    expiry: backend.identity?.report(),
     otherProblems: findCertificateProblems(listCertificateValidities(backend), backend.wall()),
   });
 }

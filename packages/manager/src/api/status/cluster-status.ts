@@ -24,6 +24,7 @@ import { portToEngine } from "../engine/service.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { STATUS_PROBLEMS_MAX } from "../limits.ts";
 import { countServiceTasks } from "../services.ts";
+import { type ExpiryReport, withExpiryProblems } from "./expiry-problems.ts";
 import { describeJob } from "./job-summary.ts";
 import { buildNodeMessages } from "./node-message.ts";
 import { findClusterProblems } from "./problems.ts";
@@ -59,6 +60,7 @@ export interface ClusterStatusInput {
   readonly otherProblems?: readonly ClusterProblem[];
   /** Wall time, for the next runs of jobs. */
   readonly wall?: number;
+  readonly expiry?: ExpiryReport | undefined;
 }
 
 export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResponse {
@@ -74,7 +76,10 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
   const publishAddresses = local ? ["127.0.0.1"] : resolvePublishAddresses(setting, config);
   // A new cluster stores its settings together with its certificate authority.
   const isUnset = !local && view.cluster?.trust !== undefined && setting === undefined;
-  const problems = findClusterProblems({ ...input, isLocal: config.local, now });
+  const problems = withExpiryProblems(
+    findClusterProblems({ ...input, isLocal: local, now }),
+    input,
+  );
   const worst = new Map(problems.toReversed().map(({ object, kind }) => [object, kind]));
   return {
     cluster: { id, name, plane, publishAddresses },

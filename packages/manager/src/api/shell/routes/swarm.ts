@@ -9,6 +9,7 @@ import type { ClusterTrust } from "@skein/common/model/trust";
 import { ok } from "@skein/common/result";
 import { decodeWith } from "@skein/common/schema";
 import { empty, errorReply, json, orThrow, typedJson } from "@skein/common/system/http/reply";
+import { ALREADY_IN_SWARM_REPLY } from "@skein/common/system/http/system-routes";
 import { caRequestSchema } from "@skein/common/wire/ca-messages";
 import { diffNewerSettings } from "../../../store/apply/cluster.ts";
 import { nodeNameWithState } from "../../../store/node-name.ts";
@@ -23,7 +24,6 @@ import { getSwarmSettings, validateSwarmVersion } from "../../update-swarm.ts";
 import type { ApiBackend } from "../backend.ts";
 import { type ApiHandler, idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { type ApiRequest, getParameter, jsonBody } from "../request.ts";
-import { ALREADY_IN_SWARM_MESSAGE } from "./unsupported.ts";
 
 interface TrustContext {
   readonly authority: CaServer;
@@ -167,7 +167,7 @@ const FORCE = "Use `--force` to ignore this message. ";
 const swarmInit: ApiHandler = async (backend, request) => {
   const body = jsonBody(request);
   const isForced = body.ok && Reflect.get(Object(body.value), "ForceNewCluster") === true;
-  if (!isForced) return errorReply(503, "cluster-exists", ALREADY_IN_SWARM_MESSAGE);
+  if (!isForced) return ALREADY_IN_SWARM_REPLY;
   const { members, quorum } = backend.status();
   const what = "Cannot force a new cluster";
   const wantsLock = Reflect.get(Object(body.value), "AutoLockManagers") === true;
@@ -222,10 +222,14 @@ const ca: ApiHandler = async (backend, request) => {
   return { kind: "json", status, body: { code, message } };
 };
 
+const swarmJoin: ApiHandler = (backend, request) =>
+  backend.identity?.rejoin(Buffer.from(request.body)) ?? ALREADY_IN_SWARM_REPLY;
+
 export const SWARM_HANDLERS = {
   "swarm-inspect": swarmInspect,
   "swarm-update": swarmUpdate,
   "swarm-init": swarmInit,
+  "swarm-join": swarmJoin,
   "swarm-leave": swarmLeave,
   "swarm-unlock-key": swarmUnlockKey,
   "store-key-rotate": storeKeyRotate,

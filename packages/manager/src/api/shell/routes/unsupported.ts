@@ -11,9 +11,6 @@ import type { ApiHandler } from "../handler.ts";
 const NO_WORKER =
   "Cannot change the container's networks: this node's worker is not responding\n" +
   "Run: docker node ls";
-export const ALREADY_IN_SWARM_MESSAGE =
-  'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm ' +
-  "and join another one.";
 
 const fixed =
   (status: number, code: string, message: string): ApiHandler =>
@@ -39,6 +36,5 @@ const NODE_HANDLERS = Object.fromEntries(
 export const UNSUPPORTED_HANDLERS = {
   ...NODE_HANDLERS,
   "network-connect": fixed(503, "node-unreachable", NO_WORKER),
-  "swarm-join": fixed(503, "cluster-exists", ALREADY_IN_SWARM_MESSAGE),
   "swarm-unlock": fixed(409, "not-locked", "swarm is not locked"),
 } as const;

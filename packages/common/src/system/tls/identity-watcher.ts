@@ -1,19 +1,17 @@
 /**
- * Reloads a node's identity files when they change. The worker process owns and renews the files.
- * The manager process, or a thread, watches them with this class.
+ * Reloads a node's identity files when they change. The worker process renews them. The manager
+ * process replaces a certificate that has expired.
  */
 import { type Stats, statSync } from "node:fs";
 import { join } from "node:path";
-import type { Log } from "@skein/common/io/log";
-import { msUntilNextTick } from "@skein/common/system/system-clock";
-import { type NodeIdentity, readNodeIdentity } from "@skein/common/system/tls/identity";
+import { msUntilNextTick } from "../system-clock.ts";
+import { type NodeIdentity, readNodeIdentity } from "./identity.ts";
 
-/** How often a manager checks whether its node's certificate was renewed: three stat calls. */
+/** How often a process checks whether its node's certificate was renewed: three stat calls. */
 const IDENTITY_POLL_MS = 1000;
 
 export interface IdentityWatcherOptions {
   readonly directory: string;
-  readonly log: Log;
   readonly changed: (identity: NodeIdentity) => void;
 }
 
@@ -42,14 +40,11 @@ export class IdentityWatcher {
   #poll(): void {
     const stamp = this.#stamp();
     if (stamp === this.#seen) return;
-    const { directory, log, changed } = this.#options;
+    const { directory, changed } = this.#options;
     const identity = readNodeIdentity(directory);
     // The files are being replaced. The next poll tries again.
     if (!identity.ok) return;
     this.#seen = stamp;
-    log.write("info", "identity renewed", {
-      until: new Date(identity.value.notAfter).toISOString(),
-    });
     changed(identity.value);
   }
 
