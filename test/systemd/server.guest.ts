@@ -13,6 +13,9 @@ const INSTALL = "/srv/package/packages/cli/bin/skein install";
 const API = "curl -fsS --unix-socket /run/skein/skein.sock http://skein";
 const WEB = "curl -fsS -m 30 -X POST http://127.0.0.2:8080";
 const SERVER = 'require("http").createServer((q, s) => s.end(process.pid + "\\n")).listen(3000)';
+/** SIGTERM from systemd would end it without the last note. */
+const SLOW_TO_STOP = `trap "sleep 3; echo stopped >>/data/notes; exit" USR1
+  echo started >>/data/notes; while sleep 1; do :; done`;
 
 const guest = new Guest();
 
@@ -155,6 +158,19 @@ describe("a server", () => {
     const log = await guest.run("cat $(find /var/lib/skein/volumes -name log)");
     expect(log).to.equal("started\nstarted");
     expect(await guest.run("skein machine ls")).to.match(/2\.0\.0-.*cpu,memory,pids.*interrupted/s);
+  });
+
+  it("stops a task with its own signal and grace period at a reboot, and only then", async () => {
+    await guest.run(`skein service create --detach --name slow --mount source=slow,target=/data \\
+      --stop-signal SIGUSR1 --stop-grace-period 30s host sh -c '${SLOW_TO_STOP}'`);
+    const notes = "cat $(find /var/lib/skein/volumes -name notes) </dev/null";
+    await eventually(`${notes} | grep started`);
+    await guest.run("systemctl stop skein; systemctl start skein");
+    await eventually(`${API}/skein/v1/machines/self | grep connected.:true`);
+    await guest.reboot();
+    await eventually(`${notes} | grep -c started | grep -x 2`);
+    expect(await guest.run(notes)).to.equal("started\nstopped\nstarted");
+    expect(await guest.run("skein service ps slow")).not.to.match(/failed/i);
   });
 
   it("leaves no unit and no process when it is uninstalled", async () => {

@@ -6,6 +6,8 @@
  * How it ends:
  *   SIGTERM, or the launcher's `stop`     its tasks are drained and stopped first.
  *   the same with `--keep-tasks`          the tasks run on, and the next worker adopts them.
+ *   SIGUSR2, or SIGTERM while systemd     its tasks are drained and stopped in any case, and what
+ *   shuts down                            the node needs at the next boot is kept.
  *   kill -9, a crash, a broken database   the tasks run on, and the next worker adopts them.
  *   the launcher dies                     nothing ends; the channel just closes.
  */
@@ -14,9 +16,11 @@ import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { resolve as absolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { errorMessage } from "@skein/common/error-message";
+import { SHUTDOWN_SIGNAL } from "@skein/common/model/node-shutdown";
 import { forgetUnlockKey, isNodeLocked } from "@skein/common/system/crypto/autolock";
 import { lockDirectory } from "@skein/common/system/fs/lock-file";
 import { linkDockerSocket } from "@skein/common/system/install/docker-socket";
+import { hasSystemd, isSystemdShuttingDown } from "@skein/common/system/process/systemd";
 import { createJsonLog } from "@skein/common/system/telemetry/json-log";
 import { createWorkerAdapters, WorkerStartError } from "./node/adapters.ts";
 import { assembleNode } from "./node/assemble-node.ts";
@@ -161,25 +165,38 @@ async function moveNode(): Promise<void> {
 }
 
 /** Ends the process. A machine that is in no cluster ends at once. */
-function shutDown(reason: string, keep: boolean): void {
+function shutDown(reason: string, keep: boolean, machineStops = false): void {
   const node = running;
   if (node === undefined) {
     const isStarting = existsSync(join(stateDir, "node.json")) && !isNodeLocked(identityDirectory);
     if (isStarting) process.exit(1);
     rmSync(readWorkerOptions(stateDir).apiSocket, { force: true });
-    return void Promise.resolve(standalone?.close(keep)).finally(() => process.exit(0));
+    return void Promise.resolve(standalone?.close(keep, machineStops)).finally(() =>
+      process.exit(0),
+    );
   }
-  deferredShutdown = () => shutDown(reason, keep);
+  deferredShutdown = () => shutDown(reason, keep, machineStops);
   if (node.isEnding) return;
-  void stopNode(node, { reason, keep }).then(async () => {
+  void stopNode(node, { reason, keep, machineStops }).then(async () => {
     await Promise.allSettled([node.api.close()]);
     if (!keep) forgetUnlockKey(identityDirectory);
     process.exit(0);
   });
 }
 
+function shutDownWithMachine(): void {
+  shutDown("the machine shuts down", false, true);
+}
+
+async function onSigterm(): Promise<void> {
+  const asksSystemd = hasSystemd() && !process.argv.includes("--ignore-system-shutdown");
+  if (asksSystemd && (await isSystemdShuttingDown())) shutDownWithMachine();
+  else shutDown("SIGTERM", keepTasks);
+}
+
 function listenToLauncher(): void {
-  process.on("SIGTERM", () => shutDown("SIGTERM", keepTasks));
+  process.on(SHUTDOWN_SIGNAL, shutDownWithMachine);
+  process.on("SIGTERM", () => void onSigterm());
   process.on("SIGINT", () => shutDown("SIGINT", keepTasks));
   onLauncherMessages({
     node: () => running,

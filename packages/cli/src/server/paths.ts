@@ -26,12 +26,17 @@ export function getCommandLinkPath({ directory }: Installation): string {
   return resolve(directory, "../../bin/skein");
 }
 
-/** The script that runs the node without an init system, and the file with its loop's pid. */
+/** The scripts that run and shut down the node without systemd, and the pid file of the loop. */
 export function getSupervisorFiles({ directory }: Installation): {
   readonly script: string;
+  readonly shutdownScript: string;
   readonly pidFile: string;
 } {
-  return { script: join(directory, "start"), pidFile: join(directory, "supervisor.pid") };
+  return {
+    script: join(directory, "start"),
+    shutdownScript: join(directory, "shutdown"),
+    pidFile: join(directory, "supervisor.pid"),
+  };
 }
 
 export function defaultDataDirectory(): string {

@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { SHUTDOWN_SIGNAL, SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
 import { killProcess } from "@skein/common/system/process/kill";
@@ -12,7 +13,7 @@ import { shellQuote } from "../output/text.ts";
 import { MACHINE_POLL_MS } from "./limits.ts";
 import { getSupervisorFiles } from "./paths.ts";
 
-/** A worker gets this long to exit, as under systemd. */
+/** A worker gets this long to exit when it keeps its tasks. */
 const WORKER_STOP_MS = 60_000;
 
 export function getSupervisorLogPath({ dataDir }: InstallSettings): string {
@@ -20,9 +21,30 @@ export function getSupervisorLogPath({ dataDir }: InstallSettings): string {
 }
 
 export function writeSupervisorScript(installation: Installation, settings: InstallSettings): void {
-  const { script } = getSupervisorFiles(installation);
+  const { script, shutdownScript } = getSupervisorFiles(installation);
   replaceFile(script, renderSupervisorScript(installation, settings));
-  chmodSync(script, 0o755);
+  replaceFile(shutdownScript, renderShutdownScript(installation));
+  for (const path of [script, shutdownScript]) chmodSync(path, 0o755);
+}
+
+/** A pid file may be left from an earlier boot, so each process is checked by its command line. */
+function renderShutdownScript(installation: Installation): string {
+  return `#!/bin/sh
+# Written by skein install. Without systemd, run it at shutdown, while the network is still up.
+runs() { grep -qsF "$2" "/proc/$1/cmdline"; }
+loop=$(cat ${shellQuote(getSupervisorFiles(installation).pidFile)} 2>/dev/null)
+[ -n "$loop" ] && runs "$loop" ${shellQuote(installation.runFile)} && kill -KILL "$loop"
+worker=$(cat ${shellQuote(installation.pidFile)} 2>/dev/null)
+ready=${shellQuote(installation.readyFile)}
+[ -n "$worker" ] && runs "$worker" "$ready" || exit 0
+kill -${SHUTDOWN_SIGNAL.slice("SIG".length)} "$worker" || exit
+for _ in $(seq ${SHUTDOWN_TIMEOUT_MS / 1000}); do
+  sleep 1
+  runs "$worker" "$ready" || exit 0
+done
+echo "The node (pid $worker) is still stopping its tasks" >&2
+exit 1
+`;
 }
 
 function renderSupervisorScript(installation: Installation, settings: InstallSettings): string {

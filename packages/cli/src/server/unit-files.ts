@@ -1,5 +1,6 @@
 /** Generates the start script of an installed node, and the systemd unit that runs it. */
 import { dirname } from "node:path";
+import { SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
 import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
 import { BOOT_ID_FILE, INSTALLATION_ENV_VARIABLE } from "@skein/common/system/install/installation";
 import { WORKER_BUNDLE_PATH } from "@skein/common/system/install/program-package";
@@ -46,7 +47,8 @@ KillMode=process
 # For cgroup version 1. With version 2 the tasks live in skein-tasks.scope.
 Delegate=yes
 TasksMax=infinity
-TimeoutStopSec=60
+# At a shutdown of the machine, the worker stops the tasks within their grace periods.
+TimeoutStopSec=${SHUTDOWN_TIMEOUT_MS / 1000}
 LimitNOFILE=65536
 # Skein's own processes come before tasks. Tasks do not inherit the score.
 CPUWeight=400

@@ -35,6 +35,12 @@ interface Row extends DashboardService, TaskUsage {
   readonly requests: number | undefined;
 }
 
+/** Without a leader, nobody knows how many tasks run. */
+function formatReplicas({ status, running, desired, mode }: Row): string {
+  const known = status.kind === "unknown" ? "?" : running;
+  return `${known}/${desired}${mode === "global" ? " global" : ""}`;
+}
+
 const COLUMNS: readonly TableColumn<Row>[] = [
   { title: "Name", value: ({ name }) => name, cell: ({ name }) => <ServiceLink name={name} /> },
   {
@@ -47,11 +53,7 @@ const COLUMNS: readonly TableColumn<Row>[] = [
     descending: true,
     value: ({ mode, desired }) => (mode === "job" ? undefined : desired),
     cell: (row) =>
-      row.mode === "job" ? (
-        <small>{describeJobTimes(row)}</small>
-      ) : (
-        `${row.running}/${row.desired}${row.mode === "global" ? " global" : ""}`
-      ),
+      row.mode === "job" ? <small>{describeJobTimes(row)}</small> : formatReplicas(row),
   },
   {
     title: "Image or command",

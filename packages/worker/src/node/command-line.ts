@@ -14,7 +14,8 @@ const PROGRAM: DaemonUsage = {
   name: "skein-worker",
   about:
     "Runs this machine as a node, or waits on its API socket for docker swarm init or join.\n" +
-    "SIGTERM stops it, and stops its tasks within their grace period.",
+    "SIGTERM stops it, and stops its tasks within their grace period.\n" +
+    "SIGUSR2 tells it that the machine shuts down. It then stops them even with --keep-tasks.",
   options: [
     { name: "--state-dir", value: "DIR", about: "directory for identity, log and tasks" },
     { name: "--api-socket", value: "PATH", about: "socket of the API (DIR/skein.sock)" },
@@ -23,6 +24,7 @@ const PROGRAM: DaemonUsage = {
       name: "--keep-tasks",
       about: "keep tasks running on exit, for the next worker to adopt",
     },
+    { name: "--ignore-system-shutdown", about: "do not ask systemd why it sends SIGTERM" },
     { name: "--name", value: "NAME", about: "name of the node (the hostname)" },
     {
       name: "--advertise-addr",

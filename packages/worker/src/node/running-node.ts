@@ -1,5 +1,7 @@
 /** The parts of a running node, and the order in which they start and end. */
 
+import { setTimeout as sleep } from "node:timers/promises";
+import { SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import type { Worker } from "../agent/worker.ts";
 import { startBundleSweeper } from "../bundles/sweep-bundles.ts";
@@ -22,6 +24,19 @@ import type { PendingSwarmRequest } from "./wait-for-cluster.ts";
  * grants more.
  */
 const RETURN_WITHIN_MS = 60_000;
+/**
+ * At a shutdown of the machine, the manager stops after this long even if tasks still do. The init
+ * system may kill the worker before they end, and leadership must be handed over by then.
+ */
+const SHUTDOWN_HANDOVER_MS = 20_000;
+
+export interface StopNodeOptions {
+  readonly reason: string;
+  /** The tasks run on for the next worker to adopt. */
+  readonly keep: boolean;
+  /** The machine shuts down. The node will need its images and its tasks at the next boot. */
+  readonly machineStops?: boolean;
+}
 
 export interface RunningNode {
   readonly stateDir: string;
@@ -62,21 +77,23 @@ export async function startNode(
   machine.start();
 }
 
-/** With `keep`, the tasks run on for the next worker to adopt. */
 export async function stopNode(
   node: RunningNode,
-  { reason, keep }: { readonly reason: string; readonly keep: boolean },
+  { reason, keep, machineStops = false }: StopNodeOptions,
 ): Promise<void> {
   const { stateDir, adapters, worker, standalone, renewer, reach, manager } = node;
   node.isEnding = true;
   adapters.log.write("info", "stopping", { reason, keepTasks: keep });
   renewer.close();
-  if (!keep) await standalone.stopAll();
-  await new Promise<void>((resolve) =>
-    worker.leave({ keepTasks: keep, backWithinMs: keep ? RETURN_WITHIN_MS : 0 }, resolve),
-  );
-  if (!keep) {
-    removeTaskSecrets(adapters.config.nodeId, { isEnd: true });
+  if (machineStops) await stopTasksForShutdown(node);
+  else {
+    if (!keep) await standalone.stopAll();
+    await new Promise<void>((resolve) =>
+      worker.leave({ keepTasks: keep, backWithinMs: keep ? RETURN_WITHIN_MS : 0 }, resolve),
+    );
+  }
+  if (!keep) removeTaskSecrets(adapters.config.nodeId, { isEnd: true });
+  if (!keep && !machineStops) {
     await adapters.bundles.clear();
     await removeStandaloneFiles(stateDir);
   }
@@ -91,6 +108,17 @@ export async function stopNode(
   adapters.engine.close();
   adapters.network.close("this worker is stopping");
   await Promise.allSettled([adapters.dataPlane.close(keep)]);
+}
+
+/** Stops tasks and standalone containers at the same time, because the init system is waiting. */
+async function stopTasksForShutdown({ worker, standalone, manager }: RunningNode): Promise<void> {
+  const leave = { keepTasks: false, backWithinMs: 0, machineStops: true } as const;
+  const left = new Promise<void>((resolve) => worker.leave(leave, resolve));
+  const stopped = Promise.all([left, standalone.stopAll(true)]);
+  const timeout = sleep(SHUTDOWN_TIMEOUT_MS);
+  await Promise.race([stopped, sleep(SHUTDOWN_HANDOVER_MS)]);
+  await manager.stop();
+  await Promise.race([stopped, timeout]);
 }
 
 /** Starts the agent, and waits until it and the data plane listen. */

@@ -77,15 +77,15 @@ export class StandaloneEngine {
     return { running, stopped: all.length - running };
   }
 
-  /** With `keep`, the containers keep running. */
-  async close(keep: boolean): Promise<void> {
+  /** With `keep`, the containers keep running. With `machineStops`, their images stay. */
+  async close(keep: boolean, machineStops = false): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
     const parts = await this.#parts;
     if (parts === undefined) return;
-    if (!keep) await parts.standalone.stopAll();
+    if (!keep) await parts.standalone.stopAll(machineStops);
     await parts.standalone.close();
-    if (!keep) await removeStandaloneFiles(this.#options.home.stateDir);
+    if (!keep && !machineStops) await removeStandaloneFiles(this.#options.home.stateDir);
   }
 }
 

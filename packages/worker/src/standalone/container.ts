@@ -6,6 +6,7 @@ import { apiError, type Checked } from "@skein/common/api/api-error";
 import { noSuchContainer } from "@skein/common/api/find-container";
 import type { TaskId } from "@skein/common/ids";
 import type { Timer } from "@skein/common/io/clock";
+import { NODE_SHUT_DOWN_MESSAGE } from "@skein/common/model/node-shutdown";
 import { OOM_KILLED_SUFFIX } from "@skein/common/model/task";
 import { ok, type Result } from "@skein/common/result";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
@@ -16,7 +17,7 @@ import { getStartFailureExitCode } from "../engine/start-failure.ts";
 import { createStdinPipe } from "../engine/terminal.ts";
 import type { StandaloneOutput } from "./output.ts";
 import { TemporaryAttachError } from "./overlays.ts";
-import { RestartBackoff, shouldRestart } from "./restart-policy.ts";
+import { countNextRestart, RestartBackoff, shouldRestart } from "./restart-policy.ts";
 import type { StandaloneOptions } from "./run.ts";
 import { buildContainerAssignment, describeStandalone, prepareContainerRun } from "./run.ts";
 import type { ContainerRecord } from "./store.ts";
@@ -40,6 +41,8 @@ export class StandaloneContainer {
   exitCount = 0;
   /** Counts the requests to stop, kill or remove it. */
   stopRequests = 0;
+  /** The machine shuts down, so the next exit is not the container's own. */
+  machineStops = false;
   readonly #deps: StandaloneContainerDeps;
   #queue: Promise<unknown> = Promise.resolve();
   /** Completes a pending start, with the engine's error if the start failed. */
@@ -115,7 +118,7 @@ export class StandaloneContainer {
 
   /** Resolves when the container runs, or with the error. */
   start(): Promise<Checked<void>> {
-    return this.exclusive(() => this.#run(0));
+    return this.exclusive(() => this.#run(undefined));
   }
 
   /** Blocks new operations, for a removal or a shutdown. Resolves when the current one ends. */
@@ -156,12 +159,14 @@ export class StandaloneContainer {
     }
   }
 
-  async #run(restarts: number): Promise<Checked<void>> {
+  /** `restarts` is undefined if a client starts the container, and not its restart policy. */
+  async #run(restarts: number | undefined): Promise<Checked<void>> {
     if (this.isRunning) return ok(undefined);
     this.#restart?.cancel();
-    this.#restarts = restarts;
+    this.#restarts = restarts ?? 0;
     const error = await this.#launch().catch((thrown: Error) => thrown);
-    if (restarts > 0 && error instanceof TemporaryAttachError) return this.#postpone(error.message);
+    if (restarts !== undefined && error instanceof TemporaryAttachError)
+      return this.#postpone(error.message);
     return this.#finishStart(error instanceof Error ? error.message : error);
   }
 
@@ -246,7 +251,7 @@ export class StandaloneContainer {
       status: {
         state,
         at,
-        message: "ended",
+        message: this.machineStops ? NODE_SHUT_DOWN_MESSAGE : "ended",
         exitCode,
         ...(outOfMemory && { error: OOM_KILLED_SUFFIX, outOfMemory }),
       },
@@ -272,7 +277,7 @@ export class StandaloneContainer {
   #scheduleRestart(): void {
     if (this.#isRetired || !shouldRestart(this.record)) return;
     const restart = async () =>
-      shouldRestart(this.record) ? this.#run((this.record.restarts ?? 0) + 1) : ok(undefined);
+      shouldRestart(this.record) ? this.#run(countNextRestart(this.record)) : ok(undefined);
     const delayMs = this.#backoff.nextDelayMs();
     this.#restart = this.#deps.clock.after(delayMs, () => void this.exclusive(restart));
   }

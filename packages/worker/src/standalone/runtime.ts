@@ -20,6 +20,7 @@ import { errorMessage } from "@skein/common/error-message";
 import { taskId as asTaskId, type TaskId } from "@skein/common/ids";
 import { getLogRetentionBytes } from "@skein/common/model/log-options";
 import { formatMachineFault, type MachineFault } from "@skein/common/model/machine-fault";
+import { SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
 import { ok } from "@skein/common/result";
 import { systemRandom } from "@skein/common/system/system-random";
 import { TaskStartLimiter } from "../agent/start-limiter.ts";
@@ -38,7 +39,7 @@ import { applyContainerLimits, type StandaloneOptions } from "./run.ts";
 import type { ContainerRecord, NewContainerRecord } from "./store.ts";
 import { ContainerStore, defaultContainerName, validateContainerRecord } from "./store.ts";
 
-/** Longest wait for standalone containers to stop at node shutdown, whatever their grace period. */
+/** Longest wait for standalone containers to stop with their node, if the machine stays on. */
 const STANDALONE_STOP_TIMEOUT_MS = 15_000;
 /**
  * Wait for killed standalone containers to exit. One that is stuck in the kernel is left behind.
@@ -247,13 +248,15 @@ export class StandaloneRuntime {
 
   /**
    * Stops all containers at a planned shutdown, and kills any left after
-   * `STANDALONE_STOP_TIMEOUT_MS`.
+   * `STANDALONE_STOP_TIMEOUT_MS`. With `machineStops` they get their whole grace period, and their
+   * restart policies start them at the next boot.
    */
-  async stopAll(): Promise<void> {
+  async stopAll(machineStops = false): Promise<void> {
     const { engine } = this.#deps;
+    for (const container of this.tasks()) container.machineStops = machineStops;
     await this.#retireAll();
     for (const taskId of this.#runningIds()) engine.stop(taskId);
-    await this.#waitForAllExits(STANDALONE_STOP_TIMEOUT_MS);
+    await this.#waitForAllExits(machineStops ? SHUTDOWN_TIMEOUT_MS : STANDALONE_STOP_TIMEOUT_MS);
     await Promise.all(this.#runningIds().map((taskId) => engine.signal(taskId, "SIGKILL")));
     await this.#waitForAllExits(STANDALONE_KILL_TIMEOUT_MS);
   }

@@ -7,9 +7,8 @@ import { STOP_REPORT_MS_MAX } from "../../limits.ts";
 import type { CommandOf } from "../../store/command.ts";
 import type { ControllerContext } from "../../store/decision.ts";
 import { resolveDrainTimeoutMs } from "../../store/drain-timeout.ts";
-import { isFallbackTask } from "../../store/fallback.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
-import { isTaskLive, isTaskWanted } from "./slot-state.ts";
+import { delaysSuccessor, isTaskWanted } from "./slot-state.ts";
 import { getUpdateConfig } from "./update-config.ts";
 
 export type FillSlotItem = CommandOf<"fill-slots">["items"][number];
@@ -60,7 +59,7 @@ export function waitForPredecessors(
 ): { readonly startAt?: StoreTime } {
   if (getUpdateConfig(service).order !== "stop-first") return {};
   const stopTimes = before.flatMap((task) =>
-    task !== undefined && isTaskLive(view, task) && !isFallbackTask(task)
+    task !== undefined && delaysSuccessor(view, task)
       ? [resolveDrainTimeoutMs(view, task) + resolveStopGraceMs(view, task)]
       : [],
   );

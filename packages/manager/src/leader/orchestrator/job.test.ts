@@ -1,4 +1,5 @@
 import type { TaskSpec } from "@skein/common/model/service";
+import type { TaskState } from "@skein/common/model/task-state";
 import { expect } from "chai";
 import { describeDeferredReplacement } from "../../api/explain/task-problem.ts";
 import { JOB_NODE_WAIT_MS_DEFAULT } from "../../limits.ts";
@@ -17,7 +18,7 @@ function cluster(): SmallCluster {
 }
 
 /** Ends every running task of the job. */
-function finish(sim: SmallCluster, state: "complete" | "failed" = "complete", on?: string): number {
+function finish(sim: SmallCluster, state: TaskState = "complete", on?: string): number {
   const busy = sim
     .tasks("job")
     .filter(({ status, nodeId }) => status.state === "running" && (on ?? nodeId) === nodeId);
@@ -210,10 +211,26 @@ describe("a job whose node is down (J5)", () => {
     expect(sim.tasks("job").map(({ status }) => status.state)).to.eql(["complete", "complete"]);
   });
 
+  it("runs again once a shutdown has stopped it, whatever its limit on attempts", () => {
+    const sim = started({ task: { restart: { condition: "on-failure", maxAttempts: 1 } } });
+    const lines = () => sim.describe("job").filter((line) => !line.includes("w1"));
+    sim.down("w1", "worker was stopped", "stopped");
+    sim.converge();
+    expect(lines().join()).to.include("ready wanted=ready");
+    finish(sim, "shutdown", "w1");
+    sim.converge();
+    for (const state of ["failed", "complete"] as const) {
+      expect(finish(sim, state)).to.equal(2);
+      wait(sim, 1000);
+    }
+    expect(lines().filter((line) => line.includes("complete"))).to.have.length(2);
+  });
+
   it("does not wait with a wait of 0s, after a shutdown, or on a drained node", () => {
     const sims = [started({ labels: { "skein.placement.wait": "0s" } }), started(), started()];
     sims[0]?.down("w1");
     sims[1]?.down("w1", "it stopped", "stopped");
+    if (sims[1] !== undefined) finish(sims[1], "shutdown", "w1");
     sims[2]?.down("w1");
     sims[2]?.setNode("w1", { availability: "drain" });
     for (const sim of sims) sim.converge();

@@ -12,11 +12,10 @@ import type { Service } from "@skein/common/model/service";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
-import { isFallbackTask } from "../../store/fallback.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { SetDesiredStateItem } from "./fill-item.ts";
-import { earlierDeadline, isTaskLive, listSlotStates, type SlotState } from "./slot-state.ts";
+import { delaysSuccessor, earlierDeadline, listSlotStates, type SlotState } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
 
 const cache = createServiceCache();
@@ -43,7 +42,5 @@ function decideService({ view, now }: ControllerContext, service: Service): Cont
 function heldUntil(view: ClusterView, { slot, others }: SlotState): StoreTime {
   const startAt = storeTime(slot.startAt ?? 0);
   if (slot.failures > 0) return startAt;
-  return others().some((task) => isTaskLive(view, task) && !isFallbackTask(task))
-    ? startAt
-    : storeTime(0);
+  return others().some((task) => delaysSuccessor(view, task)) ? startAt : storeTime(0);
 }

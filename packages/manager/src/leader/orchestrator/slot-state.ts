@@ -6,6 +6,7 @@ import type { Service } from "@skein/common/model/service";
 import type { Slot, Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
+import { isFallbackTask } from "../../store/fallback.ts";
 import type { ClusterView } from "../../store/view.ts";
 
 export interface SlotState {
@@ -91,6 +92,17 @@ export function isTaskLive(view: ClusterView, task: Task): boolean {
   if (isTerminal(task.status.state) || task.nodeId === undefined) return false;
   const node = view.nodes.get(task.nodeId);
   return node !== undefined && node.status.state !== "down";
+}
+
+/**
+ * True if the task's successor waits for it to end. A node that shuts down is marked down first,
+ * and then stops its tasks. Only a job waits for that: it serves nobody, and must not run twice.
+ */
+export function delaysSuccessor(view: ClusterView, task: Task): boolean {
+  if (isFallbackTask(task)) return false;
+  if (isTaskLive(view, task)) return true;
+  if (task.iteration === undefined || task.nodeId === undefined) return false;
+  return !isTerminal(task.status.state) && view.nodes.get(task.nodeId)?.status.cause === "stopped";
 }
 
 /** True if the task's last report says that it receives traffic and is not unhealthy. */
