@@ -173,6 +173,10 @@ export class AgentTask {
     const { restartable } = assignment;
     if (restartable !== undefined && this.assigned.restartable === undefined && !this.isTerminal())
       this.assigned = { ...this.assigned, restartable };
+    // Evidence of a withdrawal must be newer than the order to run (withdrawal-evidence.ts).
+    const { index, desired } = assignment;
+    const isOrder = this.assigned.index === undefined || desired !== this.assigned.desired;
+    if (index !== undefined && isOrder) this.assigned = { ...this.assigned, index };
     if (this.assigned !== known) this.recordChanged = true;
     this.want(assignment.desired);
   }

@@ -3,6 +3,7 @@
  * no Node.js API, so the simulator runs it unchanged.
  */
 import { containerState } from "@skein/common/api/container";
+import type { LeaderlessTask } from "@skein/common/api/machine-info";
 import { must, unreachable } from "@skein/common/assert";
 import { type EffectHost, type EffectTiming, StateMachineDriver } from "@skein/common/host/driver";
 import type { TaskId } from "@skein/common/ids";
@@ -38,7 +39,9 @@ import { VolumeStartGuard } from "../volumes/start-guard.ts";
 import type { Agent } from "./agent.ts";
 import { createRecordedAgent } from "./agent-recording.ts";
 import { LeaderLinks, type LeaderLinksDeps } from "./leader-links.ts";
+import { listLeaderlessTasks } from "./leaderless-tasks.ts";
 import { LeasedEngine } from "./leased-engine.ts";
+import { type ManagerTable, PeerGate } from "./peer-gate.ts";
 import type { AgentEffect, AgentInput, AgentOptions, WaitingTask } from "./protocol.ts";
 import { type KeptFiles, type RestartGate, RestartHost } from "./restart-gate.ts";
 import type { TaskDefaults } from "./run-spec.ts";
@@ -69,7 +72,7 @@ export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps {
   readonly startsMax: number;
   /** False: only a leader starts tasks, as up to 0.5.0. */
   readonly restartsLocally?: boolean;
-  /** Is asked before each start without a leader. Absent: it refuses nothing. */
+  /** Is asked before each start without a leader. The default asks the peers. */
   readonly restartGate?: RestartGate;
   /** Absent: a task with secrets or configs starts only under a leader. */
   readonly keptFiles?: KeptFiles;
@@ -117,6 +120,8 @@ export interface Worker {
   task(taskId: TaskId): AgentTask | undefined;
   /** The tasks that would run if the node had a leader, and why each waits. */
   waitingTasks(): readonly WaitingTask[];
+  /** The node's last assignments. Undefined while it has a leader. */
+  leaderlessTasks(): readonly LeaderlessTask[] | undefined;
   /** Stops a task for good, because a peer knows that it is no longer wanted. */
   withdraw(taskId: TaskId, reason: string): void;
   /** Calls `listener` after a task may have changed. */
@@ -151,6 +156,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
   readonly volumeReporter: VolumeReporter | undefined;
   readonly #volumeGuard: VolumeStartGuard;
   readonly #restarts: RestartHost;
+  readonly #gate: PeerGate;
   readonly #gossip: GossipHost;
   readonly tailer: LogTailer;
   readonly #logs: LogServer;
@@ -195,9 +201,15 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       deliver: (event) => this.#fromEngine(event),
     });
     const submit = (input: AgentInput): void => this.#submit(input);
+    this.#gate = new PeerGate(deps, {
+      session: () => agent.info(),
+      table: () => this.#gossip.newestRoutes(),
+      withdraw: (taskId, reason) => this.withdraw(taskId, reason),
+      learnt: (message) => this.#learnFromManager(message),
+    });
     this.#restarts = new RestartHost({
       agent,
-      gate: deps.restartGate,
+      gate: deps.restartGate ?? this.#gate,
       files: deps.keptFiles,
       checkVolumes: (assignment) => this.#volumeGuard.findMissingVolume(assignment),
       submit,
@@ -255,6 +267,10 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     return this.#agent.waitingTasks();
   }
 
+  leaderlessTasks(): readonly LeaderlessTask[] | undefined {
+    return listLeaderlessTasks(this.#agent, this.#gate.withdrawn);
+  }
+
   withdraw(taskId: TaskId, reason: string): void {
     this.#driver.submit({ kind: "withdrawn", taskId, reason });
   }
@@ -309,6 +325,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     this.#driver.close();
     this.#engine.close();
     this.#volumeGuard.close();
+    this.#gate.close();
     this.#gossip.close();
     this.tailer.close();
     this.#logs.close();
@@ -400,8 +417,14 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     }
   }
 
+  #learnFromManager(message: ManagerTable): void {
+    if (message.kind === "routes") this.#gossip.applyManagerTable(message);
+    else this.postToDataPlane(message);
+  }
+
   #submit(input: AgentInput): void {
     this.#driver.submit(input);
+    if (input.kind === "received" && input.message.kind === "welcome") this.#gate.sessionBegan();
     if (input.kind === "received" && input.message.kind === "file")
       this.#restarts.keep([input.message]);
   }
@@ -443,6 +466,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       ...extraPaths,
     };
     this.#gossip.start();
+    this.#gate.start();
     this.#listener = network.listen(address, accept, (error) =>
       done(error === undefined ? undefined : `Cannot listen on ${address}: ${error}`),
     );

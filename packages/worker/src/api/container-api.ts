@@ -194,6 +194,7 @@ function withStandaloneContainers(deps: ContainerDeps): ContainerDeps {
     worker: {
       tasks: () => [...worker.tasks(), ...standalone.tasks()],
       task: (taskId) => standalone.task(taskId) ?? worker.task(taskId),
+      leaderlessTasks: () => worker.leaderlessTasks?.(),
       watchTasks: (listener) => {
         const watches = [worker.watchTasks(listener), standalone.watch(listener)];
         return { cancel: () => watches.forEach((watch) => watch.cancel()) };

@@ -27,6 +27,8 @@ export interface ContainerDeps {
   readonly worker: Pick<Worker, "watchTasks" | "readLogs"> & {
     tasks(): readonly ContainerTask[];
     task(taskId: TaskId): ContainerTask | undefined;
+    /** Absent outside a cluster. */
+    leaderlessTasks?: Worker["leaderlessTasks"];
   };
   readonly volumes: VolumeStore;
   /** Absent outside a cluster. */

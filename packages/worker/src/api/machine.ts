@@ -57,7 +57,7 @@ export async function inspectMachine(deps: ContainerDeps, request: RouteRequest)
   for (const part of MACHINE_PARTS) {
     if (request.query.get(part) === "1") parts[part] = await MACHINE_PART_READERS[part](deps);
   }
-  return json({ ...describe(), checks, ...parts });
+  return json({ ...describe(), withoutLeader: deps.worker.leaderlessTasks?.(), checks, ...parts });
 }
 
 export async function upgradeMachine(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {

@@ -16,6 +16,7 @@ import {
 } from "@skein/common/model/volume-options";
 import { readHostKey } from "@skein/common/system/config/own-machine";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
+import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
 import { findOwnInstallation } from "../upgrade/begin-upgrade.ts";
 import { checkVolumeMountSupport } from "../volumes/mounts.ts";
 
@@ -47,7 +48,7 @@ export function describeNode(
       LOOPBACK_PORTS_CAPABILITY,
       VOLUME_OPTIONS_CAPABILITY,
       EXTENDED_MOUNTS_CAPABILITY,
-      ...(config.local ? [LOCAL_FILES_CAPABILITY] : []),
+      ...(config.local ? [LOCAL_FILES_CAPABILITY] : [LOCAL_RESTARTS_CAPABILITY]),
       ...(findOwnInstallation() === undefined ? [] : [LIVE_RESTORE_CAPABILITY]),
       ...(checkVolumeMountSupport() === undefined ? [VOLUME_MOUNTS_CAPABILITY] : []),
     ],
