@@ -23,7 +23,8 @@ export function explainWithdrawal(view: ClusterView, task: Task): string | undef
   if (node === undefined) return "this node was removed";
   if (node.spec.availability === "drain") return "this node is drained";
   const unmet = findUnmetConstraint(getPlacementSpec(view, task).constraints, node);
-  if (unmet !== undefined) return `this node no longer satisfies ${unmet}`;
+  // A misplaced task serves until its replacement does, so that a typo stops nothing.
+  if (unmet !== undefined && !isActiveTask(task)) return `this node no longer satisfies ${unmet}`;
   return explainData(view, task) ?? explainPorts(service, task) ?? explainSlot(view, service, task);
 }
 
@@ -57,9 +58,9 @@ function explainSlot(view: ClusterView, service: Service, task: Task): string | 
   const slot = view.slots.get(slotKey(task.serviceId, task.slot));
   if (slot === undefined || task.desired === "remove") return "its service was scaled down";
   const isActive = isActiveTask(task);
-  // During an update, these tasks are outdated and still are the service.
+  // During an update, outdated tasks still are the service. A fallback has been given up.
   const hasTraffic = service.traffic?.taskIndex === task.taskIndex;
-  if (isActive && (slot.taskId === task.id || hasTraffic)) return undefined;
+  if (isActive && (task.fallback !== true || hasTraffic)) return undefined;
   if (task.taskIndex !== service.taskIndex) return "its service was updated or rolled back";
   const isReplacement = ({ nodeId, status }: Task): boolean => {
     if (isActive) return status.state === "running";

@@ -83,6 +83,14 @@ describe("a withdrawal", () => {
     expect(explain(cluster, task)).to.equal(undefined);
   });
 
+  it("spares a task that serves until a replacement does, which finds no node", () => {
+    const { cluster, task } = running();
+    cluster.change("web", { task: { constraints: ["node.labels.typo==yes"] } });
+    cluster.converge();
+    expect(cluster.task("web", 1).id).not.to.equal(task.id);
+    expect(explain(cluster, task)).to.equal(undefined);
+  });
+
   it("follows a host-mode port that is no longer published", () => {
     const { cluster, task } = running({ ports: [{ ...PORT, mode: "host" }] });
     expect(explain(cluster, task)).to.equal(undefined);
