@@ -157,6 +157,30 @@ export const AGENT_BUGS: readonly PlantedBug[] = [
     why: "after a restart the agent knows nothing of what runs on its machine",
     hunt: SIMULATOR,
   },
+  {
+    name: "a node without a leader never restarts a task",
+    edits: [
+      {
+        file: `${AGENT}/local-restarts.ts`,
+        from: "if (!isLive) this.aloneAt ??= later(now, LEADERLESS_MS);",
+        to: "if (!isLive) this.aloneAt = later(now, LEADERLESS_MS);",
+      },
+    ],
+    why: "each failed dial starts the wait for a leader again, and a crashed task stays down",
+    hunt: SIMULATOR,
+  },
+  {
+    name: "the end of a restarted task is still reported",
+    edits: [
+      {
+        file: `${AGENT}/agent.ts`,
+        from: "if (changes.status) this.outbox.add(",
+        to: "if (changes.status && (task.isTerminal() || this.session.isLive())) this.outbox.add(",
+      },
+    ],
+    why: "the returning leader replaces a task that runs well",
+    hunt: SIMULATOR,
+  },
 ];
 
 export const TIMEOUT_BUGS: readonly PlantedBug[] = [

@@ -415,7 +415,7 @@ describe("the process engine", function () {
       const record = JSON.parse(readFileSync(join(directory, "task.json"), "utf8"));
       writeFileSync(join(directory, "task.json"), JSON.stringify({ ...record, bootId: "other" }));
       rmSync(join(directory, "status"));
-      const exited = { taskId: task.taskId, state: "exited", exitCode: 137 };
+      const exited = { taskId: task.taskId, state: "exited", exitCode: 137, isLost: true };
       expect(await bench.restart()).to.deep.equal([exited]);
     });
 

@@ -1,5 +1,12 @@
 /** Forwards task output to a syslog server, with real files and sockets. */
-import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,7 +20,7 @@ import { LogTailer } from "@skein/worker/logs/log-tailer";
 import { SyslogForwarder } from "@skein/worker/logs/shell/syslog-forwarder";
 import { expect } from "chai";
 import { findFreePort } from "../support/free-port.ts";
-import { until } from "../support/wait.ts";
+import { pause, until } from "../support/wait.ts";
 
 const TASK = taskId("t1");
 
@@ -24,6 +31,7 @@ describe("the log driver syslog", () => {
   const received: string[] = [];
   const open: { close(): void }[] = [];
   let port = 0;
+  let hasEnded = false;
 
   before(async () => {
     process.env["TZ"] = "Asia/Kolkata";
@@ -61,16 +69,34 @@ describe("the log driver syslog", () => {
 
   it("resumes where the previous agent stopped", async () => {
     write("four\n");
-    open.push(startAgent(true));
+    const agent = startAgent(true);
     await until(10_000, "the fourth line", () => received.some((line) => line.endsWith("four")));
     expect(received.filter((line) => line.endsWith("one"))).to.have.length(1);
+    agent.close();
+  });
+
+  it("goes on when the node starts an ended task again", async () => {
+    const agent = startAgent(true);
+    open.push(agent);
+    write("five\n");
+    hasEnded = true;
+    agent.tailer.finish(TASK);
+    const position = join(directory, "tasks", TASK, "syslog-sent");
+    await until(10_000, "the end", () => readFileSync(position, "utf8") === "end");
+    await pause(5); // A line's time has milliseconds, and a start takes longer.
+    hasEnded = false;
+    agent.tailer.track(TASK, false);
+    agent.forwarder.reconcile();
+    write("six\n");
+    await until(10_000, "the sixth line", () => received.some((line) => line.endsWith("six")));
+    expect(received.filter((line) => line.endsWith("five"))).to.have.length(1);
   });
 
   function write(text: string): void {
     appendFileSync(join(directory, "tasks", TASK, "stdout"), text);
   }
 
-  function startAgent(adopted: boolean): { close(): void } {
+  function startAgent(adopted: boolean) {
     const clock = systemClock();
     const disk = createFileDisk(directory);
     const tailer = new LogTailer({ disk, clock, log: silentLog });
@@ -85,6 +111,7 @@ describe("the log driver syslog", () => {
       host: "worker-1",
       log: silentLog,
       tasks: () => [{ ...task, spec: { ...task.spec, log } }],
+      hasEnded: () => hasEnded,
       readLogs: (request, reader) => {
         const ports = { disk, clock, wall: () => clock.wall(), tailer };
         const session = new LogSession(ports, request, reader);
@@ -94,6 +121,8 @@ describe("the log driver syslog", () => {
     });
     forwarder.reconcile();
     return {
+      tailer,
+      forwarder,
       close: () => {
         forwarder.close();
         tailer.close();

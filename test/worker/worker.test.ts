@@ -265,7 +265,10 @@ describe("a worker", () => {
     world.tell({ kind: "started", taskId: T1, pid: 7 });
     world.heard.length = 0;
     world.restart([{ taskId: T1, state: "running", pid: 7 }]);
-    expect(world.said()).to.deep.equal(["hello t1 running in-rotation,t2 preparing"]);
+    expect(world.said()).to.deep.equal(["hello t1 running in-rotation,t2 accepted"]);
+    expect(world.engine.calls, "nothing starts unconfirmed").to.deep.equal([]);
+    world.welcome();
+    world.assign(assignment("t1"), assignment("t2"));
     expect(world.engine.calls).to.deep.equal(["prepare t2"]);
   });
 

@@ -41,6 +41,7 @@ export function startLogMaintenance(
     host: deps.config.name,
     log: deps.log,
     tasks: () => worker.tasks().flatMap((task) => task.assignment() ?? []),
+    hasEnded: (id) => worker.task(id)?.isTerminal() === true,
     readLogs: (request, reader) => worker.readLogs(request, reader),
   });
   forwarder.reconcile();

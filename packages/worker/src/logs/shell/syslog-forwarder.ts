@@ -28,6 +28,8 @@ export interface SyslogForwarderOptions {
   readonly host: string;
   readonly log: Log;
   readonly tasks: () => readonly Assignment[];
+  /** The task has ended. Its node may start it again. */
+  readonly hasEnded: (taskId: TaskId) => boolean;
   readonly readLogs: (request: LogRequest, reader: LogReader) => { close(): void };
 }
 
@@ -38,10 +40,14 @@ interface Followed {
 
 /** A file beside the output. It holds the wall milliseconds of the last sent line, or "end". */
 const POSITION_FILE = "syslog-sent";
+/** With "end", this file holds the position from which a further run of the task is sent. */
+const NEXT_RUN_FILE = "syslog-next";
 
 export class SyslogForwarder {
   readonly #options: SyslogForwarderOptions;
   readonly #followed = new Map<TaskId, Followed>();
+  /** Followed tasks whose output has been sent to its end. */
+  readonly #finished = new Set<TaskId>();
   readonly #servers = new Map<string, SyslogSocket>();
   /** The time of the last sent line of each running task. Saved every SYSLOG_CHECKPOINT_MS. */
   readonly #sentAt = new Map<TaskId, number>();
@@ -54,13 +60,17 @@ export class SyslogForwarder {
   reconcile(): void {
     const tasks = this.#options.tasks();
     for (const task of tasks) {
-      if (task.spec.log?.name === "syslog" && !this.#followed.has(task.taskId)) this.#follow(task);
+      const { taskId, spec } = task;
+      if (spec.log?.name !== "syslog") continue;
+      const runsAgain = this.#finished.has(taskId) && !this.#options.hasEnded(taskId);
+      if (runsAgain || !this.#followed.has(taskId)) this.#follow(task);
     }
     const known = new Set(tasks.map(({ taskId }) => taskId));
     for (const [taskId, { session }] of this.#followed) {
       if (known.has(taskId)) continue;
       session.close();
       this.#followed.delete(taskId);
+      this.#finished.delete(taskId);
       this.#sentAt.delete(taskId);
     }
     this.#closeUnused();
@@ -75,7 +85,11 @@ export class SyslogForwarder {
 
   #follow(task: Assignment): void {
     const read = parseSyslogOptions(task.spec.log?.options ?? {});
-    const position = this.#readPosition(task.taskId);
+    let position = this.#readPosition(task.taskId);
+    this.#followed.get(task.taskId)?.session.close();
+    this.#finished.delete(task.taskId);
+    if (position === "end" && this.#options.hasEnded(task.taskId)) this.#finished.add(task.taskId);
+    else if (position === "end") position = this.#readPosition(task.taskId, NEXT_RUN_FILE);
     // Skip invalid options, which the manager refuses anyway, and output that was fully sent.
     if (!read.ok || position === "end") {
       this.#followed.set(task.taskId, { session: { close: () => undefined }, server: "" });
@@ -112,6 +126,8 @@ export class SyslogForwarder {
     let savedAt = 0;
     return (message) => {
       if (message.kind === "end") {
+        this.#savePosition(task.taskId, String(Date.now() + 1), NEXT_RUN_FILE);
+        this.#finished.add(task.taskId);
         this.#sentAt.delete(task.taskId);
         this.#savePosition(task.taskId, "end");
         return true;
@@ -129,17 +145,17 @@ export class SyslogForwarder {
     };
   }
 
-  #readPosition(taskId: TaskId): string {
+  #readPosition(taskId: TaskId, name = POSITION_FILE): string {
     try {
-      return readFileSync(join(this.#options.directory, taskId, POSITION_FILE), "utf8");
+      return readFileSync(join(this.#options.directory, taskId, name), "utf8");
     } catch {
       return "";
     }
   }
 
-  #savePosition(taskId: TaskId, text: string): void {
+  #savePosition(taskId: TaskId, text: string, name = POSITION_FILE): void {
     try {
-      writeFileSync(join(this.#options.directory, taskId, POSITION_FILE), text);
+      writeFileSync(join(this.#options.directory, taskId, name), text);
     } catch {
       // The task's directory may be gone. Otherwise the worst result is lines sent twice.
     }
