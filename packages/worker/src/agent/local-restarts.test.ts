@@ -39,7 +39,7 @@ class Node {
   readonly startedAt: number[] = [];
   readonly #queue: (AgentInput | { readonly kind: "wake" })[] = [];
   #history = createAgentHistory();
-  #host!: RestartHost;
+  host!: RestartHost;
   #link = 0;
   #version = 0;
 
@@ -63,7 +63,7 @@ class Node {
       restartsLocally,
     });
     const { kept } = this;
-    this.#host = new RestartHost({
+    this.host = new RestartHost({
       agent: this.agent,
       gate: { decide: (requests, done) => this.gate.decide(requests, done) },
       files: {
@@ -96,7 +96,7 @@ class Node {
 
   receive(message: MessageToWorker): void {
     this.feed({ kind: "received", link: this.#link, message });
-    if (message.kind === "file") this.#host.keep([message]);
+    if (message.kind === "file") this.host.keep([message]);
   }
 
   /** The session ends, and the next dial hangs until `connect`. */
@@ -144,7 +144,7 @@ class Node {
       const effects = this.agent.step(instant(this.now), next);
       checkAgentInvariants(this.agent, effects, this.#history);
       for (const effect of effects) this.#perform(effect);
-      this.#host.prune();
+      this.host.prune();
     }
     this.#queue.length = 0;
   }
@@ -152,11 +152,11 @@ class Node {
   #perform(effect: AgentEffect): void {
     const isSend = effect.kind === "send";
     this.effects.push(
-      isSend ? { ...effect, message: this.#host.addFileRequests(effect.message) } : effect,
+      isSend ? { ...effect, message: this.host.addFileRequests(effect.message) } : effect,
     );
     if (isSend && effect.message.kind === "heartbeat") this.receive({ kind: "heartbeat" });
     if (effect.kind === "dial") this.#link = effect.link;
-    if (effect.kind === "ask-gate") this.#host.ask(effect.requests);
+    if (effect.kind === "ask-gate") this.host.ask(effect.requests);
     if (effect.kind === "save" && effect.entry.kind === "task") {
       const record = decode(taskRecordSchema, encode(effect.entry.record));
       if (!record.ok) throw new Error("a record cannot be read back");
@@ -309,6 +309,14 @@ describe("a task that ends while its node has no leader", () => {
     expect(node.run(20_000).state()).to.equal("failed");
     node.gate = open;
     expect([node.run(15_000).state(), node.reasons()]).to.deep.equal(["running", []]);
+  });
+
+  it("is left to the next agent if the node stops it for a change of address", () => {
+    const node = alone(service());
+    node.host.suspend("the address is changing");
+    node.engine({ kind: "exited", taskId: T1, exitCode: 143, stopped: true });
+    expect(node.run(60_000).reasons()).to.deep.equal(["the address is changing"]);
+    expect(rebooted(node, []).state()).to.equal("running");
   });
 
   it("does not start on a response of the gate that comes after a leader", () => {

@@ -47,9 +47,15 @@ interface Deps {
 
 export class RestartHost {
   readonly #deps: Deps;
+  #suspension: string | undefined;
 
   constructor(deps: Deps) {
     this.#deps = deps;
+  }
+
+  /** Refuses every task from now on. */
+  suspend(reason: string): void {
+    this.#suspension = reason;
   }
 
   ask(asked: readonly GateRequest[]): void {
@@ -70,7 +76,10 @@ export class RestartHost {
         const { taskId } = assignment;
         const [missing] = listMissing(assignment);
         const reason =
-          reasons.get(taskId) ?? checkVolumes(assignment) ?? (missing && describeMissing(missing));
+          this.#suspension ??
+          reasons.get(taskId) ??
+          checkVolumes(assignment) ??
+          (missing && describeMissing(missing));
         if (reason === undefined) admitted.push(taskId);
         else reasons.set(taskId, reason);
       }

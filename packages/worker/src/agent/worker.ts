@@ -124,6 +124,8 @@ export interface Worker {
   leaderlessTasks(): readonly LeaderlessTask[] | undefined;
   /** Stops a task for good, because a peer knows that it is no longer wanted. */
   withdraw(taskId: TaskId, reason: string): void;
+  /** This agent starts no more tasks by itself. The next one does. */
+  suspendRestarts(reason: string): void;
   /** Calls `listener` after a task may have changed. */
   watchTasks(listener: (taskId: TaskId) => void): { cancel(): void };
   /** The output of this node's tasks, until it is complete or closed. */
@@ -269,6 +271,10 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
 
   leaderlessTasks(): readonly LeaderlessTask[] | undefined {
     return listLeaderlessTasks(this.#agent, this.#gate.withdrawn);
+  }
+
+  suspendRestarts(reason: string): void {
+    this.#restarts.suspend(reason);
   }
 
   withdraw(taskId: TaskId, reason: string): void {

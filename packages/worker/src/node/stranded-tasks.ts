@@ -10,6 +10,8 @@ export function stopAddressBoundTasks(
   { config, engine }: WorkerAdapters,
   worker: Worker,
 ): Promise<void> {
+  // A task that started again now would get the old address.
+  worker.suspendRestarts("the node's address is changing");
   const stranded = worker
     .tasks()
     .filter((task) => task.status().state === "running")
