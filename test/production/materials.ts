@@ -11,7 +11,7 @@ export const POSTGRES_BIN = `${HOME}/bin`;
 export const HAS_POSTGRES = fs.existsSync(`${POSTGRES_BIN}/postgres`);
 
 const PROGRAMS = "postgres initdb psql pg_dump pg_restore pg_isready".split(" ");
-const TOOLS = "cat chmod chown date httpd ln mv sh su sync".split(" ");
+const TOOLS = "cat chmod chown date grep httpd ls mv rm sh su sync tail xargs".split(" ");
 /** Like the published image, it creates the database at the first start. */
 const START = `#!/bin/sh -e
 chown postgres "$PGDATA"

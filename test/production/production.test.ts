@@ -157,19 +157,20 @@ describe("running an app in production", function () {
     expect(responses).to.deep.equal(["200 version 3, 1 orders"]);
   });
 
-  it("restores the database from its dump", async () => {
+  it("restores a dump after a schema change, and after the database was emptied", async () => {
     const sql = (statement: string) => laptop(`skein service run shop_web ./sql '${statement}'`);
-    const responses = await responsesDuring(async () => {
-      await laptop(readBlocks("Dump the database now")[0]);
-      await sql("DELETE FROM orders");
-      expect((await get(2)).body).to.equal("200 version 3, 0 orders");
-      await laptop(readBlocks("Restore the database")[0]);
-    });
-    expect((await get(2)).body).to.equal("200 version 3, 1 orders");
-    expect(["200 version 3, 0 orders", "200 version 3, 1 orders"]).to.include.members([
-      ...responses,
-    ]);
+    const [list, restore = ""] = readBlocks("Restore the database");
+    const listDumps = async () => (await laptop(list)).match(/\S+\.dump$/gm) ?? [];
+    await laptop(readBlocks("Dump the database now")[0]);
     expect(statSync(join(site.app, "dumps.tar.gz")).size).to.be.above(0);
+    await sql("DROP TABLE orders");
+    expect(await laptop("! skein service run shop_dump")).to.include("has no tables");
+    const dumps = await listDumps();
+    expect(dumps).to.have.length(1);
+    await sql("CREATE TABLE orders (id int PRIMARY KEY); CREATE TABLE l (o int REFERENCES orders)");
+    expect((await get(2)).body).to.equal("200 version 3, 0 orders");
+    await laptop(restore.replace("FILE", String(dumps[0])));
+    await poll("the rows", async () => (await get(2)).body === "200 version 3, 1 orders");
   });
 
   it(`survives each step of the drill once, with seed ${DRILL_SEED}`, async function () {
