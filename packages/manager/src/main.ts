@@ -6,6 +6,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { BugError } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
+import type { LinkAcceptor } from "@skein/common/io/network";
 import { type NodeConfig, nodeConfigSchema } from "@skein/common/model/node-config";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
 import type { ClusterTrust } from "@skein/common/model/trust";
@@ -65,6 +66,7 @@ import {
 } from "./replication/shell/member-log.ts";
 import { requestFromWorker, restartAsNewCluster } from "./replication/shell/worker-request.ts";
 import { CaServer } from "./trust/ca-server.ts";
+import { guardMachines } from "./trust/guard-machines.ts";
 import { MemberCheck } from "./trust/member-check.ts";
 import { listUnappliedTrusts } from "./trust/own-authority.ts";
 import { followOwnIdentity } from "./trust/own-identity.ts";
@@ -83,6 +85,7 @@ interface Adapters {
   readonly check: MemberCheck;
   /** Wraps `tls` to reach workers that cannot be dialled directly. */
   readonly network: RelayNetwork;
+  readonly acceptIdentity: LinkAcceptor;
   readonly signer: TableSigner;
   readonly relay: RelayServer;
   readonly clock: ReturnType<typeof systemClock>;
@@ -231,9 +234,13 @@ function createAdapters(directory: string): Adapters {
       Promise.resolve(caErrorResponse(503, "unreachable", "this manager is starting: try again")),
   });
   const random = systemRandom();
-  const direct = withOwnAddress(tls, { ...config, isManager: () => true });
+  const { network: direct, accept: acceptIdentity } = guardMachines({
+    ...{ stateDir: directory, config, clock, view: () => running?.view },
+    network: withOwnAddress(tls, { ...config, isManager: () => true }),
+    dial: (target, receiver) => network.dial(target, receiver),
+  });
   const relayServer = new RelayServer({ network: direct, clock, metrics });
-  const network = new RelayNetwork({
+  const network: RelayNetwork = new RelayNetwork({
     network: direct,
     demoted: tls.demoted,
     clock,
@@ -246,7 +253,8 @@ function createAdapters(directory: string): Adapters {
     isUnreachable: () => false,
   });
   const base = { config, identity: identity.value, log: logger, metrics, clock, random, check };
-  return { ...base, tls, network, relay: relayServer, signer: new TableSigner(identity.value) };
+  const signer = new TableSigner(identity.value);
+  return { ...base, tls, network, acceptIdentity, relay: relayServer, signer };
 }
 
 function readConfig(directory: string): NodeConfig {
@@ -292,6 +300,7 @@ function createManager(adapters: Adapters, { member, opened }: OpenedMemberLog):
     },
     extraPaths: {
       "/relay": adapters.relay.accept,
+      "/identity": adapters.acceptIdentity,
       "/api": (peer) => {
         if (peer.role !== "manager") return "only managers forward API requests";
         const { stream, receiver } = createLinkDuplex();

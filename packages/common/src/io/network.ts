@@ -109,6 +109,8 @@ export interface Network {
       readonly query?: string;
       readonly expect?: NodeId;
       readonly expectRole?: PeerIdentity["role"];
+      /** A shorter wait for the host to accept the connection. The handshake has its usual time. */
+      readonly connectTimeoutMs?: number;
     },
     receiver: LinkReceiver,
   ): { cancel(): void };

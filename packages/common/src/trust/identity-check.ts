@@ -18,6 +18,12 @@ export const IDENTITY_ANSWER_MS_MAX = 5000;
  */
 export const IDENTITY_REBOOT_MS_MAX = 1000;
 
+/**
+ * A running machine whose address changed must be back before the leader marks its node down, so
+ * its old address gets only this long to accept a connection. A kernel does that even under load.
+ */
+const OLD_ADDRESS_CONNECT_MS = 500;
+
 export interface IdentityCheckDeps {
   readonly network: Pick<Network, "dial">;
   readonly clock: Pick<Clock, "after">;
@@ -52,9 +58,10 @@ export function askHolder(
 ): void {
   const { nodeId: expect, machine } = question;
   const query = formatIdentityQuestion(question);
-  request(deps, { address, path: "/identity", query, expect }, (result) => {
-    const isElsewhere =
-      hostKey !== machine.hostKey && parseNodeHost(address) !== parseNodeHost(machine.address);
+  const isSameBoot = hostKey === machine.hostKey;
+  const limit = isSameBoot && { connectTimeoutMs: OLD_ADDRESS_CONNECT_MS };
+  request(deps, { address, path: "/identity", query, expect, ...limit }, (result) => {
+    const isElsewhere = !isSameBoot && parseNodeHost(address) !== parseNodeHost(machine.address);
     if (result.failure !== "refused" || !isElsewhere || dataAddress === undefined) {
       return done(result);
     }

@@ -23,6 +23,7 @@ export interface DialTarget {
   readonly query?: string;
   readonly expect?: NodeId;
   readonly expectRole?: PeerIdentity["role"];
+  readonly connectTimeoutMs?: number;
 }
 
 /**
@@ -71,7 +72,7 @@ export class LinkDial {
 
   constructor(options: LinkDialOptions) {
     this.#options = options;
-    this.#restartDeadline();
+    this.#restartDeadline(options.target.connectTimeoutMs);
     if (!options.cut) options.delay(() => this.#start());
   }
 
@@ -80,12 +81,12 @@ export class LinkDial {
   }
 
   /** A peer that has completed a step is slow at worst, so the next step gets the full time. */
-  #restartDeadline(): void {
+  #restartDeadline(timeoutMs = DIAL_TIMEOUT_MS): void {
     if (this.#done) return;
     const { clock, target } = this.#options;
-    const reason = `no response from ${target.address} within ${DIAL_TIMEOUT_MS} ms`;
+    const reason = `no response from ${target.address} within ${timeoutMs} ms`;
     this.#timer?.cancel();
-    this.#timer = clock.after(DIAL_TIMEOUT_MS, () => this.#fail("timeout", reason));
+    this.#timer = clock.after(timeoutMs, () => this.#fail("timeout", reason));
   }
 
   #start(): void {
