@@ -2,7 +2,7 @@
  * A data plane hands its listening TCP sockets to one of another version, so that no port closes.
  *
  *   1. The old process starts the new one, which inherits the sockets and says "loaded".
- *   2. The agent tells the new one its tasks and routes. The old one still serves.
+ *   2. The agent tells the new one its tasks, routes and certificates. The old one still serves.
  *   3. The new one says "retire". The old one stops listening and says "retired".
  *   4. The new one accepts what queued up meanwhile. The old one finishes its connections.
  *
@@ -11,7 +11,9 @@
  */
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { getCertificateSecretName } from "@skein/common/model/domain";
 import { parseListenSockets, parseSocketInode } from "../dataplane/listeners.ts";
+import type { MessageToDataPlaneHost } from "../dataplane/protocol.ts";
 import type { ListenAddress } from "../dataplane/shell/conn.ts";
 
 /** A new data plane that has not loaded by then is ended, and the old one serves on. */
@@ -51,6 +53,22 @@ export function startSuccessorDataPlane(
     events.retire();
     child.send("retired", () => undefined);
   });
+}
+
+/**
+ * Whether a new data plane that has these messages can serve every port. A restarted agent has its
+ * routes at once, but certificates come only from the leader.
+ */
+export function canTakeOver(messages: readonly MessageToDataPlaneHost[]): boolean {
+  const table = messages.findLast((message) => message.kind === "routes");
+  if (table === undefined) return false;
+  const held = new Set(messages.flatMap((one) => (one.kind === "certificate" ? one.name : [])));
+  return table.routes
+    .flatMap(
+      ({ ingress, domain }) =>
+        ingress?.certificates ?? domain?.hosts.map(getCertificateSecretName) ?? [],
+    )
+    .every((name) => held.has(name));
 }
 
 /** The descriptors of this process's listening TCP sockets, by "host:port". */
