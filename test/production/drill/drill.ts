@@ -58,7 +58,9 @@ export class Drill {
     const { posts } = this.#referee;
     const outage = this.#referee.allowFailures(ALL);
     for (const at of ALL) posts.use(at);
-    await poll("every server has the certificate", () => measureRecovery(posts.all, outage.from));
+    await poll("every server has the certificate", () =>
+      measureRecovery(posts.all, ALL, outage.from),
+    );
     await this.#referee.endStep([]);
   }
 
@@ -101,7 +103,7 @@ export class Drill {
       const lines = log.split("\n").filter((line) => line.startsWith("{") && line >= first);
       console.log(lines.slice(-LOG_LINES_MAX).join("\n"));
     }
-    const show = "skein status; timeout 10 skein service ps shop_web shop_db";
+    const show = "skein status; timeout 10 skein service ps shop_web shop_db || true";
     console.log(await this.#site.server(DATABASE_AT).sh(show).catch(String));
   }
 

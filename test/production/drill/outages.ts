@@ -3,8 +3,8 @@ import type { Post } from "./posts.ts";
 
 /** The app must work this long after its database does, or after a fault elsewhere. */
 export const RECOVERY_MS = 10_000;
-/** So many requests in a row reach every connection of every replica's pool. */
-const STREAK = 30;
+/** So many requests in a row to each server reach every connection of the replicas' pools. */
+const STREAK_PER_SERVER = 12;
 /** A request that took longer was stalled by the fault. */
 const STALL_MS = 3000;
 
@@ -26,12 +26,18 @@ export function listUnexcused(posts: readonly Post[], outages: readonly Outage[]
 
 /**
  * Returns the milliseconds from `since` to the last request that failed or was stalled. Undefined
- * until the latest requests have all succeeded. `posts` are in the order in which they were sent.
+ * until the latest requests have all succeeded. `all` are in the order in which they were sent.
  */
-export function measureRecovery(posts: readonly Post[], since: number): number | undefined {
+export function measureRecovery(
+  all: readonly Post[],
+  entries: readonly number[],
+  since: number,
+): number | undefined {
+  const posts = all.filter(({ entry }) => entries.includes(entry));
+  const streak = STREAK_PER_SERVER * entries.length;
   const ended = posts.slice(0, posts.findLastIndex(({ endedAt }) => endedAt !== undefined) + 1);
-  const latest = ended.filter(({ sentAt }) => sentAt >= since).slice(-STREAK);
-  if (latest.filter(({ replica }) => replica !== undefined).length < STREAK) return undefined;
+  const latest = ended.filter(({ sentAt }) => sentAt >= since).slice(-streak);
+  if (latest.filter(({ replica }) => replica !== undefined).length < streak) return undefined;
   const times = ended.map(({ sentAt, endedAt = Infinity, replica }) => {
     if (replica === undefined) return sentAt;
     return endedAt - sentAt > STALL_MS && sentAt < since + RECOVERY_MS ? endedAt : since;

@@ -5,6 +5,8 @@ import { POSTGRES_BIN } from "../materials.ts";
 import { DATABASE_AT, poll, type Site } from "../site.ts";
 import { APP_PROCESS_PATTERN } from "./release.ts";
 
+/** A node that has booted waits for a leader, and then asks its peers, before it starts a task. */
+const DATABASE_START_MS = 60_000;
 /** The oldest process is the one that forks the others. */
 const POSTMASTER = "$(pgrep --oldest --exact postgres)";
 const SOCKET = `-h /proc/${POSTMASTER}/root/tmp -U postgres -d shop`;
@@ -12,7 +14,8 @@ const SOCKET = `-h /proc/${POSTMASTER}/root/tmp -U postgres -d shop`;
 /** Returns when PostgreSQL was first seen to accept connections. */
 export async function waitForDatabase(site: Site): Promise<number> {
   const server = site.server(DATABASE_AT);
-  await poll("PostgreSQL runs", () => server.sh(`${POSTGRES_BIN}/pg_isready ${SOCKET}`));
+  const check = () => server.sh(`${POSTGRES_BIN}/pg_isready ${SOCKET}`);
+  await poll("PostgreSQL runs", check, DATABASE_START_MS);
   return performance.now();
 }
 

@@ -57,11 +57,9 @@ export class Referee {
   async expectRecovery(outage: outages.Outage, cause: string, since: number): Promise<void> {
     outage.until = since + RECOVERY_MS;
     const what = `the app works at server ${outage.entries.join(", ")} after ${cause}`;
-    const tookMs = await until(GIVE_UP_MS, what, () => {
-      const posts = this.posts.listSince(outage.from);
-      const sent = posts.filter(({ entry }) => outage.entries.includes(entry));
-      return outages.measureRecovery(sent, since);
-    });
+    const tookMs = await until(GIVE_UP_MS, what, () =>
+      outages.measureRecovery(this.posts.listSince(outage.from), outage.entries, since),
+    );
     this.slowestRecoveryMs = Math.max(this.slowestRecoveryMs, tookMs);
     if (tookMs <= RECOVERY_MS) return this.note(`  ${what}: ${tookMs} ms`);
     outage.until = since + tookMs + 1;
