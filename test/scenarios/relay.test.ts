@@ -2,6 +2,7 @@
  * Simulates nodes behind firewalls: two managers, one worker that can be dialled, and two workers
  * that cannot. Only the network and the clock are simulated; the rest is production code.
  */
+import { must } from "@skein/common/assert";
 import { clusterId, type NodeId, nodeId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
@@ -21,9 +22,15 @@ const MANAGERS = ["m1:2377", "m2:2377"];
 
 class World {
   readonly clock = new SimClock();
-  readonly random = new SimRandom(4);
-  readonly wires = new SimNetwork({ clock: this.clock, random: this.random });
-  readonly managers = MANAGERS.map((address) => this.#manager(address.replace(":2377", "")));
+  readonly random: SimRandom;
+  readonly wires: SimNetwork;
+  readonly managers;
+
+  constructor(seed = 4) {
+    this.random = new SimRandom(seed);
+    this.wires = new SimNetwork({ clock: this.clock, random: this.random });
+    this.managers = MANAGERS.map((address) => this.#manager(address.replace(":2377", "")));
+  }
 
   worker(name: string): Node {
     return new Node(this, name);
@@ -257,6 +264,88 @@ describe("a pair that cannot reach each other", () => {
     expect(received.end?.kind).to.equal("refused");
   });
 });
+
+/** A link from w1 to w2 that a manager relays, because the path between them is cut. */
+function relayedPair(seed?: number) {
+  const world = new World(seed);
+  const [near, far] = [world.worker("w1"), world.worker("w2")];
+  world.clock.runFor(3000);
+  world.wires.cut("w1", "w2");
+  const first = near.dial(far);
+  world.until("silence", () => first.end !== undefined);
+  const caller = near.dial(far);
+  world.until("a way", () => caller.link !== undefined);
+  return { world, near, far, caller, callee: must(far.served.at(-1), "the other end") };
+}
+
+describe("a relayed link whose direct path heals", () => {
+  it("moves to it, and then needs no manager", () => {
+    const { world, near, far, caller, callee } = relayedPair();
+    world.clock.runFor(300_000);
+    expect(near.reach.listRelayed()).to.deep.equal([{ nodeId: "w2", relay: caller.link?.relay }]);
+    world.wires.heal();
+    world.until("the move", () => callee.link?.relay === undefined, 10_500);
+    world.clock.runFor(100);
+    expect([caller.link?.relay, near.reach.listRelayed()]).to.deep.equal([undefined, []]);
+    for (const { network } of world.managers) network.kill();
+    world.clock.runFor(20_000);
+    far.served.splice(0, far.served.length, callee);
+    talk(world, caller, far);
+  });
+
+  it("moves to a node that was behind a firewall", () => {
+    const { world, shut, other } = settled();
+    const caller = shut.dial(other);
+    world.until("a link", () => caller.link !== undefined);
+    world.clock.runFor(300_000);
+    world.wires.shield("t2", false);
+    world.until("the move", () => caller.link?.relay === undefined, 63_000);
+    talk(world, caller, other);
+  });
+
+  it("delivers each message once and in order, whatever happens during the move", () => {
+    const outcomes = new Set<string>();
+    for (let seed = 1; seed <= 150; seed += 1) outcomes.add(moveUnderFaults(seed));
+    expect([...outcomes]).to.include.members(["none", "close", "relay ended", "relay survived"]);
+  });
+});
+
+/** Both ends send numbers and pause at random. One fault strikes around the time of the move. */
+function moveUnderFaults(seed: number): string {
+  const { world, caller, callee } = relayedPair(seed);
+  const { random, clock } = world;
+  const ends = [caller, callee];
+  const sent: string[][] = [[], []];
+  const fault = (["none", "close", "relay"] as const)[seed % 3];
+  const closer = random.below(2);
+  const faultAt = random.below(60);
+  world.wires.heal();
+  clock.runFor(995);
+  for (let step = 0; step < 100; step += 1) {
+    for (const [at, { link }] of ends.entries()) {
+      const text = `${sent[at]?.length}`;
+      if (link?.send(Buffer.from(text)) === true) sent[at]?.push(text);
+      if (random.below(8) === 0) link?.pause();
+      else if (random.below(3) === 0) link?.resume();
+    }
+    if (step === faultAt && fault === "close") ends[closer]?.link?.close("done");
+    if (step === faultAt && fault === "relay") for (const m of world.managers) m.network.kill();
+    clock.runFor(1);
+  }
+  for (const { link } of ends) link?.resume();
+  clock.runFor(15_000);
+  const isOpen = caller.end === undefined;
+  expect(callee.end === undefined, `seed ${seed}: both ends agree`).to.equal(isOpen);
+  for (const [at, { texts, link }] of ends.entries()) {
+    const isComplete = isOpen || (fault === "close" && at !== closer);
+    const expected = sent[1 - at]?.slice(0, isComplete ? undefined : texts.length);
+    expect(texts, `seed ${seed}`).to.deep.equal(expected);
+    if (isOpen) expect(link?.relay, `seed ${seed}`).to.equal(undefined);
+  }
+  if (fault === "relay") return isOpen ? "relay survived" : "relay ended";
+  expect(isOpen, `seed ${seed}`).to.equal(fault === "none");
+  return fault ?? "";
+}
 
 describe("traffic that a manager relays", () => {
   it("is bounded by the slower side: the sender's own queue fills", () => {

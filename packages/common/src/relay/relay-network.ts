@@ -8,6 +8,7 @@
  *       a firewall, and the target can be dialled.
  */
 import { hashText } from "../gossip/hash.ts";
+import type { NodeId } from "../ids.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type {
   Link,
@@ -29,6 +30,7 @@ import {
   toRelayedPath,
 } from "../wire/relay-messages.ts";
 import { type DemotedNodes, needsManager } from "./demoted-nodes.ts";
+import { type DirectPath, type MovableLink, movableReceiver } from "./movable-link.ts";
 import { parseNodeAddress } from "./node-address.ts";
 import { bindReceiver, OutgoingRelayCall, relayedReceiver } from "./outgoing-call.ts";
 import type { RelayServer } from "./relay-server.ts";
@@ -42,6 +44,18 @@ const RELAY_UNREACHABLE_TTL_MS = 60_000;
 const RELAY_UNREACHABLE_MAX = 1024;
 /** If a route to a node has not responded after this long, the next route is tried in parallel. */
 const RELAY_HEAD_START_MS = 300;
+/** The longest pause between a relayed link's attempts at the direct path. */
+const RELAY_DIRECT_RETRY_MS_MAX = 8000;
+/** The same for a node that is known to accept no connections. */
+const RELAY_SHUT_RETRY_MS_MAX = 60_000;
+/** The query parameter that names a relayed link, when it is made and when it is moved. */
+const MOVE = "move";
+
+/** A node that this one reaches through a manager. */
+export interface RelayedPeer {
+  readonly nodeId: NodeId;
+  readonly relay: NodeId;
+}
 
 export interface RelayNetworkDeps {
   readonly network: Network;
@@ -78,6 +92,9 @@ export class RelayNetwork implements Network {
   readonly #calls = new Map<string, OutgoingRelayCall>();
   /** Addresses that recently did not respond, with the time each entry expires. Oldest first. */
   readonly #silentUntil = new Map<string, number>();
+  /** The open links that began relayed: those that this process dialled, and by id the others. */
+  readonly #dialled = new Set<MovableLink>();
+  readonly #accepted = new Map<string, MovableLink>();
   /** This process's address, which a called node dials back. */
   #ownAddress = "";
 
@@ -96,8 +113,9 @@ export class RelayNetwork implements Network {
     for (const path of Object.keys(accept) as LinkPath[]) {
       const serve = accept[path];
       if (serve === undefined) continue;
-      const relayed =
-        this.#deps.demoted?.guard(serve, (query) => needsManager(path, query)) ?? serve;
+      const relayed = this.#withMoves(
+        this.#deps.demoted?.guard(serve, (query) => needsManager(path, query)) ?? serve,
+      );
       this.#accept[path] = relayed;
       wrapped[path] = withRelayedCallers(serve, relayed);
     }
@@ -140,8 +158,43 @@ export class RelayNetwork implements Network {
     return undefined;
   }
 
+  /** The peers of the links that this process dialled and that are still relayed. */
+  listRelayed(): readonly RelayedPeer[] {
+    const relays = new Map<NodeId, RelayedPeer>();
+    for (const { peer, relay } of this.#dialled) {
+      if (relay !== undefined) relays.set(peer.nodeId, { nodeId: peer.nodeId, relay });
+    }
+    return [...relays.values()];
+  }
+
   readonly #acceptDialBack: LinkAcceptor = (peer, query) =>
-    this.#calls.get(query.get("call") ?? "")?.acceptDialBack(peer) ?? "the call has ended";
+    this.#calls.get(query.get("call") ?? "")?.acceptDialBack(peer) ??
+    this.#accepted.get(`${peer.nodeId} ${query.get(MOVE)}`)?.acceptMove(peer) ??
+    "the call has ended";
+
+  #withMoves(serve: LinkAcceptor): LinkAcceptor {
+    return (peer, query) => {
+      const receiver = serve(peer, query);
+      if (typeof receiver === "string" || !query.has(MOVE)) return receiver;
+      const key = `${peer.nodeId} ${query.get(MOVE)}`;
+      const track = (link: MovableLink) => {
+        this.#accepted.set(key, link);
+        return () => this.#accepted.delete(key);
+      };
+      return movableReceiver(receiver, { track });
+    };
+  }
+
+  #directPath({ to, address, via }: Callee, call: string): DirectPath {
+    const { network, clock } = this.#deps;
+    const query = new URLSearchParams({ [MOVE]: call }).toString();
+    return {
+      clock,
+      retryMsMax: via === undefined ? RELAY_DIRECT_RETRY_MS_MAX : RELAY_SHUT_RETRY_MS_MAX,
+      dial: (receiver) => network.dial({ address, path: "/back", query, expect: to }, receiver),
+      moved: () => this.#silentUntil.delete(address),
+    };
+  }
 
   #routes(callee: Callee): readonly DialRoute[] {
     const { relayServer, managers } = this.#deps;
@@ -185,22 +238,29 @@ export class RelayNetwork implements Network {
     return {
       dial: (receiver) => {
         const request = this.#request(callee, this.#deps.isUnreachable() ? "" : this.#ownAddress);
+        let movable: MovableLink | undefined;
+        const track = (link: MovableLink) => {
+          movable = link;
+          this.#dialled.add(link);
+          return () => this.#dialled.delete(link);
+        };
+        const path = this.#directPath(callee, request.call);
         const call = new OutgoingRelayCall({
           network: this.#deps.network,
           manager,
           request,
-          receiver,
+          receiver: movableReceiver(receiver, { path, track }),
           ended: () => this.#calls.delete(request.call),
         });
         this.#calls.set(request.call, call);
-        return call;
+        return { cancel: () => (movable ? movable.close("cancelled") : call.cancel()) };
       },
     };
   }
 
   #request({ target, to, path, address, via }: Callee, back: string): RelayCallRequest {
     const call = this.#deps.random.id();
-    const query = target.query ?? "";
+    const query = [target.query ?? "", `${MOVE}=${call}`].filter((part) => part !== "").join("&");
     return { call, path, query, back, to, address, shut: via === undefined ? "" : "yes" };
   }
 
