@@ -128,6 +128,26 @@ describe("workers that cannot be dialled", function firewalls() {
     await until(DEADLINE_MS, "an answer for each task", async () => (await missing()).length === 0);
   });
 
+  it("are told apart from a path that drops large packets", async () => {
+    const [program = "", ...args] = [...hosts.inside(3), "nft"];
+    const rules = `add table ip hole
+      add chain ip hole incoming { type filter hook input priority 0; }
+      add rule ip hole incoming ip saddr ${hosts.address(2)} meta length > 1400 drop`;
+    await exec(program, [...args, rules]);
+    try {
+      const text = await until(DEADLINE_MS, "doctor finds it", async () => {
+        const found = (await machine(1).skein("doctor")).text;
+        return found.includes("MTU") && found;
+      });
+      expect(text.match(/node.*MTU black hole.*/g)).to.deep.equal([
+        "node host-2: MTU black hole: packets of 1400 bytes reach host-3, but larger ones vanish",
+      ]);
+      expect(text).to.include("ip link set dev eth0 mtu 1400");
+    } finally {
+      await exec(program, [...args, "delete table ip hole"]);
+    }
+  });
+
   it("are reached through the other manager when the one that relays is gone", async () => {
     const onFourth = (await tasksByNode()).get("host-4");
     const relay = (await message(4)).replace("relayed by ", "");

@@ -6,10 +6,17 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { listTaskPids } from "@skein/cli/local/processes";
 import { clusterId, nodeId } from "@skein/common/ids";
+import { silentLog } from "@skein/common/io/log";
+import { noMetrics } from "@skein/common/io/metrics";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { killProcess } from "@skein/common/system/process/kill";
+import { systemClock } from "@skein/common/system/system-clock";
 import { startDataPlane } from "@skein/worker/planes/data-plane-runner";
+import { findDataPlanePid } from "@skein/worker/planes/find-data-plane";
+import { StallReporter } from "@skein/worker/watchdog/stall-reports";
 import { expect } from "chai";
 import { REPOSITORY } from "../support/local-cluster.ts";
+import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 
 /** Reports ready and then exits, like a data plane that crashes on its routing table. */
@@ -26,7 +33,9 @@ createServer((socket) => {
   const body = serialize({ kind: "ready" });
   const length = Buffer.alloc(4);
   length.writeUInt32BE(body.length);
-  socket.end(Buffer.concat([length, body]), () => process.exit(1));
+  // The agent closes its end when it has read everything.
+  socket.on("error", () => {}).on("close", () => process.exit(1)).resume();
+  socket.once("data", () => socket.end(Buffer.concat([length, body])));
 }).listen(path);
 `;
 
@@ -49,6 +58,10 @@ const CONFIG: NodeConfig = {
   local: false,
 };
 
+function createStalls(): StallReporter {
+  return new StallReporter({ clock: systemClock(), log: silentLog, metrics: noMetrics });
+}
+
 describe("a data plane that cannot start", () => {
   it("gives its reason to an agent that was busy until the process had ended", async () => {
     const directory = mkdtempSync(join(tmpdir(), "skein-data-plane-"));
@@ -57,6 +70,7 @@ describe("a data plane that cannot start", () => {
       entry: pathToFileURL(join(REPOSITORY, "packages/worker/dist/skein-worker.mjs")).href,
       config: { ...CONFIG, nodeId: id },
       identityDirectory: join(directory, "identity"),
+      stalls: createStalls(),
       onCrash: () => undefined,
       onRestart: () => undefined,
     });
@@ -87,6 +101,7 @@ describe("a data plane that exits after every start", () => {
       entry: pathToFileURL(join(directory, "worker.mjs")).href,
       config: CONFIG,
       identityDirectory: join(directory, "identity"),
+      stalls: createStalls(),
       onCrash: () => undefined,
       onRestart: (reason) => events.push(reason),
     });
@@ -104,4 +119,126 @@ describe("a data plane that exits after every start", () => {
       rmSync(directory, { recursive: true, force: true });
     }
   });
+});
+
+/** Answers pings. At the message "scrape" it stalls, in the way that its node's name says. */
+const STALLING = `
+import { readlinkSync, readFileSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { dirname, join } from "node:path";
+import { deserialize, serialize } from "node:v8";
+import { parentPort, workerData } from "node:worker_threads";
+const { config, identityDirectory } = workerData ?? JSON.parse(process.argv[2]);
+const threadId = Number(readlinkSync("/proc/thread-self").split("/").at(-1));
+const sleep = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+function serve(send) {
+  send({ kind: "pong", threadId, relayed: [] });
+  send({ kind: "ready" });
+  return (message) => {
+    if (message.kind === "ping") send({ kind: "pong", threadId, relayed: [] });
+    if (message.kind === "close") process.exit();
+    if (message.kind === "slow") send({ kind: "unreachable", nodes: [String(threadId)] });
+    if (message.kind !== "scrape") return;
+    send({ kind: "metrics", id: message.id, text: "stalling" });
+    if (config.name === "stopped") process.kill(process.pid, "SIGSTOP");
+    if (config.name === "blocked") sleep(Infinity);
+    if (config.name === "looping") for (;;);
+    for (const end = Date.now() + 8000; config.name === "busy" && Date.now() < end; sleep(20)) {
+      readFileSync("/proc/self/stat");
+    }
+  };
+}
+if (parentPort) parentPort.on("message", serve((message) => parentPort.postMessage(message)));
+else {
+  const path = join(dirname(identityDirectory), "data-plane.sock");
+  rmSync(path, { force: true });
+  createServer((socket) => {
+    const handle = serve((message) => {
+      const [length, body] = [Buffer.alloc(4), serialize(message)];
+      length.writeUInt32BE(body.length);
+      socket.write(Buffer.concat([length, body]));
+    });
+    socket.on("error", () => {}).on("readable", () => {
+      for (let head; (head = socket.read(4)); ) {
+        handle(deserialize(socket.read(head.readUInt32BE())));
+      }
+    });
+  }).listen(path);
+}
+`;
+
+/** Stalls a data plane. Returns the faults, and how many data planes got the agent's state. */
+async function stall(name: string, form: "thread" | "process" | "adopted") {
+  const directory = mkdtempSync(join(tmpdir(), "skein-data-plane-"));
+  for (const program of ["process", "thread"]) {
+    writeFileSync(join(directory, `dataplane-${program}.mjs`), STALLING);
+  }
+  const stalls = createStalls();
+  const replayedTo = new Set<string>();
+  const start = async () => {
+    const runner = startDataPlane({
+      entry: pathToFileURL(join(directory, "worker.mjs")).href,
+      config: { ...CONFIG, name, plane: form === "thread" ? "loopback" : "kernel" },
+      identityDirectory: join(directory, "identity"),
+      stalls,
+      onCrash: (reason) => expect.fail(reason),
+      onRestart: () => undefined,
+    });
+    runner.onMessage(
+      (message) => message.kind === "unreachable" && replayedTo.add(`${message.nodes}`),
+    );
+    runner.post({ kind: "slow", linkMs: 0 });
+    expect(await runner.ready).to.equal(undefined);
+    return runner;
+  };
+  let dataPlane = await start();
+  try {
+    await until(60_000, "the first state", () => replayedTo.size === 1);
+    await new Promise((resolve) => {
+      dataPlane.onMessage(({ kind }) => kind === "metrics" && resolve(undefined));
+      dataPlane.post({ kind: "scrape", id: 0 });
+    });
+    if (form === "adopted") {
+      await dataPlane.close(true);
+      dataPlane = await start();
+    }
+    await until(110_000, "an answer", () => dataPlane.check());
+    // A new data plane may answer a ping before it has read the state.
+    await dataPlane.check();
+    return [...stalls.faults().map(({ problem }) => problem.replace(/,.*/, "")), replayedTo.size];
+  } finally {
+    await dataPlane.close(false);
+    const argument = {
+      config: CONFIG,
+      identityDirectory: join(directory, "identity"),
+      version: "",
+    };
+    const left = findDataPlanePid(argument);
+    if (left !== undefined) killProcess(left, "SIGKILL");
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+describe("a data plane that does not answer", () => {
+  it("is replaced if it is stopped or blocked, and left alone if it is busy", async () => {
+    const results = await Promise.allSettled([
+      stall("stopped", "process"),
+      stall("stopped", "adopted"),
+      stall("blocked", "process"),
+      stall("blocked", "thread"),
+      stall("busy", "process"),
+      stall("busy", "thread"),
+    ]);
+    const stopped = ["its data plane was stopped by a signal and was replaced", 2];
+    const blocked = ["its data plane was blocked and was replaced", 2];
+    const outcomes = results.map((one) => (one.status === "fulfilled" ? one.value : one.reason));
+    expect(outcomes).to.deep.equal([stopped, stopped, blocked, blocked, [1], [1]]);
+  });
+
+  for (const form of selectRows({ full: [], long: ["process", "thread"] })) {
+    it(`is replaced if it loops, as a ${form}`, async () => {
+      const looping = ["its data plane was in an endless loop and was replaced", 2];
+      expect(await stall("looping", form)).to.deep.equal(looping);
+    });
+  }
 });

@@ -3,7 +3,7 @@ import * as v from "valibot";
 import { type Decoded, shortText } from "../schema.ts";
 
 /** More than there are checks. It bounds what one node adds to the store. */
-const MACHINE_FAULTS_MAX = 16;
+export const MACHINE_FAULTS_MAX = 16;
 
 export const machineFaultSchema = v.object({
   /** A `MachineCheck`, or one that a later release added. */
@@ -30,13 +30,20 @@ export type MachineCheck =
   | "security-module"
   | "firewall"
   | "clock"
-  | "ports";
+  | "ports"
+  | "mtu"
+  | "relay"
+  /** A check timed out or could not run. */
+  | "unchecked";
 
 /** The `check` of a fault that says that the node has exceeded a limit. `skein status` lists it. */
 export const LIMIT_CHECK = "limit";
 
 /** The `check` of a fault that says that a container's or a network's record is unreadable. */
 export const RECORDS_CHECK = "records";
+
+/** The `check` of a fault that says that a helper process has stalled. `skein status` lists it. */
+export const STALL_CHECK = "stall";
 
 /** The checks that a machine must pass to run any container. */
 export const IMAGE_CHECKS: readonly MachineCheck[] = ["namespaces", "crun", "overlay"];

@@ -16,6 +16,7 @@ export const PROBLEM_SEVERITIES = {
   "manager-without-vote": "warning",
   "link-unstable": "warning",
   "record-unreadable": "warning",
+  "process-stalled": "warning",
   "limit-reached": "warning",
   "update-failed": "critical",
   "crash-loop": "critical",

@@ -260,6 +260,14 @@ export function explainSecurityModule(host: HostFacts): MachineFault | undefined
 }
 
 /** For a machine whose kernel reports that its clock is not synchronized. */
+/** Takes the note about a check that has shown nothing. */
+export type OnUnchecked = (note: MachineFault) => void;
+
+export function explainUnchecked(what: string, reason: string): MachineFault {
+  const remedy = "Run the check again, as the user that runs the node: skein doctor --machine";
+  return createFault("unchecked", `${what} was not checked: ${reason}`, remedy);
+}
+
 export function explainClock(host: HostFacts): MachineFault {
   const problem = "the clock is not synchronized; certificates and schedules depend on it";
   return createFault("clock", problem, `Run: ${asRoot(host, "timedatectl set-ntp true")}`);

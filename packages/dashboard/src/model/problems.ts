@@ -24,6 +24,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "manager-without-vote": "* cannot vote",
   "link-unstable": "* keeps disconnecting",
   "record-unreadable": "* has an unreadable record",
+  "process-stalled": "* has a stalled process",
   "limit-reached": "* has reached a limit",
   "update-failed": "The update of * failed",
   "crash-loop": "* is in a crash loop",

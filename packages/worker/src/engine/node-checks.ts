@@ -6,7 +6,9 @@
 import { statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { isDeepStrictEqual } from "node:util";
+import { errorMessage } from "@skein/common/error-message";
 import type { MachineFault } from "@skein/common/model/machine-fault";
+import { explainUnchecked } from "@skein/common/preflight/findings";
 import { runContainerProbes, runQuickProbes } from "@skein/common/system/preflight/check-machine";
 import { readHostSysctls } from "@skein/common/system/preflight/read-host";
 import { findHostTool } from "./tool.ts";
@@ -20,6 +22,7 @@ export class NodeChecks {
   readonly #stateDir: string;
   #quick: readonly MachineFault[] | undefined;
   #ofContainers: readonly MachineFault[] = [];
+  #unchecked: readonly MachineFault[] = [];
   /** The latest run of the probes for containers. Undefined until something needs them. */
   #run: Promise<void> | undefined;
   #isRunning = false;
@@ -35,6 +38,11 @@ export class NodeChecks {
   /** The faults that are known now. The first call runs the quick probes. */
   faults(): readonly MachineFault[] {
     return [...(this.#quick ?? this.#probeQuick()), ...this.#ofContainers];
+  }
+
+  /** Notes about the probes of the latest run that have shown nothing. */
+  unchecked(): readonly MachineFault[] {
+    return this.#unchecked;
   }
 
   /** The faults after every probe has run. Usually they have, and this costs a few system calls. */
@@ -86,7 +94,13 @@ export class NodeChecks {
   async #probeContainers(): Promise<void> {
     this.#isRunning = true;
     // A probe that cannot run has shown nothing. The task then reports its own error.
-    const found = await runContainerProbes(this.#stateDir, this.#quick ?? []).catch(() => []);
+    const notes: MachineFault[] = [];
+    const run = runContainerProbes(this.#stateDir, this.#quick ?? [], (note) => notes.push(note));
+    const found = await run.catch((error: unknown) => {
+      notes.push(explainUnchecked("the support for containers", errorMessage(error)));
+      return [];
+    });
+    this.#unchecked = notes;
     this.#isRunning = false;
     this.#report(() => {
       this.#ofContainers = found;

@@ -17,9 +17,11 @@ import { assert, must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
+import { noMetrics } from "@skein/common/io/metrics";
 import type { SignalName } from "@skein/common/model/signals";
 import { fail, type Result } from "@skein/common/result";
 import { readBootId } from "@skein/common/system/process/boot-id";
+import { StallReporter } from "../watchdog/stall-reports.ts";
 import { restrictAdoptedMounts } from "./adopted-mounts.ts";
 import { isContainerTask } from "./container.ts";
 import { CONTAINER_NOT_RUNNING } from "./container-command.ts";
@@ -70,6 +72,8 @@ export interface ProcessEngineOptions extends Omit<PrepareTaskDeps, "files"> {
   readonly log: Log;
   /** The program of `spawner-main.ts`. */
   readonly spawner: URL;
+  /** Without it, a stalled spawner is only logged. */
+  readonly stalls?: StallReporter;
   /** How many tasks may be prepared, and started, at a time. It follows the node's CPU quota. */
   readonly startsMax: () => number;
 }
@@ -101,11 +105,15 @@ export class ProcessEngine implements TaskEngine {
     this.#trees = new ProcessTrees(this.#bootId, options.clock);
     this.#preparations = new TaskPrepareQueue(options.clock, options.startsMax);
     this.#startsMax = options.startsMax;
-    this.#spawner = new SpawnerClient(options.spawner, {
-      settled: (taskId) => this.#settled(taskId),
-      ended: (taskId) => this.#ended(taskId),
-      lost: () => this.#spawnerLost(),
-    });
+    this.#spawner = new SpawnerClient(
+      options.spawner,
+      {
+        settled: (taskId) => this.#settled(taskId),
+        ended: (taskId) => this.#ended(taskId),
+        lost: () => this.#spawnerLost(),
+      },
+      options.stalls ?? new StallReporter({ ...options, metrics: noMetrics }),
+    );
   }
 
   onEvent(listener: (event: EngineEvent) => void): void {

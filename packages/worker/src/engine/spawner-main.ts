@@ -35,6 +35,8 @@ const waiting = new Map<TaskId, { readonly child: ChildProcess; readonly isCpuLi
 
 process.on("message", (message: MessageToSpawner) => {
   switch (message.kind) {
+    case "ping":
+      return send({ kind: "pong" });
     case "spawn":
       return spawn(message.request);
     case "release":

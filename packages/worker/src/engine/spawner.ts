@@ -1,10 +1,13 @@
 /**
  * The agent's client for its spawner (spawner-main.ts). The spawner is forked on first use, and
- * again after it has died.
+ * again after it has died or stalled.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import type { TaskId } from "@skein/common/ids";
 import { fail, ok, type Result } from "@skein/common/result";
+import { ProcessWatchdog } from "../watchdog/shell/process-watchdog.ts";
+import { sampleThread } from "../watchdog/shell/thread-sample.ts";
+import type { StallReporter } from "../watchdog/stall-reports.ts";
 import type { HealthCheckResult, HealthCheckSpec } from "./engine.ts";
 import type { NsenterCommand } from "./launch.ts";
 import { describeSystemError } from "./resolve.ts";
@@ -27,6 +30,7 @@ export interface SpawnRequest {
 
 /** Agent and spawner come from the same build, so their IPC messages are not validated. */
 export type MessageToSpawner =
+  | { readonly kind: "ping" }
   | { readonly kind: "spawn"; readonly request: SpawnRequest }
   /** Lets the command begin, or ends the wrapper without it. */
   | { readonly kind: "release"; readonly taskId: TaskId; readonly go: boolean }
@@ -38,6 +42,7 @@ export type MessageToSpawner =
     };
 
 export type MessageFromSpawner =
+  | { readonly kind: "pong" }
   | {
       readonly kind: "spawned";
       readonly taskId: TaskId;
@@ -69,10 +74,13 @@ export class SpawnerClient {
   readonly #listener: SpawnerCallbacks;
   readonly #starts = new Map<TaskId, (result: Result<SpawnedProcess, string>) => void>();
   readonly #checks = new Map<number, (result: Result<HealthCheckResult, string>) => void>();
+  readonly #stalls: StallReporter;
+  #watchdog: ProcessWatchdog | undefined;
   #lastCheck = 0;
   #process: ChildProcess | undefined;
 
-  constructor(program: URL, listener: SpawnerCallbacks) {
+  constructor(program: URL, listener: SpawnerCallbacks, stalls: StallReporter) {
+    this.#stalls = stalls;
     this.#program = program;
     this.#listener = listener;
   }
@@ -109,6 +117,7 @@ export class SpawnerClient {
 
   /** Running tasks continue. Wrappers that were not released exit. */
   close(): void {
+    this.#watchdog?.close();
     const process = this.#process;
     this.#process = undefined;
     if (process?.connected === true) process.disconnect();
@@ -137,13 +146,25 @@ export class SpawnerClient {
     child.on("message", (message: MessageFromSpawner) => this.#onMessage(message));
     child.on("error", (error) => this.#lost(child, describeSystemError(error)));
     child.on("exit", () => this.#lost(child, LOST));
+    this.#watchdog ??= new ProcessWatchdog(
+      {
+        name: "spawner",
+        ping: () => (this.#process ? this.#send({ kind: "ping" }) : this.#watchdog?.heard()),
+        sample: () => sampleThread(this.#process?.pid),
+        kill: () => this.#process?.kill("SIGKILL"),
+      },
+      this.#stalls,
+    );
     child.unref();
     child.channel?.unref();
     return child;
   }
 
   #onMessage(message: MessageFromSpawner): void {
+    this.#watchdog?.heard();
     switch (message.kind) {
+      case "pong":
+        return;
       case "spawned":
         return this.#started(message.taskId, ok(message));
       case "refused":

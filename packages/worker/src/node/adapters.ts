@@ -42,6 +42,7 @@ import { type DataPlaneRunner, startDataPlane } from "../planes/data-plane-runne
 import { openNetworkPlane } from "../planes/open-plane.ts";
 import type { NetworkPlane } from "../planes/plane.ts";
 import { VolumeStore } from "../volumes/store.ts";
+import { StallReporter } from "../watchdog/stall-reports.ts";
 import { readNetworkOptions } from "./command-line.ts";
 import { createTaskStartLimit } from "./start-limit.ts";
 import { resolveAccessibleDirectory, resolveAccessibleProgram } from "./task-access.ts";
@@ -77,6 +78,7 @@ export interface WorkerAdapters {
   readonly images: NodeImageService;
   readonly builder: ImageBuilder;
   readonly dataPlane: DataPlaneRunner;
+  readonly stalls: StallReporter;
   /** Defined only if tasks get their own network namespaces. */
   readonly plane: NetworkPlane | undefined;
 }
@@ -118,8 +120,9 @@ export function createWorkerAdapters(options: AdapterOptions): WorkerAdapters {
     ...secrets.listAllRoots(),
   ];
   const resolveMounts = createDockerPathResolver({ ...config, stateDir: directory, entry });
-  const shared = { cgroups, namespaces, volumes, hidden, resolveMounts, spawner };
   const common = { clock, log: journal, metrics };
+  const stalls = new StallReporter(common);
+  const shared = { cgroups, namespaces, volumes, hidden, resolveMounts, spawner, stalls };
   const self = { identity: identity.value, host: config.address, config };
   const network = createTlsNetwork({ ...self, ...common });
   const own = followOwnAddresses(directory, config);
@@ -131,8 +134,7 @@ export function createWorkerAdapters(options: AdapterOptions): WorkerAdapters {
   const images = openNodeImageService({ ...imageDirectories, cluster, ...common });
   const tasksDirectory = join(directory, TASKS_DIRECTORY);
   return {
-    ...{ config, own },
-    identity: identity.value,
+    ...{ config, own, identity: identity.value },
     ...common,
     recording: openRecording(directory, "worker", journal),
     ...{ network, bundles, images },
@@ -150,7 +152,7 @@ export function createWorkerAdapters(options: AdapterOptions): WorkerAdapters {
     watchdog: new GuardProcessWatchdog(tasksDirectory, new URL("./guard.mjs", entry), journal),
     startsMax: startLimit(),
     startLimit,
-    ...openPlanes(options, { config, log: journal, metrics }),
+    ...openPlanes(options, { config, log: journal, metrics, stalls }),
   };
 }
 
@@ -165,12 +167,13 @@ function applyApiPortFlag(directory: string): void {
   if (apiPort.value !== undefined) saveApiPort(directory, apiPort.value);
 }
 
-type PlaneParts = Pick<WorkerAdapters, "config" | "log" | "metrics">;
+type PlaneParts = Pick<WorkerAdapters, "config" | "log" | "metrics" | "stalls">;
 
 function openPlanes({ directory, entry, stop }: AdapterOptions, parts: PlaneParts) {
   const dataPlane = startDataPlane({
     entry,
     config: parts.config,
+    stalls: parts.stalls,
     identityDirectory: join(directory, "identity"),
     onCrash: (reason) => stop(`Cannot continue: the data plane exited: ${reason}`),
     onRestart: (reason) => parts.log.write("error", "data plane exited, restarting it", { reason }),

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import type { LinkAcceptor } from "@skein/common/io/network";
+import { MACHINE_FAULTS_MAX } from "@skein/common/model/machine-fault";
 import { toMappedAddress } from "@skein/common/model/port-map";
 import { toDialAddress, withOwnAddress } from "@skein/common/relay/own-address";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
@@ -26,7 +27,7 @@ import { readWorkerOptions } from "./command-line.ts";
 import { describeNode } from "./describe-node.ts";
 import { NodeRoleReconciler } from "./follow-role.ts";
 import { HostWatcher } from "./host-watcher.ts";
-import { sendToLauncher } from "./launcher-channel.ts";
+import { announcePorts } from "./launcher-channel.ts";
 import { LimitFaults } from "./limit-faults.ts";
 import { WorkerApiListener } from "./node-api.ts";
 import { createOverlayAttachments, openStandaloneRuntime } from "./open-standalone.ts";
@@ -62,7 +63,10 @@ export async function assembleNode(
   const isReachable = async () =>
     !worker.info().connected || new Promise<boolean>((done) => reach.check(done));
   const recordFaults = () => host.node()?.standalone.faults() ?? [];
-  const diagnosis = new NodeDiagnosis({ ...adapters, recordFaults }, isReachable);
+  const diagnosis = new NodeDiagnosis(
+    { ...adapters, recordFaults, reach, gossip: () => worker.gossip() },
+    isReachable,
+  );
   const overlays = createOverlayAttachments(adapters, stateDir, (message) =>
     worker.postToDataPlane(message),
   );
@@ -106,8 +110,11 @@ export async function assembleNode(
 }
 
 /** A server probes in the background at once. A local cluster waits for its first image. */
-function watchChecks(host: WorkerProcess, { config, namespaces }: WorkerAdapters): () => void {
-  const close = namespaces.checks.watch(() => host.node()?.worker.identityChanged(false));
+function watchChecks(host: WorkerProcess, adapters: WorkerAdapters): () => void {
+  const { config, namespaces, stalls } = adapters;
+  const changed = (): void => host.node()?.worker.identityChanged(false);
+  stalls.onChange(changed);
+  const close = namespaces.checks.watch(changed);
   if (!config.local) void namespaces.checks.checkContainers();
   return close;
 }
@@ -209,7 +216,7 @@ function buildWorker(
   const capabilities = () => ({
     limits: cgroups.kinds(),
     namespaces: namespaces.kinds(),
-    faults: [...diagnosis.faults(), ...limits.list()],
+    faults: [...diagnosis.faults(), ...limits.list()].slice(0, MACHINE_FAULTS_MAX),
   });
   const fatal = (reason: string): never => host.stop(`Cannot continue: ${reason}`);
   return createWorker({
@@ -248,7 +255,7 @@ function buildWorker(
     limitReported: (report) => {
       if (limits.record(report)) host.node()?.worker.identityChanged(false);
     },
-    published: (ports) => sendToLauncher({ kind: "published", ports: [...ports] }),
+    published: announcePorts(adapters),
   });
 }
 

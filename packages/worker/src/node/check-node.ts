@@ -3,11 +3,16 @@ import type { MachineCheckReport } from "@skein/common/api/machine-info";
 import type { MachineFault } from "@skein/common/model/machine-fault";
 import { checkSurroundings } from "@skein/common/system/preflight/check-machine";
 import { probeCgroups } from "@skein/common/system/preflight/probes";
+import type { WorkerRelay } from "../discovery/worker-relay.ts";
+import { describeSilentHelper } from "../watchdog/stall-reports.ts";
 import type { WorkerAdapters } from "./adapters.ts";
+import { checkPaths, describeRelayed, type PathCheckDeps } from "./check-paths.ts";
 
-type Deps = Pick<WorkerAdapters, "config" | "cgroups" | "namespaces"> & {
-  readonly recordFaults: () => readonly MachineFault[];
-};
+type Deps = Pick<WorkerAdapters, "cgroups" | "namespaces" | "dataPlane" | "stalls"> &
+  PathCheckDeps & {
+    readonly reach: WorkerRelay;
+    readonly recordFaults: () => readonly MachineFault[];
+  };
 
 export class NodeDiagnosis {
   readonly #deps: Deps;
@@ -30,6 +35,7 @@ export class NodeDiagnosis {
       ...this.#deps.namespaces.checks.faults(),
       ...this.#cgroups,
       ...this.#deps.recordFaults(),
+      ...this.#deps.stalls.faults(),
     ];
   }
 
@@ -42,13 +48,33 @@ export class NodeDiagnosis {
   }
 
   async #check(): Promise<MachineCheckReport> {
-    const { config, namespaces } = this.#deps;
-    const [isReachable] = await Promise.all([this.#isReachable(), namespaces.checks.recheck()]);
+    const { config, namespaces, dataPlane, reach } = this.#deps;
+    const answer = dataPlane.check();
+    const [pong, isReachable, paths] = await Promise.all([
+      answer,
+      // A manager's dial to a silent data plane would fail, and turn on the relay.
+      answer.then((given) => given === undefined || this.#isReachable()),
+      checkPaths(this.#deps),
+      namespaces.checks.recheck(),
+    ]);
+    // A black hole also fails the manager's dial, without any firewall.
+    const isFirewalled = !isReachable && paths.faults.length === 0;
     const { address, controlPort, dataPort, plane } = config;
     const { faults, notes } = await checkSurroundings({
       isKernelPlane: plane === "kernel",
-      unreachable: isReachable ? undefined : { address, ports: [controlPort, dataPort] },
+      unreachable: isFirewalled ? { address, ports: [controlPort, dataPort] } : undefined,
     });
-    return { faults: [...this.faults(), ...faults], notes };
+    const silent = describeSilentHelper("data plane");
+    const known = this.faults().filter(({ problem }) => problem !== silent.problem);
+    const relayed = [...reach.network.listRelayed(), ...(pong?.relayed ?? [])];
+    return {
+      faults: [...(pong === undefined ? [silent] : []), ...known, ...faults, ...paths.faults],
+      notes: [
+        ...notes,
+        ...namespaces.checks.unchecked(),
+        ...paths.notes,
+        ...describeRelayed(this.#deps, relayed),
+      ],
+    };
   }
 }

@@ -79,6 +79,24 @@ function takePort({ dataPlane, log }: WorkerAdapters, port: number, handle: unkn
   else log.write("warn", "port handover arrived without a socket", { port });
 }
 
+/**
+ * Returns the function that tells the launcher this node's ports. The sockets that it hands over
+ * end with the data plane, so they are requested again for a new one.
+ */
+export function announcePorts({ dataPlane }: WorkerAdapters): (ports: Iterable<number>) => void {
+  let known: number[] = [];
+  let hasStarted = false;
+  dataPlane.onMessage(({ kind }) => {
+    if (kind !== "ready") return;
+    if (hasStarted) for (const ports of [[], known]) sendToLauncher({ kind: "published", ports });
+    hasStarted = true;
+  });
+  return (ports) => {
+    known = [...ports];
+    sendToLauncher({ kind: "published", ports: known });
+  };
+}
+
 export function sendToLauncher(message: MessageToLauncher): void {
   if (process.connected) process.send?.(message, undefined, undefined, () => undefined);
 }

@@ -18,6 +18,8 @@ import {
   dataPlaneArgumentSchema,
   MessageSocket,
   openDataPlaneSocketPath,
+  type PingMessage,
+  type PongMessage,
 } from "../dataplane/shell/process-socket.ts";
 import { PredecessorDataPlane, startSuccessorDataPlane } from "./handover.ts";
 import { type ServedDataPlane, serveDataPlane } from "./serve-data-plane.ts";
@@ -135,7 +137,8 @@ class DataPlaneProgram {
     const link = new MessageSocket(socket, {
       // Only the node's own agent can open the socket.
       message: (message) => {
-        if (this.#agent === link) this.#handle(message as MessageToDataPlaneHost);
+        if ((message as PingMessage).kind === "ping") link.send(this.#pong());
+        else if (this.#agent === link) this.#handle(message as MessageToDataPlaneHost);
         else if ((message as AttachMessage).kind === "attach")
           this.#attach(link, message as AttachMessage);
       },
@@ -143,6 +146,10 @@ class DataPlaneProgram {
         if (this.#agent === link) this.#agent = undefined;
       },
     });
+  }
+
+  #pong(): PongMessage {
+    return { kind: "pong", relayed: this.#served?.network.listRelayed() ?? [] };
   }
 
   #attach(link: MessageSocket, { version, successor }: AttachMessage): void {

@@ -8,6 +8,7 @@ import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Worker as Thread } from "node:worker_threads";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { killProcess } from "@skein/common/system/process/kill";
 import type { DataPlaneChannel } from "../agent/worker.ts";
 import type { MessageFromDataPlane, MessageToDataPlaneHost } from "../dataplane/protocol.ts";
 import { AgentMessageCache } from "../dataplane/replay-state.ts";
@@ -19,14 +20,23 @@ import {
   type DataPlaneSocketPath,
   MessageSocket,
   openDataPlaneSocketPath,
+  type PingMessage,
+  type PongMessage,
 } from "../dataplane/shell/process-socket.ts";
 import { SCRAPE_TIMEOUT_MS } from "../limits.ts";
 import { findOwnInstallation } from "../upgrade/begin-upgrade.ts";
+import { ProcessWatchdog } from "../watchdog/shell/process-watchdog.ts";
+import { sampleThread } from "../watchdog/shell/thread-sample.ts";
+import type { ThreadSample } from "../watchdog/stall-detector.ts";
+import type { StallReporter } from "../watchdog/stall-reports.ts";
+import { DATA_PLANE_PROGRAM, findDataPlanePid } from "./find-data-plane.ts";
 
 /** The longest pause before restarting a data plane that keeps exiting. */
 const DATA_PLANE_BACKOFF_MS_MAX = 5000;
 /** A data plane that ran at least this long is restarted without a pause. */
 const DATA_PLANE_STABLE_MS = 10_000;
+/** `skein doctor` reports a data plane that does not answer in this time. */
+const DATA_PLANE_CHECK_MS = 3000;
 /** Requests leave little garbage, so parallel GC threads cost more than they save. */
 export const DATA_PLANE_GC_FLAG = "--single-threaded-gc";
 
@@ -36,8 +46,25 @@ export abstract class DataPlaneRunner implements DataPlaneChannel {
   abstract readonly ready: Promise<string | undefined>;
   readonly #listeners: ((message: MessageFromDataPlane) => void)[] = [];
   readonly #scrapes = new Map<number, (text: string) => void>();
+  readonly #checks = new Set<(pong: PongMessage | undefined) => void>();
+  protected readonly watchdog: ProcessWatchdog;
   #lastScrape = 0;
 
+  constructor(stalls: StallReporter) {
+    this.watchdog = new ProcessWatchdog(
+      {
+        name: "data plane",
+        ping: () => this.ping(),
+        sample: () => this.sample(),
+        kill: (id) => this.kill(id),
+      },
+      stalls,
+    );
+  }
+
+  protected abstract ping(): void;
+  protected abstract sample(): ThreadSample | undefined;
+  protected abstract kill(id: number): void;
   abstract post(message: MessageToDataPlaneHost): void;
   /** A listening socket of 127.0.0.1, handed over by the launcher of a local cluster. */
   abstract handOverSocket(publishedPort: number, handle: RawSocketHandle): void;
@@ -64,7 +91,26 @@ export abstract class DataPlaneRunner implements DataPlaneChannel {
     });
   }
 
-  protected emit(message: MessageFromDataPlane): void {
+  /** Undefined if the data plane does not respond in time. */
+  check(): Promise<PongMessage | undefined> {
+    return new Promise((resolve) => {
+      const finish = (pong: PongMessage | undefined): void => {
+        clearTimeout(timer);
+        this.#checks.delete(finish);
+        resolve(pong);
+      };
+      const timer = setTimeout(() => finish(undefined), DATA_PLANE_CHECK_MS);
+      this.#checks.add(finish);
+      this.ping();
+    });
+  }
+
+  protected emit(message: MessageFromDataPlane | PongMessage): void {
+    this.watchdog.heard();
+    if (message.kind === "pong") {
+      for (const finish of this.#checks) finish(message);
+      return;
+    }
     if (message.kind === "metrics") this.#scrapes.get(message.id)?.(message.text);
     for (const listener of this.#listeners) listener(message);
   }
@@ -81,6 +127,7 @@ export interface DataPlaneRunnerOptions {
   readonly entry: string;
   readonly config: NodeConfig;
   readonly identityDirectory: string;
+  readonly stalls: StallReporter;
   /** The thread ended unexpectedly, which is a bug. The worker must exit too. */
   readonly onCrash: (reason: string) => void;
   /** The process exited because of a bug or a signal, and will be restarted. */
@@ -103,33 +150,70 @@ export function startDataPlane(options: DataPlaneRunnerOptions): DataPlaneRunner
  */
 const handed: unknown[] = [];
 
-/** The data plane in a thread of the worker. */
+/** The data plane in a thread of the worker. If it stalls, a new one gets the current state. */
 class DataPlaneThread extends DataPlaneRunner {
   readonly ready: Promise<string | undefined>;
-  readonly #thread: Thread;
+  readonly #options: DataPlaneRunnerOptions;
+  readonly #sent = new AgentMessageCache();
+  #thread: Thread;
+  #threadId: number | undefined;
+  #failed: (error: string) => void = () => undefined;
+  #isReplacing = false;
   #closing = false;
 
-  constructor({ entry, config, identityDirectory, onCrash }: DataPlaneRunnerOptions) {
-    super();
-    const program = new URL("./dataplane-thread.mjs", entry);
-    this.#thread = new Thread(program, { workerData: { config, identityDirectory } });
+  constructor(options: DataPlaneRunnerOptions) {
+    super(options.stalls);
+    this.#options = options;
     this.ready = new Promise((resolve) => {
+      this.#failed = resolve;
       this.onMessage((message) => {
         if (message.kind === "ready") resolve(undefined);
         if (message.kind === "failed") resolve(message.error);
       });
-      this.#thread.once("exit", (code) => resolve(`the data plane exited (exit ${code})`));
     });
-    // The thread runs this program's own code, so its messages have the declared type.
-    this.#thread.on("message", (message: MessageFromDataPlane) => this.emit(message));
-    this.#thread.on("error", (error) => onCrash(error.stack ?? error.message));
-    this.#thread.on("exit", (code) => {
-      if (!this.#closing) onCrash(`exit ${code}`);
-    });
+    this.#thread = this.#start();
   }
 
   post(message: MessageToDataPlaneHost): void {
+    this.#sent.record(message);
     this.#thread.postMessage(message);
+  }
+
+  protected ping(): void {
+    this.#thread.postMessage({ kind: "ping" } satisfies PingMessage);
+  }
+
+  protected sample(): ThreadSample | undefined {
+    return this.#threadId === undefined ? undefined : sampleThread(process.pid, this.#threadId);
+  }
+
+  /** This interrupts JavaScript, but not a system call. A thread in one ends when it returns. */
+  protected kill(): void {
+    this.#isReplacing = true;
+    this.#threadId = undefined;
+    void this.#thread.terminate();
+  }
+
+  #start(): Thread {
+    const { entry, config, identityDirectory, onCrash } = this.#options;
+    const program = new URL("./dataplane-thread.mjs", entry);
+    const thread = new Thread(program, { workerData: { config, identityDirectory } });
+    const isSuccessor = this.#isReplacing;
+    this.#isReplacing = false;
+    // The thread runs this program's own code, so its messages have the declared type.
+    thread.on("message", (message: MessageFromDataPlane | PongMessage) => {
+      if (message.kind === "pong") this.#threadId = message.threadId;
+      if (message.kind === "failed" && isSuccessor) onCrash(message.error);
+      this.emit(message);
+    });
+    thread.on("error", (error) => onCrash(error.stack ?? error.message));
+    thread.on("exit", (code) => {
+      if (this.#isReplacing && !this.#closing) return void (this.#thread = this.#start());
+      this.#failed(`the data plane exited (exit ${code})`);
+      if (!this.#closing) onCrash(`exit ${code}`);
+    });
+    for (const message of this.#sent.all()) thread.postMessage(message);
+    return thread;
   }
 
   handOverSocket(publishedPort: number, handle: RawSocketHandle): void {
@@ -140,6 +224,7 @@ class DataPlaneThread extends DataPlaneRunner {
   /** Ignores `keep`, because the thread ends with the worker in any case. */
   async close(): Promise<void> {
     this.#closing = true;
+    this.watchdog.close();
     const ended = new Promise((resolve) => {
       this.#thread.once("exit", resolve);
     });
@@ -151,7 +236,7 @@ class DataPlaneThread extends DataPlaneRunner {
 
 /**
  * The worker's handle on a data plane process that outlives the agent. It connects to a running
- * process of this version, or starts one. If the process exits by itself, it is restarted and the
+ * process of this version, or starts one. If the process exits or stalls, it is restarted and the
  * current state is replayed to it.
  */
 class DataPlaneProcess extends DataPlaneRunner {
@@ -171,10 +256,10 @@ class DataPlaneProcess extends DataPlaneRunner {
   #closed: (() => void) | undefined;
   #failed: (error: string) => void = () => undefined;
 
-  constructor({ entry, config, identityDirectory, onRestart }: DataPlaneRunnerOptions) {
-    super();
+  constructor({ entry, config, identityDirectory, onRestart, stalls }: DataPlaneRunnerOptions) {
+    super(stalls);
     this.#onRestart = onRestart;
-    this.#program = fileURLToPath(new URL("./dataplane-process.mjs", entry));
+    this.#program = fileURLToPath(new URL(DATA_PLANE_PROGRAM, entry));
     const { mtimeMs, size } = statSync(this.#program);
     // These change while a node runs, and are no reason to replace the process.
     const { managers: _managers, followsHostname: _follows, name: _name, ...rest } = config;
@@ -210,7 +295,20 @@ class DataPlaneProcess extends DataPlaneRunner {
     this.#child.send({ publishedPort }, handle as never, {}, close);
   }
 
+  protected ping(): void {
+    this.#link?.send({ kind: "ping" } satisfies PingMessage);
+  }
+
+  protected sample(): ThreadSample | undefined {
+    return sampleThread(this.#child?.pid ?? findDataPlanePid(this.#argument));
+  }
+
+  protected kill(pid: number): void {
+    killProcess(pid, "SIGKILL");
+  }
+
   async close(keep: boolean): Promise<void> {
+    this.watchdog.close();
     const link = this.#link;
     const ended = new Promise<void>((resolve) => {
       this.#closed = resolve;
@@ -229,7 +327,7 @@ class DataPlaneProcess extends DataPlaneRunner {
     const socket = connect(this.#socketPath.path);
     const link = new MessageSocket(socket, {
       // The cast is safe: the sender is the same version of this program.
-      message: (message) => this.emit(message as MessageFromDataPlane),
+      message: (message) => this.emit(message as MessageFromDataPlane | PongMessage),
       closed: () => this.#lost(link),
     });
     socket.once("connect", () => {

@@ -37,6 +37,7 @@ export interface ServedDataPlane {
   /** Takes the agent's messages. */
   readonly handle: (message: MessageToDataPlaneHost) => void;
   retire(): void;
+  readonly network: Pick<RelayNetwork, "listRelayed">;
 }
 
 export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDataPlane, string> {
@@ -97,7 +98,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     else if (message.kind === "peers") setPeers(network, relayNetwork, message);
     else plane.handle(message);
   };
-  return ok({ handle, retire: () => plane.retire() });
+  return ok({ handle, retire: () => plane.retire(), network: relayNetwork });
 }
 
 /** The data plane outlives a change of the node's role, so `config.role` may be out of date. */

@@ -14,7 +14,6 @@ import { printProblems } from "../service/last-output.ts";
 import { callApi, callRoute, connectApi } from "../shared/requests.ts";
 import {
   CommandError,
-  colours,
   findLocalCluster,
   type GlobalFlags,
   orFail,
@@ -31,8 +30,9 @@ import {
 import {
   checkFutureNode,
   checkNodes,
-  checkOwnNode,
+  checkOwnNodeOr,
   checkThisMachine,
+  formatAllClear,
   formatMachineFindings,
   type MachineFindings,
 } from "./machine-checks.ts";
@@ -47,9 +47,9 @@ export interface DoctorFlags extends GlobalFlags {
 function setDoctorExitCode(
   { strict, json }: DoctorFlags,
   hasQuorum: boolean,
-  findings: readonly ClusterProblem[],
+  hasProblems: boolean,
 ): void {
-  const hasFailed = strict ? !hasQuorum || findings.length > 0 : !hasQuorum && !json;
+  const hasFailed = strict ? !hasQuorum || hasProblems : !hasQuorum && !json;
   if (hasFailed) process.exitCode = 1;
 }
 
@@ -63,16 +63,21 @@ export interface Diagnosis {
 export async function printDiagnosis(
   api: ApiClient,
   flags: DoctorFlags,
-  { quorum, problems, machines, withoutLeader }: Diagnosis,
+  { quorum, problems, machines: checked, withoutLeader }: Diagnosis,
 ): Promise<void> {
+  // The cluster's status has some of the nodes' faults too.
+  const isNew = ({ object, problem }: ClusterProblem): boolean =>
+    !problems.some((known) => known.object === object && known.problem === problem);
+  const machines = { ...checked, findings: checked.findings.filter(isNew) };
+  const isIncomplete = machines.notes.some(({ check }) => check === "unchecked");
   const findings = [...problems, ...machines.findings];
-  setDoctorExitCode(flags, quorum.hasQuorum, findings);
+  setDoctorExitCode(flags, quorum.hasQuorum, findings.length > 0 || isIncomplete);
   if (flags.json === true)
     return printJson({ quorum, findings, notes: machines.notes, withoutLeader });
   printText(quorum.text);
   await printProblems(api, problems);
   for (const line of formatMachineFindings(machines)) print(line);
-  if (findings.length === 0 && quorum.hasQuorum) print(colours.green("No problems found."));
+  if (findings.length === 0 && quorum.hasQuorum) print(formatAllClear(machines));
   printLeaderlessTasks(withoutLeader);
 }
 
@@ -126,7 +131,8 @@ export function checkLocalMachine(local: {
 async function checkTargetMachine(flags: DoctorFlags): Promise<MachineFindings> {
   const api = await tryConnectApi(flags);
   if (flags.host !== undefined) orFail(api, "check the machine");
-  return (api.ok ? await checkOwnNode(api.value) : undefined) ?? checkWithoutNode(flags);
+  if (!api.ok) return checkWithoutNode(flags);
+  return checkOwnNodeOr(api.value, () => checkWithoutNode(flags));
 }
 
 function checkWithoutNode(flags: DoctorFlags): Promise<MachineFindings> {
@@ -137,7 +143,7 @@ function checkWithoutNode(flags: DoctorFlags): Promise<MachineFindings> {
 
 function printMachineFindings(machine: MachineFindings): void {
   for (const line of formatMachineFindings(machine)) print(line);
-  if (machine.findings.length === 0) print(colours.green("No problems found on this machine."));
+  if (machine.findings.length === 0) print(formatAllClear(machine, " on this machine"));
 }
 
 /** Makes the connected manager the only one. `name` guards against picking the wrong manager. */

@@ -66,7 +66,7 @@ interface ManagerProbe {
 export function addDoctorCommands(program: SkeinCommand): void {
   program
     .subcommand("doctor", "Diagnose problems and suggest fixes")
-    .option("--strict", "Exit with 1 if there is any problem")
+    .option("--strict", "Exit with 1 if there is any problem, or a check could not run")
     .option(
       "--machine",
       "Check only this machine, also without a cluster. Exit with 1 on a problem",
@@ -253,6 +253,7 @@ function findRemovedNodes(
 
 /** Keeps problems of services and workers. The managers were examined directly. */
 function isNotYetReported({ managers }: Local, problem: ClusterProblem): boolean {
+  if (problem.kind === "process-stalled") return true;
   if (hasMessageCode({ code: problem.kind, message: problem.problem }, "disk-full")) return true;
   const [kind = "", name = ""] = problem.object.split(" ");
   return (

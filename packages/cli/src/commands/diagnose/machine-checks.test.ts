@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import type { ApiClient } from "../../api/client.ts";
-import { checkNodes } from "./machine-checks.ts";
+import { checkNodes, formatAllClear } from "./machine-checks.ts";
 
 const CRUN = { check: "crun", problem: "crun is not installed", remedy: "Run: apt install crun" };
 const MACHINE = {
@@ -32,6 +32,27 @@ describe("the machines that doctor checks", () => {
     const wall = Date.now() + 3_600_000;
     const { findings } = await check({ a: { wall, checks: { faults: [], notes: [] } } });
     expect(findings.map(({ problem }) => problem).join()).to.match(/^the clock is .+ ahead of/);
+  });
+
+  it("have a problem if they do not answer", async () => {
+    const call = async () => ({ ok: false, error: { status: 504, message: "no response" } });
+    const { findings } = await checkNodes({ call } as unknown as ApiClient, [
+      { id: "a", name: "a" },
+    ]);
+    expect(findings.map(({ problem }) => problem)).to.deep.equal([
+      "its machine was not checked: no response",
+    ]);
+  });
+
+  it("are free of problems only if every check has run and passed", async () => {
+    const withNote = (name: string) => ({
+      checks: { faults: [], notes: [{ ...CRUN, check: name }] },
+    });
+    for (const node of [{}, ...["unchecked", "ports", "relay"].map(withNote)]) {
+      expect(formatAllClear(await check({ node }))).to.include("Not every check passed");
+    }
+    const restricted = await check({ node: withNote("low-ports") });
+    expect(formatAllClear(restricted)).to.include("No problems found.");
   });
 
   it("are not taken for sound if they run an earlier release", async () => {

@@ -3,7 +3,7 @@
  * probes itself, as its own user. Otherwise this process runs them.
  */
 import { type MachineCheckReport, SELF_NODE_ID } from "@skein/common/api/machine-info";
-import type { ClusterProblem } from "@skein/common/api/status-response";
+import { type ClusterProblem, isNonManagerStatus } from "@skein/common/api/status-response";
 import type { MachineFault } from "@skein/common/model/machine-fault";
 import {
   checkSurroundings,
@@ -13,6 +13,7 @@ import {
 } from "@skein/common/system/preflight/check-machine";
 import { probeCgroups } from "@skein/common/system/preflight/probes";
 import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
 import { NODE_PORT_CHOICES } from "../../local/layout.ts";
 import { describeClockOffset } from "../../server/machine-warnings.ts";
 import { fetchMachineReport, MACHINE_QUERIES_MAX } from "../../server/machines.ts";
@@ -22,7 +23,7 @@ type MachineProblem = ClusterProblem & Pick<MachineFault, "check">;
 
 export interface MachineFindings {
   readonly findings: readonly MachineProblem[];
-  /** Restrictions that may be intended. They are no problems, also for `--strict`. */
+  /** Restrictions that may be intended. Also checks that have shown nothing. */
   readonly notes: readonly MachineProblem[];
 }
 
@@ -34,12 +35,13 @@ export async function checkThisMachine(
   const quick = runQuickProbes();
   // A local cluster runs there without containers, and nothing would remedy that.
   if (process.platform !== "linux") return { findings: [], notes: quick.map(name) };
+  const unchecked: MachineFault[] = [];
   const [ofContainers, { faults, notes }] = await Promise.all([
-    runContainerProbes(stateDir, quick),
+    runContainerProbes(stateDir, quick, (note) => unchecked.push(note)),
     checkSurroundings(options),
   ]);
   const findings = [quick, ofContainers, probeCgroups() ?? [], faults].flat();
-  return { findings: findings.map(name), notes: notes.map(name) };
+  return { findings: findings.map(name), notes: [...notes, ...unchecked].map(name) };
 }
 
 /** Checks this machine for a node that is in no cluster. `options` are those of `skein-worker`. */
@@ -59,6 +61,9 @@ export function checkFutureNode(
   return checkThisMachine(stateDir, { isKernelPlane, untriedPorts: ports.map(Number) });
 }
 
+const STATUS_TIMEOUT_MS = 2000;
+const EARLIER_RELEASE = "it runs an earlier release";
+
 export interface CheckedNode extends MachineCheckReport {
   readonly name: string;
 }
@@ -67,6 +72,26 @@ export interface CheckedNode extends MachineCheckReport {
 export async function checkOwnNode(api: ApiClient): Promise<MachineFindings | undefined> {
   const checked = await checkNode(api, SELF_NODE_ID);
   return typeof checked === "string" ? undefined : mergeNodeChecks([checked]);
+}
+
+/** Like `checkOwnNode`, but then uses `fallback`, and reports a node that failed to answer. */
+export async function checkOwnNodeOr(
+  api: ApiClient,
+  fallback: () => Promise<MachineFindings>,
+): Promise<MachineFindings> {
+  const checked = await checkNode(api, SELF_NODE_ID);
+  if (typeof checked !== "string") return mergeNodeChecks([checked]);
+  const own = await fallback();
+  if (checked === EARLIER_RELEASE) return own;
+  const status = await tryCallRoute(api, "GET /skein/v1/status", {
+    once: true,
+    timeoutMs: STATUS_TIMEOUT_MS,
+  });
+  if (status.ok && isNonManagerStatus(status.value) && status.value.node === null) return own;
+  const problem = `its node did not run its checks: ${checked}`;
+  const remedy = "Check that the node runs, and read its log.";
+  const unchecked = { object: "this machine", check: "unchecked", problem, remedy };
+  return { ...own, notes: [...own.notes, unchecked] };
 }
 
 export async function checkNodes(
@@ -80,7 +105,10 @@ export async function checkNodes(
       if (typeof checked !== "string") return { ...checked, name };
       const problem = `its machine was not checked: ${checked}`;
       const remedy = "Run there: skein doctor --machine";
-      return { name, faults: [], notes: [{ check: "", problem, remedy }] };
+      // An earlier release is normal during an upgrade. A node that does not answer is a problem.
+      return checked === EARLIER_RELEASE
+        ? { name, faults: [], notes: [{ check: "", problem, remedy }] }
+        : { name, faults: [{ check: "unchecked", problem, remedy }], notes: [] };
     });
     all.push(...(await Promise.all(some)));
   }
@@ -92,7 +120,7 @@ async function checkNode(api: ApiClient, id: string): Promise<CheckedNode | stri
   const report = await fetchMachineReport(api, id, "check");
   if (!report.ok) return report.error;
   const { name, checks, clockOffsetMs } = report.value;
-  if (checks === undefined) return "it runs an earlier release";
+  if (checks === undefined) return EARLIER_RELEASE;
   const problem = describeClockOffset(clockOffsetMs);
   const remedy = "Synchronize both clocks. With systemd, run: sudo timedatectl set-ntp true";
   const clock = problem === undefined ? [] : [{ check: "clock", problem, remedy }];
@@ -117,6 +145,16 @@ export function mergeNodeChecks(nodes: readonly CheckedNode[]): MachineFindings 
     }));
   };
   return { findings: merge("faults"), notes: merge("notes") };
+}
+
+/** The notes that tell of a check that failed or did not run. "" is an earlier release. */
+const FAILED_CHECKS: readonly string[] = ["", "unchecked", "ports", "relay"];
+
+/** The last line of a report without findings. `where` continues "No problems found". */
+export function formatAllClear({ notes }: MachineFindings, where = ""): string {
+  return notes.some(({ check }) => FAILED_CHECKS.includes(check))
+    ? colours.yellow("Not every check passed: see the notes above.")
+    : colours.green(`No problems found${where}.`);
 }
 
 export function formatMachineFindings({ findings, notes }: MachineFindings): readonly string[] {

@@ -1,7 +1,7 @@
 /** Runs the probes in groups: those for containers, and all of them for `skein doctor`. */
 import type { MachineCheckReport } from "../../api/machine-info.ts";
 import { findMachineFault, type MachineFault } from "../../model/machine-fault.ts";
-import { explainSecurityModule } from "../../preflight/findings.ts";
+import { explainSecurityModule, type OnUnchecked } from "../../preflight/findings.ts";
 import {
   explainFirewall,
   explainTaskTraffic,
@@ -35,10 +35,14 @@ export function runQuickProbes(): readonly MachineFault[] {
 export async function runContainerProbes(
   stateDir: string,
   quick: readonly MachineFault[],
+  unchecked: OnUnchecked,
 ): Promise<readonly MachineFault[]> {
   if (findMachineFault(quick, ["namespaces"]) !== undefined) return [];
   const hasTools = findMachineFault(quick, ["nftables"]) === undefined;
-  const tried = Promise.all([probeOverlay(stateDir), hasTools ? probeNetwork() : undefined]);
+  const tried = Promise.all([
+    probeOverlay(stateDir, unchecked),
+    hasTools ? probeNetwork(unchecked) : undefined,
+  ]);
   const ids = probeSubordinateIds();
   return present([...(await tried), ids]);
 }
@@ -55,11 +59,13 @@ export interface SurroundingsOptions {
 export async function checkSurroundings(options: SurroundingsOptions): Promise<MachineCheckReport> {
   const { isKernelPlane, untriedPorts, unreachable } = options;
   const host = readHostFacts();
+  const skipped: MachineFault[] = [];
+  const unchecked: OnUnchecked = (note) => skipped.push(note);
   const [firewall, dropped, lowPorts, clock] = await Promise.all([
     isKernelPlane || untriedPorts || unreachable ? findFirewall() : undefined,
-    isKernelPlane && host.uid === 0 ? probeTaskTraffic() : undefined,
+    isKernelPlane && host.uid === 0 ? probeTaskTraffic(unchecked) : undefined,
     probeLowPorts(),
-    probeClock(),
+    probeClock(unchecked),
   ]);
   return {
     faults: present([dropped && explainTaskTraffic(host, firewall, dropped)]),
@@ -69,6 +75,7 @@ export async function checkSurroundings(options: SurroundingsOptions): Promise<M
       lowPorts,
       clock,
       explainSecurityModule(host),
+      ...skipped,
     ]),
   };
 }

@@ -4,6 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { explainUnchecked, type OnUnchecked } from "../../preflight/findings.ts";
 import {
   type DroppedTaskTraffic,
   type Firewall,
@@ -59,7 +60,7 @@ nsenter --target "$1" --net sh -ec '
 ' "$3" "$4"`;
 
 /** A process in a network namespace of its own. Its interface ends with it. */
-function startPeer() {
+function startPeer(unchecked: OnUnchecked | undefined) {
   const child = spawn(findHostTool("unshare"), ["--net", process.execPath, "-e", PEER_PROGRAM], {
     env: {},
     stdio: ["pipe", "pipe", "ignore"],
@@ -82,7 +83,10 @@ function startPeer() {
     },
     async isDropped(to: string, port: number): Promise<boolean> {
       child.stdin.write(`${to} ${port}\n`);
-      return (await read()) === "dropped";
+      const result = await read();
+      if (result === undefined)
+        unchecked?.(explainUnchecked("the firewall", "the probe ended early"));
+      return result === "dropped";
     },
     close: () => child.stdin.end(),
   };
@@ -90,16 +94,17 @@ function startPeer() {
 
 /**
  * Sends datagrams from an interface that is named like a task's: to port 53 of this machine, and
- * to another such interface. Needs root. What cannot be tried counts as passed.
+ * to another such interface. Needs root. What cannot be tried counts as not dropped.
  */
-export async function probeTaskTraffic(): Promise<DroppedTaskTraffic> {
-  const [first, second] = [startPeer(), startPeer()];
+export async function probeTaskTraffic(unchecked?: OnUnchecked): Promise<DroppedTaskTraffic> {
+  const [first, second] = [startPeer(unchecked), startPeer(unchecked)];
   const server = createSocket("udp4");
   server.on("message", (data, from) => server.send(data, from.port, from.address));
   server.on("error", () => undefined);
   try {
     const connected = await Promise.all([first.connect(), second.connect()]);
     if (connected.includes(false) || first.address === second.address) {
+      unchecked?.(explainUnchecked("the firewall", "cannot create the interfaces to try it"));
       return { dns: false, forwarded: false };
     }
     // Another DNS server may hold the port on all addresses.

@@ -1,7 +1,7 @@
 /**
  * Tries what tasks need, the way that tasks do it. Nodes and `skein doctor` run the same probes.
- * Each returns the fault, or undefined if the attempt worked or showed nothing. None changes the
- * machine.
+ * Each returns the fault, or undefined if the attempt worked or showed nothing. In that case it
+ * calls `unchecked`. None changes the machine.
  */
 import { existsSync } from "node:fs";
 import { mkdtemp, rm, statfs } from "node:fs/promises";
@@ -18,6 +18,8 @@ import {
   explainNetwork,
   explainOverlay,
   explainSubordinateIds,
+  explainUnchecked,
+  type OnUnchecked,
 } from "../../preflight/findings.ts";
 import { createFault, isWsl } from "../../preflight/host.ts";
 import { probeCgroupSupport } from "../process/cgroups.ts";
@@ -80,8 +82,9 @@ add chain ip probe source { type nat hook postrouting priority 100; }
 add rule ip probe source ct state new masquerade'`;
 
 /** Call it only if `probeNamespaces` and `probeNetworkTools` have passed. */
-export async function probeNetwork(): Promise<Probed> {
+export async function probeNetwork(unchecked?: OnUnchecked): Promise<Probed> {
   const { status, error } = await runProbe("unshare", unshareArgs(["--net"], NETWORK_SCRIPT));
+  if (status === undefined) unchecked?.(explainUnchecked("the network of containers", error));
   return status === 0 || status === undefined ? undefined : explainNetwork(readHostFacts(), error);
 }
 
@@ -94,16 +97,19 @@ chmod -R u+rwx work
 exit $status`;
 
 /** `stateDir` need not exist yet. Call it only if `probeNamespaces` has passed. */
-export async function probeOverlay(stateDir: string): Promise<Probed> {
+export async function probeOverlay(stateDir: string, unchecked?: OnUnchecked): Promise<Probed> {
   let parent = stateDir;
   while (!existsSync(parent) && parent !== dirname(parent)) parent = dirname(parent);
   const scratch = await mkdtemp(join(parent, ".skein-probe-")).catch(() => undefined);
-  if (scratch === undefined) return undefined;
+  const skip = (reason: string): undefined =>
+    void unchecked?.(explainUnchecked("overlayfs", reason));
+  if (scratch === undefined) return skip(`cannot write to ${parent}`);
   try {
     const args = [...unshareArgs(MOUNT_NAMESPACE, OVERLAY_SCRIPT), scratch];
     const { status, error } = await runProbe("unshare", args);
-    // A full disk is reported by other means, and passes.
-    if (status === 0 || status === undefined || /No space left|quota/.test(error)) return undefined;
+    if (status === 0) return undefined;
+    // A full disk is reported by other means.
+    if (status === undefined || /No space left|quota/.test(error)) return skip(error);
     return explainOverlay(readHostFacts(), {
       directory: stateDir,
       fileSystem: (await statfs(scratch)).type,
@@ -179,10 +185,11 @@ export function probeLowPorts(): Promise<Probed> {
 const CLOCK_TIMEOUT_MS = 2000;
 
 /** A container and WSL take their time from the machine that runs them. */
-export async function probeClock(): Promise<Probed> {
+export async function probeClock(unchecked?: OnUnchecked): Promise<Probed> {
   const host = readHostFacts();
   if (!host.hasSystemd || host.isContainer || isWsl(host)) return undefined;
   const args = ["show", "--property=NTPSynchronized", "--value"];
-  const { output } = await runProbe("timedatectl", args, CLOCK_TIMEOUT_MS);
+  const { status, output, error } = await runProbe("timedatectl", args, CLOCK_TIMEOUT_MS);
+  if (status !== 0) unchecked?.(explainUnchecked("the clock's synchronization", error));
   return output.trim() === "no" ? explainClock(host) : undefined;
 }

@@ -1,6 +1,6 @@
 /** Finds the cluster's problems. Each names the object, what is wrong and the remedy. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import { RECORDS_CHECK } from "@skein/common/model/machine-fault";
+import { RECORDS_CHECK, STALL_CHECK } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
@@ -170,7 +170,8 @@ function nodeProblems(
       ...diskProblems(node, raft),
       ...voteProblems(node, raft),
       ...linkProblems(node),
-      ...recordProblems(node),
+      ...faultProblems(node, RECORDS_CHECK, "record-unreadable"),
+      ...faultProblems(node, STALL_CHECK, "process-stalled"),
     ];
   const name = nodeName(node);
   // A machine that left and joined again appears twice under one name.
@@ -239,10 +240,10 @@ function linkProblems(node: Node): readonly ClusterProblem[] {
   return problem === "" ? [] : [{ ...aboutNode("link-unstable", node), problem, remedy }];
 }
 
-function recordProblems(node: Node): readonly ClusterProblem[] {
+function faultProblems(node: Node, check: string, kind: ProblemKind): readonly ClusterProblem[] {
   return (node.description.faults ?? [])
-    .filter(({ check }) => check === RECORDS_CHECK)
-    .map(({ problem, remedy }) => ({ ...aboutNode("record-unreadable", node), problem, remedy }));
+    .filter((fault) => fault.check === check)
+    .map(({ problem, remedy }) => ({ ...aboutNode(kind, node), problem, remedy }));
 }
 
 /** Reports a root rotation that waits for nodes that are down. Ready nodes renew on their own. */

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
 import { type NodeConfig, nodeConfigSchema } from "@skein/common/model/node-config";
+import type { RelayedPeer } from "@skein/common/relay/relay-network";
 import { text } from "@skein/common/schema";
 import * as v from "valibot";
 
@@ -38,6 +39,18 @@ export interface AttachMessage {
    * The command that starts the agent's version. A data plane of another version hands over to it.
    */
   readonly successor?: readonly string[] | undefined;
+}
+
+/** The agent's watchdog asks for a `PongMessage`. A data plane answers even before it serves. */
+export interface PingMessage {
+  readonly kind: "ping";
+}
+
+export interface PongMessage {
+  readonly kind: "pong";
+  /** The kernel's id of a data plane that is a thread. */
+  readonly threadId?: number | undefined;
+  readonly relayed: readonly RelayedPeer[];
 }
 
 export interface DataPlaneSocketPath {

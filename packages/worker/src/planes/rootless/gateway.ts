@@ -1,11 +1,14 @@
 /** The data plane's side of an inner network: sockets in it, its frames, and outbound access. */
+
 import { must } from "@skein/common/assert";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
+import { systemClock } from "@skein/common/system/system-clock";
 import { getGatewayAddress } from "../../agent/address.ts";
 import type { TaskConnector } from "../../dataplane/shell/extension.ts";
 import { loadTcpBinding } from "../../dataplane/shell/raw-tcp.ts";
 import { DnsServer, type DnsServerOptions } from "../../dns/shell/server.ts";
+import { StallReporter } from "../../watchdog/stall-reports.ts";
 import { EGRESS_HOST } from "../kernel/names.ts";
 import { TUNNEL_PORT } from "../kernel/rules.ts";
 import { EgressProxy, type RelayToCluster } from "./egress-proxy.ts";
@@ -37,7 +40,8 @@ export class InnerNetworkAccess {
   constructor(options: InnerNetworkAccessOptions) {
     const { entry, address, tunnel, log, metrics } = options;
     const binding = must(loadTcpBinding(), "bare TCP handles");
-    const broker = new SocketBroker(new URL("./door.mjs", entry), binding);
+    const stalls = new StallReporter({ clock: systemClock(), log, metrics });
+    const broker = new SocketBroker(new URL("./door.mjs", entry), binding, stalls);
     this.broker = broker;
     const onFrame = (frame: Uint8Array): void => {
       if (readFrameDestination(frame) !== EGRESS_HOST) tunnel?.send(frame);

@@ -11,7 +11,12 @@ import { errorMessage } from "@skein/common/error-message";
 import { loadTcpBinding, type TcpHandle } from "../../dataplane/shell/raw-tcp.ts";
 import { LISTEN_BACKLOG_MAX } from "../../limits.ts";
 import { HOST_LINK_DEVICE } from "../kernel/names.ts";
-import { type FromSocketBroker, NO_HOST_LINK, type ToSocketBroker } from "./socket-broker.ts";
+import {
+  type FromSocketBroker,
+  NO_HOST_LINK,
+  type SocketRequest,
+  type ToSocketBroker,
+} from "./socket-broker.ts";
 
 /** How often the process that creates sockets for tasks checks that its parent is alive. */
 const BROKER_PARENT_POLL_MS = 1000;
@@ -26,6 +31,7 @@ setInterval(() => {
 }, BROKER_PARENT_POLL_MS);
 // Only the data plane has the other end.
 process.on("message", (request: ToSocketBroker) => {
+  if (request.kind === "ping") return reply({ id: request.id });
   createRequested(request).then(
     ({ handle, close }) => reply({ id: request.id }, handle, close),
     (error: unknown) => {
@@ -40,7 +46,7 @@ interface CreatedSocket {
   readonly close: () => void;
 }
 
-async function createRequested(request: ToSocketBroker): Promise<CreatedSocket> {
+async function createRequested(request: SocketRequest): Promise<CreatedSocket> {
   const host = request.host === HOST_LINK_DEVICE ? findHostLinkAddress() : request.host;
   if (request.kind === "tcp") return createTcp(host);
   const { port } = request;

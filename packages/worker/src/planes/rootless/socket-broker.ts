@@ -1,8 +1,8 @@
 /**
  * Gives the data plane sockets in the tasks' network namespace. It requests them from a helper
  * process there (socket-broker-main.ts), and keeps a stock of TCP sockets because every connection
- * needs one. The helper is restarted if it dies, which does not affect sockets that it has handed
- * over.
+ * needs one. The helper is restarted if it dies or stalls, which does not affect sockets that it
+ * has handed over.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { Socket as UdpSocket } from "node:dgram";
@@ -11,6 +11,9 @@ import { fileURLToPath } from "node:url";
 import type { PendingDial, TcpBackend } from "../../dataplane/shell/conn.ts";
 import { connectRaw, type TcpBinding, type TcpHandle } from "../../dataplane/shell/raw-tcp.ts";
 import { connectUdp } from "../../dataplane/shell/udp-conn.ts";
+import { ProcessWatchdog } from "../../watchdog/shell/process-watchdog.ts";
+import { sampleThread } from "../../watchdog/shell/thread-sample.ts";
+import type { StallReporter } from "../../watchdog/stall-reports.ts";
 import { canPassClientAddress, toTaskAlias } from "../kernel/client-address.ts";
 import { HOST_LINK_DEVICE } from "../kernel/names.ts";
 
@@ -25,12 +28,12 @@ const BROKER_RETRY_MS = 250;
  * A request for a socket, which the helper process creates and the data plane uses. The host
  * `HOST_LINK_DEVICE` stands for the address of that link.
  */
-type SocketRequest =
+export type SocketRequest =
   /** Bound to any port, at `host` if there is one. The data plane connects it. */
   | { readonly kind: "tcp"; readonly host?: string }
   | { readonly kind: "server" | "udp"; readonly host: string; readonly port: number };
 
-export type ToSocketBroker = SocketRequest & { readonly id: number };
+export type ToSocketBroker = (SocketRequest | { readonly kind: "ping" }) & { readonly id: number };
 
 /** The reply. The socket is sent along with it, unless there is an error. */
 export interface FromSocketBroker {
@@ -65,6 +68,8 @@ export class SocketBroker {
   readonly #pending = new Map<number, PendingRequest>();
   readonly #spare: TcpHandle[] = [];
   readonly #waiters = new Set<Take>();
+  readonly #stalls: StallReporter;
+  #watchdog: ProcessWatchdog | undefined;
   #requested = 0;
   #last = 0;
   /** The command prefix that enters the namespace. Requests wait until it is set. */
@@ -73,7 +78,8 @@ export class SocketBroker {
   #retry: NodeJS.Timeout | undefined;
   #closed = false;
 
-  constructor(program: URL, binding: TcpBinding) {
+  constructor(program: URL, binding: TcpBinding, stalls: StallReporter) {
+    this.#stalls = stalls;
     this.#program = fileURLToPath(program);
     this.#binding = binding;
   }
@@ -154,6 +160,7 @@ export class SocketBroker {
   close(): void {
     this.#closed = true;
     clearTimeout(this.#retry);
+    this.#watchdog?.close();
     for (const handle of this.#spare.splice(0)) handle.close();
     if (this.#process?.connected === true) this.#process.disconnect();
   }
@@ -205,6 +212,16 @@ export class SocketBroker {
     const [file = "", ...args] = [...this.#nsenterArgs, process.execPath, this.#program];
     const child = spawn(file, args, { cwd: "/", stdio: ["ignore", "ignore", "inherit", "ipc"] });
     this.#process = child;
+    this.#watchdog ??= new ProcessWatchdog(
+      {
+        name: "socket broker",
+        // No request has the id 0.
+        ping: () => this.#send({ kind: "ping", id: 0 }),
+        sample: () => sampleThread(this.#process?.pid),
+        kill: () => this.#process?.kill("SIGKILL"),
+      },
+      this.#stalls,
+    );
     child.on("message", (message: FromSocketBroker, handle: unknown) =>
       this.#onReply(message, handle),
     );
@@ -223,6 +240,7 @@ export class SocketBroker {
   }
 
   #onReply({ id, error }: FromSocketBroker, handle: unknown): void {
+    this.#watchdog?.heard();
     const pending = this.#pending.get(id);
     if (pending !== undefined && error?.includes("EADDRINUSE") === true) {
       // The previous agent still holds the address, and is about to release it.
