@@ -173,7 +173,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     }
     this.restarts?.restore(input.records, input.found, ctx);
     for (const task of this.tasks()) {
-      if (this.departure.endsTasks()) task.leave();
+      if (this.departure.endsTasks()) task.leave(this.departure.machineStops());
       this.advance(task, ctx);
     }
     this.session.begin(ctx.now, input.managers, ctx);
@@ -404,7 +404,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     if (this.session.isLive()) this.announceLeave(ctx);
     if (options.keepTasks) return;
     for (const task of this.tasks()) {
-      task.leave();
+      task.leave(this.departure.machineStops());
       this.advance(task, ctx);
     }
   }
@@ -468,7 +468,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
   private finishLeaving({ now, emit }: TaskContext): void {
     if (!this.departure.hasBegun()) return;
     const isKnown = this.session.hasBegun(); // A4
-    const isIdle = isKnown && this.tasks().every((task) => task.isTerminal());
+    const isIdle = isKnown && this.tasks().every((task) => task.isIdle());
     const isReported = this.outbox.isEmpty() || !this.session.isLive();
     if (!this.departure.isOver(now, { isIdle, isReported })) return;
     this.left = true;

@@ -436,6 +436,30 @@ describe("a node that boots without a leader", () => {
     expect(states).to.deep.equal(["running", "shutdown"]);
   });
 
+  it("counts no failure for a task that crashes while its machine shuts down", () => {
+    const node = new Node(
+      service(undefined, assignment("t1", { address: "10.65.0.5", ports: [80] })),
+    );
+    node.feed({ kind: "data-plane", message: { kind: "in-rotation", taskId: T1 } });
+    node.feed({ kind: "leave", keepTasks: false, backWithinMs: 0, machineStops: true });
+    node.exit(1);
+    const status = node.agent.task(T1)?.status();
+    expect(status).to.include({ state: "shutdown", message: "node shut down" });
+  });
+
+  it("starts a task that had not started at the shutdown, and would never be replaced", () => {
+    const node = new Node();
+    node.isEngineStuck = true;
+    node.assign(service({ condition: "none" }));
+    node.feed({ kind: "leave", keepTasks: false, backWithinMs: 0, machineStops: true });
+    node.engine({ kind: "prepared", taskId: T1 });
+    expect(node.run(1000).effects.map(({ kind }) => kind))
+      .to.include("left")
+      .and.not.include("start");
+    node.isEngineStuck = false;
+    expect(rebooted(node, []).state()).to.equal("running");
+  });
+
   it("stops a task for good when a peer knows that it was withdrawn", () => {
     const node = rebooted(new Node(service()));
     node.feed({ kind: "withdrawn", taskId: T1, reason: "replaced" });

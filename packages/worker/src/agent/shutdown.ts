@@ -12,6 +12,7 @@ const LEAVE_REPORT_MS = 1000;
 interface ShutdownOptions {
   readonly keepTasks: boolean;
   readonly backWithinMs: number;
+  readonly machineStops?: boolean;
 }
 
 export class AgentShutdown {
@@ -25,6 +26,10 @@ export class AgentShutdown {
 
   endsTasks(): boolean {
     return this.manner?.keepTasks === false;
+  }
+
+  machineStops(): boolean {
+    return this.manner?.machineStops === true;
   }
 
   /** Returns false if a shutdown is already under way; its options then stay as they are. */

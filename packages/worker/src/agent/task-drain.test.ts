@@ -96,6 +96,13 @@ describe("the stop signal of a task in rotation", () => {
     expect(new ServingTask(STOP).stopBusy().at(60_000).stoppedAt).to.equal(500);
   });
 
+  it("waits for open requests at a shutdown of the machine, without a leader, for 10 s", () => {
+    const shutDown = () =>
+      new ServingTask().at(0, (task) => task.leave(true)).at(10, (task) => task.updateDrain(true));
+    expect(shutDown().at(3000, (task) => task.updateDrain(false)).stoppedAt).to.equal(3000);
+    expect(shutDown().at(60_000).stoppedAt).to.equal(10_000);
+  });
+
   it("ends its wait when the node shuts down", () => {
     const serving = new ServingTask().stopBusy().at(2000, (task) => task.leave());
     expect(serving.stoppedAt).to.equal(2000);

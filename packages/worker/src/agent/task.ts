@@ -13,13 +13,15 @@
  *   T4. A task that has target ports and was in rotation is stopped only after the drain delay.
  *   T5. A terminal status never changes.
  *   T6. A task waits for open requests only within the time that the leader gave with the order to
- *       stop. The leader's deadlines for a successor allow for exactly that time.
+ *       stop. The leader's deadlines for a successor allow for exactly that time. At a shutdown
+ *       of the machine, the node sets the time (machine-stop.ts).
  */
 
 import type { ContainerHealthReport } from "@skein/common/api/container-standalone";
 import { assert } from "@skein/common/assert";
 import { serviceId, type TaskId } from "@skein/common/ids";
 import type { MessageCode } from "@skein/common/model/message-codes";
+import { NODE_SHUT_DOWN_MESSAGE } from "@skein/common/model/node-shutdown";
 import { START_FAILED_PREFIX, type TaskStatus, taskName } from "@skein/common/model/task";
 import type { DesiredState, TaskState } from "@skein/common/model/task-state";
 import { DESIRED_STATES, isTerminal, transitionOwner } from "@skein/common/model/task-state";
@@ -32,6 +34,7 @@ import { toHostAddress } from "./address.ts";
 import { buildHealthCheckSpec } from "./check-spec.ts";
 import type { TaskFileValue } from "./file-values.ts";
 import { HealthMonitor } from "./health.ts";
+import { getShutdownDrainMs, waitsForBoot } from "./machine-stop.ts";
 import type { AgentContext } from "./protocol.ts";
 import { buildRunSpec, listTargetPorts, type TaskDefaults } from "./run-spec.ts";
 import type { TaskStartLimiter } from "./start-limiter.ts";
@@ -88,6 +91,8 @@ export class AgentTask {
   private stopAsked = false;
   /** This node is shutting down, so the task stops whatever the leader wants. */
   private leaving = false;
+  /** The node's machine shuts down too, and the task was still wanted when that began. */
+  private machineStops = false;
   /** The task is no longer assigned here. Once it has ended, the agent forgets it. */
   private discarded = false;
   private announced = false;
@@ -201,8 +206,15 @@ export class AgentTask {
   }
 
   /** Stops the task because the node shuts down, whatever the leader wants. */
-  leave(): void {
+  leave(machineStops = false): void {
     this.leaving = true;
+    this.machineStops = machineStops && (this.wanted === "ready" || this.wanted === "running");
+  }
+
+  /** True if a node that shuts down need not wait for this task. */
+  isIdle(): boolean {
+    if (this.isTerminal()) return true;
+    return this.machineStops && waitsForBoot(this.assigned, this.latest.state);
   }
 
   /** Applies the state that the engine found after an agent restart. */
@@ -275,6 +287,7 @@ export class AgentTask {
       this.move("accepted", ctx, { message: "accepted" });
       this.recordChanged = true;
     }
+    if (this.isIdle()) return;
     if (this.wantsStop()) return this.stop(ctx);
     const isUnstarted = this.latest.state === "accepted" || this.latest.state === "ready";
     if (isUnstarted && ctx.holds?.(this) === true) return;
@@ -391,8 +404,10 @@ export class AgentTask {
     this.move("failed", ctx, { message: this.latest.message, ...details });
   }
 
-  private ended(end: ProcessEnd, stopped: boolean, ctx: TaskContext): void {
+  private ended(end: ProcessEnd, wasStopped: boolean, ctx: TaskContext): void {
     const unhealthy = this.health?.state === "unhealthy" ? this.health.reason : undefined;
+    // The program may have failed only because what it depends on was stopped first.
+    const stopped = wasStopped || (this.machineStops && end.exitCode !== 0);
     const context = { stopped, unhealthy, assignment: this.assigned, message: this.latest.message };
     const { state, ...details } = buildFinalStatus(end, context);
     this.move(state, ctx, details);
@@ -409,6 +424,7 @@ export class AgentTask {
     if (this.drainUntil === undefined && this.serves()) {
       // T4: leave the rotation first. The stop signal follows after the drain delay.
       this.drainUntil = later(ctx.now, DRAIN_DELAY_MS);
+      if (this.machineStops) this.drainTimeoutMs = getShutdownDrainMs(this.assigned);
       this.requestsUntil = later(ctx.now, this.drainTimeoutMs ?? 0);
       this.amend({ inRotation: false, message: "draining" });
       this.announce(ctx);
@@ -425,9 +441,9 @@ export class AgentTask {
   private isDraining(until: Instant, ctx: TaskContext): boolean {
     const { requestsUntil = ctx.now, isWaiting } = this;
     if (!isWaiting && ctx.now < until) return true;
-    // A node's shutdown has its own deadlines, and a task that hangs would finish no request.
+    // Whoever stops only the worker has its own deadlines. A task that hangs finishes no request.
     const isStuck = this.health?.state === "unhealthy" || this.latest.paused === true;
-    if (!this.awaitsRequests || this.leaving || isStuck) return false;
+    if (!this.awaitsRequests || (this.leaving && !this.machineStops) || isStuck) return false;
     if (ctx.now >= requestsUntil) {
       if (isWaiting) this.note(ctx, "warn", "stopping a task that still has open requests");
       return false;
@@ -482,7 +498,8 @@ export class AgentTask {
     const from = this.latest.state;
     assert(transitionOwner(from, state) === "agent", `task ${this.taskId}: ${from} -> ${state}`);
     const kept = state === "running" ? {} : pickWarning(this.latest);
-    this.latest = { ...kept, ...details, state, at: ctx.wall };
+    const cause = state === "shutdown" && this.machineStops && { message: NODE_SHUT_DOWN_MESSAGE };
+    this.latest = { ...kept, ...details, ...cause, state, at: ctx.wall };
     this.statusChanged = true;
     if (!isTerminal(state)) return;
     this.drainUntil = undefined;
