@@ -106,6 +106,34 @@ export interface FramedReport {
   readonly isFramed: boolean;
 }
 
+/** A task in a network namespace of its own. */
+export interface TaskRun {
+  readonly taskId: TaskId;
+  /** Differs after each start of the task, and of its node's agent. */
+  readonly run: string;
+  /** IPv4 and IPv6. Empty until the agent announces a task that it has adopted. */
+  readonly addresses: readonly string[];
+}
+
+/** The addresses by which connections lead to a task. */
+export interface FlowTarget {
+  readonly addresses: readonly string[];
+  readonly vips: readonly string[];
+  readonly isPublished: boolean;
+}
+
+/** Tells the node's plane which flows to end. */
+export interface EndedFlows {
+  /** All addresses whose UDP senders are balanced again. */
+  readonly udp: readonly string[];
+  /** All addresses whose TCP connections are reset. */
+  readonly tcp: readonly string[];
+  /** The tasks that have just entered `tcp`. */
+  readonly ended: readonly FlowTarget[];
+  /** Tasks that may have started again at the same addresses. Their kernels reset what is stale. */
+  readonly restarted: readonly FlowTarget[];
+}
+
 /** Adds the messages that the shell handles itself, such as those about partitions. */
 export type MessageToDataPlaneHost =
   | MessageToDataPlane

@@ -50,6 +50,7 @@ import { GossipLinks } from "./gossip-links.ts";
 import { ServingTable } from "./serving-table.ts";
 import { TableRebuildThrottle } from "./table-throttle.ts";
 import { SignedTableVerifier } from "./table-verifier.ts";
+import { type FlowPlane, TaskEndWatcher } from "./task-end-watcher.ts";
 
 export interface GossipHostDeps {
   readonly config: NodeConfig;
@@ -63,6 +64,8 @@ export interface GossipHostDeps {
   readonly metrics: Metrics;
   /** Absent if nothing is recorded. */
   readonly recording?: { readonly recorder: Recorder } | undefined;
+  /** Absent in the simulator, which has no packets. */
+  readonly flows?: FlowPlane;
   /** Checks a manager's signature. Absent in the simulator, which has no keys. */
   readonly isSigned?: (table: SignedTable) => boolean;
   /** Receives the members table, by node id, whenever it changes or is read from disk. */
@@ -91,6 +94,7 @@ export class GossipHost {
   readonly #table: ServingTable;
   readonly #throttle: TableRebuildThrottle;
   readonly #endpoints = new EndpointPublisher();
+  readonly #ends: TaskEndWatcher | undefined;
   readonly gossip: Gossip;
   readonly moves = new ManagerAddressTracker();
   readonly #driver: StateMachineDriver<GossipInput, GossipEffect>;
@@ -107,6 +111,7 @@ export class GossipHost {
       deps.isSigned === undefined ? this.#driver.submit(input) : this.#guard.incoming(input),
     );
     this.#cache = new GossipCacheFile(deps, () => this.#snapshot());
+    this.#ends = deps.flows && new TaskEndWatcher(clock, deps.flows, (write) => this.#write(write));
     const self = config.nodeId;
     const epoch = Math.max(1, clock.wall());
     const now = clock.now();
@@ -230,6 +235,7 @@ export class GossipHost {
     this.#driver.close();
     this.#cache.close();
     this.#throttle.close();
+    this.#ends?.close();
     this.#links.closeAll("the worker is shutting down");
   }
 
@@ -245,6 +251,7 @@ export class GossipHost {
       case "changed":
         if (effect.owners.some((owner) => STORE_NAMESPACES.includes(owner))) this.#cache.changed();
         if (effect.owners.includes(MEMBERS_NAMESPACE)) this.#membersChanged();
+        this.#ends?.changed(effect.owners);
         return this.#throttle.changed();
       case "verdict":
         return this.#listener.declaredDead(effect.nodeId, effect.evidence);
@@ -267,6 +274,7 @@ export class GossipHost {
       );
       this.#listener.routes(table);
     }
+    this.#ends?.update(this.gossip, this.#table.newest(this.gossip, isConnected));
     const listed = this.#table.listedTasks(this.gossip, isConnected, this.#deps.config.nodeId);
     if (listed === undefined) return;
     for (const write of this.#endpoints.setListedTasks(listed)) this.#write(write);

@@ -61,7 +61,7 @@ export class ServingTable {
       return !this.#unreachable.includes(nodeId);
     };
     const markFramed = createFramedMarker(gossip, this.#self);
-    const routes = this.#newest(gossip, isConnected)
+    const routes = this.newest(gossip, isConnected)
       .map((route) => toServedRoute(gossip, route, { isReachable, markFramed }))
       .filter(({ hostMode, backends }) => hostMode !== true || backends.length > 0);
     this.#unreachable = this.#unreachable.filter((node) => suspects.has(node));
@@ -80,7 +80,7 @@ export class ServingTable {
     const [, , index] = gossip.inspect().spaces.version(ROUTES_NAMESPACE);
     if (this.#fromLeader === undefined && index === 0) return undefined;
     const listed = new Set<TaskId>();
-    for (const { backends, expected = [], suspects = [] } of this.#newest(gossip, isConnected)) {
+    for (const { backends, expected = [], suspects = [] } of this.newest(gossip, isConnected)) {
       for (const { nodeId, taskId } of [...backends, ...expected, ...suspects]) {
         if (nodeId === node) listed.add(taskId);
       }
@@ -88,7 +88,8 @@ export class ServingTable {
     return listed;
   }
 
-  #newest(gossip: Gossip, isConnected: boolean): readonly ServiceRoute[] {
+  /** The leader's routes, before gossip adjusts them (V2). */
+  newest(gossip: Gossip, isConnected: boolean): readonly ServiceRoute[] {
     const [, , index] = gossip.inspect().spaces.version(ROUTES_NAMESPACE);
     if (this.#fromLeader !== undefined && (isConnected || this.#fromLeader.index >= index)) {
       return this.#fromLeader.routes;

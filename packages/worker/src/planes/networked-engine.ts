@@ -9,6 +9,7 @@ import type { ServiceRoute } from "@skein/common/model/routes";
 import { sharesNodeNetwork } from "../agent/address.ts";
 import type { DataPlaneChannel } from "../agent/worker.ts";
 import type { DnsClientMessage } from "../dataplane/protocol.ts";
+import type { FlowPlane } from "../discovery/task-end-watcher.ts";
 import { listCheckHosts } from "../dns/check-hosts.ts";
 import type {
   AdoptedTask,
@@ -160,9 +161,10 @@ interface BackendsWithPlane extends TaskBackends {
 export function connectToNetworkPlane(
   { engine, dataPlane, plane, attachments }: BackendsWithPlane,
   fatal: (reason: string) => void,
-): TaskBackends {
+): TaskBackends & { readonly flows?: FlowPlane } {
   if (plane === undefined) return { engine, dataPlane };
   return {
+    flows: plane,
     engine: new NetworkedEngine(engine, plane, {
       fatal,
       attachments,

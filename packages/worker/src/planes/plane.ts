@@ -9,6 +9,7 @@
 import type { TaskId } from "@skein/common/ids";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { FramedReport, MessageToDataPlane } from "../dataplane/protocol.ts";
+import type { FlowPlane } from "../discovery/task-end-watcher.ts";
 
 /** A task as its plane must know it, before it starts. */
 export interface NetworkPlaneTask {
@@ -24,7 +25,7 @@ export interface TaskNamespaces {
   readonly userNamespace?: string;
 }
 
-export interface NetworkPlane {
+export interface NetworkPlane extends FlowPlane {
   /**
    * Called once, before anything else. Keeps the namespaces of the `running` tasks of a previous
    * agent. Returns the tasks whose namespace is gone, which cannot work any more.

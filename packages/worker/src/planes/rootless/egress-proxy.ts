@@ -5,6 +5,7 @@
  * link (host-link.ts) if they are for the machine itself.
  */
 import type { Server } from "node:net";
+import type { Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Conn, PendingDial } from "../../dataplane/shell/conn.ts";
@@ -23,6 +24,7 @@ import {
 import { EgressDials } from "./egress-dials.ts";
 import { chooseEgressRoute, type EgressFilter } from "./egress-route.ts";
 import { toOutsideAddress } from "./host-gateway.ts";
+import { OutboundTimeout } from "./outbound-timeout.ts";
 import { decodeSynFrame } from "./packet.ts";
 import type { SocketBroker } from "./socket-broker.ts";
 import { UDP_NAT_IDLE_MS, UdpNat } from "./udp-nat.ts";
@@ -51,6 +53,7 @@ export class EgressProxy {
   readonly #clients = new Set<Conn>();
   readonly #dials: EgressDials<Conn>;
   readonly #nat: UdpNat;
+  readonly #timeout = new OutboundTimeout({ now: () => performance.now(), after });
   readonly #sweeping: NodeJS.Timeout;
   #server: Server | undefined;
 
@@ -61,11 +64,11 @@ export class EgressProxy {
       self,
       deliver,
       dial: (to, done) => this.#dial(to, done),
-      close: (connection) => connection.reset(),
-      after: (ms, run) => {
-        const timer = setTimeout(run, ms);
-        return { cancel: () => clearTimeout(timer) };
+      close: (connection) => {
+        this.#timeout.forget(connection);
+        connection.reset();
       },
+      after,
       hasRoom: () => this.#hasRoom(),
     });
     const opened = (): void => metrics.count("skein_outlet_connections_total");
@@ -112,6 +115,7 @@ export class EgressProxy {
 
   close(): void {
     this.retire();
+    this.#timeout.close();
     for (const client of this.#clients) client.reset();
   }
 
@@ -129,11 +133,18 @@ export class EgressProxy {
     if (dialled === undefined && !this.#hasRoom()) return client.reset();
     this.#clients.add(client);
     const onClosed = (): void => void this.#clients.delete(client);
-    if (dialled !== undefined) return splice(client, dialled, { onClosed });
+    const join = (server: Conn): void =>
+      splice(client, server, {
+        onClosed: () => {
+          this.#timeout.forget(server);
+          onClosed();
+        },
+      });
+    if (dialled !== undefined) return join(dialled);
     if (this.#options.relay?.(client, to, onClosed) === true) return;
     // The previous data plane admitted this SYN, or the rules are still those of an older release.
     this.#dial(to, (result) => {
-      if (typeof result !== "string") return splice(client, result, { onClosed });
+      if (typeof result !== "string") return join(result);
       client.reset();
       onClosed();
     });
@@ -146,12 +157,22 @@ export class EgressProxy {
       metrics.count("skein_outlet_connections_total");
       done("error" in result ? result.error : result);
     };
-    const direct = (): PendingDial =>
-      connectRaw(binding, binding.newSocket(), { host, port }, onResult);
+    const direct = (): PendingDial => {
+      const handle = binding.newSocket();
+      return connectRaw(binding, handle, { host, port }, (result) => {
+        if (!("error" in result)) this.#timeout.watch(result, handle);
+        onResult(result);
+      });
+    };
     const route = chooseEgressRoute({ address: host, port }, "tcp", isPrivate);
     if (route === "outside") return direct();
     if (route === "machine") return broker.connectToMachine({ host, port }, onResult, direct);
     const soon = setImmediate(() => done(`connect EHOSTUNREACH ${host}:${port}`));
     return { cancel: () => clearImmediate(soon) };
   }
+}
+
+function after(ms: number, run: () => void): Timer {
+  const timer = setTimeout(run, ms);
+  return { cancel: () => clearTimeout(timer) };
 }

@@ -5,7 +5,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TaskId } from "@skein/common/ids";
 import { sharesNodeNetwork } from "../../agent/address.ts";
-import type { FramedReport, MessageToDataPlane } from "../../dataplane/protocol.ts";
+import type {
+  EndedFlows,
+  FramedReport,
+  MessageToDataPlane,
+  TaskRun,
+} from "../../dataplane/protocol.ts";
 import { listPortsInNamespace } from "../../dataplane/shell/proc-sockets.ts";
 import { DATA_PLANE_POLL_MS } from "../../dataplane/shell/process-socket.ts";
 import { EGRESS_PROXY_PORT } from "../kernel/egress-rules.ts";
@@ -26,6 +31,7 @@ export class LazyNetworkPlane implements NetworkPlane {
   #hosts: MessageToDataPlane | undefined;
   #routes: MessageToDataPlane | undefined;
   #report: (report: FramedReport) => void = () => undefined;
+  #reportRuns: (runs: readonly TaskRun[]) => void = () => undefined;
   #lost: (taskId: TaskId) => void = () => undefined;
 
   constructor(options: RootlessPlaneOptions) {
@@ -40,13 +46,26 @@ export class LazyNetworkPlane implements NetworkPlane {
     this.#report = listener;
   }
 
+  onRuns(listener: (runs: readonly TaskRun[]) => void): void {
+    this.#reportRuns = listener;
+  }
+
+  /** A network that is made later has no flows to end. */
+  endFlows(flows: EndedFlows): void {
+    this.#plane?.endFlows(flows);
+  }
+
   /**
    * Reports no task as lost. Whether a task had its own network namespace is known only later, when
    * the agent announces the task.
    */
   async adopt(running: ReadonlySet<TaskId>): Promise<ReadonlySet<TaskId>> {
-    if (findInnerNamespaces(this.#options.directory) === undefined) return new Set();
+    if (findInnerNamespaces(this.#options.directory) === undefined) {
+      this.#reportRuns([]);
+      return new Set();
+    }
     const plane = new RootlessPlane(this.#options);
+    plane.onRuns(this.#reportRuns);
     await plane.adopt(running);
     for (const taskId of running) {
       if (await plane.inner.kernel.has(taskId)) this.#add(plane, taskId);
@@ -126,6 +145,7 @@ export class LazyNetworkPlane implements NetworkPlane {
     const problem = await checkInnerNetworkTools();
     if (problem !== undefined) throw new Error(problem);
     const plane = new RootlessPlane(this.#options);
+    plane.onRuns(this.#reportRuns);
     try {
       await plane.adopt(new Set());
       const { kernel, namespaces } = plane.inner;

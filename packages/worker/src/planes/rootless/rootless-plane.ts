@@ -6,7 +6,12 @@
 import { errorMessage } from "@skein/common/error-message";
 import type { TaskId } from "@skein/common/ids";
 import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
-import type { InnerNetworkMessage, MessageToDataPlane } from "../../dataplane/protocol.ts";
+import type {
+  EndedFlows,
+  InnerNetworkMessage,
+  MessageToDataPlane,
+  TaskRun,
+} from "../../dataplane/protocol.ts";
 import { ALIAS_ROUTE_SCRIPT } from "../kernel/client-address.ts";
 import { KernelPlane, type KernelPlaneOptions } from "../kernel/shell/kernel-plane.ts";
 import { NetTools } from "../kernel/shell/net-tools.ts";
@@ -38,9 +43,18 @@ export class RootlessPlane implements NetworkPlane {
   #inner: Inner | undefined;
   /** The latest message of each kind, kept until `adopt` has created the plane. */
   readonly #early = new Map<string, MessageToDataPlane>();
+  #reportRuns: (runs: readonly TaskRun[]) => void = () => undefined;
 
   constructor(options: RootlessPlaneOptions) {
     this.#options = options;
+  }
+
+  onRuns(listener: (runs: readonly TaskRun[]) => void): void {
+    this.#reportRuns = listener;
+  }
+
+  endFlows(flows: EndedFlows): void {
+    this.#inner?.kernel.endFlows(flows);
   }
 
   async adopt(running: ReadonlySet<TaskId>): Promise<ReadonlySet<TaskId>> {
@@ -48,6 +62,7 @@ export class RootlessPlane implements NetworkPlane {
     const known = findInnerNamespaces(directory);
     const namespaces = known ?? (await createInnerNamespaces(directory, node.id, sibling));
     const kernel = this.#open(namespaces);
+    kernel.onRuns(this.#reportRuns);
     this.#inner = { namespaces, kernel };
     // When the process that holds the networks ends, their tasks are cut off for good.
     const lost = known === undefined ? running : new Set<TaskId>();

@@ -14,11 +14,17 @@ import {
 } from "@skein/common/model/publish-addresses";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { isIpv4Address } from "@skein/common/relay/node-address";
-import type { LocalTask, MessageToDataPlane } from "../../../dataplane/protocol.ts";
+import type {
+  EndedFlows,
+  LocalTask,
+  MessageToDataPlane,
+  TaskRun,
+} from "../../../dataplane/protocol.ts";
 import {
   findOwnAddress,
   listInterfaceAddresses,
 } from "../../../dataplane/shell/listen-addresses.ts";
+import { KERNEL_LINGER_MS } from "../../../discovery/limits.ts";
 import type { NetworkPlane, NetworkPlaneTask, TaskNamespaces } from "../../plane.ts";
 import { ANY_PORT_MAP } from "../balancing-chains.ts";
 import { buildEgressTables, EGRESS_RANGE } from "../egress-rules.ts";
@@ -38,6 +44,8 @@ import {
   type TaskNetworkConfig,
 } from "../plan.ts";
 import { buildIpv6Rules, buildNftRules } from "../rules.ts";
+import { CoalescingRunner } from "./coalescing-runner.ts";
+import { FlowReconciler } from "./flow-reconciler.ts";
 import {
   disableForwarding,
   enableForwarding,
@@ -55,11 +63,10 @@ import { NetworkNamespaces } from "./namespaces.ts";
 import { type NamespaceAccess, NetTools } from "./net-tools.ts";
 import { checkCtTimeout } from "./probe.ts";
 import { NftRuleTable } from "./rule-table.ts";
+import { TaskRuns } from "./task-runs.ts";
 
 /** Interval between checks that the kernel's network setup is still as planned. */
 const KERNEL_AUDIT_MS = 5000;
-/** How long an ended task's namespace stays to refuse connections, while nodes learn of the end. */
-const KERNEL_LINGER_MS = 3000;
 /**
  * MTU of tasks whose packets reach other hosts over a TCP link. The path imposes no limit, and a
  * few large packets cost a user-space process far less than many small ones.
@@ -91,6 +98,8 @@ export class KernelPlane implements NetworkPlane {
   readonly #tools: NetTools;
   readonly #namespaces: NetworkNamespaces;
   readonly #rules: NftRuleTable;
+  readonly #flows: FlowReconciler;
+  readonly #runs = new TaskRuns();
   readonly #tasks = new Map<TaskId, TaskNetworkConfig>();
   readonly #ended = new Map<TaskId, EndedTask>();
   /** The cached listing of the kernel's links. Undefined if it must be read again. */
@@ -131,6 +140,17 @@ export class KernelPlane implements NetworkPlane {
     this.#tools = new NetTools(access);
     this.#namespaces = new NetworkNamespaces(this.#tools, node.id, node.gateway);
     this.#rules = new NftRuleTable(this.#tools, node.id);
+    const listTasks = () =>
+      [...this.#tasks.values()].map((task) => ({ ...task, pid: this.#runs.getPid(task.taskId) }));
+    this.#flows = new FlowReconciler({ node, tools: this.#tools, log, listTasks });
+  }
+
+  onRuns(listener: (runs: readonly TaskRun[]) => void): void {
+    this.#runs.listener = listener;
+  }
+
+  endFlows(flows: EndedFlows): void {
+    this.#flows.handle(flows);
   }
 
   async adopt(running: ReadonlySet<TaskId>): Promise<ReadonlySet<TaskId>> {
@@ -145,6 +165,7 @@ export class KernelPlane implements NetworkPlane {
     for (const taskId of running) {
       if (!(await this.has(taskId))) this.#awaited.delete(taskId);
     }
+    this.#runs.adopt(this.#awaited);
     const found = await this.#rules.list();
     if (found === "") this.#routes = [];
     if (found.includes(ANY_PORT_MAP)) this.#setReady();
@@ -172,6 +193,7 @@ export class KernelPlane implements NetworkPlane {
       this.#awaited.delete(taskId);
     }
     await this.#run();
+    this.#runs.begin(task);
     return this.getNamespaces(taskId);
   }
 
@@ -203,6 +225,7 @@ export class KernelPlane implements NetworkPlane {
 
   /** Keeps the namespace for a while, so that late connections are refused at once. */
   detach(taskId: TaskId): void {
+    this.#runs.end(taskId);
     this.#awaited.delete(taskId);
     if (!this.#tasks.has(taskId)) return;
     this.#drain(taskId);
@@ -239,7 +262,7 @@ export class KernelPlane implements NetworkPlane {
   async close(keep: boolean): Promise<void> {
     this.#closed = true;
     clearTimeout(this.#timer);
-    await Promise.all([this.#ruleSync.idle(), this.#linkSync.idle()]);
+    await Promise.all([this.#ruleSync.idle(), this.#linkSync.idle(), this.#flows.close(keep)]);
     if (keep) return;
     await this.#namespaces.sweep(new Set());
     await this.#rules.remove();
@@ -249,7 +272,8 @@ export class KernelPlane implements NetworkPlane {
     await removeTunnels(this.#tools, this.#node.address);
   }
 
-  #task({ taskId, hostAddress: address, networks = [], draining }: LocalTask): void {
+  #task({ taskId, hostAddress: address, networks = [], draining, pid }: LocalTask): void {
+    this.#runs.describe({ taskId, address, networks }, pid);
     this.#awaited.delete(taskId);
     const known = this.#tasks.get(taskId);
     if (known !== undefined && known.draining === draining) return;
@@ -390,30 +414,4 @@ exec ip route replace local ${EGRESS_RANGE} dev lo`;
   if (hasCtTimeout) return;
   // The network is the node's own, so the timeout may apply to all connections.
   await tools.setSysctl("../netfilter/nf_conntrack_tcp_timeout_syn_sent", 1).catch(() => undefined);
-}
-
-/** Runs a job one run at a time. All requests made during a run share one further run. */
-class CoalescingRunner {
-  readonly #work: () => Promise<void>;
-  #current: Promise<void> = Promise.resolve();
-  #next: Promise<void> | undefined;
-
-  constructor(work: () => Promise<void>) {
-    this.#work = work;
-  }
-
-  /** Resolves when a run that began after the call is over. */
-  run(): Promise<void> {
-    this.#next ??= this.#current.then(() => {
-      this.#next = undefined;
-      this.#current = this.#work();
-      return this.#current;
-    });
-    return this.#next;
-  }
-
-  /** Resolves when the current run and any queued run have finished. */
-  idle(): Promise<void> {
-    return this.#next ?? this.#current;
-  }
 }
