@@ -17,6 +17,7 @@ import { resolve as absolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { errorMessage } from "@skein/common/error-message";
 import { SHUTDOWN_SIGNAL } from "@skein/common/model/node-shutdown";
+import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { forgetUnlockKey, isNodeLocked } from "@skein/common/system/crypto/autolock";
 import { lockDirectory } from "@skein/common/system/fs/lock-file";
 import { linkDockerSocket } from "@skein/common/system/install/docker-socket";
@@ -38,8 +39,11 @@ import {
   removeReadyFile,
   sendToLauncher,
 } from "./node/launcher-channel.ts";
+import { isRefusedCopy, markRefusedCopy } from "./node/machine-record.ts";
 import { removeClusterState } from "./node/membership.ts";
+import { claimIdentity } from "./node/own-identity.ts";
 import { restrictPrivateDirectories } from "./node/private-directories.ts";
+import { explainRefusal } from "./node/refused-copy.ts";
 import { type RunningNode, startNode, stopNode } from "./node/running-node.ts";
 import { SocketHolder } from "./node/socket-holder.ts";
 import { StandaloneEngine } from "./node/standalone-engine.ts";
@@ -87,12 +91,18 @@ async function main(): Promise<void> {
   for (;;) {
     const pending = await waitForCluster(standaloneOptions(), respond);
     try {
+      const formerAddress = readNodeConfigFile(stateDir)?.address;
       await handleAddressChange({
         stateDir,
         advertise: optionOrDefault("--advertise-addr", ""),
         log,
       });
-      respond = await runNode(pending);
+      const usedAt = await claimIdentity({ stateDir, log, formerAddress, isNew: pending?.isNew });
+      if (usedAt !== undefined) markRefusedCopy(stateDir, usedAt);
+      respond =
+        usedAt === undefined
+          ? await runNode(pending)
+          : () => pending?.respond(explainRefusal(stateDir));
     } catch (error) {
       if (pending === undefined) throw error;
       if (pending.isNew) removeClusterState(readWorkerOptions(stateDir));
@@ -131,10 +141,13 @@ async function runNode(pending: PendingSwarmRequest | undefined): Promise<Pendin
   const whenLeft = new Promise<PendingResponse>((resolve) => {
     onLeft = resolve;
   });
-  const actions = { leave: leaveCluster, move: moveNode, bug: reportBug, stop };
+  // A peer may refuse the node while it is still starting.
+  const refuse = (usedAt: string): void => void started.then(() => refuseNode(usedAt), reportBug);
+  const actions = { leave: leaveCluster, move: moveNode, refuse, bug: reportBug, stop };
   running = await assembleNode({ stateDir, entry, socketHolder, node, ...actions }, adapters);
   applyInjectedDelays(running);
-  await startNode(running, pending);
+  const started: Promise<void> = startNode(running, pending);
+  await started;
   deferredShutdown?.();
   return whenLeft;
 }
@@ -156,7 +169,12 @@ async function leaveCluster(): Promise<void> {
 async function moveNode(): Promise<void> {
   const node = running;
   if (node === undefined || node.isEnding) return;
-  await stopAddressBoundTasks(node.adapters, node.worker);
+  // A copy of a running machine's memory is noticed here.
+  const [usedAt] = await Promise.all([
+    claimIdentity({ stateDir, log, formerAddress: node.adapters.config.address }),
+    stopAddressBoundTasks(node.adapters, node.worker),
+  ]);
+  if (usedAt !== undefined) return refuseNode(usedAt);
   if (node.isEnding) return;
   await stopNode(node, { reason: "its address changed", keep: true });
   await node.api.close();
@@ -164,12 +182,31 @@ async function moveNode(): Promise<void> {
   onLeft(undefined);
 }
 
+/** Another machine runs this node. The cluster must not take this stop for that machine's. */
+async function refuseNode(usedAt: string): Promise<void> {
+  const node = running;
+  if (node === undefined || node.isEnding) return;
+  const reason = "another machine has this node's identity";
+  node.isEnding = true;
+  node.adapters.network.close(reason);
+  try {
+    await node.manager.stop();
+    await stopNode(node, { reason, keep: false });
+    await node.api.close();
+    markRefusedCopy(stateDir, usedAt);
+  } catch (error) {
+    stop(errorMessage(error));
+  }
+  running = undefined;
+  onLeft(() => deferredShutdown?.());
+}
+
 /** Ends the process. A machine that is in no cluster ends at once. */
 function shutDown(reason: string, keep: boolean, machineStops = false): void {
   const node = running;
   if (node === undefined) {
     const isStarting = existsSync(join(stateDir, "node.json")) && !isNodeLocked(identityDirectory);
-    if (isStarting) process.exit(1);
+    if (isStarting && !isRefusedCopy(stateDir)) process.exit(1);
     rmSync(readWorkerOptions(stateDir).apiSocket, { force: true });
     return void Promise.resolve(standalone?.close(keep, machineStops)).finally(() =>
       process.exit(0),

@@ -45,6 +45,9 @@ export const RECORDS_CHECK = "records";
 /** The `check` of a fault that says that a helper process has stalled. `skein status` lists it. */
 export const STALL_CHECK = "stall";
 
+/** The `check` of a fault that says that another machine has a copy of the node's identity. */
+export const IDENTITY_CHECK = "identity";
+
 /** The checks that a machine must pass to run any container. */
 export const IMAGE_CHECKS: readonly MachineCheck[] = ["namespaces", "crun", "overlay"];
 

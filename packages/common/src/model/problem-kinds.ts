@@ -11,6 +11,7 @@ export const PROBLEM_SEVERITIES = {
   "backup-failed": "warning",
   "alert-undelivered": "warning",
   "node-down": "critical",
+  "node-copied": "critical",
   "disk-full": "critical",
   "disk-low": "warning",
   "manager-without-vote": "warning",

@@ -22,6 +22,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "disk-full": "The disk of * is full",
   "disk-low": "* is low on disk space",
   "manager-without-vote": "* cannot vote",
+  "node-copied": "* has a copy on another machine",
   "link-unstable": "* keeps disconnecting",
   "record-unreadable": "* has an unreadable record",
   "process-stalled": "* has a stalled process",

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { LinkAcceptor } from "@skein/common/io/network";
 import { MACHINE_FAULTS_MAX } from "@skein/common/model/machine-fault";
 import { toMappedAddress } from "@skein/common/model/port-map";
-import { toDialAddress, withOwnAddress } from "@skein/common/relay/own-address";
+import { toDialAddress } from "@skein/common/relay/own-address";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
 import { inflateMessage } from "@skein/common/system/link/deflate";
@@ -27,6 +27,7 @@ import { readWorkerOptions } from "./command-line.ts";
 import { describeNode } from "./describe-node.ts";
 import { NodeRoleReconciler } from "./follow-role.ts";
 import { HostWatcher } from "./host-watcher.ts";
+import { IdentityWatch } from "./identity-watch.ts";
 import { announcePorts } from "./launcher-channel.ts";
 import { LimitFaults } from "./limit-faults.ts";
 import { WorkerApiListener } from "./node-api.ts";
@@ -46,8 +47,19 @@ export interface WorkerProcess {
   readonly leave: () => Promise<void>;
   /** Restarts the node at its new address. */
   readonly move: () => Promise<void>;
+  /** Stops the node, because the machine at that address runs it. */
+  readonly refuse: (usedAt: string) => void;
   readonly bug: (error: unknown) => void;
   readonly stop: (reason: string) => never;
+}
+
+/** The adapters, and the parts that exist before the worker. */
+interface WorkerParts extends WorkerAdapters {
+  readonly reach: WorkerRelay;
+  readonly copies: IdentityWatch;
+  readonly machine: HostWatcher;
+  readonly diagnosis: NodeDiagnosis;
+  readonly overlays: OverlayAttachments | undefined;
 }
 
 export async function assembleNode(
@@ -56,7 +68,7 @@ export async function assembleNode(
 ): Promise<RunningNode> {
   const { stateDir } = host;
   const renewer = createRenewer(host, adapters);
-  const reach = createReach(host, adapters);
+  const { reach, copies } = createReach(host, adapters);
   const tunnel = createApiTunnel();
   const machine = watchHost(host, adapters);
   // Without a leader, no manager may be there to dial this node.
@@ -72,7 +84,7 @@ export async function assembleNode(
   );
   const worker: Worker = buildWorker(
     host,
-    { ...adapters, reach, machine, overlays, diagnosis },
+    { ...adapters, reach, copies, machine, overlays, diagnosis },
     renewer,
     tunnel.accept,
   );
@@ -105,7 +117,7 @@ export async function assembleNode(
     bug: host.bug,
   });
   const parts = { adapters, worker, standalone, renewer, reach, machine, manager, api };
-  const closers = [() => machine.close(), watchChecks(host, adapters)];
+  const closers = [() => copies.close(), () => machine.close(), watchChecks(host, adapters)];
   return { stateDir, ...parts, closers, isEnding: false };
 }
 
@@ -141,15 +153,22 @@ function knownManagers(host: WorkerProcess, { config }: WorkerAdapters): readonl
   return known.length === 0 ? config.managers : known;
 }
 
-function createReach(host: WorkerProcess, adapters: WorkerAdapters): WorkerRelay {
-  return new WorkerRelay({
+function createReach(host: WorkerProcess, adapters: WorkerAdapters) {
+  const changed = (): void => host.node()?.worker.identityChanged(false);
+  const copies: IdentityWatch = new IdentityWatch({
+    ...{ ...adapters, stateDir: host.stateDir, changed, refused: host.refuse },
+    dial: (target, receiver) => reach.network.dial(target, receiver),
+    info: () => host.node()?.worker.info(),
+  });
+  const reach: WorkerRelay = new WorkerRelay({
     ...adapters,
-    network: withOwnAddress(adapters.network, adapters.own),
+    network: copies.network,
     demoted: adapters.network.demoted,
     random: systemRandom(),
     managers: () => knownManagers(host, adapters),
-    changed: () => host.node()?.worker.identityChanged(false),
+    changed,
   });
+  return { reach, copies };
 }
 
 /** Renews the certificate and passes it to the parts that use it. */
@@ -178,11 +197,12 @@ function createRenewer(host: WorkerProcess, adapters: WorkerAdapters): Certifica
 /** The worker's callbacks that decide whom this node trusts. */
 function connectTrust(
   host: WorkerProcess,
-  adapters: WorkerAdapters & { readonly reach: WorkerRelay; readonly machine: HostWatcher },
+  adapters: WorkerParts,
   renewer: CertificateRenewer,
 ): Pick<WorkerDeps, "isSigned" | "membersListed" | "trusted"> {
   const { network, reach, machine } = adapters;
   const peers = new PeerAccess({ ...adapters, directory: join(host.stateDir, "identity") });
+  adapters.copies.addressOf = peers.addressOf;
   network.setDirectory({ network: reach.network, addressOf: peers.addressOf });
   // Without a session, a signer that is listed as a worker may have been promoted since.
   const isDenied = (node: string): boolean =>
@@ -202,21 +222,19 @@ function connectTrust(
 
 function buildWorker(
   host: WorkerProcess,
-  adapters: WorkerAdapters & {
-    readonly reach: WorkerRelay;
-    readonly machine: HostWatcher;
-    readonly diagnosis: NodeDiagnosis;
-    readonly overlays: OverlayAttachments | undefined;
-  },
+  adapters: WorkerParts,
   renewer: CertificateRenewer,
   tunnel: LinkAcceptor,
 ): Worker {
-  const { config, reach, machine, overlays, cgroups, namespaces, diagnosis } = adapters;
+  const { config, reach, machine, overlays, cgroups, namespaces, diagnosis, copies } = adapters;
   const limits = new LimitFaults();
   const capabilities = () => ({
     limits: cgroups.kinds(),
     namespaces: namespaces.kinds(),
-    faults: [...diagnosis.faults(), ...limits.list()].slice(0, MACHINE_FAULTS_MAX),
+    faults: [...copies.faults(), ...diagnosis.faults(), ...limits.list()].slice(
+      0,
+      MACHINE_FAULTS_MAX,
+    ),
   });
   const fatal = (reason: string): never => host.stop(`Cannot continue: ${reason}`);
   return createWorker({
@@ -247,7 +265,7 @@ function buildWorker(
         tls: renewer.tls(),
       }),
     taskDefaults: buildTaskDefaults(adapters, host.entry),
-    extraPaths: { "/node": tunnel },
+    extraPaths: { "/node": tunnel, "/identity": copies.accept },
     fatal,
     managersListed: (addresses) => machine.setManagers(addresses),
     inflate: inflateMessage,

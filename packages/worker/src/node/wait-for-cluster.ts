@@ -1,6 +1,6 @@
 /**
- * Serves the API socket while the node cannot run, because it is in no cluster or its keys are
- * locked. Waits until a client creates or joins a cluster, or unlocks the keys.
+ * Serves the API socket while the node cannot run, because it is in no cluster, its keys are
+ * locked, or it is a refused copy. Waits until that has changed.
  */
 
 import { existsSync } from "node:fs";
@@ -14,7 +14,9 @@ import type { JsonLog } from "@skein/common/system/telemetry/json-log";
 import { hasStoredContainers } from "../standalone/store.ts";
 import { WorkerStartError } from "./adapters.ts";
 import { createLockedApi } from "./locked-api.ts";
+import { isRefusedCopy } from "./machine-record.ts";
 import { removeClusterState, type WorkerProcessOptions } from "./membership.ts";
+import { explainRefusal, serveRefusedCopy } from "./refused-copy.ts";
 import { StandaloneApi, type SwarmResponder } from "./standalone-api.ts";
 import type { StandaloneEngine } from "./standalone-engine.ts";
 
@@ -46,6 +48,15 @@ export async function waitForCluster(
   const isNode = (): boolean => existsSync(join(home.stateDir, "node.json"));
   const identity = join(home.stateDir, "identity");
   if (!isNode()) return enter(options, onListening);
+  if (isRefusedCopy(home.stateDir)) {
+    options.log.write("error", "refused as a copy", { reason: explainRefusal(home.stateDir) });
+    const respond = await serveUntil(options, onListening, (done) =>
+      serveRefusedCopy({ ...options, done }),
+    );
+    if (!isNode()) return enter(options, () => respond(undefined));
+    respond(undefined);
+    return waitForCluster(options, undefined);
+  }
   if (!isNodeLocked(identity)) return undefined;
   const leave = () => removeClusterState(home);
   const respond = await serveUntil(options, onListening, (done) =>

@@ -43,13 +43,13 @@ export interface DoctorFlags extends GlobalFlags {
   readonly machine?: boolean;
 }
 
-/** Without `--strict`, only a lost quorum fails the command, and only in text output. */
+/** Without `--strict`, only a lost quorum or a copied node fails it, and only in text output. */
 function setDoctorExitCode(
   { strict, json }: DoctorFlags,
-  hasQuorum: boolean,
+  isSevere: boolean,
   hasProblems: boolean,
 ): void {
-  const hasFailed = strict ? !hasQuorum || hasProblems : !hasQuorum && !json;
+  const hasFailed = strict ? isSevere || hasProblems : isSevere && !json;
   if (hasFailed) process.exitCode = 1;
 }
 
@@ -71,7 +71,8 @@ export async function printDiagnosis(
   const machines = { ...checked, findings: checked.findings.filter(isNew) };
   const isIncomplete = machines.notes.some(({ check }) => check === "unchecked");
   const findings = [...problems, ...machines.findings];
-  setDoctorExitCode(flags, quorum.hasQuorum, findings.length > 0 || isIncomplete);
+  const isSevere = !quorum.hasQuorum || problems.some(({ kind }) => kind === "node-copied");
+  setDoctorExitCode(flags, isSevere, findings.length > 0 || isIncomplete);
   if (flags.json === true)
     return printJson({ quorum, findings, notes: machines.notes, withoutLeader });
   printText(quorum.text);

@@ -1,6 +1,6 @@
 /** Finds the cluster's problems. Each names the object, what is wrong and the remedy. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import { RECORDS_CHECK, STALL_CHECK } from "@skein/common/model/machine-fault";
+import { IDENTITY_CHECK, RECORDS_CHECK, STALL_CHECK } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
@@ -167,6 +167,7 @@ function nodeProblems(
 ): readonly ClusterProblem[] {
   if (node.status.state === "ready")
     return [
+      ...faultProblems(node, IDENTITY_CHECK, "node-copied"),
       ...diskProblems(node, raft),
       ...voteProblems(node, raft),
       ...linkProblems(node),
