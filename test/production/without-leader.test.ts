@@ -97,7 +97,9 @@ class Servers {
   readonly getPage = (at: number, port: number, path: string) =>
     poll<string>(`s${at} serves ${path}`, async () => {
       const url = `http://${this.hosts.address(at)}:${port}/cgi-bin/${path}`;
-      return (await fetch(url, { signal: AbortSignal.timeout(3000) })).text();
+      const response = await fetch(url, { signal: AbortSignal.timeout(3000) });
+      const body = await response.text();
+      return response.ok && body;
     });
 
   readonly getShop = (at: number) =>
@@ -192,10 +194,13 @@ if (IS_LONG) {
 
     it("start a worker's task that has a config, and hold back one with a secret", async () => {
       await create("vault", 4, DB);
-      await create("site", 4, "-p 8080:80 --config motd");
-      await cutPower(2, 3, 4);
+      await server(1).sh("printf old | docker config create news -");
+      await create("site", 4, "-p 8080:80 --config src=news,target=/motd");
+      await server(1).sh("printf new | skein config update news -");
+      await poll("the update ends", () => server(1).sh("skein status | grep 'site.*completed'"));
+      await cutPower(1, 2, 3, 4);
       await boot(4);
-      expect(await rig.getPage(4, 8080, "config")).to.equal("hello");
+      expect(await rig.getPage(4, 8080, "config")).to.equal("new");
       await waitForStatus(4, /vault\.1 +waiting +.*secret password.*\nsite\.1 +running/);
       expect(await server(4).sh(`grep -rl ${PASSWORD} /var/lib /var/cache || true`)).to.equal("");
       await bootAll();

@@ -95,11 +95,11 @@ export class RestartHost {
     else gate.decide(requests, respond);
   }
 
-  /** Keeps those of the values that a restart would need. */
+  /** Keeps those of the values that a restart would need. An update gives an id a new value. */
   keep(values: GateInput["files"]): void {
     const { files: kept } = this.#deps;
     for (const { id, data, isTemplate } of values) {
-      if (kept === undefined || kept.has(id)) continue;
+      if (kept === undefined || isSameData(kept.read(id)?.data, data)) continue;
       const file = this.#listRestartable()
         .flatMap(listFiles)
         .find((one) => one.id === id);
@@ -140,6 +140,10 @@ export class RestartHost {
 
 function listFiles({ spec }: Assignment): readonly TaskFile[] {
   return spec.process.files ?? [];
+}
+
+function isSameData(known: Uint8Array | undefined, data: Uint8Array): boolean {
+  return known?.length === data.length && known.every((byte, at) => byte === data[at]);
 }
 
 function getId({ id }: TaskFile): string {
