@@ -47,6 +47,8 @@ export class NetworkedEngine implements TaskEngine {
   readonly #addresses = new Map<TaskId, string>();
   /** The tasks that have not been checked yet, as the DNS server knows them. */
   readonly #unchecked = new Map<TaskId, Required<DnsClientMessage>>();
+  /** The tasks that are being stopped because their network is gone. */
+  readonly #lost = new Set<TaskId>();
   #emit: (event: EngineEvent) => void = () => undefined;
 
   constructor(
@@ -66,7 +68,8 @@ export class NetworkedEngine implements TaskEngine {
     this.#emit = listener;
     this.#engine.onEvent((event) => {
       if (event.kind === "exited" || event.kind === "rejected") this.#detach(event.taskId);
-      listener(event);
+      const isLost = event.kind === "exited" && this.#lost.delete(event.taskId);
+      listener(isLost ? { ...event, killReason: NETWORK_LOST } : event);
     });
   }
 
@@ -130,11 +133,14 @@ export class NetworkedEngine implements TaskEngine {
   remove(taskId: TaskId): void {
     this.#attaching.delete(taskId);
     this.#detach(taskId);
+    this.#lost.delete(taskId);
     this.#engine.remove(taskId);
   }
 
   #lose(taskId: TaskId): void {
-    if (this.#attachments?.lose(taskId) !== true) this.#engine.stop(taskId);
+    if (this.#attachments?.lose(taskId) === true) return;
+    this.#lost.add(taskId);
+    this.#engine.stop(taskId);
   }
 
   #detach(taskId: TaskId): void {
@@ -145,6 +151,8 @@ export class NetworkedEngine implements TaskEngine {
     this.#plane.detach(taskId);
   }
 }
+
+const NETWORK_LOST = "its network was lost: the node's namespace for tasks no longer exists";
 
 interface TaskBackends {
   readonly engine: TaskEngine;
