@@ -21,14 +21,14 @@ import {
   type PingMessage,
   type PongMessage,
 } from "../dataplane/shell/process-socket.ts";
-import { PredecessorDataPlane, startSuccessorDataPlane } from "./handover.ts";
+import { canTakeOver, PredecessorDataPlane, startSuccessorDataPlane } from "./handover.ts";
 import { type ServedDataPlane, serveDataPlane } from "./serve-data-plane.ts";
 
 /** Time for a new agent to announce its tasks. The data plane treats the others as ended. */
 const TASK_ANNOUNCE_TIMEOUT_MS = 5000;
 /** How often the data plane checks that its node's directory still exists. */
 const NODE_DIRECTORY_POLL_MS = 1000;
-/** A new data plane takes over without routes after this long: there may be no leader. */
+/** A new data plane takes over after this long, whatever it lacks: there may be no leader. */
 const SUCCESSOR_ROUTES_MS = 20_000;
 
 /** Keeps handed-over handles alive. Garbage collection would close descriptors that are in use. */
@@ -113,7 +113,10 @@ class DataPlaneProgram {
   #handle(message: MessageToDataPlaneHost): void {
     if (this.#early !== undefined) {
       this.#early.push(message);
-      if (message.kind === "routes" || message.kind === "close") void this.#begin();
+      if (message.kind === "close" || canTakeOver(this.#early)) void this.#begin();
+      // The predecessor serves meanwhile. The certificates may have to come from this node's
+      // manager, which the worker starts only after this report.
+      else if (message.kind === "routes") this.#post({ kind: "ready" });
       return;
     }
     if (message.kind === "way") {
