@@ -26,6 +26,8 @@ exec postgres -h "*" -k /tmp'
 
 export const POSTGRES_SETTINGS = [
   `ENV PATH=${HOME}/bin:/bin PGDATA=/var/lib/postgresql/data`,
+  // As in the published image. After SIGTERM, PostgreSQL would wait for its clients to leave.
+  "STOPSIGNAL SIGINT",
   'CMD ["/start"]',
 ];
 
@@ -61,7 +63,7 @@ export function writeApp(directory: string, version: number, migration: string):
   writeFiles(directory, {
     ".env": "DB_PASSWORD=sesame\n",
     ".dockerignore": ".env\ndumps.tar.gz\n",
-    Dockerfile: 'FROM postgres:17\nWORKDIR /app\nCOPY . .\nCMD ["./serve"]\n',
+    Dockerfile: 'FROM postgres:17\nSTOPSIGNAL SIGTERM\nWORKDIR /app\nCOPY . .\nCMD ["./serve"]\n',
     serve: "#!/bin/sh\ntrap exit TERM\nhttpd -f -p 3000 -h /app &\nwait\n",
     sql: `#!/bin/sh\n${SQL} -c "$1"\n`,
     migrate: `#!/bin/sh\nexec ./sql '${migration}'\n`,
