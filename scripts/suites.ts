@@ -106,6 +106,9 @@ const MATRICES = [
   "test/kernel/planes.test.ts",
 ];
 
+/** test/production/production.test.ts ends with its short form. */
+const LONG_DRILL = "test/production/drill.test.ts";
+
 /** These call `useSharedCluster`. */
 const SHARING = ["test/failures/availability.test.ts", "test/failures/service-changed.test.ts"];
 
@@ -157,6 +160,7 @@ const FULL: readonly Definition[] = [
     name: "production",
     ...REAL,
     mocha: ["test/production/*.test.ts"],
+    except: [LONG_DRILL],
     needs: ["root", "namespaces", "docker"],
   },
   { name: "machines", ...REAL, mocha: ["test/machines/*.test.ts"], except: ONLY_LONG },
@@ -236,6 +240,7 @@ const LONG: readonly Definition[] = [
     needs: ["root", "namespaces"],
     env: LONG_ENV,
   },
+  { name: "drill", ...REAL, mocha: [LONG_DRILL], needs: ["root", "namespaces", "docker"] },
   {
     name: "more rows",
     ...REAL,
