@@ -38,10 +38,9 @@ export interface WorkerApiDeps {
   /** Leaves the cluster. Undefined in a local cluster, which only its launcher changes. */
   readonly leave?: (() => Promise<void>) | undefined;
   /** Reports an expired certificate, and replaces it on `swarm join`. */
-  readonly expiry?: {
-    problems(): readonly ClusterProblem[];
-    rejoin(body: Buffer): Promise<Reply>;
-  };
+  readonly expiry?:
+    | { problems(): readonly ClusterProblem[]; rejoin(body: Buffer): Promise<Reply> }
+    | undefined;
   /** Receives an error that a request handler threw, to log and count it. */
   readonly bug: (error: unknown) => void;
 }

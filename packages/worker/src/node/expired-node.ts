@@ -1,6 +1,6 @@
 /** What a worker process does about an expired certificate: it reports it, and serves a rejoin. */
 import { join } from "node:path";
-import type { NodeIdentity } from "@skein/common/system/tls/identity";
+import { type NodeIdentity, readNodeIdentity } from "@skein/common/system/tls/identity";
 import { IdentityWatcher } from "@skein/common/system/tls/identity-watcher";
 import { serveRejoin } from "@skein/common/system/tls/rejoin";
 import { findOwnExpiryProblems } from "@skein/common/trust/expiry";
@@ -11,31 +11,31 @@ import type { CertificateRenewer } from "./certificate-renewer.ts";
 import type { HostWatcher } from "./host-watcher.ts";
 import { waitUntilConnected } from "./membership.ts";
 
-/** The node starts again this long after a rejoin, so that the response leaves first. */
-const RESTART_DELAY_MS = 100;
-
 export interface ExpiryParts {
+  readonly stateDir: string;
+  readonly adapters: WorkerAdapters;
   readonly renewer: CertificateRenewer;
   readonly worker: Worker;
   readonly machine: HostWatcher;
 }
 
 export function watchExpiry(
-  host: { readonly stateDir: string; readonly move: () => Promise<void> },
-  { config, clock, log }: WorkerAdapters,
-  { renewer, worker, machine }: ExpiryParts,
+  parts: ExpiryParts,
 ): NonNullable<WorkerApiDeps["expiry"]> & { readonly close: () => void } {
-  const directory = join(host.stateDir, "identity");
+  const { stateDir, renewer, worker, machine } = parts;
+  const { config, clock, log } = parts.adapters;
+  const directory = join(stateDir, "identity");
   const wall = () => clock.wall();
   const watcher = new IdentityWatcher({ directory, changed: (next) => renewer.adopt(next) });
-  const rejoined = async (identity: NodeIdentity, managers: readonly string[]) => {
+  // The manager process may have replaced the certificate since this process read it.
+  const stored = readNodeIdentity(directory);
+  if (stored.ok) renewer.adopt(stored.value);
+  const rejoined = async (identity: NodeIdentity, managers: readonly string[]): Promise<void> => {
     renewer.adopt(identity);
     const known = worker.info().managers;
     if (managers.some((address) => known.includes(address)))
-      return waitUntilConnected(worker, host.stateDir);
-    // Every manager was replaced or has moved. The agent reads their addresses at its start.
-    machine.setManagers(managers);
-    setTimeout(() => void host.move(), RESTART_DELAY_MS);
+      return waitUntilConnected(worker, stateDir);
+    machine.replaceManagers(managers);
   };
   return {
     problems: () => {

@@ -19,6 +19,9 @@ import { type DiskLevel, measureDiskSpace, rateDiskSpace } from "./disk-space.ts
 import { findInterfaceByAddress, handleAddressChange, isAddressGone } from "./follow-address.ts";
 import { writeNodeConfig } from "./membership.ts";
 
+/** A node waits this long before it starts again on request, so that the response leaves first. */
+const RESTART_DELAY_MS = 500;
+
 export interface HostWatcherOptions {
   readonly stateDir: string;
   readonly config: NodeConfig;
@@ -90,6 +93,12 @@ export class HostWatcher {
     );
     this.#followed = { ...this.#followed, managers: [...new Set([...addresses, ...names])] };
     this.#save();
+  }
+
+  /** For a node that knows none of these managers. The agent reads them when it starts again. */
+  replaceManagers(addresses: readonly string[]): void {
+    this.setManagers(addresses);
+    setTimeout(() => this.#options.moved(), RESTART_DELAY_MS);
   }
 
   setPublishAddresses(publishAddresses: PublishAddresses | undefined): void {

@@ -12,7 +12,7 @@ import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
 import { createWorkerApi, type WorkerApiDeps } from "../api/server.ts";
 import { type WorkerAdapters, WorkerStartError } from "./adapters.ts";
 
-export interface WorkerApiListenerOptions extends Omit<WorkerApiDeps, "images"> {
+export interface WorkerApiListenerOptions extends Omit<WorkerApiDeps, "images" | "expiry"> {
   readonly audit: AuditTrail;
   readonly adapters: WorkerAdapters;
 }
@@ -22,6 +22,7 @@ export class WorkerApiListener {
   #identity: NodeIdentity;
   /** The clients allowed over TCP. Undefined until the leader has sent the list. */
   #clients: readonly ApiClientRow[] | undefined;
+  #expiry: WorkerApiDeps["expiry"];
   #server: UnixServer | undefined;
   #listener: TlsApiListener | undefined;
 
@@ -33,9 +34,10 @@ export class WorkerApiListener {
   async serve(): Promise<void> {
     const { adapters, containers, audit } = this.#options;
     const { config, clock } = adapters;
+    const deps = { ...this.#options, images: adapters.images, expiry: this.#expiry };
     const server = await serveUnixSocket({
       path: config.apiSocket,
-      handler: audit.around(createWorkerApi({ ...this.#options, images: adapters.images })),
+      handler: audit.around(createWorkerApi(deps)),
       onUpgrade: (request, socket, head) => {
         audit.upgraded(request, 101);
         containers.router.onUpgrade(request, socket, head);
@@ -56,6 +58,11 @@ export class WorkerApiListener {
   onTrustNotice({ clients = [] }: CaUpdate): void {
     this.#clients = clients;
     this.#listener?.clientsChanged();
+  }
+
+  /** Call before `serve`. */
+  setExpiry(expiry: WorkerApiDeps["expiry"]): void {
+    this.#expiry = expiry;
   }
 
   setIdentity(identity: NodeIdentity): void {

@@ -10,6 +10,7 @@ import { copyLocalImagesToCluster } from "../images/open-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
 import { type WorkerAdapters, WorkerStartError } from "./adapters.ts";
 import type { CertificateRenewer } from "./certificate-renewer.ts";
+import { watchExpiry } from "./expired-node.ts";
 import type { NodeRoleReconciler } from "./follow-role.ts";
 import type { HostWatcher } from "./host-watcher.ts";
 import { announceReady } from "./launcher-channel.ts";
@@ -63,6 +64,9 @@ export async function startNode(
   await startServing(worker, adapters);
   const failed = await managing;
   if (failed !== undefined) throw new WorkerStartError(failed);
+  const expiry = watchExpiry(node);
+  api.setExpiry(expiry);
+  closers.push(expiry.close);
   if (adapters.config.role === "worker") await api.serve();
   closers.push(startLogMaintenance({ ...adapters, network: reach.network, stateDir }, worker));
   closers.push(startBundleSweeper(adapters.bundles, adapters.images, worker));
