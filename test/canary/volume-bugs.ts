@@ -1,4 +1,4 @@
-/** Bugs planted in the handling of volumes. Each is how Skein behaved before 0.4.0. */
+/** Bugs planted in the handling of volumes. Most are how Skein behaved before 0.4.0. */
 import type { PlantedBug } from "./planted-bug.ts";
 
 const MANAGER = "packages/manager/src/volumes";
@@ -141,6 +141,18 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
       },
     ],
     why: "a backup job reads an empty directory",
+    hunt,
+  },
+  {
+    name: "a restart without a leader trusts the volumes of its old assignment",
+    edits: [
+      {
+        file: "packages/worker/src/agent/local-restarts.ts",
+        from: "{ ...assignment, requiredVolumes: saved.volumes }",
+        to: "assignment",
+      },
+    ],
+    why: "a database starts empty when its disk is not mounted after a reboot",
     hunt,
   },
 ];

@@ -1,13 +1,15 @@
 /** Most or all managers are killed. Acknowledged writes survive, and refusals say why. */
 
-import { fieldAt } from "@skein/cli/api/json-path";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fieldAt, textAt } from "@skein/cli/api/json-path";
 import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
 import type { LocalCluster, LocalClusterNode } from "../support/local-cluster.ts";
 import { pause, timeUntil, until } from "../support/wait.ts";
 import { failures } from "./support/load.ts";
 import { recordMeasurement, useCluster } from "./support/suite.ts";
-import { loadOn, runWeb } from "./support/web.ts";
+import { getPid, listRespondingTasks, loadOn, nodeWithTask, runWeb, WEB } from "./support/web.ts";
 import { configNames, Writes } from "./support/writes.ts";
 
 describe("managers lost", function managersLost() {
@@ -82,6 +84,35 @@ describe("managers lost", function managersLost() {
       writes.refused.filter((name) => kept.has(name)),
       "refused but there",
     ).to.deep.equal([]);
+  });
+
+  it("a task that crashes without a majority comes back with its secret, and stays", async () => {
+    const file = join(cluster().stateDir, "key.txt");
+    writeFileSync(file, "hush");
+    await cluster().skein("secret", "create", "key", file);
+    const script = `echo "key: $(cat "$SKEIN_SECRETS_DIR/key")"; exec ${WEB.join(" ")}`;
+    const options = { name: "solo", replicas: 1, flags: ["--secret", "key"] };
+    const web = await runWeb(cluster(), { ...options, command: ["sh", "-c", script] });
+    const [task] = await cluster().running("solo");
+    const [id, { address }] = [textAt(task, "ID"), await nodeWithTask(cluster(), "solo")];
+    const lost = cluster().managers();
+    killManagers(lost);
+    await cluster().seesEnd(...lost.map(({ pids }) => pids.manager));
+    killProcess(getPid(task), "SIGKILL");
+    await until(10_000, "the task has ended", () => !existsSync(`/proc/${getPid(task)}`));
+    await until(20_000, "the task answers again", async () => {
+      return (await listRespondingTasks(web.port, address, 1)).has(id);
+    });
+    for (const { name } of lost) await cluster().skein("start", name);
+    const why = "restarted by its node without a leader after exit code 137";
+    await until(20_000, "service ps explains the restart", async () => {
+      return (await cluster().skein("service", "ps", "--no-trunc", "solo")).includes(why);
+    });
+    expect(await cluster().skein("explain", "solo")).to.include(`solo.1 was ${why}`);
+    expect((await cluster().tasks("solo")).map((one) => textAt(one, "ID"))).to.deep.equal([id]);
+    expect((await cluster().skein("service", "logs", "solo")).match(/key: hush/g)).to.have.length(
+      2,
+    );
   });
 });
 

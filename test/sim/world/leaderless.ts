@@ -26,7 +26,10 @@ export function tryLostMajority(world: World): void {
       .running()
       .map(({ spec }) => ({ node, task: must(view.tasks.get(spec.taskId), "a task") })),
   );
-  const all = running.filter(({ task }) => mayRestartLocally(task));
+  // The tasks of a drained node count as withdrawn.
+  const isActive = ({ config }: SimNode): boolean =>
+    view.nodes.get(config.nodeId)?.spec.availability === "active";
+  const all = running.filter(({ node, task }) => isActive(node) && mayRestartLocally(task));
   const runs = ({ node, task }: (typeof all)[number]): boolean =>
     node.machine.processes.get(task.id)?.state === "running";
   const lost = new Set<SimNode>();

@@ -44,6 +44,7 @@ import type { NetworkPlane } from "../planes/plane.ts";
 import { VolumeStore } from "../volumes/store.ts";
 import { StallReporter } from "../watchdog/stall-reports.ts";
 import { readNetworkOptions } from "./command-line.ts";
+import { KeptFileStore } from "./kept-files.ts";
 import { createTaskStartLimit } from "./start-limit.ts";
 import { resolveAccessibleDirectory, resolveAccessibleProgram } from "./task-access.ts";
 
@@ -77,6 +78,9 @@ export interface WorkerAdapters {
   readonly bundles: BundleCache;
   readonly images: NodeImageService;
   readonly builder: ImageBuilder;
+  readonly restartsLocally: boolean;
+  /** Absent without local restarts. */
+  readonly keptFiles?: KeptFileStore;
   readonly dataPlane: DataPlaneRunner;
   readonly stalls: StallReporter;
   /** Defined only if tasks get their own network namespaces. */
@@ -137,7 +141,7 @@ export function createWorkerAdapters(options: AdapterOptions): WorkerAdapters {
     ...{ config, own, identity: identity.value },
     ...common,
     recording: openRecording(directory, "worker", journal),
-    ...{ network, bundles, images },
+    ...{ network, bundles, images, ...openLocalRestarts(directory, secrets, journal) },
     builder: new ImageBuilder({ images, cgroups, stateDir: directory, entry, log: journal }),
     engine: createProcessEngine({
       directory: tasksDirectory,
@@ -154,6 +158,16 @@ export function createWorkerAdapters(options: AdapterOptions): WorkerAdapters {
     startLimit,
     ...openPlanes(options, { config, log: journal, metrics, stalls }),
   };
+}
+
+function openLocalRestarts(directory: string, secrets: SecretFiles, log: JsonLog) {
+  const configDirectory = join(directory, "configs");
+  // Even with --allow-disk-secrets, a secret is on the disk only while its task runs.
+  const secretRoot = () => (dirname(secrets.root ?? "") === directory ? undefined : secrets.root);
+  const keptFiles = new KeptFileStore({ configDirectory, secretRoot, log });
+  if (!process.argv.includes("--no-local-restarts")) return { restartsLocally: true, keptFiles };
+  keptFiles.keepOnly(new Set());
+  return { restartsLocally: false };
 }
 
 /** A promotion changes the role in `node.json` while the worker runs. */

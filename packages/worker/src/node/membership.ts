@@ -292,6 +292,7 @@ const CLUSTER_FILES = [
   RECORDING_DIRECTORY,
   "tasks",
   "tasks.db",
+  "configs",
 ];
 
 /** Deletes all state of the cluster that this machine leaves, including the output of tasks. */
