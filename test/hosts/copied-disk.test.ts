@@ -59,7 +59,7 @@ describe("a copy of a server's disk", function () {
   }
 
   /** Runs the command with which the refusal ends. */
-  const takeOver = (refused: Server, text: string) => refused.sh(/rm \S+/.exec(text)?.[0] ?? "!");
+  const takeOver = (refused: Server, text: string) => refused.sh(/rm \/\S+/.exec(text)?.[0] ?? "!");
 
   const readNode = (manager: Server, name: string, format: string): Promise<string> =>
     manager.sh(`docker node inspect ${name} --format '${format}'`).then((text) => text.trim());
