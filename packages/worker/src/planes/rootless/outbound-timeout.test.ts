@@ -47,7 +47,7 @@ const countAfter = (ms: number): number => Math.floor(Math.log2(Math.max(ms, 0) 
 describe("the timeout of an outbound connection", () => {
   it("leaves an idle connection to keep-alive, and reads no table for it", async () => {
     const seen = await run(0, () => 0);
-    expect(seen).to.deep.equal({ resetAt: undefined, reads: 0, keepAliveSeconds: 60 });
+    expect(seen).to.deep.equal({ resetAt: undefined, reads: 0, keepAliveSeconds: 55 });
   });
 
   it("resets one whose bytes get no acknowledgment, within the stated time", async () => {

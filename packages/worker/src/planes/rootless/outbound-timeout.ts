@@ -12,8 +12,11 @@ import type { TcpHandle } from "../../dataplane/shell/raw-tcp.ts";
 import { formatTcpConnection, parseTcpSockets } from "../kernel/tcp-connections.ts";
 import { OUTBOUND_TIMEOUT_MS } from "./limits.ts";
 
-/** libuv sends ten keep-alive probes, one a second. Node.js 20 cannot change that. */
-const KEEP_ALIVE_PROBES_MS = 10_000;
+/**
+ * libuv asks for ten keep-alive probes, one a second, and Node.js 20 cannot change that. The kernel
+ * rounds a long timer up, so the first probe may be five seconds late.
+ */
+const KEEP_ALIVE_PROBES_MS = 15_000;
 /** Pause between reads of the socket table. The kernel walks all connections for each. */
 const SWEEP_MS = 4000;
 /** Timeouts in a row that a lossy but working path does not cause at every sweep. */

@@ -291,6 +291,7 @@ export class KernelPlane implements NetworkPlane {
   /** Frees the task's namespace and addresses at once. */
   async remove(taskId: TaskId): Promise<void> {
     if (this.#closed) return;
+    this.#runs.end(taskId);
     this.#tasks.delete(taskId);
     // Remove the task's routes first, so that no reconcile meets a link that has just gone.
     await this.#run();
