@@ -104,6 +104,7 @@ const MATRICES = [
   "test/images/networks.test.ts",
   "test/kernel/flows.test.ts",
   "test/kernel/planes.test.ts",
+  "test/machines/expired-certificates.test.ts",
 ];
 
 /** test/production/production.test.ts ends with its short form. */

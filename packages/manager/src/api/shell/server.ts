@@ -215,7 +215,7 @@ export class ManagerApi {
     const { method = "GET", url = "/", headers } = incoming;
     const requestId = orThrow(readRequestId(headers, () => this.#backend.newId()));
     // Node-local routes need no body. Do not buffer a build context only to reject it.
-    const hasBody = route.scope === "cluster" || route.name === "swarm-init";
+    const hasBody = route.scope === "cluster" || ["swarm-init", "swarm-join"].includes(route.name);
     if (!hasBody) discardBody(incoming);
     const body = hasBody ? orThrow(await readApiBody(incoming, routed)) : Buffer.alloc(0);
     const request = this.#buildRequest(routed, { method, url, headers, body, requestId });
