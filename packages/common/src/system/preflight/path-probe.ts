@@ -45,8 +45,10 @@ export async function probeTcpPath(target: PathTarget): Promise<PathResult> {
   for (const one of [small, ...large]) one.close();
   if (isAnswered && firstLost === -1) return { kind: "clear" };
   const passes = PACKET_SIZES[firstLost - 1];
-  // Losses that do not depend on the size come from load.
-  const isBySize = passes !== undefined && !large.slice(firstLost).some((one) => one.hasArrived());
+  // Losses that do not depend on the size come from load. The last size proves nothing: it may be
+  // several segments, which virtual interfaces pass on together without checking their size.
+  const isBySize =
+    passes !== undefined && !large.slice(firstLost, -1).some((one) => one.hasArrived());
   return isAnswered && isBySize ? { kind: "black-hole", passes } : { kind: "silent" };
 }
 
