@@ -238,7 +238,11 @@ const LONG: readonly Definition[] = [
   {
     name: "more hosts",
     ...REAL,
-    mocha: ["test/hosts/first-hour.test.ts", "test/hosts/up-and-join.test.ts"],
+    mocha: [
+      "test/hosts/copied-disk.test.ts",
+      "test/hosts/first-hour.test.ts",
+      "test/hosts/up-and-join.test.ts",
+    ],
     needs: ["root", "namespaces"],
     env: LONG_ENV,
   },
