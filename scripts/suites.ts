@@ -105,6 +105,7 @@ const MATRICES = [
   "test/images/networks.test.ts",
   "test/kernel/flows.test.ts",
   "test/kernel/planes.test.ts",
+  "test/production/without-leader.test.ts",
   "test/machines/expired-certificates.test.ts",
 ];
 
