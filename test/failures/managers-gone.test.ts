@@ -21,6 +21,7 @@ import {
   loadOn,
   nodeWithTask,
   runWeb,
+  WEB,
 } from "./support/web.ts";
 
 /**
@@ -47,7 +48,9 @@ describe("every manager gone", function managersGone() {
 
   before(async () => {
     await cluster().skein("network", "create", "back");
-    web = await runWeb(cluster(), { flags: on });
+    // The killed task must stay ended, so each task fails when its node starts it again.
+    const once = `mkdir ${directory}/$SKEIN_TASK_ID && exec ${WEB.join(" ")}`;
+    web = await runWeb(cluster(), { flags: on, command: ["sh", "-c", once] });
     late = await findFreePort();
     // This task starts listening only once the gate file exists.
     const listen = `require("http").createServer((q, a) => a.end("(late)")).listen(3000)`;
