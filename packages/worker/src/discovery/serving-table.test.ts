@@ -70,6 +70,18 @@ describe("the serving table", () => {
     expect(table.next(gossip, false)).to.equal(undefined);
   });
 
+  it("does not suspect an isolated node's own task because that node was down", () => {
+    const gossip = member();
+    const own = route("t2").backends.map(
+      (backend) => ({ ...backend, nodeId: SELF, suspect: "node" }) as const,
+    );
+    learn(gossip, 8, [{ ...route("t1"), suspects: own }]);
+    const table = new ServingTable(SELF);
+    expect(listTasks(table.next(gossip, false))).to.include("t2 node");
+    gossip.inspect().verdicts.isIsolated = () => true;
+    expect(listTasks(table.next(gossip, false))).to.include("t2");
+  });
+
   it("comes from gossip alone on a worker that has not heard from a leader", () => {
     const gossip = member();
     learn(gossip, 8, [route("t1")]);

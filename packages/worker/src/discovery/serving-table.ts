@@ -126,7 +126,7 @@ function toServedRoute(
   const { members } = gossip.inspect();
   const unserved: RouteBackend[] = [];
   const serve = (task: RouteBackend, serveUnknown: boolean): readonly RouteBackend[] => {
-    const listed = markFramed(task);
+    const listed = markFramed(clearOwnSuspicion(gossip, task));
     const backend = applyGossip(gossip, listed, serveUnknown);
     if (backend === undefined && listed.networks !== undefined) unserved.push(listed); // V6
     if (backend === undefined) return [];
@@ -142,6 +142,18 @@ function toServedRoute(
   const backends = others.length === 0 ? serving : sortByTask([...serving, ...others]);
   if (unserved.length === 0) return { ...route, backends };
   return { ...route, backends, expected: sortByTask(unserved) };
+}
+
+/**
+ * A node that boots alone has routes in which it is down, and declares no other node dead. Its own
+ * tasks would rank below those of machines that are off, and get no request.
+ */
+function clearOwnSuspicion(gossip: Gossip, backend: RouteBackend): RouteBackend {
+  if (backend.suspect !== "node") return backend;
+  const { self, verdicts } = gossip.inspect();
+  if (backend.nodeId !== self || !verdicts.isIsolated()) return backend;
+  const { suspect: _, ...cleared } = backend;
+  return cleared;
 }
 
 function sortByTask(backends: readonly RouteBackend[]): readonly RouteBackend[] {
