@@ -44,7 +44,10 @@ export function buildFinalStatus(
     const status = { state: "failed", message: "unhealthy", error: unhealthy, exitCode } as const;
     return assignment?.reportsUnhealthy ? { ...status, unhealthy: true } : status;
   }
-  if (stopped) return { state: "shutdown", message: "shutdown", exitCode };
+  if (stopped) {
+    const reason = killReason === undefined ? {} : { error: killReason };
+    return { state: "shutdown", message: "shutdown", exitCode, ...reason };
+  }
   if (exitCode === 0) return { state: "complete", message: "finished", exitCode };
   const cause = outOfMemory ? OOM_KILLED_SUFFIX : killReason;
   const error = `task: non-zero exit (${exitCode})${cause === undefined ? "" : `: ${cause}`}`;
