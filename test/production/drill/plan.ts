@@ -21,12 +21,16 @@ export interface Step {
 }
 
 export const DRILL_SEED = Number(process.env["SKEIN_DRILL_SEED"] ?? 1);
-/** Replaces the plan, to look into one fault: `SKEIN_DRILL_STEPS=reboot:1,power-cut:2`. */
+/** Replaces the plan, to look into a fault: `deploy,reboot:1,partition:1:3,power-cut:2:brief`. */
 export const CHOSEN_STEPS = process.env["SKEIN_DRILL_STEPS"]?.split(",").map((text): Step => {
-  const [name, at = DATABASE_AT] = text.split(":");
+  const [, name, at = DATABASE_AT, peer, brief] =
+    /^([a-z-]+)(?::([1-3])(?::([1-3])|:(brief))?)?$/.exec(text) ?? [];
   const kind = KINDS.find((known) => known === name);
-  if (kind !== undefined && ALL.includes(Number(at))) return { kind, at: Number(at), holdMs: 0 };
-  throw new Error(`${text} is no step. Use KIND or KIND:SERVER, with one of ${KINDS.join(", ")}`);
+  if (kind === undefined) {
+    throw new Error(`${text} is no step. Use KIND or KIND:SERVER, with one of ${KINDS.join(", ")}`);
+  }
+  const step = { kind, at: Number(at), holdMs: 0, isBrief: brief !== undefined };
+  return peer === undefined ? step : { ...step, peer: Number(peer) };
 });
 
 /** Each kind once. The reboot must fail no request, and the power cut tests the app's pool. */

@@ -150,7 +150,6 @@ export class Steps {
     await this.#referee.status.expectNoMajority(DATABASE_AT);
 
     await pause(holdMs);
-    // The new leader may replace what the server has started by itself.
     const reunion = this.#referee.allowFailures(ALL);
     await this.#site.hosts.heal();
     await Promise.all(off.map((at) => this.#site.server(at).boot()));
