@@ -43,7 +43,13 @@ import {
   reconcileLinks,
 } from "./linking.ts";
 import { decodeMemberInfo } from "./member-info.ts";
-import { handleAck, handlePing, handlePingRequest, runDueProbes } from "./probing.ts";
+import {
+  handleAck,
+  handlePing,
+  handlePingRequest,
+  pingLinkedDeadMembers,
+  runDueProbes,
+} from "./probing.ts";
 import type { GossipEffect, GossipInput, GossipStep } from "./protocol.ts";
 import { MEMBERS_NAMESPACE, STORE_NAMESPACES } from "./protocol.ts";
 import { createGossipState, type GossipOptions, type GossipState } from "./state.ts";
@@ -285,6 +291,7 @@ export class Gossip implements Machine<GossipInput, GossipEffect> {
   private housekeeping(step: GossipStep): void {
     this.state.housekeepingAt = later(step.now, untilTickMs(step.now, GOSSIP_HOUSEKEEPING_MS));
     closeIdleLinks(this.state, step);
+    pingLinkedDeadMembers(this.state, step);
     dialRandomMember(this.state, step);
   }
 

@@ -18,6 +18,18 @@ export function runDueProbes(state: GossipState, step: GossipStep): void {
   for (const subject of start) probe(state, step, subject);
 }
 
+/**
+ * Pings each member that counts as dead but has an open link. Nobody probes a dead member, so two
+ * that each hold the other dead would never compare their states again if the messages that follow
+ * the hello are lost, as they are on a duplicate link. The ack's hash starts that comparison.
+ */
+export function pingLinkedDeadMembers(state: GossipState, step: GossipStep): void {
+  for (const peer of state.links.peers()) {
+    if (state.members.get(peer)?.state !== "dead") continue;
+    ping(state, step, peer, state.detector.nextSeq());
+  }
+}
+
 function probe(state: GossipState, step: GossipStep, subject: NodeId): void {
   const seq = state.detector.begin(step.now, subject);
   if (state.links.to(subject) === undefined) probeIndirectly(state, step, subject);
