@@ -129,7 +129,8 @@ export class FlowCluster {
     const user = isRootless ? asUser(NOBODY, STATE).join(" ") : "";
     await server.sh(`install -d -o ${isRootless ? NOBODY : 0} ${STATE}`);
     const options = `--state-dir ${STATE} --ready-file ${READY} --plane ${plane}`;
-    const worker = `${process.execPath} ${WORKER} ${options}`;
+    const own = server === this.second ? "--no-outbound-timeout" : "";
+    const worker = `${process.execPath} ${WORKER} ${options} ${own}`;
     await server.addStartupCommand(`setsid ${user} ${worker} </dev/null >>${STATE}.log 2>&1 &`);
     await this.#waitForNode(server);
   }

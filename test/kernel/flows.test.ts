@@ -186,6 +186,19 @@ for (const mode of selectRows({
     });
 
     if (mode === "own-network" || mode === "rootless") {
+      it("probes outbound connections, except on a node with --no-outbound-timeout", async () => {
+        const way = { label: "outbound", host: cluster.hosts.address(254) };
+        await cluster.open("connect", { ...way, from: "both@second" }, "outside");
+        await cluster.open("connect", { ...way, from: "both@first" }, "outside");
+        const list = `ss -Htno state established dst ${way.host}:${PORT}`;
+        await until(DEADLINE_MS, "a keep-alive timer", async () =>
+          (await cluster.first.sh(list)).includes("keepalive"),
+        );
+        expect(await cluster.second.sh(list))
+          .to.include(way.host)
+          .and.not.include("keepalive");
+      });
+
       inLongTier("fails outbound connections to a server that has vanished", async () => {
         const way = { from: APP, host: cluster.hosts.address(254) };
         const idle = await cluster.open("connect", { ...way, label: "idle" }, "outside");

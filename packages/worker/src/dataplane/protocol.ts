@@ -83,13 +83,15 @@ export interface InnerNetworkMessage {
   readonly command: readonly string[];
 }
 
-/** The worker's options for DNS and virtual addresses. */
+/** The worker's options for DNS, virtual addresses and outbound connections. */
 export interface OverlayOptionsMessage {
   readonly kind: "overlay-options";
   /** Sources that DNS answers besides tasks, nodes and the machine. */
   readonly dnsRanges: readonly Subnet[];
   /** On the loopback plane: listen for every network, not only for those of plain processes. */
   readonly bindsAll: boolean;
+  /** The egress proxy keeps a connection to a silent server. */
+  readonly skipsOutboundTimeout?: boolean;
 }
 
 /** Announces a task early: it uses names and virtual addresses before it counts as running. */

@@ -43,6 +43,7 @@ const PROGRAM: DaemonUsage = {
     },
     { name: "--allow-disk-secrets", about: "allow storing the secrets of tasks on a disk" },
     { name: "--no-local-restarts", about: "start no task while this node has no leader" },
+    { name: "--no-outbound-timeout", about: "keep containers' connections to silent servers" },
     {
       name: "--dns-allow",
       value: "RANGES",
@@ -104,6 +105,7 @@ export function readNetworkOptions(): NetworkOptions {
   return {
     dnsRanges: ranges.ok ? ranges.value : stop(ranges.error),
     bindsAll: process.argv.includes("--bind-all-virtual-addresses"),
+    skipsOutboundTimeout: process.argv.includes("--no-outbound-timeout"),
     bypassesFirewall: process.argv.includes("--bypass-host-firewall"),
   };
 }

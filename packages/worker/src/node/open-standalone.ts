@@ -82,13 +82,15 @@ export async function openStandaloneRuntime(
     startsMax: deps.startLimit,
   });
   const networks = new BridgeNetworkStore(join(stateDir, "networks.json"), config.clusterId);
+  const { bypassesFirewall, skipsOutboundTimeout } = readNetworkOptions();
   const bridges = new BridgeNetworks({
     id: standaloneNodeId(stateDir),
     directory: join(stateDir, BRIDGES_DIRECTORY),
     sibling: stateDir,
     // All of the worker's programs are in one directory.
     entry: spawner.href,
-    bypassesFirewall: readNetworkOptions().bypassesFirewall,
+    bypassesFirewall,
+    skipsOutboundTimeout,
     kernelPool: config.plane === "kernel" ? config.taskPool : undefined,
     log,
     metrics,

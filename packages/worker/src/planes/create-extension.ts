@@ -36,7 +36,9 @@ export function createPlaneExtension(options: PlaneExtensionOptions): DataPlaneE
   const frames = new FrameTunnel({ address, network, ...shared });
   // Nodes with loopback addresses share one host, so on the kernel plane no traffic leaves it.
   if (plane === "kernel" && !address.startsWith("127.")) frames.connectToHostNetwork();
-  const inner = { entry: import.meta.url, address, tunnel: frames, log, metrics };
+  let skipsOutboundTimeout = false;
+  const hasTimeout = (): boolean => !skipsOutboundTimeout;
+  const inner = { entry: import.meta.url, address, tunnel: frames, hasTimeout, log, metrics };
   const access = plane === "rootless" ? new InnerNetworkAccess(inner) : undefined;
   const broker = access?.broker;
   const connector =
@@ -51,7 +53,12 @@ export function createPlaneExtension(options: PlaneExtensionOptions): DataPlaneE
       for (const part of parts()) part?.retire();
     },
     connections: () => parts().reduce((sum, part) => sum + (part?.connections() ?? 0), 0),
-    configure: (message) => overlay?.configure(message),
+    configure: (message) => {
+      if (message.kind === "overlay-options") {
+        skipsOutboundTimeout = message.skipsOutboundTimeout === true;
+      }
+      overlay?.configure(message);
+    },
     overlay: (dialer) => {
       const dns = { address: findOwnAddress(config), port: chooseDnsPort() };
       const node = { self, address, plane, pool, dns };

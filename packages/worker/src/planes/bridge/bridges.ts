@@ -33,6 +33,7 @@ export interface BridgeNetworksOptions {
   /** The URL of the worker's program. */
   readonly entry: string;
   readonly bypassesFirewall?: boolean;
+  readonly skipsOutboundTimeout?: boolean | undefined;
   /** The cluster's pool, if its tasks are on the kernel plane. */
   readonly kernelPool?: string | undefined;
   readonly log: Log;
@@ -200,6 +201,7 @@ export class BridgeNetworks {
       ...this.#options,
       address: ADDRESS,
       isPrivate: this.#filter?.isPrivate,
+      hasTimeout: () => this.#options.skipsOutboundTimeout !== true,
       answer: ({ question }, source) => this.#answer(question, source),
       forwarder: new DnsForwarder(readSystemDnsUpstreams(GATEWAY), systemRandom()),
     });

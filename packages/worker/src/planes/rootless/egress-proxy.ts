@@ -44,6 +44,8 @@ export interface EgressProxyOptions {
   readonly deliver: (frame: Uint8Array) => void;
   readonly relay?: RelayToCluster | undefined;
   readonly isPrivate?: EgressFilter | undefined;
+  /** Whether a new outbound connection ends when its server is silent. */
+  readonly hasTimeout: () => boolean;
   readonly log: Log;
   readonly metrics: Metrics;
 }
@@ -151,7 +153,7 @@ export class EgressProxy {
   }
 
   #dial({ address, port }: EgressDestination, done: (result: Conn | string) => void): PendingDial {
-    const { binding, broker, isPrivate, metrics } = this.#options;
+    const { binding, broker, isPrivate, hasTimeout, metrics } = this.#options;
     const { address: host } = toOutsideAddress(address);
     const onResult = (result: Conn | { readonly error: string }): void => {
       metrics.count("skein_outlet_connections_total");
@@ -160,7 +162,7 @@ export class EgressProxy {
     const direct = (): PendingDial => {
       const handle = binding.newSocket();
       return connectRaw(binding, handle, { host, port }, (result) => {
-        if (!("error" in result)) this.#timeout.watch(result, handle);
+        if (!("error" in result) && hasTimeout()) this.#timeout.watch(result, handle);
         onResult(result);
       });
     };

@@ -27,6 +27,8 @@ export interface InnerNetworkAccessOptions {
   readonly tunnel?: FrameTunnel | undefined;
   readonly relay?: RelayToCluster | undefined;
   readonly isPrivate?: EgressFilter | undefined;
+  /** Whether a new outbound connection ends when its server is silent. */
+  readonly hasTimeout: () => boolean;
   readonly log: Log;
   readonly metrics: Metrics;
 }
