@@ -14,6 +14,7 @@ import {
   checkOwnIdentity,
   IDENTITY_REBOOT_MS_MAX,
   type IdentityHolder,
+  withDataPlaneAnswer,
 } from "@skein/common/trust/identity-check";
 import { MachineGuard } from "@skein/common/trust/machine-guard";
 import {
@@ -125,6 +126,12 @@ class Process {
     return this;
   }
 
+  listenAsDataPlane(): void {
+    const network = withDataPlaneAnswer(this.endpoint, this.#machine);
+    network.listen(`${this.#host}:4789`, { "/stream": () => IDLE }, ignore);
+    this.#world.run(1);
+  }
+
   /** Keeps links to the managers, as a node behind a firewall does. */
   attend(): void {
     new RelayClient({
@@ -191,10 +198,32 @@ describe("two machines with one identity", () => {
 
     it("refuses a copy while only the original's data plane runs", () => {
       original.endpoint.kill();
-      world.node("a", "boot-1").listen(4789);
+      world.node("a", "boot-1").listenAsDataPlane();
       expect(world.node("b", "boot-2").check(ORIGINAL).usedAt).to.equal("a:7946");
       // The same machine with another address is not misled by its own data plane.
       expect(world.node("b", "boot-1").check(ORIGINAL).usedAt).to.equal(undefined);
+    });
+
+    for (const [what, hostKey] of [
+      ["no record", ""],
+      ["the record of an earlier boot", "boot-0"],
+    ] as const) {
+      it(`is not misled by its own data plane at its old address, with ${what}`, () => {
+        original.endpoint.kill();
+        world.node("a", "boot-1").listenAsDataPlane();
+        world.record = { ...ORIGINAL, hostKey };
+        expect(world.node("a", "boot-1", "a2:7946").check(world.record).usedAt).to.equal(undefined);
+      });
+    }
+
+    it("is not misled by its own links when its old address is silent", () => {
+      original.endpoint.kill();
+      const survivor = world.node("a", "boot-1");
+      for (const address of MANAGERS) survivor.connect(address);
+      world.run(1000);
+      world.wires.shield("a");
+      world.record = { ...ORIGINAL, hostKey: "boot-0" };
+      expect(world.node("a", "boot-1", "a2:7946").check(ORIGINAL).usedAt).to.equal(undefined);
     });
 
     it("refuses a copy with the same private address, through the original's relay", () => {

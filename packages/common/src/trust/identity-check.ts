@@ -1,13 +1,15 @@
 /** Asks whether a node's identity runs on another machine (docs/internals/trust.md). */
 import type { Clock } from "../io/clock.ts";
-import type { Link, LinkCloseInfo, Network } from "../io/network.ts";
-import { parseNodeAddress, parseNodeHost } from "../relay/node-address.ts";
-import { decode } from "../wire/codec.ts";
+import type { Link, LinkAcceptor, LinkCloseInfo, Network } from "../io/network.ts";
+import { parseNodeHost } from "../relay/node-address.ts";
+import { decode, encode } from "../wire/codec.ts";
 import {
   formatIdentityQuestion,
   type IdentityAnswer,
   type IdentityQuestion,
   identityAnswerSchema,
+  type NodeMachine,
+  parseIdentityQuestion,
 } from "../wire/identity-messages.ts";
 
 /** The longest wait for an answer. It covers a manager's own dial to a silent machine. */
@@ -46,10 +48,7 @@ export type IdentityCheckResult = IdentityAnswer & {
 type Done = (result: IdentityCheckResult) => void;
 type Target = Parameters<Network["dial"]>[0];
 
-/**
- * Asks the machine itself. While its worker restarts, its data plane may still respond. That port
- * does not say which machine it is, so it counts only if both the boot and the host differ.
- */
+/** Asks the machine itself. While its worker restarts, its data plane may still answer. */
 export function askHolder(
   deps: IdentityCheckDeps,
   question: IdentityQuestion,
@@ -65,9 +64,28 @@ export function askHolder(
     if (result.failure !== "refused" || !isElsewhere || dataAddress === undefined) {
       return done(result);
     }
-    const usedAt = parseNodeAddress(address).address;
-    request(deps, { address: dataAddress, path: "/stream", expect }, done, { usedAt });
+    request(deps, { address: dataAddress, path: "/identity", query, expect }, done);
   });
+}
+
+/**
+ * Adds `/identity` to a data plane's port. A data plane can outlive a change of its node's address,
+ * so it objects only to another boot or network namespace.
+ */
+export function withDataPlaneAnswer(network: Network, self: NodeMachine): Network {
+  const answer: LinkAcceptor = (_peer, query) => {
+    const question = parseIdentityQuestion(query);
+    if (question === undefined) return "malformed identity question";
+    const isOther = question.machine.hostKey !== self.hostKey;
+    const bytes = encode((isOther ? { usedAt: self.address } : {}) satisfies IdentityAnswer);
+    const ignore = (): void => undefined;
+    return { opened: (link) => void link.send(bytes), message: ignore, closed: ignore };
+  };
+  return {
+    listen: (address, accept, ready) =>
+      network.listen(address, { ...accept, "/identity": answer }, ready),
+    dial: (target, receiver) => network.dial(target, receiver),
+  };
 }
 
 /**
@@ -110,13 +128,8 @@ export function checkOwnIdentity(
   }
 }
 
-/** Calls `done` once. With `ifOpened`, an open link is the answer. */
-function request(
-  { network, clock }: IdentityCheckDeps,
-  target: Target,
-  done: Done,
-  ifOpened?: IdentityAnswer,
-): void {
+/** Calls `done` once. */
+function request({ network, clock }: IdentityCheckDeps, target: Target, done: Done): void {
   let link: Link | undefined;
   let isOver = false;
   const finish: Done = (result) => {
@@ -131,7 +144,6 @@ function request(
   const dial = network.dial(target, {
     opened: (opened) => {
       link = opened;
-      if (ifOpened !== undefined) finish(ifOpened);
     },
     message: (bytes) => {
       const answer = decode(identityAnswerSchema, bytes);

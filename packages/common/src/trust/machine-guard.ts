@@ -148,9 +148,11 @@ export class MachineGuard {
     const { clock } = this.#deps;
     const began = clock.now();
     askHolder(this.#deps, question, entry.holder, (result) => {
-      // A holder that is too busy for a handshake, or that cannot be dialled, still sends.
+      // A holder that is too busy for a handshake, or that cannot be dialled, still sends. So
+      // does a machine whose address has just changed, and its own links must not count against it.
       const sender = [...(this.#links.get(nodeId) ?? [])].find(
-        (link) => link.heardAt >= began + SIGN_OF_LIFE_MS && !isSameMachine(link.machine, machine),
+        (link) =>
+          link.heardAt >= began + SIGN_OF_LIFE_MS && link.machine.hostKey !== machine.hostKey,
       );
       const usedAt = result.failure === undefined ? result.usedAt : sender?.machine.address;
       if (usedAt === undefined) {

@@ -28,7 +28,8 @@ export async function findOtherMachine(
   const clock = systemClock();
   const quiet = { log: silentLog, metrics: noMetrics };
   const network = createTlsNetwork({ identity: identity.value, clock, config, ...quiet });
-  const machine = followOwnMachine(stateDir, config)();
+  const self = followOwnMachine(stateDir, config);
+  const machine = self();
   const question = { nodeId: config.nodeId, machine, isRefused };
   const dataAddress = `${parseNodeHost(previous.address)}:${config.dataPort}`;
   const targets = { previous: { ...previous, dataAddress }, managers: config.managers };
@@ -36,7 +37,9 @@ export async function findOtherMachine(
     checkOwnIdentity({ network, clock }, question, targets, resolve),
   );
   network.close("identity check done");
-  return usedAt;
+  // If the address changed meanwhile, the other machine may be this one.
+  const isStale = usedAt !== undefined && !isSameMachine(machine, self());
+  return isStale ? findOtherMachine(stateDir, previous, isRefused) : usedAt;
 }
 
 export interface IdentityClaim {

@@ -10,12 +10,15 @@ import {
 import { withOwnAddress } from "@skein/common/relay/own-address";
 import { RelayNetwork } from "@skein/common/relay/relay-network";
 import { fail, ok, type Result } from "@skein/common/result";
+import { readHostKey } from "@skein/common/system/config/own-machine";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
 import { systemClock, watchEventLoopLag } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { createJsonLog } from "@skein/common/system/telemetry/json-log";
 import { createMetrics } from "@skein/common/system/telemetry/metrics";
 import { readNodeIdentity } from "@skein/common/system/tls/identity";
+import { withDataPlaneAnswer } from "@skein/common/trust/identity-check";
+import type { NodeMachine } from "@skein/common/wire/identity-messages";
 import type { MessageFromDataPlane, MessageToDataPlaneHost } from "../dataplane/protocol.ts";
 import type { ListenAddress, TcpBackend } from "../dataplane/shell/conn.ts";
 import { DATA_PLANE_METRIC_HELP, DataPlaneHost } from "../dataplane/shell/dataplane-host.ts";
@@ -58,7 +61,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const random = systemRandom();
   let reach: Extract<MessageToDataPlaneHost, { kind: "reach" }> | undefined;
   const relayNetwork = new RelayNetwork({
-    network: reachOwnManager(network, config),
+    network: withDataPlaneAnswer(reachOwnManager(network, config), describeMachine(config)),
     demoted: network.demoted,
     clock,
     random,
@@ -99,6 +102,10 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     else plane.handle(message);
   };
   return ok({ handle, retire: () => plane.retire(), network: relayNetwork });
+}
+
+function describeMachine({ address, controlPort }: NodeConfig): NodeMachine {
+  return { hostKey: readHostKey(), address: `${address}:${controlPort}` };
 }
 
 /** The data plane outlives a change of the node's role, so `config.role` may be out of date. */
