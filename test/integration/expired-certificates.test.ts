@@ -413,5 +413,12 @@ describe("expired certificates", function () {
     it("is not needed for a removed node, which the leader tells so", async () => {
       expect(await dial(open(await issue("n2", 400)), address)).to.include({ cause: "removed" });
     });
+
+    it("is no removal if the node may have joined while the leader was paused", async () => {
+      expect(await dial(open(await issue("n2", -3)), address)).to.eql({
+        kind: "forbidden",
+        reason: "Cannot trust the client certificate: CERT_NOT_YET_VALID.",
+      });
+    });
   });
 });

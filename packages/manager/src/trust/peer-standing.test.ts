@@ -56,6 +56,7 @@ describe("a self-issued certificate", () => {
   it("lets Raft tell a removed member so", () => {
     expect(decide(LEADER, "demoted", "/raft?from=r0")).to.equal("accepted");
     expect(decide(LEADER, "demoted", "/api?from=r0")).to.equal("refused");
+    expect(decide(LEADER, "demoted", "/raft?from=r0?x")).to.equal("refused");
   });
 });
 

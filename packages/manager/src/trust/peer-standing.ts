@@ -63,7 +63,7 @@ export function decideManagerClaim(
  * removed members never expires, and its rejection makes such a member put its log aside.
  */
 function isLeftToRaft({ configuration, hasLeader }: MemberKnowledge, url: string): boolean {
-  const [path, query] = url.split("?");
-  const from = raftId(new URLSearchParams(query).get("from") ?? "");
+  const [path, ...query] = url.split("?");
+  const from = raftId(new URLSearchParams(query.join("?")).get("from") ?? "");
   return path === "/raft" && (!hasLeader || isExpelled(configuration, from));
 }

@@ -363,7 +363,9 @@ export class LinkListener {
     const [shown, certificate] = [readShownCertificate(socket), readPeerCertificate(socket)];
     if (!shown || !certificate || !isSignedByRoot(shown, this.#identity.caPem))
       return untrusted(code);
-    const isGone = isRemoved(certificate.peer.nodeId) || check.expired(certificate) === "removed";
+    // A leader that was paused has an old date, and does not know the nodes that joined since.
+    const isUnlisted = check.expired(certificate) === "removed" && code === "CERT_HAS_EXPIRED";
+    const isGone = isRemoved(certificate.peer.nodeId) || isUnlisted;
     return isGone ? removed(certificate.peer) : untrusted(code);
   }
 
