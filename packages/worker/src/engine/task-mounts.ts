@@ -1,5 +1,6 @@
 /** Plans a task's mounts: resolves its volumes and writes its text files. */
 
+import { createHash } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import {
@@ -114,10 +115,7 @@ async function findVolume(
   const settings = { ...(readOnly && { readOnly }), ...planSubpath(mount, scriptOwner) };
   const rest = { kind: "bind", volume: true, target, ...settings } as const;
   if (name === "" && wanted === undefined) {
-    const source = await fs.mkdtemp(join(directory, "mounts", "volume-"));
-    await fs.chmod(source, 0o755);
-    await chownVolume(source, owner);
-    return ok({ ...rest, source });
+    return ok({ ...rest, source: await openAnonymousVolume(directory, target, owner) });
   }
   const shared = group === undefined ? owner : { ...owner, group };
   const volume =
@@ -142,6 +140,19 @@ async function findVolume(
     ...(restrictions.includes("ro") && { readOnly: true }),
     ...(!isRecursiveBind(options) && { alone: true }),
   });
+}
+
+/** Named after its target, so that a task that starts again finds its files. */
+async function openAnonymousVolume(directory: string, target: string, owner: FileOwner) {
+  const digest = createHash("sha256").update(target).digest("hex");
+  const path = join(directory, "mounts", `volume-${digest.slice(0, 16)}`);
+  await fs.mkdir(path, { recursive: true });
+  // A container may have given the directory to a user whose files the worker cannot read.
+  const names = await fs.readdir(path).catch(() => undefined);
+  if (names?.length !== 0) return path;
+  await fs.chmod(path, 0o755);
+  await chownVolume(path, owner);
+  return path;
 }
 
 /** The prefix with which root runs a command as the task's user. Other workers need none. */
