@@ -260,7 +260,7 @@ function buildWorker(
     volumeDisk: adapters.volumes.inventory,
     describe: () =>
       reach.describe({
-        ...describeNode(config, capabilities()),
+        ...describeNode(config, capabilities(), adapters.restartsLocally),
         ...machine.describe(),
         tls: renewer.tls(),
       }),

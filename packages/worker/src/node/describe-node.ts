@@ -28,6 +28,7 @@ export type NodeCapabilities = Required<Pick<NodeDescription, "limits" | "namesp
 export function describeNode(
   config: NodeConfig,
   { faults, ...capabilities }: NodeCapabilities,
+  restartsLocally = true,
 ): NodeDescription {
   return {
     hostname: config.name,
@@ -48,7 +49,8 @@ export function describeNode(
       LOOPBACK_PORTS_CAPABILITY,
       VOLUME_OPTIONS_CAPABILITY,
       EXTENDED_MOUNTS_CAPABILITY,
-      ...(config.local ? [LOCAL_FILES_CAPABILITY] : [LOCAL_RESTARTS_CAPABILITY]),
+      ...(config.local ? [LOCAL_FILES_CAPABILITY] : []),
+      ...(restartsLocally && !config.local ? [LOCAL_RESTARTS_CAPABILITY] : []),
       ...(findOwnInstallation() === undefined ? [] : [LIVE_RESTORE_CAPABILITY]),
       ...(checkVolumeMountSupport() === undefined ? [VOLUME_MOUNTS_CAPABILITY] : []),
     ],
