@@ -28,6 +28,8 @@ class Rig {
   };
   readonly events: string[] = [];
   dials = 0;
+  /** The manager that says that this node was removed. */
+  removedBy: string | undefined;
   readonly gate: PeerGate;
 
   constructor(role: "worker" | "manager" = "worker") {
@@ -70,6 +72,8 @@ class Rig {
       close: () => undefined,
     };
     return this.clock.after(1, () => {
+      if (address === this.removedBy)
+        return receiver.closed({ kind: "forbidden", reason: "removed", cause: "removed" });
       if (responses === undefined) return;
       receiver.opened(link);
       for (const response of responses) receiver.message(encode(response));
@@ -103,6 +107,13 @@ describe("the gate of a node without a leader", () => {
       expect(rig.events).to.deep.equal(reasons);
     });
   }
+
+  it("refuses a task if a manager says that the node was removed", () => {
+    const rig = new Rig();
+    rig.responses = { a: stored(12, {}) };
+    rig.removedBy = "b";
+    expect(rig.decide().refused.map(({ taskId }) => taskId)).to.deep.equal([TASK.taskId]);
+  });
 
   it("admits a crashed task that the last session's routes have dropped", () => {
     const rig = new Rig();

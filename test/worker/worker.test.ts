@@ -2,12 +2,13 @@
 import { clusterId, nodeId, sessionId, taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
-import type { Link } from "@skein/common/io/network";
+import type { Link, Network } from "@skein/common/io/network";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { decode, encode } from "@skein/common/wire/codec";
 import type { MessageFromWorker, MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { fromWorkerSchema } from "@skein/common/wire/dispatch-messages";
 import { type LogMessage, logMessageSchema } from "@skein/common/wire/log-messages";
+import type { StoredTasks } from "@skein/common/wire/withdrawal-messages";
 import { describeTaskStatus } from "@skein/worker/agent/describe";
 import { assignment, DESCRIPTION } from "@skein/worker/agent/fixtures";
 import { createWorker, type Worker } from "@skein/worker/agent/worker";
@@ -74,6 +75,22 @@ class PlayedEngine implements TaskEngine {
   }
 }
 
+const REMOVED = "this node was removed";
+
+/** The simulated network has no deny list. A link that closes with `REMOVED` stands for it. */
+function withRemoval(network: Network): Network {
+  return {
+    listen: (...args) => network.listen(...args),
+    dial: (target, receiver) =>
+      network.dial(target, {
+        opened: (link) => receiver.opened(link),
+        message: (bytes) => receiver.message(bytes),
+        closed: (end) =>
+          receiver.closed(end.reason === REMOVED ? { ...end, cause: "removed" } : end),
+      }),
+  };
+}
+
 class World {
   readonly clock = new SimClock();
   readonly random = new SimRandom(7);
@@ -85,6 +102,9 @@ class World {
   readonly heard: MessageFromWorker[] = [];
   readonly toPlane: MessageToDataPlane[] = [];
   readonly leader: SimEndpoint;
+  readonly kept = new Map<string, { readonly data: Uint8Array }>();
+  /** The manager's response at `/withdrawals`. */
+  stored: StoredTasks | undefined;
   engine = new PlayedEngine();
   fromPlane: (message: MessageFromDataPlane) => void = () => undefined;
   link: Link | undefined;
@@ -96,6 +116,11 @@ class World {
     this.leader.listen(
       "10.0.0.9:2377",
       {
+        "/withdrawals": () => ({
+          opened: (link) => void (this.stored && link.send(encode(this.stored))),
+          message: nothing,
+          closed: nothing,
+        }),
         "/dispatch": () => ({
           opened: (link) => {
             this.link = link;
@@ -127,12 +152,20 @@ class World {
       gauge: () => undefined,
       observeMs: () => undefined,
     };
+    const { kept } = this;
     const worker = createWorker({
+      keptFiles: {
+        has: (id) => kept.has(id),
+        read: (id) => kept.get(id),
+        write: ({ id }, value) => void kept.set(id, value),
+        isEmpty: () => kept.size === 0,
+        keepOnly: (ids) => [...kept.keys()].forEach((id) => void (ids.has(id) || kept.delete(id))),
+      },
       watchdog: { now: () => 0, deadline: () => undefined, set: () => expect.fail("no singleton") },
       config: CONFIG,
       clock: this.clock,
       random: this.random.fork("worker"),
-      network: endpoint,
+      network: withRemoval(endpoint),
       disk: this.disk,
       engine: this.engine,
       dataPlane: {
@@ -324,6 +357,57 @@ describe("a worker", () => {
     world.tell({ kind: "exited", taskId: T1, exitCode: 143, stopped: true });
     world.run(2000);
     expect(left).to.equal(true);
+  });
+
+  describe("that has started a task without a leader", () => {
+    const file = { id: "s1", name: "key", target: "key", uid: "0", gid: "0", mode: 0o400 };
+    const process = { files: [{ ...file, kind: "secret" as const }] };
+    const task = { ...assignment("t1", { process }), restartable: true, index: 10 };
+
+    function runTask(): void {
+      world.tell({ kind: "prepared", taskId: T1 });
+      world.tell({ kind: "started", taskId: T1, pid: 7 });
+    }
+
+    function restartAndWithdraw(): readonly string[] {
+      world.restart([{ taskId: T1, state: "running", pid: 7 }]);
+      world.stored = { kind: "tasks", index: 11, tasks: [{ taskId: T1, withdrawn: "drained" }] };
+      world.run(20_000);
+      return world.engine.calls;
+    }
+
+    beforeEach(() => {
+      world.welcome();
+      world.assign(task);
+      world.say({ kind: "file", id: "s1", data: Uint8Array.of(1) });
+      runTask();
+      world.link?.close("no leader");
+      world.tell({ kind: "exited", taskId: T1, exitCode: 1, stopped: false });
+      world.run(6000);
+      runTask();
+      expect(world.engine.calls.filter((call) => call === "start t1")).to.have.length(2);
+    });
+
+    it("goes on asking the managers about it after its own restart", () => {
+      expect(restartAndWithdraw()).to.deep.equal(["stop t1"]);
+    });
+
+    it("leaves it to the leader once one has assigned it again", () => {
+      world.restart([{ taskId: T1, state: "running", pid: 7 }]);
+      world.welcome();
+      world.assign(task);
+      expect(restartAndWithdraw()).to.deep.equal([]);
+    });
+
+    it("keeps none of its secrets once the node is removed", () => {
+      expect(world.kept.size).to.equal(1);
+      world.restart([{ taskId: T1, state: "running", pid: 7 }]);
+      world.link?.close(REMOVED);
+      world.run(1000);
+      world.tell({ kind: "exited", taskId: T1, exitCode: 0, stopped: true });
+      expect(world.engine.calls).to.deep.equal(["stop t1"]);
+      expect(world.kept.size).to.equal(0);
+    });
   });
 
   describe("asked for logs", () => {

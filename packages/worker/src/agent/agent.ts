@@ -429,7 +429,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     // A1: the record is saved before the effects that `advance` emits for the engine.
     const held: AgentEffect[] = [];
     task.advance({ ...ctx, emit: (effect) => held.push(effect) });
-    const releasesOthers = this.restarts?.observe(task, ctx) === true;
+    const released = this.restarts?.observe(task, ctx) ?? [];
     const changes = task.takeChanges();
     const { isChanged = false, ...restart } = this.restarts?.takeRecord(task.taskId) ?? {};
     const assignment = task.assignment();
@@ -443,8 +443,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     if (task.wakeAt() === undefined) this.timed.delete(task);
     else this.timed.add(task);
     if (task.isTerminal() && task.isDiscarded()) this.forget(task, ctx);
-    if (releasesOthers)
-      for (const other of this.tasks()) this.advance(this.byId.get(other.taskId), ctx);
+    for (const taskId of released) this.advance(this.byId.get(taskId), ctx);
   }
 
   private reportOf(task: AgentTask): TaskStatus {

@@ -480,6 +480,18 @@ describe("a leader that returns to a restarted task", () => {
     expect(node.hello()?.status).to.include({ state: "failed", error: "no such image" });
   });
 
+  it("looks only at the successor of each task that ends, however many wait", () => {
+    const create = (prefix: string) =>
+      Array.from({ length: 20 }, (_, slot) => assignment(`${prefix}${slot}`, { slot }));
+    const old = create("old").map((task) => ({ ...task, restartable: true }));
+    const node = rebooted(new Node(...old), []);
+    node.connect(...create("new"));
+    const other = node.agent.task(taskId("new1")) ?? expect.fail();
+    other.advance = () => expect.fail("a task was advanced for another's predecessor");
+    node.engine({ kind: "exited", taskId: taskId("old0"), exitCode: 0, stopped: true });
+    expect([node.state("new0"), node.state("new1")]).to.deep.equal(["running", "accepted"]);
+  });
+
   const hostPort = { protocol: "tcp", targetPort: 80, publishedPort: 80, mode: "host" } as const;
   const mounts = [{ kind: "volume" as const, source: "data", target: "/data" }];
   const { spec } = assignment("t0", { process: { mounts } });

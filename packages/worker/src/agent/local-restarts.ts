@@ -35,7 +35,7 @@ import {
   wantsAnotherRun,
 } from "./restart-state.ts";
 import { AgentTask, type TaskContext } from "./task.ts";
-import { haveConflict } from "./task-conflict.ts";
+import { haveConflict, listConflicting } from "./task-conflict.ts";
 import type { RestartRecord, TaskRecord } from "./task-record.ts";
 
 /** Pause before the gate is asked again about a task that it refused. */
@@ -100,6 +100,7 @@ export class LocalRestarts {
     const state = this.states.get(assignment.taskId);
     if (state === undefined) return assignment;
     state.isUnconfirmed = false;
+    if (state.saved.startedAlone) updateRestartRecord(state, { startedAlone: false });
     // The leader only follows the machine's shutdown here. It has not withdrawn the task.
     const isKept = this.leaving === "machine" && state.saved.cause !== undefined;
     return isKept && assignment.desired === "shutdown"
@@ -135,11 +136,11 @@ export class LocalRestarts {
     });
   }
 
-  /** Call after a task has advanced. Returns true if tasks that it held may now go on (R3). */
-  observe(task: AgentTask, ctx: TaskContext): boolean {
+  /** Call after a task has advanced. Returns the tasks that it may have held until now (R3). */
+  observe(task: AgentTask, ctx: TaskContext): readonly TaskId[] {
     const { taskId } = task;
     const assignment = task.assignment();
-    if (assignment === undefined) return false;
+    if (assignment === undefined) return [];
     const state = this.states.get(taskId) ?? createRestartState();
     this.states.set(taskId, state);
     if (task.status().state === "running" && state.runningSince === undefined) {
@@ -160,7 +161,8 @@ export class LocalRestarts {
       state.dueAt = planNextRun(state, assignment, ctx.now);
     }
     if (state.saved.count !== undefined && !state.hasEnded) this.restarted.add(taskId);
-    return state.hasEnded && this.restarted.delete(taskId);
+    if (!state.hasEnded || !this.restarted.delete(taskId)) return [];
+    return listConflicting(this.tasks.values(), assignment);
   }
 
   /** The task's part of its record, and whether that has changed since the last call. */
@@ -233,6 +235,7 @@ export class LocalRestarts {
     this.waiting.delete(taskId);
     state.isUnconfirmed = false;
     state.reason = undefined;
+    updateRestartRecord(state, { startedAlone: true });
     if (!task.isTerminal()) return task;
     const next = beginNextRun(state, { assignment, status: task.status(), wall: ctx.wall });
     this.states.set(taskId, next);

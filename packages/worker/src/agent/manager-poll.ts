@@ -22,6 +22,12 @@ export interface ManagerPoll {
   readonly timeoutMs: number;
 }
 
+/** A removal is final, so no replica can be newer. */
+const REMOVED: ManagerResponse = {
+  stored: { kind: "tasks", index: Number.MAX_SAFE_INTEGER, tasks: [] },
+  messages: [],
+};
+
 /**
  * Calls `done` once, with the newest replica last. A manager of an earlier release rejects the
  * path, and so gives no response.
@@ -64,7 +70,8 @@ export function pollManagers(
       {
         opened: (link) => void link.send(encode(request)),
         message,
-        closed: () => {
+        closed: ({ cause }) => {
+          if (cause === "removed" && dials.has(address)) responses.push(REMOVED);
           if (dials.delete(address) && dials.size === 0) finish();
         },
       },

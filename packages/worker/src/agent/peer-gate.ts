@@ -11,6 +11,7 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Assignment, MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { type ManagerResponse, pollManagers } from "./manager-poll.ts";
 import type { GateDecision, RestartGate, RestartRequest } from "./restart-gate.ts";
+import type { TaskRecord } from "./task-record.ts";
 import { findWithdrawal, type WithdrawalEvidence } from "./withdrawal-evidence.ts";
 
 /** How long a node that has booted without a leader waits for the managers' responses. */
@@ -60,7 +61,12 @@ export class PeerGate implements RestartGate {
     return this.#withdrawn;
   }
 
-  start(): void {
+  /** Goes on asking about the tasks that the previous agent started without a leader. */
+  start(records: readonly TaskRecord[] = []): void {
+    for (const { assignment, restart } of records) {
+      if (restart?.startedAlone !== true || assignment.desired !== "running") continue;
+      this.#started.set(assignment.taskId, { assignment, cause: "reboot", missingFiles: [] });
+    }
     this.#schedule();
   }
 

@@ -48,6 +48,7 @@ interface Deps {
 export class RestartHost {
   readonly #deps: Deps;
   #suspension: string | undefined;
+  #hasEnded = false;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -56,6 +57,12 @@ export class RestartHost {
   /** Refuses every task from now on. */
   suspend(reason: string): void {
     this.#suspension = reason;
+  }
+
+  /** Deletes all values, and keeps none from now on. */
+  end(): void {
+    this.#hasEnded = true;
+    this.prune();
   }
 
   ask(asked: readonly GateRequest[]): void {
@@ -130,6 +137,7 @@ export class RestartHost {
   }
 
   #listRestartable(): readonly Assignment[] {
+    if (this.#hasEnded) return [];
     return this.#deps.agent
       .tasks()
       .flatMap((task) => task.assignment() ?? [])

@@ -25,6 +25,8 @@ const restartRecordSchema = v.object({
   /** How often the node has restarted the task, and after what it last did: "exit code 1". */
   count: v.exactOptional(count),
   after: v.exactOptional(shortText),
+  /** The node has started the task by itself, and no leader has assigned it since. */
+  startedAlone: v.exactOptional(v.boolean()),
   /** The wall times of the restarts that count against the policy's maximum. */
   attempts: v.exactOptional(v.array(count)),
 });

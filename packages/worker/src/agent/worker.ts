@@ -415,7 +415,8 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
         return this.#onTrustNotice(effect.notice);
       case "left":
         this.#hasLeft = true;
-        return this.#left?.();
+        // A node that leaves unasked was removed. Its process lives on, but starts nothing.
+        return this.#left === undefined ? this.#restarts.end() : this.#left();
       case "save":
         return undefined; // Handled by `persist`.
       default:
@@ -472,7 +473,8 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       ...extraPaths,
     };
     this.#gossip.start();
-    this.#gate.start();
+    const running = new Set(found.flatMap((one) => (one.state === "running" ? one.taskId : [])));
+    this.#gate.start(contents.records.filter(({ assignment }) => running.has(assignment.taskId)));
     this.#listener = network.listen(address, accept, (error) =>
       done(error === undefined ? undefined : `Cannot listen on ${address}: ${error}`),
     );
