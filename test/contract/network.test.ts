@@ -369,6 +369,15 @@ for (const makeWorld of [realWorld, simulatedWorld]) {
       expect(server.ends[0]?.kind).to.equal("protocol");
     });
 
+    it("tells a caller that probes how long a ping is unanswered", async () => {
+      const { a, b, server, client } = await pair();
+      a.cut(b, true);
+      await world.until("silence", () => (client.link.probe?.() ?? 0) > 100);
+      a.cut(b, false);
+      await world.until("an answer", () => client.link.probe?.() === 0);
+      expect([server.got, client.got, server.ends, client.ends].flat()).to.deep.equal([]);
+    });
+
     it("is silent while the wire is cut, and loses nothing when it heals", async () => {
       const { a, b, server, client, address } = await pair();
       client.link.send(text("before"));

@@ -3,7 +3,7 @@
  * that cannot. Only the network and the clock are simulated; the rest is production code.
  */
 import { must } from "@skein/common/assert";
-import { clusterId, type NodeId, nodeId } from "@skein/common/ids";
+import { clusterId, type NodeId, nodeId, serviceId, taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import type { Link, LinkCloseInfo, LinkReceiver, PeerIdentity } from "@skein/common/io/network";
@@ -12,6 +12,9 @@ import { RelayClient } from "@skein/common/relay/relay-client";
 import { RelayNetwork } from "@skein/common/relay/relay-network";
 import { RELAY_QUEUE_BYTES } from "@skein/common/relay/relay-pair";
 import { RELAY_SLICE_BYTES, RELAY_SLICE_MS, RelayServer } from "@skein/common/relay/relay-server";
+import { tunnelMac } from "@skein/worker/planes/kernel/names";
+import { toInnerAddress } from "@skein/worker/planes/rootless/frame";
+import { FRAMES_SWEEP_MS, TunnelLinks } from "@skein/worker/planes/rootless/frame-links";
 import { expect } from "chai";
 import { SimClock } from "../sim/sim-clock.ts";
 import { SimNetwork } from "../sim/sim-network.ts";
@@ -255,6 +258,18 @@ describe("a pair that cannot reach each other", () => {
     talk(world, second, far);
   });
 
+  it("is relayed at the first dial after a link has closed for silence", () => {
+    const { world, open } = settled();
+    const far = world.worker("w2");
+    const first = open.dial(far);
+    world.clock.runFor(3000);
+    world.wires.cut("w1", "w2");
+    world.wires.cut("w2", "w1");
+    world.until("silence", () => first.end?.kind === "timeout");
+    const second = open.dial(far);
+    expect(world.until("a way", () => second.link !== undefined)).to.be.within(300, 500);
+  });
+
   it("gets `refused` at once from a port without a listener", () => {
     const { world, open } = settled();
     const received = new Received();
@@ -262,6 +277,94 @@ describe("a pair that cannot reach each other", () => {
     open.reach.dial(gone, received);
     expect(world.until("an end", () => received.end !== undefined)).to.be.lessThan(10);
     expect(received.end?.kind).to.equal("refused");
+  });
+});
+
+/** A data plane's frame links. One that does not sweep replaces no link, as before 0.6.0. */
+function frameHost(world: World, host: string, other: string, sweeps: boolean) {
+  const { self, clock, network } = world.join(host, "worker");
+  const reach = new RelayNetwork({
+    network,
+    clock,
+    random: world.random,
+    self,
+    host,
+    managers: () => MANAGERS,
+    isUnreachable: () => false,
+  });
+  const [here, there] = [toInnerAddress(host), toInnerAddress(other)];
+  const counts = { sent: 0, delivered: 0, dials: 0 };
+  const links = new TunnelLinks({
+    self: here,
+    dial: ({ nodeId: expect, dataAddress: address }, receiver, isSilent) => {
+      counts.dials += 1;
+      reach.dial({ address, path: "/stream", expect, isSilent }, receiver);
+    },
+    deliver: () => (counts.delivered += 1),
+    dropped: () => undefined,
+    now: () => clock.now(),
+  });
+  const at = { nodeId: nodeId(other), dataAddress: `${other}:4789` };
+  const backends = [{ ...at, taskId: taskId("one"), address: "10.65.0.2" }];
+  links.routes([{ serviceId: serviceId("web"), name: "web", ports: [], backends }]);
+  reach.listen(`${host}:4789`, { "/stream": (peer) => links.accept(peer, there) }, () => undefined);
+  const repeat = (ms: number, action: () => void): void => {
+    action();
+    clock.after(ms, () => repeat(ms, action));
+  };
+  if (sweeps) repeat(FRAMES_SWEEP_MS, () => links.sweep());
+  const macs = [there, here].flatMap((address) => tunnelMac(address).split(":"));
+  const frame = Uint8Array.of(8, 0, 0, 0, 0, 0, 1, 0, ...macs.map((octet) => Number(`0x${octet}`)));
+  const send = (): void => {
+    counts.sent += 1;
+    links.send(frame);
+  };
+  return { host, clock, counts, send, repeat };
+}
+
+function framePair(farSweeps = true) {
+  const world = new World();
+  const near = frameHost(world, "10.0.0.1", "10.0.0.2", true);
+  const far = frameHost(world, "10.0.0.2", "10.0.0.1", farSweeps);
+  world.clock.runFor(100);
+  near.send();
+  world.until("a frame", () => far.counts.delivered === 1);
+  return { world, near, far };
+}
+
+describe("packets between tasks", () => {
+  for (const farSweeps of [true, false]) {
+    it(`are relayed 4 s after a break that ${farSweeps ? "each" : "one"} end notices`, () => {
+      const { world, near, far } = framePair(farSweeps);
+      world.wires.cut(near.host, far.host);
+      world.wires.cut(far.host, near.host);
+      near.send();
+      world.clock.runFor(4000);
+      near.send();
+      far.send();
+      world.clock.runFor(100);
+      expect([near.counts.delivered, far.counts.delivered]).to.deep.equal([1, 2]);
+    });
+  }
+
+  it("cause no dial if they are rare or go only one way", () => {
+    const { world, near, far } = framePair();
+    near.repeat(3000, near.send);
+    world.clock.runFor(60_000);
+    expect([near.counts.dials, far.counts.dials]).to.deep.equal([1, 0]);
+  });
+
+  it("all reach a paused host, which gets at most two more dials (F3)", () => {
+    for (let pauseMs = 500; pauseMs < 9000; pauseMs += 750) {
+      const { world, near, far } = framePair();
+      near.repeat(100, near.send);
+      far.clock.stop();
+      world.clock.runFor(pauseMs);
+      far.clock.continue();
+      world.clock.runFor(20_050);
+      expect(far.counts.delivered, `${pauseMs} ms`).to.be.at.least(near.counts.sent - 1);
+      expect(near.counts.dials + far.counts.dials, `${pauseMs} ms`).to.be.most(3);
+    }
   });
 });
 

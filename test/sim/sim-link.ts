@@ -140,6 +140,8 @@ export class SimLink implements Link {
   #opened = false;
   #end: LinkCloseInfo | undefined;
   #receivedAt: number;
+  /** When `probe` first found that a ping would not be answered. */
+  #probedAt: number | undefined;
   /** Items that arrived while this end was paused. They still count in the peer's queue. */
   #unread: Item[] | undefined;
 
@@ -201,6 +203,12 @@ export class SimLink implements Link {
       this.#in().taken(item);
       this.#handle(item);
     }
+  }
+
+  probe(): number {
+    const now = this.#clock.now();
+    this.#probedAt = this.#responsive() || !this.isOpen() ? undefined : (this.#probedAt ?? now);
+    return now - (this.#probedAt ?? now);
   }
 
   /** Called when the peer has read everything that this end had queued. */

@@ -12,11 +12,6 @@ import { countReplicas, killDatabase, waitForDatabase } from "./probes.ts";
 import type { Referee } from "./referee.ts";
 import { writeDrillApp } from "./release.ts";
 
-/**
- * Nodes relay around a broken link after about 16 s. A held connection has backed off by then,
- * and TCP next retransmits at about this time.
- */
-const BROKEN_LINK_MS = 26_000;
 /** A relayed link needs its relay until it tries the direct path: every 8 s, for up to 5 s. */
 const DIRECT_AGAIN_MS = 13_000;
 
@@ -117,10 +112,7 @@ export class Steps {
     const outage = this.#referee.allowFailures(served);
     const rest = this.#referee.allowFailures(listOthers(...served));
     await this.#site.hosts.partition([at], peer === undefined ? others : [peer]);
-    if (peer !== undefined) {
-      const since = performance.now() + BROKEN_LINK_MS;
-      await this.#referee.expectRecovery(outage, "the next retransmission", since);
-    } else if (served.length > 0) {
+    if (served.length > 0) {
       await this.#referee.expectRecovery(outage, "the partition", performance.now());
     }
     if (peer === undefined) {

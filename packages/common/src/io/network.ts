@@ -50,6 +50,11 @@ export interface Link {
    */
   pause(): void;
   resume(): void;
+  /**
+   * Pings the next hop if nothing has arrived since the last call. Returns how long that ping has
+   * been unanswered, or 0. A caller that polls this notices silence long before the link closes.
+   */
+  probe?(): number;
   close(reason: string): void;
 }
 
@@ -111,6 +116,8 @@ export interface Network {
       readonly expectRole?: PeerIdentity["role"];
       /** A shorter wait for the host to accept the connection. The handshake has its usual time. */
       readonly connectTimeoutMs?: number;
+      /** An open link to this address has gone silent, so the direct path may be broken. */
+      readonly isSilent?: boolean;
     },
     receiver: LinkReceiver,
   ): { cancel(): void };

@@ -105,6 +105,10 @@ export class MovableLink implements Link {
     this.#input.resume();
   }
 
+  probe(): number {
+    return this.#input.probe?.() ?? 0;
+  }
+
   close(reason: string): void {
     if (this.#isClosing) return;
     this.#isClosing = true;

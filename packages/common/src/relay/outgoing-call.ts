@@ -131,6 +131,10 @@ class RelayedLink implements Link {
     this.#link.resume();
   }
 
+  probe(): number {
+    return this.#link.probe?.() ?? 0;
+  }
+
   close(reason: string): void {
     this.#link.close(reason);
   }

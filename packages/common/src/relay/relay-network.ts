@@ -35,7 +35,7 @@ import { parseNodeAddress } from "./node-address.ts";
 import { bindReceiver, OutgoingRelayCall, relayedReceiver } from "./outgoing-call.ts";
 import type { RelayServer } from "./relay-server.ts";
 
-/** After a direct dial gets no response, dials to that address also try relays for this long. */
+/** After a direct dial or link gets no response, dials there also try relays for this long. */
 const RELAY_UNREACHABLE_TTL_MS = 60_000;
 /**
  * Addresses that a node remembers as not responding. This is more than the neighbours and tasks
@@ -130,6 +130,7 @@ export class RelayNetwork implements Network {
     if (path === undefined || to === undefined) {
       return network.dial({ ...target, address }, receiver);
     }
+    if (target.isSilent === true) this.#markSilent(address);
     if (via === undefined && !this.#deps.isUnreachable() && !this.#isSilent(address)) {
       return network.dial(target, this.#watched(address, receiver)); // X1
     }
@@ -264,18 +265,12 @@ export class RelayNetwork implements Network {
     return { call, path, query, back, to, address, shut: via === undefined ? "" : "yes" };
   }
 
-  /** Records an unanswered dial, so that the next dial tries other routes too. */
+  /** Records an unanswered dial or a silent link, so that the next dial tries other routes too. */
   #watched(address: string, receiver: LinkReceiver): LinkReceiver {
-    let isOpen = false;
     return {
       ...bindReceiver(receiver),
-      opened: (link) => {
-        isOpen = true;
-        receiver.opened(link);
-      },
       closed: (end) => {
-        if (!isOpen && (end.kind === "timeout" || end.kind === "unreachable"))
-          this.#markSilent(address);
+        if (end.kind === "timeout" || end.kind === "unreachable") this.#markSilent(address);
         receiver.closed(end);
       },
     };

@@ -70,6 +70,7 @@ export class WsLink implements Link {
   readonly #ws: WebSocket;
   readonly #receiver: LinkReceiver;
   readonly #traffic: LinkTrafficStats;
+  readonly #clock: Clock;
   readonly #ended: (link: WsLink, end: LinkCloseInfo) => void;
   #end: LinkCloseInfo | undefined;
   #corked = false;
@@ -82,6 +83,8 @@ export class WsLink implements Link {
   #delayedBytes = 0;
   #received = false;
   #pinged = false;
+  /** What `probe` knows: something has arrived, nothing has, or when it sent its ping. */
+  #probe: "heard" | "quiet" | Instant = "heard";
   #paused = false;
   #silentSince: number;
 
@@ -93,6 +96,7 @@ export class WsLink implements Link {
     this.#ws = options.ws;
     this.#receiver = options.receiver;
     this.#traffic = options.traffic;
+    this.#clock = options.clock;
     this.#ended = options.ended;
     this.#silentSince = options.clock.now();
     this.#delayed = new DelayQueue(options.clock);
@@ -127,8 +131,19 @@ export class WsLink implements Link {
     if (!this.#paused) return;
     this.#paused = false;
     // The paused time does not count as the peer's silence.
-    this.#received = true;
+    this.#markReceived();
     if (this.#partition === "none") this.#ws.resume();
+  }
+
+  probe(): number {
+    if (this.#probe === "heard" || this.#paused || this.#end !== undefined) {
+      this.#probe = "quiet";
+      return 0;
+    }
+    if (this.#probe !== "quiet") return this.#clock.now() - this.#probe;
+    this.#probe = this.#clock.now();
+    if (this.#held === undefined) this.#ws.ping();
+    return 0;
   }
 
   close(reason: string): void {
@@ -155,7 +170,7 @@ export class WsLink implements Link {
   setPartition(partition: PartitionMode): void {
     if (this.#end !== undefined || partition === this.#partition) return;
     // Restart the silence timer when the partition heals.
-    if (partition === "none") this.#received = true;
+    if (partition === "none") this.#markReceived();
     this.#partition = partition;
     const held = this.#held ?? [];
     this.#held = partition === "cut" ? held : undefined;
@@ -205,6 +220,7 @@ export class WsLink implements Link {
 
   #markReceived(): void {
     this.#received = true;
+    this.#probe = "heard";
   }
 
   #onMessage(data: RawData, isBinary: boolean): void {
@@ -214,7 +230,7 @@ export class WsLink implements Link {
       this.#ws.close(CLOSE_UNSUPPORTED);
       return;
     }
-    this.#received = true;
+    this.#markReceived();
     this.#traffic.messagesReceived += 1;
     this.#traffic.bytesReceived += data.length;
     this.#receiver.message(data);

@@ -138,6 +138,17 @@ describe("frames between machines", () => {
     expect(dialled).to.have.length(0);
   });
 
+  it("go back by the older link if the peer gives up a newer one", () => {
+    carriage.routes([]);
+    const [older, newer] = [1, 2].map(() => carriage.accept(peer("there"), THERE));
+    if (typeof older !== "object" || typeof newer !== "object") throw new Error("refused");
+    older.opened(link);
+    newer.opened({ ...link, send: () => false });
+    newer.closed({ kind: "closed", reason: "another route connected first" });
+    carriage.send(frame(THERE, HERE, 5));
+    expect(sent.map((bytes) => bytes.at(-1))).to.deep.equal([5]);
+  });
+
   it("close an idle link only if either end can dial again", () => {
     const here = routeTo("127.0.1.1:4789");
     const there = routeTo("127.0.1.2:4789");

@@ -6,6 +6,7 @@
  * Invariants:
  *   F1. A frame from a host is taken only from that host's node.
  *   F2. Memory is bounded: `FRAMES_WAITING_MAX` while a link is dialled, its queue from then on.
+ *   F3. A silent link is closed only once its replacement is open, so a slow host keeps its link.
  */
 import type { NodeId } from "@skein/common/ids";
 import type { Link, LinkReceiver, PeerIdentity } from "@skein/common/io/network";
@@ -22,6 +23,14 @@ export const FRAMES_QUEUE_BYTES_MAX = 2 * 1024 * 1024;
 export const FRAMES_WAITING_MAX = 64;
 /** Pause after a host could not be reached; frames for it are dropped meanwhile. */
 export const FRAMES_RETRY_MS = 250;
+/** How often the links that tunnel packets are checked for silence and idleness. */
+export const FRAMES_SWEEP_MS = 500;
+/** A link that tunnels packets gets a replacement when a ping is unanswered for this long. */
+export const FRAMES_SILENCE_MS = 2000;
+/** The least time between two dials that are to replace a host's silent link. */
+export const FRAMES_REPLACE_PAUSE_MS = 5000;
+/** A link is checked for silence until this long after its last tunnelled packet. */
+const FRAMES_PROBE_MS = 10_000;
 
 export interface TunnelPeer {
   readonly nodeId: NodeId;
@@ -33,7 +42,8 @@ export type FrameDropReason = "no-way" | "full" | "foreign";
 export interface TunnelLinksDeps {
   /** This host's inner address. */
   readonly self: string;
-  dial(target: TunnelPeer, receiver: LinkReceiver): void;
+  /** `isSilent` is true if the new link is to replace a silent one. */
+  dial(target: TunnelPeer, receiver: LinkReceiver, isSilent: boolean): void;
   /** Passes a frame to the kernel. */
   deliver(frame: Uint8Array): void;
   dropped(reason: FrameDropReason): void;
@@ -44,7 +54,10 @@ export class TunnelLinks {
   readonly #deps: TunnelLinksDeps;
   /** Dial targets from the serving table, by inner address. */
   #targets: ReadonlyMap<string, TunnelPeer> = new Map();
+  /** The link on which each host's frames are sent. */
   readonly #links = new Map<string, FrameLink>();
+  /** All open links with their hosts, oldest first. */
+  readonly #open = new Map<FrameLink, string>();
 
   constructor(deps: TunnelLinksDeps) {
     this.#deps = deps;
@@ -79,14 +92,27 @@ export class TunnelLinks {
     return this.#createLink(host, peer.nodeId);
   }
 
-  /** Closes idle links, provided that either end can dial again. */
+  /** Replaces silent links. Closes idle ones, provided that either end can dial again. */
   sweep(): void {
-    const before = this.#deps.now() - FRAMES_IDLE_MS;
+    const now = this.#deps.now();
     for (const [host, link] of this.#links) {
-      if (link.usedAt >= before) continue;
+      const idleMs = now - link.usedAt;
+      if (idleMs < FRAMES_PROBE_MS && link.probe() >= FRAMES_SILENCE_MS) this.#replace(host, link);
+      if (idleMs <= FRAMES_IDLE_MS) continue;
       if (this.#isKnown(host)) link.close("idle");
-      if (link.canRedial(this.#deps.now())) this.#links.delete(host);
+      if (link.canRedial(now)) this.#links.delete(host);
     }
+  }
+
+  /** Dials a second link, which may take another route. Both ends send on it once it is open. */
+  #replace(host: string, silent: FrameLink): void {
+    const now = this.#deps.now();
+    const target = this.#targets.get(host);
+    if (target === undefined || now < silent.replaceableAt) return;
+    const link = this.#createLink(host, target.nodeId, silent);
+    silent.replaceableAt = now + FRAMES_REPLACE_PAUSE_MS;
+    link.replaceableAt = silent.replaceableAt;
+    this.#deps.dial(target, link, true);
   }
 
   /** Whether both ends can dial. A host without tasks is in no table and cannot be dialled. */
@@ -103,19 +129,27 @@ export class TunnelLinks {
     if (target === undefined) return undefined;
     const link = this.#createLink(host, target.nodeId);
     this.#links.set(host, link);
-    this.#deps.dial(target, link);
+    this.#deps.dial(target, link, false);
     return link;
   }
 
-  #createLink(host: string, nodeId: NodeId): FrameLink {
+  #createLink(host: string, nodeId: NodeId, replaced?: FrameLink): FrameLink {
     const link: FrameLink = new FrameLink(nodeId, {
       // If both ends dialled at once, send on the newer link and receive on both.
       opened: () => {
         link.usedAt = this.#deps.now();
         this.#links.set(host, link);
+        this.#open.set(link, host);
+        replaced?.close("replaced after silence"); // F3
+        // Otherwise each link would keep all its predecessors in memory.
+        replaced = undefined;
       },
       closed: () => {
         link.closedAt = this.#deps.now();
+        this.#open.delete(link);
+        if (this.#links.get(host) !== link) return;
+        // The peer may have given up this dial and kept another link, and may be in no table.
+        for (const [other, to] of this.#open) if (to === host) this.#links.set(host, other);
       },
       message: (frame) => {
         link.usedAt = this.#deps.now();
@@ -142,6 +176,7 @@ interface FrameLinkEvents {
 class FrameLink implements LinkReceiver {
   readonly nodeId: NodeId;
   usedAt = 0;
+  replaceableAt = 0;
   closedAt: number | undefined;
   readonly #events: FrameLinkEvents;
   #waiting: Uint8Array[] = [];
@@ -167,6 +202,10 @@ class FrameLink implements LinkReceiver {
       return this.#link.queuedBytes() < FRAMES_QUEUE_BYTES_MAX && this.#link.send(frame);
     }
     return this.#waiting.length < FRAMES_WAITING_MAX && this.#waiting.push(frame) > 0; // F2
+  }
+
+  probe(): number {
+    return this.#link?.probe?.() ?? 0;
   }
 
   close(reason: string): void {

@@ -11,7 +11,7 @@ import type { LinkReceiver, Network, PeerIdentity } from "@skein/common/io/netwo
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { ENCRYPTED_PORT } from "../kernel/rules.ts";
 import { toInnerAddress } from "./frame.ts";
-import { FRAMES_IDLE_MS, TunnelLinks } from "./frame-links.ts";
+import { FRAMES_SWEEP_MS, TunnelLinks } from "./frame-links.ts";
 import { countDroppedFrame, FrameSocket } from "./frame-socket.ts";
 import type { BindAddress } from "./socket-broker.ts";
 
@@ -40,8 +40,8 @@ export class FrameTunnel {
     const query = new URLSearchParams({ [FRAMES]: self }).toString();
     this.#links = new TunnelLinks({
       self,
-      dial: ({ nodeId: expect, dataAddress }, receiver) => {
-        network.dial({ address: dataAddress, path: "/stream", query, expect }, receiver);
+      dial: ({ nodeId: expect, dataAddress }, receiver, isSilent) => {
+        network.dial({ address: dataAddress, path: "/stream", query, expect, isSilent }, receiver);
       },
       deliver: (frame) => this.#socket?.deliver(frame),
       dropped: (reason) => countDroppedFrame(metrics, reason),
@@ -84,7 +84,7 @@ export class FrameTunnel {
   }
 
   #sweep(): void {
-    this.#timer = this.#options.clock.after(FRAMES_IDLE_MS / 2, () => {
+    this.#timer = this.#options.clock.after(FRAMES_SWEEP_MS, () => {
       this.#links.sweep();
       this.#sweep();
     });
