@@ -75,9 +75,13 @@ export class StatusChecks {
 
 type Comparisons = Readonly<Record<string, readonly [found: unknown, wanted: unknown]>>;
 
-/** The short form's certificates last only seconds, so a step can delay a renewal too long. */
+/**
+ * The short form's certificates last only seconds, so a step can delay a renewal too long. And the
+ * drill may kill the database often enough that the status is right to report it for ten minutes.
+ */
 function listProblems({ problems }: ManagerStatusResponse): readonly string[] {
   return problems
     .filter(({ kind }) => !kind?.includes("certificate"))
+    .filter(({ problem }) => !/^shop_db\.1 failed at least \d+ times in/.test(problem))
     .map(({ object, problem }) => `${object}: ${problem}`);
 }

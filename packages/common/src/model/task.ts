@@ -140,6 +140,9 @@ export function slotKey(service: ServiceId, slot: number): string {
 /** The error suffix of a task that the kernel killed for its memory. */
 export const OOM_KILLED_SUFFIX = "killed for lack of memory";
 
+/** The error suffix of a task that ran when its machine lost power or crashed. */
+export const MACHINE_LOST_SUFFIX = "its machine went off";
+
 /** The error prefix of a task whose container could not start, as in Swarm. */
 export const START_FAILED_PREFIX = "starting container failed: ";
 

@@ -1,6 +1,6 @@
 /** Builds the statuses that follow from a task's health and from its end. */
 import type { MessageCode } from "@skein/common/model/message-codes";
-import { OOM_KILLED_SUFFIX, type TaskStatus } from "@skein/common/model/task";
+import { MACHINE_LOST_SUFFIX, OOM_KILLED_SUFFIX, type TaskStatus } from "@skein/common/model/task";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
 
@@ -31,13 +31,13 @@ interface EndContext {
   readonly message: string;
 }
 
-export type ProcessEnd = Pick<AdoptedTask, "exitCode" | "outOfMemory"> & {
+export type ProcessEnd = Pick<AdoptedTask, "exitCode" | "outOfMemory" | "isLost"> & {
   readonly killReason?: string;
 };
 
 /** The final status of a task whose process has ended. */
 export function buildFinalStatus(
-  { exitCode = 137, outOfMemory, killReason }: ProcessEnd,
+  { exitCode = 137, outOfMemory, isLost, killReason }: ProcessEnd,
   { stopped, unhealthy, assignment, message }: EndContext,
 ): Omit<TaskStatus, "at"> {
   if (unhealthy !== undefined) {
@@ -49,7 +49,8 @@ export function buildFinalStatus(
     return { state: "shutdown", message: "shutdown", exitCode, ...reason };
   }
   if (exitCode === 0) return { state: "complete", message: "finished", exitCode };
-  const cause = outOfMemory ? OOM_KILLED_SUFFIX : killReason;
+  const killed = outOfMemory ? OOM_KILLED_SUFFIX : killReason;
+  const cause = isLost ? MACHINE_LOST_SUFFIX : killed;
   const error = `task: non-zero exit (${exitCode})${cause === undefined ? "" : `: ${cause}`}`;
   const errorCode: MessageCode = "non-zero-exit";
   return {
