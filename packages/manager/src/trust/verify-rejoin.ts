@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import type { NodeId } from "@skein/common/ids";
 import { fail, ok, type Result } from "@skein/common/result";
-import { isSignedByRoot, parseNodeSubject } from "@skein/common/system/tls/identity";
+import { isSignedByRoot, readCertificateNode } from "@skein/common/system/tls/identity";
 import { NEW_NODE_REMEDY } from "@skein/common/trust/expiry";
 import type { ClusterView } from "../store/view.ts";
 import { isCurrentManager } from "./peer-standing.ts";
@@ -28,7 +28,7 @@ export function verifyRejoin(
 ): Result<RejoiningNode, RejoinError> {
   const { id, trust } = view.cluster ?? {};
   const shown = parseSigned(certificatePem, `${trust?.rootPem ?? ""}${trust?.next?.rootPem ?? ""}`);
-  const peer = shown && parseNodeSubject(shown.toLegacyObject().subject);
+  const peer = shown && readCertificateNode(shown);
   if (shown === undefined || peer === undefined || peer.clusterId !== id) {
     const cause = "the cluster's present root CA did not issue this node's certificate";
     return fail({ code: "certificate", message: `${cause}\n${NEW_NODE_REMEDY}` });

@@ -4,7 +4,7 @@
  */
 import { createHash, type KeyLike, sign, verify, X509Certificate } from "node:crypto";
 import type { SignedTable } from "../../gossip/protocol.ts";
-import { type NodeIdentity, parseNodeSubject, splitPemCertificates } from "../tls/identity.ts";
+import { type NodeIdentity, readCertificateNode, splitPemCertificates } from "../tls/identity.ts";
 
 export interface HashedTable {
   readonly owner: string;
@@ -35,8 +35,7 @@ export function isSignedByManager(
 ): boolean {
   try {
     const certificate = new X509Certificate(table.signed.certificate);
-    const { CN, OU, O } = certificate.toLegacyObject().subject;
-    const signer = parseNodeSubject({ CN, OU, O });
+    const signer = readCertificateNode(certificate);
     if (signer?.role !== "manager" || signer.clusterId !== own.clusterId) return false;
     if (isDenied(signer.nodeId)) return false;
     const roots = splitPemCertificates(own.caPem);

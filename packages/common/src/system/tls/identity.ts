@@ -74,6 +74,18 @@ export function parseNodeSubject(subject: CertificateSubject): PeerIdentity | un
   return { nodeId: nodeId(CN), role, clusterId: clusterId(O) };
 }
 
+/**
+ * Returns the node that a certificate names. It avoids `toLegacyObject`: if that runs before
+ * `node:tls` is loaded, as in the command line, Node.js 20 cannot make TLS connections afterwards.
+ */
+export function readCertificateNode({ subject }: X509Certificate): PeerIdentity | undefined {
+  const read = (key: string): string | undefined => {
+    const [line, ...others] = subject.split("\n").filter((one) => one.startsWith(`${key}=`));
+    return others.length === 0 ? line?.slice(key.length + 1) : undefined;
+  };
+  return parseNodeSubject({ CN: read("CN"), OU: read("OU"), O: read("O") });
+}
+
 /** The node at the other end of a connection, and the dates of the certificate it showed. */
 export interface PeerCertificate {
   readonly peer: PeerIdentity;
@@ -114,7 +126,7 @@ export function parseClientSubject(
 export function parseNodeIdentity(pems: IdentityPems): Result<NodeIdentity, IdentityError> {
   try {
     const certificate = new X509Certificate(pems.certificatePem);
-    const identity = parseNodeSubject(certificate.toLegacyObject().subject);
+    const identity = readCertificateNode(certificate);
     if (identity === undefined) return invalid(`subject ${JSON.stringify(certificate.subject)}`);
     if (!certificate.checkPrivateKey(createPrivateKey(pems.privateKeyPem))) {
       return invalid("the key does not belong to the certificate");
