@@ -128,7 +128,7 @@ describe("workers that cannot be dialled", function firewalls() {
     await until(DEADLINE_MS, "an answer for each task", async () => (await missing()).length === 0);
   });
 
-  it("are told apart from a path that drops large packets", async () => {
+  it("are distinguished from a path that drops large packets", async () => {
     const [program = "", ...args] = [...hosts.inside(3), "nft"];
     const rules = `add table ip hole
       add chain ip hole incoming { type filter hook input priority 0; }

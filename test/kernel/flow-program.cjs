@@ -1,5 +1,5 @@
 // Holds connections for test/kernel/flows.test.ts, and serves TCP and UDP with its own name.
-// It sends nothing unless it is told to. Arguments: its name, its command socket, and its port.
+// It sends nothing without a command. Arguments: its name, its command socket, and its port.
 const dgram = require("node:dgram");
 const dns = require("node:dns/promises");
 const { rmSync } = require("node:fs");

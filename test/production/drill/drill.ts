@@ -5,10 +5,10 @@
 import { AssertionError } from "chai";
 import { WaitTimeoutError } from "../../support/wait.ts";
 import { ALL, DATABASE_AT, poll, type Site } from "../site.ts";
+import { Checker } from "./checker.ts";
 import { measureRecovery } from "./outages.ts";
 import * as plan from "./plan.ts";
 import { describeProcesses } from "./probes.ts";
-import { Referee } from "./referee.ts";
 import { Steps } from "./steps.ts";
 
 /** Lines of each server's log that are shown for a step that failed. */
@@ -23,19 +23,19 @@ export interface DrillOptions {
 
 export class Drill {
   readonly #site: Site;
-  readonly #referee: Referee;
+  readonly #checker: Checker;
   readonly #steps: Steps;
   readonly #done: string[] = [];
 
   constructor(site: Site) {
     this.#site = site;
-    this.#referee = new Referee(site);
-    this.#steps = new Steps(site, this.#referee);
+    this.#checker = new Checker(site);
+    this.#steps = new Steps(site, this.#checker);
   }
 
   /** Deploys the drill's app, and then runs the steps. */
   async run(options: DrillOptions): Promise<void> {
-    const referee = this.#referee;
+    const checker = this.#checker;
     this.#steps.isOnLastRelease = options.startsOnLastRelease;
     await this.#steps.deploy();
     try {
@@ -43,25 +43,25 @@ export class Drill {
       await this.#showProcesses("at the start");
       await this.#runSteps(options);
     } catch (error) {
-      if (!referee.failures.includes(error as Error)) referee.fail(error as Error);
+      if (!checker.failures.includes(error as Error)) checker.fail(error as Error);
     }
     // A drill that was cut short must not hide a lost row.
-    await referee.finish().catch((error) => {
-      if (referee.failures.length === 0) referee.fail(error);
-      else referee.note(`cannot read the table: ${error}`);
+    await checker.finish().catch((error) => {
+      if (checker.failures.length === 0) checker.fail(error);
+      else checker.note(`cannot read the table: ${error}`);
     });
     await this.#showProcesses("at the end");
     this.#throwFailures(options);
   }
 
   async #startClients(): Promise<void> {
-    const { posts } = this.#referee;
-    const outage = this.#referee.allowFailures(ALL);
+    const { posts } = this.#checker;
+    const outage = this.#checker.allowFailures(ALL);
     for (const at of ALL) posts.use(at);
     await poll("every server has the certificate", () =>
       measureRecovery(posts.all, ALL, outage.from),
     );
-    await this.#referee.endStep([]);
+    await this.#checker.endStep([]);
   }
 
   async #runSteps({ seconds, startsOnLastRelease }: DrillOptions): Promise<void> {
@@ -81,23 +81,23 @@ export class Drill {
 
   async #runStep(step: plan.Step): Promise<void> {
     if (await this.#steps.needsSpreading(step)) await this.#runStep(DEPLOYMENT);
-    const referee = this.#referee;
-    const [began, failures] = [performance.now(), referee.failures.length];
+    const checker = this.#checker;
+    const [began, failures] = [performance.now(), checker.failures.length];
     this.#done.push(plan.describeStep(step));
-    referee.note(`step ${this.#done.length}: ${this.#done.at(-1)}`);
+    checker.note(`step ${this.#done.length}: ${this.#done.at(-1)}`);
     try {
-      await referee.sockets.fill();
-      await referee.endStep(await this.#steps.run(step));
+      await checker.sockets.fill();
+      await checker.endStep(await this.#steps.run(step));
     } catch (error) {
-      referee.fail(error as Error);
+      checker.fail(error as Error);
       throw error;
     } finally {
-      if (referee.failures.length > failures) await this.#showLogs(began);
+      if (checker.failures.length > failures) await this.#showLogs(began);
     }
   }
 
   async #showLogs(since: number): Promise<void> {
-    console.log(this.#referee.describeFailedPosts(since).join("\n"));
+    console.log(this.#checker.describeFailedPosts(since).join("\n"));
     const first = `{"time":"${new Date(performance.timeOrigin + since).toISOString()}`;
     for (const { log } of this.#site.servers) {
       const lines = log.split("\n").filter((line) => line.startsWith("{") && line >= first);
@@ -108,7 +108,7 @@ export class Drill {
   }
 
   async #showProcesses(when: string): Promise<void> {
-    this.#referee.note(`Skein's processes, ${when}:`);
+    this.#checker.note(`Skein's processes, ${when}:`);
     for (const server of this.#site.servers.filter(({ isOn }) => isOn)) {
       for (const line of await describeProcesses(server)) console.log(`        ${line}`);
     }
@@ -116,7 +116,7 @@ export class Drill {
 
   /** The runner repeats a file that only ran out of time, and never one with a wrong result. */
   #throwFailures({ seconds }: DrillOptions): void {
-    const { failures } = this.#referee;
+    const { failures } = this.#checker;
     if (failures.length === 0) return;
     const message = [
       ...failures.map((failure) => failure.message),

@@ -53,7 +53,7 @@ export class Sockets {
   }
 
   /** Counts the outcome of a step. Describes the sockets that it closed without a cause. */
-  judge(touched: readonly number[]): readonly string[] {
+  check(touched: readonly number[]): readonly string[] {
     const closed = this.#listeners.filter((listener) => !isOpen(listener));
     this.counts.closed += closed.length;
     this.counts.kept += this.#listeners.length - closed.length;

@@ -6,10 +6,10 @@ import { expect } from "chai";
 import { buildTarball } from "../../support/builds.ts";
 import { pause } from "../../support/wait.ts";
 import { ALL, DATABASE_AT, readBlocks, type Site } from "../site.ts";
+import type { Checker } from "./checker.ts";
 import type { Outage } from "./outages.ts";
 import type { Step } from "./plan.ts";
 import { countReplicas, killDatabase, waitForDatabase } from "./probes.ts";
-import type { Referee } from "./referee.ts";
 import { writeDrillApp } from "./release.ts";
 
 /** A relayed link needs its relay until it tries the direct path: every 8 s, for up to 5 s. */
@@ -22,12 +22,12 @@ export class Steps {
   /** The servers run the last release, so the next upgrade is to this checkout. */
   isOnLastRelease = false;
   readonly #site: Site;
-  readonly #referee: Referee;
+  readonly #checker: Checker;
   #version = 100;
 
-  constructor(site: Site, referee: Referee) {
+  constructor(site: Site, checker: Checker) {
     this.#site = site;
-    this.#referee = referee;
+    this.#checker = checker;
   }
 
   run(step: Step): Promise<Touched> {
@@ -72,17 +72,17 @@ export class Steps {
     expect(output).to.include("Upgraded 3 machines");
     this.isOnLastRelease = false;
     // The replaced data planes would close them a minute later, during another step.
-    this.#referee.sockets.close(ALL);
+    this.#checker.sockets.close(ALL);
     return ALL;
   }
 
   /** No request may fail at the other servers, unless the database is on this one. */
   async #reboot({ at, holdMs }: Step): Promise<Touched> {
-    this.#referee.leave(at);
-    const outage = at === DATABASE_AT ? this.#referee.allowFailures(ALL) : undefined;
+    this.#checker.leave(at);
+    const outage = at === DATABASE_AT ? this.#checker.allowFailures(ALL) : undefined;
     await this.#site.server(at).shutDown();
-    this.#referee.note("  it is off");
-    await this.#referee.status.expectCluster(listOthers(at));
+    this.#checker.note("  it is off");
+    await this.#checker.status.expectCluster(listOthers(at));
     await pause(holdMs);
     await this.#boot(at, outage);
     return [at];
@@ -90,14 +90,14 @@ export class Steps {
 
   async #cutPower({ at, holdMs, isBrief }: Step): Promise<Touched> {
     const others = listOthers(at);
-    const outage = this.#referee.allowFailures(at === DATABASE_AT ? ALL : others);
-    this.#referee.leave(at);
+    const outage = this.#checker.allowFailures(at === DATABASE_AT ? ALL : others);
+    this.#checker.leave(at);
     await this.#site.server(at).cutPower();
     const since = performance.now();
     if (isBrief) await this.#site.server(at).boot();
-    if (at !== DATABASE_AT) await this.#referee.expectRecovery(outage, "the power cut", since);
+    if (at !== DATABASE_AT) await this.#checker.expectRecovery(outage, "the power cut", since);
     if (!isBrief) {
-      await this.#referee.status.expectCluster(others);
+      await this.#checker.status.expectCluster(others);
       await pause(holdMs);
     }
     await this.#boot(at, at === DATABASE_AT ? outage : undefined);
@@ -109,21 +109,21 @@ export class Steps {
     const others = listOthers(at);
     // The third server relays around a broken link. A server that is alone may have no replica.
     const served = peer !== undefined ? ALL : at === DATABASE_AT ? [] : others;
-    const outage = this.#referee.allowFailures(served);
-    const rest = this.#referee.allowFailures(listOthers(...served));
+    const outage = this.#checker.allowFailures(served);
+    const rest = this.#checker.allowFailures(listOthers(...served));
     await this.#site.hosts.partition([at], peer === undefined ? others : [peer]);
     if (served.length > 0) {
-      await this.#referee.expectRecovery(outage, "the partition", performance.now());
+      await this.#checker.expectRecovery(outage, "the partition", performance.now());
     }
     if (peer === undefined) {
-      await this.#referee.status.expectCluster(others);
-      await this.#referee.status.expectNoMajority(at);
+      await this.#checker.status.expectCluster(others);
+      await this.#checker.status.expectNoMajority(at);
     }
     await pause(holdMs);
-    const healing = this.#referee.allowFailures(ALL);
+    const healing = this.#checker.allowFailures(ALL);
     rest.until = healing.from;
     await this.#site.hosts.heal();
-    await this.#referee.expectRecovery(healing, "the partition's end", performance.now());
+    await this.#checker.expectRecovery(healing, "the partition's end", performance.now());
     if (peer === undefined) return [at];
     await pause(DIRECT_AGAIN_MS);
     return [at, peer];
@@ -136,26 +136,26 @@ export class Steps {
   async #loseMajority({ holdMs, spared }: Step): Promise<Touched> {
     const others = listOthers(DATABASE_AT);
     const off = others.filter((at) => at !== spared);
-    const loss = this.#referee.allowFailures([DATABASE_AT]);
-    for (const at of others) this.#referee.leave(at);
+    const loss = this.#checker.allowFailures([DATABASE_AT]);
+    for (const at of others) this.#checker.leave(at);
     if (spared !== undefined) await this.#site.hosts.partition([spared], listOthers(spared));
     await Promise.all(off.map((at) => this.#site.server(at).cutPower()));
-    await this.#referee.expectRecovery(loss, "the loss of both others", performance.now());
-    await this.#referee.status.expectNoMajority(DATABASE_AT);
+    await this.#checker.expectRecovery(loss, "the loss of both others", performance.now());
+    await this.#checker.status.expectNoMajority(DATABASE_AT);
 
-    const crash = this.#referee.allowFailures([DATABASE_AT]);
+    const crash = this.#checker.allowFailures([DATABASE_AT]);
     await killDatabase(this.#site);
-    this.#referee.note("  the database is killed");
+    this.#checker.note("  the database is killed");
     await this.#expectRecoveryWithDatabase(crash);
 
-    this.#referee.leave(DATABASE_AT);
+    this.#checker.leave(DATABASE_AT);
     await this.#site.server(DATABASE_AT).shutDown();
-    this.#referee.note("  its server reboots alone");
-    await this.#boot(DATABASE_AT, this.#referee.allowFailures([DATABASE_AT]));
-    await this.#referee.status.expectNoMajority(DATABASE_AT);
+    this.#checker.note("  its server reboots alone");
+    await this.#boot(DATABASE_AT, this.#checker.allowFailures([DATABASE_AT]));
+    await this.#checker.status.expectNoMajority(DATABASE_AT);
 
     await pause(holdMs);
-    const reunion = this.#referee.allowFailures(ALL);
+    const reunion = this.#checker.allowFailures(ALL);
     await this.#site.hosts.heal();
     await Promise.all(off.map((at) => this.#site.server(at).boot()));
     for (const at of others) await this.#use(at);
@@ -167,22 +167,22 @@ export class Steps {
   async #boot(at: number, outage: Outage | undefined): Promise<void> {
     const server = this.#site.server(at);
     if (!server.isOn) await server.boot();
-    this.#referee.note("  it has booted");
-    const own = outage ?? this.#referee.allowFailures([at]);
+    this.#checker.note("  it has booted");
+    const own = outage ?? this.#checker.allowFailures([at]);
     await this.#use(at);
     if (outage !== undefined) await this.#expectRecoveryWithDatabase(outage);
-    else await this.#referee.expectRecovery(own, "its node's start", performance.now());
+    else await this.#checker.expectRecovery(own, "its node's start", performance.now());
   }
 
   async #use(at: number): Promise<void> {
     await this.#site.server(at).waitForNode();
-    this.#referee.posts.use(at);
+    this.#checker.posts.use(at);
   }
 
   async #expectRecoveryWithDatabase(outage: Outage): Promise<void> {
     const since = await waitForDatabase(this.#site);
-    this.#referee.note("  the database works");
-    await this.#referee.expectRecovery(outage, "its database", since);
+    this.#checker.note("  the database works");
+    await this.#checker.expectRecovery(outage, "its database", since);
   }
 }
 

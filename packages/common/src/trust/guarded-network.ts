@@ -7,7 +7,7 @@ import type { Clock } from "../io/clock.ts";
 import type { Link, LinkAcceptor, LinkPath, LinkReceiver, Network } from "../io/network.ts";
 import { bindReceiver } from "../relay/outgoing-call.ts";
 import { formatMachine, type NodeMachine, parseMachine } from "../wire/identity-messages.ts";
-import type { AdmittedLink, MachineGuard, MachineVerdict } from "./machine-guard.ts";
+import type { AdmittedLink, MachineDecision, MachineGuard } from "./machine-guard.ts";
 
 const MACHINE_QUERY = "machine";
 const RECORDED_PREFIX = "[identity-in-use] ";
@@ -45,7 +45,7 @@ export function guardNetwork(deps: GuardedNetworkDeps): Network {
   };
 }
 
-function formatRefusal({ usedAt, isRecorded }: MachineVerdict): string {
+function formatRefusal({ usedAt, isRecorded }: MachineDecision): string {
   return isRecorded === true ? RECORDED_PREFIX + usedAt : `this node is linked from ${usedAt}`;
 }
 
@@ -53,9 +53,9 @@ function guardAcceptor(deps: GuardedNetworkDeps, serve: LinkAcceptor): LinkAccep
   return (peer, query) => {
     const machine = parseMachine(query.get(MACHINE_QUERY));
     if (machine === undefined) return serve(peer, query);
-    const verdict = deps.guard.peek(peer.nodeId, machine);
-    if (verdict === undefined) return new HeldLink(deps, machine, () => serve(peer, query));
-    if (verdict.usedAt !== undefined) return formatRefusal(verdict);
+    const decision = deps.guard.peek(peer.nodeId, machine);
+    if (decision === undefined) return new HeldLink(deps, machine, () => serve(peer, query));
+    if (decision.usedAt !== undefined) return formatRefusal(decision);
     const receiver = serve(peer, query);
     return typeof receiver === "string" ? receiver : track(deps, machine, receiver);
   };
@@ -106,7 +106,7 @@ class HeldLink implements LinkReceiver {
   opened(link: Link): void {
     link.pause();
     const question = { nodeId: link.peer.nodeId, machine: this.#machine };
-    this.#deps.guard.decide(question, (verdict) => this.#decided(link, verdict));
+    this.#deps.guard.decide(question, (decision) => this.#decided(link, decision));
   }
 
   message(bytes: Uint8Array): void {
@@ -123,10 +123,10 @@ class HeldLink implements LinkReceiver {
     this.#receiver?.drained?.();
   }
 
-  #decided(link: Link, verdict: MachineVerdict): void {
+  #decided(link: Link, decision: MachineDecision): void {
     if (this.#isOver) return;
     link.resume();
-    const receiver = verdict.usedAt === undefined ? this.#serve() : formatRefusal(verdict);
+    const receiver = decision.usedAt === undefined ? this.#serve() : formatRefusal(decision);
     if (typeof receiver === "string") {
       this.#isOver = true;
       return link.close(receiver);

@@ -41,7 +41,7 @@ export interface MachineGuardDeps {
   readonly claimed?: (by: NodeMachine) => void;
 }
 
-export interface MachineVerdict extends IdentityAnswer {
+export interface MachineDecision extends IdentityAnswer {
   /** The other machine is the recorded one, and not merely the one that this process saw first. */
   readonly isRecorded?: boolean;
 }
@@ -59,7 +59,7 @@ interface Entry {
   holder: IdentityHolder;
   /** The holder is at the recorded address. */
   isRecorded: boolean;
-  refusal?: { readonly claim: string; readonly until: number; readonly verdict: MachineVerdict };
+  refusal?: { readonly claim: string; readonly until: number; readonly decision: MachineDecision };
   /** Defined during a check. Each of these is decided again after it. */
   waiting?: (() => void)[] | undefined;
 }
@@ -78,7 +78,7 @@ export class MachineGuard {
   }
 
   /** Undefined if the holder must be asked first. */
-  peek(nodeId: NodeId, machine: NodeMachine): MachineVerdict | undefined {
+  peek(nodeId: NodeId, machine: NodeMachine): MachineDecision | undefined {
     if (nodeId === this.#deps.nodeId) {
       const self = this.self();
       return isSameMachine(self, machine) ? {} : { usedAt: self.address, isRecorded: true };
@@ -92,11 +92,11 @@ export class MachineGuard {
       if (entry.holder.hostKey === machine.hostKey) return {};
     }
     const isFresh = refusal !== undefined && this.#deps.clock.now() < refusal.until;
-    return isFresh && refusal.claim === formatMachine(machine) ? refusal.verdict : undefined;
+    return isFresh && refusal.claim === formatMachine(machine) ? refusal.decision : undefined;
   }
 
   /** May call `done` at once. */
-  decide(question: IdentityQuestion, done: (verdict: MachineVerdict) => void): void {
+  decide(question: IdentityQuestion, done: (decision: MachineDecision) => void): void {
     const { nodeId, machine } = question;
     const known = this.peek(nodeId, machine);
     const entry = this.#entries.get(nodeId);
@@ -162,8 +162,12 @@ export class MachineGuard {
         entry.holder = hasMoved ? machine : { ...entry.holder, hostKey: machine.hostKey };
         entry.isRecorded &&= !hasMoved;
       } else {
-        const verdict = { usedAt, isRecorded: entry.isRecorded };
-        entry.refusal = { claim: formatMachine(machine), until: clock.now() + REFUSAL_MS, verdict };
+        const decision = { usedAt, isRecorded: entry.isRecorded };
+        entry.refusal = {
+          claim: formatMachine(machine),
+          until: clock.now() + REFUSAL_MS,
+          decision,
+        };
       }
       const { waiting = [] } = entry;
       entry.waiting = undefined;

@@ -1,6 +1,6 @@
 /** Checks a manager's peers against its members, and remembers whose certificates have expired. */
 import type { NodeId } from "@skein/common/ids";
-import type { PeerCheck, PeerVerdict } from "@skein/common/system/link/peer-check";
+import type { PeerCheck, PeerDecision } from "@skein/common/system/link/peer-check";
 import type { PeerCertificate } from "@skein/common/system/tls/identity";
 import type { ValidityPeriod } from "@skein/common/trust/expiry";
 import { decideManagerClaim, isKnownToBeGone, type MemberKnowledge } from "./peer-standing.ts";
@@ -27,12 +27,12 @@ export class MemberCheck implements PeerCheck {
     this.#now = now;
   }
 
-  manager({ peer, isSelfIssued = false }: PeerCertificate, url: string): PeerVerdict {
+  manager({ peer, isSelfIssued = false }: PeerCertificate, url: string): PeerDecision {
     const known = this.#read();
     if (known === undefined) return isSelfIssued ? "refused" : "accepted";
-    const verdict = decideManagerClaim(known, { nodeId: peer.nodeId, isSelfIssued, url });
-    if (isSelfIssued && verdict === "refused") this.#remember(known, peer.nodeId, undefined);
-    return verdict;
+    const decision = decideManagerClaim(known, { nodeId: peer.nodeId, isSelfIssued, url });
+    if (isSelfIssued && decision === "refused") this.#remember(known, peer.nodeId, undefined);
+    return decision;
   }
 
   expired(certificate: PeerCertificate): "refused" | "removed" {

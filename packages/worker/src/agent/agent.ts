@@ -196,7 +196,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     this.files.forget(this.byId.values());
   }
 
-  /** During a session only the leader's word counts. */
+  /** During a session only the leader decides. */
   private withdrawn(
     fields: { readonly taskId: TaskId; readonly reason: string },
     ctx: TaskContext,

@@ -25,7 +25,7 @@ function service(restart?: TaskSpec["restart"], change: Partial<Assignment> = {}
   return { ...base, spec, restartable: true, ...change };
 }
 
-/** An agent with its host's gate, a database, and an engine that does what it is told at once. */
+/** An agent with its host's gate, a database, and an engine that performs each call at once. */
 class Node {
   agent!: Agent;
   now = 0;
@@ -182,7 +182,7 @@ function rebooted(node: Node, found: readonly AdoptedTask[] = [LOST]): Node {
 }
 
 describe("a task that ends while its node has no leader", () => {
-  it("starts again under its id and address, and the returning leader is told why", () => {
+  it("starts again under its id and address, and reports why to the returning leader", () => {
     const node = alone(service());
     node.exit(3);
     expect(node.run(0).state()).to.equal("running");
@@ -469,7 +469,7 @@ describe("a node that boots without a leader", () => {
 });
 
 describe("a leader that returns to a restarted task", () => {
-  it("is told of no earlier state, and of no rejection", () => {
+  it("gets no earlier state, and no rejection", () => {
     const node = alone(service());
     node.isEngineStuck = true;
     node.exit();

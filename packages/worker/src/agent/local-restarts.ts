@@ -7,7 +7,7 @@
  * which. A leader that has it orders the task to stop, and the successor waits (R3).
  *
  * Invariants:
- *   R1. A task starts without a leader's word only while no session is live, only after the gate
+ *   R1. A task starts without a leader's order only while no session is live, only after the gate
  *       has admitted it, and only if its last desired state is `running`.
  *   R2. Singletons and jobs never do.
  *   R3. No task is prepared or started while a restarted task that it conflicts with has to stop.

@@ -84,7 +84,7 @@ export class TaskEnds {
         task.service = row?.service ?? task.service;
         const isWithdrawn = row === undefined && task.service !== undefined;
         if (state === "removed") becomeEnded(task, now);
-        else judgeSilence(now, task, state === "silent" && isWithdrawn);
+        else applySilence(now, task, state === "silent" && isWithdrawn);
         if (task.end === undefined) for (const address of task.run.addresses) held.add(address);
         else if (now < task.end.resetAt + ENDED_ADDRESS_MS) ended.push(task);
         else tasks.delete(taskId);
@@ -145,7 +145,7 @@ function becomeEnded(task: KnownTask, resetAt: number): void {
 }
 
 /** F2. */
-function judgeSilence(now: number, task: KnownTask, isAbandoned: boolean): void {
+function applySilence(now: number, task: KnownTask, isAbandoned: boolean): void {
   if (task.end?.isCertain === true) return;
   if (!isAbandoned) task.end = undefined;
   else task.end ??= { isCertain: false, resetAt: now + REPLACED_TASK_RESET_MS, isReset: false };

@@ -56,7 +56,7 @@ export class LogTailer {
   readonly #expected = new Set<TaskId>();
   /** Tasks that ended, maybe before their files were open. */
   readonly #ended = new Set<TaskId>();
-  /** Ended tasks that run again. They are tailed anew once their files are closed. */
+  /** Ended tasks that run again. They are tailed again once their files are closed. */
   readonly #restarted = new Set<TaskId>();
   readonly #queue: (() => void)[] = [];
   readonly #watchers = new Set<(task: TaskId) => void>();

@@ -90,7 +90,7 @@ export class IdentityWatch {
     changed();
   }
 
-  /** A peer's word is not enough: any node could say that. */
+  /** A peer's claim is not enough: any node could make it. */
   async #verify(address: string): Promise<void> {
     if (this.#isChecking || this.#isConfirmed()) return;
     this.#isChecking = true;

@@ -29,3 +29,12 @@ describe("a task that is stopped because its network is gone", () => {
     ]);
   });
 });
+
+describe("a task that ran when its machine lost power", () => {
+  it("has that in its error", () => {
+    const context = { stopped: false, unhealthy: undefined, assignment: undefined, message: "" };
+    expect(buildFinalStatus({ isLost: true }, context).error).to.equal(
+      "task: non-zero exit (137): its machine went off",
+    );
+  });
+});

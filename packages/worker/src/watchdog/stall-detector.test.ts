@@ -15,9 +15,9 @@ function run(checks: number, sampler: Sampler, detector = new StallDetector(), s
   for (let check = 1; check <= checks; check += 1) {
     const given = sampler(check);
     const sample = given && ({ id: 7, state: "active", cpuMs: 0, reads: 0, ...given } as const);
-    const verdict = detector.check(sinceMs + check * 1000, sample);
-    if (verdict.kind === "replace") replaced.push(`${check} ${verdict.cause}`);
-    if (verdict.kind === "report") reportedAt ??= check;
+    const decision = detector.check(sinceMs + check * 1000, sample);
+    if (decision.kind === "replace") replaced.push(`${check} ${decision.cause}`);
+    if (decision.kind === "report") reportedAt ??= check;
   }
   return { replaced, reportedAt };
 }
@@ -48,7 +48,7 @@ describe("a helper process that does not answer", () => {
     });
   }
 
-  it("starts anew with each answer", () => {
+  it("resets at each answer", () => {
     const detector = new StallDetector();
     for (let round = 0; round < 10; round += 1) {
       expect(run(4, () => ({ state: "stopped" }), detector).replaced).to.deep.equal([]);

@@ -34,7 +34,7 @@ export interface ThreadSample {
 
 export type StallCause = "stopped" | "blocked" | "looping";
 
-export type StallVerdict =
+export type StallDecision =
   | { readonly kind: "wait" }
   /** It is not replaced now: it may be working, or it was replaced too recently. */
   | { readonly kind: "report" }
@@ -57,7 +57,7 @@ export class StallDetector {
   }
 
   /** A check found a ping unanswered. `sample` is undefined if the kernel shows nothing. */
-  check(now: number, sample: ThreadSample | undefined): StallVerdict {
+  check(now: number, sample: ThreadSample | undefined): StallDecision {
     this.#silentChecks += 1;
     const cause = this.#observe(sample);
     if (cause === undefined) {

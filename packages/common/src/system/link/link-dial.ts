@@ -9,7 +9,7 @@ import type { LinkCloseInfo, LinkPath, PeerIdentity } from "../../io/network.ts"
 import { DIAL_TIMEOUT_MS, LINK_REJECTION_BYTES_MAX } from "../../limits.ts";
 import { formatDemotion } from "../../relay/demoted-nodes.ts";
 import { type NodeIdentity, type PeerCertificate, readPeerCertificate } from "../tls/identity.ts";
-import { formatUnknownManager, judgePeer, type PeerCheck } from "./peer-check.ts";
+import { decidePeerAccess, formatUnknownManager, type PeerCheck } from "./peer-check.ts";
 import { WEBSOCKET_OPTIONS } from "./ws-link.ts";
 
 export const LINK_PROTOCOL_HEADER = "x-skein-protocol";
@@ -136,7 +136,8 @@ export class LinkDial {
       const certificate = this.#identifyPeer(socket);
       if (certificate === undefined) return;
       const { check, target, verified } = this.#options;
-      if (judgePeer(check, certificate, target.path) === "accepted") return verified(certificate);
+      if (decidePeerAccess(check, certificate, target.path) === "accepted")
+        return verified(certificate);
       // Fail before the response is read, so that not even a rejection by this peer counts.
       cacheSession(undefined);
       this.#fail(

@@ -32,7 +32,7 @@ import {
   readPeerCertificate,
 } from "../tls/identity.ts";
 import { LINK_ADDRESS_HEADER, LINK_PROTOCOL_HEADER, LINK_REJECTION_HEADER } from "./link-dial.ts";
-import { formatUnknownManager, judgePeer, type PeerCheck } from "./peer-check.ts";
+import { decidePeerAccess, formatUnknownManager, type PeerCheck } from "./peer-check.ts";
 import { truncateUtf8, WEBSOCKET_OPTIONS } from "./ws-link.ts";
 
 /** Longest request on `/ca`: a key, a proof, a token and a few addresses. */
@@ -350,9 +350,9 @@ export class LinkListener {
       const reason = `This node belongs to cluster ${own}, not ${peer.clusterId}.`;
       return fail({ status: 403, cause: "cluster", reason });
     }
-    const verdict = judgePeer(this.#options.check, certificate, request.url ?? "/");
-    if (verdict === "accepted") return ok(certificate);
-    if (verdict === "removed") return fail(removed(peer));
+    const decision = decidePeerAccess(this.#options.check, certificate, request.url ?? "/");
+    if (decision === "accepted") return ok(certificate);
+    if (decision === "removed") return fail(removed(peer));
     return fail({ status: 403, cause: "certificate", reason: formatUnknownManager(peer.nodeId) });
   }
 

@@ -27,8 +27,8 @@ describe("failures that a service has recovered from", () => {
     cluster.advance(milliseconds);
     cluster.converge();
   };
-  const crash = () => {
-    cluster.report(cluster.task("web", 1).id, { state: "failed", error: "exit 1" });
+  const crash = (error = "exit 1") => {
+    cluster.report(cluster.task("web", 1).id, { state: "failed", error });
     cluster.converge();
     wait(60_000);
   };
@@ -58,6 +58,13 @@ describe("failures that a service has recovered from", () => {
       "crash-loop: web.1 failed at least 3 times in 10 minutes: exit 1",
     ]);
     wait(600_000);
+    expect(problems()).to.deep.equal([]);
+  });
+
+  it("does not report a task whose machine loses power every minute", () => {
+    wait(60_000);
+    for (let cuts = 0; cuts < 3; cuts += 1)
+      crash("task: non-zero exit (137): its machine went off");
     expect(problems()).to.deep.equal([]);
   });
 });

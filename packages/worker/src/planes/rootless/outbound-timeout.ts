@@ -79,12 +79,12 @@ export class OutboundTimeout {
       watched.written = conn.bytesWritten;
       isActive ||= now < watched.activeUntil;
     }
-    if (isActive) this.#judge(now, await this.#readTable());
+    if (isActive) this.#check(now, await this.#readTable());
     const isNeeded = this.#watched.size > 0;
     this.#timer = isNeeded ? this.#clock.after(SWEEP_MS, () => void this.#sweep()) : undefined;
   }
 
-  #judge(now: number, table: string): void {
+  #check(now: number, table: string): void {
     const sockets = parseTcpSockets((table.match(RETRANSMITTING) ?? []).join("\n"));
     const counts = new Map(sockets.map((one) => [formatTcpConnection(one), one.retransmissions]));
     for (const [conn, watched] of this.#watched) {

@@ -66,11 +66,11 @@ export class ProcessWatchdog {
   #check(): void {
     const { name } = this.#watched;
     const sample = this.#watched.sample();
-    const verdict = this.#detector.check(this.#clock.now(), sample);
-    if (verdict.kind === "replace" && sample !== undefined) {
-      this.#stalls.replaced(name, verdict.cause);
+    const decision = this.#detector.check(this.#clock.now(), sample);
+    if (decision.kind === "replace" && sample !== undefined) {
+      this.#stalls.replaced(name, decision.cause);
       this.#watched.kill(sample.id);
-    } else if (verdict.kind === "report" && !this.#isReported) {
+    } else if (decision.kind === "report" && !this.#isReported) {
       this.#isReported = true;
       this.#stalls.silent(name);
     }

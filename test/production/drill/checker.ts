@@ -13,7 +13,7 @@ const { RECOVERY_MS } = outages;
 /** A recovery that is too slow is still measured. After this time the drill ends. */
 const GIVE_UP_MS = 45_000;
 
-export class Referee {
+export class Checker {
   readonly posts: Posts;
   readonly sockets: Sockets;
   readonly status: StatusChecks;
@@ -76,11 +76,11 @@ export class Referee {
     });
   }
 
-  /** Judges a step that is over. It may have closed WebSockets that use the `touched` servers. */
+  /** Checks a step that is over. It may have closed WebSockets that use the `touched` servers. */
   async endStep(touched: readonly number[]): Promise<void> {
     await this.status.expectCluster(ALL);
     await this.expectNoSilentSocket();
-    const closed = this.sockets.judge(touched);
+    const closed = this.sockets.check(touched);
     if (closed.length > 0) this.#failCheck(`WebSockets were closed: ${closed.join("; ")}`);
     const posts = this.posts.listSince(this.#stepBegan);
     const now = performance.now();
