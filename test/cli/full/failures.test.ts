@@ -36,9 +36,19 @@ describe("a cluster of three managers that loses nodes", function () {
     await done("up", "--detach");
   });
 
-  it("kills the leader and still accepts the next write", async () => {
+  /** On a loaded machine an election may begin just before the kill. The timeline then lacks it. */
+  async function killLeader(triesLeft = 2): Promise<{ leader: string; output: string }> {
     const leader = textAt(await status(), "leader", "name");
-    const [killed, headings, ...rows] = lines(await done("kill", "leader", "--timeline"));
+    const output = await done("kill", "leader", "--timeline");
+    if (output.includes("candidate") || triesLeft === 0) return { leader, output };
+    await done("start", /killed (\S+)/.exec(output)?.[1] ?? leader);
+    await shows(/3 of 3 managers in contact\n/, "status");
+    return killLeader(triesLeft - 1);
+  }
+
+  it("kills the leader and still accepts the next write", async () => {
+    const { leader, output } = await killLeader();
+    const [killed, headings, ...rows] = lines(output);
     expect(killed).to.contain(`killed ${leader} (2 processes`);
     expect(headings).to.match(/^ +AFTER +NODE +EVENT$/);
     const timeline = rows.join("\n");
