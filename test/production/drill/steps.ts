@@ -12,6 +12,8 @@ import type { Step } from "./plan.ts";
 import { countReplicas, killDatabase, waitForDatabase } from "./probes.ts";
 import { writeDrillApp } from "./release.ts";
 
+/** After a partition of up to this length, TCP retransmits within the drill's bound. */
+const BACKOFF_FREE_MS = 8000;
 /** A relayed link needs its relay until it tries the direct path: every 8 s, for up to 5 s. */
 const DIRECT_AGAIN_MS = 13_000;
 
@@ -111,6 +113,7 @@ export class Steps {
     const served = peer !== undefined ? ALL : at === DATABASE_AT ? [] : others;
     const outage = this.#checker.allowFailures(served);
     const rest = this.#checker.allowFailures(listOthers(...served));
+    const cutAt = performance.now();
     await this.#site.hosts.partition([at], peer === undefined ? others : [peer]);
     if (served.length > 0) {
       await this.#checker.expectRecovery(outage, "the partition", performance.now());
@@ -123,7 +126,10 @@ export class Steps {
     const healing = this.#checker.allowFailures(ALL);
     rest.until = healing.from;
     await this.#site.hosts.heal();
-    await this.#checker.expectRecovery(healing, "the partition's end", performance.now());
+    // TCP doubles its pause, so a held connection may stay quiet for as long as it was cut off.
+    const healedAt = performance.now();
+    const backoffMs = served.length === 0 ? Math.max(0, healedAt - cutAt - BACKOFF_FREE_MS) : 0;
+    await this.#checker.expectRecovery(healing, "the partition's end", healedAt + backoffMs);
     if (peer === undefined) return [at];
     await pause(DIRECT_AGAIN_MS);
     return [at, peer];
