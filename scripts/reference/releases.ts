@@ -112,6 +112,7 @@ export const RELEASES: readonly Release[] = [
     ],
   },
   { version: "0.6.0", formats: {}, features: [] },
+  { version: "0.7.0", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */
