@@ -76,6 +76,9 @@ export type Cluster = Decoded<typeof clusterSchema>;
 /** The cluster label that holds the name that users see. */
 export const CLUSTER_NAME_LABEL = "skein.name";
 
+/** The cluster label that is `true` in a rehearsal of a restore. */
+export const REHEARSAL_LABEL = "skein.rehearsal";
+
 export function getHeartbeatMs(cluster: Cluster | undefined): number {
   return cluster?.heartbeatMs ?? HEARTBEAT_MS_DEFAULT;
 }
