@@ -5,7 +5,6 @@
 import { parseDuration } from "../duration.ts";
 import { fail, ok, type Result } from "../result.ts";
 
-export const SNAPSHOT_LABEL_PREFIX = "skein.snapshot.";
 /** Cron syntax, which only the manager parses (`volumes/snapshot-schedule.ts`). */
 export const SNAPSHOT_SCHEDULE_LABEL = "skein.snapshot.schedule";
 export const SNAPSHOT_MAX_PAUSE_LABEL = "skein.snapshot.max-pause";
