@@ -7,6 +7,7 @@ export const PROBLEM_SEVERITIES = {
   "no-majority": "critical",
   "manager-unreachable": "warning",
   outage: "critical",
+  rehearsal: "warning",
   "root-rotation-blocked": "warning",
   "backup-failed": "warning",
   "alert-undelivered": "warning",

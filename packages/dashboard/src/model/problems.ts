@@ -15,6 +15,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "no-majority": "No majority",
   "manager-unreachable": "A manager is unreachable",
   outage: "Several nodes are unreachable",
+  rehearsal: "This cluster is a rehearsal",
   "root-rotation-blocked": "The CA rotation is blocked",
   "backup-failed": "A backup failed",
   "alert-undelivered": "An alert was not delivered",

@@ -11,10 +11,13 @@
  *   A4. A host has at most four failed orders in an hour. Let's Encrypt allows five.
  *   A5. A certificate in use is only ever replaced by a new one.
  *   A6. Let's Encrypt is never contacted for a reserved name, such as those in tests and documents.
+ *   A7. A rehearsal takes no step: it has the original's account, orders and rate limits.
  */
+
 import { type AcmeSettings, isLetsEncrypt } from "@skein/common/model/acme-settings";
 import { getCertificateSecretName } from "@skein/common/model/domain";
 import { crc32 } from "@skein/common/wire/crc32";
+import { isRehearsal } from "../store/rehearsal.ts";
 import type { ClusterView } from "../store/view.ts";
 import type {
   AcmeResult,
@@ -93,6 +96,7 @@ export class CertificateOrders {
     this.#followSettings(context);
     const queued = this.#queued;
     this.#queued = undefined;
+    if (isRehearsal(view)) return waitUntil(undefined); // A7
     if (queued !== undefined) return queued;
     if (wall < this.#pausedUntil) return { kind: "wait", until: this.#pausedUntil };
     const wanted = new Set(view.services.list().flatMap(listAcmeHosts));

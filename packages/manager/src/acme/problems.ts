@@ -1,8 +1,10 @@
 /** Describes the certificates of a service's domains, for `skein status` and `skein explain`. */
+
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { formatWallTime } from "@skein/common/api/time";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { Service } from "@skein/common/model/service";
+import { isRehearsal, REHEARSAL_REASON } from "../store/rehearsal.ts";
 import type { ClusterView } from "../store/view.ts";
 import {
   findNameConflict,
@@ -46,6 +48,7 @@ export function explainDomains(
       lines.push(`certificate for ${host} valid until ${until}, due for renewal at ${renewal}`);
     }
     if (issue !== undefined) lines.push(issue.problem, `to fix it: ${issue.remedy}`);
+    if (isRehearsal(view)) return [...lines, `no certificate is ordered: ${REHEARSAL_REASON}`];
     if (url !== "" || lines.length === 0) lines.push(`a certificate for ${host} is being ordered`);
     else if (retryAt > wall) lines.push(`the next order is due at ${formatWallTime(retryAt)}`);
     return lines;

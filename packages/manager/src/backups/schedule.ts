@@ -6,6 +6,7 @@
  *   B1. A manager deletes only files that it wrote under its current node id.
  *   B2. A failed backup never costs an earlier one: the newest `keep` files always stay.
  */
+
 import {
   BACKUP_DIRECTORY_LABEL,
   BACKUP_KEEP_DEFAULT,
@@ -23,6 +24,7 @@ import {
   parseCron,
 } from "../leader/orchestrator/cron-schedule.ts";
 import { BACKUPS_COMMAND_VERSION } from "../store/command-version.ts";
+import { isRehearsal } from "../store/rehearsal.ts";
 import type { ClusterView } from "../store/view.ts";
 
 /** Files that a manager keeps at most: six weeks of hourly backups. */
@@ -70,7 +72,7 @@ export function parseBackupSettings(
 /** What the managers are to do, or why they cannot. Undefined if no backups are scheduled. */
 export function readBackupPlan(view: ClusterView): Result<BackupPlan | undefined, string> {
   const { labels = {}, clusterVersion = 0 } = view.cluster ?? {};
-  if (clusterVersion < BACKUPS_COMMAND_VERSION) return ok(undefined);
+  if (clusterVersion < BACKUPS_COMMAND_VERSION || isRehearsal(view)) return ok(undefined);
   const settings = parseBackupSettings(labels);
   if (!settings.ok) return settings;
   if (settings.value === undefined) return ok(undefined);

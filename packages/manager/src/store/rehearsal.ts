@@ -8,3 +8,7 @@ import type { ClusterView } from "./view.ts";
 export function isRehearsal({ cluster }: Pick<ClusterView, "cluster">): boolean {
   return cluster?.labels?.[REHEARSAL_LABEL] === "true";
 }
+
+/** Why something is held, and the command that ends that. */
+export const REHEARSAL_REASON = "the cluster is a rehearsal";
+export const END_REHEARSAL_COMMAND = "skein swarm update --end-rehearsal";

@@ -1,6 +1,6 @@
 /** `skein swarm …`, with Docker's commands and flags. A node joins with one pasted line. */
 
-import { CLUSTER_NAME_LABEL } from "@skein/common/model/cluster";
+import { CLUSTER_NAME_LABEL, REHEARSAL_LABEL } from "@skein/common/model/cluster";
 import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -50,6 +50,7 @@ interface UpdateFlags extends GlobalFlags, AcmeFlags {
   readonly dispatcherHeartbeat?: number;
   readonly publishAddr?: readonly string[];
   readonly autolock?: string;
+  readonly endRehearsal?: boolean;
 }
 
 const NAME = ["--name <name>", "Name of the cluster in status, alerts and the dashboard"] as const;
@@ -149,6 +150,7 @@ function addSettings(swarm: SkeinCommand): void {
         "Require an unlock key after a manager's machine restarts",
       ).choices(["true", "false"]),
     )
+    .option("--end-rehearsal", "Let a rehearsal run jobs, back up, alert and order certificates")
     .examples("skein swarm update --cert-expiry 720h", "skein swarm update --publish-addr all")
     .run(update);
   swarm
@@ -260,7 +262,11 @@ async function update(flags: UpdateFlags): Promise<void> {
   const encryption = autolock === undefined ? {} : { AutoLockManagers: autolock === "true" };
   await writeSpec(api, {
     what,
-    labels: { ...toLabels(flags), ...toAcmeLabels(flags) },
+    labels: {
+      ...toLabels(flags),
+      ...toAcmeLabels(flags),
+      ...(flags.endRehearsal === true && { [REHEARSAL_LABEL]: "false" }),
+    },
     ca,
     orchestration,
     encryption,

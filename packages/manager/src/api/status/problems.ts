@@ -1,4 +1,5 @@
 /** Finds the cluster's problems. Each names the object, what is wrong and the remedy. */
+
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { IDENTITY_CHECK, RECORDS_CHECK, STALL_CHECK } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
@@ -18,6 +19,7 @@ import { findBackupProblems } from "./backup-problems.ts";
 import type { RaftSummary } from "./cluster-status.ts";
 import { findLimitProblems } from "./limit-problems.ts";
 import { findPastFailures } from "./past-failures.ts";
+import { findRehearsalProblems } from "./rehearsal-problems.ts";
 import { findServiceProblems } from "./service-problems.ts";
 import { describeUnreachableTasks } from "./unreachable-tasks.ts";
 
@@ -49,6 +51,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
   const services = view.services.list().filter((service) => service.removed !== true);
   return [
     ...quorumProblems(nodes, input),
+    ...findRehearsalProblems(view),
     ...findOutageProblems(view, now),
     ...findRotationProblems(view),
     ...nodes.flatMap((node) => nodeProblems(node, input)),

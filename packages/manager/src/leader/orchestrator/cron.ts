@@ -8,11 +8,13 @@
  *   K2. If several times were missed (no leader, a clock set forward), only the newest can run. A
  *       time older than `CRON_LATE_MS_MAX` runs only under `missed: latest`.
  */
+
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import { addStoreTime, type StoreTime } from "@skein/common/time";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
+import { isRehearsal, REHEARSAL_REASON } from "../../store/rehearsal.ts";
 import { type CronSchedule, lastCronTime, nextCronTime, parseCron } from "./cron-schedule.ts";
 import { isJobSlotActive } from "./job.ts";
 import { earlierDeadline, listActiveServices, listSlotStates } from "./slot-state.ts";
@@ -59,6 +61,7 @@ function whySkipped(
   service: Service,
   scheduledFor: number,
 ): string | undefined {
+  if (isRehearsal(view)) return REHEARSAL_REASON;
   const schedule = getJobSchedule(service.spec.mode);
   if (schedule?.missed === "skip" && wall - scheduledFor > CRON_LATE_MS_MAX) return "missed";
   if (schedule?.overlap !== "skip" || service.job?.startedAt === undefined) return undefined;

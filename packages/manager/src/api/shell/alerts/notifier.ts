@@ -3,6 +3,7 @@
  * this manager leads, and keeps its state in the store. The other reports a lost majority, and
  * keeps its state in a file. A message is sent first and recorded after, so none is lost.
  */
+
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { errorMessage } from "@skein/common/error-message";
@@ -14,6 +15,7 @@ import { replaceFile } from "@skein/common/system/fs/replace-file";
 import { untilTickMs } from "@skein/common/time";
 import * as v from "valibot";
 import { FORWARD_TIMEOUT_MS } from "../../../limits.ts";
+import { isRehearsal } from "../../../store/rehearsal.ts";
 import { AlertMachine } from "../../alerts/alert-machine.ts";
 import { formatWebhookPayload } from "../../alerts/format.ts";
 import { observeCluster, observeMajority } from "../../alerts/observe.ts";
@@ -112,7 +114,7 @@ export class AlertNotifier {
         if (!webhooks.some(({ secret }) => secret.id === id)) machines.delete(id);
       }
     }
-    if (webhooks.length === 0) return;
+    if (webhooks.length === 0 || isRehearsal(backend.view)) return;
     const wall = backend.wall();
     // A follower that has a leader has nothing to report, and need not list the problems.
     const isFollowing = leader !== undefined && !backend.isLeader();
