@@ -1,0 +1,130 @@
+/** What Skein does with any restic repository: open it, list its snapshots, and wait for locks. */
+import { readFileSync } from "node:fs";
+import { hostname } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import * as v from "valibot";
+import { decodeJson } from "../../schema.ts";
+import type { Restic } from "./restic.ts";
+import { isResticError, ResticError } from "./restic-error.ts";
+
+/** restic's own rule. A running restic renews its lock every five minutes. */
+const LOCK_STALE_MS = 30 * 60_000;
+/** Attempts of a command while another restic holds a lock. */
+const LOCK_ATTEMPTS_MAX = 4;
+const LOCK_RETRY_MS = 2000;
+
+/** Writes nothing to the repository. */
+export async function queryRestic<S extends v.GenericSchema>(
+  restic: Restic,
+  args: readonly string[],
+  schema: S,
+): Promise<v.InferOutput<S>> {
+  const value = decodeJson(schema, await restic.run([...args, "--no-lock", "--json"]));
+  if (value !== undefined) return value;
+  throw new ResticError("failed", `the output of restic ${args[0]} cannot be read`);
+}
+
+export async function readRepositoryId(restic: Restic): Promise<string> {
+  return (await queryRestic(restic, ["cat", "config"], v.object({ id: v.string() }))).id;
+}
+
+/** Returns its ID. */
+export async function openOrCreateRepository(restic: Restic): Promise<string> {
+  try {
+    return await readRepositoryId(restic);
+  } catch (error) {
+    if (!isResticError(error, "no-repository")) throw error;
+  }
+  await restic.run(["init", "--repository-version", "2"]);
+  return readRepositoryId(restic);
+}
+
+const snapshotsSchema = v.nullable(
+  v.array(
+    v.object({
+      id: v.string(),
+      time: v.string(),
+      hostname: v.optional(v.string(), ""),
+      paths: v.array(v.string()),
+      tags: v.optional(v.array(v.string()), []),
+    }),
+  ),
+);
+
+export interface ResticSnapshot {
+  readonly id: string;
+  readonly takenAt: number;
+  readonly hostname: string;
+  readonly paths: readonly string[];
+  readonly tags: readonly string[];
+}
+
+/** Newest first. */
+export async function listResticSnapshots(restic: Restic): Promise<readonly ResticSnapshot[]> {
+  const listed = (await queryRestic(restic, ["snapshots"], snapshotsSchema)) ?? [];
+  return listed
+    .map(({ time, ...snapshot }) => ({ ...snapshot, takenAt: Date.parse(time) }))
+    .sort((a, b) => b.takenAt - a.takenAt);
+}
+
+/** The values of the tags `NAME=VALUE`. */
+export function readTags({ tags }: ResticSnapshot, name: string): readonly string[] {
+  return tags.filter((tag) => tag.startsWith(`${name}=`)).map((tag) => tag.slice(name.length + 1));
+}
+
+/** The value of `--time`. restic runs in UTC. */
+export function formatResticTime(wall: number): string {
+  return new Date(wall).toISOString().replace("T", " ").replace("Z", "");
+}
+
+/** Runs a command that locks the repository. It removes stale locks that are in its way. */
+export async function runLocking(restic: Restic, ...command: Parameters<Restic["run"]>) {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await restic.run(...command);
+    } catch (error) {
+      if (!isResticError(error, "locked")) throw error;
+      if (attempt === LOCK_ATTEMPTS_MAX) {
+        const remedy = "The lock expires 30 minutes after that restic has ended.";
+        throw new ResticError("locked", `${error.message}\n${remedy}`);
+      }
+      if (!(await maybeUnlock(restic))) await sleep(LOCK_RETRY_MS);
+    }
+  }
+}
+
+const lockSchema = v.object({ time: v.string(), hostname: v.string(), pid: v.number() });
+
+/**
+ * `restic unlock` tests a lock of this host by sending SIGHUP to its PID, which may belong to a
+ * task by now. So the locks are examined here first.
+ */
+async function maybeUnlock(restic: Restic): Promise<boolean> {
+  const ids = (await restic.run(["list", "locks", "--no-lock"])).match(/^[0-9a-f]{64}$/gm) ?? [];
+  let isPidReused = false;
+  for (const id of ids) {
+    const lock = await queryRestic(restic, ["cat", "lock", id], lockSchema).catch(() => undefined);
+    // A lock that has just been released or renewed cannot be read.
+    if (lock === undefined) return false;
+    if (Date.now() - Date.parse(lock.time) > LOCK_STALE_MS) continue;
+    const stat = readStat(lock.pid);
+    if (lock.hostname !== hostname() || /^\d+ \(restic.*\) [^Z]/.test(stat)) return false;
+    isPidReused ||= stat !== "";
+  }
+  await restic.run(isPidReused ? ["unlock", "--remove-all"] : ["unlock"]);
+  return true;
+}
+
+function readStat(pid: number): string {
+  try {
+    return readFileSync(`/proc/${pid}/stat`, "utf8");
+  } catch {
+    return "";
+  }
+}
+
+/** Frees the space of forgotten snapshots, and reads back a random part of the data. */
+export async function pruneAndCheck(restic: Restic): Promise<void> {
+  await runLocking(restic, ["prune"]);
+  await runLocking(restic, ["check", "--read-data-subset", "10%"]);
+}

@@ -1,0 +1,74 @@
+/** Turns restic's output into one reason. Before 0.17, nearly every failure has exit code 1. */
+import * as v from "valibot";
+import type { RepositoryAccess } from "../../model/volume-job.ts";
+import { decodeJson } from "../../schema.ts";
+
+type ResticErrorKind = "not-installed" | "no-repository" | "wrong-password" | "locked" | "failed";
+
+/** The message never contains a credential. */
+export class ResticError extends Error {
+  readonly kind: ResticErrorKind;
+
+  constructor(kind: ResticErrorKind, message: string) {
+    super(message);
+    this.kind = kind;
+  }
+}
+
+export function isResticError(error: unknown, kind: ResticErrorKind): error is ResticError {
+  return error instanceof ResticError && error.kind === kind;
+}
+
+/** Leaves room for a prefix and a remedy in a stored text. */
+const REASON_LENGTH_MAX = 500;
+/** Shorter values cannot be told from ordinary words. */
+const CREDENTIAL_LENGTH_MIN = 6;
+const INCOMPLETE_EXIT_CODE = 3;
+const NO_REPOSITORY =
+  /unable to open config file: .*(no such file or directory|(key|bucket|file) does not exist)/;
+
+const jsonErrorSchema = v.object({
+  message: v.optional(v.string()),
+  item: v.optional(v.string()),
+  error: v.optional(v.object({ message: v.optional(v.string()) })),
+});
+
+export function explainResticFailure(
+  failure: {
+    readonly code: number | null;
+    /** Why restic did not end by itself. */
+    readonly ended: string | undefined;
+    readonly errors: readonly string[];
+  },
+  { url, password, environment }: RepositoryAccess,
+): ResticError {
+  let text = failure.errors.map(readErrorLine).join("\n");
+  if (/wrong password or no key found/.test(text)) {
+    return new ResticError("wrong-password", `the passphrase does not open ${url}`);
+  }
+  if (NO_REPOSITORY.test(text)) {
+    return new ResticError("no-repository", `there is no repository at ${url}`);
+  }
+  const lock = /repository is already locked[^(\n]*/.exec(text)?.[0].trim();
+  if (lock !== undefined) return new ResticError("locked", `the ${lock}`);
+  const secrets = Object.entries(environment).filter(([name]) => !name.endsWith("REGION"));
+  for (const secret of [password, ...secrets.map(([, value]) => value)])
+    if (secret.length >= CREDENTIAL_LENGTH_MIN) text = text.replaceAll(secret, "***");
+  const lines = text
+    .replace(/Is there a repository at the following location\?\n.*|\p{Cc}\[2K/gu, "")
+    .split("\n")
+    .map((line) => line.replace(/^(Fatal: )+|^.*retrying after \S+ /, "").trim());
+  const reasons = [...new Set(lines)].filter((line) => line !== "");
+  // The first lines have the cause, and the last one has restic's conclusion.
+  const shown = reasons.length > 3 ? [...reasons.slice(0, 2), ...reasons.slice(-1)] : reasons;
+  const isIncomplete = failure.code === INCOMPLETE_EXIT_CODE;
+  const head =
+    failure.ended ?? (isIncomplete ? "restic could not read every file" : "restic failed");
+  const reason = shown.join("; ").slice(0, REASON_LENGTH_MAX);
+  return new ResticError("failed", reason === "" ? head : `${head}: ${reason}`);
+}
+
+function readErrorLine(line: string): string {
+  const json = decodeJson(jsonErrorSchema, line);
+  return json === undefined ? line : (json.message ?? json.error?.message ?? json.item ?? line);
+}

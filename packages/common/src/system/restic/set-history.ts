@@ -1,0 +1,25 @@
+/** The snapshots in a set's repository. Each has `NAME/_data` and `NAME/volume.json`. */
+import type { OffsiteSnapshot } from "../../model/offsite.ts";
+import { listResticSnapshots, type ResticSnapshot, readTags } from "./repository.ts";
+import type { Restic } from "./restic.ts";
+
+/** Added once a snapshot is known to be whole and consistent. No other is ever restored. */
+export const COMPLETE_TAG = "complete";
+
+/** Newest first. A later epoch comes first even if it continues from older data. */
+export async function listSetSnapshots(restic: Restic): Promise<readonly OffsiteSnapshot[]> {
+  return selectCompleteSnapshots(await listResticSnapshots(restic));
+}
+
+export function selectCompleteSnapshots(all: readonly ResticSnapshot[]): OffsiteSnapshot[] {
+  return all
+    .filter(({ tags }) => tags.includes(COMPLETE_TAG))
+    .map((snapshot) => ({
+      id: snapshot.id,
+      takenAt: snapshot.takenAt,
+      epoch: Number(readTags(snapshot, "epoch")[0]) || 0,
+      bytes: Number(readTags(snapshot, "bytes")[0]) || 0,
+      volumes: snapshot.paths.flatMap((path) => /([^/]+)\/_data$/.exec(path)?.[1] ?? []).sort(),
+    }))
+    .sort((a, b) => b.epoch - a.epoch || b.takenAt - a.takenAt);
+}

@@ -1,0 +1,39 @@
+/** What the cluster's settings say about off-site backups (docs/internals/backup.md). */
+import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
+import {
+  getSetRepository,
+  OFFSITE_REQUEST_LABEL,
+  OFFSITE_SCHEDULE_LABEL,
+  OFFSITE_SECRET,
+} from "@skein/common/model/offsite";
+import { type CronSchedule, parseCron } from "../leader/orchestrator/cron-schedule.ts";
+import { isRehearsal } from "../store/rehearsal.ts";
+import type { ClusterView } from "../store/view.ts";
+
+export interface OffsitePlan {
+  readonly cron: string;
+  readonly schedule: CronSchedule;
+  /**
+   * Changes with the destination, its credentials and the cluster, and when the user asks for a
+   * backup now. Whatever was last tried under another ID is due at once.
+   */
+  readonly id: string;
+  /** The path below the destination where this cluster writes the set. */
+  repositoryOf(setId: string): string;
+}
+
+/** Undefined if off-site backups are off, and in a rehearsal. */
+export function readOffsitePlan(view: ClusterView): OffsitePlan | undefined {
+  const { cluster } = view;
+  const cron = cluster?.labels?.[OFFSITE_SCHEDULE_LABEL] ?? BACKUP_SCHEDULE_OFF;
+  if (cluster === undefined || cron === BACKUP_SCHEDULE_OFF || isRehearsal(view)) return undefined;
+  const [schedule, secret] = [parseCron(cron), view.secretByName(OFFSITE_SECRET)];
+  if (!schedule.ok || secret === undefined) return undefined;
+  const request = cluster.labels?.[OFFSITE_REQUEST_LABEL]?.slice(0, 32) ?? "";
+  return {
+    cron,
+    schedule: schedule.value,
+    id: [cluster.id, secret.version, request].join("."),
+    repositoryOf: (setId) => getSetRepository(cluster.id, setId),
+  };
+}

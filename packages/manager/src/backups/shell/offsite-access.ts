@@ -1,0 +1,192 @@
+/**
+ * A manager's access to the destination. A node gets a password that opens one repository. It is
+ * derived from the passphrase, so a restored cluster can read without writing a key.
+ */
+import { scrypt } from "node:crypto";
+import { promises as fs } from "node:fs";
+import { join } from "node:path";
+import { errorMessage } from "@skein/common/error-message";
+import {
+  CLUSTER_REPOSITORY,
+  type Destination,
+  decodeDestination,
+  locateRepository,
+  OFFSITE_SECRET,
+  type OffsiteSnapshot,
+} from "@skein/common/model/offsite";
+import { isRemoteDestination } from "@skein/common/model/offsite-destination";
+import { getSecretAssociatedData } from "@skein/common/model/secret";
+import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-job";
+import { fail, ok, type Result } from "@skein/common/result";
+import {
+  openOrCreateRepository,
+  queryRestic,
+  readRepositoryId,
+  runLocking,
+} from "@skein/common/system/restic/repository";
+import { type Restic, withRestic } from "@skein/common/system/restic/restic";
+import { isResticError } from "@skein/common/system/restic/restic-error";
+import { listSetSnapshots } from "@skein/common/system/restic/set-history";
+import * as v from "valibot";
+import type { ClusterView } from "../../store/view.ts";
+import type { CaServer } from "../../trust/ca-server.ts";
+import { readOffsitePlan } from "../offsite-plan.ts";
+
+export interface OffsiteAccessDeps {
+  readonly view: ClusterView;
+  readonly trust?: Pick<CaServer, "keyring"> | undefined;
+  /** A directory for restic's temporary files. */
+  readonly scratch: string;
+}
+
+/** Throws if the cluster has none. */
+export function readDestination({ view, trust }: Omit<OffsiteAccessDeps, "scratch">): Destination {
+  const secret = view.secretByName(OFFSITE_SECRET);
+  if (secret === undefined) throw new Error("there is no destination\nRun: skein backup --to …");
+  if (trust === undefined) throw new Error("this manager holds no keys");
+  const value = trust.keyring.unseal(getSecretAssociatedData(secret.id), secret.spec.data);
+  if (!value.ok) throw new Error(value.error);
+  const destination = decodeDestination(value.value);
+  if (destination !== undefined) return destination;
+  throw new Error(`secret ${OFFSITE_SECRET} is not a destination\nRun: skein backup --to …`);
+}
+
+export class OffsiteAccess {
+  readonly #deps: OffsiteAccessDeps;
+  /** The repositories that are ready under `#planId`. */
+  readonly #prepared = new Map<string, RepositoryAccess>();
+  #planId: string | undefined;
+  /** One at a time, because each restic and each key derivation takes 50 MB or more. */
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(deps: OffsiteAccessDeps) {
+    this.#deps = deps;
+  }
+
+  /** For a backup it creates the repository. For a restore it does not touch the destination. */
+  resolve({
+    kind,
+    repository,
+  }: Pick<VolumeJobOf<"backup" | "restore">, "kind" | "repository">): Promise<
+    Result<RepositoryAccess, string>
+  > {
+    if (kind === "restore") {
+      return settle(async () => deriveNodeAccess(readDestination(this.#deps), repository));
+    }
+    const prepared = this.#queue.then(() => settle(() => this.#prepare(repository)));
+    this.#queue = prepared;
+    return prepared;
+  }
+
+  /** Newest first within each repository. One that was never created has no snapshots. */
+  listHistory(
+    repositories: readonly string[],
+  ): Promise<Result<readonly (OffsiteSnapshot & { readonly repository: string })[], string>> {
+    return settle(async () => {
+      const destination = readDestination(this.#deps);
+      const history = [];
+      for (const repository of repositories) {
+        const access = locateRepository(destination, repository);
+        const found = await withRestic(access, this.#options, listSetSnapshots).catch(
+          async (error: unknown) => {
+            if (!isResticError(error, "no-repository")) throw error;
+            await this.check(destination);
+            return [];
+          },
+        );
+        history.push(...found.map((snapshot) => ({ ...snapshot, repository })));
+      }
+      return history;
+    });
+  }
+
+  /** Creates the cluster repository unless it exists, and proves that it can be written to. */
+  create(destination: Destination, signal: AbortSignal): Promise<Result<Destination, string>> {
+    const access = locateRepository(destination, CLUSTER_REPOSITORY);
+    const open = async (restic: Restic): Promise<Destination> => {
+      const repositoryId = await openOrCreateRepository(restic);
+      await runLocking(restic, ["list", "keys"]);
+      return { ...destination, repositoryId };
+    };
+    return settle(() => withRestic(access, { ...this.#options, signal }, open));
+  }
+
+  /**
+   * Throws unless this manager finds the repository that `create` found. Nothing else creates it,
+   * so backups never go to the local disk under a file server's empty mount point.
+   */
+  async check(destination: Destination): Promise<void> {
+    const access = locateRepository(destination, CLUSTER_REPOSITORY);
+    const found = await withRestic(access, this.#options, readRepositoryId).catch((error) => {
+      if (!isResticError(error, "no-repository")) throw error;
+    });
+    if (found !== undefined && found === (destination.repositoryId ?? found)) return;
+    throw new Error(
+      isRemoteDestination(destination.url)
+        ? `the backups at ${destination.url} are gone\nTo begin again, run: skein backup --to …`
+        : `${destination.url} does not have the cluster's backups on this node\n` +
+            "A directory must be the same on all nodes. Mount it there, or use S3 or SFTP.",
+    );
+  }
+
+  get #options(): { readonly scratch: string } {
+    return { scratch: this.#deps.scratch };
+  }
+
+  async #prepare(repository: string): Promise<RepositoryAccess> {
+    const plan = readOffsitePlan(this.#deps.view);
+    if (plan === undefined) throw new Error("off-site backups are off");
+    if (plan.id !== this.#planId) this.#prepared.clear();
+    this.#planId = plan.id;
+    const known = this.#prepared.get(repository);
+    if (known !== undefined) return known;
+    const destination = readDestination(this.#deps);
+    if (this.#prepared.size === 0) await this.check(destination);
+    const node = await deriveNodeAccess(destination, repository);
+    const findKey = () => withRestic(node, this.#options, readKeyId);
+    // The passphrase is tried first: a backup that only the node's key opens would be of no use.
+    const access = locateRepository(destination, repository);
+    const keyId = await withRestic(access, this.#options, async (restic) => {
+      await openOrCreateRepository(restic);
+      return findKey().catch(async (error: unknown) => {
+        if (!isResticError(error, "wrong-password")) throw error;
+        const file = join(restic.directory, "password");
+        await fs.writeFile(file, node.password, { mode: 0o600 });
+        await runLocking(restic, ["key", "add", "--new-password-file", file]);
+        return findKey();
+      });
+    });
+    const prepared = { ...node, environment: { ...node.environment, RESTIC_KEY_HINT: keyId } };
+    this.#prepared.set(repository, prepared);
+    return prepared;
+  }
+}
+
+async function readKeyId(restic: Restic): Promise<string> {
+  const schema = v.array(v.object({ id: v.string(), current: v.boolean() }));
+  const keys = await queryRestic(restic, ["key", "list"], schema);
+  return keys.find(({ current }) => current)?.id ?? "";
+}
+
+/** As costly as restic's own keys, so a node's password is no shortcut to the passphrase. */
+const NODE_KEY_COST = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 1024 * 1024 };
+
+function deriveNodeAccess(destination: Destination, repository: string): Promise<RepositoryAccess> {
+  return new Promise((resolve, reject) => {
+    scrypt(
+      destination.password,
+      `skein node key ${repository}`,
+      32,
+      NODE_KEY_COST,
+      (error, key) => {
+        if (error !== null) reject(error);
+        else
+          resolve({ ...locateRepository(destination, repository), password: key.toString("hex") });
+      },
+    );
+  });
+}
+
+function settle<T>(run: () => Promise<T>): Promise<Result<T, string>> {
+  return run().then(ok, (error: unknown) => fail(errorMessage(error)));
+}
