@@ -112,7 +112,15 @@ export const RELEASES: readonly Release[] = [
     ],
   },
   { version: "0.6.0", formats: {}, features: [] },
-  { version: "0.7.0", formats: {}, features: [] },
+  {
+    version: "0.7.0",
+    formats: { COMMAND_VERSION: 11 },
+    features: [
+      "Snapshots of volumes",
+      "off-site backups of volumes",
+      "moving, promoting and restoring a volume through the leader",
+    ],
+  },
 ];
 
 /** The formats of the last of these releases. */

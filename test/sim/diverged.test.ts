@@ -50,6 +50,7 @@ describe("a manager whose state has diverged", () => {
       bundles,
       images,
       volumes: rows.volumes,
+      volumeSets: rows.volumeSets,
       configs: { listInSteps: () => toFinishedWork(changed) },
     };
     const restored = store.restore(view.index, concatBytes(snapshotSlices(astray, [])));

@@ -160,7 +160,7 @@ describe("what a recording hides", () => {
   const READABLE = [
     ...["add", "aliases", "constraints", "dependsOn", "directory", "drop", "formerStoreKeys"],
     ...["generic", "groups", "hosts", "limits", "namespaces", "noCopy", "platforms", "reserved"],
-    ...["source", "spread", "subpath", "sysctls", "target", "templating"],
+    ...["slots", "source", "spread", "subpath", "sysctls", "target", "templating"],
   ];
 
   it("covers every text of a command that is not known to be harmless", () => {

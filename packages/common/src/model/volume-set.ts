@@ -4,13 +4,17 @@
  */
 import * as v from "valibot";
 import type { NodeId } from "../ids.ts";
-import { count, type Decoded, id, shortText, strings } from "../schema.ts";
+import { count, type Decoded, id, shortText } from "../schema.ts";
 import { volumeNamesSchema } from "./volume.ts";
 
 const mark = v.exactOptional(v.literal(true));
+const names = v.array(shortText);
+const directories = v.array(v.object({ name: shortText, identity: id<string>() }));
 
 /** `nodeName` is for messages, once the node has been removed. */
 const place = { nodeId: id<NodeId>(), nodeName: shortText };
+
+const failureSchema = v.object({ at: count, error: shortText });
 
 /** The files of a set at one instant. */
 export const snapshotSchema = v.object({
@@ -29,16 +33,27 @@ export const standbySchema = v.object({
   ...place,
   /** Absent until the first one is complete. */
   snapshot: v.exactOptional(snapshotSchema),
+  /** The volumes in that snapshot. Absent: those of the set. */
+  volumes: v.exactOptional(names),
 });
 export type Standby = Decoded<typeof standbySchema>;
 
-/** A copy that a task may have written to. Only the user deletes it. */
+/**
+ * A copy that a task may have written to, or a standby that may hold the last of some data. Only
+ * the user deletes it. Other standbys are listed here until their node has deleted them.
+ */
 export const retiredCopySchema = v.object({
   id: id<string>(),
   ...place,
   retiredAt: count,
   /** Finds the directories on the node, wherever they are by then. */
-  volumes: v.array(v.object({ name: shortText, identity: id<string>() })),
+  volumes: directories,
+  /** It is the standby with this `id`, and `volumes` is empty. Its snapshot can be promoted. */
+  standby: v.exactOptional(v.pick(standbySchema, ["snapshot", "volumes"])),
+  /** Its node is to delete it. `automatic` waits while the set's own copy is in doubt. */
+  discard: v.exactOptional(v.picklist(["requested", "automatic"])),
+  /** Why the latest attempt to delete it failed. */
+  discardFailure: v.exactOptional(failureSchema),
 });
 export type RetiredCopy = Decoded<typeof retiredCopySchema>;
 
@@ -74,10 +89,48 @@ export const volumeOperationSchema = v.object({
   source: v.exactOptional(restoreSourceSchema),
   /** The user has confirmed that the owner's machine is off. */
   isOwnerOff: mark,
+  /** The user allows it to retire copies that the target's node has. */
+  replaces: mark,
+  /** A drain began it. */
+  isDrain: mark,
+  /**
+   * It follows a cluster's restore. It gets no target until this many nodes are ready, or until
+   * that wall time. It never gives up, and ends early if the original directories turn up.
+   */
+  rebuild: v.exactOptional(v.object({ nodes: count, until: count })),
+  /** Counts the jobs that it has run on the target. `startedAt` is a wall time. */
+  round: v.exactOptional(v.object({ number: count, startedAt: count, isDone: mark })),
+  /** The latest job failed, as did `count` in a row. */
+  failure: v.exactOptional(v.object({ ...failureSchema.entries, count })),
+  /** The target's node has these images, or has tried to fetch them. */
+  images: v.exactOptional(names),
+  /** The owner has confirmed that nothing uses the volumes, and that nothing will. */
+  isLocked: mark,
+  /** The end of the phase, on the cluster's clock. */
+  deadline: v.exactOptional(count),
+  /** What it waits for, if that is more than its job. */
+  waitingFor: v.exactOptional(shortText),
+  /** After the switch: the owner before it, and the directories there. */
+  previous: v.exactOptional(v.object({ ...place, directories })),
 });
 export type VolumeOperation = Decoded<typeof volumeOperationSchema>;
 
-const failureSchema = v.object({ at: count, error: shortText });
+/** The attempts at one kind of recurring job. Times are the leader's wall times. */
+const attemptsSchema = v.object({
+  /** The attempt that is running. */
+  jobId: v.exactOptional(id<string>()),
+  verifies: mark,
+  /** When the latest attempt began. */
+  startedAt: count,
+  /** Another attempt is due, whatever the schedule says. */
+  isRequested: mark,
+  /** Failed attempts in a row. */
+  failures: count,
+  verifiedAt: count,
+  /** What the latest job that verified, or a later one, found wrong. */
+  warning: v.exactOptional(failureSchema),
+});
+export type Attempts = Decoded<typeof attemptsSchema>;
 
 export const volumeSetSchema = v.object({
   id: id<string>(),
@@ -86,22 +139,30 @@ export const volumeSetSchema = v.object({
   updatedAt: count,
   /** Sorted. */
   volumes: volumeNamesSchema,
+  /** The owner's directories of those volumes. No other ones are ever captured. */
+  directories,
   /** The replicas whose data this is, sorted: "db.1". */
-  slots: strings,
-  /** Grows with every switch and every abort. */
+  slots: names,
+  /** Grows with every switch and every abort, and when the user replaces a directory. */
   epoch: count,
   /** Absent until a restore under a new name has switched. */
   owner: v.exactOptional(v.object(place)),
   standby: v.exactOptional(standbySchema),
+  /** Takes the standby's place once it has a snapshot. */
+  nextStandby: v.exactOptional(standbySchema),
+  captures: v.exactOptional(attemptsSchema),
+  backups: v.exactOptional(attemptsSchema),
   /** Why the latest attempt to take a snapshot failed. A success removes it. */
   snapshotFailure: v.exactOptional(failureSchema),
   /** The newest snapshot that is off site. */
   offsite: v.exactOptional(v.object({ repository: shortText, takenAt: count, savedAt: count })),
   offsiteFailure: v.exactOptional(failureSchema),
   /** Repositories that hold older history and are only read, as after a cluster's restore. */
-  earlierRepositories: v.exactOptional(strings),
+  earlierRepositories: v.exactOptional(names),
   retired: v.array(retiredCopySchema),
   operation: v.exactOptional(volumeOperationSchema),
+  /** Moves that failed during the current drain of the owner. */
+  drainFailures: v.exactOptional(count),
   /** How the latest operation ended. */
   lastOperation: v.exactOptional(
     v.object({

@@ -12,7 +12,7 @@ import type { TaskStatus } from "@skein/common/model/task";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. Raising it needs a new release. */
-export const COMMAND_VERSION = 10;
+export const COMMAND_VERSION = 11;
 /** The version that every binary supports. A new cluster starts with it. */
 export const COMMAND_VERSION_FIRST = 1;
 
@@ -49,6 +49,9 @@ export const PORT_ADDRESS_COMMAND_VERSION = 10;
 /** The command version that added mounts of a bundle or a subpath, and more tmpfs options. */
 export const MOUNT_SOURCES_COMMAND_VERSION = 10;
 
+/** The command version that added the table of volume sets. */
+export const VOLUME_SETS_COMMAND_VERSION = 11;
+
 /**
  * Command kinds added after the first version, with the version that added each. Older managers
  * cannot decode them, so they are neither proposed nor applied under an earlier version.
@@ -62,6 +65,7 @@ const LATER_KINDS: Partial<Record<Command["kind"], number>> = {
   "report-backup": BACKUPS_COMMAND_VERSION,
   "report-volumes": VOLUMES_COMMAND_VERSION,
   "retire-volume": VOLUMES_COMMAND_VERSION,
+  "write-volume-sets": VOLUME_SETS_COMMAND_VERSION,
 };
 
 /** The command version that added IPv6 networks. Older managers would ignore the new fields. */

@@ -42,7 +42,8 @@ import { stackRevisionSchema } from "@skein/common/model/stack";
 import { taskStatusSchema } from "@skein/common/model/task";
 import { desiredStateSchema, taskStateSchema } from "@skein/common/model/task-state";
 import { trustSchema } from "@skein/common/model/trust";
-import { volumeReportSchema } from "@skein/common/model/volume";
+import { volumeCopySchema, volumeReportSchema } from "@skein/common/model/volume";
+import { volumeSetSchema } from "@skein/common/model/volume-set";
 import { count, type Decoded, flag, id, shortText, stringMap, variant } from "@skein/common/schema";
 import * as v from "valibot";
 import type { CommandErrorCode } from "./error-codes.ts";
@@ -340,6 +341,19 @@ const simpleCommandSchema = variant("kind", [
     to: v.exactOptional(id<NodeId>()),
     /** Refused unless the row still has this version: a task may have written to it since. */
     version: v.exactOptional(count),
+  }),
+  /**
+   * Writes all of these rows, or none unless each still has `version`, which is 0 if there was no
+   * row. Without `row`, it is removed.
+   */
+  v.object({
+    kind: v.literal("write-volume-sets"),
+    sets: v.array(
+      v.object({ id: id<string>(), version: count, row: v.exactOptional(volumeSetSchema) }),
+    ),
+    copies: v.array(
+      v.object({ id: shortText, version: count, row: v.exactOptional(volumeCopySchema) }),
+    ),
   }),
   /** The result of a manager's scheduled backup. It replaces the one before. */
   v.object({ kind: v.literal("report-backup"), nodeId: id<NodeId>(), report: backupReportSchema }),

@@ -26,6 +26,7 @@ export function computeStateDigest(view: StoreView, requests: readonly CachedRes
   for (const row of view.bundles.list()) hash.add("bundle", row);
   for (const row of view.images.list()) hash.add("image", row);
   for (const row of view.volumes.list()) hash.add("volume", row);
+  for (const row of view.volumeSets.list()) hash.add("volume-set", row);
   for (const response of requests) hash.add("request", response);
   return hash.hex();
 }

@@ -25,6 +25,7 @@ import type { Service } from "@skein/common/model/service";
 import type { Stack } from "@skein/common/model/stack";
 import { type Slot, slotKey, type Task } from "@skein/common/model/task";
 import type { VolumeCopy } from "@skein/common/model/volume";
+import type { VolumeSet } from "@skein/common/model/volume-set";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { StoreTime } from "@skein/common/time";
 import { findNextFreeAddress, parseAddressPool } from "./addresses.ts";
@@ -128,6 +129,7 @@ export class StoreDraft {
   readonly bundles: Overlay<BundleId, Bundle>;
   readonly images: Overlay<string, Image>;
   readonly volumes: Overlay<string, VolumeCopy>;
+  readonly volumeSets: Overlay<string, VolumeSet>;
   readonly #skipped: { readonly item: string; readonly reason: string }[] = [];
   readonly #taken = new Set<string>();
   readonly #released = new Set<string>();
@@ -153,6 +155,7 @@ export class StoreDraft {
     this.bundles = new Overlay(view.bundles.get, getId, (row) => ({ ...row, ...stamp }));
     this.images = new Overlay(view.images.get, getId, (row) => ({ ...row, ...stamp }));
     this.volumes = new Overlay(view.volumes.get, getId, (row) => ({ ...row, ...stamp }));
+    this.volumeSets = new Overlay(view.volumeSets.get, getId, (row) => ({ ...row, ...stamp }));
     // A slot has no timestamps, because it is never displayed on its own.
     this.slots = new Overlay(
       view.slots.get,
@@ -323,6 +326,7 @@ export class StoreDraft {
     for (const write of this.bundles.writes()) writes.push({ table: "bundle", ...write });
     for (const write of this.images.writes()) writes.push({ table: "image", ...write });
     for (const write of this.volumes.writes()) writes.push({ table: "volume", ...write });
+    for (const write of this.volumeSets.writes()) writes.push({ table: "volume-set", ...write });
     return writes;
   }
 }

@@ -45,6 +45,7 @@ export const COMMAND_ERROR_STATUS = {
   "images-full": { status: 507 },
   "volume-not-found": { status: 404 },
   "volume-in-use": { status: 409 },
+  "volume-set-changed": { status: 409 },
   "network-not-found": { status: 404 },
   "network-name-taken": { status: 409 },
   "network-in-use": { status: 400, grpc: "FailedPrecondition" },

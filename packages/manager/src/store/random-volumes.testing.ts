@@ -2,8 +2,15 @@
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { nodeId, sessionId } from "@skein/common/ids";
 import { BIND_PLACEMENT_LABEL } from "@skein/common/model/bind-label";
+import { volumeCopyKey } from "@skein/common/model/volume";
+import type { VolumeSet } from "@skein/common/model/volume-set";
+import { createCopy } from "../volumes/copies.ts";
 import type { Command } from "./command.ts";
-import { MOUNT_SOURCES_COMMAND_VERSION, VOLUMES_COMMAND_VERSION } from "./command-version.ts";
+import {
+  MOUNT_SOURCES_COMMAND_VERSION,
+  VOLUME_SETS_COMMAND_VERSION,
+  VOLUMES_COMMAND_VERSION,
+} from "./command-version.ts";
 import { createService, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -85,4 +92,32 @@ function bind(view: ClusterView, { a, b }: Numbers): Command {
   };
 }
 
-export const VOLUME_MAKERS = [report, report, retire, label, bind];
+/** Creates, switches or removes a set, sometimes from an outdated version. */
+function writeSet(view: ClusterView, { a, b }: Numbers): Command {
+  const clusterVersion = view.cluster?.clusterVersion ?? 0;
+  if (clusterVersion < MOUNT_SOURCES_COMMAND_VERSION) return bind(view, { a, b });
+  const node = pick(view.nodes.list(), b);
+  if (node === undefined || clusterVersion < VOLUME_SETS_COMMAND_VERSION) {
+    return { kind: "raise-version", version: VOLUME_SETS_COMMAND_VERSION };
+  }
+  const id = `set${a % 3}`;
+  const before = view.volumeSets.get(id);
+  const version = b % 7 === 0 ? 1 : (before?.version ?? 0);
+  if (b % 5 === 0) return { kind: "write-volume-sets", sets: [{ id, version }], copies: [] };
+  const directory = { name: a % 2 === 0 ? "data" : "data1", identity: `i${b}` };
+  const row: VolumeSet = {
+    ...{ id, version, createdAt: 0, updatedAt: 0, epoch: (before?.epoch ?? 0) + 1, retired: [] },
+    ...{ volumes: [directory.name], directories: [directory], slots: ["web.1"] },
+    owner: { nodeId: node.id, nodeName: "owner" },
+  };
+  const key = volumeCopyKey(directory.name, node.id);
+  const copy = { ...createCopy(directory.name, node, 0), ...directory, slots: row.slots };
+  const others = view.copiesOfVolume(directory.name).filter((other) => other.id !== key);
+  const copies = [
+    ...others.map((other) => ({ id: other.id, version: other.version })),
+    { id: key, version: b % 3 === 0 ? 0 : (view.volumes.get(key)?.version ?? 0), row: copy },
+  ];
+  return { kind: "write-volume-sets", sets: [{ id, version, row }], copies: before ? copies : [] };
+}
+
+export const VOLUME_MAKERS = [report, report, retire, label, bind, writeSet, writeSet];

@@ -69,6 +69,7 @@ export function rebaseSnapshot(
     bundles: sortedRows(old.bundles, ({ id }) => id),
     images: sortedRows(old.images, ({ id }) => id),
     volumes: sortedRows(rebaseVolumes(ctx, old.volumes), ({ id }) => id),
+    volumeSets: sortedRows(old.volumeSets, ({ id }) => id),
   };
   return ok(concatBytes(snapshotSlices(rows, old.requests)));
 }
@@ -100,6 +101,7 @@ function collectRows(parts: readonly SnapshotPart[]) {
     bundles: parts.flatMap((part) => (part.part === "bundle" ? part.rows : [])),
     images: parts.flatMap((part) => (part.part === "image" ? part.rows : [])),
     volumes: parts.flatMap((part) => (part.part === "volume" ? part.rows : [])),
+    volumeSets: parts.flatMap((part) => (part.part === "volume-set" ? part.rows : [])),
     requests: parts.flatMap((part) => (part.part === "request" ? part.rows : [])),
   };
 }

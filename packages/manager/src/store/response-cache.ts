@@ -183,6 +183,7 @@ function describeRequest(command: Command): string {
     case "end-tasks":
     case "delete-tasks":
     case "allocate-tasks":
+    case "write-volume-sets":
     case "raise-version":
       return kind;
     default:

@@ -70,6 +70,7 @@ function writesBetween(
   const bundles = parts.flatMap((part) => (part.part === "bundle" ? part.rows : []));
   const images = parts.flatMap((part) => (part.part === "image" ? part.rows : []));
   const volumes = parts.flatMap((part) => (part.part === "volume" ? part.rows : []));
+  const sets = parts.flatMap((part) => (part.part === "volume-set" ? part.rows : []));
   return [
     ...clusterWrite(view.cluster, head.cluster),
     ...inTable("node", diff(view.nodes.list(), nodes, getId)),
@@ -83,6 +84,7 @@ function writesBetween(
     ...inTable("bundle", diff(view.bundles.list(), bundles, getId)),
     ...inTable("image", diff(view.images.list(), images, getId)),
     ...inTable("volume", diff(view.volumes.list(), volumes, getId)),
+    ...inTable("volume-set", diff(view.volumeSets.list(), sets, getId)),
   ];
 }
 

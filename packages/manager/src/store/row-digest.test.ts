@@ -23,6 +23,7 @@ function summed(store: Store): string {
   for (const row of view.stacks.list()) put("stack", row.id, row);
   for (const row of view.images.list()) put("image", row.id, row);
   for (const row of view.volumes.list()) put("volume", row.id, row);
+  for (const row of view.volumeSets.list()) put("volume-set", row.id, row);
   for (const row of view.bundles.list()) put("bundle", row.id, row);
   for (const row of view.secrets.list()) put("secret", row.id, row);
   for (const response of listResponses(store)) put("request", response.request, response);

@@ -22,6 +22,7 @@ import { type Service, serviceSchema } from "@skein/common/model/service";
 import { type Stack, stackSchema } from "@skein/common/model/stack";
 import { type Slot, slotSchema, type Task, taskSchema } from "@skein/common/model/task";
 import { type VolumeCopy, volumeCopySchema } from "@skein/common/model/volume";
+import { type VolumeSet, volumeSetSchema } from "@skein/common/model/volume-set";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count, type Decoded, type DecodeError, indexNumber, variant } from "@skein/common/schema";
 import { decode, encode } from "@skein/common/wire/codec";
@@ -59,6 +60,7 @@ const partSchema = variant("part", [
   v.object({ part: v.literal("bundle"), rows: v.array(bundleSchema) }),
   v.object({ part: v.literal("image"), rows: v.array(imageSchema) }),
   v.object({ part: v.literal("volume"), rows: v.array(volumeCopySchema) }),
+  v.object({ part: v.literal("volume-set"), rows: v.array(volumeSetSchema) }),
   v.object({ part: v.literal("request"), rows: v.array(cachedResponseSchema) }),
   v.object({ part: v.literal("end"), parts: count }),
 ]);
@@ -85,6 +87,7 @@ export interface SnapshotRows {
   readonly bundles: Rows<Bundle>;
   readonly images: Rows<Image>;
   readonly volumes: Rows<VolumeCopy>;
+  readonly volumeSets: Rows<VolumeSet>;
 }
 
 /**
@@ -111,6 +114,7 @@ export function snapshotSlices(
     ["bundle", view.bundles.listInSteps()],
     ["image", view.images.listInSteps()],
     ["volume", view.volumes.listInSteps()],
+    ["volume-set", view.volumeSets.listInSteps()],
     ["request", toFinishedWork(requests)],
   ]);
 }
@@ -134,6 +138,7 @@ export function captureSnapshotRows(view: SnapshotRows): SnapshotRows {
     bundles: captured(view.bundles),
     images: captured(view.images),
     volumes: captured(view.volumes),
+    volumeSets: captured(view.volumeSets),
   };
 }
 

@@ -158,6 +158,7 @@ function content({ view }: Store): [string, unknown][] {
     ...view.networks.list().map((row): [string, unknown] => [`network ${row.id}`, row]),
     ...view.stacks.list().map((row): [string, unknown] => [`stack ${row.id}`, row]),
     ...view.volumes.list().map((row): [string, unknown] => [`volume ${row.id}`, row]),
+    ...view.volumeSets.list().map((row): [string, unknown] => [`volume-set ${row.id}`, row]),
     ...view.images.list().map((row): [string, unknown] => [`image ${row.id}`, row]),
     ...view.bundles.list().map((row): [string, unknown] => [`bundle ${row.id}`, row]),
     ...view.secrets.list().map((row): [string, unknown] => [`secret ${row.id}`, row]),

@@ -34,6 +34,7 @@ import type { PortSpec, Service } from "@skein/common/model/service";
 import type { Stack } from "@skein/common/model/stack";
 import { type Slot, slotKey, type Task } from "@skein/common/model/task";
 import type { VolumeCopy } from "@skein/common/model/volume";
+import type { VolumeSet } from "@skein/common/model/volume-set";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import { AddressHolders } from "./network-addresses.ts";
 import { portKey } from "./ports.ts";
@@ -83,6 +84,7 @@ export class StoreTables implements StoreView {
   readonly #bundles = byId<BundleId, Bundle>();
   readonly #images = byId<string, Image>();
   readonly #volumes = copiesById();
+  readonly #volumeSets = byId<string, VolumeSet>();
   readonly #copiesOfVolume = new GroupedRows<string, string, VolumeCopy>(copiesById);
   readonly #volumesOfNode = new GroupedRows<NodeId, string, VolumeCopy>(copiesById);
   readonly #tasksOfService = new GroupedRows<ServiceId, TaskId, Task>(tasksById);
@@ -109,6 +111,7 @@ export class StoreTables implements StoreView {
   readonly bundles = toTableView(this.#bundles);
   readonly images = toTableView(this.#images);
   readonly volumes = toTableView(this.#volumes);
+  readonly volumeSets = toTableView(this.#volumeSets);
 
   get index(): LogIndex {
     return this.#index;
@@ -223,6 +226,9 @@ export class StoreTables implements StoreView {
         return;
       case "volume":
         this.#commitVolume(write);
+        return;
+      case "volume-set":
+        writeRow(this.#volumeSets, write);
         return;
       case "bundle":
         writeRow(this.#bundles, write);

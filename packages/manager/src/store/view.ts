@@ -22,6 +22,7 @@ import type { Service } from "@skein/common/model/service";
 import type { Stack } from "@skein/common/model/stack";
 import type { Slot, Task } from "@skein/common/model/task";
 import type { VolumeCopy } from "@skein/common/model/volume";
+import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { StoreTime } from "@skein/common/time";
 
 import type { IncrementalWork } from "./sort-in-steps.ts";
@@ -60,6 +61,8 @@ export interface ClusterView {
   /** Sorted by id. */
   copiesOfVolume(name: string): readonly VolumeCopy[];
   volumesOfNode(id: NodeId): readonly VolumeCopy[];
+  /** Empty before command version 11. */
+  readonly volumeSets: TableView<string, VolumeSet>;
   tasksOfService(id: ServiceId): readonly Task[];
   tasksOfNode(id: NodeId): readonly Task[];
   /** Sorted by slot number. */
@@ -89,7 +92,8 @@ export type TableName =
   | "secret"
   | "bundle"
   | "image"
-  | "volume";
+  | "volume"
+  | "volume-set";
 
 /** One changed row. A watch delivers these in order and resumes from a log index. */
 export interface RowChange {

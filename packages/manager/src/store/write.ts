@@ -12,6 +12,7 @@ import type { Service } from "@skein/common/model/service";
 import type { Stack } from "@skein/common/model/stack";
 import type { Slot, Task } from "@skein/common/model/task";
 import type { VolumeCopy } from "@skein/common/model/volume";
+import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { RowChange } from "./view.ts";
 
 export interface RowWrite<Row> {
@@ -33,6 +34,7 @@ export type TableWrite =
   | ({ readonly table: "stack" } & RowWrite<Stack>)
   | ({ readonly table: "secret" } & RowWrite<Secret>)
   | ({ readonly table: "volume" } & RowWrite<VolumeCopy>)
+  | ({ readonly table: "volume-set" } & RowWrite<VolumeSet>)
   | ({ readonly table: "bundle" } & RowWrite<Bundle>)
   | ({ readonly table: "image" } & RowWrite<Image>);
 

@@ -54,6 +54,7 @@ export function changeToEvent(change: RowChange, now: number): ApiEvent | undefi
     case "cluster":
     case "slot":
     case "volume":
+    case "volume-set":
     case "stack":
       return undefined;
   }

@@ -40,6 +40,7 @@ const IS_DISPATCHED: Readonly<Record<TableName, boolean>> = {
   bundle: false,
   image: false,
   volume: false,
+  "volume-set": false,
 };
 
 /** False for a command that the dispatcher need not be notified of. That saves it a step. */
@@ -81,6 +82,7 @@ export function notifyDispatcherOfChange(
     case "bundle":
     case "image":
     case "volume":
+    case "volume-set":
       return;
     default:
       unreachable(change.table);

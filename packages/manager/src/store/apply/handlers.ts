@@ -15,6 +15,7 @@
  */
 
 import { applyReportVolumes, applyRetireVolume } from "../../volumes/commands.ts";
+import { applyWriteVolumeSets } from "../../volumes/sets/apply.ts";
 import type { Command } from "../command.ts";
 import {
   type ApplyContext,
@@ -116,6 +117,7 @@ export const COMMAND_HANDLERS: CommandHandlers = {
   "report-tasks": applyTaskStatusReports,
   "report-volumes": applyReportVolumes,
   "retire-volume": applyRetireVolume,
+  "write-volume-sets": applyWriteVolumeSets,
   "run-job": applyRunJob,
   "set-attachments": applySetAttachments,
   "report-backup": applyReportBackup,
