@@ -64,6 +64,8 @@ export class Manager {
   #listener: Listener | undefined;
   #duties: LeaderRuntime | undefined;
   readonly storeNow = () => this.#state.time.now();
+  /** Empty unless this manager leads. */
+  readonly listJobProgress = (setId: string) => this.#duties?.listJobProgress(setId) ?? [];
   #ready = false;
   #isColdStart = true;
   #lastLeaderNode: string | undefined;
@@ -347,6 +349,7 @@ export class Manager {
       log,
       metrics,
       openSecret,
+      resolveAccess: this.#deps.resolveAccess,
       managers: listManagerAddresses(this.status()),
       isColdStart: this.#isColdStart,
       transferredBy: this.#peers.transferredBy(this.#raft.status().term),

@@ -20,7 +20,12 @@ import type { Decoded } from "../schema.ts";
 import { bytes, count, flag, id, shortText, stringMap, strings, text, variant } from "../schema.ts";
 import { attachmentCallSchema, attachmentResponseSchema } from "./attachment-messages.ts";
 import { tableSignatureSchema } from "./gossip-messages.ts";
-import { volumeCallSchema, volumeResponseSchema } from "./volume-messages.ts";
+import {
+  jobListSchema,
+  jobMessageSchema,
+  volumeCallSchema,
+  volumeResponseSchema,
+} from "./volume-messages.ts";
 
 export const DISPATCH_VERSION = 1;
 /** A worker that accepts `deflated` messages dials with this query parameter. */
@@ -170,6 +175,7 @@ export const fromNodeSchema = variant("kind", [
   leaseRequestSchema,
   attachmentCallSchema,
   volumeCallSchema,
+  jobMessageSchema,
 ]);
 
 /** The node's role and what it should trust. Sent at each new session and on each change. */
@@ -213,6 +219,8 @@ export const toWorkerSchema = variant("kind", [
     attachments: v.exactOptional(count),
     /** The leader serves the calls of volume-messages.ts. */
     volumes: v.exactOptional(v.literal(true)),
+    /** The leader serves `watch-volume-jobs`. */
+    volumeJobs: v.exactOptional(v.literal(true)),
   }),
   v.object({
     kind: v.literal("assignments"),
@@ -281,6 +289,7 @@ export const toNodeSchema = variant("kind", [
   leaseResponseSchema,
   attachmentResponseSchema,
   volumeResponseSchema,
+  jobListSchema,
   /** A `MessageToWorker`, compressed with raw DEFLATE. */
   v.object({ kind: v.literal("deflated"), data: bytes }),
 ]);

@@ -21,12 +21,14 @@ import {
   fromNodeSchema,
   type MessageToWorker,
 } from "@skein/common/wire/dispatch-messages";
+import type { JobList } from "@skein/common/wire/volume-messages";
 import type { ProposalCallback } from "../replication/proposals.ts";
 import type { ReadCallback } from "../replication/reads.ts";
 import type { StoreClock } from "../replication/store-clock.ts";
 import type { Command } from "../store/command.ts";
 import type { SecretDecryptor } from "../store/open-secret.ts";
 import type { ClusterView, RowChange } from "../store/view.ts";
+import { type AccessResolver, JobServer } from "../volumes/job-server.ts";
 import { VolumeServer } from "../volumes/server.ts";
 import { AttachmentServer } from "./attachment-server.ts";
 import { ControllerRunner } from "./controller-runner.ts";
@@ -55,6 +57,7 @@ export interface LeaderRuntimeOptions extends TableEncoderDeps {
   readonly isColdStart?: boolean;
   readonly transferredBy?: RaftId | undefined;
   readonly openSecret?: SecretDecryptor | undefined;
+  readonly resolveAccess?: AccessResolver | undefined;
   readonly recorder?: Recorder | undefined;
   /** The longest recent delay of this manager's disk, commits or contact with other managers. */
   readonly delayMs?: () => number;
@@ -82,6 +85,8 @@ export class LeaderRuntime {
   readonly #lessor: Lessor;
   readonly #attachments: AttachmentServer;
   readonly #volumes: VolumeServer;
+  readonly #jobs: JobServer;
+  readonly listJobProgress = (setId: string) => this.#jobs.listProgress(setId);
   readonly #faults: LinkFaultReporter;
   #nextConnection = 1;
   #closed = false;
@@ -96,6 +101,7 @@ export class LeaderRuntime {
     this.#lessor = new Lessor(options);
     this.#attachments = new AttachmentServer(options);
     this.#volumes = new VolumeServer(options);
+    this.#jobs = new JobServer(options);
     this.#faults = new LinkFaultReporter(options, (nodeId) =>
       this.#recorded.dispatcher.inspect().verdicts.some(([id]) => id === nodeId),
     );
@@ -124,6 +130,7 @@ export class LeaderRuntime {
     if (affectsDispatcher(changes)) this.#dispatcher.submit({ kind: "changed", changes });
     if (affectsControllers(changes)) this.#controllers.changed();
     this.#lessor.changed(changes);
+    this.#jobs.changed(changes);
     for (const change of changes) {
       if (change.table !== "node") continue;
       this.#faults.nodeChanged(asNodeId(change.id));
@@ -147,6 +154,7 @@ export class LeaderRuntime {
       message: (bytes) => this.#received(connection, nodeId, bytes),
       closed: (end) => {
         this.#links.delete(connection);
+        this.#jobs.linkClosed(connection);
         if (this.#closed) return;
         this.#dispatcher.submit({ kind: "closed", connection });
         this.#faults.ended(nodeId, end);
@@ -166,6 +174,7 @@ export class LeaderRuntime {
     this.#controllers.close();
     this.#lessor.close();
     this.#attachments.close();
+    this.#jobs.close();
     this.#faults.close();
     this.#dispatcher.close();
     this.#recorded.close();
@@ -187,6 +196,16 @@ export class LeaderRuntime {
         this.#attachments.request(nodeId, value, respond);
       } else if (value.kind === "report-volumes" || value.kind === "find-unused-volumes") {
         this.#volumes.request(nodeId, value, respond);
+      } else if (
+        value.kind === "watch-volume-jobs" ||
+        value.kind === "volume-job-result" ||
+        value.kind === "volume-job-progress"
+      ) {
+        this.#jobs.received(
+          connection,
+          { nodeId, send: (list) => this.#sendJobs(connection, list) },
+          value,
+        );
       } else this.#dispatcher.submit({ kind: "received", connection, message: value });
       return;
     }
@@ -230,6 +249,12 @@ export class LeaderRuntime {
     else this.#queue.add({ link, bytes });
   }
 
+  /** Through the queue, so that a list that lifts a lock does not overtake earlier assignments. */
+  #sendJobs(connection: number, list: JobList): void {
+    const link = this.#links.get(connection)?.link;
+    if (link !== undefined) this.#queue.add({ link, bytes: encode(list) });
+  }
+
   /** A `welcome` tells the node which calls are served here, and how many attachments it holds. */
   #encode(message: MessageToWorker, worker: WorkerLink): Uint8Array {
     if (message.kind === "routes" || message.kind === "members") {
@@ -237,7 +262,7 @@ export class LeaderRuntime {
     }
     if (message.kind === "welcome") {
       const attachments = this.#options.view.nodes.get(worker.nodeId)?.attachments?.length ?? 0;
-      return encode({ ...message, attachments, volumes: true });
+      return encode({ ...message, attachments, volumes: true, volumeJobs: true });
     }
     if (message.kind === "assignments") {
       const { index } = this.#options.view;

@@ -13,6 +13,7 @@ import type { CreateRaftOptions, Raft } from "../raft/raft.ts";
 import type { RaftStatus } from "../raft/status.ts";
 import type { StoreRecorder } from "../recording/store-recorder.ts";
 import type { SecretDecryptor } from "../store/open-secret.ts";
+import type { AccessResolver } from "../volumes/job-server.ts";
 import type { RaftStorage } from "../wal/raft-storage.ts";
 import type { ExpulsionReason } from "./member-messages.ts";
 
@@ -61,6 +62,8 @@ export interface ManagerDeps {
   readonly littered?: ((bytes: number) => void) | undefined;
   /** Decrypts secrets for the nodes that need them. Absent in simulations, which have none. */
   readonly openSecret?: SecretDecryptor;
+  /** Gives backup and restore jobs their credentials. Absent: those jobs fail. */
+  readonly resolveAccess?: AccessResolver;
   /** Paths that only the real process serves, such as `/api`. */
   readonly extraPaths?: Partial<Record<LinkPath, LinkAcceptor>>;
 }

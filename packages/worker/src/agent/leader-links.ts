@@ -17,7 +17,8 @@ import {
   toNodeSchema,
   toWorkerSchema,
 } from "@skein/common/wire/dispatch-messages";
-import type { VolumeCall } from "@skein/common/wire/volume-messages";
+import type { JobMessage, VolumeCall } from "@skein/common/wire/volume-messages";
+import type { JobRunner } from "../volumes/jobs/runner.ts";
 import type { VolumeReporter } from "../volumes/reporter.ts";
 import type { LeasedEngine } from "./leased-engine.ts";
 import type { AgentInput } from "./protocol.ts";
@@ -66,15 +67,20 @@ export class LeaderLinks {
   readonly #submit: (input: AgentInput) => void;
   readonly #leases: LeasedEngine;
   readonly #volumes: VolumeReporter | undefined;
+  readonly #jobs: JobRunner | undefined;
   readonly #links = new Map<number, Entry>();
 
   constructor(
     deps: LeaderLinksDeps,
     submit: (input: AgentInput) => void,
     leases: LeasedEngine,
-    volumes?: VolumeReporter,
+    volumes: {
+      readonly reporter?: VolumeReporter | undefined;
+      readonly jobs?: JobRunner | undefined;
+    } = {},
   ) {
-    this.#volumes = volumes;
+    this.#volumes = volumes.reporter;
+    this.#jobs = volumes.jobs;
     this.#deps = deps;
     this.#leases = leases;
     this.#submit = submit;
@@ -131,16 +137,19 @@ export class LeaderLinks {
     if (entry?.isWelcomed) {
       this.#deps.attachments?.sessionEnded();
       this.#volumes?.sessionEnded();
+      this.#jobs?.sessionEnded();
     }
     return entry;
   }
 
-  #welcomed(entry: Entry, { session, attachments: held, volumes }: Welcome): void {
+  #welcomed(entry: Entry, { session, attachments: held, volumes, volumeJobs }: Welcome): void {
     if (entry.isWelcomed) return;
     entry.isWelcomed = true;
-    const send = (call: AttachmentCall | VolumeCall): void => void entry.link?.send(encode(call));
+    const send = (call: AttachmentCall | VolumeCall | JobMessage): void =>
+      void entry.link?.send(encode(call));
     this.#deps.attachments?.sessionBegan({ id: session, held, send });
     if (volumes) this.#volumes?.sessionBegan({ id: session, send });
+    if (volumeJobs) this.#jobs?.sessionBegan(send);
   }
 
   #received(number: number, bytes: Uint8Array): void {
@@ -151,6 +160,7 @@ export class LeaderLinks {
       const { value } = message;
       if (value.kind === "leased") return this.#leases.applyResponse(value);
       if (value.kind === "volume-response") return this.#volumes?.received(value);
+      if (value.kind === "volume-jobs") return this.#jobs?.received(value.jobs);
       if (value.kind === "attached" || value.kind === "network-found") {
         return this.#deps.attachments?.received(value);
       }

@@ -34,6 +34,7 @@ import type { TaskWatchdog } from "../engine/watchdog.ts";
 import { LogServer } from "../logs/log-server.ts";
 import { type LogReader, LogSession } from "../logs/log-session.ts";
 import { LogTailer } from "../logs/log-tailer.ts";
+import { type JobHost, JobRunner } from "../volumes/jobs/runner.ts";
 import { type VolumeDisk, VolumeReporter } from "../volumes/reporter.ts";
 import { VolumeStartGuard } from "../volumes/start-guard.ts";
 import type { Agent } from "./agent.ts";
@@ -64,6 +65,8 @@ export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps {
   readonly engine: TaskEngine;
   /** Absent in a simulation without volumes. */
   readonly volumeDisk?: VolumeDisk;
+  /** Absent: the node asks for no volume jobs. */
+  readonly volumeJobs?: JobHost;
   readonly watchdog: TaskWatchdog;
   readonly dataPlane: DataPlaneChannel;
   readonly describe: () => NodeDescription;
@@ -156,6 +159,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
   readonly #links: LeaderLinks;
   readonly #engine: LeasedEngine;
   readonly volumeReporter: VolumeReporter | undefined;
+  readonly #volumeJobs: JobRunner | undefined;
   readonly #volumeGuard: VolumeStartGuard;
   readonly #restarts: RestartHost;
   readonly #gate: PeerGate;
@@ -216,7 +220,9 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       checkVolumes: (assignment) => this.#volumeGuard.findMissingVolume(assignment),
       submit,
     });
-    this.#links = new LeaderLinks(deps, submit, this.#engine, this.volumeReporter);
+    this.#volumeJobs = deps.volumeJobs && new JobRunner(deps.volumeJobs, deps);
+    const volumes = { reporter: this.volumeReporter, jobs: this.#volumeJobs };
+    this.#links = new LeaderLinks(deps, submit, this.#engine, volumes);
     this.#gossip = new GossipHost(deps, {
       declaredDead: (nodeId, evidence) =>
         this.#driver.submit({ kind: "verdict", nodeId, evidence }),
@@ -331,6 +337,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     this.#driver.close();
     this.#engine.close();
     this.#volumeGuard.close();
+    this.#volumeJobs?.close();
     this.#gate.close();
     this.#gossip.close();
     this.tailer.close();

@@ -18,6 +18,7 @@ import type { CommandError, CommandResult } from "../../store/command.ts";
 import type { RowChange } from "../../store/view.ts";
 import type { CaServer } from "../../trust/ca-server.ts";
 import type { OwnIdentity } from "../../trust/own-identity.ts";
+import type { RunningJob } from "../../volumes/job-server.ts";
 import type { Webhook } from "../alerts/webhooks.ts";
 import type { RaftObserver } from "../live/raft-watch.ts";
 
@@ -51,6 +52,8 @@ export interface ApiBackend extends ReplicationAccess {
   leave?(): Promise<boolean>;
   /** Restarts as the only manager. False if no process would start this manager again. */
   forceNewCluster?(): Promise<boolean>;
+  /** How far the jobs of a volume set are. Only the leader knows. */
+  listJobProgress?(setId: string): readonly RunningJob[];
   newId(): string;
   /** The store's current time (replication/store-clock.ts). */
   storeNow(): StoreTime;

@@ -67,6 +67,7 @@ export function createApiBackend(options: ApiBackendOptions): ApiBackend {
     findResult: (request) => manager.store.requests.find(request),
     snapshot: () => manager.store.snapshotSlices(),
     changes: () => manager.store.changes(),
+    listJobProgress: manager.listJobProgress,
     storeNow: () => manager.storeNow(),
     watch: (onChange) => ({ cancel: manager.store.onChange(onChange) }),
   };
