@@ -40,6 +40,14 @@ export function parseSftpAddress(
   return { user, host, port };
 }
 
+/** The remedy for a node that does not find the repositories that another node has created. */
+export function explainMissingRepository(url: string): string {
+  return isRemoteDestination(url)
+    ? `there is no repository at ${url}\nIf it was deleted, begin again: skein backup --to …`
+    : `${url} is not on this node\n` +
+        "A directory must be the same on all nodes. Mount it there, or use S3 or SFTP.";
+}
+
 /** Returns the destination without a trailing slash. */
 export function parseDestinationUrl(text: string): Result<string, string> {
   if (text.length > URL_LENGTH_MAX || /\p{Cc}/u.test(text)) {

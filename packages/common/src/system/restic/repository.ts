@@ -3,8 +3,9 @@ import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
+import { errorMessage } from "../../error-message.ts";
 import { decodeJson } from "../../schema.ts";
-import type { Restic } from "./restic.ts";
+import type { Restic, RunOptions } from "./restic.ts";
 import { isResticError, ResticError } from "./restic-error.ts";
 
 /** restic's own rule. A running restic renews its lock every five minutes. */
@@ -72,13 +73,11 @@ export function readTags({ tags }: ResticSnapshot, name: string): readonly strin
   return tags.filter((tag) => tag.startsWith(`${name}=`)).map((tag) => tag.slice(name.length + 1));
 }
 
-/** The value of `--time`. restic runs in UTC. */
-export function formatResticTime(wall: number): string {
-  return new Date(wall).toISOString().replace("T", " ").replace("Z", "");
-}
-
 /** Runs a command that locks the repository. It removes stale locks that are in its way. */
-export async function runLocking(restic: Restic, ...command: Parameters<Restic["run"]>) {
+export async function runLocking(
+  restic: Restic,
+  ...command: Parameters<Restic["run"]>
+): Promise<string> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await restic.run(...command);
@@ -123,8 +122,54 @@ function readStat(pid: number): string {
   }
 }
 
-/** Frees the space of forgotten snapshots, and reads back a random part of the data. */
-export async function pruneAndCheck(restic: Restic): Promise<void> {
-  await runLocking(restic, ["prune"]);
-  await runLocking(restic, ["check", "--read-data-subset", "10%"]);
+interface SnapshotRequest {
+  /** Wall time of the data. */
+  readonly takenAt: number;
+  readonly host: string;
+  readonly tags: readonly string[];
+  readonly flags: readonly string[];
+  /** Relative, so that they are the same in the snapshot wherever it is taken. */
+  readonly paths: readonly string[];
+}
+
+const summarySchema = v.object({ snapshot_id: v.string(), total_bytes_processed: v.number() });
+
+/** Runs `restic backup`. Before 0.17, the ID that it returns is abbreviated. */
+export async function saveSnapshot(
+  restic: Restic,
+  { takenAt, host, tags, flags, paths }: SnapshotRequest,
+  options: RunOptions,
+): Promise<{ readonly id: string; readonly bytes: number }> {
+  const time = new Date(takenAt).toISOString().replace("T", " ").replace("Z", "");
+  const args = ["backup", "--json", "--time", time, "--host", host, "--tag", tags.join(",")];
+  const output = await runLocking(restic, [...args, ...flags, "--", ...paths], options);
+  const [summary] = output.split("\n").flatMap((line) => decodeJson(summarySchema, line) ?? []);
+  if (summary === undefined) throw new ResticError("failed", "restic reported no snapshot");
+  return { id: summary.snapshot_id, bytes: summary.total_bytes_processed };
+}
+
+/** Snapshots that one run forgets. Their IDs must fit on a command line. */
+const FORGET_MAX = 1000;
+
+/**
+ * Forgets snapshots. With `verifies` it also frees their space, and reads back a random tenth of
+ * the data. It returns a warning instead of failing, because the backup before it has succeeded.
+ */
+export async function maintainRepository(
+  restic: Restic,
+  expired: readonly string[],
+  verifies: boolean,
+): Promise<string | undefined> {
+  let failure = "old snapshots were not removed";
+  try {
+    if (expired.length > 0) await runLocking(restic, ["forget", ...expired.slice(0, FORGET_MAX)]);
+    if (!verifies) return undefined;
+    failure = "the repository did not pass its check";
+    await runLocking(restic, ["check", "--read-data-subset", "10%"]);
+    failure = "unused data was not removed";
+    await runLocking(restic, ["prune"]);
+    return undefined;
+  } catch (error) {
+    return `${failure}: ${errorMessage(error)}`;
+  }
 }

@@ -14,7 +14,7 @@ import {
   OFFSITE_SECRET,
   type OffsiteSnapshot,
 } from "@skein/common/model/offsite";
-import { isRemoteDestination } from "@skein/common/model/offsite-destination";
+import { explainMissingRepository } from "@skein/common/model/offsite-destination";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
 import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-job";
 import { fail, ok, type Result } from "@skein/common/result";
@@ -121,12 +121,7 @@ export class OffsiteAccess {
       if (!isResticError(error, "no-repository")) throw error;
     });
     if (found !== undefined && found === (destination.repositoryId ?? found)) return;
-    throw new Error(
-      isRemoteDestination(destination.url)
-        ? `the backups at ${destination.url} are gone\nTo begin again, run: skein backup --to …`
-        : `${destination.url} does not have the cluster's backups on this node\n` +
-            "A directory must be the same on all nodes. Mount it there, or use S3 or SFTP.",
-    );
+    throw new Error(explainMissingRepository(access.url));
   }
 
   get #options(): { readonly scratch: string } {

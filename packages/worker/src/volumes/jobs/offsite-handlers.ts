@@ -1,0 +1,263 @@
+/**
+ * The jobs that send a set to its restic repository, and bring it back (docs/internals/backup.md).
+ *
+ * Invariants:
+ *   O1. A snapshot counts only with the tag `complete`. It gets that after restic has read every
+ *       file and nothing has written to them, so a crash at any point leaves none that is wrong.
+ *   O2. restic reads every file every time. It would otherwise skip those whose times look the
+ *       same, and a write through a mapping or within a clock tick may not change them.
+ *   O3. A restore writes nothing to the repository.
+ */
+import { execFile } from "node:child_process";
+import { existsSync, promises as fs, statfsSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import type { OffsiteSnapshot } from "@skein/common/model/offsite";
+import { explainMissingRepository } from "@skein/common/model/offsite-destination";
+import { listExpiredSnapshots } from "@skein/common/model/offsite-retention";
+import { parseSnapshotKeep } from "@skein/common/model/snapshot-labels";
+import type { VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
+import { validateVolumeName } from "@skein/common/model/volume-name";
+import type { Snapshot } from "@skein/common/model/volume-set";
+import { isVersionBelow } from "@skein/common/preflight/host";
+import { BUNDLE_DISK_RESERVE_BYTES } from "@skein/common/system/bundle/blob-store";
+import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
+import {
+  listResticSnapshots,
+  maintainRepository,
+  readTags,
+  runLocking,
+  saveSnapshot,
+} from "@skein/common/system/restic/repository";
+import { type Restic, withRestic } from "@skein/common/system/restic/restic";
+import { isResticError } from "@skein/common/system/restic/restic-error";
+import {
+  COMPLETE_TAG,
+  listSetSnapshots,
+  selectCompleteSnapshots,
+} from "@skein/common/system/restic/set-history";
+import type { JobContext, JobHandlers, Standbys, VolumeWriters } from "./interfaces.ts";
+
+export interface OffsiteHandlerDeps {
+  readonly standbys: Pick<Standbys, "read" | "fill">;
+  readonly writers: Pick<VolumeWriters, "list" | "watch">;
+  readonly volumesRoot: string;
+  /** A directory for restic's temporary files. */
+  readonly scratch: string;
+}
+
+interface Run<Kind extends "backup" | "restore"> extends OffsiteHandlerDeps, JobContext {
+  readonly job: VolumeJobOf<Kind>;
+  readonly restic: Restic;
+  /** Ends restic, and fails the job with this reason. */
+  abort(reason: string): void;
+}
+
+export function createOffsiteHandlers(
+  deps: OffsiteHandlerDeps,
+): Pick<JobHandlers, "backup" | "restore"> {
+  return {
+    backup: (job, context) => runJob<"backup">({ ...deps, ...context, job }, backUp),
+    restore: (job, context) => runJob<"restore">({ ...deps, ...context, job }, restore),
+  };
+}
+
+async function runJob<Kind extends "backup" | "restore">(
+  given: Omit<Run<Kind>, "restic" | "abort">,
+  handler: (run: Run<Kind>) => Promise<VolumeJobResult>,
+): Promise<VolumeJobResult> {
+  const { access }: VolumeJobOf<"backup" | "restore"> = given.job;
+  if (access === undefined) throw new Error("the leader sent no access to the repository");
+  const own = new AbortController();
+  const signal = AbortSignal.any([given.signal, own.signal]);
+  const abort = (reason: string): void => own.abort(new Error(reason));
+  const options = { scratch: given.scratch, signal, inUserNamespace: true };
+  try {
+    return await withRestic(access, options, (restic) => handler({ ...given, restic, abort }));
+  } catch (error) {
+    own.signal.throwIfAborted();
+    if (!isResticError(error, "no-repository")) throw error;
+    throw new Error(explainMissingRepository(access.url));
+  }
+}
+
+async function backUp(run: Run<"backup">): Promise<VolumeJobResult> {
+  const { job, restic, standbys } = run;
+  const keep = parseSnapshotKeep(job.keep);
+  if (!keep.ok) throw new Error(`the retention ${keep.error}`);
+  const names = job.volumes.map(({ name }) => checkName(name)).sort();
+  const find = (snapshots: readonly OffsiteSnapshot[], at: number): OffsiteSnapshot | undefined =>
+    snapshots.find(
+      ({ epoch, takenAt, volumes }) =>
+        epoch === job.epoch && takenAt === at && String(volumes) === String(names),
+    );
+  const sendStandby = async (standbyId: string): Promise<Sent> => {
+    const before = await listSetSnapshots(restic);
+    return standbys.read(standbyId, async (directory, held) =>
+      find(before, held.takenAt) ? { snapshot: held } : send(run, directory, held),
+    );
+  };
+  const { id, snapshot } = await (job.standbyId ? sendStandby(job.standbyId) : sendInPlace(run));
+  if (id !== undefined) {
+    await runLocking(restic, ["tag", "--add", `${COMPLETE_TAG},bytes=${snapshot.bytes}`, id]); // O1
+  }
+  const all = await listResticSnapshots(restic);
+  const complete = selectCompleteSnapshots(all);
+  const saved = find(complete, snapshot.takenAt);
+  // restic exits with 0 if a path that it was given, or the snapshot to tag, does not exist.
+  if (saved === undefined) throw new Error("the repository does not list the new snapshot");
+  const abandoned = all.filter((other) => {
+    const [epoch] = readTags(other, "epoch");
+    return Number(epoch) <= job.epoch && !other.tags.includes(COMPLETE_TAG);
+  });
+  const expired = [
+    ...abandoned.map((other) => other.id),
+    ...listExpiredSnapshots(complete, saved, keep.value),
+  ];
+  const warning = await maintainRepository(restic, expired, job.verifies);
+  return { snapshot, ...(warning && { warning }) };
+}
+
+interface Sent {
+  /** Absent if the repository had it already. */
+  readonly id?: string;
+  readonly snapshot: Snapshot;
+}
+
+async function send(run: Run<"backup">, cwd: string, held: Snapshot): Promise<Sent> {
+  const { job, restic, onProgress } = run;
+  const paths = job.volumes.flatMap(({ name }) => [`${name}/_data`, `${name}/volume.json`]);
+  const missing = paths.find((path) => !existsSync(join(cwd, path)));
+  if (missing !== undefined) throw new Error(`${join(cwd, missing)} is missing`);
+  const total = held.bytes > 0 && { total: held.bytes };
+  const tags = [`epoch=${job.epoch}`];
+  const { id, bytes } = await saveSnapshot(
+    restic,
+    { takenAt: held.takenAt, host: "skein", tags, flags: ["--force"], paths }, // O2
+    { cwd, onProgress: (bytes) => onProgress({ bytes, ...total }) },
+  );
+  return { id, snapshot: { ...held, bytes } };
+}
+
+/** A writer spoils an upload, so it is not worth finishing. */
+const WRITER_POLL_MS = 1000;
+
+async function sendInPlace(run: Run<"backup">): Promise<Sent> {
+  const { job, writers, volumesRoot, abort } = run;
+  const names = job.volumes.map(({ name }) => name);
+  const reject = (writer: string | undefined): void => {
+    if (writer === undefined) return;
+    const remedy = "To back up a volume that is in use, set the label skein.snapshot.schedule.";
+    abort(`${writer} could write to the volume during the backup\n${remedy}`);
+  };
+  const watch = writers.watch(names);
+  const timer = setInterval(() => reject(writers.list(names)[0]), WRITER_POLL_MS);
+  try {
+    reject(writers.list(names)[0]);
+    await checkIdentities(run);
+    const sent = await send(run, volumesRoot, { takenAt: Date.now(), pauseMs: 0, bytes: 0 });
+    // The user may have removed or replaced a volume meanwhile.
+    await checkIdentities(run);
+    return sent;
+  } finally {
+    clearInterval(timer);
+    // After an abort no restic starts, so the snapshot never gets its tag. O1
+    reject(watch.end());
+  }
+}
+
+async function checkIdentities({ job, volumesRoot }: Run<"backup">): Promise<void> {
+  for (const { name, identity } of job.volumes) {
+    const found = await fs.readFile(join(volumesRoot, name, "identity"), "utf8").catch(() => "");
+    if (found.trim() !== identity) throw new Error(`volume ${name} is missing or was replaced`);
+  }
+}
+
+async function restore(run: Run<"restore">): Promise<VolumeJobResult> {
+  const { job, restic, standbys } = run;
+  const { snapshotId = "", volumes } = job.source;
+  const found = (await listSetSnapshots(restic)).find(({ id }) => id.startsWith(snapshotId));
+  if (found === undefined) {
+    const which = `${job.repository} has no complete snapshot ${snapshotId}`.trim();
+    throw new Error(`${which}\nRun: skein volume history`);
+  }
+  const absent = volumes.find(({ from }) => !found.volumes.includes(from));
+  if (absent !== undefined) throw new Error(`that snapshot has no volume ${absent.from}`);
+  const snapshot = await standbys.fill(job.standbyId, async (directory) => {
+    await extract(run, found, join(directory, STAGING));
+    // The node's own files get its own user, whoever wrote the snapshot.
+    const script = 'mv -T "$1" "$2" && chown -h --reference=. "$2" "$2/volume.json"';
+    for (const { from, to } of volumes)
+      await runScript(run, directory, script, [join(STAGING, from), `./${checkName(to)}`]);
+    await fs.rmdir(join(directory, STAGING));
+    return { takenAt: found.takenAt, pauseMs: 0, bytes: found.bytes };
+  });
+  return { snapshot };
+}
+
+/** No volume's name begins with a dot. */
+const STAGING = ".restic";
+
+/**
+ * restic 0.14 writes holes as zeros. Making a hole changes a file's time, which is put back, and
+ * drops a program's capabilities and set-ID bits, so those files are left as they are.
+ */
+const DIG_HOLES = `exec find . -type f -size +1024k ! -perm /6111 -exec sh -c 'for file; do
+  time=$(stat -c %y "$file") || exit
+  fallocate --dig-holes "$file"
+  touch -m -d "$time" "$file" || exit
+done' sh {} +`;
+
+async function extract(
+  run: Run<"restore">,
+  { id, bytes: total }: OffsiteSnapshot,
+  target: string,
+): Promise<void> {
+  const { job, restic, abort, onProgress } = run;
+  const version = /\d+\.\d+/.exec(await restic.run(["version"]))?.[0] ?? "";
+  const keepsHoles = !isVersionBelow(version, [0, 15]);
+  await fs.mkdir(target, { mode: 0o700 });
+  const args = [
+    ...["restore", id, "--no-lock", "--verify", "--target", target], // O3
+    ...job.source.volumes.flatMap(({ from }) => ["--include", `/${checkName(from)}`]),
+    ...(keepsHoles ? ["--sparse"] : []),
+    // A label belongs to the machine that set it.
+    ...(isVersionBelow(version, [0, 18]) ? [] : ["--exclude-xattr", "security.selinux"]),
+  ];
+  await restic.run(args, {
+    onProgress: (written) => {
+      onProgress({ bytes: Math.min(written, total), total });
+      if (isDiskLow(target)) abort("the node's disk is nearly full\nFree some space there.");
+    },
+  });
+  if (!keepsHoles) await runScript(run, target, DIG_HOLES, []);
+}
+
+function isDiskLow(directory: string): boolean {
+  try {
+    const { bavail, bsize, blocks } = statfsSync(directory);
+    return bavail * bsize < Math.min(BUNDLE_DISK_RESERVE_BYTES, (blocks * bsize) / 20);
+  } catch {
+    return false;
+  }
+}
+
+/** Long enough to search a terabyte for holes. */
+const SCRIPT_TIMEOUT_MS = 6 * 3_600_000;
+
+async function runScript(
+  { signal }: JobContext,
+  cwd: string,
+  script: string,
+  args: readonly string[],
+): Promise<void> {
+  const line = ["--pdeathsig", "KILL", "sh", "-c", script, "sh", ...args];
+  const options = { cwd, signal, timeout: SCRIPT_TIMEOUT_MS };
+  await promisify(execFile)(...wrapInUserNamespace("setpriv", line), options);
+}
+
+function checkName(name: string): string {
+  const invalid = validateVolumeName(name);
+  if (invalid !== undefined) throw new Error(invalid);
+  return name;
+}
