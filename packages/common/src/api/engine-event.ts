@@ -11,6 +11,7 @@ export interface ApiEvent {
     | "network"
     | "container"
     | "image"
+    | "volume"
     /** Only Skein has this type. Docker's clients print unknown types too. */
     | "bundle";
   readonly action: string;

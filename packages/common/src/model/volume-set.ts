@@ -168,6 +168,8 @@ export const volumeSetSchema = v.object({
     v.object({
       ...v.pick(volumeOperationSchema, ["id", "kind"]).entries,
       endedAt: count,
+      /** The user cancelled it. It then has an error, but is no problem. */
+      isCancelled: mark,
       error: v.exactOptional(shortText),
     }),
   ),

@@ -7,6 +7,7 @@ import { isDeepEqual } from "../store/compare.ts";
 import type { ClusterView } from "../store/view.ts";
 import { listVolumeSources, listWritableSources, withServiceName } from "./mounts.ts";
 import { needsExclusiveVolumes, overlapsOnVolumes, VOLUME_SHARING_LABEL } from "./policy.ts";
+import { listSnapshotWarnings } from "./snapshot-rules.ts";
 
 const ALLOW = `If that is safe for its files, add the service label ${VOLUME_SHARING_LABEL}=shared`;
 
@@ -42,7 +43,7 @@ export function listSharingWarnings(
   const stored = view.services.list().flatMap((service) => (service.removed ? [] : service.spec));
   const before = groupByVolume(stored);
   const after = groupByVolume([...stored.filter(({ name }) => !replaced.has(name)), ...written]);
-  return names.flatMap((name) => {
+  const sharing = names.flatMap((name) => {
     const [old = [], users = []] = [before.get(name), after.get(name)];
     const cause = explainSeveralCopies(view, users);
     const isNew = cause !== undefined && explainSeveralCopies(view, old) === undefined;
@@ -52,6 +53,7 @@ export function listSharingWarnings(
       ...listSecondWriters(name, users).filter((warning) => !known.includes(warning)),
     ];
   });
+  return [...sharing, ...written.flatMap((spec) => listSnapshotWarnings(view, spec))];
 }
 
 /** The specs that mount each volume. One that is named after a slot has a single user. */

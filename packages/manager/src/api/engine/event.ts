@@ -14,6 +14,7 @@ import { getReplicas } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
 import { nodeName } from "../../store/node-name.ts";
 import type { RowChange } from "../../store/view.ts";
+import { listSetEvents } from "../../volumes/set-status/events.ts";
 import { taskToContainer } from "../tasks.ts";
 import { changeToTaskEvent, type EventNameLookup } from "./task-event.ts";
 
@@ -30,11 +31,12 @@ export function changeToEvents(
     return decision === undefined ? containers : [decision, ...containers];
   }
   if (change.table === "image") return imageEvents(change, now);
+  if (change.table === "volume-set") return listSetEvents(change, now);
   const event = changeToEvent(change, now);
   return event === undefined ? [] : [event];
 }
 
-/** The event for a change to anything but a task or an image. `now` is the time of a removal. */
+/** The event for a change to a row of the other tables. `now` is the time of a removal. */
 export function changeToEvent(change: RowChange, now: number): ApiEvent | undefined {
   switch (change.table) {
     case "node":

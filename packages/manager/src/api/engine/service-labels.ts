@@ -20,6 +20,7 @@ import {
   VOLUME_PLACEMENT_LABEL,
   VOLUME_SHARING_LABEL,
 } from "../../volumes/policy.ts";
+import { SET_LABELS } from "../../volumes/snapshot-rules.ts";
 import { parseEnumValue, UPDATE_ORDERS, type UpdateOrder } from "./service-policies.ts";
 import type { EngineServiceSpec } from "./service-shape.ts";
 
@@ -42,6 +43,7 @@ const KNOWN = [
     NODE_WAIT_LABEL,
     BIND_PLACEMENT_LABEL,
   ],
+  ...SET_LABELS,
   ...["skein.schedule", "skein.schedule.missed", "skein.schedule.overlap"],
 ];
 
@@ -75,7 +77,7 @@ export function toStoredLabels(sent: Labels = {}): Labels {
 export function validateServiceLabels(sent: Labels, what: string): Checked<never> | undefined {
   const labels = toStoredLabels(sent);
   const unknown = Object.keys(labels).find(
-    (name) => /^skein\.(update|placement|schedule)\b/.test(name) && !KNOWN.includes(name),
+    (name) => /^skein\.(update|placement|schedule|snapshot)\b/.test(name) && !KNOWN.includes(name),
   );
   if (unknown !== undefined) {
     return badRequest(`${what}: unknown label ${unknown}: must be one of ${KNOWN.join(", ")}`);

@@ -42,6 +42,7 @@ import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
 import { ok } from "@skein/common/result";
 import { UPDATE_DEFAULTS } from "../../leader/orchestrator/update-config.ts";
 import { SERVICE_NETWORKS_MAX } from "../../limits.ts";
+import { findSnapshotLabelError } from "../../volumes/snapshot-rules.ts";
 import type { ImagePin } from "../find-image.ts";
 import { readForceUpdate } from "./force-update.ts";
 import { applyHostNetwork } from "./host-network.ts";
@@ -134,6 +135,8 @@ export function readServiceSpec(
   if (!routed.ok) return routed;
   const spec = withPlatforms(routed.value, engine, context);
   if (!spec.ok) return spec;
+  const unfit = findSnapshotLabelError(spec.value);
+  if (unfit) return badRequest(`Cannot ${context.verb} service ${engine.Name}: ${unfit}`);
   warnings.push(...listDockerMountWarnings(spec.value.name, spec.value.task.process.mounts ?? []));
   warnings.push(...listEngineLabelWarnings(spec.value.name, spec.value.task.constraints));
   return ok({ spec: spec.value, warnings });

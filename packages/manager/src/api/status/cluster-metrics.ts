@@ -3,6 +3,7 @@ import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import type { Metrics } from "@skein/common/io/metrics";
 import { findLastJobSuccess } from "../../store/job-success.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { reportSetMetrics } from "../../volumes/set-status/metrics.ts";
 import type { CertificateValidity } from "./certificate-problems.ts";
 
 export interface ClusterMetricsInput {
@@ -29,6 +30,7 @@ export function reportClusterMetrics(
   for (const { name: secret, notAfter } of certificates) {
     metrics.gauge("skein_certificate_expiry_timestamp_seconds", notAfter / 1000, { secret });
   }
+  reportSetMetrics(metrics, view);
   // Only the leader knows which managers respond.
   for (const { kind = "other", subject = "", severity = "" } of status.stale
     ? []

@@ -1,0 +1,102 @@
+/** The responses about volume sets. Times are in ms since 1970. No list of words is closed. */
+import * as v from "valibot";
+import type { Decoded } from "../schema.ts";
+
+const names = v.array(v.string());
+const optionalText = v.exactOptional(v.string());
+const optionalNumber = v.exactOptional(v.number());
+
+/** `nodeState` is as in `GET /nodes`, or `removed`. */
+const place = { node: v.string(), nodeId: v.string(), nodeState: v.string() };
+const snapshot = v.exactOptional(
+  v.object({ takenAt: v.number(), pauseMs: v.number(), bytes: v.number() }),
+);
+const standbySchema = v.object({ id: v.string(), ...place, snapshot });
+
+/** The recurring work of one kind. `error` is that of the latest attempt. */
+const attemptsSchema = v.object({
+  isPending: v.boolean(),
+  error: optionalText,
+});
+
+const listedSetSchema = v.object({
+  id: v.string(),
+  volumes: names,
+  slots: names,
+  /** The services that mount it. */
+  services: names,
+  owner: v.exactOptional(v.object(place)),
+  /** Why the owner's copy cannot be used, if so. */
+  fault: optionalText,
+  standby: v.exactOptional(standbySchema),
+  /** The newest snapshot that is off site. */
+  offsite: v.exactOptional(v.object({ takenAt: v.number(), savedAt: v.number() })),
+  snapshots: attemptsSchema,
+  backups: attemptsSchema,
+  retired: v.array(
+    v.object({
+      ...standbySchema.entries,
+      volumes: names,
+      /** As in `GET /skein/v1/volumes`, while the directories are in their places. */
+      identities: names,
+      retiredAt: v.number(),
+      /** It was a standby, which no task has written to. */
+      isStandby: v.boolean(),
+      isDiscarding: v.boolean(),
+      /** Why the latest attempt to discard it failed. */
+      error: optionalText,
+    }),
+  ),
+  operation: v.exactOptional(
+    v.object({
+      id: v.string(),
+      kind: v.string(),
+      phase: v.string(),
+      startedAt: v.number(),
+      target: v.exactOptional(standbySchema),
+      waitingFor: optionalText,
+      /** Why its latest job failed. It tries again. */
+      error: optionalText,
+    }),
+  ),
+  lastOperation: v.exactOptional(
+    v.object({ id: v.string(), kind: v.string(), endedAt: v.number(), error: optionalText }),
+  ),
+  /** Of the jobs that nodes are running on it. */
+  progress: v.array(v.object({ job: v.string(), bytes: v.number(), total: optionalNumber })),
+  /** Commands that bring its data back if the owner is lost, the best one first. */
+  recovery: v.array(v.object({ command: v.string(), source: v.string() })),
+  /** Whether a drain of the owner moves it. */
+  movesOnDrain: v.boolean(),
+});
+export type ListedSet = Decoded<typeof listedSetSchema>;
+
+export const volumeSetListSchema = v.object({
+  /** The leader's time, from which ages are counted. */
+  now: v.number(),
+  /** False until all managers support sets. */
+  isSupported: v.boolean(),
+  hasOffsiteBackups: v.boolean(),
+  sets: v.array(listedSetSchema),
+});
+export type VolumeSetList = Decoded<typeof volumeSetListSchema>;
+
+/** The set just after a request, or as a request with `dry-run=true` would leave it. */
+export const acceptedSetRequestSchema = v.object({ now: v.number(), set: listedSetSchema });
+
+const historyEntrySchema = v.object({
+  /** restic's ID. */
+  id: v.string(),
+  /** A path below the backups' destination. */
+  repository: v.string(),
+  takenAt: v.number(),
+  bytes: v.number(),
+  volumes: names,
+});
+export type HistoryEntry = Decoded<typeof historyEntrySchema>;
+
+export const volumeHistorySchema = v.object({
+  ...acceptedSetRequestSchema.entries,
+  /** The off-site snapshots that have the volume, newest first. */
+  snapshots: v.array(historyEntrySchema),
+});
