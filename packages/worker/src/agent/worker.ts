@@ -393,8 +393,9 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       case "prepare":
         this.tailer.expect(effect.spec.taskId);
         this.#taskChanged(effect.spec.taskId);
-        if (!this.#volumeGuard.checkVolumes(effect.spec.taskId)) return undefined;
-        return this.#engine.prepare(effect.spec);
+        return this.#volumeGuard.whenUsable(effect.spec.taskId, () =>
+          this.#engine.prepare(effect.spec),
+        );
       case "start":
         if (!this.#volumeGuard.checkVolumes(effect.taskId)) return undefined;
         return this.#engine.start(effect.taskId);

@@ -14,6 +14,8 @@
  */
 import { spawnSync } from "node:child_process";
 import {
+  accessSync,
+  constants,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -28,6 +30,7 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { AGENT_CGROUP, findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { hasSystemd, isSystemdLingerEnabled } from "@skein/common/system/process/systemd";
 import type { RunSpec } from "./engine.ts";
+import { FREEZER_CONTROLS, type FreezerGroup } from "./freezer.ts";
 import { describeSystemError } from "./resolve.ts";
 import { type ContainerResources, isCpusetWithin, RESOURCE_UNLIMITED } from "./resources.ts";
 import { openSystemdTaskScope, SYSTEMD_TIMEOUT_MS } from "./systemd-scope.ts";
@@ -62,6 +65,8 @@ export class Cgroups {
   readonly #unified: Unified;
   /** This node's folder in version 1's `cpuset` hierarchy. It exists only after its first use. */
   readonly #cpusetDirectory: string | undefined;
+  /** The same in version 1's `freezer` hierarchy. */
+  readonly #freezerDirectory: string | undefined;
 
   /** `name` names this node's cgroup. `proc` is this process's directory in /proc. */
   constructor(name: string, proc = PROC_SELF) {
@@ -69,6 +74,8 @@ export class Cgroups {
     this.#unified = unified;
     const cpuset = findCgroupDirectory("cpuset", proc);
     this.#cpusetDirectory = cpuset && join(cpuset, name);
+    const freezer = findCgroupDirectory("freezer", proc);
+    this.#freezerDirectory = freezer && join(freezer, name);
     for (const kind of KINDS) {
       try {
         this.#hierarchies.set(kind, createHierarchy(kind, { name, proc }, unified));
@@ -94,6 +101,23 @@ export class Cgroups {
   /** Whether every task has a group. */
   get tracksTasks(): boolean {
     return this.#trackingDirectory !== undefined;
+  }
+
+  /** The folder in which tasks can be frozen, or the cause and remedy if there is none. */
+  findFreezer(): Result<FreezerGroup, string> {
+    const [tracking, old] = [this.#trackingDirectory, this.#freezerDirectory];
+    if (tracking !== undefined && isWritable(join(tracking, FREEZER_CONTROLS[2].file)))
+      return ok({ version: 2, directory: tracking });
+    if (old !== undefined && isWritable(dirname(old))) return ok({ version: 1, directory: old });
+    if (this.#unified.ok) return fail("the kernel has no cgroup freezer; use Linux 5.2 or later");
+    const remedy = "run the node as root or as a service of skein install";
+    return fail(`no writable cgroup freezer (${this.#unified.error}); ${remedy}`);
+  }
+
+  /** Why this node cannot take a snapshot of a volume that is in use. Undefined if it can. */
+  checkFreezer(): string | undefined {
+    const found = this.findFreezer();
+    return found.ok ? undefined : found.error;
   }
 
   /** The kinds of limit that this node can enforce. */
@@ -259,8 +283,8 @@ export class Cgroups {
   }
 
   #usedFolders(): readonly string[] {
-    const cpuset = this.#cpusetDirectory;
-    return [...this.#folders(), ...(cpuset !== undefined && existsSync(cpuset) ? [cpuset] : [])];
+    const onDemand = [this.#cpusetDirectory ?? [], this.#freezerDirectory ?? []].flat();
+    return [...this.#folders(), ...onDemand.filter((folder) => existsSync(folder))];
   }
 
   #folders(): ReadonlySet<string> {
@@ -457,6 +481,15 @@ function lowerCpuWeight({ version, directory }: Hierarchy): void {
     writeFileSync(join(directory, file), String((usual * TASKS_CPU_WEIGHT) / 100));
   } catch {
     // The kernel has no group scheduling. Limits work without it.
+  }
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
   }
 }
 

@@ -2,11 +2,16 @@
 import type { TaskId } from "@skein/common/ids";
 import type { Timer } from "@skein/common/io/clock";
 import { normalizeSignal, type SignalName } from "@skein/common/model/signals";
+import type { VolumeUser } from "../volumes/access.ts";
 import { hasContainerStarted, measureErrorOutput } from "./container-start.ts";
-import type { PreparedTask } from "./prepare.ts";
+import type { RunSpec } from "./engine.ts";
+import type { PreparedTask, PrepareTaskDeps } from "./prepare.ts";
 import type { TaskProcessTree } from "./process-tree.ts";
+import type { SpawnRequest } from "./spawner.ts";
 import type { ProcessIdentity } from "./stat.ts";
 import type { ProcessRecord } from "./task-files.ts";
+import { buildUlimitCommands } from "./ulimits.ts";
+import { buildUserEnv } from "./user.ts";
 
 /** The wrapper exists and its record is being written. */
 export interface StartingEngineTask {
@@ -95,4 +100,38 @@ export function createRunningTask(
 
 export function isAdoptedTask(process: EngineTask): process is RunningEngineTask {
   return process.kind === "running" && process.adopted && !process.ending;
+}
+
+export function buildSpawnRequest(
+  { files, cgroups }: PrepareTaskDeps,
+  prepared: PreparedTask,
+): SpawnRequest {
+  const { spec, program, user, rights, namespaces } = prepared;
+  return {
+    spec,
+    root: files.root,
+    hasCpuGroup: cgroups.kinds().includes("cpu"),
+    isCpuLimited: spec.limitNanoCpus !== undefined,
+    wrapper: {
+      program: program.program,
+      args: spec.argv.slice(1),
+      directory: program.directory,
+      env: { ...buildUserEnv(user), ...spec.env },
+      prelude: buildUlimitCommands(spec),
+      hasGroup: cgroups.tracksTasks,
+      user,
+      rights,
+      entrance: namespaces?.nsenter,
+    },
+    // The spawner reopens this process's descriptors through /proc.
+    inherits: (namespaces?.descriptors ?? []).map((fd) => `/proc/${process.pid}/fd/${fd}`),
+  };
+}
+
+/** The task as a user of its named volumes. */
+export function toVolumeUser({ name, mounts = [] }: Pick<RunSpec, "name" | "mounts">): VolumeUser {
+  const volumes = mounts.flatMap((mount) =>
+    mount.kind === "volume" && mount.name !== "" ? mount : [],
+  );
+  return { name, volumes };
 }

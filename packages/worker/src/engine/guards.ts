@@ -76,7 +76,7 @@ export class GuardProcessWatchdog implements TaskWatchdog {
     child.on("error", () => undefined); // A failed spawn has no pid, which is handled below.
     child.unref();
     const { pid } = child;
-    if (pid !== undefined) raisePriority(pid);
+    if (pid !== undefined) raiseGuardPriority(pid);
     const startTime = pid === undefined ? undefined : readProcessStat(pid)?.startTime;
     if (startTime === undefined) throw new Error("the guard process did not start");
     const identity = JSON.stringify({ pid, startTime, bootId: this.#bootId });
@@ -85,7 +85,7 @@ export class GuardProcessWatchdog implements TaskWatchdog {
 }
 
 /** Raises a guard's priority so that it runs even on an overloaded machine. */
-function raisePriority(pid: number): void {
+export function raiseGuardPriority(pid: number): void {
   try {
     setPriority(pid, constants.priority.PRIORITY_HIGHEST);
     // Where the kernel groups processes by session, only the group's priority counts (sched(7)).

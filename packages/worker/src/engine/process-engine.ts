@@ -19,7 +19,7 @@ import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import type { SignalName } from "@skein/common/model/signals";
-import { fail, type Result } from "@skein/common/result";
+import { fail, ok, type Result } from "@skein/common/result";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import { StallReporter } from "../watchdog/stall-reports.ts";
 import { restrictAdoptedMounts } from "./adopted-mounts.ts";
@@ -37,9 +37,11 @@ import type {
 import type { EngineTask, RunningEngineTask, StartingEngineTask } from "./engine-task.ts";
 import {
   buildProcessRecord,
+  buildSpawnRequest,
   createRunningTask,
   isAdoptedTask,
   toProcessInfo,
+  toVolumeUser,
 } from "./engine-task.ts";
 import { logKillReason, watchEntrypoint } from "./entrypoint-watch.ts";
 import { skipHealthCheck } from "./health-check.ts";
@@ -51,11 +53,9 @@ import { TaskPrepareQueue } from "./prepare-queue.ts";
 import { defaultOomScore } from "./priority.ts";
 import { ProcessTrees, type TaskProcessTree } from "./process-tree.ts";
 import { describeSystemError } from "./resolve.ts";
-import { type SpawnedProcess, SpawnerClient, type SpawnRequest } from "./spawner.ts";
+import { type SpawnedProcess, SpawnerClient } from "./spawner.ts";
 import { hasProcessEnded, type ScannedProcess } from "./stat.ts";
 import { type ProcessRecord, TaskFiles } from "./task-files.ts";
-import { buildUlimitCommands } from "./ulimits.ts";
-import { buildUserEnv } from "./user.ts";
 
 /** How often the engine checks that an adopted process, which is not its child, still runs. */
 const ADOPTED_POLL_MS = 100;
@@ -84,6 +84,7 @@ export function createProcessEngine(options: ProcessEngineOptions): ProcessEngin
 
 export class ProcessEngine implements TaskEngine {
   readonly #deps: PrepareTaskDeps;
+  readonly #access: PrepareTaskDeps["volumes"]["access"];
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #bootId = readBootId();
@@ -100,6 +101,7 @@ export class ProcessEngine implements TaskEngine {
 
   constructor(options: ProcessEngineOptions) {
     this.#deps = { ...options, files: new TaskFiles(options.directory) };
+    this.#access = options.volumes.access;
     this.#clock = options.clock;
     this.#log = options.log;
     this.#trees = new ProcessTrees(this.#bootId, options.clock);
@@ -152,7 +154,9 @@ export class ProcessEngine implements TaskEngine {
         if (earlier?.kind === "prepared") earlier.namespaces?.close();
         this.#processes.delete(taskId);
         const resolved = await this.#deps.resolveMounts?.(spec, this.directory(taskId));
-        const prepared = await prepareTask(this.#deps, resolved?.spec ?? spec);
+        const prepared = await this.#access.use(toVolumeUser(spec), () =>
+          prepareTask(this.#deps, resolved?.spec ?? spec),
+        );
         if (prepared.ok) this.#processes.set(taskId, prepared.value);
         if (dropped.aborted) return;
         for (const message of resolved?.warnings ?? [])
@@ -168,17 +172,23 @@ export class ProcessEngine implements TaskEngine {
     assert(prepared?.kind === "prepared", `task ${taskId} is started without being prepared`);
     const starting: StartingEngineTask = { kind: "starting", stopped: false };
     this.#processes.set(taskId, starting);
-    this.#background("start", taskId, async () => {
+    const spawn = async (): Promise<Result<void, string>> => {
       const spawned = await this.#spawner.spawn(buildSpawnRequest(this.#deps, prepared));
+      if (spawned.ok) return ok(await this.#record(prepared, spawned.value, starting));
+      return fail(`exec: "${prepared.spec.argv[0]}": ${spawned.error}`);
+    };
+    this.#background("start", taskId, async () => {
+      const started = await this.#access.use(toVolumeUser(prepared.spec), spawn);
       prepared.namespaces?.close();
-      if (spawned.ok) return this.#record(prepared, spawned.value, starting);
-      this.#reject(taskId, `exec: "${prepared.spec.argv[0]}": ${spawned.error}`);
+      if (!started.ok) this.#reject(taskId, started.error);
     });
   }
 
   check(spec: HealthCheckSpec): void {
     this.#background("check", spec.taskId, async () => {
-      const ran = await this.#runCheck(spec).catch((error) => fail(describeSystemError(error)));
+      const ran = await this.#access
+        .runCheck(spec.taskId, () => this.#runCheck(spec))
+        .catch((error) => fail(describeSystemError(error)));
       const result = ran.ok ? ran.value : skipHealthCheck(ran.error, this.#clock);
       this.#emit({ kind: "checked", taskId: spec.taskId, ...result });
     });
@@ -197,6 +207,7 @@ export class ProcessEngine implements TaskEngine {
     const process = this.#processes.get(taskId);
     if (process === undefined || process.kind === "prepared" || process.stopped) return;
     process.stopped = true;
+    this.#access.interrupt(taskId);
     if (process.kind === "running" && !process.ending) this.#stopRunning(process, graceMs);
   }
 
@@ -208,6 +219,7 @@ export class ProcessEngine implements TaskEngine {
     const running = this.#processes.get(taskId);
     if (running?.kind !== "running") return false;
     if (isRestart) running.isRestarted = true;
+    if (signal === "SIGKILL" || signal === running.stopSignal) this.#access.interrupt(taskId);
     const signalled = await this.#trees.signalCommand(running.tree, signal);
     // As in Docker, a paused task is resumed so that it can handle its stop signal.
     if (running.paused && signal === running.stopSignal) await this.#resume(running);
@@ -219,6 +231,13 @@ export class ProcessEngine implements TaskEngine {
    * task is not running or one of its processes cannot be stopped.
    */
   async pause(taskId: TaskId, isPaused: boolean): Promise<boolean> {
+    // A frozen process takes no signal, so this waits for the end of a snapshot's pause.
+    const work = async () => ok(await this.#pause(taskId, isPaused));
+    const done = await this.#access.useTask(taskId, "docker pause", work);
+    return done.ok && done.value;
+  }
+
+  async #pause(taskId: TaskId, isPaused: boolean): Promise<boolean> {
     const running = this.#processes.get(taskId);
     if (running?.kind !== "running" || running.ending || running.stopped) return false;
     if (!isPaused) return this.#resume(running);
@@ -230,6 +249,11 @@ export class ProcessEngine implements TaskEngine {
     }
     this.#emit({ kind: "paused", taskId, isPaused: true });
     return true;
+  }
+
+  /** Every task that has processes. */
+  listTrees(): readonly TaskProcessTree[] {
+    return [...this.#processes.values()].flatMap((one) => (one.kind === "running" ? one.tree : []));
   }
 
   /** The living processes of a task, without the wrapper. */
@@ -253,13 +277,14 @@ export class ProcessEngine implements TaskEngine {
 
   /**
    * What an exec or a health check shares with its task. With a plain process it shares cgroups
-   * only for a limit: entering them takes time, and lowers its share of a busy CPU.
+   * only for a limit or a pause: entering them takes time, and lowers its share of a busy CPU.
    */
   execSettings(taskId: TaskId, isLimited: boolean) {
     const running = this.#processes.get(taskId);
     const { oomScoreAdj = defaultOomScore(), container } =
       running?.kind === "running" ? running.record : {};
-    const cgroups = container || isLimited ? this.#deps.cgroups.listGroups(taskId) : [];
+    const enters = container || isLimited || this.#access.hasBeenPaused(taskId);
+    const cgroups = enters ? this.#deps.cgroups.listGroups(taskId) : [];
     return { oomScoreAdj, cgroups, env: container ? {} : this.#deps.secrets.findEnv(taskId) };
   }
 
@@ -513,6 +538,7 @@ export class ProcessEngine implements TaskEngine {
   }
 
   async #destroy(tree: TaskProcessTree): Promise<void> {
+    this.#access.interrupt(tree.taskId);
     if (await this.#trees.destroy(tree)) return;
     this.#log.write("error", "processes survive SIGKILL", { task: tree.taskId });
   }
@@ -548,30 +574,4 @@ export class ProcessEngine implements TaskEngine {
       this.#reject(taskId, `cannot ${what}: ${describeSystemError(error)}`);
     });
   }
-}
-
-function buildSpawnRequest(
-  { files, cgroups }: PrepareTaskDeps,
-  prepared: PreparedTask,
-): SpawnRequest {
-  const { spec, program, user, rights, namespaces } = prepared;
-  return {
-    spec,
-    root: files.root,
-    hasCpuGroup: cgroups.kinds().includes("cpu"),
-    isCpuLimited: spec.limitNanoCpus !== undefined,
-    wrapper: {
-      program: program.program,
-      args: spec.argv.slice(1),
-      directory: program.directory,
-      env: { ...buildUserEnv(user), ...spec.env },
-      prelude: buildUlimitCommands(spec),
-      hasGroup: cgroups.tracksTasks,
-      user,
-      rights,
-      entrance: namespaces?.nsenter,
-    },
-    // The spawner reopens this process's descriptors through /proc.
-    inherits: (namespaces?.descriptors ?? []).map((fd) => `/proc/${process.pid}/fd/${fd}`),
-  };
 }

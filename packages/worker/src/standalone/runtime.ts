@@ -26,6 +26,7 @@ import { systemRandom } from "@skein/common/system/system-random";
 import { TaskStartLimiter } from "../agent/start-limiter.ts";
 import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
 import type { ProcessEngine } from "../engine/process-engine.ts";
+import type { TaskProcessTree } from "../engine/process-tree.ts";
 import { ALL_IMAGES } from "../images/image-layers.ts";
 import { STANDALONE_CONTAINERS_MAX } from "../limits.ts";
 import { TASKS_DIRECTORY } from "../logs/log-files.ts";
@@ -53,7 +54,7 @@ export class StandaloneRuntime {
   >;
   readonly cgroups: Pick<
     StandaloneOptions["cgroups"],
-    "cpuGroup" | "checkResources" | "hasSwappiness"
+    "cpuGroup" | "checkResources" | "hasSwappiness" | "findFreezer"
   >;
   readonly networks: StandaloneOptions["networks"];
   /** Undefined if the machine is in no cluster. */
@@ -138,6 +139,11 @@ export class StandaloneRuntime {
   faults(): readonly MachineFault[] {
     const { fault } = this.networks;
     return [...describeUnreadableContainers(this.#unreadable), ...(fault ? [fault] : [])];
+  }
+
+  /** The processes of all containers, also of those without a readable record. */
+  listTrees(): readonly TaskProcessTree[] {
+    return this.#deps.engine.listTrees();
   }
 
   has(taskId: TaskId): boolean {

@@ -17,6 +17,7 @@ import { getVolumeStorage } from "@skein/common/model/volume-options";
 import { count, type Decoded, decodeJson, stringMap } from "@skein/common/schema";
 import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
+import { VolumeLockFile } from "./lock-file.ts";
 import type { VolumeDisk } from "./reporter.ts";
 
 /** Docker's label for an anonymous volume. */
@@ -32,6 +33,7 @@ export type VolumeFile = Decoded<typeof volumeFileSchema>;
 const IDENTITY = /^[0-9a-f]{24}$/;
 
 export class VolumeInventory implements VolumeDisk {
+  readonly locks: VolumeLockFile;
   readonly #root: string;
   readonly #removals: string;
   readonly #removedSinceScan = new Set<string>();
@@ -40,6 +42,7 @@ export class VolumeInventory implements VolumeDisk {
   constructor(root: string) {
     this.#root = root;
     this.#removals = join(root, ".removed");
+    this.locks = new VolumeLockFile(root);
   }
 
   onChange(listener: () => void): void {
@@ -67,6 +70,10 @@ export class VolumeInventory implements VolumeDisk {
       : hasFiles(join(directory, "_data"));
     const identity = attempt(() => this.#identify(join(directory, "identity")));
     return { name, ...(identity && { identity }), ...(hasData && { hasData }) };
+  }
+
+  findLock(name: string): string | undefined {
+    return this.locks.find(name, (locked) => this.inspect(locked));
   }
 
   /** True if someone has deleted `_data`, and only our own files are left. */

@@ -22,6 +22,8 @@ export interface VolumeDisk {
   /** The callback gets undefined if the disk cannot be read. */
   scan(done: (report: VolumeReport | undefined) => void): void;
   inspect(name: string): FoundVolume | undefined;
+  /** Describes the volume's lock (locks.ts), if it has one. */
+  findLock?(name: string): string | undefined;
   /** Forgets the removals that the last scan listed, unless they have happened again. */
   confirmRemovals(names: readonly string[]): void;
   onChange(listener: () => void): void;

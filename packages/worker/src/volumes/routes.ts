@@ -135,6 +135,9 @@ export async function removeVolume(deps: ContainerDeps, request: RouteRequest): 
     const message = `remove ${subject}: volume is in use - [${users.join(", ")}]`;
     return errorReply(409, "volume-in-use", message);
   }
+  const refusal = deps.volumes.access.checkChange(subject);
+  if (refusal !== undefined)
+    return errorReply(409, "volume-in-use", `remove ${subject}: ${refusal}`);
   await deps.volumes.remove(subject);
   await reportChange(deps);
   return empty(204);
@@ -169,6 +172,7 @@ export async function pruneVolumes(deps: ContainerDeps, request: RouteRequest): 
     // Measuring and deleting take time, in which a service or a container may have been created.
     const [unused] = await selectUnused(deps, [volume], "prune volumes");
     if (unused === undefined || listVolumeUsers(deps, volume.name).length > 0) continue;
+    if (deps.volumes.access.checkChange(volume.name) !== undefined) continue;
     await deps.volumes.remove(volume.name);
     names.push(volume.name);
     bytes += size;
@@ -251,6 +255,8 @@ export async function transferVolume(deps: ContainerDeps, request: RouteRequest)
     const problem = checkTransferName(deps, request, name);
     if (problem !== undefined) throw new Error(problem);
     requireUnused();
+    const lock = incoming.method === "GET" ? undefined : deps.volumes.inventory.findLock(name);
+    if (lock !== undefined) throw new ApiException(409, "volume-in-use", lock);
     const isGone = deps.volumes.inventory.hasOnlyMetadata(name);
     requireTransferable(request, isGone ? undefined : await deps.volumes.find(name));
     if (query.get("check") === "true") return empty(204);

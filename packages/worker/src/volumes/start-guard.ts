@@ -5,6 +5,8 @@
  * Invariants:
  *   G1. A task starts only if the copies that its assignment requires are on the disk.
  *   G2. A task with `exclusiveVolumes` starts only after its predecessors on them have ended.
+ *   G3. No task is prepared or started on a locked volume, nor started on a directory that has
+ *       replaced the one that it was prepared with.
  */
 import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
@@ -17,7 +19,7 @@ import { listVolumeMounts, listWritableVolumes } from "../agent/task-conflict.ts
 import type { EngineEvent } from "../engine/engine.ts";
 import type { VolumeDisk } from "./reporter.ts";
 
-/** A predecessor that never had a process ends without an event from the engine. */
+/** A lock, and a predecessor that never had a process, end without an event from the engine. */
 const PREDECESSOR_POLL_MS = 100;
 
 interface Deps {
@@ -32,15 +34,29 @@ interface Deps {
 export class VolumeStartGuard {
   readonly #deps: Deps;
   readonly #held = new Set<EngineEvent>();
+  /** The preparations that wait for a lock. */
+  readonly #locked = new Map<TaskId, () => void>();
+  /** The copies that each task was prepared with. */
+  readonly #prepared = new WeakMap<object, readonly RequiredVolume[]>();
   #timer: Timer | undefined;
 
   constructor(deps: Deps) {
     this.#deps = deps;
   }
 
+  /** Calls `prepare` once no volume of the task is locked (G3), unless it rejects the task. */
+  whenUsable(taskId: TaskId, prepare: () => void): void {
+    const message = this.#findLock(this.#deps.agent.task(taskId)?.assignment());
+    this.#locked.delete(taskId);
+    if (message === undefined) return this.checkVolumes(taskId) ? prepare() : undefined;
+    this.#locked.set(taskId, prepare);
+    this.#deps.deliver({ kind: "fetching", taskId, message });
+    return this.#release();
+  }
+
   /**
-   * G1. Returns false if it has rejected the task. It runs before the engine can create an empty
-   * directory, and again before the start, which may come minutes later.
+   * G1, G3. Returns false if it has rejected the task. It runs before the engine can create an
+   * empty directory, and again before the start, which may come minutes later.
    */
   checkVolumes(taskId: TaskId): boolean {
     const { agent, deliver, report } = this.#deps;
@@ -52,20 +68,28 @@ export class VolumeStartGuard {
     return false;
   }
 
-  /** Describes a copy that the assignment requires and the disk lacks. */
+  /** Describes a copy that the task requires and the disk lacks, or one that is locked. */
   findMissingVolume(assignment: Assignment): string | undefined {
     const { disk } = this.#deps;
     if (disk === undefined || assignment.spec.process.mounts === undefined) return undefined;
     const { requiredVolumes = [], nodeHostname } = assignment;
     // Each directory has its identity before a task can write to it.
     this.listCopies(assignment);
-    for (const { name, identity } of requiredVolumes) {
+    const task = this.#deps.agent.task(assignment.taskId);
+    const prepared = (task?.isTerminal() === false && this.#prepared.get(task)) || [];
+    for (const { name, identity } of [...requiredVolumes, ...prepared]) {
       const found = disk.inspect(name);
       if (found !== undefined && (identity === undefined || identity === found.identity)) continue;
       const cause = found === undefined ? "is missing" : "is not the directory that has its data";
       return `volume ${name} on ${nodeHostname} ${cause}`;
     }
-    return undefined;
+    return this.#findLock(assignment);
+  }
+
+  #findLock(assignment: Assignment | undefined): string | undefined {
+    if (assignment?.spec.process.mounts === undefined) return undefined;
+    const { disk } = this.#deps;
+    return listVolumeMounts(assignment).flatMap(({ source }) => disk?.findLock?.(source) ?? [])[0];
   }
 
   /** The copies on the disk that the task mounts. Empty if it has none. */
@@ -98,7 +122,10 @@ export class VolumeStartGuard {
     const { agent, deliver } = this.#deps;
     if (event.kind !== "prepared") return deliver(event);
     if (!this.checkVolumes(event.taskId)) return undefined;
-    return deliver({ ...event, ...this.listCopies(agent.task(event.taskId)?.assignment()) });
+    const task = agent.task(event.taskId);
+    const copies = this.listCopies(task?.assignment());
+    if (task && copies.volumes) this.#prepared.set(task, copies.volumes);
+    return deliver({ ...event, ...copies });
   }
 
   #release(): void {
@@ -107,8 +134,13 @@ export class VolumeStartGuard {
       this.#held.delete(event);
       this.#pass(event);
     }
+    for (const [taskId, prepare] of this.#locked) {
+      const task = this.#deps.agent.task(taskId);
+      if (task === undefined || task.isTerminal()) this.#locked.delete(taskId);
+      else if (this.#findLock(task.assignment()) === undefined) this.whenUsable(taskId, prepare);
+    }
     this.#timer?.cancel();
-    if (this.#held.size === 0) return;
+    if (this.#held.size + this.#locked.size === 0) return;
     this.#timer = this.#deps.clock.after(PREDECESSOR_POLL_MS, () => this.#release());
   }
 

@@ -24,10 +24,12 @@ import { decodeJson } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { canMapMultipleUids, wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
+import { thawRecordedGroups } from "../engine/freezer.ts";
 import { containsPath } from "../engine/mount-plan.ts";
 import { describeSystemError } from "../engine/resolve.ts";
 import type { FileOwner } from "../engine/secrets.ts";
 import { HOST_TOOL_TIMEOUT_MS } from "../limits.ts";
+import { VolumeAccess } from "./access.ts";
 import {
   ANONYMOUS_VOLUME_LABEL,
   type VolumeFile,
@@ -65,34 +67,37 @@ export interface ReceiveOptions {
 }
 
 export class VolumeStore {
+  readonly root: string;
   readonly inventory: VolumeInventory;
+  readonly access: VolumeAccess;
   /** The removals in progress. A volume of such a name is created only afterwards. */
   readonly #removals = new Map<string, Promise<void>>();
   readonly #swept: Promise<void>;
-  readonly #root: string;
   readonly #wall: () => number;
   readonly #mounts: VolumeMounts;
 
   constructor(root: string, wall: () => number) {
-    this.#root = root;
+    this.root = root;
     this.#wall = wall;
     this.inventory = new VolumeInventory(root);
+    this.access = new VolumeAccess(this.inventory);
     this.#mounts = new VolumeMounts(root);
+    thawRecordedGroups(root);
     recoverReplaced(root);
     this.#swept = sweepIncoming(root).catch(() => undefined);
   }
 
   async list(): Promise<readonly Volume[]> {
-    const names = await fs.readdir(this.#root).catch(() => []);
+    const names = await fs.readdir(this.root).catch(() => []);
     const found = await Promise.all(names.toSorted().map((name) => this.find(name)));
     return found.filter((volume) => volume !== undefined);
   }
 
   async find(name: string): Promise<Volume | undefined> {
     if (validateVolumeName(name) !== undefined) return undefined;
-    const text = await fs.readFile(join(this.#root, name, "volume.json"), "utf8").catch(() => "");
+    const text = await fs.readFile(join(this.root, name, "volume.json"), "utf8").catch(() => "");
     const file = decodeJson(volumeFileSchema, text);
-    const path = join(this.#root, name, "_data");
+    const path = join(this.root, name, "_data");
     return file === undefined ? undefined : { ...file, name, path };
   }
 
@@ -113,7 +118,7 @@ export class VolumeStore {
       this.inventory.changed();
       return ok(existing);
     }
-    const directory = join(this.#root, name);
+    const directory = join(this.root, name);
     const path = join(directory, "_data");
     await this.#createRoot();
     await fs.mkdir(path, { recursive: true });
@@ -135,12 +140,13 @@ export class VolumeStore {
     if (options === undefined) return ok(path);
     const found =
       getVolumeStorage(options) === "bind"
-        ? await findDirectory(options["device"] ?? "", this.#root)
+        ? await findDirectory(options["device"] ?? "", this.root)
         : await this.#mounts.acquire(JSON.stringify([name, options]), options, user);
     return found.ok ? found : fail(`failed to mount local volume ${name}: ${found.error}`);
   }
 
   release(user: string): Promise<void> {
+    this.access.forget(user);
     return this.#mounts.release(user);
   }
 
@@ -160,7 +166,7 @@ export class VolumeStore {
 
   /** With `isLive`, files may change while they are read. */
   send(name: string, output: Writable, isLive = false): Promise<void> {
-    return packVolume(join(this.#root, name), output, isLive);
+    return packVolume(join(this.root, name), output, isLive);
   }
 
   /**
@@ -170,7 +176,7 @@ export class VolumeStore {
   async receive(name: string, input: Readable, options: ReceiveOptions): Promise<void> {
     await this.#swept;
     await this.#createRoot();
-    const incoming = await fs.mkdtemp(join(this.#root, INCOMING));
+    const incoming = await fs.mkdtemp(join(this.root, INCOMING));
     try {
       await unpackVolume(incoming, input);
       await checkUnpackedVolume(incoming);
@@ -178,7 +184,7 @@ export class VolumeStore {
       await flushFileSystem(incoming);
       const aside = this.#swap(name, incoming, options);
       this.inventory.recordRemoval(name);
-      await flushFileSystem(this.#root);
+      await flushFileSystem(this.root);
       // The new name tells `recoverReplaced` that these files are no longer a whole volume.
       if (aside !== undefined) await fs.rename(aside, incoming);
     } finally {
@@ -189,10 +195,10 @@ export class VolumeStore {
   /** Synchronous, so no task starts between the check and the renames. Returns the old files. */
   #swap(name: string, incoming: string, options: ReceiveOptions): string | undefined {
     options.requireUnused();
-    const path = join(this.#root, name);
+    this.access.beginChange(name);
+    const path = join(this.root, name);
     const replaces = options.replaces || this.inventory.hasOnlyMetadata(name);
-    const aside =
-      replaces && existsSync(path) ? mkdtempSync(join(this.#root, REPLACED)) : undefined;
+    const aside = replaces && existsSync(path) ? mkdtempSync(join(this.root, REPLACED)) : undefined;
     if (aside !== undefined) renameSync(path, join(aside, name));
     try {
       renameSync(incoming, path);
@@ -206,6 +212,7 @@ export class VolumeStore {
   /** Removes the volume and its data. The cluster then forgets this copy. */
   async remove(name: string): Promise<void> {
     if (validateVolumeName(name) !== undefined) return;
+    this.access.beginChange(name);
     const removal =
       this.#removals.get(name) ?? this.#remove(name).finally(() => this.#removals.delete(name));
     this.#removals.set(name, removal);
@@ -213,7 +220,7 @@ export class VolumeStore {
   }
 
   async #remove(name: string): Promise<void> {
-    const directory = join(this.#root, name);
+    const directory = join(this.root, name);
     const { labels = {} } = (await this.find(name)) ?? {};
     const isUnknown = ANONYMOUS_VOLUME_LABEL in labels && !existsSync(join(directory, "identity"));
     rmSync(join(directory, "volume.json"), { force: true });
@@ -224,7 +231,7 @@ export class VolumeStore {
 
   /** Closed to other users, because a container may leave setuid programs in a volume. */
   async #createRoot(): Promise<void> {
-    await fs.mkdir(this.#root, { recursive: true, mode: 0o700 });
+    await fs.mkdir(this.root, { recursive: true, mode: 0o700 });
   }
 }
 

@@ -2,7 +2,7 @@
 import { accessSync, constants, existsSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
-const KINDS = ["", "cpu", "memory", "pids", "cpuset"] as const;
+const KINDS = ["", "cpu", "memory", "pids", "cpuset", "freezer"] as const;
 type Kind = (typeof KINDS)[number];
 
 /**

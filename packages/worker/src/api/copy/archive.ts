@@ -15,6 +15,7 @@ import type { Reply } from "@skein/common/system/http/reply";
 import { empty, errorReply, orThrow, streamReply } from "@skein/common/system/http/reply";
 import { hasQueryFlag, type RouteRequest } from "@skein/common/system/http/router";
 import { resolveWorkingDirectory } from "../../agent/run-spec.ts";
+import { listVolumeMounts } from "../../agent/task-conflict.ts";
 import { buildSpawnCommand } from "../../engine/launch.ts";
 import { requireContainer } from "../containers/lookup.ts";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
@@ -35,6 +36,25 @@ export async function serveArchive(deps: ContainerDeps, request: RouteRequest): 
     return errorReply(400, "bad-request", "bad parameter: path cannot be empty");
   }
   const container = requireContainer(deps, request.subject);
+  const isUpload = request.incoming.method === "PUT";
+  const volumes = listVolumeMounts(container.assignment).map(({ source, readOnly }) => ({
+    name: source,
+    readOnly: readOnly === true || !isUpload,
+  }));
+  const user = { name: `docker cp with ${request.subject}`, volumes };
+  const done = await deps.volumes.access.use(user, async () =>
+    ok(await copyFiles(deps, request, container)),
+  );
+  if (done.ok) return done.value;
+  request.incoming.resume();
+  return errorReply(409, "volume-in-use", `Cannot copy: ${done.error}`);
+}
+
+async function copyFiles(
+  deps: ContainerDeps,
+  request: RouteRequest,
+  container: LocalContainer,
+): Promise<Reply> {
   const digest = parsePinnedImage(container.spec.process.image)?.digest;
   if (digest !== undefined) return copyContainerFiles(deps, request, container, digest);
   const target = orThrow(await resolveTarget(deps, request, container));

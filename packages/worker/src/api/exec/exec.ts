@@ -102,7 +102,11 @@ export async function startExec(
   const size = parseConsoleSize(body.ConsoleSize) ?? exec.spec.size;
   const program = await resolveExec(deps, container, exec.spec).catch(toFailure);
   const start = async () =>
-    program.ok ? run(exec, { ...program.value, size }).then(ok, toFailure) : program;
+    program.ok
+      ? deps.volumes.access.useTask<ChildProcess>(exec.taskId, "an exec", () =>
+          run(exec, { ...program.value, size }).then(ok, toFailure),
+        )
+      : program;
   if (body.Detach === true) {
     const child = await start();
     if (!child.ok) return errorReply(400, "exec-failed", markStartFailed(exec, child.error));

@@ -23,6 +23,8 @@ export type JobHandlers = {
 };
 
 export interface Pause {
+  /** Inode numbers of files on which a write may still be in flight. Their ctime proves nothing. */
+  readonly unsettled?: ReadonlySet<bigint>;
   /** Fails if anything may have written meanwhile, as after the guard's thaw. Returns its ms. */
   thaw(): Promise<Result<number, string>>;
 }

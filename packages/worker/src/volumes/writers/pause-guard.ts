@@ -1,0 +1,78 @@
+/**
+ * The guard of a pause is a shell in a session of its own, which starts in a few milliseconds. It
+ * freezes the groups itself, so nothing is frozen without it. It thaws them when the agent dies.
+ * Its child does so at the limit, which covers an agent that is stopped or stalled.
+ */
+import { type ChildProcessByStdio, spawn } from "node:child_process";
+import { join } from "node:path";
+import type { Readable, Writable } from "node:stream";
+import { killProcessGroup } from "@skein/common/system/process/kill";
+import { FREEZER_CONTROLS, type FreezerGroup } from "../../engine/freezer.ts";
+import { raiseGuardPriority } from "../../engine/guards.ts";
+import { shellQuote } from "../../engine/shell-quote.ts";
+import { findHostTool } from "../../engine/tool.ts";
+
+/** The guard's name in `ps`. */
+export const PAUSE_GUARD_NAME = "skein-pause-guard";
+
+export class PauseGuard {
+  /** Resolves when the guard waits for `freeze`, or has ended. */
+  readonly ready: Promise<unknown>;
+  /** Resolves with the guard's error output, when it and its child have ended. */
+  readonly ended: Promise<string>;
+  readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
+  #hasEnded = false;
+
+  constructor(groups: readonly FreezerGroup[], limitMs: number) {
+    const child = spawn("/bin/sh", ["-c", buildScript(groups, limitMs), PAUSE_GUARD_NAME], {
+      cwd: "/",
+      env: {},
+      detached: true,
+    });
+    this.#child = child;
+    this.ended = new Promise((resolve) => {
+      let output = "";
+      const end = (text: string): void => {
+        this.#hasEnded = true;
+        resolve(text);
+      };
+      child.on("error", (error) => end(error.message)).on("close", () => end(output.trim()));
+      // Without descriptors, a failed spawn has no streams.
+      child.stdin?.on("error", () => undefined);
+      child.stderr?.on("data", (chunk: Buffer) => {
+        output ||= chunk.toString();
+      });
+    });
+    if (child.pid !== undefined) raiseGuardPriority(child.pid);
+    const output = new Promise((resolve) => child.stdout?.once("data", resolve));
+    this.ready = Promise.race([output, this.ended]);
+  }
+
+  freeze(): void {
+    this.#child.stdin?.write("\n");
+  }
+
+  /** Ends the guard without a thaw. */
+  kill(): void {
+    const { pid } = this.#child;
+    if (pid !== undefined && !this.#hasEnded) killProcessGroup(pid, "SIGKILL");
+  }
+}
+
+function buildScript(groups: readonly FreezerGroup[], limitMs: number): string {
+  const write = (what: "freeze" | "thaw"): readonly string[] =>
+    groups.map(({ version, directory }) => {
+      const control = FREEZER_CONTROLS[version];
+      return `echo ${control[what]} >${shellQuote(join(directory, control.file))}`;
+    });
+  return [
+    // An error message must not end the shell if the agent has died.
+    "trap '' PIPE",
+    `thaw() { ${write("thaw").join("; ")}; kill -KILL 0; }`,
+    "echo ready && read -r _ || exit",
+    "trap thaw EXIT HUP INT TERM",
+    ...write("freeze").map((command) => `${command} || exit`),
+    `{ ${shellQuote(findHostTool("sleep") || "sleep")} ${limitMs / 1000}; thaw; } &`,
+    "read -r _",
+  ].join("\n");
+}
