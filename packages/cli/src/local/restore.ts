@@ -202,6 +202,8 @@ export function buildRestorePlan(
     format: RESTORE_PLAN_FORMAT,
     at,
     nodes,
+    // A copy on the user's own machine must not write to the original's destination.
+    ...(head.offsite && { isRehearsal: true }),
     index: logIndex(head.index + RESTORE_INDEX_AHEAD),
     cluster: {
       id: first?.clusterId ?? clusterId(""),

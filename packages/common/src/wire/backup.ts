@@ -2,10 +2,12 @@
  * The header of a backup, and the plan that a manager follows to start from a backup's state
  * (docs/internals/backup.md).
  */
+
 import * as v from "valibot";
-import type { ClusterId, NodeId, RaftId } from "../ids.ts";
+import type { ClusterId, NodeId, RaftId, SecretId } from "../ids.ts";
 import { planeSchema } from "../model/cluster.ts";
 import { availabilitySchema, roleSchema } from "../model/node.ts";
+import { sealedSchema } from "../model/trust.ts";
 import { count, type Decoded, id, indexNumber, shortText, strings, text } from "../schema.ts";
 
 /**
@@ -14,8 +16,29 @@ import { count, type Decoded, id, indexNumber, shortText, strings, text } from "
  */
 export const backupRequestSchema = v.object({ header: shortText, key: shortText });
 
+const mark = v.exactOptional(v.literal(true));
+
+/** The off-site snapshot from which a restored cluster gets a set's data. */
+const setRestoreSchema = v.object({
+  setId: id<string>(),
+  repository: shortText,
+  snapshotId: shortText,
+  epoch: count,
+  volumes: v.array(shortText),
+});
+export type SetRestore = Decoded<typeof setRestoreSchema>;
+
+/** How long the restore of volumes waits for the other servers, whose disks may have survived. */
+export const REBUILD_WAIT_MS = 5 * 60_000;
+
 /** `Backup` in `POST /swarm/init`: a file on the node's machine and the key to decrypt it. */
-export const backupSourceSchema = v.object({ path: text, ...backupRequestSchema.entries });
+export const backupSourceSchema = v.object({
+  path: text,
+  ...backupRequestSchema.entries,
+  isRehearsal: mark,
+  /** The file came from this destination. `destination` is the value of its secret, in base64. */
+  offsite: v.exactOptional(v.object({ destination: v.string(), sets: v.array(setRestoreSchema) })),
+});
 export type BackupSource = Decoded<typeof backupSourceSchema>;
 
 /** The digest is also used as a file name, so it is checked strictly. */
@@ -55,6 +78,18 @@ export const backupHeaderSchema = v.object({
   archives: v.exactOptional(v.array(v.object({ digest: archiveDigest, bytes: count }))),
   /** Names of bundles whose archives were unavailable. */
   missingBundles: v.exactOptional(strings),
+  /** Present if the cluster has a destination for off-site backups, whose secret this names. */
+  offsite: v.exactOptional(
+    v.object({
+      secretId: id<SecretId>(),
+      /** `repositories` may have the set's snapshots. The newest comes first. */
+      sets: v.array(v.object({ id: id<string>(), repositories: strings })),
+      /** The volumes and bind sources that hold data. */
+      volumes: v.array(
+        v.object({ name: shortText, nodeName: shortText, setId: v.exactOptional(id<string>()) }),
+      ),
+    }),
+  ),
 });
 export type BackupHeader = Decoded<typeof backupHeaderSchema>;
 
@@ -81,6 +116,11 @@ export const restorePlanSchema = v.object({
       /** A manager's member of the new Raft configuration. */
       member: v.exactOptional(v.object({ raftId: id<RaftId>(), address: shortText })),
     }),
+  ),
+  isRehearsal: mark,
+  /** The new value of the destination's secret, and the sets to restore from there. */
+  offsite: v.exactOptional(
+    v.object({ destination: sealedSchema, sets: v.array(setRestoreSchema) }),
   ),
 });
 export type RestorePlan = Decoded<typeof restorePlanSchema>;

@@ -21,6 +21,7 @@ import { reconcileReplicated } from "./orchestrator/replicated.ts";
 import { restartTasks } from "./orchestrator/restart.ts";
 import { retireReplacedTasks } from "./orchestrator/retire.ts";
 import { finishRootRotation } from "./orchestrator/rotate-root.ts";
+import { replaceRestoredNodes } from "./orchestrator/successors.ts";
 import { superviseUpdates } from "./orchestrator/update.ts";
 import { scheduleTasks } from "./scheduler/schedule.ts";
 
@@ -46,6 +47,7 @@ export const controllers: readonly Controller[] = [
   { name: "reaper", decide: reapTasks },
   { name: "allocator", decide: allocateAddresses },
   { name: "scheduler", decide: scheduleTasks },
+  { name: "successors", decide: replaceRestoredNodes },
   { name: "rotate-root", decide: finishRootRotation },
 ];
 

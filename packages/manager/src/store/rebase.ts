@@ -13,16 +13,22 @@
  */
 import { compareIds, type NodeId } from "@skein/common/ids";
 import { formatAddress, formatSubnet, parseAddress, parseSubnet } from "@skein/common/ipv4";
-import type { Cluster } from "@skein/common/model/cluster";
+import { type Cluster, REHEARSAL_LABEL, RESTORED_FROM_LABEL } from "@skein/common/model/cluster";
 import type { NetworkAddress, OverlayNetwork } from "@skein/common/model/network";
 import type { Node } from "@skein/common/model/node";
+import { OFFSITE_SECRET } from "@skein/common/model/offsite";
+import { isOneOffJob } from "@skein/common/model/one-off";
+import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
 import { type Slot, slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
+import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { DecodeError } from "@skein/common/schema";
 import type { RestorePlan } from "@skein/common/wire/backup";
+import { VOLUMES_COMMAND_VERSION } from "./command-version.ts";
+import { EARLIER_CLUSTERS_MAX, rebaseSets, type SetRebaseContext } from "./rebase-sets.ts";
 import type { SnapshotPart, SnapshotRows } from "./snapshot.ts";
 import { concatBytes, decodeSnapshot, snapshotSlices } from "./snapshot.ts";
 import { toFinishedWork } from "./sort-in-steps.ts";
@@ -40,7 +46,8 @@ export function rebaseSnapshot(
   const old = collectRows(decoded.value);
   const moved = createAddressMapper(head.cluster.taskPool, plan.cluster.taskPool);
   if (moved === undefined) return malformed("the pools of addresses differ in size");
-  const ctx: RebaseContext = { plan, time: head.time, moved, replacements: mapReplacedNodes(plan) };
+  const ctx = createContext(plan, { cluster: head.cluster, time: head.time, moved }, old);
+  const { sets, copies } = rebaseSets(ctx, old.volumeSets, rebaseVolumes(ctx, old.volumes));
   const rows: SnapshotRows = {
     index: plan.index,
     time: head.time,
@@ -65,23 +72,44 @@ export function rebaseSnapshot(
       ({ id }) => id,
     ),
     stacks: sortedRows(old.stacks, ({ id }) => id),
-    secrets: sortedRows(old.secrets, ({ id }) => id),
+    secrets: sortedRows(
+      old.secrets.map((row) => rebaseSecret(ctx, row)),
+      ({ id }) => id,
+    ),
     bundles: sortedRows(old.bundles, ({ id }) => id),
     images: sortedRows(old.images, ({ id }) => id),
-    volumes: sortedRows(rebaseVolumes(ctx, old.volumes), ({ id }) => id),
-    volumeSets: sortedRows(old.volumeSets, ({ id }) => id),
+    volumes: sortedRows(copies, ({ id }) => id),
+    volumeSets: sortedRows(sets, ({ id }) => id),
   };
   return ok(concatBytes(snapshotSlices(rows, old.requests)));
 }
 
 type AddressMapper = (address: string) => string;
 
-interface RebaseContext {
-  readonly plan: RestorePlan;
+interface RebaseContext extends SetRebaseContext {
   readonly time: number;
   readonly moved: AddressMapper;
-  /** Maps an old node to the new node that replaces it. */
-  readonly replacements: ReadonlyMap<NodeId, NodeId>;
+  readonly hasVolumeTable: boolean;
+  /** One-off commands of the original that must not start, because this is a rehearsal. */
+  readonly cancelled: ReadonlySet<string>;
+}
+
+function createContext(
+  plan: RestorePlan,
+  { cluster, time, moved }: Pick<RebaseContext, "time" | "moved"> & { readonly cluster: Cluster },
+  { secrets, services }: Pick<ReturnType<typeof collectRows>, "secrets" | "services">,
+): RebaseContext {
+  const cancelled = plan.isRehearsal ? services.filter(({ spec }) => isOneOffJob(spec)) : [];
+  return {
+    plan,
+    time,
+    moved,
+    replacements: mapReplacedNodes(plan),
+    oldClusterId: cluster.id,
+    hasDestination: secrets.some(({ spec }) => spec.name === OFFSITE_SECRET),
+    hasVolumeTable: cluster.clusterVersion >= VOLUMES_COMMAND_VERSION,
+    cancelled: new Set(cancelled.map(({ id }) => id)),
+  };
 }
 
 function malformed(reason: string) {
@@ -121,17 +149,48 @@ function mapReplacedNodes(plan: RestorePlan): ReadonlyMap<NodeId, NodeId> {
  * Drops the API clients, whose certificates name the old cluster. Also finishes any root rotation,
  * because all nodes are new.
  */
-function rebaseCluster({ plan }: RebaseContext, { clients: _clients, ...old }: Cluster): Cluster {
+function rebaseCluster(ctx: RebaseContext, { clients: _clients, ...old }: Cluster): Cluster {
+  const { plan } = ctx;
   const { id, name, taskPool } = plan.cluster;
-  const base = { ...old, id, name, taskPool, version: plan.index, updatedAt: plan.at };
+  const labels = rebaseLabels(ctx, old.labels);
+  const base = {
+    ...old,
+    ...(labels && { labels }),
+    id,
+    name,
+    taskPool,
+    version: plan.index,
+    updatedAt: plan.at,
+  };
   const { trust } = old;
   if (trust?.next === undefined) return base;
   const { next, ...rest } = trust;
   return { ...base, trust: { ...rest, rootPem: next.rootPem, rootKey: next.rootKey } };
 }
 
-/** Builds the node rows from the plan (J2). */
-function rebaseNodes({ plan, time }: RebaseContext, old: readonly Node[]): readonly Node[] {
+function rebaseLabels(ctx: RebaseContext, old: Cluster["labels"]): Cluster["labels"] {
+  const { plan, hasDestination, oldClusterId } = ctx;
+  if (!hasDestination && !plan.isRehearsal) return old;
+  const earlier = [oldClusterId, ...(old?.[RESTORED_FROM_LABEL]?.split(",") ?? [])];
+  return {
+    ...old,
+    ...(hasDestination && { [RESTORED_FROM_LABEL]: earlier.slice(0, EARLIER_CLUSTERS_MAX).join() }),
+    ...(plan.isRehearsal && { [REHEARSAL_LABEL]: "true" }),
+  };
+}
+
+function rebaseSecret({ plan }: RebaseContext, secret: Secret): Secret {
+  if (plan.offsite === undefined || secret.spec.name !== OFFSITE_SECRET) return secret;
+  const spec = { ...secret.spec, data: plan.offsite.destination };
+  return { ...secret, version: plan.index, updatedAt: plan.at, spec };
+}
+
+/**
+ * Builds the node rows from the plan (J2). A machine that has yet to join keeps a row only for its
+ * labels. Those of volumes do not count once there is a table, whose rows outlive their nodes.
+ */
+function rebaseNodes(ctx: RebaseContext, old: readonly Node[]): readonly Node[] {
+  const { plan, time, hasVolumeTable } = ctx;
   const nodes = plan.nodes.map(
     ({ nodeId, from, name, role, availability, address, member }): Node => {
       const previous = from === undefined ? undefined : old.find(({ id }) => id === from);
@@ -148,9 +207,10 @@ function rebaseNodes({ plan, time }: RebaseContext, old: readonly Node[]): reado
       };
     },
   );
-  return nodes.filter(
-    ({ description, spec }) => description.address !== "" || Object.keys(spec.labels).length > 0,
-  );
+  return nodes.filter(({ description, spec }) => {
+    const labels = hasVolumeTable ? withVolumeClaims(spec.labels, []) : spec.labels;
+    return description.address !== "" || Object.keys(labels).length > 0;
+  });
 }
 
 const NOT_DESCRIBED: Node["description"] = {
@@ -190,7 +250,8 @@ function rebaseTask(ctx: RebaseContext, task: Task): Task {
     ...(address === undefined ? {} : { address: ctx.moved(address) }),
     ...(networks === undefined ? {} : { networks: movedAll(ctx.moved, networks) }),
   };
-  if (isTerminal(task.status.state) || task.nodeId === undefined) return moved;
+  const mayStart = task.nodeId === undefined && !ctx.cancelled.has(task.serviceId);
+  if (isTerminal(task.status.state) || mayStart) return moved;
   const { plan, time } = ctx;
   const message = "the cluster was restored from a backup";
   const status = { state: "orphaned", at: plan.at, message } as const;

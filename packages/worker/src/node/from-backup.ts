@@ -8,10 +8,15 @@ import { join } from "node:path";
 import { logIndex } from "@skein/common/ids";
 import { RESTORE_INDEX_AHEAD } from "@skein/common/limits";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { getSecretAssociatedData } from "@skein/common/model/secret";
 import { fail, type Result } from "@skein/common/result";
 import { openBackup, type VerifiedBackupFile } from "@skein/common/system/backup/backup-file";
 import { restoreBundleArchives } from "@skein/common/system/backup/restore-archives";
-import { storeKeyFromJson } from "@skein/common/system/crypto/store-key";
+import {
+  type StoreKey,
+  sealWithStoreKey,
+  storeKeyFromJson,
+} from "@skein/common/system/crypto/store-key";
 import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
 import { systemClock } from "@skein/common/system/system-clock";
 import { writeNodeIdentity } from "@skein/common/system/tls/identity";
@@ -39,6 +44,7 @@ export async function writeRestoredState(
   stateDir: string,
   config: NodeConfig,
   backup: VerifiedBackupFile,
+  source: BackupSource,
 ): Promise<Result<void, string>> {
   const { head, state } = backup;
   const storeKey = storeKeyFromJson(head.storeKey);
@@ -53,12 +59,29 @@ export async function writeRestoredState(
     await issueNodeCertificate({ ...head.authority, clusterId }, request),
   );
   writeStoreKey(identity, storeKey.value);
-  const bytes = Buffer.concat([encodeJsonHeader(planRestore(config, head, now)), state]);
+  const plan: RestorePlan = {
+    ...planRestore(config, head, now),
+    ...(source.isRehearsal && { isRehearsal: true }),
+    ...planOffsite(source, head, storeKey.value),
+  };
+  const bytes = Buffer.concat([encodeJsonHeader(plan), state]);
   writeFileSync(join(stateDir, RESTORE_FILE), bytes, { mode: 0o600, flush: true });
   return restoreBundleArchives(backup, [stateDir]);
 }
 
-/** Other nodes keep their records and labels, so that a service still waits for its volume. */
+/** The credentials in the backup may be outdated, and the bucket may be a copy at another URL. */
+function planOffsite(
+  { offsite }: BackupSource,
+  head: BackupHeader,
+  key: StoreKey,
+): Pick<RestorePlan, "offsite"> {
+  if (offsite === undefined || head.offsite === undefined) return {};
+  const purpose = getSecretAssociatedData(head.offsite.secretId);
+  const destination = sealWithStoreKey(key, purpose, Buffer.from(offsite.destination, "base64"));
+  return { offsite: { destination, sets: offsite.sets } };
+}
+
+/** The other nodes are listed without an address, so that their labels can be kept. */
 function planRestore(config: NodeConfig, head: BackupHeader, at: number): RestorePlan {
   const { nodeId, name, role, availability, address, raftId, managerPort, taskPool } = config;
   const previous = head.nodes.find((node) => node.name === name);

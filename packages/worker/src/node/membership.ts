@@ -152,7 +152,7 @@ async function initFromBackup(
   clearIdentity(options);
   // A restore that was interrupted may have left parts of archives.
   rmSync(join(options.stateDir, "manager"), { recursive: true, force: true });
-  const written = await writeRestoredState(options.stateDir, config.value, backup.value);
+  const written = await writeRestoredState(options.stateDir, config.value, backup.value, source);
   if (!written.ok) return written;
   writeNodeConfig(options.stateDir, config.value);
   return config;

@@ -13,7 +13,7 @@ export function addVersionCommand(program: SkeinCommand): void {
 }
 
 /** Every release names itself in the platform, such as "Skein 0.2.0". `Version` is Docker's. */
-function readServerVersion(response: unknown): string {
+export function readServerVersion(response: unknown): string {
   return textAt(response, "Platform", "Name").replace(/^Skein /, "");
 }
 

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { BACKUP_KEEP_DEFAULT } from "@skein/common/model/backup-schedule";
 import type { BackupContents } from "@skein/common/system/backup/backup-file";
-import { deriveBackupKey, readBackup, writeBackup } from "@skein/common/system/backup/backup-file";
+import { readBackup, writeBackup } from "@skein/common/system/backup/backup-file";
 import { createSealedFileKey } from "@skein/common/system/crypto/sealed-file";
 import { parseErrorMessage } from "../../api/client.ts";
 import { restoreLocalCluster } from "../../local/restore.ts";
@@ -134,16 +134,16 @@ async function restore(path: string, flags: BackupFlags): Promise<void> {
   const named = flags.cluster === undefined ? "" : ` --cluster ${flags.cluster}`;
   const placed = flags.stateDir === undefined ? "" : ` --state-dir ${flags.stateDir}`;
   print(`To start it, run: skein up${named}${placed}`);
+  if (backup.head.offsite !== undefined) printRehearsalNotice(`${named}${placed}`);
 }
 
-/** For `swarm init --from-backup`. The node reads the file itself and is sent only the key. */
-export async function prepareRestoreRequest(
-  path: string,
-  file: string | undefined,
-): Promise<object> {
-  const prompt = () => readPassphrase({ file, what: `restore ${path}`, isNew: false });
-  const { header, key } = orFail(await deriveBackupKey(path, prompt), "restore");
-  return { path: resolve(path), header: base64(header), key: base64(key) };
+/** `flags` select the cluster. */
+export function printRehearsalNotice(flags: string): void {
+  printNotice(
+    "This is a rehearsal: it writes no backups, runs no jobs, sends no alerts and orders no " +
+      "certificates. Its services do run, with their real secrets.",
+  );
+  printNotice(`To replace the original with it, run: skein swarm update --end-rehearsal${flags}`);
 }
 
 function describeBackup({ head }: BackupContents): string {

@@ -19,7 +19,7 @@ import {
   printText,
 } from "../shared/target.ts";
 import { type AcmeFlags, addAcmeOptions, toAcmeLabels } from "./acme.ts";
-import { PASSPHRASE_FILE_OPTION, prepareRestoreRequest } from "./backup.ts";
+import { addFromBackupOptions, createWithBackup, type FromBackupFlags } from "./from-backup.ts";
 import { fetchJoinToken, printJoinLine } from "./join-line.ts";
 import {
   type MembershipFlags,
@@ -30,14 +30,13 @@ import {
 } from "./join-request.ts";
 import { addLockCommands, printUnlockKey } from "./lock.ts";
 import { connectOwnNode } from "./own-node.ts";
+import { describeRestore } from "./restore-report.ts";
 import { waitForRootRotation } from "./root-rotation.ts";
 
-interface JoinFlags extends MembershipFlags {
+interface JoinFlags extends MembershipFlags, FromBackupFlags {
   readonly name?: string;
   readonly dispatcherHeartbeat?: number;
   readonly publishAddr?: readonly string[];
-  readonly fromBackup?: string;
-  readonly passphraseFile?: string;
   readonly forceNewCluster?: boolean;
 }
 type TokenFlags = GlobalFlags & { readonly rotate?: boolean; readonly quiet?: boolean };
@@ -90,7 +89,7 @@ function addInitAndJoin(swarm: SkeinCommand): void {
     "--api-port <port>",
     "Also serve the API on this TCP port, with TLS (see skein context create)",
   ).argParser(parseCountFlag);
-  swarm
+  const create = swarm
     .subcommand("init", "Create a cluster with this node as its first manager")
     .option(...NAME)
     .option("--advertise-addr <host[:port]>", "Address that other nodes use to reach this node")
@@ -102,11 +101,13 @@ function addInitAndJoin(swarm: SkeinCommand): void {
     .addOption(apiPort)
     .option("--autolock", "Require an unlock key after a manager's machine restarts")
     .option(...HEARTBEAT, parseDurationFlag)
-    .option(PUBLISH_ADDR[0], `${PUBLISH_ADDR[1]} (default: all)`, collectAddresses)
-    .option("--from-backup <file>", "Restore the cluster from a file written by skein backup")
-    .option(...PASSPHRASE_FILE_OPTION)
+    .option(PUBLISH_ADDR[0], `${PUBLISH_ADDR[1]} (default: all)`, collectAddresses);
+  addFromBackupOptions(create)
     .option("--force-new-cluster", "Recover from a lost quorum with this node as the only manager")
-    .examples("skein swarm init --advertise-addr 10.0.0.1")
+    .examples(
+      "skein swarm init --advertise-addr 10.0.0.1",
+      "skein swarm init --from-backup s3:https://s3.example/backups --credentials-file s3.env",
+    )
     .hook("preAction", warnOfIgnoredOptions)
     .run(init);
   swarm
@@ -178,33 +179,31 @@ async function init(flags: JoinFlags): Promise<void> {
   if (flags.forceNewCluster === true) return forceNewRemoteCluster(undefined, flags);
   const what = "create a cluster";
   const api = await connectOwnNode(flags, what);
-  const { fromBackup, passphraseFile } = flags;
-  const Backup =
-    fromBackup === undefined ? undefined : await prepareRestoreRequest(fromBackup, passphraseFile);
   const Spec = {
     Labels: toLabels(flags),
     Dispatcher: toDispatcherConfig(flags),
     PublishAddresses: flags.publishAddr,
   };
-  const request = {
-    method: "POST",
-    path: "/swarm/init",
-    body: { ...toMembershipBody(flags), Spec, Backup },
-  } as const;
-  // A restore has no timeout, because a backup may hold gigabytes of bundles.
-  const id = await callApi(
-    api,
-    Backup === undefined ? request : { ...request, timeoutMs: 0 },
-    what,
-  );
+  const { nodeId, report } = await createWithBackup(api, flags, (Backup) => {
+    const body = { ...toMembershipBody(flags), Spec, Backup };
+    // A restore has no timeout, because a backup may hold gigabytes of bundles.
+    const limit = Backup === undefined ? {} : { timeoutMs: 0 };
+    return callApi(api, { method: "POST", path: "/swarm/init", body, ...limit }, what);
+  });
   if (flags.publishAddr !== undefined) await checkPublishAddressesStored(api);
-  if (flags.json === true) return printJson({ nodeId: id });
-  printText(
-    `This machine is now a manager (node ${String(id)}). To add a worker, run on its machine:\n`,
-  );
-  await printJoinLine(api, "worker", flags);
+  if (flags.json === true) return printJson({ nodeId, backup: report });
+  if (report) printText(`${describeRestore(report, flags.rehearsal === true).join("\n")}\n`);
+  // A rebuilt cluster needs the lines for the kinds of servers that it had.
+  const role = (report?.managers ?? 1) > 1 ? "manager" : "worker";
+  const created = `This machine is now a manager (node ${String(nodeId)}).`;
+  printText(`${created} To add a ${role}, run on its machine:\n`);
+  await printJoinLine(api, role, flags);
+  if (role === "manager" && report?.workers !== 0) {
+    printText("To add a worker, run on its machine:\n");
+    await printJoinLine(api, "worker", flags);
+  }
   if (flags.autolock === true) await printUnlockKey(api);
-  if (Backup === undefined && process.getuid?.() === 0) await suggestKernelPlane(api);
+  if (flags.fromBackup === undefined && process.getuid?.() === 0) await suggestKernelPlane(api);
 }
 
 /** The plane cannot be changed later, so root learns of the choice while the cluster is empty. */

@@ -1,4 +1,5 @@
 /** A backup of this manager's replica, as an encrypted stream. */
+
 import type { Cluster } from "@skein/common/model/cluster";
 import { fail, ok, type Result } from "@skein/common/result";
 import { type SealedFileKey, StreamEncryptor } from "@skein/common/system/crypto/sealed-file";
@@ -9,6 +10,7 @@ import type { BundleBackend } from "../../bundles/bundle-store.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { CaServer } from "../../trust/ca-server.ts";
+import { listBackupVolumes } from "../backup-volumes.ts";
 
 export interface BackupSourceDeps {
   readonly view: ClusterView;
@@ -62,6 +64,7 @@ function buildHead(deps: BackupSourceDeps, cluster: Cluster): Result<BackupHeade
     services: deps.view.services.list().filter(({ removed }) => removed !== true).length,
     storeKey: storeKeyToJson(keys.value.storeKey),
     authority: { certificatePem, privateKeyPem },
+    ...listBackupVolumes(deps.view, id),
   });
 }
 

@@ -1,4 +1,5 @@
 /** A test fixture for deciders: a store with a few nodes, services and cooperative fake agents. */
+
 import { assert, must } from "@skein/common/assert";
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import { clusterId, logIndex, nodeId, serviceId, sessionId } from "@skein/common/ids";
@@ -8,6 +9,7 @@ import { type Slot, slotKey, type Task, type TaskStatus } from "@skein/common/mo
 import { isTerminal } from "@skein/common/model/task-state";
 import type { Result } from "@skein/common/result";
 import { type StoreTime, storeTime } from "@skein/common/time";
+import type { RestorePlan } from "@skein/common/wire/backup";
 import type { Command, CommandError, CommandResult } from "../../store/command.ts";
 import { COMMAND_VERSION } from "../../store/command-version.ts";
 import type {
@@ -16,6 +18,7 @@ import type {
   ControllerDecision,
   ControllerFunction,
 } from "../../store/decision.ts";
+import { rebaseSnapshot } from "../../store/rebase.ts";
 import { createStore } from "../../store/store.ts";
 import type { ClusterView, RowChange } from "../../store/view.ts";
 import { controllers } from "../controllers.ts";
@@ -94,6 +97,13 @@ export class SmallCluster {
     next.onChange((changes) => this.changes.push(...changes));
     this.#store = next;
     if (restarted) this.now = this.view.time;
+  }
+
+  /** Becomes the cluster that is restored from a backup of this one. */
+  restore(plan: RestorePlan): void {
+    const state = rebaseSnapshot(this.#store.snapshot(), plan);
+    assert(state.ok && this.#store.restore(plan.index, state.value).ok, "the backup restores");
+    this.#index = plan.index;
   }
 
   join(

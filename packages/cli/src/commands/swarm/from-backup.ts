@@ -1,0 +1,94 @@
+/** The options of `skein swarm init` that restore a cluster, from a file or from a destination. */
+import { statSync } from "node:fs";
+import { resolve } from "node:path";
+import { isRemoteDestination } from "@skein/common/model/offsite-destination";
+import { deriveBackupKey } from "@skein/common/system/backup/backup-file";
+import type { BackupSource } from "@skein/common/wire/backup";
+import type { ApiClient } from "../../api/client.ts";
+import { readServerVersion } from "../help/version.ts";
+import type { SkeinCommand } from "../shared/command.ts";
+import { parseTimeFlag } from "../shared/flag-parsers.ts";
+import { callApi } from "../shared/requests.ts";
+import { CommandError, orFail } from "../shared/target.ts";
+import { PASSPHRASE_FILE_OPTION, printRehearsalNotice } from "./backup.ts";
+import { readPassphrase } from "./passphrase.ts";
+import type { OffsiteRestoreFlags } from "./restore-offsite.ts";
+import type { RestoreReport } from "./restore-report.ts";
+
+export interface FromBackupFlags extends OffsiteRestoreFlags {
+  readonly fromBackup?: string;
+  readonly rehearsal?: boolean;
+}
+
+/** Releases that would ignore a rehearsal and a destination in the request. */
+const EARLIER_RELEASE = /^0\.[0-6]\./;
+
+export function addFromBackupOptions(command: SkeinCommand): SkeinCommand {
+  return command
+    .option(
+      "--from-backup <source>",
+      "Restore the cluster from a file, or from the destination of skein backup --to",
+    )
+    .option(...PASSPHRASE_FILE_OPTION)
+    .option("--credentials-file <file>", "Credentials for an S3 or SFTP destination")
+    .option("--backup-cluster <id>", "The cluster to restore, if several use the destination")
+    .option("--backup-time <time>", "Use the backups as of this time or age", parseTimeFlag)
+    .option("--rehearsal", "Restore without backups, jobs, alerts and certificate orders");
+}
+
+/** Calls `create` with the request's `Backup`. The node reads the file, and gets only its key. */
+export async function createWithBackup(
+  api: ApiClient,
+  flags: FromBackupFlags,
+  create: (backup?: BackupSource) => Promise<unknown>,
+): Promise<{ readonly nodeId: unknown; readonly report?: RestoreReport }> {
+  const { fromBackup: source, rehearsal } = flags;
+  const isDestination =
+    source !== undefined && (isRemoteDestination(source) || isDirectory(source));
+  if (
+    !isDestination &&
+    (flags.credentialsFile ?? flags.backupCluster ?? flags.backupTime) !== undefined
+  ) {
+    throw new CommandError(
+      "Cannot create a cluster: --credentials-file, --backup-cluster and --backup-time need a " +
+        "destination\nUse --from-backup with s3:URL, sftp:USER@HOST:/PATH or a directory.",
+    );
+  }
+  if (source === undefined) {
+    if (rehearsal !== true) return { nodeId: await create() };
+    throw new CommandError("Cannot create a rehearsal without a backup\nAdd --from-backup.");
+  }
+  if (isDestination || rehearsal === true) await checkNodeRelease(api);
+  const restore = async (backup: BackupSource): Promise<unknown> => {
+    const nodeId = await create(rehearsal === true ? { ...backup, isRehearsal: true } : backup);
+    if (rehearsal === true) printRehearsalNotice("");
+    return nodeId;
+  };
+  if (isDestination) {
+    const { restoreFromDestination } = await import("./restore-offsite.ts");
+    const url = isRemoteDestination(source) ? source : resolve(source);
+    return restoreFromDestination(url, flags, restore);
+  }
+  const what = `restore ${source}`;
+  const prompt = () => readPassphrase({ file: flags.passphraseFile, what, isNew: false });
+  const { header, key } = orFail(await deriveBackupKey(source, prompt), "restore");
+  const encode = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
+  return {
+    nodeId: await restore({ path: resolve(source), header: encode(header), key: encode(key) }),
+  };
+}
+
+function isDirectory(path: string): boolean {
+  try {
+    return statSync(path).isDirectory();
+  } catch {
+    return false;
+  }
+}
+
+async function checkNodeRelease(api: ApiClient): Promise<void> {
+  const what = "restore the cluster";
+  const version = readServerVersion(await callApi(api, { method: "GET", path: "/version" }, what));
+  if (!EARLIER_RELEASE.test(version)) return;
+  throw new CommandError(`Cannot ${what}: this machine's node runs ${version}\nRun: skein upgrade`);
+}

@@ -1,0 +1,159 @@
+/** `skein swarm init --from-backup DESTINATION`. It writes nothing there, not even a lock. */
+import { join } from "node:path";
+import { errorMessage } from "@skein/common/error-message";
+import {
+  CLUSTER_REPOSITORY,
+  type Destination,
+  encodeDestination,
+  locateRepository,
+  type OffsiteSnapshot,
+} from "@skein/common/model/offsite";
+import { parseDestination, parseDestinationUrl } from "@skein/common/model/offsite-destination";
+import {
+  downloadClusterBackup,
+  listClusterSnapshots,
+} from "@skein/common/system/restic/cluster-history";
+import { readRepositoryId } from "@skein/common/system/restic/repository";
+import { type Restic, withRestic } from "@skein/common/system/restic/restic";
+import { isResticError } from "@skein/common/system/restic/restic-error";
+import { listSetSnapshots } from "@skein/common/system/restic/set-history";
+import type { BackupHeader, BackupSource, SetRestore } from "@skein/common/wire/backup";
+import { createProgressLine, type ProgressLine } from "../../output/progress.ts";
+import { formatSize } from "../../output/text.ts";
+import { readTextFile } from "../../stack/read-text.ts";
+import { CommandError, orFail } from "../shared/target.ts";
+import { readPassphrase } from "./passphrase.ts";
+import { buildRestoreReport, type FoundSet, type RestoreReport } from "./restore-report.ts";
+import { type BackupChoice, isTakenBy, selectClusterSnapshot } from "./select-backup.ts";
+
+export interface OffsiteRestoreFlags extends BackupChoice {
+  readonly passphraseFile?: string;
+  readonly credentialsFile?: string;
+}
+
+/** Repositories that are opened at once. Each restic takes 50 MB or more. */
+const LOOKUPS_MAX = 4;
+
+interface Download {
+  readonly source: BackupSource;
+  readonly report: RestoreReport;
+}
+
+/** The downloaded file exists until `restore` has settled. */
+export async function restoreFromDestination(
+  url: string,
+  flags: OffsiteRestoreFlags,
+  restore: (source: BackupSource) => Promise<unknown>,
+): Promise<{ readonly nodeId: unknown; readonly report: RestoreReport }> {
+  // This comes first, so that no later message repeats a URL that has a password in it.
+  const what = `restore from ${orFail(parseDestinationUrl(url), "restore the cluster")}`;
+  const destination = await readDestination(url, flags, what);
+  const progress = createProgressLine(process.stderr, true);
+  try {
+    return await withRestic(
+      locateRepository(destination, CLUSTER_REPOSITORY),
+      {},
+      async (restic) => {
+        const { source, report } = await download(restic, destination, flags, progress);
+        progress.done();
+        return { nodeId: await restore(source), report };
+      },
+    );
+  } catch (error) {
+    progress.done();
+    if (error instanceof CommandError) throw error;
+    const remedy = isResticError(error, "no-repository")
+      ? "\nGive the destination as it was given to skein backup --to."
+      : "";
+    throw new CommandError(`Cannot ${what}: ${errorMessage(error)}${remedy}`);
+  }
+}
+
+async function readDestination(
+  url: string,
+  { credentialsFile, passphraseFile: file }: OffsiteRestoreFlags,
+  what: string,
+): Promise<Destination> {
+  const credentials =
+    credentialsFile === undefined ? undefined : orFail(readTextFile(credentialsFile), what);
+  const passphrase = await readPassphrase({ file, what, isNew: false });
+  return orFail(parseDestination({ url, credentials, passphrase }), what);
+}
+
+async function download(
+  restic: Restic,
+  destination: Destination,
+  choice: BackupChoice,
+  progress: ProgressLine,
+): Promise<Download> {
+  const chosen = selectClusterSnapshot(await listClusterSnapshots(restic), choice);
+  if (!chosen.ok) throw new Error(chosen.error);
+  const path = join(restic.directory, "download.bak");
+  const wanted = { snapshotId: chosen.value.id, passphrase: destination.password, path };
+  const [{ key, head }, repositoryId] = await Promise.all([
+    downloadClusterBackup(restic, wanted, (bytes) =>
+      progress.update(`downloading the cluster's backup: ${formatSize(bytes)}`),
+    ).catch((error: unknown) => {
+      const remedy = "If it is damaged, choose an earlier one with --backup-time.";
+      const name = chosen.value.id.slice(0, 8);
+      throw new Error(`snapshot ${name} cannot be read: ${errorMessage(error)}\n${remedy}`);
+    }),
+    readRepositoryId(restic),
+  ]);
+  progress.update("looking for the snapshots of volumes");
+  const found = await findSets(destination, head, choice.backupTime);
+  const report = buildRestoreReport(head, chosen.value, found);
+  const encode = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
+  const offsite = {
+    destination: encode(encodeDestination({ ...destination, repositoryId })),
+    sets: [...found].flatMap(([setId, set]) => toSetRestore(head, setId, set)),
+  };
+  return { report, source: { path, header: encode(key.header), key: encode(key.key), offsite } };
+}
+
+function toSetRestore(head: BackupHeader, setId: string, found: FoundSet): SetRestore[] {
+  if (!("snapshot" in found)) return [];
+  const { repository, snapshot } = found;
+  const volumes = snapshot.volumes.filter((name) =>
+    head.offsite?.volumes.some((volume) => volume.setId === setId && volume.name === name),
+  );
+  if (volumes.length === 0) return [];
+  return [{ setId, repository, snapshotId: snapshot.id, epoch: snapshot.epoch, volumes }];
+}
+
+async function findSets(
+  destination: Destination,
+  head: BackupHeader,
+  time: number | undefined,
+): Promise<ReadonlyMap<string, FoundSet>> {
+  const found = new Map<string, FoundSet>();
+  const queue = (head.offsite?.sets ?? []).values();
+  const work = async (): Promise<void> => {
+    for (const { id, repositories } of queue) {
+      found.set(id, await findSet(destination, repositories, time));
+    }
+  };
+  await Promise.all(Array.from({ length: LOOKUPS_MAX }, work));
+  return found;
+}
+
+/** An unreadable repository is not replaced by an earlier one, whose data would be older. */
+async function findSet(
+  destination: Destination,
+  repositories: readonly string[],
+  time: number | undefined,
+): Promise<FoundSet> {
+  let isLater = false;
+  for (const repository of repositories) {
+    let snapshots: readonly OffsiteSnapshot[] = [];
+    try {
+      snapshots = await withRestic(locateRepository(destination, repository), {}, listSetSnapshots);
+    } catch (error) {
+      if (!isResticError(error, "no-repository")) return { error: errorMessage(error) };
+    }
+    const snapshot = snapshots.find((candidate) => isTakenBy(candidate, time));
+    if (snapshot !== undefined) return { repository, snapshot };
+    isLater ||= snapshots.length > 0;
+  }
+  return isLater ? { error: "all its snapshots are later than --backup-time" } : {};
+}

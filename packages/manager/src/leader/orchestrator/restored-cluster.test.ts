@@ -1,0 +1,243 @@
+import { clusterId, logIndex, nodeId, secretId, sessionId } from "@skein/common/ids";
+import { BACKUP_PASSPHRASE_SECRET } from "@skein/common/model/backup-schedule";
+import { REHEARSAL_LABEL, RESTORED_FROM_LABEL } from "@skein/common/model/cluster";
+import { OFFSITE_SECRET } from "@skein/common/model/offsite";
+import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
+import type { VolumeSet } from "@skein/common/model/volume-set";
+import type { RestorePlan } from "@skein/common/wire/backup";
+import { expect } from "chai";
+import { CertificateOrders } from "../../acme/orders.ts";
+import { findRehearsalProblems } from "../../api/status/rehearsal-problems.ts";
+import { listBackupVolumes } from "../../backups/backup-volumes.ts";
+import { readOffsitePlan } from "../../backups/offsite-plan.ts";
+import { readBackupPlan } from "../../backups/schedule.ts";
+import { findStoreViolations } from "../../store/invariants.ts";
+import { nodeName } from "../../store/node-name.ts";
+import { describeNode } from "../../store/testing.ts";
+import { SmallCluster, taskSpec } from "./small-cluster.test.ts";
+
+const HOUR = 3_600_000;
+const SEALED = { key: "k", box: new Uint8Array([1]) };
+const JOB = { kind: "replicated-job", completions: 1, concurrent: 1 } as const;
+const SCHEDULES = { "skein.backup.schedule": "@daily", "skein.backup.offsite": "@hourly" };
+
+function setLabels(sim: SmallCluster, labels: Record<string, string>): void {
+  const secrets = { rootKey: SEALED, workerSecret: SEALED, managerSecret: SEALED };
+  const trust = { rootPem: "", ...secrets, certificateLifeMs: 1, longestLifeMs: 1, forceRotate: 0 };
+  const { specIndex = 0, labels: old } = sim.view.cluster ?? {};
+  const settings = { labels: { ...old, ...labels }, taskHistoryLimit: 5 };
+  sim.apply({ kind: "set-trust", specIndex, ...settings, trust });
+}
+
+function addSecret(sim: SmallCluster, name: string): void {
+  const spec = { name, labels: {}, data: SEALED };
+  sim.apply({ kind: "create-secret", secretId: secretId(name), spec });
+}
+
+function reportVolume(sim: SmallCluster, node: string, identity?: string): void {
+  const found = identity === undefined ? [] : [{ name: "data", identity, hasData: true as const }];
+  const session = sim.node(node).status.session ?? expect.fail("no session");
+  sim.apply({
+    kind: "report-volumes",
+    nodeId: nodeId(node),
+    session,
+    report: { found, removed: [] },
+  });
+}
+
+/** Nodes a and b, and a service whose volume is on b. */
+function createOriginal(): SmallCluster {
+  const sim = new SmallCluster();
+  sim.join("b");
+  const mounts = [{ kind: "volume", source: "data", target: "/data", readOnly: false } as const];
+  sim.create("db", {
+    labels: { "skein.placement.volumes": "stay" },
+    task: { process: { ...taskSpec().process, mounts } },
+  });
+  sim.converge();
+  reportVolume(sim, "b", "disk");
+  sim.join("a", { role: "manager" });
+  return sim;
+}
+
+function addOffsiteSet(sim: SmallCluster): void {
+  addSecret(sim, OFFSITE_SECRET);
+  const row: VolumeSet = {
+    ...{ id: "set", version: 0, createdAt: 0, updatedAt: 0, epoch: 3, retired: [] },
+    volumes: ["data"],
+    directories: [{ name: "data", identity: "disk" }],
+    slots: ["db.1"],
+    owner: { nodeId: nodeId("b"), nodeName: "b" },
+    standby: { id: "standby", nodeId: nodeId("a"), nodeName: "a" },
+    operation: { id: "move", kind: "move", phase: "copying", startedAt: 0 },
+  };
+  sim.apply({ kind: "write-volume-sets", sets: [{ id: "set", version: 0, row }], copies: [] });
+}
+
+/** The machine named a runs the init, and becomes node `id`. */
+function restore(sim: SmallCluster, more: Partial<RestorePlan> = {}, id = "a2"): void {
+  const nodes = sim.view.nodes.list().map((node) => {
+    const old = { from: node.id, name: nodeName(node), availability: "active" } as const;
+    return old.name === "a"
+      ? ({ ...old, nodeId: nodeId(id), role: "manager", address: "10.0.0.1" } as const)
+      : ({ ...old, nodeId: node.id, role: "worker", address: "" } as const);
+  });
+  const cluster = { id: clusterId(`of-${id}`), name: "default", taskPool: "10.64.0.0/16" };
+  const index = logIndex(sim.view.index + 1000);
+  sim.restore({ format: 1, at: sim.context.wall, index, cluster, nodes, ...more });
+  expect(findStoreViolations(sim.view)).to.deep.equal([]);
+  join(sim, id, "manager");
+}
+
+/** Node "b2" is the machine named b. */
+function join(sim: SmallCluster, id: string, role: "manager" | "worker"): void {
+  const name = id.slice(0, 1);
+  const description = { ...describeNode(name), namespaces: ["mounts"] };
+  const node = { nodeId: nodeId(id), name, role, availability: "active" } as const;
+  sim.apply({ kind: "join-node", ...node, description, session: sessionId(id) });
+}
+
+const listNodes = (sim: SmallCluster) => sim.view.nodes.list().map(({ id }) => id);
+
+describe("the old nodes of a restored cluster", () => {
+  it("are gone if they had only volumes, and a service follows its disk", () => {
+    const sim = createOriginal();
+    restore(sim);
+    sim.converge();
+    expect(listNodes(sim)).to.deep.equal(["a2"]);
+    expect(sim.task("db", 1).status.error).to.include("waiting for volume data on b");
+    join(sim, "b2", "worker");
+    sim.converge();
+    expect(sim.task("db", 1).nodeId).to.equal(undefined);
+    reportVolume(sim, "b2", "disk");
+    sim.converge();
+    expect(sim.task("db", 1).nodeId).to.equal("b2");
+  });
+
+  for (const role of ["manager", "worker"] as const) {
+    const isTrusted = role === "manager";
+    it(`${isTrusted ? "pass" : "do not pass"} their labels to a ${role} of their name`, () => {
+      const sim = createOriginal();
+      sim.setNode("b", { labels: { ...sim.node("b").spec.labels, zone: "x" } });
+      restore(sim);
+      join(sim, "b2", role);
+      sim.converge();
+      expect(sim.node("b2").spec.labels).to.deep.equal(isTrusted ? { zone: "x" } : {});
+      expect(listNodes(sim)).to.deep.equal(isTrusted ? ["a2", "b2"] : ["a2", "b", "b2"]);
+      expect(sim.task("db", 1).nodeId).to.equal(undefined);
+    });
+  }
+});
+
+describe("the sets of a restored cluster", () => {
+  const repository = "volumes/cluster/set";
+  const destination = { key: "k", box: new Uint8Array([2]) };
+  const sets = [{ setId: "set", repository, snapshotId: "abc", epoch: 3, volumes: ["data"] }];
+
+  it("change no label of a cluster without a destination", () => {
+    const sim = createOriginal();
+    expect(listBackupVolumes(sim.view, "cluster")).to.deep.equal({});
+    restore(sim);
+    expect(sim.view.cluster).not.to.have.property("labels");
+  });
+
+  it("keep only their history after a restore from a file, also the second time (J5)", () => {
+    const sim = createOriginal();
+    addOffsiteSet(sim);
+    restore(sim);
+    restore(sim, {}, "a3");
+    const set = sim.view.volumeSets.get("set");
+    expect(set).not.to.have.any.keys("standby", "operation", "offsite");
+    expect(set?.earlierRepositories).to.deep.equal(["volumes/of-a2/set", repository]);
+    expect(sim.view.cluster?.labels).to.deep.equal({ [RESTORED_FROM_LABEL]: "of-a2,cluster" });
+  });
+
+  it("are in the backup's header before their first upload", () => {
+    const sim = createOriginal();
+    addOffsiteSet(sim);
+    expect(listBackupVolumes(sim.view, "cluster").offsite).to.deep.include({
+      sets: [{ id: "set", repositories: [repository] }],
+      volumes: [{ name: "data", nodeName: "b", setId: "set" }],
+    });
+  });
+
+  it("are restored with the new credentials, while their tasks wait (J6)", () => {
+    const sim = createOriginal();
+    addOffsiteSet(sim);
+    restore(sim, { offsite: { destination, sets } });
+    const { operation } = sim.view.volumeSets.get("set") ?? {};
+    expect(operation?.source).to.include({ repository, snapshotId: "abc" });
+    expect(operation?.rebuild?.nodes).to.equal(2);
+    expect([...(sim.view.secretByName(OFFSITE_SECRET)?.spec.data.box ?? [])]).to.deep.equal([2]);
+    sim.converge();
+    expect(sim.task("db", 1).nodeId).to.equal(undefined);
+  });
+});
+
+describe("a rehearsal", () => {
+  function rehearse(prepare: (sim: SmallCluster) => void = () => undefined): SmallCluster {
+    const sim = createOriginal();
+    prepare(sim);
+    restore(sim, { isRehearsal: true });
+    sim.converge();
+    return sim;
+  }
+  const end = (sim: SmallCluster) => setLabels(sim, { [REHEARSAL_LABEL]: "false" });
+
+  it("holds a job that was running until it ends, and says so", () => {
+    const sim = rehearse((old) => {
+      old.create("job", { mode: JOB });
+      old.converge();
+    });
+    expect(sim.task("job", 0).status.error).to.equal("held: the cluster is a rehearsal");
+    expect(findRehearsalProblems(sim.view)[0]?.remedy).to.include("--end-rehearsal");
+    end(sim);
+    sim.converge();
+    expect(sim.task("job", 0).status.state).to.equal("running");
+    expect(findRehearsalProblems(sim.view)).to.deep.equal([]);
+  });
+
+  it("skips scheduled runs, and does not make up for them", () => {
+    const schedule = { cron: "@hourly", missed: "latest", overlap: "skip" } as const;
+    const sim = rehearse((old) => old.create("job", { mode: { ...JOB, schedule } }));
+    sim.advance(HOUR);
+    sim.converge();
+    expect(sim.service("job").job?.skipped).to.equal("the cluster is a rehearsal");
+    end(sim);
+    sim.converge();
+    expect(sim.tasks("job")).to.deep.equal([]);
+  });
+
+  it("runs its own one-off commands, and none of the original's", () => {
+    const task = { restart: { condition: "none" } } as const;
+    const oneOff = { mode: JOB, labels: { [ONE_OFF_LABEL]: "db" }, task };
+    const sim = rehearse((old) => {
+      old.create("theirs", oneOff);
+      old.settleWithout("scheduler");
+    });
+    sim.create("ours", oneOff);
+    sim.converge();
+    expect(sim.describe("theirs")).to.deep.equal(["theirs.0 - orphaned"]);
+    expect(sim.describe("ours")).to.deep.equal(["ours.0 a2 running"]);
+  });
+
+  it("writes no backups and orders no certificate", () => {
+    const sim = rehearse((old) => {
+      setLabels(old, SCHEDULES);
+      for (const name of [OFFSITE_SECRET, BACKUP_PASSPHRASE_SECRET]) addSecret(old, name);
+      old.create("web", { domain: { hosts: ["shop.example"], targetPort: 80 } });
+    });
+    const settings = { directory: "https://ca.test", ca: undefined, email: undefined };
+    const listActivity = () => {
+      const files = readBackupPlan(sim.view);
+      return [
+        files.ok && files.value !== undefined,
+        readOffsitePlan(sim.view) !== undefined,
+        new CertificateOrders().next({ view: sim.view, settings, wall: 1 }).kind !== "wait",
+      ];
+    };
+    expect(listActivity()).to.deep.equal([false, false, false]);
+    end(sim);
+    expect(listActivity()).to.deep.equal([true, true, true]);
+  });
+});
