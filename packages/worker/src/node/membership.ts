@@ -293,6 +293,7 @@ const CLUSTER_FILES = [
   "tasks",
   "tasks.db",
   "configs",
+  "volumes/.locks",
 ];
 
 /** Deletes all state of the cluster that this machine leaves, including the output of tasks. */
