@@ -55,6 +55,10 @@ const results = await Promise.allSettled([
   bundle({
     entryPoints: { "worker/dist/api-proxy": "packages/worker/src/engine/api-proxy-main.ts" },
   }),
+  // This one is the only file of Skein in its sandbox.
+  bundle({
+    entryPoints: { "worker/dist/volume-copy": "packages/worker/src/volumes/copy/copy-main.ts" },
+  }),
   buildDashboard(),
 ]);
 const files = results.flatMap((result) =>

@@ -114,7 +114,13 @@ export const RELEASES: readonly Release[] = [
   { version: "0.6.0", formats: {}, features: [] },
   {
     version: "0.7.0",
-    formats: { COMMAND_VERSION: 11, VOLUME_LOCKS_FORMAT: 1, OFFSITE_FORMAT: 1 },
+    formats: {
+      COMMAND_VERSION: 11,
+      VOLUME_LOCKS_FORMAT: 1,
+      OFFSITE_FORMAT: 1,
+      VOLUME_PATCH_FORMAT: 1,
+      VOLUME_INDEX_FORMAT: 1,
+    },
     features: [
       "Snapshots of volumes",
       "off-site backups of volumes",
