@@ -4,6 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fieldAt, textAt } from "@skein/cli/api/json-path";
 import { killProcess } from "@skein/common/system/process/kill";
+import { readTaskMarkers } from "@skein/common/system/process/task-marks";
 import { expect } from "chai";
 import type { LocalCluster, LocalClusterNode } from "../support/local-cluster.ts";
 import { pause, timeUntil, until } from "../support/wait.ts";
@@ -98,8 +99,17 @@ describe("managers lost", function managersLost() {
     const lost = cluster().managers();
     killManagers(lost);
     await cluster().seesEnd(...lost.map(({ pids }) => pids.manager));
+    // The server is a child of that process, and answers until the node has ended it too.
+    const pids = cluster()
+      .taskPids()
+      .filter((pid) => readTaskMarkers(pid).has(`SKEIN_TASK_ID=${id}`));
+    expect(pids).not.to.deep.equal([]);
     killProcess(getPid(task), "SIGKILL");
-    await until(10_000, "the task has ended", () => !existsSync(`/proc/${getPid(task)}`));
+    await until(
+      10_000,
+      "the task has ended",
+      () => !pids.some((pid) => existsSync(`/proc/${pid}`)),
+    );
     await until(20_000, "the task answers again", async () => {
       return (await listRespondingTasks(web.port, address, 1)).has(id);
     });

@@ -193,7 +193,7 @@ if (IS_LONG) {
     }
 
     it("start a worker's task that has a config, and hold back one with a secret", async () => {
-      await create("vault", 4, DB);
+      await create("vault", 4, "--secret password");
       await server(1).sh("printf old | docker config create news -");
       await create("site", 4, "-p 8080:80 --config src=news,target=/motd");
       await server(1).sh("printf new | skein config update news -");
