@@ -91,6 +91,8 @@ export const volumeOperationSchema = v.object({
   isOwnerOff: mark,
   /** The user allows it to retire copies that the target's node has. */
   replaces: mark,
+  /** The user has cancelled its install, and it puts the earlier directories back. */
+  isCancelled: mark,
   /** A drain began it. */
   isDrain: mark,
   /**
@@ -120,6 +122,10 @@ const attemptsSchema = v.object({
   /** The attempt that is running. */
   jobId: v.exactOptional(id<string>()),
   verifies: mark,
+  /** The standby that the running backup reads. Absent: it reads the volumes in place. */
+  standbyId: v.exactOptional(id<string>()),
+  /** What the latest attempt was for: the off-site plan's ID, or the last run of a job. */
+  basis: shortText,
   /** When the latest attempt began. */
   startedAt: count,
   /** Another attempt is due, whatever the schedule says. */
@@ -131,6 +137,9 @@ const attemptsSchema = v.object({
   warning: v.exactOptional(failureSchema),
 });
 export type Attempts = Decoded<typeof attemptsSchema>;
+
+/** The ID of the off-site plan under which a backup was tried. */
+const settings = v.exactOptional(shortText);
 
 export const volumeSetSchema = v.object({
   id: id<string>(),
@@ -145,7 +154,7 @@ export const volumeSetSchema = v.object({
   slots: names,
   /** Grows with every switch and every abort, and when the user replaces a directory. */
   epoch: count,
-  /** Absent until a restore under a new name has switched. */
+  /** Absent until a restore under a new name has switched, and once another set has replaced it. */
   owner: v.exactOptional(v.object(place)),
   standby: v.exactOptional(standbySchema),
   /** Takes the standby's place once it has a snapshot. */
@@ -155,8 +164,10 @@ export const volumeSetSchema = v.object({
   /** Why the latest attempt to take a snapshot failed. A success removes it. */
   snapshotFailure: v.exactOptional(failureSchema),
   /** The newest snapshot that is off site. */
-  offsite: v.exactOptional(v.object({ repository: shortText, takenAt: count, savedAt: count })),
-  offsiteFailure: v.exactOptional(failureSchema),
+  offsite: v.exactOptional(
+    v.object({ repository: shortText, takenAt: count, savedAt: count, settings }),
+  ),
+  offsiteFailure: v.exactOptional(v.object({ ...failureSchema.entries, settings })),
   /** Repositories that hold older history and are only read, as after a cluster's restore. */
   earlierRepositories: v.exactOptional(names),
   retired: v.array(retiredCopySchema),

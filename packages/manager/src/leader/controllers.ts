@@ -7,6 +7,7 @@
 import type { ControllerFunction } from "../store/decision.ts";
 import type { RowChange } from "../store/view.ts";
 import { claimVolumes } from "../volumes/claim-volumes.ts";
+import { reconcileVolumeSets } from "../volumes/sets/controller.ts";
 import { allocateAddresses } from "./orchestrator/allocator.ts";
 import { runScheduledJobs } from "./orchestrator/cron.ts";
 import { releaseHeldChanges } from "./orchestrator/dependencies.ts";
@@ -32,6 +33,7 @@ export interface Controller {
 
 export const controllers: readonly Controller[] = [
   { name: "volumes", decide: claimVolumes },
+  { name: "volume-sets", decide: reconcileVolumeSets },
   { name: "release", decide: releaseHeldChanges },
   { name: "replicated", decide: reconcileReplicated },
   { name: "global", decide: reconcileGlobal },

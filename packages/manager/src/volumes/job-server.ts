@@ -20,11 +20,8 @@ import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import type { JobList, JobMessage } from "@skein/common/wire/volume-messages";
 import type { RowChange } from "../store/view.ts";
 import type { VolumeServerDeps } from "./server.ts";
-
-// No command creates a set yet, so no node has a job.
-const affectsVolumeJobs = (_changes: readonly RowChange[]): boolean => false;
-const listNodeJobs = (..._all: unknown[]): readonly VolumeJob[] => [];
-const planJobResult = (..._all: unknown[]): undefined => undefined;
+import { affectsVolumeJobs, listNodeJobs } from "./sets/jobs.ts";
+import { planJobResult } from "./sets/results.ts";
 
 /** The pause after a read or a write that failed. */
 const JOB_RETRY_MS = 200;
@@ -191,7 +188,7 @@ export class JobServer {
     const { view, clock } = this.#deps;
     const { job, result, isProposing } = entry;
     if (result === undefined || isProposing) return;
-    const command = planJobResult(view, nodeId, job.id, result, clock.wall());
+    const command = planJobResult(view, nodeId, { jobId: job.id, result }, clock.wall());
     if (command === undefined) {
       entry.result = undefined;
       return;

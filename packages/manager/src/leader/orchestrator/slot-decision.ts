@@ -11,6 +11,7 @@ import { type StoreTime, storeTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
 import { isTiedByBind, listOwnCopies } from "../../volumes/copies.ts";
 import { getDownNodeWaitMs, isPinnedToVolumes } from "../../volumes/policy.ts";
+import { findMovingSet } from "../../volumes/sets/holds.ts";
 import { getDefaultRetries, getJobNodeDeadline } from "./job-policy.ts";
 import {
   getRestartCondition,
@@ -90,7 +91,8 @@ function decideByNode(view: ClusterView, task: Task): SlotDecision | undefined {
     // A worker that announced its shutdown stops its tasks itself.
     return { kind: "replace", reason, ...(cause === "stopped" ? {} : { suspicion: "node-down" }) };
   }
-  if (node.spec.availability !== "drain") return undefined;
+  // A move stops the task itself, once its data has been copied.
+  if (node.spec.availability !== "drain" || findMovingSet(view, task)) return undefined;
   const reason = `node ${name} is drained`;
   if (!restarts) return { kind: "stop", reason };
   // A job's task must not overlap with its replacement, or the work would be done twice. Nor may a

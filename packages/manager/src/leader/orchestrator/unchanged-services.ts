@@ -1,7 +1,7 @@
 /**
  * Skips unchanged services. A controller that had nothing to do for a service is not run for it
  * again until one of its inputs changes. The store returns the same row and list objects until they
- * change, so the check costs four comparisons per service, however many tasks it has. This only
+ * change, so the check costs five comparisons per service, however many tasks it has. This only
  * memoizes a pure function, so a new leader with an empty cache decides the same.
  *
  * When much has changed at once, a run visits only some services, and the next run continues
@@ -22,6 +22,7 @@ import type { Command } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { getHoldsRevision } from "../../volumes/sets/holds.ts";
 import { earlierDeadline } from "./slot-state.ts";
 
 /** Tasks that a controller handles per run (but at least one service): a few milliseconds. */
@@ -32,6 +33,7 @@ interface Seen {
   readonly tasks: readonly Task[];
   readonly nodes: NodesRevision;
   readonly cluster: Cluster | undefined;
+  readonly holds: string;
   readonly again: StoreTime | undefined;
 }
 
@@ -54,7 +56,9 @@ export function decideChangedServices(
   decideService: (service: Service) => ControllerDecision,
 ): ControllerDecision {
   const { view, now } = context;
+  const { cluster } = view;
   const nodes = getNodesRevision(view);
+  const holds = getHoldsRevision(view);
   const commands: Command[] = [];
   let again: StoreTime | undefined;
   let visited = 0;
@@ -67,7 +71,8 @@ export function decideChangedServices(
       seen.slots === slots &&
       seen.tasks === tasks &&
       seen.nodes === nodes &&
-      seen.cluster === view.cluster &&
+      seen.cluster === cluster &&
+      seen.holds === holds &&
       (seen.again === undefined || now < seen.again)
     ) {
       again = earlierDeadline(again, seen.again);
@@ -82,7 +87,7 @@ export function decideChangedServices(
     commands.push(...decided.commands);
     again = earlierDeadline(again, decided.again);
     if (decided.commands.length > 0) continue;
-    cache.seen.set(service, { slots, tasks, nodes, cluster: view.cluster, again: decided.again });
+    cache.seen.set(service, { slots, tasks, nodes, cluster, holds, again: decided.again });
   }
   cache.next.delete(view);
   return again === undefined ? { commands } : { commands, again };

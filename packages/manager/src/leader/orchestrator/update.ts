@@ -29,6 +29,7 @@ import type { Command, CommandOf } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
+import { isServiceHeldBySet } from "../../volumes/sets/holds.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
 import { earlierDeadline, isServing, listSlotStates, type SlotState } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
@@ -59,6 +60,7 @@ function superviseService(context: ControllerContext, service: Service): Control
   const isRunning = state === "updating" || state === "rollback_started";
   const isOver = !hasOldTask(context, service) && !isAwaitingCutover(service);
   if (!isRunning && isOver) return { commands: [] };
+  if (isServiceHeldBySet(context.view, service)) return { commands: [] };
   const slots = listSlotStates(context.view, service).map((slot) => ({
     state: slot,
     phase: getUpdatePhase(context, service, slot),

@@ -25,6 +25,7 @@ import { nodeName } from "../../store/node-name.ts";
 import { isRehearsal, REHEARSAL_REASON } from "../../store/rehearsal.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { VolumePlacer } from "../../volumes/placement.ts";
+import { explainSetHold } from "../../volumes/sets/holds.ts";
 import { AwaitedNodes } from "./awaited-nodes.ts";
 import { explainDependencyWait } from "./dependencies.ts";
 import { getNodeLoadCache } from "./node-cache.ts";
@@ -90,13 +91,18 @@ interface Held {
   readonly again: StoreTime | undefined;
 }
 
-/** Sets aside the replacements that wait for a node to return (awaited-nodes.ts). */
+/** Sets aside the tasks that wait for their volumes, or for a node to return (awaited-nodes.ts). */
 function holdForNodes(context: ControllerContext): Held {
   const awaited = new AwaitedNodes(context);
   const pending: Task[] = [];
   const waiting: PlacementExplanation[] = [];
   let again: StoreTime | undefined;
   for (const task of context.view.pendingTasks()) {
+    const hold = isSchedulable(task) ? explainSetHold(context.view, task) : undefined;
+    if (hold !== undefined) {
+      waiting.push(...explained([task], hold));
+      continue;
+    }
     const wait = isSchedulable(task) ? awaited.findWait(task) : undefined;
     if (wait === undefined) pending.push(task);
     if (wait?.reason !== undefined) waiting.push(...explained([task], wait.reason));
