@@ -120,6 +120,7 @@ export const RELEASES: readonly Release[] = [
       OFFSITE_FORMAT: 1,
       VOLUME_PATCH_FORMAT: 1,
       VOLUME_INDEX_FORMAT: 1,
+      STANDBY_FORMAT: 1,
     },
     features: [
       "Snapshots of volumes",

@@ -59,7 +59,7 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "restart-policy",
   ],
   "worker/upgrade": [],
-  "worker/volumes": ["jobs/runner", "locks", "reporter", "start-guard"],
+  "worker/volumes": ["jobs/runner", "locks", "reporter", "standby/rules", "start-guard"],
 };
 
 function isInShellFolder(path: string): boolean {

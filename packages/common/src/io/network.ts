@@ -83,6 +83,7 @@ export type LinkPath =
   | "/stream"
   | "/ping"
   | "/identity"
+  | "/standby"
   | "/gossip"
   | "/relay"
   | "/back";

@@ -24,6 +24,7 @@ const NEEDS_MANAGER: Readonly<Record<LinkPath, boolean | ((query: Query) => bool
   "/stream": false,
   "/ping": false,
   "/identity": false,
+  "/standby": false,
   "/gossip": false,
   "/relay": false,
   "/back": false,

@@ -21,6 +21,7 @@ const RELAYED = [
   "/node",
   "/ping",
   "/identity",
+  "/standby",
 ] as const satisfies LinkPath[];
 const relayedPathSchema = v.picklist(RELAYED);
 export type RelayedPath = (typeof RELAYED)[number];

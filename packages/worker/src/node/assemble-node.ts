@@ -35,6 +35,7 @@ import { createOverlayAttachments, openStandaloneRuntime } from "./open-standalo
 import { PeerAccess } from "./peer-access.ts";
 import type { RunningNode } from "./running-node.ts";
 import type { SocketHolder } from "./socket-holder.ts";
+import { connectVolumeJobs, listVolumeCapabilities, type NodeVolumeJobs } from "./volume-jobs.ts";
 
 /** What a node needs from the process that runs it. */
 export interface WorkerProcess {
@@ -60,6 +61,7 @@ interface WorkerParts extends WorkerAdapters {
   readonly machine: HostWatcher;
   readonly diagnosis: NodeDiagnosis;
   readonly overlays: OverlayAttachments | undefined;
+  readonly jobs: NodeVolumeJobs;
 }
 
 export async function assembleNode(
@@ -82,9 +84,10 @@ export async function assembleNode(
   const overlays = createOverlayAttachments(adapters, stateDir, (message) =>
     worker.postToDataPlane(message),
   );
+  const jobs = connectVolumeJobs(adapters, host.entry, host.node);
   const worker: Worker = buildWorker(
     host,
-    { ...adapters, reach, copies, machine, overlays, diagnosis },
+    { ...adapters, reach, copies, machine, overlays, diagnosis, jobs },
     renewer,
     tunnel.accept,
   );
@@ -118,7 +121,7 @@ export async function assembleNode(
   });
   const parts = { adapters, worker, standalone, renewer, reach, machine, manager, api };
   const closers = [() => copies.close(), () => machine.close(), watchChecks(host, adapters)];
-  return { stateDir, ...parts, closers, isEnding: false };
+  return { stateDir, ...parts, closers: [...closers, jobs.close], isEnding: false };
 }
 
 /** A server probes in the background at once. A local cluster waits for its first image. */
@@ -230,7 +233,7 @@ function buildWorker(
   const limits = new LimitFaults();
   const capabilities = () => ({
     limits: cgroups.kinds(),
-    namespaces: namespaces.kinds(),
+    namespaces: [...namespaces.kinds(), ...listVolumeCapabilities(adapters)],
     faults: [...copies.faults(), ...diagnosis.faults(), ...limits.list()].slice(
       0,
       MACHINE_FAULTS_MAX,
@@ -258,6 +261,7 @@ function buildWorker(
     random: systemRandom(),
     disk: createFileDisk(host.stateDir),
     volumeDisk: adapters.volumes.inventory,
+    volumeJobs: adapters.jobs.host,
     describe: () =>
       reach.describe({
         ...describeNode(config, capabilities(), adapters.restartsLocally),
@@ -265,7 +269,7 @@ function buildWorker(
         tls: renewer.tls(),
       }),
     taskDefaults: buildTaskDefaults(adapters, host.entry),
-    extraPaths: { "/node": tunnel, "/identity": copies.accept },
+    extraPaths: { "/node": tunnel, "/identity": copies.accept, "/standby": adapters.jobs.accept },
     fatal,
     managersListed: (addresses) => machine.setManagers(addresses),
     inflate: inflateMessage,

@@ -30,7 +30,7 @@ export const volumeFileSchema = v.object({
 });
 export type VolumeFile = Decoded<typeof volumeFileSchema>;
 
-const IDENTITY = /^[0-9a-f]{24}$/;
+export const IDENTITY = /^[0-9a-f]{24}$/;
 
 export class VolumeInventory implements VolumeDisk {
   readonly locks: VolumeLockFile;

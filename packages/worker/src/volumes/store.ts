@@ -55,7 +55,11 @@ export type VolumeOwner = FileOwner & { readonly group?: number };
 const SETGID = 0o2000;
 
 /** No volume's name begins with a dot. */
-const INCOMING = ".incoming-";
+export const INCOMING = ".incoming-";
+/** Holds what each standby of this node's volumes has acknowledged (standby/send.ts). */
+export const INDEXES = ".indexes";
+/** A node does not learn that a standby is gone, so it deletes an index unused for this long. */
+const INDEX_RETENTION_MS = 8 * 24 * 3_600_000;
 /** Holds a volume while a restore replaces it. */
 const REPLACED = ".replaced-";
 
@@ -219,6 +223,10 @@ export class VolumeStore {
     await removal;
   }
 
+  isBeingRemoved(name: string): boolean {
+    return this.#removals.has(name);
+  }
+
   async #remove(name: string): Promise<void> {
     const directory = join(this.root, name);
     const { labels = {} } = (await this.find(name)) ?? {};
@@ -281,7 +289,7 @@ function recoverReplaced(root: string): void {
   }
 }
 
-async function checkUnpackedVolume(directory: string): Promise<void> {
+export async function checkUnpackedVolume(directory: string): Promise<void> {
   const file = join(directory, "volume.json");
   const [data, described] = [await fs.lstat(join(directory, "_data")), await fs.lstat(file)];
   const isSmall = described.isFile() && described.size <= VOLUME_FILE_BYTES_MAX;
@@ -299,6 +307,15 @@ const VOLUME_FILE_BYTES_MAX = 4 * 1024 * 1024;
 async function sweepIncoming(root: string): Promise<void> {
   for (const name of await fs.readdir(root)) {
     if (name.startsWith(INCOMING)) await removeTree(join(root, name));
+  }
+  await sweepIndexes(root);
+}
+
+export async function sweepIndexes(root: string): Promise<void> {
+  for (const name of await fs.readdir(join(root, INDEXES)).catch(() => [])) {
+    const path = join(root, INDEXES, name);
+    const { mtimeMs = Date.now() } = (await fs.stat(path).catch(() => undefined)) ?? {};
+    if (Date.now() - mtimeMs > INDEX_RETENTION_MS) await removeTree(path);
   }
 }
 
@@ -350,7 +367,7 @@ async function unpackVolume(directory: string, input: Readable): Promise<void> {
 }
 
 /** Resolves when the file system of `path` has written everything to its disk. */
-function flushFileSystem(path: string): Promise<void> {
+export function flushFileSystem(path: string): Promise<void> {
   return waitForSuccess(spawn("sync", ["-f", path]));
 }
 
