@@ -1,6 +1,7 @@
 /** Freezes and thaws a cgroup (the kernel's cgroup-v2.rst and freezer-subsystem.rst). */
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 
 export interface FreezerGroup {
   readonly version: 1 | 2;
@@ -12,6 +13,21 @@ export const FREEZER_CONTROLS = {
   1: { file: "freezer.state", freeze: "FROZEN", thaw: "THAWED" },
   2: { file: "cgroup.freeze", freeze: "1", thaw: "0" },
 } as const;
+
+/** The task's own groups that its wrapper is in. */
+export function listFreezerGroups(taskId: string, wrapper: number): readonly FreezerGroup[] {
+  try {
+    return ([1, 2] as const).flatMap((version) => {
+      const directory = findCgroupDirectory(version === 1 ? "freezer" : "", `/proc/${wrapper}`);
+      if (directory === undefined || basename(directory) !== taskId) return [];
+      return existsSync(join(directory, FREEZER_CONTROLS[version].file))
+        ? { version, directory }
+        : [];
+    });
+  } catch {
+    return []; // The wrapper has ended.
+  }
+}
 
 /** True from the request to freeze until the thaw. */
 export function isFreezeRequested({ version, directory }: FreezerGroup): boolean {

@@ -8,7 +8,7 @@ import type { TaskId } from "@skein/common/ids";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { killProcess, killProcessGroup } from "@skein/common/system/process/kill";
 import { readProcText } from "@skein/common/system/process/proc-file";
-import { thawGroup } from "./freezer.ts";
+import { listFreezerGroups, thawGroup } from "./freezer.ts";
 import { isProcessAlive, type ProcessIdentity } from "./stat.ts";
 
 /** Returns the directory of the task's own cgroup, if its wrapper is in one. */
@@ -32,7 +32,7 @@ export function killTaskQuickly(
   cgroup: string | undefined,
 ): void {
   const isAlive = isProcessAlive(wrapper, bootId);
-  const freezer = isAlive && cgroup !== undefined ? findOldFreezer(wrapper, cgroup) : undefined;
+  const groups = isAlive && cgroup ? listFreezerGroups(basename(cgroup), wrapper.pid) : [];
   // List them first: the children of a killed process get another parent.
   const pids = new Set(isAlive ? [wrapper.pid] : []);
   for (const pid of pids) for (const child of listChildren(pid)) pids.add(child);
@@ -42,16 +42,7 @@ export function killTaskQuickly(
   if (isAlive) killProcessGroup(wrapper.pid, "SIGKILL");
   for (const pid of pids) killProcess(pid, "SIGKILL");
   // In version 1, a frozen process ends only after the thaw.
-  if (freezer !== undefined) thawGroup({ version: 1, directory: freezer });
-}
-
-function findOldFreezer(wrapper: ProcessIdentity, cgroup: string): string | undefined {
-  try {
-    const directory = findCgroupDirectory("freezer", `/proc/${wrapper.pid}`);
-    return basename(directory ?? "") === basename(cgroup) ? directory : undefined;
-  } catch {
-    return undefined; // The wrapper has ended.
-  }
+  for (const group of groups) thawGroup(group);
 }
 
 /** The kernel lists a child under the thread that started it. */

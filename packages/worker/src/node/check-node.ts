@@ -71,10 +71,19 @@ export class NodeDiagnosis {
       faults: [...(pong === undefined ? [silent] : []), ...known, ...faults, ...paths.faults],
       notes: [
         ...notes,
+        ...describeFreezer(this.#deps.cgroups.checkFreezer()),
         ...namespaces.checks.unchecked(),
         ...paths.notes,
         ...describeRelayed(this.#deps, relayed),
       ],
     };
   }
+}
+
+/** A note, because only snapshots need the freezer. */
+function describeFreezer(lack: string | undefined): readonly MachineFault[] {
+  if (lack === undefined || process.platform !== "linux") return [];
+  const at = lack.lastIndexOf("; ");
+  const problem = `volumes in use cannot have snapshots: ${lack.slice(0, at)}`;
+  return [{ check: "freezer", problem, remedy: `For snapshots, ${lack.slice(at + 2)}.` }];
 }

@@ -6,6 +6,7 @@
 
 import { readdir, readFile, readlink } from "node:fs/promises";
 import type { TaskId } from "@skein/common/ids";
+import { isFreezeRequested, listFreezerGroups } from "../../engine/freezer.ts";
 import {
   type ListenSocket,
   type ListenSocketScan,
@@ -104,6 +105,9 @@ export class PortProbes {
     const waiting = sockets.reduce((sum, socket) => sum + socket.waiting, 0);
     const reading = { port, state: "open", waiting, stopped: state === "stopped" } as const;
     if (waiting === 0 || !probe.withPeers) return reading;
+    // The queue of a task that is paused for a snapshot says nothing about its program.
+    if (listFreezerGroups(probe.taskId, probe.pid).some(isFreezeRequested))
+      return { ...reading, waiting: 0 };
     const queued = (await tables.queued()).filter((entry) => entry.port === port);
     const peers = queued.filter((entry) => entry.address === address).map(({ peer }) => peer);
     // The list is incomplete if the table is long, or if a client has reset its connection.

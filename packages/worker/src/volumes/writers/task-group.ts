@@ -3,9 +3,8 @@ import { existsSync, mkdirSync, readdirSync, readlinkSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { readProcText } from "@skein/common/system/process/proc-file";
-import { FREEZER_CONTROLS, type FreezerGroup } from "../../engine/freezer.ts";
+import { type FreezerGroup, listFreezerGroups } from "../../engine/freezer.ts";
 import type { ProcessTrees, TaskProcessTree } from "../../engine/process-tree.ts";
-import { findTaskCgroup } from "../../engine/quick-kill.ts";
 import { describeSystemError } from "../../engine/resolve.ts";
 
 /** Rounds of moving processes into the group: they may fork meanwhile. */
@@ -13,9 +12,8 @@ const GATHER_ROUNDS_MAX = 10;
 
 /** `folder` is the engine's. A task of an earlier agent may be elsewhere, under its limits. */
 export function openTaskGroup(tree: TaskProcessTree, folder: FreezerGroup): FreezerGroup {
-  const own = findTaskCgroup(tree.taskId, tree.identity);
-  if (own !== undefined && existsSync(join(own, FREEZER_CONTROLS[2].file)))
-    return { version: 2, directory: own };
+  const own = listFreezerGroups(tree.taskId, tree.identity.pid).at(-1);
+  if (own !== undefined) return own;
   const directory = join(folder.directory, tree.taskId);
   mkdirSync(directory, { recursive: true });
   return { version: folder.version, directory };

@@ -127,11 +127,7 @@ export class NodeVolumeWriters implements VolumeWriters {
     job: VolumeJobOf<"lock">,
     signal: AbortSignal,
   ): Promise<Result<void, string>> {
-    const { volumes: store, clock } = this.#deps;
-    for (const { name, identity } of job.volumes) {
-      const found = store.inventory.inspect(name)?.identity ?? identity;
-      if (found !== identity) return fail(`volume ${name} is not the directory that has its data`);
-    }
+    const { clock } = this.#deps;
     const names = job.volumes.map(({ name }) => name);
     const filter: MountFilter = ({ name }) => names.includes(name);
     for (const since = clock.now(); !signal.aborted; await sleep(USERS_POLL_MS)) {
