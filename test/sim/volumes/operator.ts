@@ -9,22 +9,24 @@ const RETRY_MS = 300;
 
 export type Done = (hasHappened: boolean) => void;
 
-export interface Action {
+type Sim = Pick<VolumeWorld, "world">;
+
+export interface Action<Own extends Sim = VolumeWorld> {
   /** How often it is drawn, compared with the others. */
   readonly weight: number;
-  run(operator: CarelessOperator, done: Done): void;
+  run(operator: CarelessOperator<Own>, done: Done): void;
 }
 
-export class CarelessOperator {
-  readonly sim: VolumeWorld;
+export class CarelessOperator<Own extends Sim = VolumeWorld> {
+  readonly sim: Own;
   readonly random: SimRandom;
   /** The actions that took effect. */
   readonly counts: Record<string, number>;
-  readonly #actions: readonly (readonly [string, Action])[];
+  readonly #actions: readonly (readonly [string, Action<Own>])[];
   #state: "working" | "stopping" | "stopped" = "working";
   #names = 0;
 
-  constructor(sim: VolumeWorld, actions: Readonly<Record<string, Action>>) {
+  constructor(sim: Own, actions: Readonly<Record<string, Action<Own>>>) {
     this.sim = sim;
     this.random = sim.world.random.fork("operator");
     this.counts = Object.fromEntries(Object.keys(actions).map((name) => [name, 0]));

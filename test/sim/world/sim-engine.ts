@@ -26,6 +26,8 @@ export interface SimTaskProcess {
 
 /** What tasks do besides running, in a scenario that cares. */
 export interface SimWorkload {
+  /** Added to the node's description. */
+  readonly capabilities?: readonly string[];
   prepare(spec: RunSpec): void;
   /** Called when the agent asks for the start. The process begins a moment later. */
   start(spec: RunSpec): void;
@@ -41,6 +43,8 @@ export class SimMachine {
   /** Called whenever a task's process starts. */
   began: ((spec: RunSpec) => void) | undefined;
   workload: SimWorkload | undefined;
+  /** How often the machine was lost. */
+  boots = 0;
   #nextPid = 1000;
 
   pid(): number {
@@ -66,6 +70,7 @@ export class SimMachine {
   /** Loses the machine: all its processes end at once, and no engine is told. */
   lose(): void {
     this.engine = undefined;
+    this.boots += 1;
     for (const process of this.running()) {
       process.isLost = true;
       this.end(process.spec.taskId, 137);

@@ -106,6 +106,11 @@ export class SimNode {
     return this.#managerProcess !== undefined;
   }
 
+  /** The wall time of the manager process. */
+  get wall(): number | undefined {
+    return this.#managerProcess?.clock.wall();
+  }
+
   get managerLives(): boolean {
     return this.#managerProcess !== undefined;
   }
@@ -309,13 +314,17 @@ export class SimNode {
     this.#isSwitchedOff = true;
   }
 
+  switchOn(): void {
+    this.#isSwitchedOff = false;
+    this.startWorker();
+  }
+
   /** Starts a machine that was switched off as a new node, with no record of its tasks. */
   rejoin(nodeId: NodeId): void {
     this.config = { ...this.config, nodeId };
     this.#workerDisk = new NodeDisk(this.#options.random.fork(nodeId));
     this.machine.processes.clear();
-    this.#isSwitchedOff = false;
-    this.startWorker();
+    this.switchOn();
   }
 
   /** Slows the manager's syncs by this factor. 1 restores normal speed. */
@@ -406,6 +415,6 @@ function describe(
     controlAddress: `${config.address}:${config.controlPort}`,
     dataAddress: `${config.address}:${config.dataPort}`,
     hostKey: config.name,
-    namespaces: [LEASES_CAPABILITY, ...(workload ? ["mounts"] : [])],
+    namespaces: [LEASES_CAPABILITY, ...(workload ? ["mounts", ...(workload.capabilities ?? [])] : [])],
   };
 }

@@ -1,0 +1,120 @@
+/** What the operator does to services and nodes while sets change. */
+import { nodeId, serviceId } from "@skein/common/ids";
+import type { ServiceSpec } from "@skein/common/model/service";
+import { LEASE_LABEL } from "@skein/common/model/singleton";
+import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
+import { withVolumePolicy } from "@skein/manager/volumes/policy";
+import type { Action, Done } from "../volumes/operator.ts";
+import { drawRelease, listSources, SLOT_TEMPLATE, withSources } from "../volumes/specs.ts";
+import { serviceSpec } from "../world/operator.ts";
+import { drainOne } from "../world/service-operations.ts";
+import type { Operator } from "./set-actions.ts";
+
+const SERVICES_MAX = 3;
+const SCHEDULE = { [SNAPSHOT_SCHEDULE_LABEL]: "*/5 * * * *" };
+
+export const CLUSTER_ACTIONS: Readonly<Record<string, Action<Operator["sim"]>>> = {
+  deploys: { weight: 4, run: deploy },
+  releases: updating(2, ({ random }, spec) => drawRelease(random, spec)),
+  // Replicas that share a volume's name would each have data of their own.
+  scalings: updating(1, ({ random }, spec) => {
+    const hasSlots = listSources(spec.task).every((source) => source.includes(SLOT_TEMPLATE));
+    const replicas = random.pick(hasSlots ? [0, 1, 2, 2] : [0, 1, 1]);
+    return { ...spec, mode: { kind: "replicated", replicas } };
+  }),
+  "changes of the schedule": updating(1, ({ random }, spec) => ({
+    ...spec,
+    labels: random.once(3) ? {} : SCHEDULE,
+  })),
+  "added volumes": updating(1, (operator, spec) => {
+    const [first = ""] = listSources(spec.task);
+    return withSources(spec, [first, `log-${first}`].slice(0, operator.random.between(1, 2)));
+  }),
+  "service removals": { weight: 1, run: removeService },
+  "drains and activations": { weight: 2, run: drain },
+  "node removals": { weight: 1, run: removeNode },
+};
+
+function updating(
+  weight: number,
+  change: (operator: Operator, spec: ServiceSpec) => ServiceSpec,
+): Action<Operator["sim"]> {
+  return {
+    weight,
+    run: (operator, done) => {
+      const service = operator.choose(operator.sim.history.services);
+      if (service === undefined) return done(false);
+      const { id, version } = service;
+      const spec = withVolumePolicy(change(operator, service.spec), service.spec);
+      operator.note(`update ${describeSpec(spec)}`);
+      operator.send(
+        { kind: "update-service", serviceId: id, version, spec, rollback: false },
+        done,
+      );
+    },
+  };
+}
+
+/** A service has new volumes, or one that is or was another service's. */
+function deploy(operator: Operator, done: Done): void {
+  const { random, sim } = operator;
+  if (sim.history.services.length >= SERVICES_MAX) return done(false);
+  const known = sim.sets.flatMap(({ volumes }) => volumes).filter((name) => /^\w+$/.test(name));
+  const fresh = operator.newName("data") + (random.once(4) ? `-${SLOT_TEMPLATE}` : "");
+  const first = (random.once(4) ? operator.choose(known) : undefined) ?? fresh;
+  const bare = serviceSpec(operator.newName("db"), 1, 0);
+  const process = { ...bare.task.process, labels: random.once(4) ? { [LEASE_LABEL]: "5s" } : {} };
+  const labeled = {
+    ...bare,
+    labels: random.once(5) ? {} : SCHEDULE,
+    task: { ...bare.task, process },
+  };
+  const sources = random.once(3) ? [first, `log-${first}`] : [first];
+  const spec = withVolumePolicy(drawRelease(random, withSources(labeled, sources)));
+  operator.note(`create ${describeSpec(spec)}`);
+  operator.send({ kind: "create-service", serviceId: serviceId(random.id()), spec }, done);
+}
+
+function removeService(operator: Operator, done: Done): void {
+  const service = operator.choose(operator.sim.history.services);
+  if (service === undefined || operator.random.once(2)) return done(false);
+  operator.note(`remove ${service.spec.name}`);
+  operator.send({ kind: "remove-service", serviceId: service.id }, done);
+}
+
+function drain(operator: Operator, done: Done): void {
+  const command = drainOne(operator.sim.history.view, operator.random);
+  if (command?.kind !== "update-node") return done(false);
+  operator.note(`set ${command.nodeId} to ${command.spec.availability}`);
+  operator.send(command, done);
+}
+
+/** The machine later joins again as a new node, with its disk. */
+function removeNode(operator: Operator, done: Done): void {
+  const { sim, random } = operator;
+  const { workers, clock } = sim.world;
+  if (workers.some((node) => node.isSwitchedOff) || random.once(2)) return done(false);
+  const node = random.pick(workers);
+  node.switchOff();
+  const rejoin = (): void => {
+    operator.note(`join ${node.name} again`);
+    node.rejoin(nodeId(operator.newName(`node-${node.name}-`)));
+  };
+  // The simulation has no certificates to revoke, so a late hello would bring the node back.
+  const attempt = (): void => {
+    if (sim.history.view.nodes.get(node.config.nodeId) === undefined) {
+      clock.after(random.between(100, 15_000), rejoin);
+      return done(true);
+    }
+    operator.note(`remove node ${node.name}`);
+    sim.removedMachines.add(node.name);
+    const command = { kind: "remove-node", nodeId: node.config.nodeId, force: true } as const;
+    operator.send(command, () => clock.after(200, attempt));
+  };
+  clock.after(random.between(200, 1500), attempt);
+}
+
+function describeSpec({ name, mode, task, labels }: ServiceSpec): string {
+  const flags = Object.keys({ ...labels, ...task.process.labels });
+  return [name, Object.values(mode), listSources(task), task.process.env, flags].flat().join(" ");
+}

@@ -1,0 +1,117 @@
+/** After the faults, every operation ends, every task runs, and nothing is left behind. */
+import { assert } from "@skein/common/assert";
+import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
+import type { VolumeSet } from "@skein/common/model/volume-set";
+import { describeTask, listMountedVolumes } from "../volumes/history.ts";
+import { nodesReady } from "../world/run-seed.ts";
+import { activate } from "../world/service-operations.ts";
+import { getNewestFiles } from "./set-disk.ts";
+import { describeSet, type SetWorld } from "./set-world.ts";
+
+/** Longer than a node takes to look at its volumes again. */
+const QUIET_MS = 6000;
+/** Covers the longest pause after failed jobs. */
+const SETTLED_MS = 420_000;
+/** The time to notice that the leader is gone, to wait for another, and to start a task. */
+const LOCAL_RESTART_MS = 20_000;
+
+export function settle(sim: SetWorld): void {
+  const { world, history } = sim;
+  const end = world.clock.now() + SETTLED_MS;
+  for (;;) {
+    const command = activate(history.view);
+    if (command !== undefined) world.write(command);
+    const { index } = history.view;
+    world.run(QUIET_MS);
+    const fault = findFault(sim) ?? (index === history.view.index ? undefined : "writes go on");
+    if (fault === undefined) return;
+    assert(world.clock.now() < end, `not settled: ${fault}`);
+  }
+}
+
+function findFault(sim: SetWorld): string | undefined {
+  if (!nodesReady(sim.world) || sim.world.workers.some((node) => node.isSwitchedOff)) {
+    return "a node is not ready";
+  }
+  const busy = sim.sets.find(({ operation }) => operation !== undefined);
+  if (busy !== undefined) return `an operation goes on: ${describeSet(busy)}`;
+  return findTaskFault(sim) ?? findDiskFault(sim);
+}
+
+function findTaskFault(sim: SetWorld): string | undefined {
+  const { view, services } = sim.history;
+  const running = sim.world.workers.flatMap(({ machine }) => machine.running());
+  const stray = running.find(({ spec }) => view.tasks.get(spec.taskId)?.desired !== "running");
+  if (stray !== undefined) return `${stray.spec.name} still runs`;
+  for (const { id, spec } of services) {
+    const tasks = view
+      .slotsOfService(id)
+      .flatMap(({ taskId }) => (taskId && view.tasks.get(taskId)) ?? []);
+    if (spec.mode.kind === "replicated" && tasks.length < spec.mode.replicas) {
+      return `${spec.name} lacks a task`;
+    }
+    for (const task of tasks) {
+      // A volume that a service had given up stayed behind when the others moved.
+      if (task.status.error?.includes("must be on the same node")) continue;
+      if (!running.some((one) => one.spec.taskId === task.id)) return describeTask(task);
+      if (spec.labels[SNAPSHOT_SCHEDULE_LABEL] === undefined) continue;
+      const bare = listMountedVolumes(task).find(
+        (name) =>
+          !sim.sets.some((set) => set.owner?.nodeId === task.nodeId && holds(sim, set, name)),
+      );
+      if (bare !== undefined) return `${bare} has no standby on another node`;
+    }
+  }
+  return undefined;
+}
+
+function holds(sim: SetWorld, { standby, owner }: VolumeSet, name: string): boolean {
+  if (standby?.snapshot === undefined || standby.nodeId === owner?.nodeId) return false;
+  const found = sim.disk(standby.nodeName).standbys.get(standby.id);
+  return found !== undefined && getNewestFiles(found)?.has(name) === true;
+}
+
+/** A machine that joined again is a new node, and the cluster may have forgotten what it has. */
+function findDiskFault(sim: SetWorld): string | undefined {
+  const retired = sim.sets.flatMap((set) => set.retired);
+  const standbys = [...retired, ...sim.sets.flatMap((set) => set.standby ?? [])];
+  const listed = retired.flatMap(({ volumes }) => volumes.map(({ identity }) => identity));
+  for (const disk of sim.disks) {
+    const { machine } = disk;
+    if (disk.locks.length > 0) return `${machine} has a lock`;
+    if (sim.removedMachines.has(machine)) continue;
+    const orphan = [...disk.standbys.keys()].find((id) => !standbys.some((one) => one.id === id));
+    if (orphan !== undefined) return `${machine} has the unlisted standby ${orphan}`;
+    // Invariant 6: the user must be able to find what a promotion left out.
+    const hidden = disk.directories
+      .filter((one) => one.isWritten && (sim.ledger.isReplaced(one) || disk.retired.has(one)))
+      .find(({ identity }) => !listed.includes(identity));
+    if (hidden !== undefined) return `${machine} has the unlisted copy ${hidden.identity}`;
+  }
+  if (listed.length > 0) sim.count("retired copies at the end");
+  return undefined;
+}
+
+/** An owner that reboots alone cannot know whether its standby has been promoted. */
+export function rebootWithoutLeader(sim: SetWorld): void {
+  const { world, random } = sim;
+  const guarded = sim.sets.filter(
+    ({ standby, owner, volumes }) =>
+      standby?.snapshot &&
+      owner &&
+      volumes.some((name) => sim.isUsed(sim.node(owner.nodeName), name)),
+  );
+  if (guarded.length === 0) return;
+  const { owner, volumes } = random.pick(guarded);
+  const node = sim.node(owner?.nodeName ?? "");
+  const heal = sim.faults.isolate(node);
+  world.note(`${node.name} reboots without a leader`);
+  node.lose();
+  node.startAll();
+  const isUsed = (): boolean => volumes.some((name) => sim.isUsed(node, name));
+  const hasStarted = world.clock.runWhileNot(isUsed, LOCAL_RESTART_MS);
+  assert(!hasStarted, `a task started on ${volumes} after a reboot without a leader`);
+  heal();
+  sim.count("reboots of an owner without a leader");
+  settle(sim);
+}

@@ -1,0 +1,144 @@
+/**
+ * Every write that a task has acknowledged, and what the operator has agreed to lose. The checks
+ * read the disks. They use the table of sets only to learn of a switch.
+ */
+import { assert } from "@skein/common/assert";
+import type { VolumeOperation, VolumeSet } from "@skein/common/model/volume-set";
+import { type Content, type Directory, getNewestFiles } from "./set-disk.ts";
+import type { SetWorld } from "./set-world.ts";
+
+/** What the operator saw and said when asking for an operation. */
+export interface Consent {
+  /** The writes that must survive it. */
+  keeps(name: string, write: number): boolean;
+  /** The exact result, if the operator chose one. */
+  readonly content?: Content;
+  /** The operator said that the owner is off, and a task there may write all the same. */
+  mayBeSplit: boolean;
+}
+
+export class Ledger {
+  /** The number of the latest write. */
+  latest = 0;
+  /** By operation ID. */
+  readonly consents = new Map<string, Consent>();
+  /** The identities of the directories that the operator has asked to delete. */
+  readonly discarded = new Set<string>();
+  readonly #sim: SetWorld;
+  /** The writes that must be in each volume. */
+  readonly #wanted = new Map<string, number[]>();
+  /** The directories that a switch has replaced, by identity. */
+  readonly #replaced = new Map<string, VolumeOperation>();
+  /** What a restore must have put into a directory, by identity. */
+  readonly #restored = new Map<string, readonly number[] | undefined>();
+  /** The wanted writes before a switch that can still be cancelled, by operation ID. */
+  readonly #undo = new Map<string, Content>();
+
+  constructor(sim: SetWorld) {
+    this.#sim = sim;
+  }
+
+  /** Invariants 1 and 5: a task writes only where all wanted writes are. */
+  write(directories: readonly Directory[]): void {
+    this.latest += 1;
+    for (const directory of directories) {
+      const { name, machine, identity, writes } = directory;
+      const subject = `${name} on ${machine} (${identity})`;
+      const operation = this.#replaced.get(identity);
+      if (operation === undefined) {
+        const wanted = this.#wanted.get(name) ?? [];
+        const isCurrent = directory.isWritten && wanted.at(-1) === writes.at(-1);
+        const lost = isCurrent ? [] : wanted.filter((write) => !writes.includes(write));
+        assert(lost.length === 0, () => `${subject} lacks the acknowledged writes ${lost}`);
+        const restored = directory.isWritten ? undefined : this.#restored.get(identity);
+        assert(
+          String(restored ?? writes) === String(writes),
+          `${subject} is not what was restored`,
+        );
+        wanted.push(this.latest);
+        this.#wanted.set(name, wanted);
+      } else {
+        const isAllowed = this.consents.get(operation.id)?.mayBeSplit === true;
+        assert(isAllowed, `a task writes to ${subject} after the switch of a ${operation.kind}`);
+        this.#sim.count("writes of an owner that was not off");
+      }
+      writes.push(this.latest);
+      directory.isWritten = true;
+    }
+  }
+
+  /** Invariant 2, and that only a move begins without the operator. */
+  setChanged(before: VolumeSet | undefined, after: VolumeSet): void {
+    const { operation, epoch, owner } = after;
+    const subject = `the set of ${after.volumes}`;
+    assert(epoch >= (before?.epoch ?? 0), `the epoch of ${subject} went back`);
+    if (operation !== undefined && !this.consents.has(operation.id)) {
+      assert(operation.kind === "move", `a ${operation.kind} of ${subject} began by itself`);
+    }
+    if (before === undefined) return;
+    const last = before.operation;
+    const isSwitch = operation?.phase === "installing" && last?.phase !== "installing";
+    const isUndone =
+      last?.phase === "installing" &&
+      operation?.id !== last.id &&
+      listNew(after, before).length > 0;
+    if (isSwitch || isUndone) assert(epoch > before.epoch, `${subject} switched in one epoch`);
+    else assert(owner?.nodeName === before.owner?.nodeName, `${subject} has another owner`);
+    if (isSwitch) this.#switch(before, after, operation);
+    if (!isUndone) return;
+    this.#sim.count("cancellations after the switch");
+    for (const { identity } of listNew(before, after)) this.#replaced.set(identity, last);
+    for (const { name, identity } of listNew(after, before)) {
+      this.#replaced.delete(identity);
+      this.#wanted.set(name, [...(this.#undo.get(last.id)?.get(name) ?? [])]);
+    }
+  }
+
+  /** Invariant 6. */
+  deleted({ name, machine, identity, isWritten, writes }: Directory): void {
+    const subject = `${name} on ${machine} (${identity})`;
+    assert(!isWritten || this.discarded.has(identity), `${subject} was deleted unasked`);
+    this.#checkSurvivors(subject, name, writes);
+    this.#sim.count("directories deleted");
+  }
+
+  deletedStandby(id: string, files: Content): void {
+    for (const [name, writes] of files) this.#checkSurvivors(`standby ${id}`, name, writes);
+    this.#sim.count("standbys deleted");
+  }
+
+  isReplaced({ identity }: Directory): boolean {
+    return this.#replaced.has(identity);
+  }
+
+  #switch(before: VolumeSet, after: VolumeSet, operation: VolumeOperation): void {
+    const consent = this.consents.get(operation.id);
+    const wanted = new Map(before.volumes.map((name) => [name, this.#wanted.get(name) ?? []]));
+    this.#undo.set(operation.id, wanted);
+    for (const { identity } of listNew(before, after)) this.#replaced.set(identity, operation);
+    for (const { name, identity } of listNew(after, before)) {
+      const kept = wanted.get(name)?.filter((write) => consent?.keeps(name, write) ?? true);
+      this.#wanted.set(name, kept ?? []);
+      this.#restored.set(identity, consent?.content?.get(name));
+    }
+    this.#sim.count(`switches of a ${operation.isDrain ? "drain" : operation.kind}`);
+  }
+
+  #checkSurvivors(subject: string, name: string, writes: readonly number[]): void {
+    const left = new Set(
+      this.#sim.disks.flatMap(({ directories, standbys }) => [
+        ...directories.flatMap((one) => (one.name === name ? one.writes : [])),
+        ...[...standbys.values()].flatMap((one) => getNewestFiles(one)?.get(name) ?? []),
+      ]),
+    );
+    const lost = this.#wanted.get(name)?.find((one) => writes.includes(one) && !left.has(one));
+    assert(lost === undefined, `${subject} was deleted, and had the only copy of write ${lost}`);
+  }
+}
+
+/** The directories of `set` that `other` lacks. A restore may replace only some. */
+function listNew(set: VolumeSet, other: VolumeSet): VolumeSet["directories"] {
+  return set.directories.filter((own) =>
+    other.directories.every(({ identity }) => identity !== own.identity),
+  );
+}

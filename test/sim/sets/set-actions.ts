@@ -1,0 +1,195 @@
+/** What the operator does to sets, with the plans that the API uses. */
+import type { VolumeSet } from "@skein/common/model/volume-set";
+import {
+  planBackup,
+  planCancel,
+  planDiscard,
+  planMove,
+  planPromote,
+  planRestore,
+  planSnapshot,
+} from "@skein/manager/volumes/sets/requests";
+import type { Action, CarelessOperator, Done } from "../volumes/operator.ts";
+import type { Consent } from "./ledger.ts";
+import type { SetWorld } from "./set-world.ts";
+
+export type Operator = CarelessOperator<SetWorld>;
+type Context = Parameters<typeof planSnapshot>[0];
+type Selector = Parameters<typeof planSnapshot>[1];
+type Plan = (context: Context, selector: Selector) => ReturnType<typeof planSnapshot>;
+
+export const SET_ACTIONS: Readonly<Record<string, Action<SetWorld>>> = {
+  snapshots: onSet(4, hasStandby, (operator, set, done) =>
+    ask(operator, { what: "snapshot", set, plan: planSnapshot }, done),
+  ),
+  "requests for a backup": onSet(2, hasStandby, (operator, set, done) =>
+    ask(operator, { what: "back up", set, plan: planBackup }, done),
+  ),
+  moves: { weight: 4, run: move },
+  cancellations: onSet(2, ({ operation }) => operation !== undefined, cancel),
+  "promotions of a running owner": onSet(3, mayPromote, (operator, set, done) =>
+    promote(operator, set, { isOwnerOff: false, mayBeSplit: false }, done),
+  ),
+  "promotions of an owner that is off": onSet(1, mayPromote, promoteAfterLoss),
+  "promotions of an owner that is cut off": onSet(2, mayPromote, promoteInPartition),
+  restores: { weight: 3, run: restore },
+  discards: onSet(2, ({ retired }) => retired.length > 0, discard),
+};
+
+function hasStandby({ standby }: VolumeSet): boolean {
+  return standby !== undefined;
+}
+
+function mayPromote({ standby, operation }: VolumeSet): boolean {
+  return standby?.snapshot !== undefined && operation === undefined;
+}
+
+function onSet(
+  weight: number,
+  suits: (set: VolumeSet) => boolean,
+  run: (operator: Operator, set: VolumeSet, done: Done) => void,
+): Action<SetWorld> {
+  return {
+    weight,
+    run: (operator, done) => {
+      const set = operator.choose(operator.sim.sets.filter(suits));
+      return set === undefined ? done(false) : run(operator, set, done);
+    },
+  };
+}
+
+interface Request {
+  readonly what: string;
+  readonly set: Pick<VolumeSet, "volumes" | "owner">;
+  readonly plan: Plan;
+  readonly consent?: Consent;
+}
+
+function ask(operator: Operator, { what, set, plan, consent }: Request, done: Done): void {
+  const { world, history, ledger } = operator.sim;
+  const wall = world.leader()?.wall ?? world.clock.wall();
+  const context = { view: history.view, wall, newId: () => operator.random.id() };
+  const planned = plan(context, { name: set.volumes[0] ?? "", nodeId: set.owner?.nodeId });
+  operator.note(`${what} ${set.volumes}${planned.ok ? "" : `: ${planned.error.message}`}`);
+  if (!planned.ok) return done(false);
+  const { command, operationId } = planned.value;
+  if (operationId !== undefined && consent !== undefined) ledger.consents.set(operationId, consent);
+  operator.send(command, done);
+}
+
+function move(operator: Operator, done: Done): void {
+  const { sim, random } = operator;
+  const copy = operator.choose(sim.history.view.volumes.list().filter((one) => !one.isRetired));
+  if (copy === undefined) return done(false);
+  const to = random.once(3) ? undefined : random.pick(sim.world.workers).config.nodeId;
+  const options = { ...(to && { to }), replaces: random.once(2) };
+  const plan: Plan = (context, selector) => planMove(context, selector, options);
+  ask(operator, { what: `move to ${to}`, set: { volumes: [copy.name], owner: copy }, plan }, done);
+}
+
+/** The operator often waits for a later phase, because most of the time goes to the first. */
+function cancel(operator: Operator, set: VolumeSet, done: Done): void {
+  const { sim, random } = operator;
+  const phase = random.pick(["finishing", "sealing", "installing", "installing", "any"]);
+  const attempt = (left: number): void => {
+    const { operation } = sim.history.view.volumeSets.get(set.id) ?? {};
+    if (left > 0 && operation && phase !== "any" && operation.phase !== phase) {
+      sim.world.clock.after(20, () => attempt(left - 1));
+    } else cancelNow(operator, set, done);
+  };
+  attempt(100);
+}
+
+export function cancelNow(operator: Operator, set: VolumeSet, done: Done): void {
+  ask(operator, { what: "cancel", set, plan: planCancel }, done);
+}
+
+function promote(
+  operator: Operator,
+  set: VolumeSet,
+  { isOwnerOff, mayBeSplit }: { readonly isOwnerOff: boolean; readonly mayBeSplit: boolean },
+  done: Done,
+): void {
+  const former = set.retired.filter(({ standby, discard }) => standby?.snapshot && !discard);
+  const copy = operator.random.once(3) ? operator.choose(former) : undefined;
+  const shown = (copy ?? set).standby?.snapshot?.bytes ?? 0;
+  const consent: Consent = { keeps: (_name, write) => write <= shown, mayBeSplit };
+  const options = { isOwnerOff, ...(copy && { copyId: copy.id }) };
+  const plan: Plan = (context, selector) => planPromote(context, selector, options);
+  const what = `promote ${JSON.stringify(options)}, up to write ${shown} of`;
+  ask(operator, { what, set, plan, consent }, done);
+}
+
+/** The owner stays off until the switch, or until the promotion has ended without one. */
+function promoteAfterLoss(operator: Operator, set: VolumeSet, done: Done): void {
+  const { sim, random } = operator;
+  const owner = sim.node(set.owner?.nodeName ?? "");
+  if (sim.world.workers.some((node) => node.isSwitchedOff)) return done(false);
+  operator.note(`switch ${owner.name} off`);
+  owner.switchOff();
+  const switchOn = (): void => {
+    const { operation } = sim.history.view.volumeSets.get(set.id) ?? {};
+    if (operation?.isOwnerOff && operation.previous === undefined) {
+      sim.world.clock.after(500, switchOn);
+      return;
+    }
+    operator.note(`switch ${owner.name} on`);
+    owner.switchOn();
+  };
+  afterPause(operator, set, (current) =>
+    promote(operator, current, { isOwnerOff: true, mayBeSplit: false }, (isAccepted) => {
+      sim.world.clock.after(random.between(0, 5000), switchOn);
+      done(isAccepted);
+    }),
+  );
+}
+
+/** The operator waits for the fencing, or says wrongly that the owner is off. */
+function promoteInPartition(operator: Operator, set: VolumeSet, done: Done): void {
+  const { sim, random } = operator;
+  const owner = sim.node(set.owner?.nodeName ?? "");
+  const isOwnerOff = random.once(2);
+  operator.note(`cut ${owner.name} off`);
+  sim.world.clock.after(random.between(2000, 15_000), sim.faults.isolate(owner));
+  afterPause(operator, set, (current) =>
+    promote(operator, current, { isOwnerOff, mayBeSplit: isOwnerOff }, done),
+  );
+}
+
+/** If the set has another owner by then, the operator acts on the outdated row, which fails. */
+function afterPause(
+  { sim, random }: Operator,
+  set: VolumeSet,
+  then: (set: VolumeSet) => void,
+): void {
+  sim.world.clock.after(random.between(0, 4000), () =>
+    then(sim.history.view.volumeSets.get(set.id) ?? set),
+  );
+}
+
+function restore(operator: Operator, done: Done): void {
+  const { sim, random } = operator;
+  const saved = operator.choose(sim.bucket);
+  if (saved === undefined) return done(false);
+  const suffix = random.once(5) ? operator.newName("-copy") : "";
+  const volumes = [...saved.files.keys()].map((from) => ({ from, to: from + suffix }));
+  const source = {
+    repository: saved.repository,
+    snapshotId: String(sim.bucket.indexOf(saved)),
+    volumes,
+  };
+  const content = new Map([...saved.files].map(([name, writes]) => [name + suffix, writes]));
+  const consent = { keeps: (name: string) => !content.has(name), content, mayBeSplit: false };
+  const to = random.once(2) ? undefined : random.pick(sim.world.workers).config.nodeId;
+  const plan: Plan = (context, selector) =>
+    planRestore(context, selector, { source, ...(to && { to }) });
+  const set = { volumes: [...saved.files.keys()] };
+  ask(operator, { what: `restore as "${suffix}" to ${to}`, set, plan, consent }, done);
+}
+
+function discard(operator: Operator, set: VolumeSet, done: Done): void {
+  const { id, volumes } = operator.random.pick(set.retired);
+  for (const { identity } of volumes) operator.sim.ledger.discarded.add(identity);
+  const plan: Plan = (context, selector) => planDiscard(context, selector, id);
+  ask(operator, { what: `discard ${id} of`, set, plan }, done);
+}

@@ -1,0 +1,96 @@
+/** The volumes, standbys and locks of one simulated machine. Every change is durable at once. */
+import type { FoundVolume } from "@skein/common/model/volume";
+import type { VolumeDirectory } from "@skein/common/model/volume-job";
+import { findVolumeLock } from "@skein/worker/volumes/locks";
+import type { VolumeDisk } from "@skein/worker/volumes/reporter";
+import type { StandbyState } from "@skein/worker/volumes/standby/rules";
+import type { SimProcessClock } from "../sim-clock.ts";
+
+/** The writes in each volume, by its name. Writes are numbered across the cluster. */
+export type Content = ReadonlyMap<string, readonly number[]>;
+
+export interface Directory {
+  readonly name: string;
+  readonly machine: string;
+  readonly identity: string;
+  readonly writes: number[];
+  /** A task has written to this very directory. */
+  isWritten: boolean;
+}
+
+export interface SimStandby {
+  state: StandbyState;
+  files: Content | undefined;
+  /** What each queued patch makes of the files, by sequence number. */
+  readonly patches: Map<number, Content>;
+}
+
+export class SetDisk {
+  readonly machine: string;
+  readonly present = new Map<string, Directory>();
+  readonly retired = new Set<Directory>();
+  readonly standbys = new Map<string, SimStandby>();
+  /** What each standby has acknowledged to this machine. */
+  readonly indexes = new Map<string, { sequence: number; suffix: string; content: Content }>();
+  locks: readonly VolumeDirectory[] = [];
+  changed: (() => void) | undefined;
+  #created = 0;
+
+  constructor(machine: string) {
+    this.machine = machine;
+  }
+
+  get directories(): readonly Directory[] {
+    return [...this.present.values(), ...this.retired];
+  }
+
+  /** The disk as one worker process sees it. */
+  attach(clock: SimProcessClock): VolumeDisk {
+    return {
+      scan: (done) => {
+        const found = [...this.present.keys()].flatMap((name) => this.inspect(name) ?? []);
+        clock.deliver(2, () => done({ found, removed: [] }));
+      },
+      inspect: (name) => this.inspect(name),
+      findLock: (name) => this.findLock(name),
+      confirmRemovals: () => undefined,
+      onChange: (listener) => {
+        this.changed = () => clock.deliver(0, listener);
+      },
+    };
+  }
+
+  inspect(name: string): FoundVolume | undefined {
+    const found = this.present.get(name);
+    if (found === undefined) return undefined;
+    return { name, identity: found.identity, ...(found.writes.length > 0 && { hasData: true }) };
+  }
+
+  findLock(name: string): string | undefined {
+    return findVolumeLock(this.locks, name, (one) => this.inspect(one));
+  }
+
+  /** Creates the directory if there is none, as the engine does. */
+  open(name: string): Directory {
+    this.changed?.();
+    this.#created += 1;
+    return this.present.get(name) ?? this.put(name, `${this.machine}-${this.#created}`, []);
+  }
+
+  put(name: string, identity: string, writes: readonly number[]): Directory {
+    const { machine } = this;
+    const directory = { name, machine, identity, writes: [...writes], isWritten: false };
+    this.present.set(name, directory);
+    return directory;
+  }
+}
+
+export function getDigest(content: Content): string {
+  const sum = (writes: readonly number[]): number => writes.reduce((all, one) => all + one, 0);
+  return [...content].map(([name, writes]) => `${name}:${writes.length}:${sum(writes)}`).join();
+}
+
+/** The files once all queued patches are applied. */
+export function getNewestFiles({ state, files, patches }: SimStandby): Content | undefined {
+  return patches.get(state.queue.at(-1)?.sequence ?? 0) ?? files;
+}

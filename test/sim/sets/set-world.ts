@@ -1,0 +1,204 @@
+/** A simulated cluster whose tasks keep writing to volumes, and whose nodes run volume jobs. */
+import { assert, must } from "@skein/common/assert";
+import type { NodeId, TaskId } from "@skein/common/ids";
+import { SNAPSHOTS_CAPABILITY, VOLUME_JOBS_CAPABILITY } from "@skein/common/model/volume-job";
+import type { Snapshot, Standby, VolumeSet } from "@skein/common/model/volume-set";
+import { fail, ok } from "@skein/common/result";
+import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
+import type { Manager } from "@skein/manager/manager";
+import type { AccessResolver } from "@skein/manager/volumes/job-server";
+import type { RunSpec } from "@skein/worker/engine/engine";
+import type { SimProcessClock } from "../sim-clock.ts";
+import type { SimRandom } from "../sim-random.ts";
+import { History } from "../volumes/history.ts";
+import type { SimNode } from "../world/sim-node.ts";
+import { World } from "../world/world.ts";
+import { Ledger } from "./ledger.ts";
+import { ModelHost } from "./model-host.ts";
+import { PhaseFaults } from "./phase-faults.ts";
+import { type Content, type Directory, SetDisk } from "./set-disk.ts";
+
+export const PASSWORD = "the repository's password";
+/** Several times what a run needs. */
+const ENTRIES_MAX = 6000;
+const WRITE_MS = 300;
+
+/** Each must occur in some seed, or the checks were not put to the test. */
+const SITUATIONS = [
+  "switches of a move",
+  "switches of a drain",
+  "switches of a promote",
+  "switches of a restore",
+  "cancellations after the switch",
+  "writes of an owner that was not off",
+  "transfers that seed",
+  "transfers that continue",
+  "transfers that compare",
+  "backups",
+  "directories deleted",
+  "standbys deleted",
+  "reboots of an owner without a leader",
+  "retired copies at the end",
+] as const;
+type Situation = (typeof SITUATIONS)[number] | "transfers that skip";
+
+interface OffsiteSnapshot {
+  readonly repository: string;
+  readonly snapshot: Snapshot;
+  readonly files: Content;
+}
+
+export class SetWorld {
+  readonly world: World;
+  readonly history: History;
+  readonly random: SimRandom;
+  readonly ledger = new Ledger(this);
+  readonly faults: PhaseFaults;
+  readonly disks: readonly SetDisk[];
+  readonly counts: Record<string, number> = Object.fromEntries(SITUATIONS.map((key) => [key, 0]));
+  /** The latest worker process of each node. */
+  readonly hosts = new Map<NodeId, ModelHost>();
+  /** A snapshot's ID is its position. */
+  readonly bucket: OffsiteSnapshot[] = [];
+  /** The machines whose node was removed. Some have joined again. */
+  readonly removedMachines = new Set<string>();
+  /** Jobs fail at random, and operations meet faults. */
+  isFaulty = true;
+  /** `engine` is the one that was asked to start the task. */
+  readonly #mounts = new Map<TaskId, { directories: readonly Directory[]; engine: unknown }>();
+  #index = 0;
+
+  constructor(seed: number) {
+    this.world = new World({
+      seed,
+      managers: seed % 3 === 0 ? 3 : 1,
+      workers: 3,
+      follow: (manager) => this.#follow(manager),
+      extras: {
+        manager: (_name, clock) => ({ resolveAccess: this.#createResolver(clock), digestEvery: 100 }),
+        worker: (name, clock) => {
+          const node = this.node(name);
+          if (node.config.role === "manager") return {};
+          const volumeJobs = new ModelHost(this, node, clock);
+          this.hosts.set(node.config.nodeId, volumeJobs);
+          return { volumeDisk: this.disk(name).attach(clock), volumeJobs };
+        },
+      },
+    });
+    this.random = this.world.random.fork("sets");
+    this.history = new History(this.world);
+    this.faults = new PhaseFaults(this);
+    this.disks = this.world.workers.map(({ name }) => new SetDisk(name));
+    for (const node of this.world.workers) this.#equip(node);
+    this.#write();
+  }
+
+  get sets(): readonly VolumeSet[] {
+    return this.history.view.volumeSets.list();
+  }
+
+  count(situation: Situation): void {
+    this.counts[situation] = (this.counts[situation] ?? 0) + 1;
+  }
+
+  node(machine: string): SimNode {
+    const node = this.world.nodes.find(({ name }) => name === machine);
+    return must(node, machine);
+  }
+
+  disk(machine: string): SetDisk {
+    const disk = this.disks.find((one) => one.machine === machine);
+    return must(disk, machine);
+  }
+
+  /** True if a process has the volume mounted, or is about to. */
+  isUsed({ machine }: SimNode, name: string): boolean {
+    return [...machine.processes.values()].some(({ spec, state }) => {
+      const mounts = this.#mounts.get(spec.taskId);
+      const isLive =
+        state === "running" || (state === "prepared" && mounts?.engine === machine.engine);
+      return isLive && mounts?.directories.some((directory) => directory.name === name);
+    });
+  }
+
+  #follow(manager: Manager): void {
+    this.history.follow(manager);
+    manager.store.onChange((changes) => {
+      const index = changes[0]?.index ?? 0;
+      if (index <= this.#index) return;
+      this.#index = index;
+      assert(index < ENTRIES_MAX, "the leader writes without end");
+      for (const change of changes.filter(({ table }) => table === "volume-set")) {
+        // A change has the rows of its table.
+        const { before, after } = change as { before?: VolumeSet; after?: VolumeSet };
+        this.world.note(after ? describeSet(after) : `set ${change.id} is deleted`);
+        if (after === undefined) continue;
+        assert(!JSON.stringify(after).includes(PASSWORD), "a credential was stored");
+        this.ledger.setChanged(before, after);
+        if (after.operation?.phase !== before?.operation?.phase) this.faults.phaseBegan(after);
+      }
+    });
+  }
+
+  #createResolver(clock: SimProcessClock): AccessResolver {
+    return ({ repository: url }, done) => {
+      const fails = this.isFaulty && this.random.once(10);
+      clock.deliver(this.random.between(0, this.random.once(8) ? 5000 : 100), () =>
+        done(fails ? fail("the bucket is away") : ok({ url, password: PASSWORD, environment: {} })),
+      );
+    };
+  }
+
+  #equip({ name, machine }: SimNode): void {
+    const disk = this.disk(name);
+    const open = ({ mounts = [] }: RunSpec): readonly Directory[] =>
+      mounts.flatMap((mount) => (mount.kind === "volume" ? disk.open(mount.name) : []));
+    machine.workload = {
+      capabilities: [VOLUME_JOBS_CAPABILITY, SNAPSHOTS_CAPABILITY, LOCAL_RESTARTS_CAPABILITY],
+      prepare: (spec) => {
+        this.#mounts.delete(spec.taskId);
+        open(spec);
+      },
+      start: (spec) => {
+        this.#mounts.set(spec.taskId, { directories: open(spec), engine: machine.engine });
+      },
+      getStopMs: ({ env }) => Number(env["STOP_MS"]),
+    };
+    machine.began = ({ taskId, name: task }) => {
+      const { directories } = must(this.#mounts.get(taskId), "the mounts");
+      const found = directories.map((one) => `${one.name} (${one.identity})`);
+      this.world.note(
+        `${task} starts on ${name} with ${found}, at write ${this.ledger.latest + 1}`,
+      );
+      this.ledger.write(directories);
+    };
+  }
+
+  #write(): void {
+    this.world.clock.after(WRITE_MS, () => this.#write());
+    for (const { spec } of this.world.workers.flatMap(({ machine }) => machine.running())) {
+      this.ledger.write(this.#mounts.get(spec.taskId)?.directories ?? []);
+    }
+  }
+}
+
+export function describeSet(set: VolumeSet): string {
+  const { volumes, epoch, owner, directories, standby, nextStandby, retired, operation } = set;
+  const list = (all: VolumeSet["directories"]) => all.map(({ identity }) => identity).join("+");
+  const place = (one: Standby): string =>
+    `${one.id.slice(0, 5)} on ${one.nodeName} at write ${one.snapshot?.bytes}`;
+  const { kind, phase, target, isLocked, waitingFor, failure } = operation ?? {};
+  return [
+    `set ${set.id.slice(0, 5)} ${volumes} epoch ${epoch} on ${owner?.nodeName} ${list(directories)}`,
+    standby && `standby ${place(standby)}`,
+    nextStandby && `next ${place(nextStandby)}`,
+    ...retired.map((one) =>
+      ["retired", place({ ...one, ...one.standby }), list(one.volumes), one.discard].join(" "),
+    ),
+    kind && [kind, phase, target && place(target), isLocked && "locked", waitingFor].join(" "),
+    failure?.error ?? set.snapshotFailure?.error,
+    !operation && set.lastOperation?.error,
+  ]
+    .filter(Boolean)
+    .join("; ");
+}

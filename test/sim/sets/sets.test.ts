@@ -1,0 +1,39 @@
+import { expect } from "chai";
+import { IS_LONG } from "../../support/tier.ts";
+import { describeCounts, type SeedReport, sumCounts, zeros } from "../report.ts";
+import { listSeeds } from "../seeds.ts";
+import { runSetSeed } from "./run-set-seed.ts";
+
+const SEEDS = listSeeds({ count: 4, variable: "SKEIN_SET_SEEDS" });
+/** Any change of the product changes what a seed does, so a rare situation may need more. */
+const SEEDS_FOR_COUNTS_MAX = 150;
+
+describe("moves, promotions and restores under faults, simulated", () => {
+  const reports: SeedReport[] = [];
+
+  for (const seed of SEEDS) {
+    it(`loses no write: npm run sim -- --kind sets --seed ${seed}`, () => {
+      const report = runSetSeed({ seed });
+      expect(report.operations).to.be.above(0);
+      reports.push(report);
+    });
+  }
+
+  if (IS_LONG) {
+    it("reaches every action and situation, and every fault in every phase", function () {
+      this.timeout(this.timeout() * SEEDS_FOR_COUNTS_MAX);
+      for (let seed = reports.length + 1; seed <= SEEDS_FOR_COUNTS_MAX; seed += 1) {
+        if (reports.length > 0 && zeros(sumCounts(reports)).length === 0) break;
+        console.log(`      also: npm run sim -- --kind sets --seed ${seed}`);
+        reports.push(runSetSeed({ seed }));
+      }
+      console.log(`      ${describeCounts(sumCounts(reports))}`);
+      expect(zeros(sumCounts(reports)), "never happened").to.deep.equal([]);
+    });
+
+    it("gives the same trace for the same seed", () => {
+      const first = reports[0] ?? runSetSeed({ seed: 1 });
+      expect(runSetSeed(first).trace).to.deep.equal(first.trace);
+    });
+  }
+});
