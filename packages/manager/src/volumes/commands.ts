@@ -64,10 +64,20 @@ export function planVolumeReport(
     let after: VolumeCopy | undefined;
     if (volume !== undefined) {
       after = toFound(before ?? createCopy(name, node, wall), volume, removed.has(name));
+      if (isRetiredBySet(view, before, after)) after = { ...after, isRetired: true };
     } else if (before !== undefined) after = toAbsent(before, removed.has(name));
     if (!isDeepEqual(before, after)) changes.set(id, after);
   }
   return changes;
+}
+
+/** After a cancelled install, a node may have another retired directory than its row named. */
+function isRetiredBySet(view: ClusterView, before: VolumeCopy | undefined, copy: VolumeCopy) {
+  if (before?.identity === copy.identity || copy.slots.length > 0) return false;
+  const listed = view.volumeSets
+    .list()
+    .flatMap(({ retired }) => retired.flatMap((one) => one.volumes));
+  return listed.some(({ name, identity }) => name === copy.name && identity === copy.identity);
 }
 
 function toFound(copy: VolumeCopy, found: FoundVolume, isReplaced: boolean): VolumeCopy {

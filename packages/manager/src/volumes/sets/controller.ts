@@ -187,7 +187,8 @@ function decideIdleSet(run: Run, before: VolumeSet): Decided {
     set = next.set;
     waitMs = Math.min(waitMs, next.waitMs ?? waitMs);
   }
-  if (!isDeepEqual(set, before) || isSetNeeded(run, set)) return toDecided(before, { set, waitMs });
+  if (!isDeepEqual(set, before) || isSetNeeded(run, before))
+    return toDecided(before, { set, waitMs });
   const leftMs = (set.lastOperation ? set.lastOperation.endedAt + ENDED_SET_MS : 0) - context.wall;
   return leftMs > 0 ? { waitMs: leftMs } : { command: removeSet(set) };
 }
