@@ -78,10 +78,7 @@ export class Ledger {
     if (before === undefined) return;
     const last = before.operation;
     const isSwitch = operation?.phase === "installing" && last?.phase !== "installing";
-    const isUndone =
-      last?.phase === "installing" &&
-      operation?.id !== last.id &&
-      listNew(after, before).length > 0;
+    const isUndone = last?.phase === "installing" && listNew(after, before).length > 0;
     if (isSwitch || isUndone) assert(epoch > before.epoch, `${subject} switched in one epoch`);
     else assert(owner?.nodeName === before.owner?.nodeName, `${subject} has another owner`);
     if (isSwitch) this.#switch(before, after, operation);
@@ -107,7 +104,7 @@ export class Ledger {
     this.#sim.count("standbys deleted");
   }
 
-  isReplaced({ identity }: Directory): boolean {
+  isReplaced({ identity = "" }: { readonly identity?: string }): boolean {
     return this.#replaced.has(identity);
   }
 

@@ -217,23 +217,28 @@ export class ModelHost implements JobHost {
 
   *#install({ standbyId, epoch, volumes }: VolumeJobOf<"install">): Steps {
     const disk = this.#disk;
-    const pending = volumes.filter(
-      ({ name, identity }) => disk.inspect(name)?.identity !== identity,
-    );
-    for (const { name, identity } of pending) {
-      const { files } = this.#requireSnapshot(standbyId);
-      for (const one of pending.filter(
-        (other) => disk.inspect(other.name)?.identity !== other.identity,
-      )) {
-        need(files.has(one.name), `the snapshot has no volume ${one.name}`);
+    const findRetired = (identity: string) =>
+      [...disk.retired].find((one) => one.identity === identity);
+    for (const [at, { name, identity }] of volumes.entries()) {
+      if (disk.inspect(name)?.identity === identity) continue;
+      for (const one of volumes.slice(at)) {
+        if (disk.inspect(one.name)?.identity === one.identity) continue;
         need(!this.#isUsed(one.name), `volume ${one.name} is in use`);
+        const isThere =
+          findRetired(one.identity) ?? this.#requireSnapshot(standbyId).files.has(one.name);
+        need(isThere, `the snapshot has no volume ${one.name}`);
       }
-      const standby = this.#open(standbyId);
-      standby.state = { ...sealStandby(standby.state, epoch), isInstalling: true };
-      const obstacle = disk.present.get(name);
+      const [obstacle, original] = [disk.present.get(name), findRetired(identity)];
       if (obstacle !== undefined) disk.retired.add(obstacle);
-      disk.put(name, identity, must(files.get(name), name));
-      standby.files = new Map([...files].filter(([other]) => other !== name));
+      if (original === undefined) {
+        const standby = this.#open(standbyId);
+        standby.state = { ...sealStandby(standby.state, epoch), isInstalling: true };
+        disk.put(name, identity, must(standby.files?.get(name), name));
+        standby.files = new Map([...(standby.files ?? [])].filter(([other]) => other !== name));
+      } else {
+        disk.retired.delete(original);
+        disk.present.set(name, original);
+      }
       yield this.#random.between(0, 30);
     }
     if (this.#open(standbyId).state.isInstalling) disk.standbys.delete(standbyId);

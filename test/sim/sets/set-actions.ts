@@ -36,6 +36,10 @@ export const SET_ACTIONS: Readonly<Record<string, Action<SetWorld>>> = {
   discards: onSet(2, ({ retired }) => retired.length > 0, discard),
 };
 
+function isOutdated({ sim }: Operator, { directories }: VolumeSet): boolean {
+  return directories.some((one) => sim.ledger.isReplaced(one));
+}
+
 function hasStandby({ standby }: VolumeSet): boolean {
   return standby !== undefined;
 }
@@ -52,7 +56,9 @@ function onSet(
   return {
     weight,
     run: (operator, done) => {
-      const set = operator.choose(operator.sim.sets.filter(suits));
+      const set = operator.choose(
+        operator.sim.sets.filter((one) => suits(one) && !isOutdated(operator, one)),
+      );
       return set === undefined ? done(false) : run(operator, set, done);
     },
   };
@@ -79,7 +85,11 @@ function ask(operator: Operator, { what, set, plan, consent }: Request, done: Do
 
 function move(operator: Operator, done: Done): void {
   const { sim, random } = operator;
-  const copy = operator.choose(sim.history.view.volumes.list().filter((one) => !one.isRetired));
+  // A machine that has joined again may have an outdated copy, which is not retired.
+  const copies = sim.history.view.volumes.list();
+  const copy = operator.choose(
+    copies.filter((one) => !one.isRetired && !sim.ledger.isReplaced(one)),
+  );
   if (copy === undefined) return done(false);
   const to = random.once(3) ? undefined : random.pick(sim.world.workers).config.nodeId;
   const options = { ...(to && { to }), replaces: random.once(2) };
@@ -170,7 +180,8 @@ function afterPause(
 function restore(operator: Operator, done: Done): void {
   const { sim, random } = operator;
   const saved = operator.choose(sim.bucket);
-  if (saved === undefined) return done(false);
+  const set = sim.sets.find(({ id }) => saved?.repository.endsWith(id));
+  if (saved === undefined || set === undefined || isOutdated(operator, set)) return done(false);
   const suffix = random.once(5) ? operator.newName("-copy") : "";
   const volumes = [...saved.files.keys()].map((from) => ({ from, to: from + suffix }));
   const source = {
@@ -183,7 +194,6 @@ function restore(operator: Operator, done: Done): void {
   const to = random.once(2) ? undefined : random.pick(sim.world.workers).config.nodeId;
   const plan: Plan = (context, selector) =>
     planRestore(context, selector, { source, ...(to && { to }) });
-  const set = { volumes: [...saved.files.keys()] };
   ask(operator, { what: `restore as "${suffix}" to ${to}`, set, plan, consent }, done);
 }
 

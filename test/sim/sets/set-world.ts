@@ -75,7 +75,10 @@ export class SetWorld {
       workers: 3,
       follow: (manager) => this.#follow(manager),
       extras: {
-        manager: (_name, clock) => ({ resolveAccess: this.#createResolver(clock), digestEvery: 100 }),
+        manager: (_name, clock) => ({
+          resolveAccess: this.#createResolver(clock),
+          digestEvery: 100,
+        }),
         worker: (name, clock) => {
           const node = this.node(name);
           if (node.config.role === "manager") return {};
