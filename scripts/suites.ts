@@ -93,6 +93,8 @@ const ONLY_LONG = [
 
 /** Each runs some rows of its matrix in the full tier, and the others in the long tier. */
 const MATRICES = [
+  "test/cli/full/backup-offsite.test.ts",
+  "test/integration/offsite-jobs.test.ts",
   "test/integration/data-plane-process.test.ts",
   "test/differential/differential.test.ts",
   "test/docker/containers.test.ts",

@@ -16,8 +16,14 @@ function findAll(source: string, ...patterns: readonly RegExp[]): readonly strin
   return patterns.flatMap((pattern) => [...source.matchAll(pattern)].map(([, name = ""]) => name));
 }
 
-/** A socket, a systemd unit, the DNS zone and a secret. */
-const NOT_LABELS = ["skein.sock", "skein.service", "skein.internal", "skein.backup-passphrase"];
+/** A socket, a systemd unit, the DNS zone and secrets. */
+const NOT_LABELS = [
+  "skein.sock",
+  "skein.service",
+  "skein.internal",
+  "skein.backup-passphrase",
+  "skein.backup-destination",
+];
 /** Names and prefixes of the secrets of ACME. */
 const ACME_SECRETS = ["skein.acme.account", "skein.acme.order.", "skein.cert."];
 

@@ -30,6 +30,11 @@ const WITHOUT_MICROMAMBA: readonly AllowedSkip[] = [
     title: "serves docker compose",
     reason: "Debian 12 lacks Compose 2, and there is no micromamba to install it",
   },
+  {
+    file: "test/cli/full/backup-offsite.test.ts",
+    title: "to S3",
+    reason: "Debian 12's rclone has no S3 server, and there is no micromamba to install it",
+  },
 ];
 
 const WITH_CGROUP_V2: readonly AllowedSkip[] = [

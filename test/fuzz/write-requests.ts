@@ -197,9 +197,7 @@ export function writeRequests(
         query: { node: existing.id("node"), to: "manager-1", version: existing.version("volume") },
       },
     ],
-    "POST /skein/v1/backup/report": [
-      { body: { nodeId: "n1", report: { settings: "1", saved: { at: 1, file: "/a", bytes: 1 } } } },
-    ],
+    ...BACKUP_WRITES,
     "POST /skein/v1/images": [
       { body: { action: "put", image: IMAGE } },
       { body: { action: "remove", id: DIGEST, names: ["box:latest"], keep: false } },
@@ -219,4 +217,13 @@ export const NOT_WRITES: Partial<Record<Endpoint, string>> = {
   "POST /networks/prune": "it keeps all networks of the cluster",
   "POST /networks/{id}/connect": "the container's node serves it",
   "POST /networks/{id}/disconnect": "the container's node serves it",
+};
+
+const BACKUP_WRITES = {
+  "POST /skein/v1/backup/report": [
+    { body: { nodeId: "n1", report: { settings: "1", saved: { at: 1, file: "/a", bytes: 1 } } } },
+    { body: { nodeId: "n1", offsite: { settings: "1", error: "full" } } },
+  ],
+  // No mutation of it is a destination, so restic never runs.
+  "POST /skein/v1/backup/offsite": [{ body: { id: "1", url: "none", schedule: "@daily" } }],
 };

@@ -46,6 +46,7 @@ import { AlertNotifier } from "./api/shell/alerts/notifier.ts";
 import type { ApiBackend } from "./api/shell/backend.ts";
 import { createApiBackend } from "./api/shell/manager-backend.ts";
 import { type ApiServer, serveApi } from "./api/shell/server.ts";
+import { OffsiteLoader } from "./backups/shell/offsite-loader.ts";
 import { ScheduledBackups } from "./backups/shell/scheduled-backups.ts";
 import { openBundleStore } from "./bundles/bundle-store.ts";
 import { ClusterImageStore } from "./images/cluster-images.ts";
@@ -117,7 +118,9 @@ async function main(): Promise<void> {
   const images = new ClusterImageStore(manager, bundleStore, adapters.config.apiSocket);
   const backend = { ...openTrust(adapters, manager), bundles: bundleStore, images, logCopies };
   const alerts = new AlertNotifier({ ...adapters, backend, path: join(directory, "alerts.json") });
-  const api = await serveApi({ backend: { ...backend, alerts }, path: adapters.config.apiSocket });
+  offsite = new OffsiteLoader(backend, directory);
+  const path = adapters.config.apiSocket;
+  const api = await serveApi({ backend: { ...backend, alerts, offsite }, path });
   if (!api.ok) throw new ManagerStartError(api.error.reason);
   apiServer = api.value;
   clients = await serveApiOverTls(adapters.config, {
@@ -129,6 +132,8 @@ async function main(): Promise<void> {
   });
   await startManager(manager);
   new ScheduledBackups(backend, stateDir).start();
+  manager.store.onChange((changes) => offsite?.changed(changes));
+  offsite.changed();
   adapters.log.write("info", "ready", { address: adapters.config.address });
   process.send?.({ kind: "ready" });
   listenToLauncher(adapters, manager);
@@ -140,6 +145,7 @@ let trustService: CaServer | undefined;
 let unappliedTrusts: readonly ClusterTrust[] = [];
 let issuer: CertificateIssuer | undefined;
 let clients: TlsApiListener | undefined;
+let offsite: OffsiteLoader | undefined;
 let logCopies: LogCopyStore | undefined;
 let recording: ApiBackend["recording"];
 const raft = new RaftObserver(() => Date.now());
@@ -276,6 +282,7 @@ function createManager(adapters: Adapters, { member, opened }: OpenedMemberLog):
     ...adapters,
     raftId,
     incarnation: loadLogIncarnation(stateDir, random),
+    resolveAccess: (job, done) => offsite?.resolveAccess(job, done),
     signTables: adapters.signer.sign,
     deflate: deflateMessage,
     announceTo: () => readNodeConfigFile(stateDir)?.managers ?? others,

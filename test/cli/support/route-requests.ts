@@ -78,6 +78,8 @@ export const ROUTE_REQUESTS: Readonly<Record<Endpoint, RouteRow>> = {
   "POST /skein/v1/ca": [403, { body: {} }],
   "POST /skein/v1/backup": [200, { body: (known: Known) => known.backupKey }],
   "GET /skein/v1/backup/schedule": [200],
+  "GET /skein/v1/backup/offsite": [200],
+  "POST /skein/v1/backup/offsite": [400, { body: {} }],
   "POST /skein/v1/backup/report": [400, { body: {} }],
   "POST /skein/v1/clients": [201, { body: client }],
   "GET /skein/v1/clients": [200],

@@ -8,6 +8,7 @@ import * as v from "valibot";
 import { webhookResponseSchema } from "../model/alert.ts";
 import { backupScheduleResponseSchema } from "../model/backup-schedule.ts";
 import { registrySettingsSchema } from "../model/image.ts";
+import { offsiteResponseSchema } from "../model/offsite.ts";
 import type { Decoded } from "../schema.ts";
 import * as engine from "./engine-responses.ts";
 import { gossipResponseSchema } from "./gossip-response.ts";
@@ -67,6 +68,8 @@ export const RESPONSE_SCHEMAS = {
   "POST /skein/v1/paths/check": pathCheckSchema,
   "POST /skein/v1/store-key": v.object({ id: v.string() }),
   "GET /skein/v1/backup/schedule": backupScheduleResponseSchema,
+  "GET /skein/v1/backup/offsite": offsiteResponseSchema,
+  "POST /skein/v1/backup/offsite": v.object({ isStored: v.boolean() }),
   "GET /skein/v1/clients": skein.clientListSchema,
   "POST /skein/v1/clients": skein.issuedClientSchema,
   "GET /skein/v1/alerts": v.array(webhookResponseSchema),

@@ -58,6 +58,8 @@ const TABLE = [
   ["POST", "/skein/v1/store-key", "store-key-rotate", "cluster"],
   ["POST", "/skein/v1/backup", "skein-backup", "cluster"],
   ["GET", "/skein/v1/backup/schedule", "backup-schedule", "cluster"],
+  ["GET", "/skein/v1/backup/offsite", "offsite-inspect", "cluster"],
+  ["POST", "/skein/v1/backup/offsite", "offsite-configure", "cluster"],
   ["POST", "/skein/v1/backup/report", "backup-report", "cluster"],
   ["GET", "/skein/v1/clients", "client-list", "cluster"],
   ["POST", "/skein/v1/clients", "client-create", "cluster"],

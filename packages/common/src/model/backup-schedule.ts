@@ -30,6 +30,28 @@ export const backupReportSchema = v.object({
 });
 export type BackupReport = Decoded<typeof backupReportSchema>;
 
+/** A manager's latest use of the off-site destination. The leader uploads, and others open it. */
+export const offsiteReportSchema = v.object({
+  /** The ID of the plan that the attempt used. */
+  settings: shortText,
+  error: v.exactOptional(shortText),
+  /** The newest backup of the cluster that this manager uploaded. */
+  saved: v.exactOptional(
+    v.object({
+      settings: shortText,
+      at: count,
+      /** The store's index. It orders the backups of managers whose clocks differ. */
+      index: count,
+      /** A hash of the sets that it lists. */
+      sets: count,
+      /** When the repository was last pruned and checked. */
+      verifiedAt: count,
+      warning: v.exactOptional(shortText),
+    }),
+  ),
+});
+export type OffsiteReport = Decoded<typeof offsiteReportSchema>;
+
 /** The response of `GET /skein/v1/backup/schedule`. */
 export const backupScheduleResponseSchema = v.object({
   /** Null if no backups are scheduled. */

@@ -7,7 +7,7 @@ import * as v from "valibot";
 import type { NodeId, SessionId } from "../ids.ts";
 import { count, type Decoded, id, shortText, stringMap, strings } from "../schema.ts";
 import { attachmentSchema } from "./attachment.ts";
-import { backupReportSchema } from "./backup-schedule.ts";
+import { backupReportSchema, offsiteReportSchema } from "./backup-schedule.ts";
 import { machineFaultsSchema } from "./machine-fault.ts";
 import { hasMessageCode } from "./message-codes.ts";
 
@@ -124,5 +124,7 @@ export const nodeSchema = v.object({
   attachments: v.exactOptional(v.array(attachmentSchema)),
   /** A manager's latest scheduled backup. */
   backup: v.exactOptional(backupReportSchema),
+  /** Its latest use of the off-site destination. Since command version 11. */
+  offsite: v.exactOptional(offsiteReportSchema),
 });
 export type Node = Decoded<typeof nodeSchema>;

@@ -74,18 +74,28 @@ export function parseDestinationUrl(text: string): Result<string, string> {
     : ok(url);
 }
 
-/** `credentials` is the text of the file. Errors complete "Cannot …: ". */
-export function parseDestination(given: {
-  readonly url: string;
-  readonly credentials: string | undefined;
-  readonly passphrase: string;
-}): Result<Destination, string> {
+/**
+ * `credentials` is the text of the file. What is not given is taken from `stored`, but only for
+ * the same URL, so that no other server gets it. Errors complete "Cannot …: ".
+ */
+export function parseDestination(
+  given: {
+    readonly url: string;
+    readonly credentials?: string | undefined;
+    readonly passphrase?: string | undefined;
+  },
+  stored?: Destination,
+): Result<Destination, string> {
   const url = parseDestinationUrl(given.url);
   if (!url.ok) return url;
+  const kept = stored?.url === url.value ? stored : undefined;
   // restic trims a password file, and the same file must open the backups without Skein.
-  const password = given.passphrase.trim();
+  const password = given.passphrase?.trim() ?? kept?.password ?? "";
   if (!/^[^\0\r\n]+$/.test(password)) return fail("the passphrase must be one line of text");
-  const environment = parseCredentials(url.value, given.credentials);
+  const isKept = kept !== undefined && given.credentials === undefined;
+  const environment = isKept
+    ? ok(kept.environment)
+    : parseCredentials(url.value, given.credentials);
   return environment.ok
     ? ok({ url: url.value, password, environment: environment.value })
     : environment;

@@ -1,7 +1,11 @@
 /** The settings of off-site backups, and the layout of their destination. */
 import * as v from "valibot";
-import { type Decoded, decodeJson, shortText } from "../schema.ts";
-import { type RepositoryAccess, repositoryAccessSchema } from "./volume-job.ts";
+import { count, type Decoded, decodeJson, shortText } from "../schema.ts";
+import {
+  type RepositoryAccess,
+  repositoryAccessSchema,
+  volumeJobProgressSchema,
+} from "./volume-job.ts";
 
 /** A label of the cluster's spec: a cron schedule, or `off`. */
 export const OFFSITE_SCHEDULE_LABEL = "skein.backup.offsite";
@@ -58,3 +62,43 @@ export interface OffsiteSnapshot {
   /** Sorted. */
   readonly volumes: readonly string[];
 }
+
+/** With `ignore` on a service, its volumes that are not covered are listed, but are no problem. */
+export const UNCOVERED_LABEL = "skein.backup.uncovered";
+
+/** The body of `POST /skein/v1/backup/offsite`. What is absent stays, if the URL is the same. */
+export const offsiteRequestSchema = v.object({
+  /** The client repeats the request with the same ID until the destination has been checked. */
+  id: shortText,
+  url: v.string(),
+  /** The text of the credentials file. */
+  credentials: v.exactOptional(v.string()),
+  passphrase: v.exactOptional(v.string()),
+  /** Only checked. The client then sets the label. */
+  schedule: v.exactOptional(shortText),
+});
+export type OffsiteRequest = Decoded<typeof offsiteRequestSchema>;
+
+const offsiteItemSchema = v.object({
+  /** `pending` while a backup is due or running. `waiting` if something else must happen first. */
+  state: v.picklist(["ok", "pending", "waiting", "failed", "uncovered", "off"]),
+  /** Wall time of the newest data that is off site. */
+  takenAt: v.exactOptional(count),
+  /** The cause, and a remedy on further lines. */
+  reason: v.exactOptional(v.string()),
+  progress: v.exactOptional(volumeJobProgressSchema),
+});
+export type OffsiteItem = Decoded<typeof offsiteItemSchema>;
+
+/** The response of `GET /skein/v1/backup/offsite`. */
+export const offsiteResponseSchema = v.object({
+  destination: v.nullable(v.string()),
+  /** Null if off-site backups are off. */
+  schedule: v.nullable(v.object({ cron: v.string(), nextAt: count })),
+  cluster: offsiteItemSchema,
+  /** The followers. Each must be able to take over the cluster's backups. */
+  managers: v.array(v.object({ name: v.string(), ...offsiteItemSchema.entries })),
+  /** A bind mount's name is its path. `node` is empty for what only a service's spec names. */
+  volumes: v.array(v.object({ name: v.string(), node: v.string(), ...offsiteItemSchema.entries })),
+});
+export type OffsiteResponse = Decoded<typeof offsiteResponseSchema>;

@@ -58,14 +58,20 @@ export function asRoot({ uid }: HostFacts, command: string): string {
   return uid === 0 ? command : `sudo ${command}`;
 }
 
-export type HostProgram = "crun" | "ip" | "nft" | "newuidmap" | "unshare";
+export type HostProgram = "crun" | "ip" | "nft" | "newuidmap" | "restic" | "unshare";
 
 interface PackageManager {
   readonly install: string;
   readonly packages: Readonly<Record<HostProgram, string>>;
 }
 
-const COMMON_PACKAGES = { crun: "crun", ip: "iproute2", nft: "nftables", unshare: "util-linux" };
+const COMMON_PACKAGES = {
+  crun: "crun",
+  ip: "iproute2",
+  nft: "nftables",
+  restic: "restic",
+  unshare: "util-linux",
+};
 const APT = { install: "apt install", packages: { ...COMMON_PACKAGES, newuidmap: "uidmap" } };
 const DNF = {
   install: "dnf install",

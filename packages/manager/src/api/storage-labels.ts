@@ -4,18 +4,21 @@ import {
   BACKUP_DIRECTORY_LABEL,
   BACKUP_KEEP_LABEL,
   BACKUP_SCHEDULE_LABEL,
+  BACKUP_SCHEDULE_OFF,
 } from "@skein/common/model/backup-schedule";
 import type { Cluster } from "@skein/common/model/cluster";
 import { toStoredDuration } from "@skein/common/model/duration-label";
 import { IMAGE_PRUNE_LABEL, parseImagePruneDelay } from "@skein/common/model/image-prune";
+import { OFFSITE_REQUEST_LABEL, OFFSITE_SCHEDULE_LABEL } from "@skein/common/model/offsite";
 import { ok } from "@skein/common/result";
 import { parseBackupSettings } from "../backups/schedule.ts";
-import { BACKUPS_COMMAND_VERSION } from "../store/command-version.ts";
+import { parseCron } from "../leader/orchestrator/cron-schedule.ts";
+import { BACKUPS_COMMAND_VERSION, VOLUME_SETS_COMMAND_VERSION } from "../store/command-version.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
 const BACKUP_KEYS = [BACKUP_SCHEDULE_LABEL, BACKUP_KEEP_LABEL, BACKUP_DIRECTORY_LABEL];
-const KEYS = [...BACKUP_KEYS, IMAGE_PRUNE_LABEL];
+const KEYS = [...BACKUP_KEYS, OFFSITE_SCHEDULE_LABEL, OFFSITE_REQUEST_LABEL, IMAGE_PRUNE_LABEL];
 
 /**
  * Returns the labels to store. An update that omits these labels keeps them: Docker's libraries
@@ -32,6 +35,11 @@ export function mergeStorageLabels(cluster: Cluster, sent: Labels): Checked<Labe
   if (!delay.ok && !isKept(IMAGE_PRUNE_LABEL)) {
     return badRequest(`Cannot set the pruning of images: ${delay.error}`);
   }
+  const cron = labels[OFFSITE_SCHEDULE_LABEL] ?? BACKUP_SCHEDULE_OFF;
+  if (cron !== BACKUP_SCHEDULE_OFF && !isKept(OFFSITE_SCHEDULE_LABEL)) {
+    const checked = checkOffsiteSchedule(cluster, cron);
+    if (!checked.ok) return checked;
+  }
   if (BACKUP_KEYS.every(isKept)) return ok(labels);
   if (cluster.clusterVersion < BACKUPS_COMMAND_VERSION) {
     return unsupported(
@@ -40,4 +48,15 @@ export function mergeStorageLabels(cluster: Cluster, sent: Labels): Checked<Labe
   }
   const backups = parseBackupSettings(labels);
   return backups.ok ? ok(labels) : badRequest(`Cannot schedule backups: ${backups.error}`);
+}
+
+export function checkOffsiteSchedule({ clusterVersion }: Cluster, cron: string): Checked<void> {
+  const what = "Cannot schedule off-site backups";
+  if (clusterVersion < VOLUME_SETS_COMMAND_VERSION) {
+    return unsupported(`${what}: a manager runs an earlier release\nRun: skein upgrade`);
+  }
+  const schedule = parseCron(cron);
+  return schedule.ok
+    ? ok(undefined)
+    : badRequest(`${what}: the schedule is invalid: ${schedule.error}`);
 }

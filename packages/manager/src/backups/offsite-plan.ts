@@ -1,14 +1,16 @@
 /** What the cluster's settings say about off-site backups (docs/internals/backup.md). */
-import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
+import { BACKUP_SCHEDULE_OFF, type OffsiteReport } from "@skein/common/model/backup-schedule";
 import {
   getSetRepository,
   OFFSITE_REQUEST_LABEL,
   OFFSITE_SCHEDULE_LABEL,
   OFFSITE_SECRET,
 } from "@skein/common/model/offsite";
+import { crc32 } from "@skein/common/wire/crc32";
 import { type CronSchedule, parseCron } from "../leader/orchestrator/cron-schedule.ts";
 import { isRehearsal } from "../store/rehearsal.ts";
 import type { ClusterView } from "../store/view.ts";
+import { hasScheduleFired } from "./schedule.ts";
 
 export interface OffsitePlan {
   readonly cron: string;
@@ -36,4 +38,28 @@ export function readOffsitePlan(view: ClusterView): OffsitePlan | undefined {
     id: [cluster.id, secret.version, request].join("."),
     repositoryOf: (setId) => getSetRepository(cluster.id, setId),
   };
+}
+
+export type ClusterUpload = NonNullable<OffsiteReport["saved"]>;
+
+/** The newest one, whichever manager led then. One of a cluster before a restore does not count. */
+export function findLastUpload(view: ClusterView): ClusterUpload | undefined {
+  return view.nodes
+    .list()
+    .flatMap(({ offsite }) => offsite?.saved ?? [])
+    .filter(({ settings }) => settings.startsWith(`${view.cluster?.id}.`))
+    .sort((a, b) => b.index - a.index)[0];
+}
+
+/** restic cannot list repositories, so a restore finds only the sets that the backup lists. */
+export function hashSets(view: ClusterView): number {
+  const sets = view.volumeSets.list();
+  const text = JSON.stringify(sets.map((set) => [set.id, set.epoch, set.volumes, set.slots]));
+  return crc32(new TextEncoder().encode(text));
+}
+
+export function isUploadDue(view: ClusterView, plan: OffsitePlan, wall: number): boolean {
+  const saved = findLastUpload(view);
+  if (saved?.settings !== plan.id || saved.sets !== hashSets(view)) return true;
+  return hasScheduleFired(plan.schedule, saved.at, wall);
 }

@@ -96,14 +96,26 @@ export function isBackupDue(
 ): boolean {
   if (report?.settings !== plan.id || report.saved === undefined) return true;
   if (report.error !== undefined) return true;
-  const { at } = report.saved;
-  const due = lastCronTime(plan.schedule, wall) ?? 0;
+  return hasScheduleFired(plan.schedule, report.saved.at, wall);
+}
+
+/** Whether a time of the schedule has come since the backup of `at`. */
+export function hasScheduleFired(schedule: CronSchedule, at: number, wall: number): boolean {
+  const due = lastCronTime(schedule, wall) ?? 0;
   // A clock that ran far ahead and was corrected must not stop the backups until that date.
   return at < due || at > wall + CLOCK_ERROR_MS;
 }
 
 /** A smaller step of the clock is waited out, so that it causes no second backup. */
 const CLOCK_ERROR_MS = 3_600_000;
+
+/** First pause after a failure, and after a start. It doubles with each further failure. */
+const BACKUP_RETRY_MS = 30_000;
+const BACKUP_RETRY_MS_MAX = 15 * 60_000;
+
+export function getBackupRetryMs(failures: number): number {
+  return Math.min(BACKUP_RETRY_MS * 2 ** (failures - 1), BACKUP_RETRY_MS_MAX);
+}
 
 /** "skein-20260131T030000Z-NODE.bak". The node id keeps managers apart in a shared directory. */
 export function formatBackupName(isoTime: string, nodeId: string): string {

@@ -63,6 +63,7 @@ const LATER_KINDS: Partial<Record<Command["kind"], number>> = {
   "reinstate-tasks": FALLBACK_COMMAND_VERSION,
   "set-attachments": ATTACHMENTS_COMMAND_VERSION,
   "report-backup": BACKUPS_COMMAND_VERSION,
+  "report-offsite": VOLUME_SETS_COMMAND_VERSION,
   "report-volumes": VOLUMES_COMMAND_VERSION,
   "retire-volume": VOLUMES_COMMAND_VERSION,
   "write-volume-sets": VOLUME_SETS_COMMAND_VERSION,

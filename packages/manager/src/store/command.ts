@@ -17,7 +17,7 @@ import type {
   TaskId,
 } from "@skein/common/ids";
 import { attachmentRequestSchema } from "@skein/common/model/attachment";
-import { backupReportSchema } from "@skein/common/model/backup-schedule";
+import { backupReportSchema, offsiteReportSchema } from "@skein/common/model/backup-schedule";
 import { apiClientSchema } from "@skein/common/model/client";
 import { clusterSchema } from "@skein/common/model/cluster";
 import { configSpecSchema } from "@skein/common/model/config";
@@ -357,6 +357,11 @@ const simpleCommandSchema = variant("kind", [
   }),
   /** The result of a manager's scheduled backup. It replaces the one before. */
   v.object({ kind: v.literal("report-backup"), nodeId: id<NodeId>(), report: backupReportSchema }),
+  v.object({
+    kind: v.literal("report-offsite"),
+    nodeId: id<NodeId>(),
+    offsite: offsiteReportSchema,
+  }),
   /** Sent by the allocator when a removed network is empty and its addresses may be reused. */
   v.object({ kind: v.literal("forget-network"), networkId: id<NetworkId>() }),
   /**

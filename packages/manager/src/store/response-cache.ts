@@ -197,6 +197,7 @@ const NODE_KINDS = [
   "describe-node",
   "set-attachments",
   "report-backup",
+  "report-offsite",
   "report-volumes",
   "set-node-state",
   "remove-node",

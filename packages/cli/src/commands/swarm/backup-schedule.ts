@@ -17,6 +17,7 @@ import { formatSize } from "../../output/text.ts";
 import { updateClusterLabels } from "../shared/cluster-labels.ts";
 import { callApi, callRoute, connectApi, toCommandError } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, print, printJson, printTable } from "../shared/target.ts";
+import { findOffsite, printOffsite } from "./backup-offsite.ts";
 import { hasPassphraseSource, readPassphrase } from "./passphrase.ts";
 
 export interface BackupScheduleFlags extends GlobalFlags {
@@ -58,9 +59,22 @@ export async function scheduleBackups(flags: BackupScheduleFlags): Promise<void>
 
 export async function showBackupSchedule(flags: GlobalFlags): Promise<void> {
   const what = "show the scheduled backups";
-  const state = await tryCallRoute(await connectApi(flags, what), ROUTE);
-  if (state.ok) return printSchedule(state.value, flags);
-  throw state.error.status === 404 ? earlierReleaseError(what) : toCommandError(state.error, what);
+  const api = await connectApi(flags, what);
+  const state = await tryCallRoute(api, ROUTE);
+  if (!state.ok) {
+    throw state.error.status === 404
+      ? earlierReleaseError(what)
+      : toCommandError(state.error, what);
+  }
+  const offsite = await findOffsite(api, what);
+  if (!offsite?.destination) return printSchedule(state.value, flags);
+  if (flags.json === true) return printJson({ ...state.value, offsite });
+  printOffsite(offsite);
+  const { schedule, managers } = state.value;
+  if (schedule === null && managers.every(({ saved }) => saved === undefined)) return;
+  print("");
+  print("On the managers' disks:");
+  printSchedule(state.value, flags);
 }
 
 function earlierReleaseError(what: string): CommandError {

@@ -18,6 +18,7 @@ import {
   printNotice,
   resolveNewStateDir,
 } from "../shared/target.ts";
+import { backUpOffsiteNow, configureOffsite, type OffsiteFlags } from "./backup-offsite.ts";
 import {
   type BackupScheduleFlags,
   scheduleBackups,
@@ -25,7 +26,8 @@ import {
 } from "./backup-schedule.ts";
 import { readPassphrase } from "./passphrase.ts";
 
-interface BackupFlags extends BackupScheduleFlags {
+interface BackupFlags extends BackupScheduleFlags, OffsiteFlags {
+  readonly now?: boolean;
   readonly status?: boolean;
   readonly force?: boolean;
 }
@@ -38,12 +40,21 @@ export const PASSPHRASE_FILE_OPTION = [
 export function addBackupCommands(program: SkeinCommand): void {
   const command = program.subcommand(
     "backup [file]",
-    "Back up the cluster's state to an encrypted file, now or on a schedule",
+    "Back up the cluster to an encrypted file, or with its volumes to another site",
   );
   command
     .option(...PASSPHRASE_FILE_OPTION)
     .option("-f, --force", "Overwrite an existing file")
-    .option("--schedule <cron>", "Let every manager write backups on this schedule (UTC), or off")
+    .option(
+      "--to <destination>",
+      "Back up the cluster and its volumes to s3:URL, sftp:USER@HOST:/PATH or /DIRECTORY, or off",
+    )
+    .option("--credentials-file <file>", "Credentials for an S3 or SFTP destination")
+    .option("--now", "Back up off site now")
+    .option(
+      "--schedule <cron>",
+      "Let every manager write backups on this schedule (UTC), or off. With --to, its schedule (default: hourly)",
+    )
     .option(
       "--keep <n>",
       `Number of scheduled backups that each manager keeps (default: ${BACKUP_KEEP_DEFAULT})`,
@@ -53,20 +64,14 @@ export function addBackupCommands(program: SkeinCommand): void {
       "--dir <path>",
       "Directory for scheduled backups on each manager (default: backups in its state directory)",
     )
-    .option("--status", "Show the schedule and each manager's latest backup")
+    .option("--status", "Show the schedules, the latest backups, and what is not covered")
     .examples(
+      "skein backup --to s3:https://s3.example/backups --credentials-file s3.env",
       "skein backup cluster.bak",
       "skein backup --schedule '0 3 * * *' --keep 14",
       "skein backup --status",
     )
-    .run((path: string | undefined, flags: BackupFlags) => {
-      const isSetting = (flags.schedule ?? flags.keep ?? flags.dir) !== undefined;
-      const modes = [path !== undefined, isSetting, flags.status === true].filter(Boolean);
-      if (modes.length === 0) command.error("missing required argument 'file'");
-      if (modes.length > 1) command.error("use only one of a file, schedule options and --status");
-      if (path !== undefined) return backUp(path, flags);
-      return isSetting ? scheduleBackups(flags) : showBackupSchedule(flags);
-    });
+    .run((path: string | undefined, flags: BackupFlags) => runBackup(command, path, flags));
   program
     .subcommand("restore <file>", "Restore a backup as a new local cluster")
     .option(...PASSPHRASE_FILE_OPTION)
@@ -76,6 +81,32 @@ export function addBackupCommands(program: SkeinCommand): void {
       "skein swarm init --from-backup cluster.bak   # on a server",
     )
     .run(restore);
+}
+
+function runBackup(
+  command: SkeinCommand,
+  path: string | undefined,
+  flags: BackupFlags,
+): Promise<void> {
+  const { to, now } = flags;
+  if (to === undefined && flags.credentialsFile !== undefined) {
+    command.error("--credentials-file needs --to");
+  }
+  if (to !== undefined || now === true) {
+    const local = path ?? flags.keep ?? flags.dir ?? flags.status;
+    if ((local ?? (to === undefined ? flags.schedule : undefined)) !== undefined) {
+      command.error(
+        "--to and --now cannot be combined with a file, local schedule options or --status",
+      );
+    }
+    return to === undefined ? backUpOffsiteNow(flags) : configureOffsite(to, flags);
+  }
+  const isSetting = (flags.schedule ?? flags.keep ?? flags.dir) !== undefined;
+  const modes = [path !== undefined, isSetting, flags.status === true].filter(Boolean);
+  if (modes.length === 0) command.error("missing required argument 'file'");
+  if (modes.length > 1) command.error("use only one of a file, schedule options and --status");
+  if (path !== undefined) return backUp(path, flags);
+  return isSetting ? scheduleBackups(flags) : showBackupSchedule(flags);
 }
 
 async function backUp(path: string, flags: BackupFlags): Promise<void> {

@@ -46,6 +46,14 @@ export function explainResticFailure(
   if (/wrong password or no key found/.test(text)) {
     return new ResticError("wrong-password", `the passphrase does not open ${url}`);
   }
+  if (/unknown flag: --repository-version|unsupported repository version/.test(text)) {
+    const remedy = "Install restic 0.14 or later, from https://restic.net or conda-forge.";
+    return new ResticError("not-installed", `restic is too old\n${remedy}`);
+  }
+  if (/Host key verification failed|HOST IDENTIFICATION HAS CHANGED|host key is known/.test(text)) {
+    const remedy = "Find out why it differs. If the server is the right one, give its new key.";
+    return new ResticError("failed", `the server's key is not in the credentials\n${remedy}`);
+  }
   if (NO_REPOSITORY.test(text)) {
     return new ResticError("no-repository", `there is no repository at ${url}`);
   }

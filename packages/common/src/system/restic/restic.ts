@@ -20,7 +20,9 @@ import {
   SSH_KEY_VARIABLE,
 } from "../../model/offsite-destination.ts";
 import type { RepositoryAccess } from "../../model/volume-job.ts";
+import { suggestInstall } from "../../preflight/host.ts";
 import { decodeJson } from "../../schema.ts";
+import { readHostFacts } from "../preflight/read-host.ts";
 import { findHostTool } from "../process/host-tool.ts";
 import { wrapInUserNamespace } from "../process/id-map.ts";
 import { explainResticFailure, ResticError } from "./restic-error.ts";
@@ -77,7 +79,8 @@ export async function withRestic<T>(
 ): Promise<T> {
   const program = findHostTool("restic");
   if (program === "") {
-    throw new ResticError("not-installed", "restic is not installed\nRun there: skein doctor");
+    const remedy = suggestInstall(readHostFacts(), ["restic"]);
+    throw new ResticError("not-installed", `restic is not installed\n${remedy}`);
   }
   const directory = await createSessionDirectory(options.scratch ?? tmpdir());
   try {

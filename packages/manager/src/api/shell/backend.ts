@@ -8,6 +8,7 @@ import type { AuditTrail } from "@skein/common/system/http/audit-trail";
 import type { ImageStore } from "@skein/common/system/image/image-store";
 import type { ProcessRecording } from "@skein/common/system/telemetry/node-recording";
 import type { StoreTime } from "@skein/common/time";
+import type { OffsiteLoader } from "../../backups/shell/offsite-loader.ts";
 import type { BundleBackend } from "../../bundles/bundle-store.ts";
 import type { LogCopyStore } from "../../log-copies/log-copies.ts";
 import type { StoreRecorder } from "../../recording/store-recorder.ts";
@@ -44,6 +45,8 @@ export interface ApiBackend extends ReplicationAccess {
   readonly audit?: AuditTrail;
   /** Sends a test message. Resolves to the reason if that fails. Absent in a simulation. */
   readonly alerts?: { test(webhook: Webhook): Promise<string | undefined> };
+  /** The destination of off-site backups. Absent in a simulation. */
+  readonly offsite?: Pick<OffsiteLoader, "load">;
   /** The archives of bundles. Absent in a simulation. */
   readonly bundles?: BundleBackend;
   /** The cluster's images. Absent in a simulation. */

@@ -2,6 +2,7 @@
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { findCertificateProblems } from "../status/certificate-problems.ts";
 import { buildClusterStatus, type RaftSummary } from "../status/cluster-status.ts";
+import { findOffsiteProblems } from "../status/offsite-problems.ts";
 import type { ApiBackend } from "./backend.ts";
 import { listCertificateValidities } from "./certificate-validity.ts";
 
@@ -21,6 +22,9 @@ export function readClusterStatus(backend: ApiBackend): ManagerStatusResponse {
     now: backend.storeNow(),
     wall: backend.wall(),
     expiry: backend.identity?.report(),
-    otherProblems: findCertificateProblems(listCertificateValidities(backend), backend.wall()),
+    otherProblems: [
+      ...findCertificateProblems(listCertificateValidities(backend), backend.wall()),
+      ...findOffsiteProblems(view, backend.wall()),
+    ],
   });
 }

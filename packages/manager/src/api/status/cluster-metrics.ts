@@ -5,6 +5,7 @@ import { findLastJobSuccess } from "../../store/job-success.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { reportSetMetrics } from "../../volumes/set-status/metrics.ts";
 import type { CertificateValidity } from "./certificate-problems.ts";
+import { reportOffsiteMetrics } from "./offsite-problems.ts";
 
 export interface ClusterMetricsInput {
   readonly status: Pick<ManagerStatusResponse, "services" | "problems" | "stale">;
@@ -31,6 +32,7 @@ export function reportClusterMetrics(
     metrics.gauge("skein_certificate_expiry_timestamp_seconds", notAfter / 1000, { secret });
   }
   reportSetMetrics(metrics, view);
+  reportOffsiteMetrics(metrics, view);
   // Only the leader knows which managers respond.
   for (const { kind = "other", subject = "", severity = "" } of status.stale
     ? []

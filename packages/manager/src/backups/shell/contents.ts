@@ -15,7 +15,7 @@ import { listBackupVolumes } from "../backup-volumes.ts";
 export interface BackupSourceDeps {
   readonly view: ClusterView;
   readonly trust?: CaServer;
-  readonly bundles?: BundleBackend;
+  readonly bundles?: Pick<BundleBackend, "archives" | "missing" | "read">;
   wall(): number;
   snapshot(): Iterable<Uint8Array>;
 }

@@ -39,28 +39,35 @@ export interface OffsiteAccessDeps {
   readonly scratch: string;
 }
 
-/** Throws if the cluster has none. */
-export function readDestination({ view, trust }: Omit<OffsiteAccessDeps, "scratch">): Destination {
-  const secret = view.secretByName(OFFSITE_SECRET);
-  if (secret === undefined) throw new Error("there is no destination\nRun: skein backup --to …");
-  if (trust === undefined) throw new Error("this manager holds no keys");
-  const value = trust.keyring.unseal(getSecretAssociatedData(secret.id), secret.spec.data);
-  if (!value.ok) throw new Error(value.error);
-  const destination = decodeDestination(value.value);
-  if (destination !== undefined) return destination;
-  throw new Error(`secret ${OFFSITE_SECRET} is not a destination\nRun: skein backup --to …`);
-}
+/** Checks of a new destination that run, or whose result waits for its client, and for how long. */
+const CREATIONS_MAX = 32;
+const CREATION_TTL_MS = 60_000;
 
 export class OffsiteAccess {
   readonly #deps: OffsiteAccessDeps;
   /** The repositories that are ready under `#planId`. */
   readonly #prepared = new Map<string, RepositoryAccess>();
   #planId: string | undefined;
-  /** One at a time, because each restic and each key derivation takes 50 MB or more. */
+  readonly #creations = new Map<string, Promise<Result<Destination, string>>>();
+  /** One at a time: two `restic init` of one repository would damage it, and each takes 50 MB. */
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(deps: OffsiteAccessDeps) {
     this.#deps = deps;
+  }
+
+  /** Throws if the cluster has none. */
+  readDestination(): Destination {
+    const { view, trust } = this.#deps;
+    const secret = view.secretByName(OFFSITE_SECRET);
+    const remedy = "Run: skein backup --to DESTINATION";
+    if (secret === undefined) throw new Error(`the cluster has no off-site destination\n${remedy}`);
+    if (trust === undefined) throw new Error("this manager holds no keys");
+    const value = trust.keyring.unseal(getSecretAssociatedData(secret.id), secret.spec.data);
+    if (!value.ok) throw new Error(value.error);
+    const destination = decodeDestination(value.value);
+    if (destination !== undefined) return destination;
+    throw new Error(`secret ${OFFSITE_SECRET} is not a destination\n${remedy}`);
   }
 
   /** For a backup it creates the repository. For a restore it does not touch the destination. */
@@ -71,11 +78,9 @@ export class OffsiteAccess {
     Result<RepositoryAccess, string>
   > {
     if (kind === "restore") {
-      return settle(async () => deriveNodeAccess(readDestination(this.#deps), repository));
+      return settle(async () => deriveNodeAccess(this.readDestination(), repository));
     }
-    const prepared = this.#queue.then(() => settle(() => this.#prepare(repository)));
-    this.#queue = prepared;
-    return prepared;
+    return this.#enqueue(() => this.#prepare(repository));
   }
 
   /** Newest first within each repository. One that was never created has no snapshots. */
@@ -83,7 +88,7 @@ export class OffsiteAccess {
     repositories: readonly string[],
   ): Promise<Result<readonly (OffsiteSnapshot & { readonly repository: string })[], string>> {
     return settle(async () => {
-      const destination = readDestination(this.#deps);
+      const destination = this.readDestination();
       const history = [];
       for (const repository of repositories) {
         const access = locateRepository(destination, repository);
@@ -100,28 +105,50 @@ export class OffsiteAccess {
     });
   }
 
-  /** Creates the cluster repository unless it exists, and proves that it can be written to. */
-  create(destination: Destination, signal: AbortSignal): Promise<Result<Destination, string>> {
-    const access = locateRepository(destination, CLUSTER_REPOSITORY);
+  /**
+   * Creates the cluster repository unless it exists, and proves that it can be written to. Calls
+   * with one `id` share one attempt.
+   */
+  create(id: string, destination: Destination): Promise<Result<Destination, string>> {
     const open = async (restic: Restic): Promise<Destination> => {
-      const repositoryId = await openOrCreateRepository(restic);
+      const repositoryId = await openOrCreateRepository(restic).catch((error: unknown) => {
+        if (!isResticError(error, "wrong-password")) throw error;
+        const remedy = "Give the passphrase of the backups there. A new one needs another path.";
+        throw new Error(`${error.message}\n${remedy}`);
+      });
       await runLocking(restic, ["list", "keys"]);
       return { ...destination, repositoryId };
     };
-    return settle(() => withRestic(access, { ...this.#options, signal }, open));
+    const known = this.#creations.get(id);
+    if (known !== undefined) return known;
+    if (this.#creations.size >= CREATIONS_MAX) {
+      return Promise.resolve(fail("too many destinations are being checked\nTry again later."));
+    }
+    const access = locateRepository(destination, CLUSTER_REPOSITORY);
+    const created = this.#enqueue(() => withRestic(access, this.#options, open));
+    this.#creations.set(id, created);
+    void created.then(() => setTimeout(() => this.#creations.delete(id), CREATION_TTL_MS).unref());
+    return created;
   }
 
   /**
    * Throws unless this manager finds the repository that `create` found. Nothing else creates it,
    * so backups never go to the local disk under a file server's empty mount point.
    */
-  async check(destination: Destination): Promise<void> {
+  async check(destination: Destination, signal?: AbortSignal): Promise<void> {
     const access = locateRepository(destination, CLUSTER_REPOSITORY);
-    const found = await withRestic(access, this.#options, readRepositoryId).catch((error) => {
+    const options = { ...this.#options, ...(signal && { signal }) };
+    const found = await withRestic(access, options, readRepositoryId).catch((error) => {
       if (!isResticError(error, "no-repository")) throw error;
     });
     if (found !== undefined && found === (destination.repositoryId ?? found)) return;
     throw new Error(explainMissingRepository(access.url));
+  }
+
+  #enqueue<T>(run: () => Promise<T>): Promise<Result<T, string>> {
+    const result = this.#queue.then(() => settle(run));
+    this.#queue = result;
+    return result;
   }
 
   get #options(): { readonly scratch: string } {
@@ -135,7 +162,7 @@ export class OffsiteAccess {
     this.#planId = plan.id;
     const known = this.#prepared.get(repository);
     if (known !== undefined) return known;
-    const destination = readDestination(this.#deps);
+    const destination = this.readDestination();
     if (this.#prepared.size === 0) await this.check(destination);
     const node = await deriveNodeAccess(destination, repository);
     const findKey = () => withRestic(node, this.#options, readKeyId);

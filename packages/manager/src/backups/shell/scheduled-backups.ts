@@ -3,7 +3,7 @@ import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { Log } from "@skein/common/io/log";
-import type { BackupReport } from "@skein/common/model/backup-schedule";
+import type { BackupReport, OffsiteReport } from "@skein/common/model/backup-schedule";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
 import type { Result } from "@skein/common/result";
@@ -18,6 +18,7 @@ import type { CaServer } from "../../trust/ca-server.ts";
 import {
   type BackupPlan,
   formatBackupName,
+  getBackupRetryMs,
   isBackupDue,
   listExpiredBackups,
   readBackupPlan,
@@ -26,9 +27,6 @@ import { type BackupSourceDeps, openClusterBackup } from "./contents.ts";
 
 /** How often a manager reads the settings and compares the time with the schedule. */
 const BACKUP_POLL_MS = 2000;
-/** First pause after a failure, and after a start. It doubles with each further failure. */
-const BACKUP_RETRY_MS = 30_000;
-const BACKUP_RETRY_MS_MAX = 15 * 60_000;
 /** A backup that takes longer is reported as failed until it ends. Its disk may hang. */
 const BACKUP_STALLED_MS = 2 * 3_600_000;
 
@@ -47,7 +45,7 @@ export class ScheduledBackups {
   #attempt: { readonly settings: string; readonly since: number } | undefined;
   #isReporting = false;
   #failures = 0;
-  #retryAt = performance.now() + BACKUP_RETRY_MS;
+  #retryAt = performance.now() + getBackupRetryMs(1);
 
   constructor(deps: ScheduledBackupDeps, stateDir: string) {
     this.#deps = deps;
@@ -89,7 +87,7 @@ export class ScheduledBackups {
       await this.#save(plan).catch((error: unknown) => this.#fail(plan.id, errorMessage(error)));
       const { error, saved } = this.#report ?? {};
       this.#failures = error === undefined ? 0 : this.#failures + 1;
-      const pauseMs = Math.min(BACKUP_RETRY_MS * 2 ** (this.#failures - 1), BACKUP_RETRY_MS_MAX);
+      const pauseMs = getBackupRetryMs(this.#failures);
       this.#retryAt = error === undefined ? 0 : performance.now() + pauseMs;
       if (error === undefined) this.#deps.log.write("info", "backup written", { ...saved });
       else this.#deps.log.write("error", "scheduled backup failed", { reason: error });
@@ -132,18 +130,25 @@ export class ScheduledBackups {
 
   /** Repeated at every poll until the store has it, so no report is lost with a leader. */
   async #sendReport(): Promise<void> {
-    const { config, log } = this.#deps;
     const report = this.#report;
     if (report === undefined || this.#isReporting) return;
     if (isDeepEqual(report, this.#storedReport())) return;
     this.#isReporting = true;
-    const body = JSON.stringify({ nodeId: config.nodeId, report });
-    await requestLocalManager(config.apiSocket, "/skein/v1/backup/report", [body]).then(
-      (response) => response.resume(),
-      (error) => log.write("debug", "backup not reported yet", { reason: errorMessage(error) }),
-    );
+    await sendBackupReport(this.#deps, { report });
     this.#isReporting = false;
   }
+}
+
+/** Never rejects. The caller repeats it until it finds the report in its node's row. */
+export async function sendBackupReport(
+  { config, log }: ScheduledBackupDeps,
+  result: { readonly report: BackupReport } | { readonly offsite: OffsiteReport },
+): Promise<void> {
+  const body = JSON.stringify({ nodeId: config.nodeId, ...result });
+  await requestLocalManager(config.apiSocket, "/skein/v1/backup/report", [body]).then(
+    (response) => response.resume(),
+    (error) => log.write("debug", "backup not reported yet", { reason: errorMessage(error) }),
+  );
 }
 
 /** A backup must not fill the disk that the log and the tasks need. */

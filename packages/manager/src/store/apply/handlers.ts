@@ -26,7 +26,7 @@ import {
 import { internalApplyError, noClusterError } from "../errors.ts";
 import type { StoreView } from "../tables.ts";
 import { applySetAttachments } from "./attachments.ts";
-import { applyReportBackup } from "./backups.ts";
+import { applyReportBackup, applyReportOffsite } from "./backups.ts";
 import { applyPutBundle, applyRemoveBundle } from "./bundles.ts";
 import { applyChangeImages } from "./change-images.ts";
 import {
@@ -121,6 +121,7 @@ export const COMMAND_HANDLERS: CommandHandlers = {
   "run-job": applyRunJob,
   "set-attachments": applySetAttachments,
   "report-backup": applyReportBackup,
+  "report-offsite": applyReportOffsite,
   "set-desired": applySetDesiredState,
   "set-node-state": applySetNodeState,
   "set-trust": applySetTrust,

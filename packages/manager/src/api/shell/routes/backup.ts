@@ -6,7 +6,7 @@
 
 import type { ServerResponse } from "node:http";
 import type { NodeId } from "@skein/common/ids";
-import { backupReportSchema } from "@skein/common/model/backup-schedule";
+import { backupReportSchema, offsiteReportSchema } from "@skein/common/model/backup-schedule";
 import { decodeWith, id } from "@skein/common/schema";
 import { checkSealedFileHeader, type SealedFileKey } from "@skein/common/system/crypto/sealed-file";
 import { empty, errorReply, orThrow, typedJson } from "@skein/common/system/http/reply";
@@ -17,6 +17,7 @@ import { openClusterBackup } from "../../../backups/shell/contents.ts";
 import { describeBackupSchedule } from "../../status/backup-problems.ts";
 import { proposeWrite } from "../handler.ts";
 import { type ApiRequest, jsonBody } from "../request.ts";
+import { OFFSITE_HANDLERS } from "./offsite.ts";
 import { skeinHandler } from "./skein.ts";
 
 const CONTENT_TYPE = "application/octet-stream";
@@ -85,7 +86,10 @@ const showSchedule = skeinHandler("show the scheduled backups", [], (backend) =>
   );
 });
 
-const reportRequestSchema = v.object({ nodeId: id<NodeId>(), report: backupReportSchema });
+const reportRequestSchema = v.union([
+  v.object({ nodeId: id<NodeId>(), report: backupReportSchema }),
+  v.object({ nodeId: id<NodeId>(), offsite: offsiteReportSchema }),
+]);
 
 /** Each manager sends this after a scheduled backup. */
 const storeReport = skeinHandler("report a backup", [], async (backend, request) => {
@@ -94,13 +98,17 @@ const storeReport = skeinHandler("report a backup", [], async (backend, request)
     return errorReply(400, "bad-request", `Cannot report a backup: ${decoded.error.reason}`);
   }
   const written = await proposeWrite(backend, request, {
-    command: { kind: "report-backup", ...decoded.value },
+    command:
+      "report" in decoded.value
+        ? { kind: "report-backup", ...decoded.value }
+        : { kind: "report-offsite", ...decoded.value },
     operation: "the report of a backup",
   });
   return written.ok ? empty(204) : written.error;
 });
 
 export const BACKUP_HANDLERS = {
+  ...OFFSITE_HANDLERS,
   "skein-backup": backUp,
   "backup-schedule": showSchedule,
   "backup-report": storeReport,

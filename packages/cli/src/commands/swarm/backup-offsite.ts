@@ -1,0 +1,210 @@
+/** `skein backup --to` and `--now`: backups of the cluster and its volumes to another site. */
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
+import {
+  OFFSITE_REQUEST_LABEL,
+  OFFSITE_SCHEDULE_DEFAULT,
+  OFFSITE_SCHEDULE_LABEL,
+  OFFSITE_SECRET,
+  type OffsiteItem,
+  type OffsiteResponse,
+} from "@skein/common/model/offsite";
+import { parseDestinationUrl } from "@skein/common/model/offsite-destination";
+import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
+import { formatAge } from "../../output/age.ts";
+import { createProgressLine } from "../../output/progress.ts";
+import { formatSize } from "../../output/text.ts";
+import { readTextFile } from "../../stack/read-text.ts";
+import { updateClusterLabels } from "../shared/cluster-labels.ts";
+import { callRoute, connectApi, toCommandError } from "../shared/requests.ts";
+import {
+  CommandError,
+  type GlobalFlags,
+  orFail,
+  print,
+  printJson,
+  printNotice,
+  printTable,
+} from "../shared/target.ts";
+import { hasPassphraseSource, readPassphrase } from "./passphrase.ts";
+
+export interface OffsiteFlags extends GlobalFlags {
+  readonly to?: string;
+  readonly credentialsFile?: string;
+  readonly passphraseFile?: string;
+  readonly schedule?: string;
+}
+
+const ROUTE = "GET /skein/v1/backup/offsite";
+const POLL_MS = 250;
+/** The command stops waiting when nothing has changed for this long. The backups continue. */
+const UNCHANGED_MS_MAX = 15 * 60_000;
+
+export async function configureOffsite(to: string, flags: OffsiteFlags): Promise<void> {
+  if (to === BACKUP_SCHEDULE_OFF) return turnOff(flags);
+  const what = "back up off site";
+  const url = orFail(parseDestinationUrl(to), what);
+  if (flags.schedule === BACKUP_SCHEDULE_OFF) {
+    throw new CommandError(
+      `Cannot ${what}: it needs a schedule\nTo stop, run: skein backup --to off`,
+    );
+  }
+  const { credentialsFile: file } = flags;
+  const credentials = file === undefined ? undefined : orFail(readTextFile(file), what);
+  const api = await connectApi(flags, what);
+  const before = await requireOffsite(api, what);
+  const isSame = before.destination === url;
+  const passphrase =
+    isSame && !hasPassphraseSource(flags.passphraseFile)
+      ? undefined
+      : await readPassphrase({ file: flags.passphraseFile, what, isNew: true });
+  const schedule = flags.schedule ?? before.schedule?.cron ?? OFFSITE_SCHEDULE_DEFAULT;
+  const body = { id: createId(), url, credentials, passphrase, schedule };
+  await poll(
+    async () => {
+      const { isStored } = await callRoute(api, "POST /skein/v1/backup/offsite", what, { body });
+      return isStored ? undefined : `checking ${url}`;
+    },
+    () => {
+      throw new CommandError(`Cannot ${what}: the check of ${url} does not end\nRun: skein status`);
+    },
+  );
+  if (before.destination !== null && !isSame) {
+    printNotice(
+      `Earlier backups stay at ${before.destination}. Skein no longer reads or expires them.`,
+    );
+  }
+  await requestBackups(api, flags, { [OFFSITE_SCHEDULE_LABEL]: schedule });
+}
+
+export async function backUpOffsiteNow(flags: GlobalFlags): Promise<void> {
+  const what = "back up off site";
+  const api = await connectApi(flags, what);
+  if ((await requireOffsite(api, what)).schedule === null) {
+    const remedy = "Run: skein backup --to DESTINATION";
+    throw new CommandError(`Cannot ${what}: this cluster writes no off-site backups\n${remedy}`);
+  }
+  await requestBackups(api, flags, {});
+}
+
+async function turnOff(flags: GlobalFlags): Promise<void> {
+  const what = "stop the off-site backups";
+  const api = await connectApi(flags, what);
+  const { destination } = await requireOffsite(api, what);
+  await updateClusterLabels(api, what, { [OFFSITE_SCHEDULE_LABEL]: BACKUP_SCHEDULE_OFF });
+  if (flags.json === true) return printJson(await requireOffsite(api, what));
+  print("Off-site backups are off.");
+  if (destination === null) return;
+  print(`Those at ${destination} stay, and can still be restored.`);
+  print(`To delete the stored credentials, run: skein secret rm ${OFFSITE_SECRET}`);
+}
+
+/** Undefined if the leader runs an earlier release. */
+export async function findOffsite(
+  api: ApiClient,
+  what: string,
+): Promise<OffsiteResponse | undefined> {
+  const state = await tryCallRoute(api, ROUTE);
+  if (state.ok) return state.value;
+  if (state.error.status === 404) return undefined;
+  throw toCommandError(state.error, what);
+}
+
+async function requireOffsite(api: ApiClient, what: string): Promise<OffsiteResponse> {
+  const state = await findOffsite(api, what);
+  if (state !== undefined) return state;
+  throw new CommandError(`Cannot ${what}: a manager runs an earlier release\nRun: skein upgrade`);
+}
+
+async function requestBackups(
+  api: ApiClient,
+  flags: GlobalFlags,
+  labels: Readonly<Record<string, string>>,
+): Promise<void> {
+  const what = "back up off site";
+  await updateClusterLabels(api, what, { ...labels, [OFFSITE_REQUEST_LABEL]: createId() });
+  let state = await requireOffsite(api, what);
+  await poll(
+    async () => {
+      state = await requireOffsite(api, what);
+      const pending = listItems(state).filter((item) => item.state === "pending");
+      return pending.length === 0
+        ? undefined
+        : `backing up: ${pending.map(describeProgress).join(", ")}`;
+    },
+    () => printNotice("The backups continue. Run: skein backup --status"),
+  );
+  if (flags.json === true) printJson(state);
+  else printOffsite(state);
+  const isDone = ({ state }: Item): boolean => state === "ok" || state === "uncovered";
+  // A follower that is down keeps no backup from being written.
+  const isAbsent = ({ kind, state }: Item): boolean => kind === "manager" && state === "waiting";
+  if (!listItems(state).every((item) => isDone(item) || isAbsent(item))) process.exitCode = 1;
+}
+
+/** Shows the lines that `step` returns, until it returns none. */
+async function poll(step: () => Promise<string | undefined>, giveUp: () => void): Promise<void> {
+  const progress = createProgressLine(process.stderr, true);
+  let last = { line: "", at: performance.now() };
+  try {
+    for (let line = await step(); line !== undefined; line = await step()) {
+      if (line !== last.line) last = { line, at: performance.now() };
+      if (performance.now() - last.at > UNCHANGED_MS_MAX) return giveUp();
+      progress.update(line);
+      await sleep(POLL_MS);
+    }
+  } finally {
+    progress.done();
+  }
+}
+
+interface Item extends OffsiteItem {
+  readonly kind: "cluster" | "manager" | "volume";
+  readonly name: string;
+  readonly node: string;
+}
+
+function listItems({ cluster, managers, volumes }: OffsiteResponse): readonly Item[] {
+  return [
+    { ...cluster, kind: "cluster", name: "(cluster)", node: "" },
+    ...managers.map((item) => ({ ...item, kind: "manager" as const, node: "" })),
+    ...volumes.map((item) => ({ ...item, kind: "volume" as const })),
+  ];
+}
+
+function describeProgress({ name, progress }: Item): string {
+  if (progress === undefined) return name;
+  const total = progress.total === undefined ? "" : ` of ${formatSize(progress.total)}`;
+  return `${name} (${formatSize(progress.bytes)}${total})`;
+}
+
+export function printOffsite(state: OffsiteResponse): void {
+  const { destination, schedule } = state;
+  if (schedule === null) print(`Off-site backups to ${destination} are off.`);
+  else {
+    const next = new Date(schedule.nextAt).toISOString().slice(0, 16).replace("T", " ");
+    print(`Off-site backups go to ${destination} at "${schedule.cron}", next at ${next} UTC.`);
+  }
+  print("");
+  const items = listItems(state);
+  const rows = items
+    .filter(({ kind }) => kind !== "manager")
+    .map(({ name, node, state, takenAt }) => {
+      const age = takenAt === undefined ? "never" : `${formatAge(Date.now() - takenAt)} ago`;
+      return [name, node, state, age];
+    });
+  printTable(["DATA", "NODE", "STATE", "LATEST"], rows);
+  for (const { name, node, reason } of items) {
+    if (reason === undefined) continue;
+    print("");
+    const [cause, ...remedy] = reason.split("\n");
+    print(`${name}${node && ` on ${node}`}: ${cause}`);
+    for (const line of remedy) print(`  ${line}`);
+  }
+}
+
+function createId(): string {
+  return randomBytes(8).toString("hex");
+}

@@ -1,0 +1,130 @@
+/** The problems and gauges of off-site backups. */
+import type { ClusterProblem } from "@skein/common/api/status-response";
+import type { Metrics } from "@skein/common/io/metrics";
+import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
+import {
+  OFFSITE_SCHEDULE_LABEL,
+  OFFSITE_SECRET,
+  UNCOVERED_LABEL,
+} from "@skein/common/model/offsite";
+import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
+import { findLastUpload, type OffsitePlan, readOffsitePlan } from "../../backups/offsite-plan.ts";
+import { explainDeferral, listSetVolumes, listUncovered } from "../../backups/offsite-status.ts";
+import { nextCronTime } from "../../leader/orchestrator/cron-schedule.ts";
+import { nodeName } from "../../store/node-name.ts";
+import { isRehearsal } from "../../store/rehearsal.ts";
+import type { ClusterView } from "../../store/view.ts";
+
+const HOUR_MS = 3_600_000;
+/** A backup is overdue this long after its time. It allows for a long upload and some retries. */
+const OVERDUE_MS = 2 * HOUR_MS;
+
+const RETRY = "it tries again by itself. To try now, run: skein backup --now";
+
+type Subject = Pick<ClusterProblem, "object"> & { readonly name: string };
+const CLUSTER: Subject = { object: "cluster", name: "cluster" };
+
+export function findOffsiteProblems(view: ClusterView, wall: number): readonly ClusterProblem[] {
+  const plan = readOffsitePlan(view);
+  if (plan === undefined) {
+    const cron = view.cluster?.labels?.[OFFSITE_SCHEDULE_LABEL] ?? BACKUP_SCHEDULE_OFF;
+    if (cron === BACKUP_SCHEDULE_OFF || isRehearsal(view)) return [];
+    const text =
+      "no off-site backups are written: their destination or schedule is missing\n" +
+      "set it again with skein backup --to, or use --to off";
+    return [toProblem("offsite-failed", CLUSTER, text)];
+  }
+  const since = view.secretByName(OFFSITE_SECRET)?.createdAt ?? wall;
+  const saved = findLastUpload(view);
+  const problems = view.nodes.list().flatMap((node) => {
+    const { settings, error } = node.offsite ?? {};
+    if (node.manager === undefined || settings !== plan.id || error === undefined) return [];
+    const subject = { object: `node ${nodeName(node)}`, name: nodeName(node) };
+    return toProblem("offsite-failed", subject, `it cannot back up the cluster off site: ${error}`);
+  });
+  const addHistory = (subject: Subject, history: History): void => {
+    const age = describeOverdue(plan, history, wall);
+    if (age !== undefined) problems.push(toProblem("offsite-overdue", subject, age));
+    if (history.warning === undefined) return;
+    const text = `its off-site backup succeeded, but ${history.warning}`;
+    problems.push(toProblem("offsite-fault", subject, text, INSPECT));
+  };
+  addHistory(CLUSTER, { savedAt: saved?.at, since, warning: saved?.warning });
+  for (const { name, node, set } of listSetVolumes(view, plan)) {
+    if (set === undefined) continue;
+    const subject = { object: `volume ${name}`, name };
+    const { offsite, offsiteFailure, backups, createdAt } = set;
+    if (offsiteFailure !== undefined) {
+      const text = `the off-site backup of its copy on ${node} failed: ${offsiteFailure.error}`;
+      problems.push(toProblem("offsite-failed", subject, text));
+    }
+    addHistory(subject, {
+      savedAt: offsite?.savedAt,
+      since: Math.max(since, createdAt),
+      warning: backups?.warning?.error,
+      cause: explainDeferral(view, set),
+    });
+  }
+  return [...problems, ...findUncoveredProblems(view)];
+}
+
+const INSPECT =
+  "run restic check on the repository. If it is damaged, choose a new path with skein backup --to";
+
+interface History {
+  readonly savedAt: number | undefined;
+  /** When the first backup became due. */
+  readonly since: number;
+  readonly warning: string | undefined;
+  readonly cause?: string | undefined;
+}
+
+function describeOverdue(plan: OffsitePlan, history: History, wall: number): string | undefined {
+  const { savedAt, since, cause } = history;
+  const due = savedAt === undefined ? since : (nextCronTime(plan.schedule, savedAt) ?? wall);
+  if (wall - due < OVERDUE_MS) return undefined;
+  const hours = Math.floor((wall - (savedAt ?? since)) / HOUR_MS);
+  const text = `no off-site backup of it has succeeded for ${hours} hours`;
+  return `${text}${cause === undefined ? "" : `: ${cause}`}\nskein backup --status`;
+}
+
+function findUncoveredProblems(view: ClusterView): readonly ClusterProblem[] {
+  return listUncovered(view)
+    .filter(({ hasData }) => hasData)
+    .filter(({ services }) =>
+      services.every(({ spec }) => spec.labels[UNCOVERED_LABEL] !== "ignore"),
+    )
+    .map(({ name, node, reason }) => {
+      const text = `its copy on ${node} is not backed up off site: ${reason.replace("; ", "\n")}`;
+      const accept = `To accept this, label its service ${UNCOVERED_LABEL}=ignore`;
+      return toProblem(
+        "volume-uncovered",
+        { object: `volume ${name}`, name },
+        `${text}\n${accept}`,
+      );
+    });
+}
+
+/** The lines after the first of `text` are the remedy. */
+function toProblem(
+  kind: ProblemKind,
+  { object, name }: Subject,
+  text: string,
+  otherwise = RETRY,
+): ClusterProblem {
+  const [problem = "", ...lines] = text.split("\n");
+  const remedy = lines.map((line) => line.replace(/\.$/, "")).join(". ") || otherwise;
+  return { ...classifyProblem(kind, name), object, problem, remedy };
+}
+
+export function reportOffsiteMetrics(metrics: Metrics, view: ClusterView): void {
+  const plan = readOffsitePlan(view);
+  if (plan === undefined) return;
+  metrics.gauge("skein_offsite_cluster_timestamp_seconds", (findLastUpload(view)?.at ?? 0) / 1000);
+  for (const { name: volume, node, set } of listSetVolumes(view, plan)) {
+    const seconds = (set?.offsite?.takenAt ?? 0) / 1000;
+    metrics.gauge("skein_offsite_volume_timestamp_seconds", seconds, { volume, node });
+  }
+  const uncovered = listUncovered(view).filter(({ hasData }) => hasData);
+  metrics.gauge("skein_offsite_uncovered_volumes", uncovered.length);
+}

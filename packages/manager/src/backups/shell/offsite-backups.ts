@@ -1,0 +1,198 @@
+/**
+ * A manager's part in off-site backups. The leader uploads the cluster's backup. Every other
+ * manager opens the destination once, so that a fault shows before that manager leads.
+ */
+import { promises as fs } from "node:fs";
+import { join } from "node:path";
+import { errorMessage } from "@skein/common/error-message";
+import type { OffsiteReport } from "@skein/common/model/backup-schedule";
+import { RESTORED_FROM_LABEL } from "@skein/common/model/cluster";
+import {
+  CLUSTER_REPOSITORY,
+  type Destination,
+  locateRepository,
+} from "@skein/common/model/offsite";
+import { listExpiredSnapshots } from "@skein/common/model/offsite-retention";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
+import { writeBackup } from "@skein/common/system/backup/backup-file";
+import { createSealedFileKey } from "@skein/common/system/crypto/sealed-file";
+import { CLUSTER_FILES, listClusterSnapshots } from "@skein/common/system/restic/cluster-history";
+import { maintainRepository, saveSnapshot } from "@skein/common/system/restic/repository";
+import { type Restic, withRestic } from "@skein/common/system/restic/restic";
+import { isDeepEqual } from "../../store/compare.ts";
+import {
+  type ClusterUpload,
+  findLastUpload,
+  hashSets,
+  isUploadDue,
+  type OffsitePlan,
+  readOffsitePlan,
+} from "../offsite-plan.ts";
+import { getBackupRetryMs } from "../schedule.ts";
+import { openClusterBackup } from "./contents.ts";
+import { OffsiteAccess } from "./offsite-access.ts";
+import { type ScheduledBackupDeps, sendBackupReport } from "./scheduled-backups.ts";
+
+const OFFSITE_POLL_MS = 500;
+/** The shortest pause between uploads, so that a deployment of many volumes causes few. */
+const UPLOAD_PAUSE_MS = 3000;
+const VERIFY_INTERVAL_MS = 7 * 24 * 3_600_000;
+/** Longer than a set's default, so that a set's oldest snapshot has a cluster that lists it. */
+const CLUSTER_RETENTION = { hourly: 24, daily: 14, weekly: 12 };
+
+export interface OffsiteBackupDeps extends ScheduledBackupDeps {
+  isLeader(): boolean;
+}
+
+export class OffsiteBackups {
+  readonly access: OffsiteAccess;
+  readonly #deps: OffsiteBackupDeps;
+  readonly #scratch: string;
+  #timer: NodeJS.Timeout | undefined;
+  /** The latest result of this process. Nothing else begins until the store has it. */
+  #report: OffsiteReport | undefined;
+  #attempt: { readonly settings: string; readonly stop: AbortController } | undefined;
+  #isReporting = false;
+  #failures = 0;
+  #retryAt = 0;
+
+  constructor(deps: OffsiteBackupDeps, scratch: string) {
+    this.#deps = deps;
+    this.#scratch = scratch;
+    this.access = new OffsiteAccess({ view: deps.view, trust: deps.trust, scratch });
+  }
+
+  /** Polls until off-site backups are turned off. */
+  start(): void {
+    this.#timer ??= setInterval(() => this.#poll(), OFFSITE_POLL_MS).unref();
+  }
+
+  #poll(): void {
+    const { view, config } = this.#deps;
+    const plan = readOffsitePlan(view);
+    if (plan?.id !== this.#attempt?.settings) this.#attempt?.stop.abort();
+    if (plan === undefined) {
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+      return;
+    }
+    const stored = view.nodes.get(config.nodeId)?.offsite;
+    if (this.#report !== undefined && !isDeepEqual(this.#report, stored)) {
+      void this.#sendReport(this.#report);
+      return;
+    }
+    const isTried = stored?.settings === plan.id;
+    if (this.#attempt !== undefined || (isTried && performance.now() < this.#retryAt)) return;
+    if (!isTried) this.#failures = 0;
+    const uploads = this.#deps.isLeader() && isUploadDue(view, plan, this.#deps.wall());
+    if (uploads || !isTried || stored.error !== undefined) void this.#run(plan, uploads, stored);
+  }
+
+  async #run(plan: OffsitePlan, uploads: boolean, last: OffsiteReport | undefined): Promise<void> {
+    const { log } = this.#deps;
+    const stop = new AbortController();
+    this.#attempt = { settings: plan.id, stop };
+    const report = { settings: plan.id, ...(last?.saved && { saved: last.saved }) };
+    try {
+      const destination = this.access.readDestination();
+      await this.access.check(destination, stop.signal);
+      const saved = uploads && (await this.#upload(plan, destination, stop.signal));
+      if (saved) log.write("info", "cluster backed up off site", { index: saved.index });
+      this.#report = saved ? { settings: plan.id, saved } : report;
+      this.#failures = 0;
+      this.#retryAt = saved ? performance.now() + UPLOAD_PAUSE_MS : 0;
+    } catch (cause) {
+      if (stop.signal.aborted) return;
+      const error = errorMessage(cause).slice(0, SHORT_TEXT_MAX);
+      log.write("error", "off-site backup failed", { reason: error });
+      this.#report = { ...report, error };
+      this.#failures += 1;
+      this.#retryAt = performance.now() + getBackupRetryMs(this.#failures);
+    } finally {
+      this.#attempt = undefined;
+    }
+  }
+
+  /** Undefined if this manager cannot confirm that its state is the newest. */
+  async #upload(
+    plan: OffsitePlan,
+    destination: Destination,
+    signal: AbortSignal,
+  ): Promise<ClusterUpload | undefined> {
+    const { bundles, view } = this.#deps;
+    for (const { digest } of bundles.missing()) await bundles.fetch(digest);
+    if (!(await this.#deps.linearize()).ok) return undefined;
+    const access = locateRepository(destination, CLUSTER_REPOSITORY);
+    return withRestic(access, { scratch: this.#scratch, signal }, async (restic) => {
+      const { head, sets, cwd } = await this.#stage(restic, plan, destination.password);
+      const { at, index, cluster, missingBundles: [missing] = [] } = head;
+      const earlier = view.cluster?.labels?.[RESTORED_FROM_LABEL]?.match(/\w+/g) ?? [];
+      const name = `name=${cluster.name.replaceAll(",", " ")}`;
+      const tags = [`cluster=${cluster.id}`, name, ...earlier.map((id) => `from=${id}`)];
+      const paths = Object.values(CLUSTER_FILES);
+      const before = await listClusterSnapshots(restic);
+      const own = before.filter(({ clusterId }) => clusterId === cluster.id);
+      // An archive's name is its digest, so one that the parent has need not be read again.
+      const flags = ["--ignore-inode", ...(own[0] ? ["--parent", own[0].id] : [])];
+      const request = { takenAt: at, host: cluster.id, tags, flags, paths };
+      const { id } = await saveSnapshot(restic, request, { cwd });
+      const history = own.map((snapshot) => ({ ...snapshot, epoch: 0 }));
+      const saved = { id, takenAt: at, epoch: 0 };
+      const expired = listExpiredSnapshots(history, saved, CLUSTER_RETENTION);
+      const { verifiedAt = at } = findLastUpload(view) ?? {};
+      const verifies = Math.abs(at - verifiedAt) > VERIFY_INTERVAL_MS;
+      const fault = await maintainRepository(restic, expired, verifies);
+      const lack = missing && `it lacks files of ${missing}, which no manager could supply`;
+      const warning = (fault ?? lack)?.slice(0, SHORT_TEXT_MAX);
+      // A check that failed is repeated with every upload, so its warning stays until it passes.
+      const checked = { verifiedAt: verifies && fault === undefined ? at : verifiedAt };
+      return { settings: plan.id, at, index, sets, ...checked, ...(warning && { warning }) };
+    });
+  }
+
+  /**
+   * Writes the files of one snapshot. The state is sealed, so the cluster's keys never lie on the
+   * disk in the clear. The archives are links, so they stay if the store drops them meanwhile.
+   */
+  async #stage(restic: Restic, plan: OffsitePlan, passphrase: string) {
+    const { bundles, view, trust } = this.#deps;
+    const cwd = join(restic.directory, "files");
+    await fs.mkdir(join(cwd, CLUSTER_FILES.archives), { recursive: true });
+    const key = await createSealedFileKey(passphrase);
+    if (view.cluster === undefined) throw new Error("the cluster is still initializing");
+    const source = {
+      ...{ view, ...(trust && { trust }), wall: () => this.#deps.wall() },
+      snapshot: () => this.#deps.snapshot(),
+      bundles: { archives: () => [], missing: () => bundles.missing(), read: bundles.read },
+    };
+    // Nothing is awaited here, so these all describe one state.
+    const backup = openClusterBackup(source, view.cluster, key);
+    const [archives, sets] = [bundles.archives(), hashSets(view)];
+    const index = view.volumeSets.list().flatMap(({ id, volumes, slots, earlierRepositories }) =>
+      volumes.map((name) => ({
+        name,
+        slots,
+        repository: plan.repositoryOf(id),
+        earlierRepositories,
+      })),
+    );
+    if (!backup.ok) throw new Error(backup.error);
+    const written = await writeBackup(join(cwd, CLUSTER_FILES.state), key, backup.value.chunks);
+    if (!written.ok) throw new Error(written.error);
+    await fs.writeFile(join(cwd, CLUSTER_FILES.index), `${JSON.stringify(index, null, 2)}\n`);
+    for (const { digest } of archives) {
+      const link = join(cwd, CLUSTER_FILES.archives, digest.replace("sha256:", ""));
+      const path = bundles.files.path(digest);
+      // The archives may be on a file system of their own.
+      await fs.link(path, link).catch(() => fs.copyFile(path, link));
+    }
+    return { head: backup.value.head, sets, cwd };
+  }
+
+  async #sendReport(offsite: OffsiteReport): Promise<void> {
+    if (this.#isReporting) return;
+    this.#isReporting = true;
+    await sendBackupReport(this.#deps, { offsite });
+    this.#isReporting = false;
+  }
+}

@@ -1,0 +1,48 @@
+/** Loads the code of off-site backups when a cluster first uses them. */
+import { join } from "node:path";
+import { errorMessage } from "@skein/common/error-message";
+import { fail } from "@skein/common/result";
+import type { RowChange } from "../../store/view.ts";
+import type { AccessResolver } from "../../volumes/job-server.ts";
+import { readOffsitePlan } from "../offsite-plan.ts";
+import type { OffsiteAccess } from "./offsite-access.ts";
+import type { OffsiteBackupDeps, OffsiteBackups } from "./offsite-backups.ts";
+
+export class OffsiteLoader {
+  readonly #deps: OffsiteBackupDeps;
+  readonly #scratch: string;
+  #loaded: Promise<OffsiteBackups> | undefined;
+
+  constructor(deps: OffsiteBackupDeps, managerDirectory: string) {
+    this.#deps = deps;
+    this.#scratch = join(managerDirectory, "restic");
+  }
+
+  async load(): Promise<OffsiteAccess> {
+    return (await this.#load()).access;
+  }
+
+  readonly resolveAccess: AccessResolver = (job, done) => {
+    this.load()
+      .then((access) => access.resolve(job))
+      .then(done, (error: unknown) => done(fail(errorMessage(error))));
+  };
+
+  /** Call it once without changes, when the manager has started. */
+  changed(changes?: readonly RowChange[]): void {
+    if (changes?.every(({ table }) => table !== "cluster" && table !== "secret")) return;
+    if (readOffsitePlan(this.#deps.view) === undefined) return;
+    this.#load().then(
+      (backups) => backups.start(),
+      (error) =>
+        this.#deps.log.write("error", "off-site backup failed", { reason: errorMessage(error) }),
+    );
+  }
+
+  #load(): Promise<OffsiteBackups> {
+    this.#loaded ??= import("./offsite-backups.ts").then(
+      ({ OffsiteBackups }) => new OffsiteBackups(this.#deps, this.#scratch),
+    );
+    return this.#loaded;
+  }
+}

@@ -1,0 +1,184 @@
+/** `skein backup --to` on a cluster of real processes, with real restic and a real S3 server. */
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fieldAt } from "@skein/cli/api/json-path";
+import { offsiteResponseSchema } from "@skein/common/model/offsite";
+import { expect } from "chai";
+import * as v from "valibot";
+import { LocalCluster } from "../../support/local-cluster.ts";
+import { hasRestic, hasS3Server, type S3Server, startS3Server } from "../../support/s3-server.ts";
+import { IS_LONG } from "../../support/tier.ts";
+import { until } from "../../support/wait.ts";
+
+const PASSPHRASE = randomBytes(12).toString("hex");
+/** Keeps scheduled backups out of the test, unless it runs at this very minute. */
+const YEARLY = ["--schedule", "17 4 29 2 *"];
+
+describe("off-site backups", function () {
+  this.timeout(300_000);
+  let [home, passphrase] = ["", [""]];
+  let cluster: LocalCluster;
+  let s3: S3Server | undefined;
+
+  before(function () {
+    if (hasRestic()) return;
+    console.log("    skipped: restic is not installed");
+    this.skip();
+  });
+  beforeEach(() => {
+    home = fs.mkdtempSync(join(tmpdir(), "skein-offsite-"));
+    fs.writeFileSync(join(home, "passphrase"), `${PASSPHRASE}\r\n`);
+    passphrase = ["--passphrase-file", join(home, "passphrase")];
+    cluster = new LocalCluster("offsite");
+  });
+  afterEach(async () => {
+    await cluster.down();
+    await s3?.stop();
+    s3 = undefined;
+    fs.rmSync(home, { recursive: true, force: true });
+  });
+
+  /** As the manual's user, who has only the passphrase's file and the credentials. */
+  function restic(repository: string, ...args: readonly string[]): string {
+    const env = { PATH: process.env["PATH"], HOME: home, ...s3?.environment };
+    const flags = ["-r", repository, "--no-lock", "--password-file", join(home, "passphrase")];
+    return execFileSync("restic", [...flags, ...args], { env, encoding: "utf8" });
+  }
+
+  async function readStatus() {
+    const status: unknown = JSON.parse(await cluster.skein("backup", "--status", "--json"));
+    return v.parse(offsiteResponseSchema, fieldAt(status, "offsite"));
+  }
+
+  async function createVolumeService(name: string, script: string, ...flags: readonly string[]) {
+    const mount = ["--mount", `type=volume,source=${name},target=/mnt`];
+    await cluster.skein(
+      "service",
+      "create",
+      "--name",
+      name,
+      ...mount,
+      ...flags,
+      "host",
+      "sh",
+      "-c",
+      script,
+    );
+    await until(60_000, `volume ${name} is known`, async () =>
+      (await cluster.skein("volume", "ls")).includes(name),
+    );
+  }
+
+  const createDump = (): Promise<void> =>
+    createVolumeService("dump", "echo rows >/mnt/dump.sql", "--mode", "replicated-job");
+
+  if (IS_LONG) testDirectory();
+  else testBucket();
+
+  function testBucket(): void {
+    it("go to S3, name what is not covered, and show no credential", async function () {
+      if (!hasS3Server()) this.skip();
+      s3 = await startS3Server();
+      await cluster.up(1, 0);
+      await createDump();
+      await createVolumeService("db", "exec sleep 600");
+      const secrets = [PASSPHRASE, ...Object.values(s3.environment)];
+      const lines = new Set<string>();
+      const timer = setInterval(() => listCommandLines().forEach((line) => lines.add(line)), 100);
+      const to = ["--to", s3.url, "--credentials-file", s3.credentialsFile, ...passphrase];
+      const out = await cluster
+        .skein("backup", ...to, ...YEARLY)
+        .finally(() => clearInterval(timer));
+      expect(out).to.match(/\(cluster\) +ok .*\ndump +manager-1 +ok .*\ndb +manager-1 +uncovered/);
+      expect(out).to.contain("skein service update --label-add 'skein.snapshot.schedule=");
+
+      const [{ repository }] = JSON.parse(
+        restic(`${s3.url}/cluster`, "dump", "latest", "/volumes.json"),
+      );
+      const file = ["--tag", "complete", "latest", "/dump/_data/dump.sql"];
+      expect(restic(`${s3.url}/${repository}`, "dump", ...file)).to.equal("rows\n");
+
+      const paths = [
+        "/skein/v1/status",
+        "/skein/v1/backup/offsite",
+        "/secrets",
+        "/swarm",
+        "/metrics",
+      ];
+      const replies = await Promise.all(paths.map((path) => cluster.request(`GET ${path}`)));
+      const shown = JSON.stringify([out, replies, [...lines]]);
+      expect(shown).to.contain("restic\\u0000backup").and.contain("volume-uncovered");
+      for (const secret of secrets) expect(shown).not.to.contain(secret);
+      // Logs, recordings and the Raft log.
+      const search = `grep -rlF -D skip -f - . "$0"; test $? = 1`;
+      const options = { cwd: cluster.stateDir, input: secrets.join("\n") };
+      execFileSync("sh", ["-c", search, s3.bucketDirectory], options);
+    });
+  }
+
+  function testDirectory(): void {
+    it("go on under a new leader, store an image once, and report a lost directory", async () => {
+      await cluster.up(3, 0);
+      fs.mkdirSync(join(home, "app"));
+      fs.writeFileSync(join(home, "app", "blob"), randomBytes(4 * 2 ** 20));
+      await cluster.skein("bundle", "push", "app", join(home, "app"));
+      const directory = join(home, "backups");
+      const measure = (): number =>
+        Number.parseInt(execFileSync("du", ["-sk", directory]).toString());
+      await cluster.skein("backup", "--to", directory, ...passphrase, ...YEARLY);
+      const [first, firstKiB] = [await readStatus(), measure()];
+      expect(firstKiB).to.be.above(4096);
+
+      fs.writeFileSync(join(home, "other"), "another passphrase");
+      const other = ["--passphrase-file", join(home, "other")];
+      const wrong = await cluster.attempt("backup", "--to", directory, ...other);
+      expect([wrong.code, wrong.err.includes("the passphrase does not open")]).to.deep.equal([
+        1,
+        true,
+      ]);
+
+      await cluster.skein("kill", (await cluster.leader()).name);
+      expect((await readStatus()).cluster).to.deep.equal(first.cluster);
+      await createDump();
+      await until(
+        120_000,
+        "the new set is off site, and so is a cluster that lists it",
+        async () => {
+          const { cluster, volumes } = await readStatus();
+          return cluster.state === "ok" && volumes[0]?.state === "ok";
+        },
+      );
+      expect(restic(`${directory}/cluster`, "dump", "latest", "/volumes.json")).to.contain(
+        '"dump"',
+      );
+      expect(measure() - firstKiB).to.be.below(4096);
+
+      fs.renameSync(directory, `${directory}.away`);
+      const lost = await cluster.attempt("backup", "--now");
+      expect([lost.code, lost.out.includes("must be the same on all nodes")]).to.deep.equal([
+        1,
+        true,
+      ]);
+      expect(fs.existsSync(directory)).to.equal(false);
+      expect((await cluster.attempt("status", "--json")).out).to.contain("offsite-failed");
+      fs.renameSync(`${directory}.away`, directory);
+      await cluster.skein("backup", "--now");
+      await cluster.skein("backup", "--to", "off");
+      expect((await readStatus()).volumes.map(({ state }) => state)).to.deep.equal(["off"]);
+      expect((await cluster.attempt("status", "--json")).out).not.to.contain("offsite-");
+    });
+  }
+});
+
+function listCommandLines(): readonly string[] {
+  return fs.readdirSync("/proc").flatMap((pid) => {
+    try {
+      return fs.readFileSync(`/proc/${pid}/cmdline`, "utf8");
+    } catch {
+      return [];
+    }
+  });
+}

@@ -1,0 +1,313 @@
+/**
+ * The `backup` and `restore` jobs, with real restic. The full tier uses the first restic on PATH.
+ * The long tier has the faults, and uses every restic on PATH.
+ */
+import { execFileSync, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { locateRepository } from "@skein/common/model/offsite";
+import { parseDestination } from "@skein/common/model/offsite-destination";
+import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-job";
+import { killProcess } from "@skein/common/system/process/kill";
+import {
+  listResticSnapshots,
+  openOrCreateRepository,
+} from "@skein/common/system/restic/repository";
+import { withRestic } from "@skein/common/system/restic/restic";
+import { listSetSnapshots } from "@skein/common/system/restic/set-history";
+import { createOffsiteHandlers } from "@skein/worker/volumes/jobs/offsite-handlers";
+import { expect } from "chai";
+import { startSftpServer } from "../support/sftp-server.ts";
+import { IS_LONG } from "../support/tier.ts";
+import { until } from "../support/wait.ts";
+
+const PATH = process.env["PATH"] ?? "";
+const found = PATH.split(":")
+  .map((folder) => join(folder, "restic"))
+  .filter(fs.existsSync);
+const RESTICS = [...new Set(found.map((path) => fs.realpathSync(path)))];
+const [HOUR, NOON] = [3_600_000, Date.UTC(2026, 0, 7, 12)];
+const IS_ROOT = process.getuid?.() === 0;
+
+/** A node with the volume `data`. Its directory of volumes also serves as its standby. */
+class TestNode {
+  readonly home = fs.mkdtempSync(join(tmpdir(), "skein offsite,"));
+  readonly root = join(this.home, "volumes");
+  readonly data = join(this.root, "data", "_data");
+  readonly scratch = join(this.home, "scratch");
+  readonly repository = join(this.home, "repository");
+  access: RepositoryAccess = { url: this.repository, password: "the password", environment: {} };
+  takenAt = NOON;
+  /** What `watch` reports at its end. */
+  writer: string | undefined;
+  readonly #handlers = createOffsiteHandlers({
+    volumesRoot: this.root,
+    scratch: this.scratch,
+    writers: { list: () => [], watch: () => ({ end: () => this.writer }) },
+    standbys: {
+      read: (_id, use) => use(this.root, { takenAt: this.takenAt, pauseMs: 1, bytes: 1 }),
+      fill: (id, write) => write(fs.mkdirSync(join(this.home, id), { recursive: true }) ?? ""),
+    },
+  });
+
+  constructor() {
+    fs.mkdirSync(this.data, { recursive: true });
+    fs.writeFileSync(join(this.root, "data", "volume.json"), "{}");
+    fs.writeFileSync(join(this.root, "data", "identity"), "first\n");
+    fs.writeFileSync(join(this.data, "file"), "one");
+  }
+
+  restic<T>(use: Parameters<typeof withRestic<T>>[2]): Promise<T> {
+    return withRestic(this.access, { scratch: this.scratch }, use);
+  }
+
+  backUp(more: Partial<VolumeJobOf<"backup">> = {}, signal = new AbortController().signal) {
+    const volumes = [{ name: "data", identity: "first" }];
+    const job = { ...this.#head(), kind: "backup", volumes, keep: "1h", verifies: false } as const;
+    return this.#handlers.backup({ ...job, ...more }, { signal, onProgress: () => undefined });
+  }
+
+  /** Returns the files, which it restores as the volume `copy`. */
+  async restore(): Promise<string> {
+    const standbyId = randomBytes(4).toString("hex");
+    const source = { volumes: [{ from: "data", to: "copy" }] };
+    const context = { signal: new AbortController().signal, onProgress: () => undefined };
+    await this.#handlers.restore({ ...this.#head(), kind: "restore", standbyId, source }, context);
+    expect(fs.readdirSync(join(this.home, standbyId))).to.deep.equal(["copy"]);
+    return join(this.home, standbyId, "copy", "_data");
+  }
+
+  async readRestored(): Promise<string> {
+    return fs.readFileSync(join(await this.restore(), "file"), "utf8");
+  }
+
+  /** Waits for a `restic backup` of this node that has locked the repository. */
+  findUpload(): Promise<number> {
+    return until(120_000, "restic has a lock", () => {
+      if (!fs.readdirSync(join(this.repository, "locks")).some((name) => name.length === 64))
+        return;
+      return fs
+        .readdirSync("/proc")
+        .map(Number)
+        .find((pid) => {
+          const line = attempt(() => fs.readFileSync(`/proc/${pid}/cmdline`, "utf8"));
+          return (
+            line?.includes("restic\0backup") &&
+            attempt(() => fs.readlinkSync(`/proc/${pid}/cwd`)) === this.root
+          );
+        });
+    });
+  }
+
+  /** Keeps restic busy for minutes, in no space. Returns the step that ends that. */
+  addHugeFile(): () => void {
+    execFileSync("truncate", ["-s", "200G", join(this.data, "huge")]);
+    return () => fs.rmSync(join(this.data, "huge"));
+  }
+
+  #head() {
+    return { id: "job", setId: "set", epoch: 1, repository: "volumes/c/set", access: this.access };
+  }
+}
+
+function attempt<T>(run: () => T): T | undefined {
+  try {
+    return run();
+  } catch {
+    return undefined;
+  }
+}
+
+function failure(run: Promise<unknown>): Promise<string> {
+  return run.then(
+    () => "it succeeded",
+    (error: Error) => error.message,
+  );
+}
+
+function sh(cwd: string, script: string): string {
+  return execFileSync("sh", ["-ec", script], { cwd, encoding: "utf8" });
+}
+
+/** Every property that tar stores, as a hash. */
+function hashTree(directory: string): string {
+  const stable = "--format=posix --pax-option=delete=atime,delete=ctime,exthdr.name=x --sort=name";
+  return sh(directory, `tar ${stable} --xattrs --numeric-owner -cf - . | sha256sum`);
+}
+
+const ODD_FILES = `mkdir -p empty deep/er; ln file deep/link; ln -s /nowhere dangling; mkfifo pipe
+  printf x >"$(printf 'odd\\n\\377*')"; truncate -s 20M holes; echo end >>holes; chmod 444 holes
+  cp /bin/true program; touch -d 2001-01-01 holes deep`;
+const ROOT_FILES = `chown -R 70:71 .; chmod 700 .; chmod 4755 program
+  python3 -c 'import os; os.setxattr("holes", "user.a", b"b")
+os.setxattr("program", "security.capability", bytes([1, 0, 0, 2, 0, 32] + [0] * 14))'`;
+
+describe("off-site jobs", function () {
+  this.timeout(600_000);
+  let node: TestNode;
+  before(function () {
+    if (RESTICS.length > 0) return;
+    console.log("    skipped: restic is not installed");
+    this.skip();
+  });
+
+  for (const restic of IS_LONG ? RESTICS : RESTICS.slice(0, 1)) {
+    describe(`with ${restic}`, () => {
+      let template: TestNode;
+      before(async () => {
+        process.env["PATH"] = `${dirname(restic)}:${PATH}`;
+        template = new TestNode();
+        await template.restic(openOrCreateRepository);
+      });
+      after(() => {
+        process.env["PATH"] = PATH;
+        fs.rmSync(template.home, { recursive: true });
+      });
+      beforeEach(() => {
+        node = new TestNode();
+        fs.cpSync(template.repository, node.repository, { recursive: true });
+      });
+      afterEach(() => fs.rmSync(node.home, { recursive: true }));
+      testFiles();
+      if (!IS_LONG) return;
+      testRetention();
+      testInterruptions();
+      testRepositories();
+    });
+  }
+
+  function testFiles(): void {
+    it("restore owners, holes and attributes under another name, and write nothing", async () => {
+      sh(node.data, IS_ROOT ? `${ODD_FILES}\n${ROOT_FILES}` : ODD_FILES);
+      const { snapshot, warning } = await node.backUp({ standbyId: "s" });
+      expect([snapshot?.takenAt, warning]).to.deep.equal([NOON, undefined]);
+      const list = (): string => sh(node.repository, "find . -printf '%p %T@\\n'");
+      const before = list();
+      const restored = await node.restore();
+      expect(hashTree(restored)).to.equal(hashTree(node.data));
+      expect(fs.statSync(join(restored, "holes")).blocks * 512).to.be.below(10 * 2 ** 20);
+      expect(list()).to.equal(before);
+      expect(fs.readdirSync(node.scratch)).to.deep.equal([]);
+    });
+
+    it("never restore an upload during which a task could write", async () => {
+      node.writer = "task db.1";
+      expect(await failure(node.backUp())).to.contain("task db.1 could write");
+      // This is also what a node leaves that dies when restic has just finished.
+      expect(fs.readdirSync(join(node.repository, "snapshots"))).to.have.length(1);
+      expect(await failure(node.restore())).to.contain("no complete snapshot");
+    });
+  }
+
+  function testInterruptions(): void {
+    it("recover from a restic that is killed and leaves its lock", async () => {
+      const remove = node.addHugeFile();
+      const failed = failure(node.backUp());
+      const pid = await node.findUpload();
+      expect(fs.readFileSync(`/proc/${pid}/cmdline`, "utf8")).not.to.contain(node.access.password);
+      killProcess(pid, "SIGKILL");
+      expect(await failed).to.contain("ended by SIGKILL");
+      expect(fs.readdirSync(join(node.repository, "locks"))).to.have.length(1);
+      remove();
+      expect((await node.backUp({ verifies: true })).warning).to.equal(undefined);
+      expect(await node.readRestored()).to.equal("one");
+    });
+
+    it("end restic when the job is cancelled, or when it makes no progress", async () => {
+      node.addHugeFile();
+      const stop = new AbortController();
+      const cancelled = failure(node.backUp({}, stop.signal));
+      await node.findUpload();
+      stop.abort();
+      expect(await cancelled).to.contain("cancelled");
+      // Nothing writes to the pipe, so restic waits for its list of files.
+      sh(node.home, "mkfifo pipe");
+      const args = ["backup", "--files-from", join(node.home, "pipe")];
+      const stuck = withRestic(node.access, { scratch: node.scratch, idleMs: 2000 }, (restic) =>
+        restic.run(args),
+      );
+      expect(await failure(stuck)).to.contain("no progress");
+    });
+
+    it("end restic with the process that started it", async () => {
+      node.addHugeFile();
+      const script = `import("@skein/common/system/restic/restic").then(({ withRestic }) =>
+        withRestic(${JSON.stringify(node.access)}, ${JSON.stringify({ scratch: node.scratch })},
+          (restic) => restic.run(["backup", "data"], ${JSON.stringify({ cwd: node.root })})))`;
+      const worker = spawn(process.execPath, ["--import", "tsx", "-e", script]);
+      const pid = await node.findUpload().finally(() => worker.kill("SIGKILL"));
+      await once(worker, "exit");
+      await until(60_000, "restic has ended", () => !fs.existsSync(`/proc/${pid}/cwd`));
+      await node.restic(async () => undefined);
+      expect(fs.readdirSync(node.scratch)).to.deep.equal([]);
+    });
+  }
+
+  function testRetention(): void {
+    it("expire by epoch after a success, and send no snapshot twice", async () => {
+      const listTimes = async () =>
+        (await node.restic(listResticSnapshots)).map(({ takenAt }) => (takenAt - NOON) / HOUR);
+      for (const [hours, epoch] of [
+        [0, 1],
+        [2, 1],
+        [4, 2],
+        [4, 2],
+      ] as const) {
+        node.takenAt = NOON + hours * HOUR;
+        await node.backUp({ standbyId: "s", epoch });
+      }
+      expect(await listTimes()).to.deep.equal([4, 2]);
+      const volumes = [{ name: "data", identity: "second" }];
+      expect(await failure(node.backUp({ epoch: 2, volumes }))).to.contain("was replaced");
+      expect(await listTimes()).to.deep.equal([4, 2]);
+    });
+  }
+
+  function testRepositories(): void {
+    it("find a damaged repository when they verify, and restore nothing from it", async () => {
+      await node.backUp({ standbyId: "s" });
+      const damage = "dd if=/dev/zero of={} bs=1 count=30 conv=notrunc status=none";
+      sh(node.repository, `chmod -R u+w data; find data -type f -exec ${damage} ';'`);
+      const { warning } = await node.backUp({ standbyId: "s", verifies: true });
+      expect(warning).to.contain("did not pass its check");
+      expect(await failure(node.restore())).to.contain("restic failed");
+    });
+
+    it("fail if restic cannot read a file", async () => {
+      // No user can open a path that is longer than PATH_MAX.
+      sh(node.data, `mkdir -p ${`${"d".repeat(250)}/`.repeat(18)}`);
+      const failed = await failure(node.backUp());
+      sh(node.data, "rm -r d*");
+      expect(failed).to.contain("could not read every file");
+      expect(await node.restic(listSetSnapshots)).to.deep.equal([]);
+    });
+
+    it("say so if the directory is not on this node", async () => {
+      fs.rmSync(node.repository, { recursive: true });
+      expect(await failure(node.backUp())).to.contain("must be the same on all nodes");
+      expect(fs.existsSync(node.repository)).to.equal(false);
+    });
+
+    it("use SFTP, and only a server with a known key", async () => {
+      const server = await startSftpServer();
+      const use = (credentials: string): void => {
+        const parsed = parseDestination({ url: server.url, credentials, passphrase: "word" });
+        if (!parsed.ok) throw new Error(parsed.error);
+        node.access = locateRepository(parsed.value, "set");
+      };
+      try {
+        use(server.credentials);
+        await node.restic(openOrCreateRepository);
+        await node.backUp();
+        expect(await node.readRestored()).to.equal("one");
+        use(server.otherHostCredentials);
+        expect(await failure(node.backUp())).to.contain("key is not in the credentials");
+      } finally {
+        await server.stop();
+      }
+    });
+  }
+});
