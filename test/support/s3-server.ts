@@ -19,7 +19,7 @@ export function hasS3Server(): boolean {
 export interface S3Server {
   /** For `--to` and `--from-backup`. */
   readonly url: string;
-  /** The bucket's objects, as files. */
+  /** The bucket's objects, as files. The server sees a change there within two seconds. */
   readonly bucketDirectory: string;
   readonly credentialsFile: string;
   /** The same credentials, for restic alone. */
@@ -41,7 +41,15 @@ export async function startS3Server({
   writeFileSync(credentialsFile, `AWS_ACCESS_KEY_ID=${id}\nAWS_SECRET_ACCESS_KEY=${secret}\n`);
   const [program = "", ...args] = [
     ...[...inside, "setpriv", "--pdeathsig", "KILL", "rclone", "serve", "s3"],
-    ...[join(directory, "data"), "--addr", `${address}:0`, "--config", "", "--dir-cache-time", "0"],
+    ...[
+      join(directory, "data"),
+      "--addr",
+      `${address}:0`,
+      "--config",
+      "",
+      "--dir-cache-time",
+      "2s",
+    ],
   ];
   // Not an argument, because tests search all command lines for the credentials.
   const env = { ...process.env, RCLONE_AUTH_KEY: `"${id},${secret}"` };
