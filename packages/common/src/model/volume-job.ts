@@ -54,6 +54,13 @@ export const volumeJobSchema = variant("kind", [
   v.object({ ...head, kind: v.literal("lock"), volumes }),
   /** While this is listed, the standby accepts patches of this epoch from `from`. No result. */
   v.object({ ...head, kind: v.literal("receive"), standbyId, from: id<NodeId>() }),
+  /** On a future owner: fetches what the tasks run, by digest, before they are stopped. */
+  v.object({
+    ...head,
+    kind: v.literal("fetch"),
+    images: v.array(shortText),
+    bundles: v.array(shortText),
+  }),
   /** The standby durably refuses this and earlier epochs, and applies its complete patches. */
   v.object({ ...head, kind: v.literal("seal"), standbyId }),
   /** Turns the standby into these volumes. Directories that are in the way are kept. */

@@ -104,8 +104,10 @@ export const volumeOperationSchema = v.object({
   round: v.exactOptional(v.object({ number: count, startedAt: count, isDone: mark })),
   /** The latest job failed, as did `count` in a row. */
   failure: v.exactOptional(v.object({ ...failureSchema.entries, count })),
-  /** The target's node has these images, or has tried to fetch them. */
-  images: v.exactOptional(names),
+  /** The target's node has fetched the tasks' images and bundles. */
+  hasImages: mark,
+  /** A job succeeded, but found something wrong. */
+  warning: v.exactOptional(shortText),
   /** The owner has confirmed that nothing uses the volumes, and that nothing will. */
   isLocked: mark,
   /** The end of the phase, on the cluster's clock. */
@@ -177,7 +179,7 @@ export const volumeSetSchema = v.object({
   /** How the latest operation ended. */
   lastOperation: v.exactOptional(
     v.object({
-      ...v.pick(volumeOperationSchema, ["id", "kind"]).entries,
+      ...v.pick(volumeOperationSchema, ["id", "kind", "warning"]).entries,
       endedAt: count,
       /** The user cancelled it. It then has an error, but is no problem. */
       isCancelled: mark,

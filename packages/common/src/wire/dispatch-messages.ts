@@ -62,6 +62,8 @@ export const assignmentSchema = v.object({
    * to 0.5.0 do not say, and their tasks wait.
    */
   restartable: v.exactOptional(flag),
+  /** Its volumes can be promoted on another node, so after a reboot it waits for a leader. */
+  hasStandby: v.exactOptional(v.literal(true)),
   address: v.exactOptional(shortText),
   generic: v.exactOptional(stringMap),
   /** See `Service.dockerDefaults`. */

@@ -291,6 +291,26 @@ describe("a task that ends while its node has no leader", () => {
     ]);
   });
 
+  it("waits after a reboot while its volumes have a standby, but not after a crash", () => {
+    const guarded = service(undefined, { hasStandby: true });
+    const crashed = alone(guarded);
+    crashed.exit();
+    expect(crashed.run(60_000).startedAt).to.have.length(2);
+
+    const node = new Node(service());
+    node.assign(guarded);
+    expect(rebooted(node.disconnect()).startedAt).to.have.length(1);
+    expect(node.reasons()).to.deep.equal(["its volumes may have been promoted on another node"]);
+
+    const both = new Node(guarded).run(1000);
+    both.exit();
+    expect(rebooted(both, []).startedAt).to.have.length(1);
+
+    const released = new Node(guarded);
+    released.assign(service());
+    expect(rebooted(released.disconnect()).startedAt).to.have.length(2);
+  });
+
   it("can restart once a new leader has marked its assignment", () => {
     const node = new Node(assignment("t1"));
     node.disconnect().connect(service());

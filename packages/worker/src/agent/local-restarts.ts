@@ -69,12 +69,14 @@ export class LocalRestarts {
       this.states.set(taskId, state);
       // Without a cause, it was stopped on purpose or under an earlier release.
       state.hasEnded = isTerminal(status.state) && restart.cause === undefined;
+      if (assignment.hasStandby) state.endedEarlier = true;
       if (isTerminal(status.state)) continue;
       const process = byId.get(taskId);
       // A crash of the machine may have lost the task's directory.
       if (process === undefined && (restart.hasRun || restart.count !== undefined)) {
         task.found({ taskId, state: "exited" }, ctx);
       }
+      if (!task.isTerminal()) delete state.endedEarlier;
       if (!task.isTerminal()) clearRestartCause(state);
       else if (restart.cause === undefined) {
         updateRestartRecord(state, { cause: process?.isLost === true ? "reboot" : "exit" });
@@ -197,7 +199,7 @@ export class LocalRestarts {
     if (!this.isAlone(ctx.now)) return;
     const requests = this.listWaiting().flatMap(({ state, assignment }) => {
       if (state.dueAt === undefined || ctx.now < state.dueAt) return [];
-      const reason = findLeaderOnlyReason(assignment); // R2
+      const reason = findLeaderOnlyReason(assignment, state); // R2
       state.isAsked = reason === undefined;
       state.dueAt = state.isAsked ? later(ctx.now, GATE_TIMEOUT_MS) : undefined;
       if (reason !== undefined) explainWait(state, assignment, reason, ctx);

@@ -26,6 +26,8 @@ export interface RestartState {
   hasEnded: boolean;
   /** The previous agent had not started the task, and no leader has confirmed it since. */
   isUnconfirmed: boolean;
+  /** The run had ended before this agent started, so the machine may have been off since. */
+  endedEarlier?: true;
   /** Quick failures in a row, before the current run. */
   failures: number;
   runningSince?: Instant | undefined;
@@ -80,7 +82,14 @@ function isAttempt(status: TaskStatus, hasRun: true | undefined): boolean {
 }
 
 /** Why only a leader may start the task. Undefined if its node may. */
-export function findLeaderOnlyReason({ spec, restartable }: Assignment): string | undefined {
+export function findLeaderOnlyReason(
+  { spec, restartable, hasStandby }: Assignment,
+  { saved, endedEarlier }: RestartState,
+): string | undefined {
+  // A crash under this agent is restarted: a machine that stayed up cannot be declared off.
+  if (hasStandby && (saved.cause !== "exit" || endedEarlier)) {
+    return "its volumes may have been promoted on another node";
+  }
   if (isSingleton(spec)) return "a singleton starts only under a leader's lease";
   if (restartable === false) return "only a leader starts a job's task";
   if (restartable === undefined) return "it was assigned by a release without local restarts";

@@ -178,6 +178,10 @@ export class AgentTask {
     const { restartable } = assignment;
     if (restartable !== undefined && this.assigned.restartable === undefined && !this.isTerminal())
       this.assigned = { ...this.assigned, restartable };
+    if (assignment.hasStandby !== this.assigned.hasStandby) {
+      const { hasStandby: _outdated, ...rest } = this.assigned;
+      this.assigned = assignment.hasStandby ? { ...rest, hasStandby: true } : rest;
+    }
     // Evidence of a withdrawal must be newer than the order to run (withdrawal-evidence.ts).
     const { index, desired } = assignment;
     const isOrder = this.assigned.index === undefined || desired !== this.assigned.desired;

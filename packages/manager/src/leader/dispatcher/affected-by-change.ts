@@ -6,8 +6,10 @@ import type { Node } from "@skein/common/model/node";
 import type { Secret } from "@skein/common/model/secret";
 import type { Task } from "@skein/common/model/task";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
+import type { VolumeSet } from "@skein/common/model/volume-set";
 import { ACCOUNT_SECRET_NAME } from "../../acme/records.ts";
 import type { ClusterView, RowChange, TableName } from "../../store/view.ts";
+import { mayChangeOwner } from "../../volumes/sets/holds.ts";
 import { listAttachmentRouteIds } from "./attachment-routes.ts";
 import { getTaskRoutingRole } from "./routes.ts";
 import { mayBootWithoutLeader, mayHaveStoppedTasks } from "./stopped-tasks.ts";
@@ -40,7 +42,7 @@ const IS_DISPATCHED: Readonly<Record<TableName, boolean>> = {
   bundle: false,
   image: false,
   volume: false,
-  "volume-set": false,
+  "volume-set": true,
 };
 
 /** False for a command that the dispatcher need not be notified of. That saves it a step. */
@@ -75,6 +77,9 @@ export function notifyDispatcherOfChange(
     case "secret":
       secretChanged(view, change as Rows<Secret>, listener);
       return;
+    case "volume-set":
+      setChanged(change as Rows<VolumeSet>, listener);
+      return;
     case "slot":
     case "config":
     case "network":
@@ -82,11 +87,18 @@ export function notifyDispatcherOfChange(
     case "bundle":
     case "image":
     case "volume":
-    case "volume-set":
       return;
     default:
       unreachable(change.table);
   }
+}
+
+/** An assignment says whether the task's volumes have a standby. */
+function setChanged({ before, after }: Rows<VolumeSet>, listener: DispatcherChangeCallbacks): void {
+  const [was, is] = [before, after].map((set) => (set && mayChangeOwner(set) ? set : undefined));
+  if (was?.owner?.nodeId === is?.owner?.nodeId && was?.volumes.join() === is?.volumes.join())
+    return;
+  for (const set of [was, is]) if (set?.owner) listener.assignments(set.owner.nodeId);
 }
 
 /** The route of a domain has the ACME account's thumbprint. */

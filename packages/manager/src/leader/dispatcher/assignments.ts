@@ -38,6 +38,7 @@ import type { SecretDecryptor } from "../../store/open-secret.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { buildVolumeRules } from "../../volumes/assignment.ts";
+import { listTaskSets, mayChangeOwner } from "../../volumes/sets/holds.ts";
 import { DISPATCH_BATCH_BYTES, DISPATCH_UNACKED_MAX } from "./limits.ts";
 import { TaskFileQueue } from "./task-files.ts";
 
@@ -242,8 +243,9 @@ function withoutSpec(assignment: Assignment): Assignment {
   const { taskId, serviceId, serviceName, slot, desired, nodeId, nodeHostname } = assignment;
   const task = { taskId, serviceId, serviceName, slot, desired, nodeId, nodeHostname };
   const rule = assignment.reportsUnhealthy && { reportsUnhealthy: assignment.reportsUnhealthy };
-  const { restartable } = assignment;
-  const restart = restartable === undefined ? {} : { restartable };
+  const { restartable, hasStandby } = assignment;
+  const restart =
+    restartable === undefined ? {} : { restartable, ...(hasStandby && { hasStandby }) };
   return { ...task, spec: NO_SPEC, ports: [], nodeLabels: {}, ...rule, ...restart };
 }
 
@@ -270,6 +272,7 @@ function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignm
     desired: getDesiredState(task),
     ...(supportsFallbacks(view) ? { reportsUnhealthy: true } : {}),
     restartable: task.iteration === undefined,
+    ...(listTaskSets(view, task).some(mayChangeOwner) && { hasStandby: true }),
     // Without an address, a worker of any release runs the task in the node's network.
     ...(address === undefined || spec.hostNetwork === true ? {} : { address }),
     ...(task.generic === undefined ? {} : { generic: task.generic }),
@@ -307,5 +310,6 @@ export function attachedTo({ networks }: ClusterView) {
 function fingerprint(assignment: Assignment): string {
   const { desired, address, nodeHostname, nodeLabels, reportsUnhealthy } = assignment;
   const labels = Object.entries(nodeLabels).sort(([a], [b]) => compareIds(a, b));
-  return JSON.stringify([desired, address ?? "", nodeHostname, labels, reportsUnhealthy]);
+  const fields = [desired, address ?? "", nodeHostname, labels, reportsUnhealthy];
+  return JSON.stringify(assignment.hasStandby ? [...fields, true] : fields);
 }

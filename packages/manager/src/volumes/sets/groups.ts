@@ -155,8 +155,15 @@ export function listCopyGroups(view: ClusterView): readonly CopyGroup[] {
   return groups;
 }
 
+const indexes = new WeakMap<readonly CopyGroup[], ReadonlyMap<string, CopyGroup>>();
+
 export function findCopyGroup(view: ClusterView, copy: VolumeCopy): CopyGroup | undefined {
-  return listCopyGroups(view).find(({ copies }) => copies.includes(copy));
+  const groups = listCopyGroups(view);
+  const index =
+    indexes.get(groups) ??
+    new Map(groups.flatMap((group) => group.copies.map(({ id }) => [id, group] as const)));
+  indexes.set(groups, index);
+  return index.get(copy.id);
 }
 
 export function toDirectories(copies: readonly VolumeCopy[]): VolumeDirectory[] {

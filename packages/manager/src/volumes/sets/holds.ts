@@ -74,6 +74,11 @@ export function listTaskSets(view: ClusterView, task: Task): readonly VolumeSet[
   return listTaskVolumes(task).flatMap((name) => findSetOfCopy(view, name, nodeId) ?? []);
 }
 
+/** True if another node may take the set over while its owner is down. */
+export function mayChangeOwner({ standby, operation }: VolumeSet): boolean {
+  return standby !== undefined || operation !== undefined;
+}
+
 /** True if a drain of the owner is to move the set. One service that asks to wait prevents it. */
 export function isMovedByDrain(view: ClusterView, set: VolumeSet): boolean {
   const labels = listSetServices(view, set).map(({ spec }) => spec.labels);

@@ -14,7 +14,7 @@ import type { VolumeJob, VolumeJobOf } from "@skein/common/model/volume-job";
 import type { Standby, VolumeOperation, VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView, RowChange } from "../../store/view.ts";
 import { isSetLocked } from "./holds.ts";
-import { findSetFault, listSetServices } from "./members.ts";
+import { findMissingImages, findSetFault, listSetServices } from "./members.ts";
 import { type Place, runsVolumeJobs } from "./rows.ts";
 import { isRetiredCopyInUse, isSetSound } from "./standbys.ts";
 import { listTargetVolumes } from "./switch.ts";
@@ -153,8 +153,11 @@ function listOperationJobs(
     volumes: previous?.directories ?? set.directories,
   };
   const locks: PlacedJob[] = isSetLocked(set) ? [[isSwitched ? previous : set.owner, lock]] : [];
-  if (target === undefined || round === undefined || round.isDone) return locks;
-  return [...locks, ...listRoundJob(view, set, operation, target)];
+  const missing = phase === "copying" ? findMissingImages(view, set) : undefined;
+  const fetch = { ...head(set, `${operation.id}/fetch`), kind: "fetch" } as const;
+  const jobs: PlacedJob[] = missing ? [[target, { ...fetch, ...missing }]] : locks;
+  if (target === undefined || round === undefined || round.isDone) return jobs;
+  return [...jobs, ...listRoundJob(view, set, operation, target)];
 }
 
 function listRoundJob(

@@ -1,5 +1,7 @@
 /** What belongs to a set: its copies, and the services and tasks that use them. */
+import { listProcessBundles } from "@skein/common/bundle/reference";
 import type { NodeId } from "@skein/common/ids";
+import { parsePinnedImage } from "@skein/common/image/reference";
 import { isBindName } from "@skein/common/model/bind-label";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Service } from "@skein/common/model/service";
@@ -8,7 +10,7 @@ import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
-import type { VolumeDirectory } from "@skein/common/model/volume-job";
+import type { VolumeDirectory, VolumeJobOf } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { CronSchedule } from "../../leader/orchestrator/cron-schedule.ts";
 import { VOLUME_SETS_COMMAND_VERSION } from "../../store/command-version.ts";
@@ -124,6 +126,19 @@ export function findSteadyWriter(services: readonly Service[]): Service | undefi
     if (isJob(mode) || (mode.kind === "replicated" && mode.replicas === 0)) return false;
     return listWritableSources(task).length > 0;
   });
+}
+
+/** The digests that the target's node must still fetch. Undefined if there are none. */
+export function findMissingImages(
+  view: ClusterView,
+  set: VolumeSet,
+): Pick<VolumeJobOf<"fetch">, "images" | "bundles"> | undefined {
+  const { target, hasImages, rebuild } = set.operation ?? {};
+  if (hasImages || rebuild || !target || target.nodeId === set.owner?.nodeId) return undefined;
+  const processes = listSetServices(view, set).map(({ spec }) => spec.task.process);
+  const images = processes.flatMap(({ image }) => parsePinnedImage(image)?.digest ?? []);
+  const bundles = processes.flatMap(listProcessBundles).flatMap(({ digest }) => digest ?? []);
+  return images.length + bundles.length > 0 ? { images, bundles } : undefined;
 }
 
 /** Why a copy can be in no set. */

@@ -18,6 +18,7 @@ import { resolveStopGraceMs } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import {
   findDirectory,
+  findMissingImages,
   findSetFault,
   listSetServices,
   listSetTasks,
@@ -123,7 +124,11 @@ function fail(state: State, error: string): SetStep {
   const { context, set, operation } = state;
   if (operation.rebuild === undefined) return { set: abortOperation(set, context.wall, error) };
   const failure = { at: context.wall, error: toShortText(error), count: 1 };
-  const again = patchRow(enterPhase(state, "copying"), { target: undefined, failure });
+  const again = patchRow(enterPhase(state, "copying"), {
+    target: undefined,
+    isLocked: undefined,
+    failure,
+  });
   return { set: { ...releaseTarget(set, context.wall), operation: again } };
 }
 
@@ -199,6 +204,8 @@ function stepCopying(state: State, node: Node): SetStep {
   const { kind, rebuild, round, waitingFor } = operation;
   const waiting = awaitJob(state, rebuild ? Number.POSITIVE_INFINITY : JOB_FAILURES_MAX);
   if (waiting !== undefined) return waiting;
+  if (findMissingImages(context.view, set))
+    return wait(state, `${nodeName(node)} to fetch the image`);
   const unfit = createTargetCheck(context, set, operation.replaces)(node);
   if (unfit !== undefined) return fail(state, unfit);
   if (kind === "restore")
@@ -275,6 +282,8 @@ function stepInstalling(state: State): SetStep {
 function stepStarting({ context: { view, wall }, set }: State, leftMs: number): SetStep {
   const late = listSlotTasks(view, set)
     .filter((task) => task.iteration === undefined && isTaskWanted(task))
+    // A task that had ended before, and that its restart policy leaves alone.
+    .filter(({ nodeId, status }) => !isTerminal(status.state) || nodeId === set.owner?.nodeId)
     .find((task) => !isServing(task) || task.nodeId !== set.owner?.nodeId);
   const state = late && (isTerminal(late.status.state) ? "has ended" : "is not serving");
   const why = late?.status.error === undefined ? "" : `: ${late.status.error}`;

@@ -9,6 +9,7 @@ import type { ClusterView } from "../../store/view.ts";
 import { completeAttempt, failAttempt } from "./attempts.ts";
 import { listNodeJobs } from "./jobs.ts";
 import { patchRow, retireStandby, writeSets } from "./rows.ts";
+import { abortOperation } from "./switch.ts";
 
 const NO_SNAPSHOT = "the node reported no snapshot";
 
@@ -45,6 +46,11 @@ function recordResult(
   if (job.kind === "discard") return recordDiscard(set, job, result, wall);
   if (job.kind === "backup") return recordBackup(set, job, result, wall);
   if (operation === undefined) return recordCapture(set, result, wall);
+  if (job.kind === "fetch") {
+    if (result.error === undefined) return { ...set, operation: { ...operation, hasImages: true } };
+    const node = operation.target?.nodeName;
+    return abortOperation(set, wall, `node ${node} cannot fetch the image: ${result.error}`);
+  }
   if (job.kind === "lock") return { ...set, operation: recordLock(operation, result, wall) };
   return recordRound(set, operation, { job, result, wall });
 }
@@ -130,7 +136,7 @@ function recordRound(
   before: VolumeOperation,
   { job, result, wall }: Outcome,
 ): VolumeSet {
-  const { error, snapshot } = result;
+  const { error, snapshot, warning = before.warning } = result;
   const mode = job.kind === "capture" ? job.mode : undefined;
   const round = before.round && { ...before.round, isDone: true as const };
   if (error !== undefined) {
@@ -147,7 +153,7 @@ function recordRound(
     target = withSnapshot(target, snapshot, mode ? set.volumes : (target.volumes ?? set.volumes));
   }
   return patchRow(set, {
-    operation: patchRow(before, { round, target, failure: undefined }),
+    operation: patchRow(before, { round, target, warning, failure: undefined }),
     standby: set.standby?.id === target?.id ? target : set.standby,
   });
 }

@@ -51,12 +51,13 @@ export function beginOperation(
 
 export function endOperation(set: VolumeSet, endedAt: number, error?: string): VolumeSet {
   if (set.operation === undefined) return set;
-  const { id, kind } = set.operation;
+  const { id, kind, warning } = set.operation;
   const lastOperation = {
     id,
     kind,
     endedAt,
     ...(error !== undefined && { error: toShortText(error) }),
+    ...(warning !== undefined && { warning }),
     ...(error === CANCELLED && { isCancelled: true as const }),
   };
   return patchRow(set, { operation: undefined, lastOperation });

@@ -6,6 +6,8 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import { BUNDLE_DISK_RESERVE_BYTES } from "@skein/common/system/bundle/blob-store";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import type { Worker } from "../../agent/worker.ts";
+import type { BundleCache } from "../../bundles/bundle-cache.ts";
+import type { NodeImageService } from "../../images/node-images.ts";
 import { createVolumeCopier } from "../copy/copier.ts";
 import { TRANSFER_STALL_MS } from "../standby/channel.ts";
 import { createStandbyHandlers } from "../standby/handlers.ts";
@@ -21,6 +23,8 @@ export interface JobPartsDeps extends VolumeWritersDeps {
   readonly entry: string;
   readonly network: Network;
   readonly worker: Worker;
+  readonly images: Pick<NodeImageService, "unpack">;
+  readonly bundles: Pick<BundleCache, "open">;
   readonly log: Log;
 }
 
@@ -50,5 +54,13 @@ export function createJobParts(deps: JobPartsDeps): JobParts {
   });
   const scratch = join(dirname(volumes.root), "restic");
   const offsite = createOffsiteHandlers({ standbys, writers, volumesRoot: volumes.root, scratch });
-  return { handlers: { ...handlers, ...offsite }, standbys, writers };
+  const fetch: JobHandlers["fetch"] = async ({ images, bundles }) => {
+    for (const digest of images) await deps.images.unpack(digest);
+    for (const digest of bundles) {
+      const error = await deps.bundles.open(digest, () => undefined);
+      if (error !== undefined) return { error };
+    }
+    return {};
+  };
+  return { handlers: { ...handlers, ...offsite, fetch }, standbys, writers };
 }
