@@ -192,11 +192,17 @@ export function describeSet(set: VolumeSet): string {
     `${one.id.slice(0, 5)} on ${one.nodeName} at write ${one.snapshot?.bytes}`;
   const { kind, phase, target, isLocked, waitingFor, failure } = operation ?? {};
   return [
-    `set ${set.id.slice(0, 5)} ${volumes} epoch ${epoch} on ${owner?.nodeName} ${list(directories)}`,
+    `set ${set.id.slice(0, 5)} ${volumes} epoch ${epoch} on ${owner?.nodeName}`,
+    list(directories),
     standby && `standby ${place(standby)}`,
     nextStandby && `next ${place(nextStandby)}`,
     ...retired.map((one) =>
-      ["retired", place({ ...one, ...one.standby }), list(one.volumes), one.discard].join(" "),
+      [
+        "retired",
+        place({ ...one, volumes: [], ...one.standby }),
+        list(one.volumes),
+        one.discard,
+      ].join(" "),
     ),
     kind && [kind, phase, target && place(target), isLocked && "locked", waitingFor].join(" "),
     failure?.error ?? set.snapshotFailure?.error,

@@ -415,6 +415,9 @@ function describe(
     controlAddress: `${config.address}:${config.controlPort}`,
     dataAddress: `${config.address}:${config.dataPort}`,
     hostKey: config.name,
-    namespaces: [LEASES_CAPABILITY, ...(workload ? ["mounts", ...(workload.capabilities ?? [])] : [])],
+    namespaces: [
+      LEASES_CAPABILITY,
+      ...(workload ? ["mounts", ...(workload.capabilities ?? [])] : []),
+    ],
   };
 }
