@@ -69,11 +69,10 @@ describe("a service with a local volume", function volumes() {
     expect(found, "the files of db").to.equal(files);
   });
 
-  it("is not moved while it is in use, on either side", async () => {
-    const source = await cluster().attempt("volume", "move", "dbdata", "worker-2");
-    expect(source.err).to.contain("worker-1: it is in use");
-    const target = await cluster().attempt("volume", "move", "cachedata", "worker-2");
-    expect(target.err).to.contain("it is in use");
+  it("is not moved if its running service would not follow it", async () => {
+    const { code, err } = await cluster().attempt("volume", "move", "cachedata", "worker-2");
+    expect(code).to.equal(1);
+    expect(err).to.match(/it is in use|does not stay with its volumes/);
   });
 
   it("follows its volume off a drained node, and finds the same files", async () => {
@@ -82,6 +81,8 @@ describe("a service with a local volume", function volumes() {
       node: cluster().node("worker-2"),
       body: { Name: "dbdata" },
     });
+    await waitsBecause("drain");
+    await until(30_000, "db has stopped", async () => (await cluster().running("db")).length === 0);
     await until(30_000, "only the target's own volume is in the way", async () => {
       return (await cluster().attempt("volume", "move", "dbdata", "worker-2")).err.includes(
         "--replace",

@@ -19,6 +19,7 @@ import { expect } from "chai";
 import { SimRandom } from "../sim/sim-random.ts";
 import { type ApiResponse, requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
+import { createSetService, getVolumeSet } from "../support/fake-volume-sets.ts";
 import { changed, listPaths, oddChange, overflows } from "./odd-values.ts";
 import {
   BLOB_BYTES,
@@ -70,9 +71,11 @@ class Bench {
       description: served,
     });
     await this.#createObjects();
+    await this.#createSets();
     cluster.settle();
     this.#start = { index: view.index, bytes: cluster.store.snapshot() };
     cluster.onEntry = (index, envelope) => this.#entries.push([index, envelope]);
+    const set = getVolumeSet(cluster, "with-standby");
     const rows: Record<string, { id: string; version: number } | undefined> = {
       service: view.serviceByName("service"),
       config: view.configByName("config"),
@@ -80,6 +83,8 @@ class Bench {
       node: view.nodes.list().find((node) => node.manager === undefined),
       swarm: view.cluster,
       volume: view.volumes.list()[0],
+      set,
+      retired: { id: must(set.retired[0], "a retired copy").id, version: 0 },
     };
     const row = (name: string) => must(rows[name], name);
     const all = writeRequests({
@@ -133,6 +138,14 @@ class Bench {
     const target = `${route.replace("{id}", () => encoded(id))}?${search.join("&")}`;
     const text = body === undefined ? {} : { text: formatGoJson(body) };
     return requestApi(this.#cluster.managers[0]?.socket ?? "", target, text);
+  }
+
+  async #createSets(): Promise<void> {
+    const move = (id: string) => this.#send("POST /skein/v1/volumes/{id}/move", { id });
+    await createSetService(this.#cluster, "with-standby");
+    await move("with-standby");
+    await createSetService(this.#cluster, "with-move");
+    await move("with-move");
   }
 
   async #createObjects(): Promise<void> {

@@ -1,5 +1,6 @@
 /** A valid request for every API route that writes to the store. Each sets many fields. */
 import type { Endpoint } from "@skein/common/api/routes";
+import { getSetRepository } from "@skein/common/model/offsite";
 import { signKeyProof } from "@skein/common/system/tls/ca-client";
 import { generateNodeKey } from "@skein/common/system/tls/certificates";
 
@@ -147,6 +148,23 @@ const SWARM = {
   CAConfig: { NodeCertExpiry: 7200 * SECOND, ForceRotate: 0 },
 };
 
+function setRequests(existing: Existing): Partial<Record<Endpoint, readonly WriteRequest[]>> {
+  const id = "with-standby";
+  const repository = getSetRepository(existing.id("swarm"), existing.id("set"));
+  const source = { repository, snapshot: "0123abcd" };
+  return {
+    "POST /skein/v1/volumes/{id}/snapshot": [{ id }],
+    "POST /skein/v1/volumes/{id}/move": [{ id, query: { replace: "true" } }],
+    "POST /skein/v1/volumes/{id}/cancel": [{ id: "with-move" }],
+    "POST /skein/v1/volumes/{id}/promote": [{ id, query: { "node-is-off": "true" } }],
+    "POST /skein/v1/volumes/{id}/restore": [
+      { id, query: { ...source, volumes: id, to: "manager-1" } },
+      { id, query: { ...source, as: "other" } },
+    ],
+    "POST /skein/v1/volumes/{id}/discard": [{ id, query: { copy: existing.id("retired") } }],
+  };
+}
+
 export function writeRequests(
   existing: Existing,
 ): Partial<Record<Endpoint, readonly WriteRequest[]>> {
@@ -197,6 +215,7 @@ export function writeRequests(
         query: { node: existing.id("node"), to: "manager-1", version: existing.version("volume") },
       },
     ],
+    ...setRequests(existing),
     ...BACKUP_WRITES,
     "POST /skein/v1/images": [
       { body: { action: "put", image: IMAGE } },

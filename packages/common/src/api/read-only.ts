@@ -57,6 +57,8 @@ export const READ_ONLY_ENDPOINTS: ReadonlySet<string> = new Set<Endpoint>([
   "GET /skein/v1/timeline",
   "GET /skein/v1/at/{id}",
   "GET /skein/v1/volumes",
+  "GET /skein/v1/volume-sets",
+  "GET /skein/v1/volumes/{id}/history",
   "GET /skein/v1/clients",
   "GET /skein/v1/alerts",
   "GET /skein/v1/stacks",

@@ -18,6 +18,7 @@ import type { Endpoint } from "./routes.ts";
 import * as skein from "./skein-responses.ts";
 import { statusResponseSchema } from "./status-response.ts";
 import { volumeListSchema } from "./volume-responses.ts";
+import * as sets from "./volume-set-responses.ts";
 
 const warnings = { Warnings: v.nullish(v.array(v.string())) };
 const created = v.object({ ID: v.string() });
@@ -65,6 +66,14 @@ export const RESPONSE_SCHEMAS = {
   "GET /skein/v1/at/tasks": v.array(engine.apiTaskSchema),
   "POST /skein/v1/rebalance": skein.rebalanceResponseSchema,
   "GET /skein/v1/volumes": volumeListSchema,
+  "GET /skein/v1/volume-sets": sets.volumeSetListSchema,
+  "GET /skein/v1/volumes/{id}/history": sets.volumeHistorySchema,
+  "POST /skein/v1/volumes/{id}/snapshot": sets.acceptedSetRequestSchema,
+  "POST /skein/v1/volumes/{id}/move": sets.acceptedSetRequestSchema,
+  "POST /skein/v1/volumes/{id}/cancel": sets.acceptedSetRequestSchema,
+  "POST /skein/v1/volumes/{id}/promote": sets.acceptedSetRequestSchema,
+  "POST /skein/v1/volumes/{id}/restore": sets.acceptedSetRequestSchema,
+  "POST /skein/v1/volumes/{id}/discard": sets.acceptedSetRequestSchema,
   "POST /skein/v1/paths/check": pathCheckSchema,
   "POST /skein/v1/store-key": v.object({ id: v.string() }),
   "GET /skein/v1/backup/schedule": backupScheduleResponseSchema,

@@ -28,6 +28,8 @@ const listedSetSchema = v.object({
   owner: v.exactOptional(v.object(place)),
   /** Why the owner's copy cannot be used, if so. */
   fault: optionalText,
+  /** Only the user can tell that the tasks on the owner have stopped. */
+  needsNodeOff: v.boolean(),
   standby: v.exactOptional(standbySchema),
   /** The newest snapshot that is off site. */
   offsite: v.exactOptional(v.object({ takenAt: v.number(), savedAt: v.number() })),
@@ -82,7 +84,11 @@ export const volumeSetListSchema = v.object({
 export type VolumeSetList = Decoded<typeof volumeSetListSchema>;
 
 /** The set just after a request, or as a request with `dry-run=true` would leave it. */
-export const acceptedSetRequestSchema = v.object({ now: v.number(), set: listedSetSchema });
+export const acceptedSetRequestSchema = v.object({
+  now: v.number(),
+  /** Absent if the request removed it. */
+  set: v.exactOptional(listedSetSchema),
+});
 
 const historyEntrySchema = v.object({
   /** restic's ID. */
@@ -96,7 +102,8 @@ const historyEntrySchema = v.object({
 export type HistoryEntry = Decoded<typeof historyEntrySchema>;
 
 export const volumeHistorySchema = v.object({
-  ...acceptedSetRequestSchema.entries,
+  now: v.number(),
+  set: listedSetSchema,
   /** The off-site snapshots that have the volume, newest first. */
   snapshots: v.array(historyEntrySchema),
 });

@@ -12,12 +12,18 @@ import type { ClusterView } from "../store/view.ts";
 import { getCopyNodeName, isCopyWanted, listCopies, listOwnCopies } from "./copies.ts";
 import { isPinnedToVolumes, overlapsOnVolumes, VOLUME_SHARING_LABEL } from "./policy.ts";
 import { getSlotServices, selectCopies } from "./select-copies.ts";
+import { listSetRecoveries } from "./set-status/recovery.ts";
+import { findSetOfCopy } from "./sets/members.ts";
 import { describeOverlap, explainSeveralCopies, groupByVolume } from "./warnings.ts";
 
 type Advice = Pick<ClusterProblem, "problem" | "remedy">;
 
-/** Reports a task that is separated from its volume's data. */
-export function findVolumeProblem(view: ClusterView, task: Task): Advice | undefined {
+/** Reports a task that is separated from its volume's data. `wall` gives snapshots their ages. */
+export function findVolumeProblem(
+  view: ClusterView,
+  task: Task,
+  wall?: number,
+): Advice | undefined {
   if (!isActiveTask(task)) return undefined;
   const all =
     task.nodeId === undefined ? selectCopies(view, task).flat() : listOwnCopies(view, task);
@@ -32,7 +38,7 @@ export function findVolumeProblem(view: ClusterView, task: Task): Advice | undef
   if (node && away) return describeFailover(view, task, away, nodeName(node));
   // The node's own problem covers a global task, which never waits for anything else.
   if (task.pinnedTo !== undefined && !unavailable?.isMissing) return undefined;
-  if (unavailable) return describeUnavailable(view, task, unavailable);
+  if (unavailable) return describeUnavailable({ view, wall }, task, unavailable);
   if (!away || !hasErrorCode(task.status, "volume-unavailable")) return undefined;
   return {
     problem: `${taskName(task)} is pending: ${task.status.error}`,
@@ -64,26 +70,39 @@ function describeFailover(view: ClusterView, task: Task, copy: VolumeCopy, node:
   };
 }
 
-function describeUnavailable(view: ClusterView, task: Task, copy: VolumeCopy): Advice {
+function describeUnavailable(
+  { view, wall }: { readonly view: ClusterView; readonly wall: number | undefined },
+  task: Task,
+  copy: VolumeCopy,
+): Advice {
   const { name } = copy;
   const holder = getCopyNodeName(view, copy);
   const state = view.nodes.get(copy.nodeId)?.status.state;
+  const set = findSetOfCopy(view, name, copy.nodeId);
+  if (set?.operation !== undefined && set.operation.kind !== "move") {
+    const problem = `${taskName(task)} waits until volume ${name} is back from a snapshot`;
+    return { problem, remedy: "skein volume ls" };
+  }
+  const recoveries = (set ? listSetRecoveries(view, set, wall) : [])
+    .map(({ command, source }) => `use ${source}: ${command}, or `)
+    .join("");
   const forget = `without that data: ${forgetCommand(view, copy)}`;
   if (state === undefined) {
     return {
       problem: `${taskName(task)} waits for volume ${name}, whose node ${holder} was removed`,
-      remedy: `skein volume restore --node NODE ${name} FILE, or start ${forget}`,
+      remedy: `${recoveries}skein volume restore --node NODE ${name} FILE, or start ${forget}`,
     };
   }
   if (state !== "ready") {
     return {
       problem: `${taskName(task)} waits for ${holder}, which is down and has its volume ${name}`,
-      remedy: `bring ${holder} back, or start elsewhere ${forget}`,
+      remedy: `bring ${holder} back, or ${recoveries}start elsewhere ${forget}`,
     };
   }
+  const restore = `${recoveries}skein volume restore ${name} FILE`;
   return {
     problem: `${taskName(task)} needs volume ${name}, whose directory is missing on ${holder}`,
-    remedy: `mount its disk again, or skein volume restore ${name} FILE, or start ${forget}`,
+    remedy: `mount its disk again, or ${restore}, or start ${forget}`,
   };
 }
 

@@ -58,7 +58,7 @@ const BY_COMMAND: Readonly<Record<string, string>> = {
   "stack diff to": "Newer revision number",
   "stop name": "Service or node name",
   "timeline object": "Service, node or task (default: the whole cluster)",
-  "volume move node": "Target node",
+  "volume move node": "Target node (default: that of the standby, or any that suits its services)",
 };
 
 /** Fills in the arguments that were registered without a description. */

@@ -1,4 +1,5 @@
 /** `skein volume ls` and `inspect`. */
+import type { VolumeSetList } from "@skein/common/api/volume-set-responses";
 import type { ApiClient } from "../../api/client.ts";
 import { compareNames } from "../../output/order.ts";
 import { formatSize } from "../../output/text.ts";
@@ -14,15 +15,23 @@ import {
 } from "../shared/target.ts";
 import { describeCopyState } from "./volume-choice.ts";
 import { listSlotServices } from "./volume-labels.ts";
+import {
+  type CopyInSet,
+  describeOperations,
+  joinVolumeSets,
+  listSetColumns,
+} from "./volume-set-columns.ts";
+import { fetchVolumeSets } from "./volume-sets.ts";
 import { fetchVolumeList } from "./volume-table.ts";
 import { joinVolumeUsage, type MeasuredCopy, type NodeVolumes } from "./volume-usage.ts";
 
 const ANONYMOUS_NAME = /^[0-9a-f]{64}$/;
 
 export async function listVolumes(flags: GlobalFlags & { readonly all?: boolean }): Promise<void> {
-  const copies = await measureCopies(flags, "list volumes");
+  const { copies, list } = await measureCopies(flags, "list volumes");
   const isAll = flags.all === true;
   if (flags.json === true) return printJson(toSlotRows(copies, isAll));
+  const columns = listSetColumns(copies, list.now);
   const rows = copies
     .filter(({ volume, slots }) => isAll || slots.length > 0 || !ANONYMOUS_NAME.test(volume))
     .map((copy) => [
@@ -31,12 +40,17 @@ export async function listVolumes(flags: GlobalFlags & { readonly all?: boolean 
       copy.node,
       describeCopyState(copy),
       copy.bytes === undefined ? "-" : formatSize(copy.bytes),
+      ...columns.map(([, cell]) => cell(copy) ?? "-"),
     ]);
-  printTable(["VOLUME", "USED BY", "NODE", "STATE", "SIZE"], rows);
+  printTable(
+    ["VOLUME", "USED BY", "NODE", "STATE", "SIZE", ...columns.map(([name]) => name)],
+    rows,
+  );
+  for (const line of describeOperations(list)) printNotice(line);
 }
 
 export async function inspectVolumes(names: readonly string[], flags: GlobalFlags): Promise<void> {
-  const copies = await measureCopies(flags, `inspect volume ${names.join(", ")}`);
+  const { copies } = await measureCopies(flags, `inspect volume ${names.join(", ")}`);
   const found = names.flatMap((name) => {
     const own = copies.filter(({ volume }) => volume === name);
     if (own.length > 0) return own;
@@ -47,12 +61,13 @@ export async function inspectVolumes(names: readonly string[], flags: GlobalFlag
 }
 
 /** Scripts look up a replica's node in these rows, so other copies are listed only on request. */
-function toSlotRows(copies: readonly MeasuredCopy[], isAll: boolean): readonly object[] {
+function toSlotRows(copies: readonly CopyInSet[], isAll: boolean): readonly object[] {
   return copies
-    .flatMap(({ volume, slots, node, nodeState: state, nodeId, copyState, usedBy, bytes }) =>
-      (isAll && slots.length === 0 ? [""] : slots).map((slot) => {
-        return { volume, slot, node, state, nodeId, copyState, usedBy, bytes };
-      }),
+    .flatMap(
+      ({ volume, slots, node, nodeState: state, nodeId, copyState, usedBy, bytes, set, copyId }) =>
+        (isAll && slots.length === 0 ? [""] : slots).map((slot) => {
+          return { volume, slot, node, state, nodeId, copyState, usedBy, bytes, set, copyId };
+        }),
     )
     .sort((a, b) => compareNames(a.volume, b.volume) || compareNames(a.slot, b.slot));
 }
@@ -66,10 +81,15 @@ function listUsers({ slots, usedBy }: MeasuredCopy): readonly string[] {
   });
 }
 
-async function measureCopies(flags: GlobalFlags, what: string): Promise<readonly MeasuredCopy[]> {
+async function measureCopies(
+  flags: GlobalFlags,
+  what: string,
+): Promise<{ readonly copies: readonly CopyInSet[]; readonly list: VolumeSetList }> {
   const api = await connectApi(flags, what);
   const { copies } = await fetchVolumeList(api, what);
-  return joinVolumeUsage(copies, await measureNodes(api, what));
+  const list = await fetchVolumeSets(api, what);
+  const measured = joinVolumeUsage(copies, await measureNodes(api, what));
+  return { copies: joinVolumeSets(measured, list.sets), list };
 }
 
 async function measureNodes(api: ApiClient, what: string): Promise<readonly NodeVolumes[]> {

@@ -1,86 +1,112 @@
-/**
- * `skein volume move` has three steps. After a failure in any of them, tasks still have their data:
- *
- *   1. Copy. The target keeps what it had until the new directory is complete.
- *   2. Switch. Until this one write, tasks use the source. It is refused if one did since step 1.
- *   3. Delete the source. Until then it is a retired copy.
- */
+/** `skein volume move`. The leader runs it. What the leader cannot move goes to volume-copy.ts. */
 import type { ListedCopy } from "@skein/common/api/volume-responses";
+import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { errorMessage } from "@skein/common/error-message";
-import { CommandError, type GlobalFlags, print } from "../shared/target.ts";
-import { explainUnreadableCopy, isCopyLost } from "./volume-choice.ts";
+import { hasMessageCode } from "@skein/common/model/message-codes";
+import { CommandError, print, printJson, printNotice } from "../shared/target.ts";
+import { moveUnusedVolume } from "./volume-copy.ts";
+import { finishOperation } from "./volume-recover.ts";
+import { findOwningSet, listNewlyRetired, nameVolumes } from "./volume-set-text.ts";
 import {
-  beginVolumeOperation,
-  findCopyOnNode,
-  findSourceCopy,
-  prepareSwitch,
-  refetchCopy,
-} from "./volume-table.ts";
-import {
-  deleteVolumeFiles,
-  openVolumeArchive,
-  prepareVolumeUpload,
-  toTransferError,
-  type VolumeOperation,
-} from "./volume-transfer.ts";
+  beginSetOperation,
+  discardRetiredCopy,
+  fetchVolumeSets,
+  followOperation,
+  refuseOperation,
+  requestSet,
+  type SetFlags,
+  type SetOperation,
+  selectSet,
+  watchSet,
+} from "./volume-sets.ts";
+import { beginVolumeOperation, findCopyOnNode, findSourceCopy } from "./volume-table.ts";
+import { checkVolume, prepareVolumeUpload } from "./volume-transfer.ts";
 
-type Flags = GlobalFlags & { readonly from?: string; readonly replace?: boolean };
+export interface MoveFlags extends SetFlags {
+  readonly replace?: boolean;
+  readonly cancel?: boolean;
+}
 
-export async function moveVolume(volume: string, to: string, flags: Flags): Promise<void> {
-  const op = await beginVolumeOperation("move", volume, flags);
-  const refuse = (reason: string) => new CommandError(`Cannot ${op.what}: ${reason}`);
-  const source = await findSourceCopy(op, flags.from);
-  const target = await findCopyOnNode(op, to);
-  if (isCopyLost(source)) {
-    const unreadable = explainUnreadableCopy(source);
-    throw refuse(
-      `${unreadable}\nTo use a backup: skein volume restore --node ${to} ${volume} FILE`,
-    );
+export async function moveVolume(
+  volume: string,
+  to: string | undefined,
+  flags: MoveFlags,
+): Promise<void> {
+  if (flags.cancel === true) return cancelOperation(volume, flags);
+  const begun = await beginVolumeOperation("move", volume, flags);
+  const source = await findSourceCopy(begun, flags.from);
+  const target = to === undefined ? undefined : await findCopyOnNode(begun, to);
+  const list = await fetchVolumeSets(begun.api, begun.what);
+  const op = { ...begun, list, nodeId: source.nodeId, set: findOwningSet(list.sets, source) };
+  const { operation } = op.set ?? {};
+  const isRepeated = [undefined, operation?.target?.nodeId].includes(target?.nodeId);
+  if (op.set && operation?.kind === "move" && isRepeated) return finishMove(op, op.set, flags);
+  const parameters = { to: target?.nodeId, replace: flags.replace };
+  if (target && !operation && flags.detach !== true && !(await isInUse(op, source))) {
+    const planned = await planUnusedMove(op, parameters);
+    // Up to 0.6.0 this moved one volume and deleted its original, and scripts rely on both.
+    if (planned?.volumes.length === 1) return moveAndDelete(op, source, target, flags);
+    if (!planned?.standby) return moveUnusedVolume(op, source, target, flags.replace === true);
   }
-  if (source.nodeId === target.nodeId) throw refuse(`it is already on ${to}`);
-  // The node would accept it, and the tasks that wait there would start on another replica's data.
-  if (target.copyState === "missing" && flags.replace !== true) {
-    throw refuse(`${target.node} has its own copy, which is missing\nAdd --replace to give it up.`);
-  }
-  const trySwitch = await prepareSwitch(op, source, target);
-  await copyFiles(op, { source, target }, flags.replace === true);
-  if (!(await trySwitch())) {
-    const isDiscarded = await discardCopy(op, target).catch(() => false);
-    const rest = isDiscarded ? "" : `, and ${target.node} has an outdated copy`;
-    throw refuse(
-      `it was used during the move, so it stays on ${source.node}${rest}\n` +
-        "Scale its services to 0, and try again.",
-    );
-  }
-  print(`Moved volume ${volume} from ${source.node} to ${target.node}`);
-  await deleteVolumeFiles({ ...op, what: "delete the original" }, source).catch((error) => {
-    throw new CommandError(`${errorMessage(error)}\nIt stays listed in skein volume ls.`);
+  if (list.isSupported) return finishMove(op, await requestSet(op, "move", parameters), flags);
+  const remedy = "Name a node, scale its services to 0 first, and leave out --detach.";
+  const cause = "while a manager is older than 0.7.0, only this command can copy it";
+  if (target === undefined || flags.detach === true)
+    throw refuseOperation(op, `${cause}\n${remedy}`);
+  await moveUnusedVolume(op, source, target, flags.replace === true);
+}
+
+async function isInUse(op: SetOperation, source: ListedCopy): Promise<boolean> {
+  const error = source.nodeState === "ready" ? await checkVolume(op, source) : undefined;
+  return error !== undefined && hasMessageCode(error, "volume-in-use");
+}
+
+/** Undefined if the leader refuses, as for an older node or a copy that it has no record of. */
+function planUnusedMove(
+  op: SetOperation,
+  parameters: Parameters<typeof requestSet>[2],
+): Promise<ListedSet | undefined> {
+  if (!op.list.isSupported) return Promise.resolve(undefined);
+  return requestSet(op, "move", { ...parameters, "dry-run": true }).catch((error: unknown) => {
+    if ([400, 404, 409].includes(Object(error).status)) return undefined;
+    throw error;
   });
 }
 
-async function copyFiles(
-  op: VolumeOperation,
-  { source, target }: { readonly source: ListedCopy; readonly target: ListedCopy },
-  replaces: boolean,
+async function moveAndDelete(
+  op: SetOperation,
+  source: ListedCopy,
+  target: ListedCopy,
+  { replace }: MoveFlags,
 ): Promise<void> {
-  const archive = await openVolumeArchive(op, source);
-  try {
-    const path = await prepareVolumeUpload(op, target, replaces);
-    const sent = await op.api.upload(path, { type: "application/x-tar", content: () => archive });
-    if (sent.ok) return;
-    if (sent.error.status !== 0) throw toTransferError(op, sent.error);
-    throw new CommandError(
-      `Cannot ${op.what}: the transfer was interrupted; the original is intact\n` +
-        "Check the logs of both nodes.",
-    );
-  } finally {
-    archive.destroy();
+  // The node knows of a directory before the leader does.
+  await prepareVolumeUpload(op, target, replace === true);
+  const started = await requestSet(op, "move", { to: target.nodeId, replace });
+  const set = await followOperation(op, started, true);
+  print(`Moved volume ${op.volume} from ${source.node} to ${target.node}`);
+  const deletion = { ...op, what: "delete the original", nodeId: target.nodeId };
+  for (const { id } of listNewlyRetired(op.set, set).filter(({ isStandby }) => !isStandby)) {
+    await discardRetiredCopy(deletion, id).catch((error: unknown) => {
+      throw new CommandError(`${errorMessage(error)}\nIt stays listed in skein volume ls.`);
+    });
   }
 }
 
-/** Deletes what the move has copied, unless it is some replica's data now. */
-async function discardCopy(op: VolumeOperation, target: ListedCopy): Promise<boolean> {
-  const { slots = [] } = (await refetchCopy(op, target)) ?? {};
-  if (slots.length === 0) await deleteVolumeFiles(op, target);
-  return slots.length === 0;
+function finishMove(op: SetOperation, started: ListedSet, flags: MoveFlags): Promise<void> {
+  return finishOperation(op, started, flags, ({ volumes, owner }) => {
+    return `Moved ${nameVolumes(volumes)} from ${started.owner?.node} to ${owner?.node}`;
+  });
+}
+
+async function cancelOperation(volume: string, flags: MoveFlags): Promise<void> {
+  const begun = await beginSetOperation("cancel the operation on", volume, flags);
+  const op = selectSet(begun, flags.from, "--from");
+  const { id, kind = "operation" } = op.set?.operation ?? {};
+  const describe = ({ operation }: ListedSet) =>
+    operation !== undefined && operation.id === id ? "cancelling" : undefined;
+  const watch = { describe, advice: "Run: skein volume ls", isQuiet: true };
+  const set = await watchSet(op, await requestSet(op, "cancel"), watch);
+  if (flags.json === true) return printJson(set ?? null);
+  print(`Cancelled the ${kind === "promote" ? "promotion" : kind} of volume ${volume}`);
+  if (set?.owner !== undefined) printNotice(`It stays on ${set.owner.node}.`);
 }

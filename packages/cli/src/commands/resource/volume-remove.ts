@@ -2,6 +2,8 @@
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { CommandError, type GlobalFlags, orFail, print, printJson } from "../shared/target.ts";
 import { chooseOnlyCopy, isCopyLost, matchCopies, referToCopy } from "./volume-choice.ts";
+import { findOwningSet, listRecoveries } from "./volume-set-text.ts";
+import { fetchVolumeSets, requireConsent } from "./volume-sets.ts";
 import {
   beginVolumeOperation,
   findSourceCopy,
@@ -15,11 +17,18 @@ interface Flags extends GlobalFlags {
   readonly node?: string;
   readonly from?: string;
   readonly force?: boolean;
+  readonly yes?: boolean;
 }
 
 export async function forgetVolume(volume: string, flags: Flags): Promise<void> {
   const op = await beginVolumeOperation("forget", volume, flags);
   const copy = await findSourceCopy(op, flags.from);
+  const { sets } = await fetchVolumeSets(op.api, op.what);
+  const recoveries = listRecoveries(findOwningSet(sets, copy));
+  if (recoveries.length > 0) {
+    const loss = `Tasks would start without the data of ${volume}, although a snapshot has it.`;
+    await requireConsent(op, [loss, ...recoveries], flags);
+  }
   await retireListedCopy(op, copy);
   const files = isCopyLost(copy) ? "" : "; its files remain";
   print(`Tasks no longer wait for volume ${volume} on ${copy.node}${files}`);
@@ -50,7 +59,9 @@ async function removeCopy(op: VolumeOperation, { node, force }: Flags): Promise<
   }
   if (copy.nodeState === "down" && !isCopyLost(copy)) {
     const forget = `skein volume forget --from ${referToCopy(copy, op.copies)} ${op.volume}`;
-    throw refuse(`its node ${copy.node} is down\nBring it back, or do without the data: ${forget}`);
+    const set = findOwningSet((await fetchVolumeSets(op.api, op.what)).sets, copy);
+    const last = `Bring it back, or do without the data: ${forget}`;
+    throw refuse([`its node ${copy.node} is down`, ...listRecoveries(set), last].join("\n"));
   }
   await requireUnusedVolume(op, copy);
   if (copy.services.length > 0 && copy.copyState !== "retired" && force !== true) {

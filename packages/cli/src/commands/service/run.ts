@@ -1,7 +1,6 @@
 /** `skein run` starts a program as a service, or rolls out its new code when run again. */
 
 import { resolve } from "node:path";
-import { createInterface } from "node:readline";
 import { nextForceUpdate } from "@skein/common/api/force-update";
 import type { ApiService, ApiServiceSpec } from "@skein/common/api/objects";
 import { hasMessageCode } from "@skein/common/model/message-codes";
@@ -14,6 +13,7 @@ import { BUILD_ARG_OPTION, parseBuildArgs } from "../image/build.ts";
 import { buildImage } from "../image/build-image.ts";
 import { deriveNameFromDirectory, pushBundle } from "../image/push-bundle.ts";
 import type { SkeinCommand } from "../shared/command.ts";
+import { confirm } from "../shared/confirm.ts";
 import { collectValues } from "../shared/flag-parsers.ts";
 import {
   callRoute,
@@ -231,7 +231,7 @@ async function updateExisting(
   const code = tasks === 0 ? "" : `, ${plural(tasks, "task")} replaced, with the code in ${from}`;
   printNotice(`${name} exists: ${plural(changes.length, "setting")} changed${code}`);
   printSpecChanges(changes, printNotice);
-  if (flags.update !== true && !(await confirm("Roll it out? [Y/n] "))) return undefined;
+  if (flags.update !== true && !(await confirm("Roll it out?", true))) return undefined;
   const { warnings, ...written } = await updateSpec({ api, kind: "services", name, what, edit });
   warnings.forEach(printNotice);
   return written;
@@ -250,17 +250,4 @@ export function buildRedeploySpec(found: ApiService, spec: SpecJson, flags: RunF
   ensureObjectAt(next, "TaskTemplate")["ForceUpdate"] =
     (flags.build ?? flags.bundle) === undefined ? nextForceUpdate(forced) : forced;
   return next;
-}
-
-function confirm(prompt: string): Promise<boolean> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  return new Promise((settle) => {
-    terminal.on("SIGINT", () => process.exit(130));
-    // End of input counts as no.
-    terminal.on("close", () => settle(false));
-    terminal.question(prompt, (reply) => {
-      settle(/^(y(es)?)?$/i.test(reply.trim()));
-      terminal.close();
-    });
-  });
 }

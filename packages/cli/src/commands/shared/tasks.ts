@@ -5,8 +5,10 @@
 import type { ApiTask } from "@skein/common/api/objects";
 import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
 import { compareNames } from "../../output/order.ts";
+import { listRecoveries } from "../resource/volume-set-text.ts";
 import { collectValues, parseTimeFlag } from "./flag-parsers.ts";
 import {
   buildFilterQuery,
@@ -17,7 +19,7 @@ import {
   listAtTime,
   listTasks,
 } from "./requests.ts";
-import { type GlobalFlags, print, printJson, printTable } from "./target.ts";
+import { type GlobalFlags, print, printJson, printNotice, printTable } from "./target.ts";
 
 export interface ListFlags extends GlobalFlags {
   readonly filter?: readonly string[];
@@ -92,6 +94,21 @@ export async function printTaskTable(
     return [flags.trunc === false ? id : id.slice(0, 12), shown, names.node(task), ...state(task)];
   });
   printTable(HEADINGS, rows);
+  const troubled = sorted.filter(
+    (task) => task.DesiredState === "running" && (task.Status.Err || names.isNodeDown(task)),
+  );
+  if (troubled.length > 0 && flags.at === undefined) {
+    await printRecoveries(api, troubled.map(names.task));
+  }
+}
+
+/** A task's stored error cannot have the age of a snapshot. Prints nothing if the request fails. */
+async function printRecoveries(api: ApiClient, slots: readonly string[]): Promise<void> {
+  const listed = await tryCallRoute(api, "GET /skein/v1/volume-sets");
+  for (const set of listed.ok ? listed.value.sets : []) {
+    if (set.recovery.length === 0 || !set.slots.some((slot) => slots.includes(slot))) continue;
+    printNotice([`${set.slots.join(", ")}: ${set.fault}`, ...listRecoveries(set)].join("\n  "));
+  }
 }
 
 export interface TaskNameResolver {
@@ -99,6 +116,7 @@ export interface TaskNameResolver {
   task(task: ApiTask): string;
   /** The host name of the task's node, or "" if it has none. */
   node(task: ApiTask): string;
+  isNodeDown(task: ApiTask): boolean;
 }
 
 export async function fetchTaskNames(api: ApiClient): Promise<TaskNameResolver> {
@@ -112,6 +130,7 @@ export async function fetchTaskNames(api: ApiClient): Promise<TaskNameResolver> 
       return `${serviceNames.get(id) ?? id}.${getTaskSlot(task)}`;
     },
     node: (task) => nodeNames.get(task.NodeID ?? "") ?? "",
+    isNodeDown: (task) => nodes.some((n) => n.ID === task.NodeID && n.Status.State === "down"),
   };
 }
 

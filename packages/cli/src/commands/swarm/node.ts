@@ -2,12 +2,14 @@
 
 import type { ApiNode } from "@skein/common/api/objects";
 import type { ListedCopy } from "@skein/common/api/volume-responses";
+import type { VolumeSetList } from "@skein/common/api/volume-set-responses";
 import { explainEvenManagerCount } from "@skein/common/model/manager-count";
 import { isNodeReserved } from "@skein/common/model/node";
 import { Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { compareNames } from "../../output/order.ts";
-import { describeLostCopies } from "../resource/volume-loss.ts";
+import { describeDrain, describeLostCopies } from "../resource/volume-loss.ts";
+import { fetchVolumeSets } from "../resource/volume-sets.ts";
 import { fetchVolumeList } from "../resource/volume-table.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues, splitKeyValue } from "../shared/flag-parsers.ts";
@@ -133,6 +135,9 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
   const { id } = await updateSpec({ api, kind: "nodes", name, what, edit });
   if (flags.json === true) printJson({ id, name });
   else print(name);
+  if (flags.availability === "drain") {
+    await printAboutVolumes(api, (copies, list) => describeDrain(id, copies, list));
+  }
 }
 
 async function remove(names: readonly string[], flags: RemoveFlags): Promise<void> {
@@ -143,14 +148,20 @@ async function remove(names: readonly string[], flags: RemoveFlags): Promise<voi
   try {
     await removeObjects({ noun: "node", path: createPathBuilder("/nodes"), query }, names, flags);
   } finally {
-    if (before.copies.length > 0) await printLostCopies(api, before.copies);
+    if (before.copies.length > 0) {
+      await printAboutVolumes(api, (now, { sets }) => describeLostCopies(before.copies, now, sets));
+    }
   }
 }
 
-/** Never fails, because the nodes are removed by now. */
-async function printLostCopies(api: ApiClient, before: readonly ListedCopy[]): Promise<void> {
-  const lines = await fetchVolumeList(api, "list volumes").then(
-    ({ copies }) => describeLostCopies(before, copies),
+/** Never fails, because the nodes are changed by now. */
+async function printAboutVolumes(
+  api: ApiClient,
+  describe: (copies: readonly ListedCopy[], list: VolumeSetList) => readonly string[],
+): Promise<void> {
+  const what = "list volumes";
+  const lines = await Promise.all([fetchVolumeList(api, what), fetchVolumeSets(api, what)]).then(
+    ([{ copies }, list]) => describe(copies, list),
     () => ["To see whether tasks now wait for a volume, run: skein status"],
   );
   for (const line of lines) printNotice(line);

@@ -235,7 +235,7 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
     ],
     ...(waiting === undefined ? {} : { nodes: explainNodeEligibility(view, waiting, now) }),
     serving: states.filter(({ task }) => task !== undefined && isServing(task)).length,
-    problems: [...findServiceProblems(view, service, now), ...missing],
+    problems: [...findServiceProblems(view, service, now, context.wall), ...missing],
     ...describeJob(view, service, context.wall),
     rollout: getRollout(view, service, now),
     specDigests: listSpecDigests(service),

@@ -13,6 +13,7 @@ import { findOutages, type Outage } from "../../store/outage.ts";
 import { listNodesBlockingRotation } from "../../store/root-rotation.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { findVolumeRisks } from "../../volumes/problems.ts";
+import { findSetProblems } from "../../volumes/set-status/problems.ts";
 import { findWebhookProblems } from "../alerts/webhooks.ts";
 import { formatShortDuration } from "../explain/traffic.ts";
 import { findBackupProblems } from "./backup-problems.ts";
@@ -30,6 +31,8 @@ export interface ClusterProblemInput {
   readonly isLocal?: boolean;
   /** Defaults to the view's time. */
   readonly now?: StoreTime;
+  /** For the ages of snapshots. */
+  readonly wall?: number;
   /** Problems that the store's rows alone do not show. */
   readonly otherProblems?: readonly ClusterProblem[];
 }
@@ -39,7 +42,7 @@ export interface ClusterProblemInput {
  * rows may be stale, and advice based on them could do harm. Only what restores one is listed then.
  */
 export function findClusterProblems(input: ClusterProblemInput): readonly ClusterProblem[] {
-  const { view, now = view.time } = input;
+  const { view, now = view.time, wall } = input;
   const nodes = view.nodes.list();
   if (lacksMajority(input.raft)) {
     const full = nodes.filter((node) => findMember(node, input.raft)?.diskFull);
@@ -56,10 +59,11 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...findRotationProblems(view),
     ...nodes.flatMap((node) => nodeProblems(node, input)),
     ...findBackupProblems(view),
-    ...services.flatMap((service) => findServiceProblems(view, service, now)),
+    ...services.flatMap((service) => findServiceProblems(view, service, now, wall)),
     ...services.flatMap((service) => findPastFailures(view, service, now)),
     ...services.flatMap((service) => findDomainProblems(view, service)),
     ...findVolumeRisks(view, services),
+    ...findSetProblems(view, services, wall ?? 0),
     ...findLimitProblems(view, services),
     ...(input.otherProblems ?? []),
     ...findWebhookProblems(view),

@@ -38,6 +38,7 @@ export function findServiceProblems(
   view: ClusterView,
   service: Service,
   now: StoreTime,
+  wall?: number,
 ): readonly ClusterProblem[] {
   const { name } = service.spec;
   // The client of a one-off job reports its result. A restored job's tasks are of a cancelled run.
@@ -46,7 +47,7 @@ export function findServiceProblems(
   const found = view.tasksOfService(service.id).flatMap((task) => {
     const slot = slots.get(task.id);
     const loop = slot === undefined ? undefined : crashLoop(task, slot, now);
-    const volume = findVolumeProblem(view, task);
+    const volume = findVolumeProblem(view, task, wall);
     // A task that waits for its volume is not restarting, whatever happened to the earlier ones.
     if (volume && (!loop || task.nodeId === undefined)) return { ...volume, kind: VOLUME };
     return loop ?? findTaskIssue(task) ?? [];

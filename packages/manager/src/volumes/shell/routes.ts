@@ -9,6 +9,7 @@ import type { ClusterView } from "../../store/view.ts";
 import { hasVolumeTable, listCopies } from "../copies.ts";
 import { buildVolumeList } from "../listing.ts";
 import { pathCheckHandler } from "./path-check.ts";
+import { VOLUME_SET_HANDLERS } from "./set-routes.ts";
 
 const listHandler = skeinHandler("list volumes", ["name"], ({ view }, request) =>
   typedJson<"GET /skein/v1/volumes">(buildVolumeList(view, getParameter(request, "name"))),
@@ -63,4 +64,5 @@ export const VOLUME_HANDLERS = {
   "volume-copy-list": listHandler,
   "volume-copy-retire": retireHandler,
   "path-check": pathCheckHandler,
+  ...VOLUME_SET_HANDLERS,
 } as const;

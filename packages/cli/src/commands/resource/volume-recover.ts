@@ -1,0 +1,176 @@
+/** The commands that go back to a snapshot, `promote` and `restore --at`, and `discard`. */
+import type { ListedSet } from "@skein/common/api/volume-set-responses";
+import { print, printJson, printNotice } from "../shared/target.ts";
+import { listCurrentCopies, matchCopies } from "./volume-choice.ts";
+import {
+  describeRetiredCopy,
+  describeSnapshotTime,
+  formatCopyId,
+  formatSnapshotTime,
+  listNewlyRetired,
+  nameVolumes,
+  selectSnapshot,
+} from "./volume-set-text.ts";
+import {
+  beginSetOperation,
+  discardRetiredCopy,
+  followOperation,
+  formatCancelCommand,
+  refuseOperation,
+  requestSet,
+  requireConsent,
+  type SetFlags,
+  type SetOperation,
+  selectSet,
+  sendSetRequest,
+} from "./volume-sets.ts";
+import { fetchHistory } from "./volume-snapshot.ts";
+import { findCopyOnNode } from "./volume-table.ts";
+
+type CopyFlags = SetFlags & { readonly copy?: string };
+
+export async function promoteVolume(volume: string, flags: CopyFlags): Promise<void> {
+  const op = selectSet(await beginSetOperation("promote", volume, flags), flags.from, "--from");
+  const copy = flags.copy === undefined ? undefined : findCopy(op, flags.copy).copy.id;
+  const parameters = { copy, "node-is-off": flags.nodeIsOff };
+  const planned = await requestSet(op, "promote", { ...parameters, "dry-run": true });
+  requireFence(op, planned, flags);
+  const { node, snapshot } = planned.operation?.target ?? {};
+  const takenAt = snapshot?.takenAt ?? 0;
+  const time = describeSnapshotTime(takenAt, op.list.now);
+  const plan = `The standby on ${node} has ${nameVolumes(planned.volumes)} as of ${time}.`;
+  await requireConsent(op, [plan, ...describeLoss(op, planned, flags)], flags);
+  await finishOperation(op, await requestSet(op, "promote", parameters), flags, (set) => {
+    return `Promoted the standby of ${nameVolumes(set.volumes)} on ${set.owner?.node}`;
+  });
+}
+
+export interface RestoreAtFlags extends SetFlags {
+  readonly at: number;
+  readonly as?: string;
+}
+
+export async function restoreVolumeAt(volume: string, flags: RestoreAtFlags): Promise<void> {
+  const begun = await beginSetOperation("restore", volume, flags);
+  const holds = matchCopies(listCurrentCopies(begun.copies), flags.node ?? "").length > 0;
+  const op = selectSet(begun, flags.from ?? (holds ? flags.node : undefined), "--from");
+  if (flags.as === volume) throw refuseOperation(op, "--as needs a new name, or leave it out");
+  const { snapshots, now, set } = await fetchHistory(op);
+  const snapshot = selectSnapshot(snapshots, flags.at);
+  if (snapshot === undefined) throw refuseOperation(op, explainNoSnapshot(op, snapshots.at(-1)));
+  const parameters = {
+    repository: snapshot.repository,
+    snapshot: snapshot.id,
+    volumes: snapshot.volumes.join(","),
+    as: flags.as,
+    to: flags.node && (await findCopyOnNode(op, flags.node)).nodeId,
+    "node-is-off": flags.nodeIsOff,
+  };
+  const planned = await requestSet(op, "restore", { ...parameters, "dry-run": true });
+  requireFence(op, planned, flags);
+  const lines = [`The snapshot is of ${describeSnapshotTime(snapshot.takenAt, now)}.`];
+  const others = planned.volumes.filter((name) => name !== volume);
+  if (others.length > 0) lines.push(`It also takes back ${nameVolumes(others)}, of the same set.`);
+  const newer = set.standby?.snapshot?.takenAt ?? 0;
+  if (newer > snapshot.takenAt + 1000 && newer <= flags.at) {
+    const time = describeSnapshotTime(newer, now);
+    lines.push(`The standby has a newer one, of ${time}, which skein volume promote would use.`);
+  }
+  if (flags.as !== undefined) printNotice(lines[0] ?? "");
+  else await requireConsent(op, [...lines, ...describeLoss(op, planned, flags)], flags);
+  await finishOperation(op, await requestSet(op, "restore", parameters), flags, (restored) => {
+    const name = flags.as ? `volume ${volume} as ${flags.as}` : nameVolumes(restored.volumes);
+    const time = formatSnapshotTime(snapshot.takenAt);
+    return `Restored ${name} on ${restored.owner?.node} from the snapshot of ${time}`;
+  });
+}
+
+function explainNoSnapshot(op: SetOperation, oldest?: { readonly takenAt: number }): string {
+  if (oldest === undefined) return "it has no off-site snapshot\nRun: skein backup --status";
+  const time = describeSnapshotTime(oldest.takenAt, op.list.now);
+  return `its oldest snapshot is of ${time}\nRun: skein volume history ${op.volume}`;
+}
+
+/** The leader would wait for the node. With `--detach` the user may want that. */
+function requireFence(op: SetOperation, { needsNodeOff, owner }: ListedSet, flags: SetFlags): void {
+  if (!needsNodeOff || flags.nodeIsOff === true || flags.detach === true) return;
+  throw refuseOperation(
+    op,
+    `${owner?.node} does not respond, so its tasks may still be running\n` +
+      "Switch that machine off, and add --node-is-off.",
+  );
+}
+
+function describeLoss(op: SetOperation, set: ListedSet, flags: SetFlags): readonly string[] {
+  const { owner, services, fault } = set;
+  const users = services.join(", ") || "Its users";
+  const lines = [`${users} will lose everything that was written after that time.`];
+  if (owner === undefined) return lines;
+  if (owner.nodeState === "ready" && fault === undefined) {
+    lines.push(`The tasks on ${owner.node} are stopped. Their files are kept as a retired copy.`);
+    if (set.operation?.kind !== "promote") return lines;
+    return [
+      ...lines,
+      `${owner.node} is up, so this would lose nothing: skein volume move ${op.volume}`,
+    ];
+  }
+  lines.push(`Any files that are left on ${owner.node} are kept as a retired copy.`);
+  if (owner.nodeState === "ready" || flags.nodeIsOff !== true) return lines;
+  return [...lines, `If ${owner.node} is in fact running, its tasks write on to that copy.`];
+}
+
+/** Follows an operation unless `--detach`. Reports its result, and the copies that it retired. */
+export async function finishOperation(
+  op: SetOperation,
+  started: ListedSet,
+  flags: SetFlags,
+  describe: (set: ListedSet) => string,
+): Promise<void> {
+  if (flags.detach === true) {
+    printNotice(`To see how far it is: skein volume ls`);
+    printNotice(`To cancel it: ${formatCancelCommand(op, started)}`);
+    return flags.json === true ? printJson(started) : print(op.volume);
+  }
+  const set = await followOperation(op, started);
+  if (flags.json === true) printJson(set);
+  else print(describe(set));
+  for (const copy of listNewlyRetired(op.set, set))
+    printNotice(describeRetiredCopy(op.volume, copy));
+}
+
+export async function discardVolumeCopy(
+  volume: string,
+  flags: SetFlags & { readonly copy: string },
+): Promise<void> {
+  const op = await beginSetOperation("discard a copy of", volume, flags);
+  const { set, copy } = findCopy(op, flags.copy);
+  const [name = volume] = set.volumes.includes(volume) ? [volume] : set.volumes;
+  const own = { ...op, volume: name, ...(set.owner && { nodeId: set.owner.nodeId }) };
+  await sendSetRequest(own, "discard", { copy: copy.id, "dry-run": true });
+  const files = `${nameVolumes(copy.volumes)} ${copy.node ? `on ${copy.node}` : "off site"}`;
+  const lines = [
+    copy.node === undefined
+      ? `Skein will no longer list or restore ${files}. Its snapshots stay at the destination.`
+      : `This deletes copy ${formatCopyId(copy)} of ${files} for good.`,
+  ];
+  if (set.fault !== undefined) lines.push(`It may be the last of this data: ${set.fault}`);
+  await requireConsent(op, lines, flags);
+  await discardRetiredCopy(own, copy.id);
+  if (flags.json === true) printJson({ discarded: copy.id });
+  else print(`Discarded copy ${formatCopyId(copy)} of ${files}`);
+}
+
+/** A retired copy, a standby, or what is left of a removed volume, by the beginning of its ID. */
+function findCopy(op: SetOperation, prefix: string) {
+  const all = op.list.sets.flatMap((set) => {
+    const { id, volumes, standby, retired } = set;
+    const own = [{ id, node: undefined }, standby ?? []].flat().map((one) => ({ ...one, volumes }));
+    return [...retired, ...own]
+      .filter((copy) => [...volumes, ...copy.volumes].includes(op.volume))
+      .map((copy) => ({ set, copy }));
+  });
+  const [found, other] = all.filter(({ copy }) => prefix !== "" && copy.id.startsWith(prefix));
+  if (found !== undefined && other === undefined) return found;
+  const cause = found ? `several copies begin with ${prefix}` : `it has no copy ${prefix}`;
+  throw refuseOperation(op, `${cause}\nThe column COPY has the IDs. Run: skein volume ls`);
+}

@@ -1,0 +1,71 @@
+/** The commands for a volume with a standby, as a user runs them. */
+import { expect } from "chai";
+import { until } from "../support/wait.ts";
+import { useCluster } from "./support/suite.ts";
+
+describe("a running service whose volume has a standby", function commands() {
+  this.timeout(120_000);
+  const cluster = useCluster(1, 2);
+  const attempt = (...args: string[]) => cluster().attempt("volume", ...args);
+  const inside = (script: string) =>
+    until(30_000, "db runs a command", () => cluster().skein("exec", "db.1", "sh", "-c", script));
+  const append = (word: string) => inside(`echo ${word} >>/data/log; cat /data/log`);
+  const findSet = async () => JSON.parse(await cluster().skein("volume", "ls", "--json"))[0]?.set;
+  const awaitStandby = () =>
+    until(60_000, "the standby has a snapshot", async () => (await findSet())?.standby?.snapshot);
+  /** Runs a command that another one has printed. */
+  const runPrinted = (text: string, pattern: RegExp) => {
+    expect(text).to.match(pattern);
+    return attempt(...(pattern.exec(text)?.[1] ?? "").split(" "), "--yes");
+  };
+
+  before("the service", async function create() {
+    const labels = ["schedule=0 0 29 2 *", "max-pause=30s"].map(
+      (l) => `--label=skein.snapshot.${l}`,
+    );
+    const flags = ["-v", "data:/data", "--constraint", "node.role==worker", ...labels];
+    await cluster().skein("run", "--name", "db", ...flags, "--", "sleep", "999");
+    await append("one");
+    await awaitStandby();
+  });
+
+  it("moves with every write, and keeps the old copy until it is discarded", async () => {
+    const { owner, standby } = await findSet();
+    await append("two");
+    const { code, out, err } = await attempt("move", "data");
+    expect([code, out], err).to.deep.equal([
+      0,
+      `Moved volume data from ${owner.node} to ${standby.node}\n`,
+    ]);
+    expect(await append("three")).to.match(/^one\ntwo\nthree\n?$/);
+    expect((await attempt("ls")).out).to.match(
+      new RegExp(`^data +- +${owner.node} +retired `, "m"),
+    );
+    expect((await runPrinted(err, /skein volume (discard .*)/)).code).to.equal(0);
+    expect((await attempt("ls")).out).not.to.contain("retired");
+  });
+
+  it("is promoted only with consent, by the command that the status names", async () => {
+    await awaitStandby();
+    await cluster().skein("volume", "snapshot", "data");
+    await append("lost");
+    const { owner } = await findSet();
+    await cluster().skein("kill", owner.node);
+    const status = await until(30_000, "the status names the promotion", async () => {
+      const { out } = await cluster().attempt("status");
+      return out.includes("skein volume promote") && out;
+    });
+    expect((await cluster().attempt("ps", "db")).err).to.contain("skein volume promote");
+    for (const [args, text] of [
+      [["promote", "--yes"], "add --node-is-off"],
+      [["promote", "--node-is-off"], "add --yes"],
+      [["forget"], "skein volume promote"],
+    ] as const) {
+      const { code, err } = await attempt(...args, "data");
+      expect([code, err.includes(text)], err).to.deep.equal([1, true]);
+    }
+    const { code, err } = await runPrinted(String(status), /skein volume (promote [^,]*)/);
+    expect([code, /kept as the retired copy/.test(err)], err).to.deep.equal([0, true]);
+    expect(await append("four")).to.match(/^one\ntwo\nthree\nfour\n?$/);
+  });
+});
