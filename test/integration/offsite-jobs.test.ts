@@ -12,10 +12,7 @@ import { locateRepository } from "@skein/common/model/offsite";
 import { parseDestination } from "@skein/common/model/offsite-destination";
 import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-job";
 import { killProcess } from "@skein/common/system/process/kill";
-import {
-  listResticSnapshots,
-  openOrCreateRepository,
-} from "@skein/common/system/restic/repository";
+import { listResticSnapshots, maybeCreateRepository } from "@skein/common/system/restic/repository";
 import { withRestic } from "@skein/common/system/restic/restic";
 import { listSetSnapshots } from "@skein/common/system/restic/set-history";
 import { createOffsiteHandlers } from "@skein/worker/volumes/jobs/offsite-handlers";
@@ -160,7 +157,7 @@ describe("off-site jobs", function () {
       before(async () => {
         process.env["PATH"] = `${dirname(restic)}:${PATH}`;
         template = new TestNode();
-        await template.restic(openOrCreateRepository);
+        await template.restic(maybeCreateRepository);
       });
       after(() => {
         process.env["PATH"] = PATH;
@@ -300,7 +297,7 @@ describe("off-site jobs", function () {
       };
       try {
         use(server.credentials);
-        await node.restic(openOrCreateRepository);
+        await node.restic(maybeCreateRepository);
         await node.backUp();
         expect(await node.readRestored()).to.equal("one");
         use(server.otherHostCredentials);

@@ -120,6 +120,23 @@ describe("off-site backups", function () {
   }
 
   function testDirectory(): void {
+    it("take a new snapshot of a running service on request, and send its standby", async () => {
+      await cluster.up(1, 1);
+      const labels = [`schedule=${YEARLY[1]}`, "max-pause=1m"].map(
+        (one) => `--label=skein.snapshot.${one}`,
+      );
+      await createVolumeService("db", "echo one >/mnt/rows; exec sleep 600", ...labels);
+      const directory = join(home, "backups");
+      await cluster.skein("backup", "--to", directory, ...passphrase, ...YEARLY);
+      await cluster.skein("exec", "db", "sh", "-c", "echo two >>/mnt/rows");
+      await cluster.skein("backup", "--now");
+      const [{ repository }] = JSON.parse(
+        restic(`${directory}/cluster`, "dump", "latest", "/volumes.json"),
+      );
+      const file = ["--tag", "complete", "latest", "/db/_data/rows"];
+      expect(restic(`${directory}/${repository}`, "dump", ...file)).to.equal("one\ntwo\n");
+    });
+
     it("go on under a new leader, store an image once, and report a lost directory", async () => {
       await cluster.up(3, 0);
       fs.mkdirSync(join(home, "app"));

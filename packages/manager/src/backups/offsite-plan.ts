@@ -31,13 +31,17 @@ export function readOffsitePlan(view: ClusterView): OffsitePlan | undefined {
   if (cluster === undefined || cron === BACKUP_SCHEDULE_OFF || isRehearsal(view)) return undefined;
   const [schedule, secret] = [parseCron(cron), view.secretByName(OFFSITE_SECRET)];
   if (!schedule.ok || secret === undefined) return undefined;
-  const request = cluster.labels?.[OFFSITE_REQUEST_LABEL]?.slice(0, 32) ?? "";
   return {
     cron,
     schedule: schedule.value,
-    id: [cluster.id, secret.version, request].join("."),
+    id: [cluster.id, secret.version, readOffsiteRequest(view)].join("."),
     repositoryOf: (setId) => getSetRepository(cluster.id, setId),
   };
+}
+
+/** Changes each time that the user asks for a backup now. */
+export function readOffsiteRequest({ cluster }: ClusterView): string {
+  return cluster?.labels?.[OFFSITE_REQUEST_LABEL]?.slice(0, 32) ?? "";
 }
 
 export type ClusterUpload = NonNullable<OffsiteReport["saved"]>;

@@ -103,6 +103,10 @@ function describeSet(
   if (offsiteFailure?.settings === plan.id) {
     return { state: "failed", reason: offsiteFailure.error, ...latest };
   }
+  if (offsite?.settings === plan.id && set.snapshotFailure !== undefined) {
+    const reason = `its latest snapshot failed, so older data was sent: ${set.snapshotFailure.error}`;
+    return { state: "failed", reason, ...latest };
+  }
   if (offsite?.settings === plan.id) {
     return { state: "ok", ...latest, ...(backups?.warning && { reason: backups.warning.error }) };
   }

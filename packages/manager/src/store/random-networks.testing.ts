@@ -1,7 +1,11 @@
 /** For tests only: random commands about networks, and what nodes report of themselves. */
 import { type NetworkId, networkId, nodeId, sessionId, taskId } from "@skein/common/ids";
 import type { Command } from "./command.ts";
-import { ATTACHMENTS_COMMAND_VERSION, BACKUPS_COMMAND_VERSION } from "./command-version.ts";
+import {
+  ATTACHMENTS_COMMAND_VERSION,
+  BACKUPS_COMMAND_VERSION,
+  VOLUME_SETS_COMMAND_VERSION,
+} from "./command-version.ts";
 import type { Draw } from "./random-commands.testing.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -56,7 +60,11 @@ function reportBackup(view: ClusterView, { a, b, flag }: Draw): Command {
   const nodes = view.nodes.list();
   const result = flag ? { error: "full" } : { saved: { at: a, file: "/b", bytes: b } };
   const report = { settings: `s${b % 2}`, ...result };
-  return { kind: "report-backup", nodeId: nodes[a % nodes.length]?.id ?? nodeId("n9"), report };
+  const id = nodes[a % nodes.length]?.id ?? nodeId("n9");
+  if (b % 3 === 0 && (view.cluster?.clusterVersion ?? 0) >= VOLUME_SETS_COMMAND_VERSION) {
+    return { kind: "report-offsite", nodeId: id, offsite: { settings: report.settings } };
+  }
+  return { kind: "report-backup", nodeId: id, report };
 }
 
 function setAttachments(view: ClusterView, { a, b, items }: Draw): Command {

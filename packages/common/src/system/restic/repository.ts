@@ -6,7 +6,7 @@ import * as v from "valibot";
 import { errorMessage } from "../../error-message.ts";
 import { decodeJson } from "../../schema.ts";
 import type { Restic, RunOptions } from "./restic.ts";
-import { isResticError, ResticError } from "./restic-error.ts";
+import { ignoreResticError, isResticError, ResticError } from "./restic-error.ts";
 
 /** restic's own rule. A running restic renews its lock every five minutes. */
 const LOCK_STALE_MS = 30 * 60_000;
@@ -29,15 +29,15 @@ export async function readRepositoryId(restic: Restic): Promise<string> {
   return (await queryRestic(restic, ["cat", "config"], v.object({ id: v.string() }))).id;
 }
 
-/** Returns its ID. */
-export async function openOrCreateRepository(restic: Restic): Promise<string> {
-  try {
-    return await readRepositoryId(restic);
-  } catch (error) {
-    if (!isResticError(error, "no-repository")) throw error;
-  }
+/** False if it exists and the password opens it. `permit` may throw to keep it from being made. */
+export async function maybeCreateRepository(
+  restic: Restic,
+  permit?: () => Promise<void>,
+): Promise<boolean> {
+  if (await readRepositoryId(restic).catch(ignoreResticError("no-repository"))) return false;
+  await permit?.();
   await restic.run(["init", "--repository-version", "2"]);
-  return readRepositoryId(restic);
+  return true;
 }
 
 const snapshotsSchema = v.nullable(

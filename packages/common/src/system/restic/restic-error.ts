@@ -19,6 +19,13 @@ export function isResticError(error: unknown, kind: ResticErrorKind): error is R
   return error instanceof ResticError && error.kind === kind;
 }
 
+/** For `catch`: turns one kind of error into undefined. */
+export function ignoreResticError(kind: ResticErrorKind): (error: unknown) => undefined {
+  return (error) => {
+    if (!isResticError(error, kind)) throw error;
+  };
+}
+
 /** Leaves room for a prefix and a remedy in a stored text. */
 const REASON_LENGTH_MAX = 500;
 /** Shorter values cannot be told from ordinary words. */

@@ -19,13 +19,13 @@ import { getSecretAssociatedData } from "@skein/common/model/secret";
 import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-job";
 import { fail, ok, type Result } from "@skein/common/result";
 import {
-  openOrCreateRepository,
+  maybeCreateRepository,
   queryRestic,
   readRepositoryId,
   runLocking,
 } from "@skein/common/system/restic/repository";
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
-import { isResticError } from "@skein/common/system/restic/restic-error";
+import { ignoreResticError, isResticError } from "@skein/common/system/restic/restic-error";
 import { listSetSnapshots } from "@skein/common/system/restic/set-history";
 import * as v from "valibot";
 import type { ClusterView } from "../../store/view.ts";
@@ -49,8 +49,9 @@ export class OffsiteAccess {
   readonly #prepared = new Map<string, RepositoryAccess>();
   #planId: string | undefined;
   readonly #creations = new Map<string, Promise<Result<Destination, string>>>();
-  /** One at a time: two `restic init` of one repository would damage it, and each takes 50 MB. */
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #preparing = new Map<string, Promise<Result<RepositoryAccess, string>>>();
+  /** Apart, so that a destination that does not respond keeps nobody from choosing another. */
+  readonly #queues = { create: createQueue(), prepare: createQueue() };
 
   constructor(deps: OffsiteAccessDeps) {
     this.#deps = deps;
@@ -80,7 +81,15 @@ export class OffsiteAccess {
     if (kind === "restore") {
       return settle(async () => deriveNodeAccess(this.readDestination(), repository));
     }
-    return this.#enqueue(() => this.#prepare(repository));
+    // Retries share an attempt, which bounds the queue. Another plan may have another destination.
+    const key = `${readOffsitePlan(this.#deps.view)?.id} ${repository}`;
+    const preparing =
+      this.#preparing.get(key) ??
+      this.#queues.prepare(() =>
+        this.#prepare(repository).finally(() => this.#preparing.delete(key)),
+      );
+    this.#preparing.set(key, preparing);
+    return preparing;
   }
 
   /** Newest first within each repository. One that was never created has no snapshots. */
@@ -111,13 +120,13 @@ export class OffsiteAccess {
    */
   create(id: string, destination: Destination): Promise<Result<Destination, string>> {
     const open = async (restic: Restic): Promise<Destination> => {
-      const repositoryId = await openOrCreateRepository(restic).catch((error: unknown) => {
+      await maybeCreateRepository(restic).catch((error: unknown) => {
         if (!isResticError(error, "wrong-password")) throw error;
         const remedy = "Give the passphrase of the backups there. A new one needs another path.";
         throw new Error(`${error.message}\n${remedy}`);
       });
       await runLocking(restic, ["list", "keys"]);
-      return { ...destination, repositoryId };
+      return { ...destination, repositoryId: await readRepositoryId(restic) };
     };
     const known = this.#creations.get(id);
     if (known !== undefined) return known;
@@ -125,7 +134,7 @@ export class OffsiteAccess {
       return Promise.resolve(fail("too many destinations are being checked\nTry again later."));
     }
     const access = locateRepository(destination, CLUSTER_REPOSITORY);
-    const created = this.#enqueue(() => withRestic(access, this.#options, open));
+    const created = this.#queues.create(() => withRestic(access, this.#options, open));
     this.#creations.set(id, created);
     void created.then(() => setTimeout(() => this.#creations.delete(id), CREATION_TTL_MS).unref());
     return created;
@@ -138,17 +147,11 @@ export class OffsiteAccess {
   async check(destination: Destination, signal?: AbortSignal): Promise<void> {
     const access = locateRepository(destination, CLUSTER_REPOSITORY);
     const options = { ...this.#options, ...(signal && { signal }) };
-    const found = await withRestic(access, options, readRepositoryId).catch((error) => {
-      if (!isResticError(error, "no-repository")) throw error;
-    });
+    const found = await withRestic(access, options, readRepositoryId).catch(
+      ignoreResticError("no-repository"),
+    );
     if (found !== undefined && found === (destination.repositoryId ?? found)) return;
     throw new Error(explainMissingRepository(access.url));
-  }
-
-  #enqueue<T>(run: () => Promise<T>): Promise<Result<T, string>> {
-    const result = this.#queue.then(() => settle(run));
-    this.#queue = result;
-    return result;
   }
 
   get #options(): { readonly scratch: string } {
@@ -163,20 +166,18 @@ export class OffsiteAccess {
     const known = this.#prepared.get(repository);
     if (known !== undefined) return known;
     const destination = this.readDestination();
-    if (this.#prepared.size === 0) await this.check(destination);
     const node = await deriveNodeAccess(destination, repository);
     const findKey = () => withRestic(node, this.#options, readKeyId);
     // The passphrase is tried first: a backup that only the node's key opens would be of no use.
     const access = locateRepository(destination, repository);
     const keyId = await withRestic(access, this.#options, async (restic) => {
-      await openOrCreateRepository(restic);
-      return findKey().catch(async (error: unknown) => {
-        if (!isResticError(error, "wrong-password")) throw error;
-        const file = join(restic.directory, "password");
-        await fs.writeFile(file, node.password, { mode: 0o600 });
-        await runLocking(restic, ["key", "add", "--new-password-file", file]);
-        return findKey();
-      });
+      const isNew = await maybeCreateRepository(restic, () => this.check(destination));
+      const found = isNew ? undefined : await findKey().catch(ignoreResticError("wrong-password"));
+      if (found !== undefined) return found;
+      const file = join(restic.directory, "password");
+      await fs.writeFile(file, node.password, { mode: 0o600 });
+      await runLocking(restic, ["key", "add", "--new-password-file", file]);
+      return findKey();
     });
     const prepared = { ...node, environment: { ...node.environment, RESTIC_KEY_HINT: keyId } };
     this.#prepared.set(repository, prepared);
@@ -207,6 +208,16 @@ function deriveNodeAccess(destination: Destination, repository: string): Promise
       },
     );
   });
+}
+
+/** Runs one at a time: two `restic init` of a repository would damage it, and each takes 50 MB. */
+function createQueue(): <T>(run: () => Promise<T>) => Promise<Result<T, string>> {
+  let last: Promise<unknown> = Promise.resolve();
+  return (run) => {
+    const result = last.then(() => settle(run));
+    last = result;
+    return result;
+  };
 }
 
 function settle<T>(run: () => Promise<T>): Promise<Result<T, string>> {

@@ -1,7 +1,7 @@
 /** Starts a set's captures and off-site backups when they are due, and records how they end. */
 import { isJob } from "@skein/common/model/service-mode";
 import type { Attempts, VolumeSet } from "@skein/common/model/volume-set";
-import type { OffsitePlan } from "../../backups/offsite-plan.ts";
+import { type OffsitePlan, readOffsiteRequest } from "../../backups/offsite-plan.ts";
 import { type CronSchedule, nextCronTime } from "../../leader/orchestrator/cron-schedule.ts";
 import { findLastJobSuccess } from "../../store/job-success.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -69,7 +69,9 @@ export function stepCaptures(context: SetContext, set: VolumeSet): SetStep {
   if (schedules.length === 0)
     return { set: patchRow(set, { captures: undefined, snapshotFailure: undefined }) };
   const runs = services.filter(({ spec }) => isJob(spec.mode));
-  const basis = String(Math.max(0, ...runs.map((job) => findLastJobSuccess(view, job) ?? 0)));
+  const lastRun = Math.max(0, ...runs.map((job) => findLastJobSuccess(view, job) ?? 0));
+  // `skein backup --now` is to send the present data.
+  const basis = `${lastRun}${readOffsiteRequest(view)}`;
   const places = [set.owner, set.nextStandby ?? set.standby];
   const fault = findCaptureFault(view, set);
   return stepAttempts(context, set, {
