@@ -11,6 +11,8 @@ import { dirname, join } from "node:path";
 import { locateRepository } from "@skein/common/model/offsite";
 import { parseDestination } from "@skein/common/model/offsite-destination";
 import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-job";
+import { removeTree } from "@skein/common/system/bundle/unpack";
+import { canMapMultipleUids, wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { killProcess } from "@skein/common/system/process/kill";
 import { listResticSnapshots, maybeCreateRepository } from "@skein/common/system/restic/repository";
 import { withRestic } from "@skein/common/system/restic/restic";
@@ -27,7 +29,6 @@ const found = PATH.split(":")
   .filter(fs.existsSync);
 const RESTICS = [...new Set(found.map((path) => fs.realpathSync(path)))];
 const [HOUR, NOON] = [3_600_000, Date.UTC(2026, 0, 7, 12)];
-const IS_ROOT = process.getuid?.() === 0;
 
 /** A node with the volume `data`. Its directory of volumes also serves as its standby. */
 class TestNode {
@@ -126,7 +127,9 @@ function failure(run: Promise<unknown>): Promise<string> {
 }
 
 function sh(cwd: string, script: string): string {
-  return execFileSync("sh", ["-ec", script], { cwd, encoding: "utf8" });
+  return execFileSync(...wrapInUserNamespace("sh", ["-ec", `cd "$0"; ${script}`, cwd]), {
+    encoding: "utf8",
+  });
 }
 
 /** Every property that tar stores, as a hash. */
@@ -167,7 +170,7 @@ describe("off-site jobs", function () {
         node = new TestNode();
         fs.cpSync(template.repository, node.repository, { recursive: true });
       });
-      afterEach(() => fs.rmSync(node.home, { recursive: true }));
+      afterEach(() => removeTree(node.home));
       testFiles();
       if (!IS_LONG) return;
       testRetention();
@@ -178,14 +181,14 @@ describe("off-site jobs", function () {
 
   function testFiles(): void {
     it("restore owners, holes and attributes under another name, and write nothing", async () => {
-      sh(node.data, IS_ROOT ? `${ODD_FILES}\n${ROOT_FILES}` : ODD_FILES);
+      sh(node.data, canMapMultipleUids() ? `${ODD_FILES}\n${ROOT_FILES}` : ODD_FILES);
       const { snapshot, warning } = await node.backUp({ standbyId: "s" });
       expect([snapshot?.takenAt, warning]).to.deep.equal([NOON, undefined]);
       const list = (): string => sh(node.repository, "find . -printf '%p %T@\\n'");
       const before = list();
       const restored = await node.restore();
       expect(hashTree(restored)).to.equal(hashTree(node.data));
-      expect(fs.statSync(join(restored, "holes")).blocks * 512).to.be.below(10 * 2 ** 20);
+      expect(Number(sh(restored, "stat -c %b holes")) * 512).to.be.below(10 * 2 ** 20);
       expect(list()).to.equal(before);
       expect(fs.readdirSync(node.scratch)).to.deep.equal([]);
     });

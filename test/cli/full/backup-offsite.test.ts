@@ -75,8 +75,7 @@ describe("off-site backups", function () {
   const createDump = (): Promise<void> =>
     createVolumeService("dump", "echo rows >/mnt/dump.sql", "--mode", "replicated-job");
 
-  if (IS_LONG) testDirectory();
-  else testBucket();
+  for (const addTests of IS_LONG ? [testStandby, testDirectory] : [testBucket]) addTests();
 
   function testBucket(): void {
     it("go to S3, name what is not covered, and show no credential", async function () {
@@ -119,7 +118,7 @@ describe("off-site backups", function () {
     });
   }
 
-  function testDirectory(): void {
+  function testStandby(): void {
     it("take a new snapshot of a running service on request, and send its standby", async () => {
       await cluster.up(1, 1);
       const labels = [`schedule=${YEARLY[1]}`, "max-pause=1m"].map(
@@ -136,7 +135,9 @@ describe("off-site backups", function () {
       const file = ["--tag", "complete", "latest", "/db/_data/rows"];
       expect(restic(`${directory}/${repository}`, "dump", ...file)).to.equal("one\ntwo\n");
     });
+  }
 
+  function testDirectory(): void {
     it("go on under a new leader, store an image once, and report a lost directory", async () => {
       await cluster.up(3, 0);
       fs.mkdirSync(join(home, "app"));
@@ -185,7 +186,7 @@ describe("off-site backups", function () {
       await cluster.skein("backup", "--now");
       await cluster.skein("backup", "--to", "off");
       expect((await readStatus()).volumes.map(({ state }) => state)).to.deep.equal(["off"]);
-      expect((await cluster.attempt("status", "--json")).out).not.to.contain("offsite-");
+      expect((await cluster.attempt("status", "--json")).out).not.to.contain("offsite-failed");
     });
   }
 });

@@ -104,7 +104,7 @@ function describeSet(
     return { state: "failed", reason: offsiteFailure.error, ...latest };
   }
   if (offsite?.settings === plan.id && set.snapshotFailure !== undefined) {
-    const reason = `its latest snapshot failed, so older data was sent: ${set.snapshotFailure.error}`;
+    const reason = `a snapshot failed, so older data was sent: ${set.snapshotFailure.error}`;
     return { state: "failed", reason, ...latest };
   }
   if (offsite?.settings === plan.id) {
