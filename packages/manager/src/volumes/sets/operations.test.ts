@@ -153,6 +153,27 @@ describe("a move", () => {
     expect(cluster.set().lastOperation?.isCancelled).to.equal(true);
   });
 
+  it("keeps an older copy on the target retired if the install is cancelled", () => {
+    const cluster = moving("starting").work();
+    const { identity } = cluster.view.volumes.get("data/w1") ?? {};
+    cluster.ask(planMove(cluster.context, DATA, { to: nodeId("w1") }));
+    cluster.work(() => cluster.phase() === "installing").ask(planCancel(cluster.context, DATA));
+    cluster.put("w1", "data", identity);
+    expect(cluster.work().view.volumes.get("data/w1")).to.include({ identity, isRetired: true });
+  });
+
+  it("ends if the service has got a volume that would stay behind", () => {
+    const cluster = moving("copying");
+    cluster.change("db", { task: { process: mounting("db", "data log").task.process } });
+    cluster.converge();
+    cluster.put("w1", "log");
+    expect(cluster.work().where("db")).to.equal("w1");
+    expect(cluster.set().lastOperation?.error).to.contain("volume log would stay behind on w1");
+    cluster.pass(MINUTE).work();
+    expect(cluster.ask(planMove(cluster.context, DATA, W2))).to.equal(undefined);
+    expect(cluster.work().where("db")).to.equal("w2");
+  });
+
   it("reports a task that does not start, and stays on the new node", () => {
     const cluster = moving("installing");
     cluster.finish("install");

@@ -17,9 +17,11 @@ import { nodeName } from "../../store/node-name.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import {
+  explainUnsupportedCopy,
   findDirectory,
   findMissingImages,
   findSetFault,
+  isGlobalService,
   listSetServices,
   listSetTasks,
   listSlotTasks,
@@ -34,7 +36,15 @@ import {
   toPlace,
   toShortText,
 } from "./rows.ts";
-import { abortOperation, CANCELLED, endOperation, planSwitch, releaseTarget } from "./switch.ts";
+import { isSetSound } from "./standbys.ts";
+import {
+  abortOperation,
+  CANCELLED,
+  endOperation,
+  listTargetVolumes,
+  planSwitch,
+  releaseTarget,
+} from "./switch.ts";
 import { chooseTarget, createTargetCheck, explainOccupied } from "./targets.ts";
 
 type Phase = VolumeOperation["phase"];
@@ -206,7 +216,8 @@ function stepCopying(state: State, node: Node): SetStep {
   if (waiting !== undefined) return waiting;
   if (findMissingImages(context.view, set))
     return wait(state, `${nodeName(node)} to fetch the image`);
-  const unfit = createTargetCheck(context, set, operation.replaces)(node);
+  const unfit =
+    createTargetCheck(context, set, operation.replaces)(node) ?? explainSplit(state, node);
   if (unfit !== undefined) return fail(state, unfit);
   if (kind === "restore")
     return enter(state, isPlaceReady(context.view, set.owner) ? "stopping" : "fencing");
@@ -262,8 +273,33 @@ function trySwitch(state: State, node: Node): OperationStep {
     operation.kind === "move"
       ? createTargetCheck(context, set, operation.replaces)(node)
       : explainOccupied(context.view, set, node, operation.replaces === true);
-  if (unfit !== undefined) return fail(state, unfit);
+  const obstacle = unfit ?? explainSplit(state, node);
+  if (obstacle !== undefined) return fail(state, obstacle);
   return planSwitch(context, set, enterPhase(state, "installing"), node);
+}
+
+/**
+ * No task could start with its volumes on two nodes. Since the request, a service may have got
+ * another volume, or the owner may have returned with one that the snapshot lacks.
+ */
+function explainSplit(
+  { context: { view }, set, operation }: State,
+  node: Node,
+): string | undefined {
+  const { owner } = set;
+  if (owner === undefined || owner.nodeId === node.id || !isSetSound(view, set)) return undefined;
+  const names = operation.kind === "move" ? set.volumes : listTargetVolumes(set, operation.target);
+  const left = view
+    .volumesOfNode(owner.nodeId)
+    .filter((copy) => !names.includes(copy.name) && !explainUnsupportedCopy(view, copy))
+    .find(({ name, slots }) => {
+      const shared = slots.filter((slot) => set.slots.includes(slot));
+      return listSetServices(view, { slots: shared, volumes: [name] }).some(
+        (one) => !isGlobalService(one),
+      );
+    });
+  const remedy = operation.kind === "move" ? "move it again" : "use a snapshot that has it";
+  return left && `volume ${left.name} would stay behind on ${owner.nodeName}; ${remedy}`;
 }
 
 /** Never goes back by itself: only the user knows whether the target will return. */
