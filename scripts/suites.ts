@@ -215,6 +215,7 @@ const LONG: readonly Definition[] = [
       "test/sim/rollout.test.ts",
       "test/sim/singleton.test.ts",
       "test/sim/volumes/volumes.test.ts",
+      "test/sim/sets/sets.test.ts",
       "test/sim/gossip/large.test.ts",
       "test/sim/gossip/properties.test.ts",
     ],
@@ -224,6 +225,7 @@ const LONG: readonly Definition[] = [
       SKEIN_RAFT_SEEDS: "60",
       SKEIN_RECORDED_SEEDS: "12",
       SKEIN_VOLUME_SEEDS: "60",
+      SKEIN_SET_SEEDS: "30",
     },
   },
   {

@@ -4,6 +4,7 @@ import { MEMBERSHIP_BUGS } from "./membership-bugs.ts";
 import { ORCHESTRATOR_BUGS } from "./orchestrator-bugs.ts";
 import type { PlantedBug } from "./planted-bug.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
+import { SET_BUGS } from "./set-bugs.ts";
 import { STORE_BUGS, WAL_BUGS } from "./storage-bugs.ts";
 import { VOLUME_BUGS } from "./volume-bugs.ts";
 
@@ -21,4 +22,5 @@ export const PLANTED_BUGS: readonly {
   { area: "timeouts", bugs: TIMEOUT_BUGS },
   { area: "orchestrator", bugs: ORCHESTRATOR_BUGS },
   { area: "volumes", bugs: VOLUME_BUGS },
+  { area: "volume sets", bugs: SET_BUGS },
 ];

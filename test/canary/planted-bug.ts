@@ -24,6 +24,8 @@ export type Hunt =
   | { readonly kind: "raft simulator"; readonly seeds: number }
   /** The whole cluster with volumes and a careless operator, with seeds 1 to `seeds`. */
   | { readonly kind: "volume simulator"; readonly seeds: number }
+  /** The whole cluster with moves, promotions and restores, with seeds 1 to `seeds`. */
+  | { readonly kind: "set simulator"; readonly seeds: number }
   /** The Raft state machine alone, under random message faults, crashes and pauses (a "storm"). */
   | { readonly kind: "storm"; readonly seeds: number }
   /** Mocha files, for bugs that the simulators find slowly or not at all. */

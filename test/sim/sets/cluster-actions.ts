@@ -1,7 +1,7 @@
 /** What the operator does to services and nodes while sets change. */
 import { nodeId, serviceId } from "@skein/common/ids";
 import type { ServiceSpec } from "@skein/common/model/service";
-import { LEASE_LABEL } from "@skein/common/model/singleton";
+import { isSingleton, LEASE_LABEL } from "@skein/common/model/singleton";
 import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
 import { withVolumePolicy } from "@skein/manager/volumes/policy";
 import type { Action, Done } from "../volumes/operator.ts";
@@ -19,7 +19,7 @@ export const CLUSTER_ACTIONS: Readonly<Record<string, Action<Operator["sim"]>>> 
   // Replicas that share a volume's name would each have data of their own.
   scalings: updating(1, ({ random }, spec) => {
     const hasSlots = listSources(spec.task).every((source) => source.includes(SLOT_TEMPLATE));
-    const replicas = random.pick(hasSlots ? [0, 1, 2, 2] : [0, 1, 1]);
+    const replicas = random.pick(hasSlots && !isSingleton(spec.task) ? [0, 1, 2, 2] : [0, 1, 1]);
     return { ...spec, mode: { kind: "replicated", replicas } };
   }),
   "changes of the schedule": updating(1, ({ random }, spec) => ({

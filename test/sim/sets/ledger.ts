@@ -80,7 +80,9 @@ export class Ledger {
     const isSwitch = operation?.phase === "installing" && last?.phase !== "installing";
     const isUndone = last?.phase === "installing" && listNew(after, before).length > 0;
     if (isSwitch || isUndone) assert(epoch > before.epoch, `${subject} switched in one epoch`);
-    else assert(owner?.nodeName === before.owner?.nodeName, `${subject} has another owner`);
+    // `--replace` leaves the set of an outdated copy without an owner.
+    else if (owner)
+      assert(owner.nodeName === before.owner?.nodeName, `${subject} has another owner`);
     if (isSwitch) this.#switch(before, after, operation);
     if (!isUndone) return;
     this.#sim.count("cancellations after the switch");
@@ -112,7 +114,9 @@ export class Ledger {
     const consent = this.consents.get(operation.id);
     const wanted = new Map(before.volumes.map((name) => [name, this.#wanted.get(name) ?? []]));
     this.#undo.set(operation.id, wanted);
-    for (const { identity } of listNew(before, after)) this.#replaced.set(identity, operation);
+    for (const { name, identity } of listNew(before, after)) {
+      if (after.volumes.includes(name)) this.#replaced.set(identity, operation);
+    }
     for (const { name, identity } of listNew(after, before)) {
       const kept = wanted.get(name)?.filter((write) => consent?.keeps(name, write) ?? true);
       this.#wanted.set(name, kept ?? []);
