@@ -13,8 +13,18 @@ import { createVolumeCopier } from "@skein/worker/volumes/copy/copier";
 import type { CaptureRequest, VolumeCopier } from "@skein/worker/volumes/copy/interfaces";
 import { expect } from "chai";
 
-export const PROGRAM = join(findPackageRoot(), "packages/worker/dist/volume-copy.mjs");
 export const IS_ROOT = process.getuid?.() === 0;
+
+/** `python3` may be a version manager's script, which is slow and fails for another user. */
+export const PYTHON = fs.existsSync("/usr/bin/python3") ? "/usr/bin/python3" : "python3";
+
+export function findProgram(): string {
+  return join(findPackageRoot(), "packages/worker/dist/volume-copy.mjs");
+}
+
+export function createCopier(program: string): VolumeCopier {
+  return createVolumeCopier({ program: pathToFileURL(program), wall: Date.now });
+}
 
 export function unwrap<T>(result: Result<T, string>): T {
   if (!result.ok) throw new Error(result.error);
@@ -38,7 +48,7 @@ export function findScript(name: string): string {
 
 /** Describes a directory of volumes without any code of Skein. */
 export function listTree(directory: string): Map<string, bigint> {
-  const lines = run("python3", findScript("list-tree.py"), directory).split("\n").slice(0, -1);
+  const lines = run(PYTHON, findScript("list-tree.py"), directory).split("\n").slice(0, -1);
   return new Map(lines.map((line) => line.split("\t")).map(([a = "", b = ""]) => [a, BigInt(b)]));
 }
 
@@ -81,10 +91,12 @@ export class CopyFixture {
   readonly index = join(this.scratch, "index");
   readonly #cleanups: (() => unknown)[] = [];
   disk = join(this.scratch, "disk");
-  copier = createVolumeCopier({ program: pathToFileURL(PROGRAM), wall: Date.now });
-  #digest = this.copier.emptyDigest;
+  copier: VolumeCopier;
+  #digest: string;
 
-  constructor() {
+  constructor(program = findProgram()) {
+    this.copier = createCopier(program);
+    this.#digest = this.copier.emptyDigest;
     fs.mkdirSync(this.standby);
     this.addVolume("data");
   }
@@ -123,17 +135,8 @@ export class CopyFixture {
     this.mount("-o", "loop", image);
   }
 
-  /** A copier whose program has `text` replaced. */
-  mutate(text: string, replacement: string): VolumeCopier {
-    const source = fs.readFileSync(PROGRAM, "utf8");
-    expect(source.split(text), text).to.have.length(2);
-    const program = join(this.scratch, "mutant.mjs");
-    fs.writeFileSync(program, source.replace(text, replacement));
-    return createVolumeCopier({ program: pathToFileURL(program), wall: Date.now });
-  }
-
   startPython(...args: string[]): Script {
-    const child = spawn(...wrapInUserNamespace("python3", ["-u", ...args]), {
+    const child = spawn(...wrapInUserNamespace(PYTHON, ["-u", ...args]), {
       stdio: ["pipe", "pipe", "inherit"],
     });
     const closed = once(child, "close");
