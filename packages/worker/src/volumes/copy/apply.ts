@@ -41,6 +41,8 @@ const BATCH_MAX = 200;
 const HOLE_BYTES_MIN = 1024 * 1024;
 /** Edits between two looks at the free space. */
 const EDITS_PER_CHECK = 64;
+/** Inodes that are flushed one by one. */
+const SINGLE_SYNCS_MAX = 200;
 const ZEROS = Buffer.alloc(BLOCK_BYTES);
 
 export function applyPatch(order: ApplyOrder, control: CopyControl): AppliedPatch {
@@ -162,8 +164,19 @@ class Application {
     this.#setFileAttributes();
     for (const { entry } of inodes.toReversed()) this.#setModeAndTime(entry);
     removeIn(this.#root, WORK);
-    syncFileSystem(this.#root);
+    this.#sync(puts);
     return this.#warning === undefined ? {} : { warning: this.#warning };
+  }
+
+  /** Flushing the whole file system also waits for the writes of all other tasks. */
+  #sync(puts: readonly Put[]): void {
+    const canOpen = ({ entry }: Put): boolean =>
+      (entry.kind === "file" || entry.kind === "directory") &&
+      (hasOwners() || (entry.mode & 0o500) >= (entry.kind === "file" ? 0o400 : 0o500));
+    if (puts.length > SINGLE_SYNCS_MAX || !puts.every(canOpen)) return syncFileSystem(this.#root);
+    const sync = (handle: string): void => withHandle(fs.openSync(handle, "r"), fs.fsyncSync);
+    for (const { entry } of puts) this.#at(entry.path, () => this.#withInode(entry, sync));
+    sync(getHandlePath(this.#root));
   }
 
   #restrict(entry: Entry): void {

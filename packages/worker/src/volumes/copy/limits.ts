@@ -1,7 +1,7 @@
 /** The limits of snapshots and moves. */
 
 // Snapshots
-/** Files and directories in one set. The copy process needs about 0.7 KiB of memory for each. */
+/** Files and directories in one set. The copy process needs about 1 KiB of memory for each. */
 export const SET_ENTRIES_MAX = 2_000_000;
 /** The size of a set's files, with their holes. The copy process needs 1 MiB for each GiB. */
 export const SET_BYTES_MAX = 2 * 1024 * 1024 * 1024 * 1024;
