@@ -27,7 +27,8 @@ const SWAPPER = `import os, sys
 os.chdir(sys.argv[1]); input(); print()
 while True:
     for name in ["directory", "file"]:
-        os.rename(name, "aside"); os.rename(name + ".link", name); os.rename("aside", name + ".link")`;
+        os.rename(name, "aside"); os.rename(name + ".link", name)
+        os.rename("aside", name + ".link")`;
 
 describe("the confinement of a volume's copy", () => {
   let fixture: CopyFixture;
@@ -59,10 +60,7 @@ describe("the confinement of a volume's copy", () => {
     fs.symlinkSync(join(outside, "inner"), join(fixture.data, "file.link"));
     await fixture.startPython("-c", SWAPPER, fixture.data).ask();
     // One process makes many passes, and the patch has all that they read.
-    const [once, often] = [
-      "passes < 2; passes++) {",
-      "passes < 40; passes++) { this.#readLive();",
-    ];
+    const [once, often] = ["passes < 2; passes++) {", "passes < 40; passes++) { this.#readLive();"];
     fixture.copier = await buildMutant(fixture.scratch, "capture.ts", once, `${often} continue;`);
     await fixture.transfer({ mode: "prepare" });
     expect(fs.readFileSync(fixture.patch, "latin1"))
@@ -161,7 +159,7 @@ describe("the confinement of a volume's copy", () => {
 
     it("keeps owners with subordinate IDs", async function () {
       const prefix = IS_ROOT ? grantIds(fixture.scratch) : undefined;
-      if (prefix === undefined) this.skip();
+      if (prefix === undefined) return this.skip();
       expect(await runAsUser(prefix)).to.deep.equal({ uid: 900_998 });
     });
 

@@ -32,7 +32,8 @@ const EVERYTHING = String.raw`import os, stat, struct, sys
 os.chdir(sys.argv[1])
 acl = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *e) for e in
     [(1, 7, -1), (2, 4, 999), (4, 5, -1), (16, 7, -1), (32, 0, -1)])
-os.mkdir("acl"); open("acl/without", "w").close(); os.setxattr("acl", "system.posix_acl_default", acl)
+os.mkdir("acl"); open("acl/without", "w").close()
+os.setxattr("acl", "system.posix_acl_default", acl)
 for name in ["acl/large", "acl/larger", "program", b"new\nline \xff"]:
     with open(name, "wb") as file: file.write(os.urandom(3 << 20 if "large" in str(name) else 9))
 os.chown("program", 999, 998); os.chmod("program", 0o6755); os.utime("program", (0, -1.5))
@@ -150,7 +151,7 @@ describe("the copy of a volume", () => {
     expect(fs.statSync(join(fixture.copy, "acl/large")).blocks * 512).to.be.below(2 * MIB);
   });
 
-  it("sends only changed blocks, and repairs a damaged standby from its index", async () => {
+  it("sends only changed blocks, and repairs a damaged standby", async () => {
     write("file", randomBytes(MIB));
     await fixture.transfer();
     fs.writeFileSync(join(fixture.data, "file"), "changed", { flag: "r+" });
@@ -184,7 +185,7 @@ describe("the copy of a volume", () => {
       () => frozen--,
     );
     expect(getError(await fixture.capture({ maxPauseMs: 0, freeze }))).to.match(
-      /^no consistent snapshot in 3 attempts: .* raise the service's label skein.snapshot.max-pause/,
+      /^no consistent snapshot in 3 attempts: .* raise .* skein.snapshot.max-pause/,
     );
     expect(frozen).to.equal(0);
     expect(getError(await fixture.copier.verifyPatch(fixture.patch))).to.contain("incomplete");
@@ -240,7 +241,10 @@ describe("the copy of a volume", () => {
     const abort = new AbortController();
     let thaws = 0;
     const freeze = createFreeze(
-      () => abort.abort() ?? pause(50),
+      () => {
+        abort.abort();
+        return pause(50);
+      },
       () => thaws++,
     );
     const cancelled = await fixture.capture({ freeze, signal: abort.signal });

@@ -11,7 +11,8 @@ os.chdir(sys.argv[1]); os.makedirs("a/b", exist_ok=True)
 for path in ["a", "a/b"]: os.chmod(path, 0o700)
 for path in ["a/b/kept", "a/b/" + sys.argv[2]]:
     open(path, "a").close() if not os.path.exists(path) else os.chmod(path, 0o600)
-    open(path, "a").write("x"); os.setxattr(path, "user.a", sys.argv[2].encode()); os.chmod(path, 0o400)
+    open(path, "a").write("x"); os.setxattr(path, "user.a", sys.argv[2].encode())
+    os.chmod(path, 0o400)
 os.makedirs("a/c", 0o500, exist_ok=True); os.setxattr("a", "user.a", sys.argv[2].encode())
 for path in ["a/b", "a"]: os.chmod(path, 0o500)`;
 

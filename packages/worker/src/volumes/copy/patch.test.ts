@@ -87,7 +87,9 @@ describe("the parser of patches", () => {
   });
 
   it("throws no other error for any records with a right checksum", () => {
-    const payload = fc.oneof(fc.uint8Array({ maxLength: 20 }), fc.json()).map(Buffer.from);
+    const payload = fc
+      .oneof(fc.uint8Array({ maxLength: 20 }), fc.json())
+      .map((it) => Buffer.from(it));
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(7), payload), { maxLength: 3 }), (records) => {
         parse(encode(...records, SUMMARY));
