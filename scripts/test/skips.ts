@@ -13,6 +13,11 @@ export interface AllowedSkip {
 
 const ALWAYS: readonly AllowedSkip[] = [
   {
+    file: "test/failures/standby-faults.test.ts",
+    title: "needs a loop device",
+    reason: "a container may have no loop devices",
+  },
+  {
     file: "test/integration/engine.test.ts",
     title: "rejects another user when it is not root",
     reason: "CI runs as root",
