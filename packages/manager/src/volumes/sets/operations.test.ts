@@ -305,6 +305,7 @@ describe("a restore", () => {
     cluster.ask(planRestore(cluster.context, DATA, { source: source() }));
     cluster.work(() => cluster.phase() === "installing").ask(planCancel(cluster.context, DATA));
     expect(cluster.job("install")).to.deep.include({ volumes: directories });
+    expect(cluster.ask(planCancel(cluster.context, DATA))).to.contain("already cancelled");
     expect(cluster.work().where("db")).to.equal("w1");
     expect(cluster.set().lastOperation?.isCancelled).to.equal(true);
   });

@@ -272,6 +272,10 @@ export function planCancel(context: SetContext, selector: SetSelector): Checked<
       `volume ${selector.name} is already in use on ${set.owner?.nodeName}; move it back instead`,
     );
   }
+  // Ending this install would leave the old directories out of place, and the tasks waiting.
+  if (operation.isCancelled && set.owner && !findNodeFault(context.view, set.owner)) {
+    return refuse(`it is already cancelled, and volume ${selector.name} is being put back`);
+  }
   if (operation.phase === "installing") return toPlan(set, planSwitchBack(context, set));
   const aborted = abortOperation(set, context.wall, CANCELLED);
   return toPlan(
