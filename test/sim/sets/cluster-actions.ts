@@ -106,6 +106,15 @@ function removeNode(operator: Operator, done: Done): void {
       clock.after(random.between(100, 15_000), rejoin);
       return done(true);
     }
+    // An install there would wait for the user for ever.
+    const installs = sim.sets.some(
+      ({ operation }) =>
+        operation?.phase === "installing" && operation.target?.nodeName === node.name,
+    );
+    if (installs) {
+      node.switchOn();
+      return done(false);
+    }
     operator.note(`remove node ${node.name}`);
     sim.removedMachines.add(node.name);
     const command = { kind: "remove-node", nodeId: node.config.nodeId, force: true } as const;

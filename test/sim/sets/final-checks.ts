@@ -1,6 +1,7 @@
 /** After the faults, every operation ends, every task runs, and nothing is left behind. */
 import { assert } from "@skein/common/assert";
 import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
+import type { Task } from "@skein/common/model/task";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { describeTask, listMountedVolumes } from "../volumes/history.ts";
 import { nodesReady } from "../world/run-seed.ts";
@@ -51,8 +52,7 @@ function findTaskFault(sim: SetWorld): string | undefined {
       return `${spec.name} lacks a task`;
     }
     for (const task of tasks) {
-      // A volume that a service had given up stayed behind when the others moved.
-      if (task.status.error?.includes("must be on the same node")) continue;
+      if (waitsForUser(sim, task)) continue;
       if (!running.some((one) => one.spec.taskId === task.id)) return describeTask(task);
       if (spec.labels[SNAPSHOT_SCHEDULE_LABEL] === undefined) continue;
       const bare = listMountedVolumes(task).find(
@@ -63,6 +63,15 @@ function findTaskFault(sim: SetWorld): string | undefined {
     }
   }
   return undefined;
+}
+
+function waitsForUser(sim: SetWorld, task: Task): boolean {
+  const { error = "" } = task.status;
+  // A volume that the service had given up stayed behind when the others moved.
+  if (error.includes("must be on the same node")) return true;
+  // A node was removed before it reported a directory, so its machine cannot return that.
+  const copies = listMountedVolumes(task).flatMap((name) => sim.history.view.copiesOfVolume(name));
+  return error.includes("the node was removed") && copies.some((copy) => !copy.identity);
 }
 
 function holds(sim: SetWorld, { standby, owner }: VolumeSet, name: string): boolean {

@@ -110,7 +110,12 @@ function cancel(operator: Operator, set: VolumeSet, done: Done): void {
   attempt(100);
 }
 
-export function cancelNow(operator: Operator, set: VolumeSet, done: Done): void {
+function cancelNow(operator: Operator, set: VolumeSet, done: Done): void {
+  const { view } = operator.sim.history;
+  const { previous, isCancelled } = view.volumeSets.get(set.id)?.operation ?? {};
+  // These give up the only copy, and the tasks then wait for the user.
+  if (isCancelled || (previous && view.nodes.get(previous.nodeId) === undefined))
+    return done(false);
   ask(operator, { what: "cancel", set, plan: planCancel }, done);
 }
 
