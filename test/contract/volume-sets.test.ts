@@ -6,6 +6,7 @@ import { fetchVolumeSets } from "@skein/cli/commands/resource/volume-sets";
 import { fetchVolumeList } from "@skein/cli/commands/resource/volume-table";
 import { joinVolumeUsage } from "@skein/cli/commands/resource/volume-usage";
 import { must } from "@skein/common/assert";
+import { explainObject } from "@skein/manager/api/explain/explain";
 import { buildTimeline } from "@skein/manager/api/history/timeline";
 import { findServiceProblems } from "@skein/manager/api/status/service-problems";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
@@ -125,6 +126,10 @@ describe("a volume with a standby", () => {
     expect(problem?.remedy).to.match(
       /\(3 min old\), .*: skein volume promote --node-is-off db, or .* skein volume forget/,
     );
+    for (const name of ["db", "db.1"]) {
+      const explained = explainObject({ view, now: view.time, wall: Date.now() }, name);
+      expect(explained.ok && explained.value.lines.at(-1)).to.contain("skein volume promote");
+    }
     await post("promote");
     finishVolumeJobs(cluster);
     expect([kinds(), kinds(120_000)]).to.deep.equal([[], ["volume-operation-stuck"]]);

@@ -4,9 +4,10 @@ import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { errorMessage } from "@skein/common/error-message";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { CommandError, print, printJson, printNotice } from "../shared/target.ts";
+import { isCopyLost } from "./volume-choice.ts";
 import { moveUnusedVolume } from "./volume-copy.ts";
 import { finishOperation } from "./volume-recover.ts";
-import { findOwningSet, listNewlyRetired, nameVolumes } from "./volume-set-text.ts";
+import { findOwningSet, listNewlyRetired, listRecoveries, nameVolumes } from "./volume-set-text.ts";
 import {
   beginSetOperation,
   discardRetiredCopy,
@@ -41,6 +42,10 @@ export async function moveVolume(
   const { operation } = op.set ?? {};
   const isRepeated = [undefined, operation?.target?.nodeId].includes(target?.nodeId);
   if (op.set && operation?.kind === "move" && isRepeated) return finishMove(op, op.set, flags);
+  const recoveries = listRecoveries(op.set);
+  if (recoveries.length > 0 && (isCopyLost(source) || source.nodeState === "down")) {
+    throw refuseOperation(op, [op.set?.fault, ...recoveries].join("\n"));
+  }
   const parameters = { to: target?.nodeId, replace: flags.replace };
   if (target && !operation && flags.detach !== true && !(await isInUse(op, source))) {
     const planned = await planUnusedMove(op, parameters);

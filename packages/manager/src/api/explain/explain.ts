@@ -31,6 +31,7 @@ import { isFallbackTask } from "../../store/fallback.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { findVolumeProblem } from "../../volumes/problems.ts";
+import { describeTaskRecoveries } from "../../volumes/set-status/recovery.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { resolveNode, resolveService, resolveTask } from "../resolve.ts";
 import { countServiceTasks } from "../services.ts";
@@ -110,6 +111,7 @@ function explainTask(context: ExplainContext, task: Task): ExplainResponse {
         ? describeWait(context, { task, failures: slot.failures, startAt: slot.startAt })
         : []),
       ...(node === undefined || isTerminal(state) ? [] : [describePlacement(view, task, node)]),
+      ...describeTaskRecoveries(view, isCurrent ? [task] : [], context.wall),
     ],
     ...(isWaiting ? { nodes: explainNodeEligibility(view, task, now) } : {}),
   };
@@ -232,6 +234,11 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
           )
         : []),
       ...[...new Set(problems)].slice(0, NAMES_MAX),
+      ...describeTaskRecoveries(
+        view,
+        states.map(({ task }) => task),
+        context.wall,
+      ),
     ],
     ...(waiting === undefined ? {} : { nodes: explainNodeEligibility(view, waiting, now) }),
     serving: states.filter(({ task }) => task !== undefined && isServing(task)).length,

@@ -1,11 +1,12 @@
 /** How to get a set's data back while its own copy is unavailable. */
 import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { isSingleton } from "@skein/common/model/singleton";
+import type { Task } from "@skein/common/model/task";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { formatShortDuration } from "../../api/explain/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { isCopyWanted, listCopies } from "../copies.ts";
-import { findSetFault, listSetServices } from "../sets/members.ts";
+import { isCopyWanted, listCopies, listOwnCopies } from "../copies.ts";
+import { findSetFault, findSetOfCopy, listSetServices } from "../sets/members.ts";
 import { describePlace } from "./place.ts";
 
 export function explainUnavailableSet(view: ClusterView, set: VolumeSet): string | undefined {
@@ -59,4 +60,19 @@ export function listSetRecoveries(
     source: `the off-site snapshot${age(offsite)}${condition}`,
   };
   return [promotion, restore].flatMap((way) => way || []);
+}
+
+/** The lines of `skein explain` for tasks whose data is unavailable. */
+export function describeTaskRecoveries(
+  view: ClusterView,
+  tasks: readonly (Task | undefined)[],
+  wall: number | undefined,
+): readonly string[] {
+  if (view.volumeSets.size === 0) return [];
+  const sets = tasks
+    .flatMap((task) => (task ? listOwnCopies(view, task) : []))
+    .flatMap(({ name, nodeId }) => findSetOfCopy(view, name, nodeId) ?? []);
+  return [...new Set(sets)]
+    .flatMap((set) => listSetRecoveries(view, set, wall))
+    .map(({ command, source }) => `to use ${source}: ${command}`);
 }
