@@ -62,7 +62,13 @@ const listedSetSchema = v.object({
     }),
   ),
   lastOperation: v.exactOptional(
-    v.object({ id: v.string(), kind: v.string(), endedAt: v.number(), error: optionalText }),
+    v.object({
+      id: v.string(),
+      kind: v.string(),
+      endedAt: v.number(),
+      error: optionalText,
+      warning: optionalText,
+    }),
   ),
   /** Of the jobs that nodes are running on it. */
   progress: v.array(v.object({ job: v.string(), bytes: v.number(), total: optionalNumber })),

@@ -1,5 +1,5 @@
 /**
- * Moves an unused volume through this process, where the leader cannot. After a failure in any of
+ * Moves an unused volume that has no standby through this process. After a failure in any of
  * the three steps, tasks still have their data:
  *
  *   1. Copy. The target keeps what it had until the new directory is complete.

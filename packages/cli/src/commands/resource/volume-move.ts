@@ -1,4 +1,4 @@
-/** `skein volume move`. The leader runs it. What the leader cannot move goes to volume-copy.ts. */
+/** `skein volume move`. The leader runs it, except as `planUnusedMove` says. */
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { errorMessage } from "@skein/common/error-message";
@@ -51,7 +51,7 @@ export async function moveVolume(
     const planned = await planUnusedMove(op, parameters);
     // Up to 0.6.0 this moved one volume and deleted its original, and scripts rely on both.
     if (planned?.volumes.length === 1) return moveAndDelete(op, source, target, flags);
-    if (!planned?.standby) return moveUnusedVolume(op, source, target, flags.replace === true);
+    if (planned === undefined) return moveUnusedVolume(op, source, target, flags.replace === true);
   }
   if (list.isSupported) return finishMove(op, await requestSet(op, "move", parameters), flags);
   const remedy = "Name a node, scale its services to 0 first, and leave out --detach.";
@@ -66,12 +66,15 @@ async function isInUse(op: SetOperation, source: ListedCopy): Promise<boolean> {
   return error !== undefined && hasMessageCode(error, "volume-in-use");
 }
 
-/** Undefined if the leader refuses, as for an older node or a copy that it has no record of. */
+/**
+ * Undefined if the leader refuses, or if there is no standby. The leader's copy would then be no
+ * faster, and it rounds times to microseconds, which the move of 0.6.0 does not.
+ */
 function planUnusedMove(
   op: SetOperation,
   parameters: Parameters<typeof requestSet>[2],
 ): Promise<ListedSet | undefined> {
-  if (!op.list.isSupported) return Promise.resolve(undefined);
+  if (op.set?.standby === undefined) return Promise.resolve(undefined);
   return requestSet(op, "move", { ...parameters, "dry-run": true }).catch((error: unknown) => {
     if ([400, 404, 409].includes(Object(error).status)) return undefined;
     throw error;

@@ -114,7 +114,7 @@ function describeLoss(op: SetOperation, set: ListedSet, flags: SetFlags): readon
       `${owner.node} is up, so this would lose nothing: skein volume move ${op.volume}`,
     ];
   }
-  lines.push(`Any files that are left on ${owner.node} are kept as a retired copy.`);
+  lines.push(`Any files that are left on ${owner.node} are kept.`);
   if (owner.nodeState === "ready" || flags.nodeIsOff !== true) return lines;
   return [...lines, `If ${owner.node} is in fact running, its tasks write on to that copy.`];
 }

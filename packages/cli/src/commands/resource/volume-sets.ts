@@ -191,6 +191,7 @@ export async function followOperation(
       `Cannot wait to ${op.what}: another operation followed\nRun: skein timeline ${op.volume}`,
     );
   }
+  if (set.lastOperation?.warning !== undefined) printNotice(set.lastOperation.warning);
   if (set.lastOperation?.error === undefined) return set;
   throw refuseOperation(op, set.lastOperation.error);
 }
