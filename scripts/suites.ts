@@ -104,6 +104,7 @@ const MATRICES = [
   "test/failures/replay.test.ts",
   "test/failures/update-under-fire.test.ts",
   "test/images/attachable-overlays.test.ts",
+  "test/images/database-snapshots.test.ts",
   "test/images/networks.test.ts",
   "test/kernel/flows.test.ts",
   "test/kernel/planes.test.ts",
