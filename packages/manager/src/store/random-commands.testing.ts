@@ -4,6 +4,7 @@
  */
 import {
   configId,
+  type NodeId,
   nodeId,
   requestId,
   serviceId,
@@ -121,12 +122,21 @@ function spec(n: number, name: string) {
   });
 }
 
+/**
+ * A removed node that left copies joins under a new ID, as a cluster with certificates requires.
+ * Under its old one, released versions of `apply` give it no labels for those copies.
+ */
+function joining(view: ClusterView, id: NodeId): NodeId {
+  const hasLeftCopies = view.nodes.get(id) === undefined && view.volumesOfNode(id).length > 0;
+  return hasLeftCopies ? nodeId(`${id}-again`) : id;
+}
+
 /** One maker per command kind. Kinds that make the state interesting are listed repeatedly. */
 const MAKERS: readonly Maker[] = [
   (_view, { flag }) => initCluster(flag ? "10.65.0.0/29" : "10.65.0.0/20"),
   (view, { a, b, flag }) => ({
     kind: "join-node",
-    nodeId: a % 6 === 5 ? nodeId("m1") : node(a),
+    nodeId: joining(view, a % 6 === 5 ? nodeId("m1") : node(a)),
     role: flag ? "manager" : "worker",
     name: pick(NAMES, b, ""),
     availability: "active",
@@ -155,9 +165,9 @@ const MAKERS: readonly Maker[] = [
   unregisterManager,
   unregisterManager,
   (_view, { a, flag }) => ({ kind: "remove-node", nodeId: node(a), force: flag }),
-  (_view, { a, b, flag }) => ({
+  (view, { a, b, flag }) => ({
     kind: "admit-node",
-    nodeId: node(a),
+    nodeId: joining(view, node(a)),
     role: flag ? "manager" : "worker",
     name: pick(NAMES, b, ""),
     address: "",
