@@ -36,8 +36,14 @@ export async function maybeCreateRepository(
 ): Promise<boolean> {
   if (await readRepositoryId(restic).catch(ignoreResticError("no-repository"))) return false;
   await permit?.();
-  await restic.run(["init", "--repository-version", "2"]);
-  return true;
+  try {
+    await restic.run(["init", "--repository-version", "2"]);
+    return true;
+  } catch (error) {
+    // The previous leader may have been creating it too.
+    if (await readRepositoryId(restic).catch(() => undefined)) return false;
+    throw error;
+  }
 }
 
 const snapshotsSchema = v.nullable(
