@@ -7,7 +7,6 @@ import * as v from "valibot";
 import type { ClusterId, NodeId, RaftId, SecretId } from "../ids.ts";
 import { planeSchema } from "../model/cluster.ts";
 import { availabilitySchema, roleSchema } from "../model/node.ts";
-import { sealedSchema } from "../model/trust.ts";
 import { count, type Decoded, id, indexNumber, shortText, strings, text } from "../schema.ts";
 
 /**
@@ -118,9 +117,12 @@ export const restorePlanSchema = v.object({
     }),
   ),
   isRehearsal: mark,
-  /** The new value of the destination's secret, and the sets to restore from there. */
+  /** The destination's new secret, sealed and in base64, and the sets to restore from there. */
   offsite: v.exactOptional(
-    v.object({ destination: sealedSchema, sets: v.array(setRestoreSchema) }),
+    v.object({
+      destination: v.object({ key: shortText, box: v.string() }),
+      sets: v.array(setRestoreSchema),
+    }),
   ),
 });
 export type RestorePlan = Decoded<typeof restorePlanSchema>;

@@ -14,7 +14,7 @@ import type { VolumeOperation, VolumeSet } from "@skein/common/model/volume-set"
 import { REBUILD_WAIT_MS, type RestorePlan, type SetRestore } from "@skein/common/wire/backup";
 
 /** Earlier clusters whose backups a restored one still reads. */
-export const EARLIER_CLUSTERS_MAX = 16;
+export const EARLIER_CLUSTERS_MAX = 32;
 
 export interface SetRebaseContext {
   readonly plan: RestorePlan;
@@ -58,8 +58,10 @@ function rebaseSet(
   restore: SetRestore | undefined,
 ): VolumeSet | undefined {
   const { plan, replacements } = ctx;
-  const { id, createdAt, volumes, directories, slots, owner } = set;
+  const { id, createdAt, volumes, slots, owner } = set;
   if (owner === undefined) return undefined;
+  // After a later switch, the directories in this row are a retired copy, and must not win.
+  const directories = (restore?.epoch ?? 0) > set.epoch ? [] : set.directories;
   const nodeId = replacements.get(owner.nodeId) ?? owner.nodeId;
   return {
     ...{ id, createdAt, volumes, directories, slots },

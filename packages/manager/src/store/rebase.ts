@@ -181,7 +181,8 @@ function rebaseLabels(ctx: RebaseContext, old: Cluster["labels"]): Cluster["labe
 
 function rebaseSecret({ plan }: RebaseContext, secret: Secret): Secret {
   if (plan.offsite === undefined || secret.spec.name !== OFFSITE_SECRET) return secret;
-  const spec = { ...secret.spec, data: plan.offsite.destination };
+  const { key, box } = plan.offsite.destination;
+  const spec = { ...secret.spec, data: { key, box: Buffer.from(box, "base64") } };
   return { ...secret, version: plan.index, updatedAt: plan.at, spec };
 }
 

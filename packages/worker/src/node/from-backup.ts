@@ -77,7 +77,8 @@ function planOffsite(
 ): Pick<RestorePlan, "offsite"> {
   if (offsite === undefined || head.offsite === undefined) return {};
   const purpose = getSecretAssociatedData(head.offsite.secretId);
-  const destination = sealWithStoreKey(key, purpose, Buffer.from(offsite.destination, "base64"));
+  const sealed = sealWithStoreKey(key, purpose, Buffer.from(offsite.destination, "base64"));
+  const destination = { key: sealed.key, box: Buffer.from(sealed.box).toString("base64") };
   return { offsite: { destination, sets: offsite.sets } };
 }
 

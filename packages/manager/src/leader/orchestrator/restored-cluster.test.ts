@@ -131,7 +131,7 @@ describe("the old nodes of a restored cluster", () => {
 
 describe("the sets of a restored cluster", () => {
   const repository = "volumes/cluster/set";
-  const destination = { key: "k", box: new Uint8Array([2]) };
+  const destination = { key: "k", box: "Ag==" };
   const sets = [{ setId: "set", repository, snapshotId: "abc", epoch: 3, volumes: ["data"] }];
 
   it("change no label of a cluster without a destination", () => {
