@@ -109,6 +109,7 @@ const MATRICES = [
   "test/kernel/flows.test.ts",
   "test/kernel/planes.test.ts",
   "test/production/without-leader.test.ts",
+  "test/machines/disaster.test.ts",
   "test/machines/expired-certificates.test.ts",
 ];
 

@@ -31,6 +31,11 @@ const ALWAYS: readonly AllowedSkip[] = [
 
 const WITHOUT_MICROMAMBA: readonly AllowedSkip[] = [
   {
+    file: "test/machines/disaster.test.ts",
+    title: "a lost site",
+    reason: "Debian 12's rclone has no S3 server, and there is no micromamba to install it",
+  },
+  {
     file: "test/images/standalone-containers.test.ts",
     title: "serves docker compose",
     reason: "Debian 12 lacks Compose 2, and there is no micromamba to install it",
