@@ -58,7 +58,10 @@ export function writePostgresFiles(root: string): void {
 
 const SQL = 'PGPASSWORD="$(cat /run/secrets/db_password)" psql -qAt -v ON_ERROR_STOP=1';
 
-/** `GET /cgi-bin/orders` responds with the version and the number of orders in the database. */
+/**
+ * `GET /cgi-bin/orders` responds with the version and the number of orders in the database.
+ * `GET /cgi-bin/ledger?N` adds a row, and responds with N. Without N, it lists the rows.
+ */
 export function writeApp(directory: string, version: number, migration: string): void {
   writeFiles(directory, {
     ".env": "DB_PASSWORD=sesame\n",
@@ -70,6 +73,11 @@ export function writeApp(directory: string, version: number, migration: string):
     "cgi-bin/orders": `#!/bin/sh
 printf 'Content-Type: text/plain\\r\\n\\r\\n'
 echo "version ${version}, $(/app/sql 'SELECT count(*) FROM orders' 2>&1) orders"
+`,
+    "cgi-bin/ledger": `#!/bin/sh
+printf 'Content-Type: text/plain\\r\\n\\r\\n'
+[ "$QUERY_STRING" ] || exec /app/sql 'SELECT n FROM ledger'
+exec /app/sql "INSERT INTO ledger VALUES ($QUERY_STRING) RETURNING n"
 `,
   });
 }

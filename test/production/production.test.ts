@@ -1,4 +1,5 @@
-/** Runs docs/operations/production.md on three servers, with sshd, PostgreSQL and Pebble. */
+/** Runs docs/operations/production.md on three servers, with sshd, PostgreSQL, Pebble and S3. */
+
 import { once } from "node:events";
 import { statSync } from "node:fs";
 import { createServer } from "node:http";
@@ -7,15 +8,20 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { json, text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
+import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { expect } from "chai";
 import { pause } from "../support/wait.ts";
 import { Drill } from "./drill/drill.ts";
 import { DRILL_SEED } from "./drill/plan.ts";
+import { Ledger } from "./ledger.ts";
 import * as materials from "./materials.ts";
-import { DEADLINE_MS, DOMAIN, poll, readBlocks, useSite } from "./site.ts";
+import { DATABASE_AT, DEADLINE_MS, DOMAIN, poll, readBlocks, useSite } from "./site.ts";
 
 /** A certificate is renewed after two thirds of this. */
 const CERTIFICATE_SECONDS = 30;
+
+/** A request that reaches a lost server hangs, and is repeated after this. */
+const LEDGER_TIMEOUT_MS = 5000;
 
 interface Alert {
   readonly status: string;
@@ -28,16 +34,20 @@ describe("running an app in production", function () {
   const { hosts, outside, servers } = site;
   const laptop = (script?: string) => site.laptop(script);
 
+  const sql = (statement: string) => laptop(`skein service run shop_web ./sql '${statement}'`);
+
+  let backedUpBy = "";
+
   const alerts: Alert[] = [];
   const webhook = createServer((incoming, response) => {
     void json(incoming).then((alert) => response.end(String(alerts.push(alert as Alert))));
   });
 
   /** Without `ca`, the certificate is not checked. */
-  async function get(at: number, ca?: string): Promise<{ body: string; serial: string }> {
-    const target = { host: hosts.address(at), servername: DOMAIN, path: "/cgi-bin/orders" };
+  async function get(at: number, ca?: string, script = "orders", timeoutMs = 60_000) {
+    const target = { host: hosts.address(at), servername: DOMAIN, path: `/cgi-bin/${script}` };
     const tls = ca === undefined ? { rejectUnauthorized: false } : { ca };
-    const signal = AbortSignal.timeout(60_000);
+    const signal = AbortSignal.timeout(timeoutMs);
     const sent = request({ ...target, ...tls, headers: { host: DOMAIN }, agent: false, signal });
     const [response] = await once(sent.end(), "response");
     const serial = (response.socket as TLSSocket).getPeerCertificate().serialNumber;
@@ -74,6 +84,19 @@ describe("running an app in production", function () {
     return () => poll("an order", () => killed?.then(() => true));
   }
 
+  /** The page leaves the database's server to Skein, and the tests need to know it. */
+  async function placeDatabase(): Promise<void> {
+    const name = `server-${DATABASE_AT}`;
+    const isThere = (await laptop("skein service ps shop_db"))
+      .split("\n")
+      .some((line) => line.includes(name) && /running/i.test(line));
+    if (!isThere) await laptop(`skein volume move shop_data ${name}`);
+  }
+
+  const ledger = new Ledger(
+    async (query) => (await get(1, undefined, `ledger?${query}`, LEDGER_TIMEOUT_MS)).body,
+  );
+
   before("a webhook", () => once(webhook.listen(0, outside), "listening"));
   after(() => void webhook.close());
 
@@ -96,7 +119,10 @@ describe("running an app in production", function () {
   it("deploys, and gets a certificate although the leader is killed during the order", async () => {
     await site.importPostgres();
     materials.writeApp(site.app, 1, "CREATE TABLE orders AS SELECT 1 AS id");
+    const [dumps = ""] = readBlocks("Dump PostgreSQL every night", "yaml");
+    materials.writeFiles(site.app, { "compose.override.yml": dumps });
     await laptop(readBlocks("Deploy")[0]);
+    await placeDatabase();
     const waitForKill = await armLeaderKill();
     await site.selectPebble();
     await waitForKill();
@@ -135,10 +161,11 @@ describe("running an app in production", function () {
 
   it("loses a server, and sends one alert and one resolution", async () => {
     const url = `http://${outside}:${(webhook.address() as AddressInfo).port}/ --delay 2s`;
-    await laptop(readBlocks("Add alerts and backups")[0]?.replace(/https:\S+/, url));
+    await site.startBucket();
+    const commands = readBlocks("Add alerts and backups")[0]?.replace(/https:\S+/, url);
+    expect(await laptop(commands)).to.include("shop_data");
+    backedUpBy = new Date().toISOString();
     const lost = site.server(1);
-    const backups = await lost.sh("ls /var/lib/skein/backups");
-    expect(backups).to.match(/\.bak$/m);
     const listAlerts = () =>
       alerts.flatMap(({ status, problems }) =>
         problems.flatMap(({ kind, subject }) =>
@@ -158,10 +185,14 @@ describe("running an app in production", function () {
   });
 
   it("restores a dump after a schema change, and after the database was emptied", async () => {
-    const sql = (statement: string) => laptop(`skein service run shop_web ./sql '${statement}'`);
-    const [list, restore = ""] = readBlocks("Restore the database");
+    const [list, restore = ""] = readBlocks("Restore a dump");
     const listDumps = async () => (await laptop(list)).match(/\S+\.dump$/gm) ?? [];
-    await laptop(readBlocks("Dump the database now")[0]);
+    await laptop(
+      readBlocks("Dump PostgreSQL every night")
+        .join("")
+        .replace("NODE", "server-3")
+        .replace("skein stack deploy shop\n", ""),
+    );
     expect(statSync(join(site.app, "dumps.tar.gz")).size).to.be.above(0);
     await sql("DROP TABLE orders");
     expect(await laptop("! skein service run shop_dump")).to.include("has no tables");
@@ -173,8 +204,48 @@ describe("running an app in production", function () {
     await poll("the rows", async () => (await get(2)).body === "200 version 3, 1 orders");
   });
 
+  it("restores the database as of an earlier time", async () => {
+    await sql("DROP TABLE orders");
+    const [restore = ""] = readBlocks("Restore the database");
+    await laptop(restore.replace("2h", `${backedUpBy} --yes`));
+    await poll("the rows", async () => (await get(2)).body === "200 version 3, 1 orders");
+  });
+
+  it("loses the database's server, and keeps every row up to the snapshot", async () => {
+    await sql("CREATE TABLE ledger (n integer)");
+    const since = await ledger.writeAround(() =>
+      laptop("skein volume snapshot --standby-only shop_data"),
+    );
+    await site.server(DATABASE_AT).cutPower();
+    await poll("it is down", async () => /server-2 .* down/.test(await laptop("skein node ls")));
+    const [promote = ""] = readBlocks("Replace the database's server");
+    await ledger.expectRows(await laptop(`${promote.trim()} --yes`), since);
+    await laptop(`skein node rm --force server-${DATABASE_AT}`);
+  });
+
+  it("loses all servers, and keeps every row up to the backup", async () => {
+    const backUp = () => laptop("skein backup --now");
+    const since = await ledger.writeAround(backUp);
+    await site.replaceServers();
+    const output = await site.rebuild();
+    await ledger.expectRows(/shop_data .*/.exec(output)?.[0] ?? output, since);
+    expect(await laptop(readBlocks("Restore a dump")[0])).to.match(/\.dump$/m);
+    await poll("no problem is left", async () => {
+      const { problems, nodes }: ManagerStatusResponse = JSON.parse(
+        await laptop("skein status --json"),
+      );
+      const left = problems.filter(({ kind }) => !kind?.includes("certificate"));
+      if (left.length > 0) throw new Error(JSON.stringify(left));
+      return nodes.length === 3;
+    });
+    // The migration would fail, because its column exists.
+    expect(await laptop("skein service ps shop_migrate")).not.to.match(/running|pending/i);
+  });
+
   it(`survives each step of the drill once, with seed ${DRILL_SEED}`, async function () {
     this.timeout(10 * DEADLINE_MS);
+    await laptop("skein backup --to off");
+    await placeDatabase();
     await new Drill(site).run({ seconds: 0, startsOnLastRelease: false });
   });
 });

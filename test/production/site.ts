@@ -1,7 +1,8 @@
 /**
  * The machines of docs/operations/production.md: three servers with sshd, the user's laptop, and
- * Pebble as the certificate authority. The page's own commands set them up.
+ * Pebble as the certificate authority, and a bucket. The page's own commands set them up.
  */
+
 import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -16,18 +17,23 @@ import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";
 import { HAS_PEBBLE, Pebble } from "../support/pebble.ts";
+import { hasRestic, hasS3Server, type S3Server, startS3Server } from "../support/s3-server.ts";
 import { Server } from "../support/server.ts";
 import { pause, until } from "../support/wait.ts";
 import * as materials from "./materials.ts";
 
 const ROOT = findPackageRoot();
-const PAGE = readFileSync(join(ROOT, "docs/operations/production.md"), "utf8");
+/** The guide has the dumps that the page links to. */
+const PAGE = ["operations/production.md", "guides/database.md"]
+  .map((path) => readFileSync(join(ROOT, "docs", path), "utf8"))
+  .join("\n");
 const POLL_MS = 250;
+const PASSPHRASE = "open sesame 1234";
 export const DOMAIN = "shop.example";
 export const DEADLINE_MS = 120_000;
 /** The servers' numbers. */
 export const ALL: readonly number[] = [1, 2, 3];
-/** The page's Compose file puts the database on this server. */
+/** The tests put the database on this server. */
 export const DATABASE_AT = 2;
 
 /** Returns the code blocks of a section of the page. */
@@ -55,8 +61,8 @@ export function useSite(certificateSeconds: number): Site {
   const site = new Site();
   before("three servers and a laptop", async function () {
     needContainerNetworks(this);
-    if (!HAS_PEBBLE || !materials.HAS_POSTGRES || !existsSync("/usr/sbin/sshd")) {
-      console.log("    skipped: this machine lacks pebble, postgresql or openssh-server");
+    if (!HAS_PEBBLE || !materials.HAS_POSTGRES || !existsSync("/usr/sbin/sshd") || !hasRestic()) {
+      console.log("    skipped: this machine lacks pebble, postgresql, openssh-server or restic");
       this.skip();
     }
     await site.make(certificateSeconds);
@@ -82,6 +88,7 @@ export class Site {
   /** Runs when an order is halfway done. Pebble's validation waits for it. */
   onValidation: (() => Promise<unknown>) | undefined;
   #pebble: Pebble | undefined;
+  #bucket: S3Server | undefined;
 
   readonly #relay = createServer({ allowHalfOpen: true }, (client) => {
     client.on("error", () => undefined);
@@ -112,6 +119,16 @@ export class Site {
       hosts: `127.0.0.1 localhost\n${this.hosts.address(2)} ${DOMAIN}\n`,
     });
     await this.hosts.make();
+    await this.#addServers();
+    await once(this.#relay.listen(80, this.outside), "listening");
+    this.#pebble = new Pebble(this.outside);
+    this.#pebble.setHosts({ [DOMAIN]: this.outside });
+    this.authority = await this.#pebble.start(certificateSeconds);
+  }
+
+  /** Boots the servers from empty disks. */
+  async #addServers(): Promise<void> {
+    const { home } = this;
     const keys = `-h ${home}/key -o AuthorizedKeysFile=${home}/key.pub -o StrictModes=no`;
     // With another home, the login shell does not run this machine's startup files.
     const login = "-o UsePAM=no -o SetEnv=HOME=/run";
@@ -121,15 +138,26 @@ export class Site {
       await server.addStartupCommand(`mount --bind ${home}/hosts /etc/hosts
         mkdir -p /run/sshd; /usr/sbin/sshd -f /dev/null ${login} ${keys}`);
     }
-    await once(this.#relay.listen(80, this.outside), "listening");
-    this.#pebble = new Pebble(this.outside);
-    this.#pebble.setHosts({ [DOMAIN]: this.outside });
-    this.authority = await this.#pebble.start(certificateSeconds);
+  }
+
+  /** Destroys all servers with their disks, and boots new ones. */
+  async replaceServers(): Promise<void> {
+    await Promise.all(this.servers.map((server) => server.remove()));
+    this.servers.length = 0;
+    for (const at of ALL) await this.hosts.reset(at);
+    await this.#addServers();
+  }
+
+  /** Without an rclone that serves S3, a directory that all servers see stands in for it. */
+  async startBucket(): Promise<void> {
+    if (hasS3Server()) this.#bucket = await startS3Server({ address: this.outside });
+    else console.log("    rclone cannot serve S3 here, so the backups go to a directory");
   }
 
   async remove(): Promise<void> {
     this.#pebble?.stop();
     this.#relay.close();
+    await this.#bucket?.stop();
     for (const server of this.servers) await server.remove();
     await this.hosts.remove();
     if (this.home !== "") rmSync(this.home, { recursive: true, force: true });
@@ -139,7 +167,7 @@ export class Site {
   async laptop(script = ""): Promise<string> {
     const { home } = this;
     const PATH = `${home}/bin:${ROOT}/packages/cli/bin:${process.env["PATH"]}`;
-    const env = { PATH, HOME: home, TMPDIR: home, SKEIN_BACKUP_PASSPHRASE: "open sesame 1234" };
+    const env = { PATH, HOME: home, TMPDIR: home, SKEIN_BACKUP_PASSPHRASE: PASSPHRASE };
     const args = ["-ec", `exec 2>&1\n${this.#withAddresses(script)}`];
     const ran = promisify(execFile)("sh", args, { env, cwd: this.app });
     const { stdout } = await ran.catch((error) => {
@@ -148,22 +176,35 @@ export class Site {
     return stdout;
   }
 
-  /** A built checkout stands in for the unpacked package, and `startNode` for systemd. */
   async createCluster(checkout = ROOT): Promise<void> {
+    const [, , ...commands] = readBlocks("Create the cluster").join("").split("\n");
+    await this.#install(checkout, commands.join("\n"));
+    await this.laptop(readBlocks("Connect")[0]);
+    await this.waitForManagers();
+  }
+
+  /** Returns the output of the command on the first server. */
+  async rebuild(): Promise<string> {
+    const [command] = readBlocks("Rebuild the site");
+    const output = await this.#install(ROOT, `SKEIN_BACKUP_PASSPHRASE='${PASSPHRASE}' ${command}`);
+    await this.waitForManagers();
+    return output;
+  }
+
+  /** A built checkout stands in for the unpacked package, and `startNode` for systemd. */
+  async #install(checkout: string, commands: string): Promise<string> {
     const [first, ...others] = this.servers as [Server, ...Server[]];
-    const script = this.#withAddresses(readBlocks("Create the cluster").join(""));
-    const [, install, ...commands] = script.split("\n");
+    const [, install] = readBlocks("Create the cluster").join("").split("\n");
     await first.sh(`cd /run; ln -s ${checkout} package; ${install}`);
     await first.startNode();
-    const output = await first.sh(commands.join("\n"));
+    const output = await first.sh(this.#withAddresses(commands));
     const line = [...output.matchAll(/\(cd .*\)/g)].at(-1)?.[0].replace(/\)$/, " --no-service)");
     for (const server of others) {
       const [, join = ""] = /then run: (.*)/.exec(await server.sh(`! ${line}`)) ?? [];
       await server.startNode();
       expect(await server.sh(join)).to.include("joined as a manager");
     }
-    await this.laptop(readBlocks("Connect")[0]);
-    await this.waitForManagers();
+    return output;
   }
 
   waitForManagers(): Promise<unknown> {
@@ -186,6 +227,12 @@ export class Site {
   }
 
   #withAddresses(script: string): string {
-    return script.replace(/10\.0\.0\.(\d)/g, (_, at) => this.hosts.address(Number(at)));
+    const { url, credentialsFile } = this.#bucket ?? {};
+    const destination = url
+      ? `${url} --credentials-file ${credentialsFile}`
+      : `${this.home}/bucket`;
+    return script
+      .replace(/s3:\S+ --credentials-file s3\.env/, destination)
+      .replace(/10\.0\.0\.(\d)/g, (_, at) => this.hosts.address(Number(at)));
   }
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { writeApp, writeFiles } from "../materials.ts";
-import type { Site } from "../site.ts";
+import { DATABASE_AT, readBlocks, type Site } from "../site.ts";
 
 /** Without a unique constraint, so that it shows a duplicate. */
 const MIGRATION = "CREATE TABLE IF NOT EXISTS posts (number integer)";
@@ -23,7 +23,15 @@ export async function writeDrillApp(site: Site, version: number): Promise<void> 
     environment: { SERVER: "{{.Node.Hostname}}" },
     volumes: [`${process.execPath}:/bin/node:ro`, `${getArrivalsFile(site)}:/arrivals`],
   };
+  // The database must restart without a leader, which a volume with a standby does not.
+  const compose = readBlocks("Deploy", "yaml")
+    .join("")
+    .replace(
+      /labels: \{ skein\.snapshot\..*/,
+      `placement: { constraints: [node.hostname == server-${DATABASE_AT}] }`,
+    );
   writeFiles(site.app, {
+    "compose.yml": compose,
     serve: "#!/bin/sh\nexec node app.cjs\n",
     "compose.override.yml": JSON.stringify({ services: { web } }),
   });
