@@ -102,6 +102,7 @@ const MATRICES = [
   "test/docker/golden.test.ts",
   "test/docker/shop.test.ts",
   "test/failures/replay.test.ts",
+  "test/failures/standby-faults.test.ts",
   "test/failures/update-under-fire.test.ts",
   "test/images/attachable-overlays.test.ts",
   "test/images/database-snapshots.test.ts",
