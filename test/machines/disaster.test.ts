@@ -114,7 +114,11 @@ describe("a lost site", function () {
       expect(readLog()).to.deep.equal(["filled", seen, seen]);
       expect(listFiles(getVolume(machine))).to.equal(files);
       expect(await skein(machine, "status")).to.include("it is a rehearsal");
-      expect((await machine.skein("backup", "--now")).text).to.include("--end-rehearsal");
+      expect((await machine.skein("backup", "--now")).text).to.include(
+        "writes no off-site backups",
+      );
+      const again = await machine.skein("backup", "--to", ...source.split(" "));
+      expect(again.text).to.include("--end-rehearsal");
       await skein(machine, "swarm leave --force");
       expect(listFiles(bucket.bucketDirectory)).to.equal(objects);
     });
