@@ -136,6 +136,13 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
     peers: ["buildah"],
     run: async ({ rounds }) => (await import("./images.ts")).benchImages(rounds),
   },
+  volumes: {
+    measures: "Pause, downtime of a move and memory for a PostgreSQL of 0.7 and 7 GB, beside 0.6.0",
+    shortForm: "0.7 GB only",
+    argument: { counts: "moves", full: 3, short: 1, max: 10 },
+    needs: ["root"],
+    run: async (options) => (await import("./volumes.ts")).benchVolumes(options),
+  },
   growth: {
     measures: "CPU time and memory per object, at two counts that differ tenfold",
     shortForm: "configs only",

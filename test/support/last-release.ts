@@ -25,6 +25,11 @@ export const FIRST_RELEASE: Release = {
   commit: "a78643f15f2130ecdc713a281eaf92d96b325f51",
   commandVersion: 2,
 };
+export const LAST_WITHOUT_SNAPSHOTS: Release = {
+  commit: "bb4cefae9ee2f699a30046400fc4b765ddad45d8",
+  commandVersion: 10,
+  carriesPackets: true,
+};
 /** Oldest first. */
 export const RELEASES: readonly Release[] = [
   FIRST_RELEASE,
@@ -35,7 +40,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "2f626462a48878b860b2f5b5e6267adc1295e66c", commandVersion: 8, carriesPackets: true },
   { commit: "8b368171c4af9287098fc779b969034a02b0ca08", commandVersion: 9, carriesPackets: true },
   { commit: "4157a2ed26faa9dc4474455755fc64eaa442c0aa", commandVersion: 10, carriesPackets: true },
-  { commit: "bb4cefae9ee2f699a30046400fc4b765ddad45d8", commandVersion: 10, carriesPackets: true },
+  LAST_WITHOUT_SNAPSHOTS,
 ];
 
 export interface BuiltRelease {
