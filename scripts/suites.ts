@@ -103,6 +103,7 @@ const MATRICES = [
   "test/docker/shop.test.ts",
   "test/failures/replay.test.ts",
   "test/failures/standby-faults.test.ts",
+  "test/integration/volume-copy.test.ts",
   "test/failures/update-under-fire.test.ts",
   "test/images/attachable-overlays.test.ts",
   "test/images/database-snapshots.test.ts",

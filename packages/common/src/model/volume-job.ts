@@ -39,8 +39,8 @@ export const volumeJobSchema = variant("kind", [
     volumes,
     to: v.object({ standbyId, nodeId: id<NodeId>(), controlAddress: shortText }),
     /**
-     * `snapshot` is consistent, or fails. `prepare` only saves a later capture work, pauses no
-     * task, and never replaces a snapshot. `final` requires a lock and no writer.
+     * `snapshot` is consistent, or fails. `prepare` only saves a later capture work, and
+     * never replaces a snapshot. `final` requires a lock and no writer.
      */
     mode: v.picklist(["snapshot", "prepare", "final"]),
     maxPauseMs: count,
