@@ -27,7 +27,6 @@ import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { DecodeError } from "@skein/common/schema";
 import type { RestorePlan } from "@skein/common/wire/backup";
-import { VOLUMES_COMMAND_VERSION } from "./command-version.ts";
 import { EARLIER_CLUSTERS_MAX, rebaseSets, type SetRebaseContext } from "./rebase-sets.ts";
 import type { SnapshotPart, SnapshotRows } from "./snapshot.ts";
 import { concatBytes, decodeSnapshot, snapshotSlices } from "./snapshot.ts";
@@ -89,7 +88,6 @@ type AddressMapper = (address: string) => string;
 interface RebaseContext extends SetRebaseContext {
   readonly time: number;
   readonly moved: AddressMapper;
-  readonly hasVolumeTable: boolean;
   /** One-off commands of the original that must not start, because this is a rehearsal. */
   readonly cancelled: ReadonlySet<string>;
 }
@@ -107,7 +105,6 @@ function createContext(
     replacements: mapReplacedNodes(plan),
     oldClusterId: cluster.id,
     hasDestination: secrets.some(({ spec }) => spec.name === OFFSITE_SECRET),
-    hasVolumeTable: cluster.clusterVersion >= VOLUMES_COMMAND_VERSION,
     cancelled: new Set(cancelled.map(({ id }) => id)),
   };
 }
@@ -188,10 +185,10 @@ function rebaseSecret({ plan }: RebaseContext, secret: Secret): Secret {
 
 /**
  * Builds the node rows from the plan (J2). A machine that has yet to join keeps a row only for its
- * labels. Those of volumes do not count once there is a table, whose rows outlive their nodes.
+ * labels. Those of volumes count only without off-site backups, as in earlier releases.
  */
 function rebaseNodes(ctx: RebaseContext, old: readonly Node[]): readonly Node[] {
-  const { plan, time, hasVolumeTable } = ctx;
+  const { plan, time, hasDestination } = ctx;
   const nodes = plan.nodes.map(
     ({ nodeId, from, name, role, availability, address, member }): Node => {
       const previous = from === undefined ? undefined : old.find(({ id }) => id === from);
@@ -209,7 +206,7 @@ function rebaseNodes(ctx: RebaseContext, old: readonly Node[]): readonly Node[] 
     },
   );
   return nodes.filter(({ description, spec }) => {
-    const labels = hasVolumeTable ? withVolumeClaims(spec.labels, []) : spec.labels;
+    const labels = hasDestination ? withVolumeClaims(spec.labels, []) : spec.labels;
     return description.address !== "" || Object.keys(labels).length > 0;
   });
 }

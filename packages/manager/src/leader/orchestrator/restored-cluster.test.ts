@@ -100,8 +100,17 @@ function join(sim: SmallCluster, id: string, role: "manager" | "worker"): void {
 const listNodes = (sim: SmallCluster) => sim.view.nodes.list().map(({ id }) => id);
 
 describe("the old nodes of a restored cluster", () => {
+  it("stay until the user removes them, if the cluster has no off-site backups", () => {
+    const sim = createOriginal();
+    restore(sim);
+    join(sim, "b2", "manager");
+    sim.converge();
+    expect(listNodes(sim)).to.deep.equal(["a2", "b", "b2"]);
+  });
+
   it("are gone if they had only volumes, and a service follows its disk", () => {
     const sim = createOriginal();
+    addSecret(sim, OFFSITE_SECRET);
     restore(sim);
     sim.converge();
     expect(listNodes(sim)).to.deep.equal(["a2"]);
@@ -119,6 +128,7 @@ describe("the old nodes of a restored cluster", () => {
     it(`${isTrusted ? "pass" : "do not pass"} their labels to a ${role} of their name`, () => {
       const sim = createOriginal();
       sim.setNode("b", { labels: { ...sim.node("b").spec.labels, zone: "x" } });
+      addSecret(sim, OFFSITE_SECRET);
       restore(sim);
       join(sim, "b2", role);
       sim.converge();
