@@ -32,6 +32,7 @@ import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { findVolumeProblem } from "../../volumes/problems.ts";
 import { describeTaskRecoveries } from "../../volumes/set-status/recovery.ts";
+import { describeOperation, findMovingSet } from "../../volumes/sets/holds.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { resolveNode, resolveService, resolveTask } from "../resolve.ts";
 import { countServiceTasks } from "../services.ts";
@@ -300,7 +301,12 @@ function describeDraining(view: ClusterView, task: Task, now: StoreTime): string
   if (isFallbackTask(task)) return `${name} is stopped when its replacement serves`;
   const slot = view.slots.get(slotKey(task.serviceId, task.slot));
   const next = slot?.taskId === undefined ? undefined : view.tasks.get(slot.taskId);
-  if (next === undefined || next.id === task.id) return `${name} is about to be replaced`;
+  if (next === undefined || next.id === task.id) {
+    const moving = findMovingSet(view, task);
+    if (moving === undefined) return `${name} is about to be replaced`;
+    if (moving.operation) return `${name} runs while ${describeOperation(moving)}`;
+    return `${name} runs until its volumes have moved; a drain moves one set at a time`;
+  }
   const left = formatShortDuration(Math.max(0, (slot?.servesUntil ?? 0) - now));
   const why = next.status.error === undefined ? "" : ` (${next.status.error})`;
   const isNow = `which is ${next.status.state}${why}`;
