@@ -21,7 +21,7 @@ import { takeSamples } from "./turns.ts";
 import { listProcessIds, readProc } from "./usage.ts";
 
 /** pgbench's scale for a directory of about 700 MB, half of which is the write-ahead log. */
-const SCALE = 24;
+const SCALE = 20;
 const SNAPSHOTS_PER_ROUND = 5;
 /** How long the database is written to before each snapshot or move. */
 const CHANGES_MS = 2000;
