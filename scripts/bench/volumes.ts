@@ -131,7 +131,7 @@ async function timeMove({ cluster, client }: Setup): Promise<number> {
     cluster.skein("volume", "move", "data", to),
   );
   for (const { id } of (await readSet(cluster)).retired) {
-    await cluster.skein("volume", "discard", "data", "--copy", id);
+    await cluster.skein("volume", "discard", "data", "--yes", "--copy", id);
   }
   return waitMs;
 }
