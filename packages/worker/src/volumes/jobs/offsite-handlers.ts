@@ -9,7 +9,7 @@
  *   O3. A restore writes nothing to the repository.
  */
 import { execFile } from "node:child_process";
-import { existsSync, promises as fs, statfsSync } from "node:fs";
+import { existsSync, promises as fs, lstatSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { OffsiteSnapshot } from "@skein/common/model/offsite";
@@ -127,8 +127,7 @@ interface Sent {
 async function send(run: Run<"backup">, cwd: string, held: Snapshot): Promise<Sent> {
   const { job, restic, onProgress } = run;
   const paths = job.volumes.flatMap(({ name }) => [`${name}/_data`, `${name}/volume.json`]);
-  const missing = paths.find((path) => !existsSync(join(cwd, path)));
-  if (missing !== undefined) throw new Error(`${join(cwd, missing)} is missing`);
+  for (const path of paths) requireBackupPath(join(cwd, path));
   const total = held.bytes > 0 && { total: held.bytes };
   const tags = [`epoch=${job.epoch}`];
   const { id, bytes } = await saveSnapshot(
@@ -137,6 +136,13 @@ async function send(run: Run<"backup">, cwd: string, held: Snapshot): Promise<Se
     { cwd, onProgress: (bytes) => onProgress({ bytes, ...total }) },
   );
   return { id, snapshot: { ...held, bytes } };
+}
+
+/** restic also succeeds if a path is missing, or if it has saved only a link to the files. */
+export function requireBackupPath(path: string): void {
+  if (!existsSync(path)) throw new Error(`${path} is missing`);
+  if (!lstatSync(path).isSymbolicLink()) return;
+  throw new Error(`${path} is a symbolic link\nPut what it points to in its place.`);
 }
 
 /** A writer spoils an upload, so it is not worth finishing. */
