@@ -23,6 +23,8 @@ const SYSTEM_PATHS = [
   ...["bin", "sbin", "lib", "lib64"].flatMap((name) => [`/${name}`, `/usr/${name}`]),
   "/etc/ld.so.cache",
   "/nix/store",
+  // Debian's Node.js reads some of its built-in modules from here.
+  "/usr/share/nodejs",
 ];
 
 /** Longest wait for the test of the sandbox. */
@@ -68,7 +70,8 @@ export async function confineNode(
 }
 
 function probe(): Promise<boolean> {
-  const script = '"$0" --version && tar --version && cp --version && sync --version';
+  // With --version, Node.js would exit before it loads what it needs.
+  const script = '"$0" -e 0 && tar --version && cp --version && sync --version';
   const command = buildSandboxCommand([], ["sh", "-c", script, process.execPath]);
   const options = { env: getCopyEnvironment(), timeout: PROBE_TIMEOUT_MS };
   return new Promise((done) => execFile(...command, options, (error) => done(error === null)));
