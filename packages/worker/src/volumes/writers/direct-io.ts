@@ -13,25 +13,42 @@ const DIRECT_WRITE_MS_MAX = 5 * 60_000;
 const UNFROZEN_IO_URING = /^5\.(\d|1[01])\./;
 
 /** Returns inode numbers. Throws if a process cannot be inspected, or cannot be frozen. */
-export function listUnsettledFiles(groups: readonly FreezerGroup[], wall: number): Set<bigint> {
+export function listUnsettledFiles(
+  groups: readonly FreezerGroup[],
+  wall: number,
+  proc = "/proc",
+): Set<bigint> {
   const inodes = new Set<bigint>();
   for (const pid of groups.flatMap(({ directory }) => listProcesses(directory))) {
     // Both interfaces map a ring into the process.
-    const maps = unlessGone(() => readFileSync(`/proc/${pid}/maps`, "latin1")) ?? "";
+    const maps = unlessGone(() => readFileSync(`${proc}/${pid}/maps`, "latin1")) ?? "";
     const hasRing = maps.includes("[io_uring]");
     if (hasRing && UNFROZEN_IO_URING.test(release()))
       throw new Error(`process ${pid} uses io_uring, which needs Linux 5.12 to be paused`);
     if (!hasRing && !maps.includes("/[aio]")) continue;
-    for (const fd of unlessGone(() => readdirSync(`/proc/${pid}/fd`)) ?? []) {
-      const info = unlessGone(() => readFileSync(`/proc/${pid}/fdinfo/${fd}`, "latin1")) ?? "";
+    for (const fd of unlessGone(() => readdirSync(`${proc}/${pid}/fdinfo`)) ?? []) {
+      const info = unlessGone(() => readFileSync(`${proc}/${pid}/fdinfo/${fd}`, "latin1")) ?? "";
       const flags = Number.parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? "0", 8);
       const isWritable = (flags & (constants.O_WRONLY | constants.O_RDWR)) !== 0;
       if (!isWritable || (flags & constants.O_DIRECT) === 0) continue;
-      const file = unlessGone(() => statSync(`/proc/${pid}/fd/${fd}`, { bigint: true }));
-      if (file?.isFile() && wall - Number(file.ctimeMs) < DIRECT_WRITE_MS_MAX) inodes.add(file.ino);
+      const inode = unlessGone(() => findRecentInode(`${proc}/${pid}/fd/${fd}`, info, wall));
+      if (inode !== undefined) inodes.add(inode);
     }
   }
   return inodes;
+}
+
+function findRecentInode(path: string, info: string, wall: number): bigint | undefined {
+  try {
+    const file = statSync(path, { bigint: true });
+    const isRecent = wall - Number(file.ctimeMs) < DIRECT_WRITE_MS_MAX;
+    return file.isFile() && isRecent ? file.ino : undefined;
+  } catch (error) {
+    // Of a process with a subordinate ID, a rootless node can read only fdinfo (from Linux 5.14).
+    const inode = /^ino:\s*(\d+)/m.exec(info)?.[1];
+    if (inode === undefined) throw error;
+    return BigInt(inode);
+  }
 }
 
 function listProcesses(directory: string): readonly string[] {
