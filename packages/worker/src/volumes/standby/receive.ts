@@ -64,7 +64,8 @@ export async function receivePatch(
     if (files.isDamaged) warnings.push("its files were damaged, and were repaired; check its disk");
     await enqueue(receiver, { files, queue });
   }
-  if (offer.mode === "final") await standby.applyQueue();
+  // A standby that cannot apply its patches cannot be promoted, so the snapshot must not count.
+  if (offer.mode === "final" || failure) await standby.applyQueue();
   const warning = warnings[0] ?? standby.state.limitation;
   return { kind: "stored", ...(warning && { warning }) };
 }
