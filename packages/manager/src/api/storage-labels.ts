@@ -6,7 +6,7 @@ import {
   BACKUP_SCHEDULE_LABEL,
   BACKUP_SCHEDULE_OFF,
 } from "@skein/common/model/backup-schedule";
-import type { Cluster } from "@skein/common/model/cluster";
+import { type Cluster, REHEARSAL_LABEL, RESTORED_FROM_LABEL } from "@skein/common/model/cluster";
 import { toStoredDuration } from "@skein/common/model/duration-label";
 import { IMAGE_PRUNE_LABEL, parseImagePruneDelay } from "@skein/common/model/image-prune";
 import { OFFSITE_REQUEST_LABEL, OFFSITE_SCHEDULE_LABEL } from "@skein/common/model/offsite";
@@ -18,11 +18,19 @@ import { BACKUPS_COMMAND_VERSION, VOLUME_SETS_COMMAND_VERSION } from "../store/c
 type Labels = Readonly<Record<string, string>>;
 
 const BACKUP_KEYS = [BACKUP_SCHEDULE_LABEL, BACKUP_KEEP_LABEL, BACKUP_DIRECTORY_LABEL];
-const KEYS = [...BACKUP_KEYS, OFFSITE_SCHEDULE_LABEL, OFFSITE_REQUEST_LABEL, IMAGE_PRUNE_LABEL];
+const KEYS = [
+  ...BACKUP_KEYS,
+  OFFSITE_SCHEDULE_LABEL,
+  OFFSITE_REQUEST_LABEL,
+  REHEARSAL_LABEL,
+  RESTORED_FROM_LABEL,
+  IMAGE_PRUNE_LABEL,
+];
 
 /**
  * Returns the labels to store. An update that omits these labels keeps them: Docker's libraries
- * send no labels unless they are given some, and that must not stop the backups.
+ * send no labels unless they are given some, and that must not stop the backups, or end a
+ * rehearsal.
  */
 export function mergeStorageLabels(cluster: Cluster, sent: Labels): Checked<Labels> {
   const current = cluster.labels ?? {};

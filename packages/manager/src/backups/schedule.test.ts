@@ -51,6 +51,14 @@ describe("the settings of scheduled backups", () => {
     const cluster = { ...old, clusterVersion: version, labels: { ...NIGHTLY, team: "a" } };
     expect(mergeStorageLabels(cluster, {})).to.have.deep.property("value", NIGHTLY);
   });
+
+  it("of a rehearsal end only when an update says so", () => {
+    const labels = { "skein.rehearsal": "true", "skein.backup.restored-from": "c0" };
+    const cluster = { ...must(createCluster().store.view.cluster, "a cluster"), labels };
+    expect(mergeStorageLabels(cluster, {})).to.have.deep.property("value", labels);
+    const end = { "skein.rehearsal": "false" };
+    expect(mergeStorageLabels(cluster, end)).to.have.deep.property("value", { ...labels, ...end });
+  });
 });
 
 describe("a scheduled backup", () => {
