@@ -170,6 +170,8 @@ export const volumeSetSchema = v.object({
     v.object({ repository: shortText, takenAt: count, savedAt: count, settings }),
   ),
   offsiteFailure: v.exactOptional(v.object({ ...failureSchema.entries, settings })),
+  /** The retention that its service asked for. It outlives the service, as the history does. */
+  keep: v.exactOptional(shortText),
   /** Repositories that hold older history and are only read, as after a cluster's restore. */
   earlierRepositories: v.exactOptional(names),
   retired: v.array(retiredCopySchema),

@@ -70,6 +70,7 @@ function rebaseSet(
     epoch: Math.max(set.epoch, restore?.epoch ?? 0) + 1,
     owner: { nodeId, nodeName: owner.nodeName },
     retired: [],
+    ...(set.keep !== undefined && { keep: set.keep }),
     ...(ctx.hasDestination && {
       earlierRepositories: [...listKnownRepositories(ctx.oldClusterId, set)],
     }),

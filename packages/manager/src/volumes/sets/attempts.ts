@@ -9,6 +9,7 @@ import { listWritableSources } from "../mounts.ts";
 import { findUncoveredWriter } from "./groups.ts";
 import {
   findSetFault,
+  findSnapshotKeep,
   listCopyKeys,
   listSetServices,
   listSetTasks,
@@ -99,10 +100,11 @@ export function findBackupSource(
 
 export function stepBackups(
   context: SetContext,
-  set: VolumeSet,
+  before: VolumeSet,
   plan: OffsitePlan | undefined,
 ): SetStep {
   const { view } = context;
+  const set = patchRow(before, { keep: findSnapshotKeep(view, before) });
   const source = plan && findBackupSource(view, set);
   if (plan === undefined || source === undefined) {
     return { set: patchRow(set, { backups: undefined, offsiteFailure: undefined }) };

@@ -301,6 +301,18 @@ describe("off-site backups of sets", () => {
     expect(reasons[0]).to.contain("service db writes to its volumes; run: skein service update");
   });
 
+  it("keep their retention when the service is removed, but not when its label is", () => {
+    const labels = { ...SNAPSHOTS.labels, "skein.snapshot.keep": "52w" };
+    const [dropped, changed] = [withStandby({ labels }), withStandby({ labels })];
+    for (const cluster of [dropped, changed]) cluster.backUp();
+    dropped.work().drop("db");
+    dropped.work().pass(HOUR);
+    expect(dropped.job("backup")).to.include({ keep: "52w" });
+    changed.work().change("db", SNAPSHOTS);
+    changed.work().ask(planBackup(changed.context, DATA));
+    expect(changed.job("backup")).to.include({ keep: "24h,7d,4w" });
+  });
+
   it("leave out a volume with driver options", () => {
     const { task } = mounting("nas", "data:ro");
     const mounts = (task.process.mounts ?? []).map((mount) => ({

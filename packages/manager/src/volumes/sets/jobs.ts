@@ -6,15 +6,14 @@ import { getSetRepository } from "@skein/common/model/offsite";
 import type { Service } from "@skein/common/model/service";
 import {
   readMaxPauseMs,
-  readSnapshotKeep,
-  SNAPSHOT_KEEP_LABEL,
+  SNAPSHOT_KEEP_DEFAULT,
   SNAPSHOT_MAX_PAUSE_LABEL,
 } from "@skein/common/model/snapshot-labels";
 import type { VolumeJob, VolumeJobOf } from "@skein/common/model/volume-job";
 import type { Standby, VolumeOperation, VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView, RowChange } from "../../store/view.ts";
 import { isSetLocked } from "./holds.ts";
-import { findMissingImages, findSetFault, listSetServices } from "./members.ts";
+import { findMissingImages, findSetFault, findSnapshotKeep, listSetServices } from "./members.ts";
 import { type Place, runsVolumeJobs } from "./rows.ts";
 import { isRetiredCopyInUse, isSetSound } from "./standbys.ts";
 import { listTargetVolumes } from "./switch.ts";
@@ -133,7 +132,7 @@ function listRecurringJobs(view: ClusterView, set: VolumeSet): readonly PlacedJo
     repository: getSetRepository(view.cluster.id, set.id),
     ...(standbyId !== undefined && { standbyId }),
     volumes: set.directories.filter(({ name }) => held.includes(name)),
-    keep: readSnapshotKeep(findLabels(listSetServices(view, set), SNAPSHOT_KEEP_LABEL)),
+    keep: findSnapshotKeep(view, set) ?? SNAPSHOT_KEEP_DEFAULT,
     verifies: backups.verifies === true,
   };
   return [...jobs, [standbyId === undefined ? set.owner : standby, job]];

@@ -6,7 +6,11 @@ import { isBindName } from "@skein/common/model/bind-label";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
-import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
+import {
+  readSnapshotKeep,
+  SNAPSHOT_KEEP_LABEL,
+  SNAPSHOT_SCHEDULE_LABEL,
+} from "@skein/common/model/snapshot-labels";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
@@ -118,6 +122,20 @@ export function listSnapshotSchedules(services: readonly Service[]): readonly Cr
     if (!schedules.has(labels)) schedules.set(labels, readSnapshotSchedule(labels));
     return schedules.get(labels) ?? [];
   });
+}
+
+/** False if a service of the set was removed. It may have been the one with a label. */
+export function hasAllServices(view: ClusterView, set: VolumeSet): boolean {
+  return (
+    listSetServices(view, set).length > 0 && set.slots.every((slot) => getSlotService(view, slot))
+  );
+}
+
+/** Undefined for the default. Removing a service must not expire the history that it kept. */
+export function findSnapshotKeep(view: ClusterView, set: VolumeSet): string | undefined {
+  const asking = listSetServices(view, set).find(({ spec }) => SNAPSHOT_KEEP_LABEL in spec.labels);
+  if (asking !== undefined) return readSnapshotKeep(asking.spec.labels);
+  return set.keep === undefined || hasAllServices(view, set) ? undefined : set.keep;
 }
 
 /** A service that may write at any time. A job's volumes can be read between its runs. */

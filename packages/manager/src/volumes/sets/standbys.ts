@@ -10,7 +10,7 @@ import type { RetiredCopy, Standby, VolumeSet } from "@skein/common/model/volume
 import type { ControllerContext } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isCopyWanted } from "../copies.ts";
-import { findSetFault, getSlotService, listSetServices, listSnapshotSchedules } from "./members.ts";
+import { findSetFault, hasAllServices, listSetServices, listSnapshotSchedules } from "./members.ts";
 import {
   interruptJobs,
   isPlaceReady,
@@ -40,9 +40,8 @@ export function stepStandbys(context: ControllerContext, before: VolumeSet): Set
   if (!isSetSound(view, set)) return { set };
   const services = listSetServices(view, set);
   if (listSnapshotSchedules(services).length > 0) return placeStandby(context, set);
-  // A removed service may have been the one with the label.
-  const isOff = services.length > 0 && set.slots.every((slot) => getSlotService(view, slot));
-  const kept = isOff && set.standby ? retireStandbys(set, wall, "discard") : set;
+  const kept =
+    set.standby && hasAllServices(view, set) ? retireStandbys(set, wall, "discard") : set;
   return { set: kept };
 }
 
