@@ -39,6 +39,8 @@ export interface OffsiteAccessDeps {
   readonly scratch: string;
 }
 
+type History = readonly (OffsiteSnapshot & { readonly repository: string })[];
+
 /** Checks of a new destination that run, or whose result waits for its client, and for how long. */
 const CREATIONS_MAX = 32;
 const CREATION_TTL_MS = 60_000;
@@ -50,8 +52,9 @@ export class OffsiteAccess {
   #planId: string | undefined;
   readonly #creations = new Map<string, Promise<Result<Destination, string>>>();
   readonly #preparing = new Map<string, Promise<Result<RepositoryAccess, string>>>();
+  readonly #listings = new Map<string, Promise<Result<History, string>>>();
   /** Apart, so that a destination that does not respond keeps nobody from choosing another. */
-  readonly #queues = { create: createQueue(), prepare: createQueue() };
+  readonly #queues = { create: createQueue(), prepare: createQueue(), list: createQueue() };
 
   constructor(deps: OffsiteAccessDeps) {
     this.#deps = deps;
@@ -92,26 +95,37 @@ export class OffsiteAccess {
     return preparing;
   }
 
-  /** Newest first within each repository. One that was never created has no snapshots. */
-  listHistory(
-    repositories: readonly string[],
-  ): Promise<Result<readonly (OffsiteSnapshot & { readonly repository: string })[], string>> {
-    return settle(async () => {
-      const destination = this.readDestination();
-      const history = [];
-      for (const repository of repositories) {
-        const access = locateRepository(destination, repository);
-        const found = await withRestic(access, this.#options, listSetSnapshots).catch(
-          async (error: unknown) => {
-            if (!isResticError(error, "no-repository")) throw error;
-            await this.check(destination);
-            return [];
-          },
-        );
-        history.push(...found.map((snapshot) => ({ ...snapshot, repository })));
-      }
-      return history;
-    });
+  /**
+   * Newest first within each repository. One that was never created has no snapshots. Read-only
+   * clients may ask too, so one restic runs at a time, and equal requests that wait share it.
+   */
+  listHistory(repositories: readonly string[]): Promise<Result<History, string>> {
+    const key = repositories.join();
+    const listing =
+      this.#listings.get(key) ??
+      this.#queues.list(() => {
+        this.#listings.delete(key);
+        return this.#readHistory(repositories);
+      });
+    this.#listings.set(key, listing);
+    return listing;
+  }
+
+  async #readHistory(repositories: readonly string[]): Promise<History> {
+    const destination = this.readDestination();
+    const history = [];
+    for (const repository of repositories) {
+      const access = locateRepository(destination, repository);
+      const found = await withRestic(access, this.#options, listSetSnapshots).catch(
+        async (error: unknown) => {
+          if (!isResticError(error, "no-repository")) throw error;
+          await this.check(destination);
+          return [];
+        },
+      );
+      history.push(...found.map((snapshot) => ({ ...snapshot, repository })));
+    }
+    return history;
   }
 
   /**
