@@ -313,6 +313,14 @@ describe("off-site backups of sets", () => {
     expect(changed.job("backup")).to.include({ keep: "24h,7d,4w" });
   });
 
+  it("send a volume at once when it joins a set", () => {
+    const cluster = withStandby();
+    cluster.backUp();
+    cluster.work().start("w1", "both", "data files");
+    cluster.work(() => cluster.jobs().includes("w2 backup"));
+    expect(cluster.job("backup")).to.have.property("volumes").with.length(2);
+  });
+
   it("leave out a volume with driver options", () => {
     const { task } = mounting("nas", "data:ro");
     const mounts = (task.process.mounts ?? []).map((mount) => ({

@@ -74,6 +74,9 @@ export function buildSet(context: SetContext, group: CopyGroup): VolumeSet {
   let set = isReplaced ? retireStandbys(before, wall, "keep") : before; // S4
   if (isMoved || !isDeepEqual(directories, set.directories))
     set = requestCapture(interruptJobs(set));
+  // A volume that joins would otherwise count as backed up until the next scheduled time.
+  if (set.backups && directories.some(({ name }) => !before.volumes.includes(name)))
+    set = { ...set, backups: { ...set.backups, isRequested: true } };
   const earlier = [
     ...(set.earlierRepositories ?? []),
     ...[...merged, ...group.donors].flatMap((other) => listRepositories(view, other)),
