@@ -80,6 +80,14 @@ describe("the problems of off-site backups", () => {
     expect(cluster.work().upload("w1").problems()).to.deep.equal([]);
   });
 
+  it("count from the data's time while snapshots fail, although backups succeed", () => {
+    const cluster = new BackedUpCluster().start("w1", "db", "data", SNAPSHOTS).work();
+    const snapshot = { takenAt: cluster.context.wall, pauseMs: 1, bytes: 1 };
+    cluster.pass(4 * HOUR).finish("capture", { error: "the pause reached its limit" });
+    cluster.finish("backup", { snapshot });
+    expect(cluster.upload("w1").problems()).to.deep.equal(["offsite-overdue data"]);
+  });
+
   it("show what a check has found", () => {
     const cluster = new BackedUpCluster().start("w1", "web", "files:ro").pass(0);
     cluster.finish("backup", { warning: "the repository did not pass its check" });

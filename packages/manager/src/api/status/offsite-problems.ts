@@ -53,16 +53,17 @@ export function findOffsiteProblems(view: ClusterView, wall: number): readonly C
   for (const { name, node, set } of listSetVolumes(view, plan)) {
     if (set === undefined) continue;
     const subject = { object: `volume ${name}`, name };
-    const { offsite, offsiteFailure, backups, createdAt } = set;
+    const { offsite, offsiteFailure, snapshotFailure, backups, createdAt } = set;
     if (offsiteFailure !== undefined) {
       const text = `the off-site backup of its copy on ${node} failed: ${offsiteFailure.error}`;
       problems.push(toProblem("offsite-failed", subject, text));
     }
     addHistory(subject, {
-      savedAt: offsite?.savedAt,
+      // While snapshots fail, each backup only confirms the same old one.
+      savedAt: snapshotFailure ? offsite?.takenAt : offsite?.savedAt,
       since: Math.max(since, createdAt),
       warning: backups?.warning?.error,
-      cause: explainDeferral(view, set),
+      cause: snapshotFailure ? "its snapshots fail" : explainDeferral(view, set),
     });
   }
   return [...problems, ...findUncoveredProblems(view)];
