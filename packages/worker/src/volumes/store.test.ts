@@ -6,6 +6,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -124,6 +125,13 @@ describe("replacing a volume (needs GNU tar)", () => {
       expect(files()).to.deep.equal(["later", "saved"]);
       expect(readdirSync(root)).to.deep.equal(["data"]);
     }
+  });
+
+  it("is never an archive that has only a link to the files", async () => {
+    renameSync(join(root, "data", "_data"), join(root, "elsewhere"));
+    symlinkSync(join(root, "elsewhere"), join(root, "data", "_data"));
+    const error = await store.send("data", new PassThrough().resume()).catch(String);
+    expect(error).to.include("is a symbolic link");
   });
 
   it("is undone after a crash between the renames", async () => {

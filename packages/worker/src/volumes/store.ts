@@ -326,6 +326,10 @@ const MEMBERS = ["_data", "volume.json"];
 
 /** Leaves `output` open. */
 async function packVolume(directory: string, output: Writable, isLive: boolean): Promise<void> {
+  const data = join(directory, "_data");
+  if ((await fs.lstat(data)).isSymbolicLink()) {
+    throw new Error(`${data} is a symbolic link; mount its target at ${directory} instead`);
+  }
   const tar = spawn(
     ...wrapInUserNamespace("tar", [
       "-C",
