@@ -24,6 +24,7 @@ function buildContext(services: number, tasks: number): ControllerContext {
   const large = {
     services: view.services,
     nodes: view.nodes,
+    volumeSets: view.volumeSets,
     cluster: view.cluster,
     slotsOfService: (id: ServiceId) => view.slotsOfService(id),
     tasksOfService: (id: ServiceId) => lists.get(id) ?? [],
