@@ -87,7 +87,8 @@ function planOperation(plan: RestorePlan, restore: SetRestore): VolumeOperation 
     startedAt: plan.at,
     source: { repository, snapshotId, volumes: volumes.map((from) => ({ from, to: from })) },
     rebuild: {
-      nodes: plan.isRehearsal ? 1 : plan.nodes.length,
+      // A first machine with a new name replaces no old node, but is listed beside them.
+      nodes: plan.isRehearsal ? 1 : plan.nodes.filter(({ from }) => from !== undefined).length,
       until: plan.at + REBUILD_WAIT_MS,
     },
   };

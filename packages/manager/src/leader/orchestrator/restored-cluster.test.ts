@@ -171,6 +171,27 @@ describe("the sets of a restored cluster", () => {
     });
   });
 
+  it("wait for as many nodes as before, also if the first one has a new name", () => {
+    const sim = createOriginal();
+    addOffsiteSet(sim);
+    const node = { role: "worker", availability: "active", address: "" } as const;
+    const old = ["a", "b"].map((name) => ({
+      ...node,
+      name,
+      nodeId: nodeId(name),
+      from: nodeId(name),
+    }));
+    const first = {
+      ...node,
+      name: "c",
+      nodeId: nodeId("c2"),
+      role: "manager",
+      address: "10.0.0.1",
+    } as const;
+    restore(sim, { offsite: { destination, sets }, nodes: [first, ...old] }, "c2");
+    expect(sim.view.volumeSets.get("set")?.operation?.rebuild?.nodes).to.equal(2);
+  });
+
   it("are restored with the new credentials, while their tasks wait (J6)", () => {
     const sim = createOriginal();
     addOffsiteSet(sim);
