@@ -29,6 +29,7 @@ const OPTIONAL_FEATURES: Readonly<Record<string, string>> = {
   nftables: "containers",
   "security-module": "containers",
   cgroups: "resource limits",
+  freezer: "snapshots of volumes",
   "low-ports": "ports below 1024",
 };
 
