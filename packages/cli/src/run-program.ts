@@ -92,10 +92,14 @@ function suggestionsFor(command: string, verb: string): readonly string[] {
   return isNodeLocal ? [`Use docker volume ${verb} on the volume's node.`] : [];
 }
 
-/** Suggests up to two full commands for a bare verb: `skein node promote` for `promote`. */
+/**
+ * Suggests up to two full commands for a bare verb: `skein node promote` for `promote`. Those of
+ * volumes come last, since fewer users need them.
+ */
 function findCommandsByVerb(verb: string): readonly string[] {
   return program.commands
     .filter((noun) => noun.commands.some((child) => child.name() === verb))
+    .sort((a, b) => Number(a.name() === "volume") - Number(b.name() === "volume"))
     .slice(0, 2)
     .map((noun) => `Run: skein ${noun.name()} ${verb}`);
 }
