@@ -28,7 +28,7 @@ export function ignoreResticError(kind: ResticErrorKind): (error: unknown) => un
 
 /** Leaves room for a prefix and a remedy in a stored text. */
 const REASON_LENGTH_MAX = 500;
-/** Shorter values cannot be told from ordinary words. */
+/** Shorter values could match ordinary words. */
 const CREDENTIAL_LENGTH_MIN = 6;
 const INCOMPLETE_EXIT_CODE = 3;
 const NO_REPOSITORY =

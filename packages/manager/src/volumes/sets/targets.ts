@@ -126,7 +126,7 @@ export function listNodesByLoad(view: ClusterView): readonly Node[] {
     .toSorted((a, b) => rank(a) - rank(b) || load(a) - load(b) || compareIds(a.id, b.id));
 }
 
-export interface TargetWish {
+export interface TargetOptions {
   /** Tried first. */
   readonly prefers: (node: Node) => boolean;
   readonly allowsOwner: boolean;
@@ -137,12 +137,12 @@ export interface TargetWish {
 export function chooseTarget(
   context: SetContext,
   set: VolumeSet,
-  wish: TargetWish,
+  options: TargetOptions,
 ): Result<Node, string> {
-  const check = createTargetCheck(context, set, wish.replaces);
+  const check = createTargetCheck(context, set, options.replaces);
   const nodes = listNodesByLoad(context.view)
-    .filter(({ id }) => wish.allowsOwner || id !== set.owner?.nodeId)
-    .toSorted((a, b) => Number(wish.prefers(b)) - Number(wish.prefers(a)));
+    .filter(({ id }) => options.allowsOwner || id !== set.owner?.nodeId)
+    .toSorted((a, b) => Number(options.prefers(b)) - Number(options.prefers(a)));
   let first: string | undefined;
   for (const node of nodes) {
     const why = check(node);
