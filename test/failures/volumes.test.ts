@@ -75,19 +75,25 @@ describe("a service with a local volume", function volumes() {
     expect(err).to.match(/it is in use|does not stay with its volumes/);
   });
 
-  it("follows its volume off a drained node, and finds the same files", async () => {
-    await cluster().skein("node", "update", "--availability", "drain", "worker-1");
+  it("does not replace the target's empty volume unasked while it runs", async () => {
     await cluster().request("POST /volumes/create", {
-      node: cluster().node("worker-2"),
+      ...on("worker-2"),
       body: { Name: "dbdata" },
     });
+    expect(await refusal("move", "dbdata", "worker-2")).to.contain("use --replace");
+    expect(await cluster().skein("volume", "ls")).to.match(/dbdata +db.1 +worker-1/);
+  });
+
+  it("follows its volume off a drained node, and finds the same files", async () => {
+    await cluster().skein("node", "update", "--availability", "drain", "worker-1");
     await waitsBecause("drain");
-    await until(30_000, "db has stopped", async () => (await cluster().running("db")).length === 0);
-    await until(30_000, "only the target's own volume is in the way", async () => {
-      return (await cluster().attempt("volume", "move", "dbdata", "worker-2")).err.includes(
-        "--replace",
-      );
+    // Only the move of an unused volume keeps times to the nanosecond.
+    const id = textAt((await cluster().request("GET /nodes/worker-1")).body, "ID");
+    await until(30_000, "the node no longer runs db", async () => {
+      const path = `/skein/v1/nodes/${id}/volume?name=dbdata&check=true`;
+      return (await cluster().request(`GET ${path}`)).status === 204;
     });
+    expect(await refusal("move", "dbdata", "worker-2")).to.contain("use --replace");
     await cluster().skein("volume", "move", "--replace", "dbdata", "worker-2");
     await until(30_000, "db runs", async () => (await cluster().running("db")).length === 1);
     expect(await inside(LOOK)).to.equal(files);

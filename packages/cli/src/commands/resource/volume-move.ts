@@ -21,7 +21,7 @@ import {
   watchSet,
 } from "./volume-sets.ts";
 import { beginVolumeOperation, findCopyOnNode, findSourceCopy } from "./volume-table.ts";
-import { checkVolume, prepareVolumeUpload } from "./volume-transfer.ts";
+import { checkVolume, prepareVolumeUpload, requireUnusedName } from "./volume-transfer.ts";
 
 export interface MoveFlags extends SetFlags {
   readonly replace?: boolean;
@@ -45,6 +45,9 @@ export async function moveVolume(
   const recoveries = listRecoveries(op.set);
   if (recoveries.length > 0 && (isCopyLost(source) || source.nodeState === "down")) {
     throw refuseOperation(op, [op.set?.fault, ...recoveries].join("\n"));
+  }
+  if (target && !operation && flags.replace !== true && target.nodeId !== source.nodeId) {
+    await requireUnusedName(op, target);
   }
   const parameters = { to: target?.nodeId, replace: flags.replace };
   if (target && !operation && flags.detach !== true && !(await isInUse(op, source))) {
@@ -87,7 +90,6 @@ async function moveAndDelete(
   target: ListedCopy,
   { replace }: MoveFlags,
 ): Promise<void> {
-  // The node knows of a directory before the leader does.
   await prepareVolumeUpload(op, target, replace === true);
   const started = await requestSet(op, "move", { to: target.nodeId, replace });
   const set = await followOperation(op, started, true);

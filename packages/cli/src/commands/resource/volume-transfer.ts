@@ -53,6 +53,18 @@ export async function requireUnusedVolume(op: VolumeOperation, copy: ListedCopy)
 }
 
 /**
+ * Refuses if the node has another volume of that name. The leader learns of one only later, and
+ * lets an empty one be replaced. All other obstacles are left to the leader.
+ */
+export async function requireUnusedName(op: VolumeOperation, target: ListedCopy): Promise<void> {
+  if (target.nodeState !== "ready" || target.copyState === "retired") return;
+  const path = `${getVolumePath(target)}&check=true`;
+  const checked = await op.api.call({ method: "POST", path, timeoutMs: VOLUME_CHECK_TIMEOUT_MS });
+  if (checked.ok || !hasMessageCode(checked.error, "volume-exists")) return;
+  throw toTransferError(op, checked.error);
+}
+
+/**
  * Returns the path to upload to, if the node would accept the volume. A refusal during a long
  * upload would arrive only as a broken connection.
  */
