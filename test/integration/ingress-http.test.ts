@@ -194,7 +194,7 @@ describe("ingress with HTTP", function () {
     const post = GET.replace("GET", "POST").replace("Host", "Content-Length: 0\r\nHost");
     const { text } = await raw(alone, post);
     expect(text).to.match(
-      /^HTTP\/1\.1 502 Bad Gateway\r\n[^]*closed the connection before responding\n.*=tcp\.\n$/,
+      /^HTTP\/1\.1 502 [^]*\nSkein-Error: .*before responding.*=tcp\.\r[^]*\n502 Bad Gateway\n$/,
     );
   });
 

@@ -6,6 +6,7 @@
 
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import type { Subnet } from "@skein/common/ipv4";
+import type { IngressSettings } from "@skein/common/model/ingress-settings";
 import type { WarningCode } from "@skein/common/model/message-codes";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { PortMap } from "@skein/common/model/port-map";
@@ -31,6 +32,11 @@ export interface ServedTable {
   readonly suspectNodes?: readonly DataPlanePeer[];
   /** The cluster's setting. Absent: ports listen on the advertised address. */
   readonly publishAddresses?: readonly string[];
+  readonly ingress?: IngressSettings;
+  /** With a health path: the node is about to close its ports. */
+  readonly isStopping?: boolean;
+  /** With a health path: the leader has sent the certificates that exist. */
+  readonly hasAllKeys?: boolean;
 }
 
 /** A task of this node, as the data plane must know it. */

@@ -4,29 +4,48 @@
  */
 import { parseIpv6 } from "@skein/common/ipv6";
 
-const SIGNATURE = [0x0d, 0x0a, 0x0d, 0x0a, 0x00, 0x0d, 0x0a, 0x51, 0x55, 0x49, 0x54, 0x0a];
+export const PROXY_SIGNATURE = [
+  0x0d, 0x0a, 0x0d, 0x0a, 0x00, 0x0d, 0x0a, 0x51, 0x55, 0x49, 0x54, 0x0a,
+];
 /** Version 2 with the command PROXY. LOCAL is for a client whose address is unknown. */
 const PROXY = 0x21;
 const LOCAL = 0x20;
 /** TCP over IPv4, and over IPv6. */
 const TCP4 = 0x11;
 const TCP6 = 0x21;
+const IPV4_MAPPED = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255];
 
 export interface ProxyAddress {
   readonly address: string;
   readonly port: number;
 }
 
+/** What a trusted proxy in front has said about a connection. */
+export interface ProxyHeader {
+  /** Absent for the proxy's own connection, and for a client whose address is unknown. */
+  readonly client?: ProxyAddress;
+  /** The proxy has terminated TLS. */
+  readonly isTls: boolean;
+}
+
+/** The address and port that a client connected to, and the header that it began with. */
+export interface ServerAddress extends ProxyAddress {
+  readonly header?: ProxyHeader;
+}
+
 export function encodeProxyHeader(client: ProxyAddress, server: ProxyAddress): Uint8Array {
   const from = octets(client.address);
   const to = octets(server.address);
-  if (from === undefined || to?.length !== from.length) {
-    return Uint8Array.of(...SIGNATURE, LOCAL, 0, 0, 0);
+  if (from === undefined || to === undefined) {
+    return Uint8Array.of(...PROXY_SIGNATURE, LOCAL, 0, 0, 0);
   }
   const ports = [client.port >> 8, client.port & 255, server.port >> 8, server.port & 255];
-  const body = [...from, ...to, ...ports];
-  const family = from.length === 4 ? TCP4 : TCP6;
-  return Uint8Array.of(...SIGNATURE, PROXY, family, 0, body.length, ...body);
+  // Behind a proxy, an IPv6 client can reach an IPv4 address. The header has one family.
+  const family = from.length === 4 && to.length === 4 ? TCP4 : TCP6;
+  const widen = (one: readonly number[]) =>
+    family === TCP6 && one.length === 4 ? [...IPV4_MAPPED, ...one] : one;
+  const body = [...widen(from), ...widen(to), ...ports];
+  return Uint8Array.of(...PROXY_SIGNATURE, PROXY, family, 0, body.length, ...body);
 }
 
 /** Undefined for what is not an IP address. */

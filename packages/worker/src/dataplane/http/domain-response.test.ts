@@ -20,7 +20,10 @@ const RULES = [
 function answer(host: string, target: string, more = "", rules = RULES): string | undefined {
   const parsed = parseRequestHeadText(`GET ${target} HTTP/1.1\r\nHost: ${host}\r\n${more}`);
   if (parsed.kind !== "head") return expect.fail("invalid request");
-  const own = answerDomainRequest(rules, parsed.head);
+  const own = answerDomainRequest(rules, parsed.head, {
+    client: { address: "192.0.2.7", port: 1 },
+    isHttps: false,
+  });
   return own && `${own.status} ${own.fields.trim()}${own.body}`;
 }
 

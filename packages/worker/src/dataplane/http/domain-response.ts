@@ -4,6 +4,7 @@ import type { IngressOptions } from "@skein/common/model/ingress-options";
 import { getHostName, matchRoutingRule } from "../request-rules.ts";
 import type { RequestHead } from "./http-head.ts";
 import type { OwnResponse } from "./http-rewrite.ts";
+import { adviseOnRedirect, type RequestOrigin } from "./real-client.ts";
 
 /** A service on a port that has domains. `domain` is absent if it has a plain routing rule. */
 export interface DomainRule {
@@ -20,6 +21,7 @@ const TOKEN = /^[\w-]{1,256}$/;
 export function answerDomainRequest(
   rules: readonly DomainRule[],
   head: RequestHead,
+  origin: RequestOrigin,
 ): (OwnResponse & { readonly service: string }) | undefined {
   const { target } = head;
   // A challenge comes before every other rule, whichever service has that path.
@@ -34,10 +36,16 @@ export function answerDomainRequest(
   }
   const rule = rules[0]?.port === HTTP_PORT ? matchRoutingRule(rules, head) : undefined;
   if (rule?.domain === undefined) return undefined;
-  if (rule.options.trustForwarded && isForwardedHttps(head)) return undefined;
+  if (origin.isHttps || (rule.options.trustForwarded && isForwardedHttps(head))) return undefined;
   const fields = `Location: https://${getHostName(head.host)}${target === "*" ? "" : target}\r\n`;
   // Unlike 301, status 308 keeps the method and the body.
-  return { service: rule.serviceName, status: 308, fields, body: "" };
+  return {
+    service: rule.serviceName,
+    status: 308,
+    fields,
+    body: "",
+    ...adviseOnRedirect(head, origin),
+  };
 }
 
 /** A proxy in front has terminated TLS already. A redirect would come back here forever. */

@@ -2,14 +2,25 @@
  * Writes the heads that the ingress sends: forwarded ones, without hop-by-hop fields and with the
  * X-Forwarded fields, and its own plain-text error responses.
  */
+import type { ProxyAddress } from "../proxy-header.ts";
 import { isForwardingHeader } from "./http-fields.ts";
 import type { RequestHead, ResponseHead } from "./http-head.ts";
+import type { RequestOrigin } from "./real-client.ts";
 
 export interface ForwardingInfo {
   readonly client: string;
   readonly proto: "http" | "https";
   /** The client is a trusted proxy, so its forwarding fields are kept. */
   readonly trusted: boolean;
+}
+
+/** A service that trusts every client gets the whole chain, which ends with the peer. */
+export function describeForwarding(
+  { client, isHttps }: RequestOrigin,
+  peer: ProxyAddress,
+  trusted: boolean,
+): ForwardingInfo {
+  return { client: (trusted ? peer : client).address, proto: isHttps ? "https" : "http", trusted };
 }
 
 export function formatUpstreamRequest(head: RequestHead, forwarding: ForwardingInfo): string {
@@ -119,18 +130,26 @@ const HINTS: Readonly<Record<number, string>> = {
   504: "To wait longer, set the service label skein.http.answer-within.",
 };
 
+/** For the operator. It goes to the node's log and into a header, and not into the page. */
+export type Advice = { readonly cause: string; readonly remedy: string };
+
 /** A response that the ingress generates itself. */
 export interface OwnResponse {
   readonly status: number;
   /** Further header lines. Each ends in CRLF. */
   readonly fields: string;
   readonly body: string;
+  readonly advice?: Advice;
 }
 
-export function buildErrorResponse(status: number, message: string): OwnResponse {
-  const reason = REASONS[status] ?? "Error";
-  const body = `${status} ${reason}: ${message}\nSent by Skein. ${HINTS[status] ?? TCP_HINT}\n`;
-  return { status, fields: status === 503 ? "Retry-After: 1\r\n" : "", body };
+export function describeStatus(status: number): string {
+  return `${status} ${REASONS[status] ?? "Error"}`;
+}
+
+export function buildErrorResponse(status: number, cause: string): OwnResponse {
+  const fields = status === 503 ? "Retry-After: 1\r\n" : "";
+  const advice = { cause, remedy: HINTS[status] ?? TCP_HINT };
+  return { status, fields, body: `${describeStatus(status)}\n`, advice };
 }
 
 /** `close` ends the connection, because later bytes might belong to the refused request. */
@@ -140,7 +159,6 @@ export function formatOwnResponse(
 ): { readonly head: string; readonly body: string } {
   const ending = close ? "Connection: close\r\n" : "";
   const content = `Content-Type: text/plain; charset=utf-8\r\nContent-Length: ${body.length}\r\n`;
-  const reason = REASONS[status] ?? "Error";
-  const head = `HTTP/1.1 ${status} ${reason}\r\n${content}${fields}${ending}\r\n`;
+  const head = `HTTP/1.1 ${describeStatus(status)}\r\n${content}${fields}${ending}\r\n`;
   return { head, body: method === "HEAD" ? "" : body };
 }

@@ -122,6 +122,7 @@ export class DataPlaneHost {
     this.#overlay?.handle(message);
     this.#addresses.handle(message);
     if (message.kind !== "routes") return this.#driver.submit(message);
+    this.#ingress.policy.update(message);
     this.#extension.frames?.routes(message.routes);
     this.#hasSuspectNodes = message.suspectNodes !== undefined;
     this.#dialer.watch(message.suspectNodes ?? []);

@@ -6,8 +6,11 @@
 import { type ClientHttp2Stream, constants, type ServerHttp2Stream } from "node:http2";
 import { HTTP_REPLAY_BYTES_MAX } from "../../limits.ts";
 import type { RequestHead } from "../http/http-head.ts";
+import { buildErrorResponse, describeForwarding } from "../http/http-rewrite.ts";
 import { buildGrpcError, buildGrpcRequest, copyHeaders } from "../http/http2-headers.ts";
-import { encodeProxyHeader, type ProxyAddress } from "../proxy-header.ts";
+import type { RequestOrigin } from "../http/real-client.ts";
+import type { ConnectionEnds } from "../ingress-policy.ts";
+import { encodeProxyHeader } from "../proxy-header.ts";
 import { IGNORE_EVENTS } from "./conn.ts";
 import { isSentInFull } from "./http2-stream-conn.ts";
 import type { IngressContext } from "./ingress.ts";
@@ -23,16 +26,15 @@ import {
 const GRPC_RETRIES_MAX = 3;
 const LOST = "the task closed the connection before responding";
 
-interface GrpcRequest {
+interface GrpcRequest extends ConnectionEnds {
   readonly head: RequestHead;
-  readonly server: ProxyAddress;
-  readonly peer: ProxyAddress;
 }
 
 export class GrpcCall implements BackendRequester {
   readonly #context: IngressContext;
   readonly #client: ServerHttp2Stream;
   readonly #request: GrpcRequest;
+  readonly #origin: RequestOrigin;
   readonly #attempts: ConnectAttempts<TaskSession>;
   readonly #id: number;
   readonly #startedAt = performance.now();
@@ -56,6 +58,7 @@ export class GrpcCall implements BackendRequester {
     this.#context = context;
     this.#client = client;
     this.#request = request;
+    this.#origin = context.policy.findOrigin(request, true, request.head);
     this.#attempts = new ConnectAttempts(context, context.submit);
     this.#id = context.register(this);
     client.pause();
@@ -74,8 +77,9 @@ export class GrpcCall implements BackendRequester {
   }
 
   begin(): void {
-    const { head, server, peer } = this.#request;
-    const client = { request: head, source: peer.address, cookies: head.fields.cookies };
+    const { head, server } = this.#request;
+    const source = this.#origin.client.address;
+    const client = { request: head, source, cookies: head.fields.cookies };
     this.#context.submit({ kind: "asked", id: this.#id, publishedPort: server.port, ...client });
   }
 
@@ -95,7 +99,7 @@ export class GrpcCall implements BackendRequester {
     const { conn, connect } = taken;
     this.#connect = connect;
     if (!(conn instanceof TaskSession) && !this.#mayPool()) {
-      conn.write(encodeProxyHeader(this.#request.peer, this.#request.server));
+      conn.write(encodeProxyHeader(this.#origin.client, this.#request.server));
     }
     const task = conn instanceof TaskSession ? conn : new TaskSession(conn);
     this.#task = task;
@@ -125,7 +129,7 @@ export class GrpcCall implements BackendRequester {
     if (task.session.closed || task.session.destroyed) return this.#retry();
     const { head, peer } = this.#request;
     const trusted = this.#context.options(this.#connect?.service ?? "").trustForwarded;
-    const headers = buildGrpcRequest(head, { client: peer.address, proto: "https", trusted });
+    const headers = buildGrpcRequest(head, describeForwarding(this.#origin, peer, trusted));
     let upstream: ClientHttp2Stream;
     try {
       upstream = task.session.request(headers, { endStream: false });
@@ -234,6 +238,10 @@ export class GrpcCall implements BackendRequester {
     } else if (!client.closed && !client.destroyed) {
       client.respond(buildGrpcError(status, message), { endStream: true });
     }
+    this.#context.policy.logAdvice(
+      buildErrorResponse(status, message),
+      this.#connect?.service ?? "",
+    );
     this.#status = status;
     this.#finish();
   }
@@ -266,11 +274,11 @@ export class GrpcCall implements BackendRequester {
     const { service = "", taskId: task = "" } = this.#connect ?? {};
     const [bytesIn, bytesOut] = [this.#bytesIn, this.#bytesOut - this.#queuedBytes];
     if (service !== "") context.submit({ kind: "carried", service, bytesIn, bytesOut });
-    const { head, peer } = this.#request;
+    const { head } = this.#request;
     const durationMs = performance.now() - this.#startedAt;
     context.finished({
       at: Math.floor(Date.now() - durationMs),
-      client: peer.address,
+      client: this.#origin.client.address,
       method: head.method,
       target: head.target,
       minor: 1,

@@ -10,7 +10,7 @@ import {
 } from "../http/http-rewrite.ts";
 import { HeadBuffer, HeadReservation } from "../http/large-heads.ts";
 import { getLingerMs } from "../http/linger.ts";
-import type { ProxyAddress } from "../proxy-header.ts";
+import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import type { Conn, ConnEvents } from "./conn.ts";
 import { type ExchangeOwner, HttpExchange } from "./http-exchange.ts";
 import type { IngressClient, IngressContext } from "./ingress.ts";
@@ -18,8 +18,6 @@ import { splice } from "./splice.ts";
 
 /** Time from the first byte of a request's head to its last, which cuts off slow senders. */
 const HTTP_HEAD_WITHIN_MS = 10_000;
-/** A client's connection without a request is closed after this long. */
-export const HTTP_IDLE_MS = 60_000;
 /**
  * A client that has ended its half has left, unless a write shows otherwise. So its request is
  * cancelled once there was nothing to send to it for this long, unless its service sets a time.
@@ -30,7 +28,7 @@ const EMPTY = Buffer.alloc(0);
 export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents {
   readonly context: IngressContext;
   readonly conn: Conn;
-  readonly server: ProxyAddress;
+  readonly server: ServerAddress;
   readonly peer: ProxyAddress;
   /** Held until the client has taken the response, which may repeat the request's head. */
   readonly heads: HeadReservation;
@@ -55,11 +53,11 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   /** `bytesWritten` at the last tick after the client's end. */
   #seenOut = 0;
 
-  constructor(context: IngressContext, conn: Conn, server: ProxyAddress) {
+  constructor(context: IngressContext, conn: Conn, server: ServerAddress) {
     this.context = context;
     this.conn = conn;
     this.server = server;
-    this.peer = conn.peer();
+    this.peer = server.header?.client ?? conn.peer();
     this.heads = new HeadReservation(context.largeHeads);
     this.#since = context.now();
     context.add(this);
@@ -95,7 +93,8 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     // The connection must close if body bytes remain: they would be parsed as the next request.
     const keep = exchange !== undefined && status !== 400 && !exchange.wantsBody() && !this.#ended;
     const close = !keep || !isKeepAlive(exchange.head) || this.context.isRetired();
-    const { head, body } = formatOwnResponse(response, { close, method });
+    const explained = this.context.policy.explain(response, exchange?.service ?? "");
+    const { head, body } = formatOwnResponse(explained, { close, method });
     if (exchange !== undefined) exchange.headBytes += head.length;
     this.conn.writeText(head + body);
     this.done(!close);
@@ -120,7 +119,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     else if (this.#closing) {
       if (waited > getLingerMs(this.#lastResponseBytes)) this.conn.destroy();
     } else if (this.#unread.length === 0) {
-      if (waited > HTTP_IDLE_MS) this.#closeGracefully();
+      if (waited > this.context.policy.idleTimeoutMs) this.#closeGracefully();
     } else if (waited > HTTP_HEAD_WITHIN_MS) this.#reject(408, "timed out reading the request");
   }
 
@@ -299,7 +298,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const durationMs = performance.now() - exchange.startedAt;
     this.context.finished({
       at: Math.floor(Date.now() - durationMs),
-      client: this.peer.address,
+      client: exchange.origin.client.address,
       method: head.method,
       target: head.target,
       minor: head.minor,

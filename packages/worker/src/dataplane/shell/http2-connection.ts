@@ -8,11 +8,11 @@ import type { TLSSocket } from "node:tls";
 import { HTTP_FIELDS_MAX, HTTP_HEAD_BYTES_MAX } from "../../limits.ts";
 import { parseRequestHeadText } from "../http/http-head.ts";
 import { translateRequest } from "../http/http2-headers.ts";
-import { HTTP2_HEAD_BYTES_MAX } from "../http/limits.ts";
+import { HTTP_IDLE_MS, HTTP2_HEAD_BYTES_MAX } from "../http/limits.ts";
 import { getLingerMs } from "../http/linger.ts";
-import type { ProxyAddress } from "../proxy-header.ts";
+import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import { GrpcCall } from "./grpc-call.ts";
-import { HTTP_IDLE_MS, HttpConnection } from "./http-connection.ts";
+import { HttpConnection } from "./http-connection.ts";
 import { Http2StreamConn } from "./http2-stream-conn.ts";
 import type { IngressClient, IngressContext } from "./ingress.ts";
 import type { TcpHandle } from "./raw-tcp.ts";
@@ -29,7 +29,7 @@ export class Http2Connection implements IngressClient {
   readonly #context: IngressContext;
   readonly #socket: TLSSocket;
   readonly #session: ServerHttp2Session;
-  readonly #server: ProxyAddress;
+  readonly #server: ServerAddress;
   readonly #peer: ProxyAddress;
   /** Streams whose response has not been sent in full. */
   readonly #open = new Set<ServerHttp2Stream>();
@@ -37,12 +37,13 @@ export class Http2Connection implements IngressClient {
   /** When the session ended our half of the connection. */
   #endedAt: number | undefined;
 
-  constructor(context: IngressContext, socket: TLSSocket, server: ProxyAddress) {
+  constructor(context: IngressContext, socket: TLSSocket, server: ServerAddress) {
     this.#context = context;
     this.#socket = socket;
     this.#server = server;
     const { remoteAddress = "", remotePort = 0 } = socket;
-    this.#peer = { address: remoteAddress.replace(/^::ffff:/, ""), port: remotePort };
+    const address = remoteAddress.replace(/^::ffff:/, "");
+    this.#peer = server.header?.client ?? { address, port: remotePort };
     this.#activeAt = context.now();
     // Only `tls.Server` clears this flag. The session would wait for the handshake forever.
     Reflect.set(socket, "secureConnecting", false);
@@ -76,12 +77,12 @@ export class Http2Connection implements IngressClient {
   /** `close` sends GOAWAY: open requests finish, and the client reconnects for new ones. */
   tick(now: number): void {
     if (this.#open.size > 0) this.#activeAt = now;
-    const idleMs = now - this.#activeAt;
+    const overdueMs = now - this.#activeAt - this.#context.policy.idleTimeoutMs;
     const lingerMs = getLingerMs(this.#socket.bytesWritten);
     if (this.#endedAt !== undefined) {
       if (now - this.#endedAt > lingerMs) this.shut();
-    } else if (idleMs > 2 * HTTP_IDLE_MS + lingerMs) this.shut();
-    else if (idleMs > HTTP_IDLE_MS || this.#context.isRetired()) this.#session.close();
+    } else if (overdueMs > HTTP_IDLE_MS + lingerMs) this.shut();
+    else if (overdueMs > 0 || this.#context.isRetired()) this.#session.close();
   }
 
   isSending(): boolean {
@@ -116,7 +117,7 @@ export class Http2Connection implements IngressClient {
       return void stream.destroy(new Error("malformed request"));
     }
     const parsed = request.isGrpc ? parseRequestHeadText(request.text) : undefined;
-    if (parsed?.kind === "head") {
+    if (parsed?.kind === "head" && !context.policy.isHealthCheck(parsed.head)) {
       const ends = { server: this.#server, peer: this.#peer };
       return new GrpcCall(context, stream, { head: parsed.head, ...ends }).begin();
     }

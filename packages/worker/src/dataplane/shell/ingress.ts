@@ -13,14 +13,17 @@ import { formatCombinedLogLine, formatJsonLogLine } from "../http/access-log.ts"
 import { answerDomainRequest } from "../http/domain-response.ts";
 import type { RequestHead } from "../http/http-head.ts";
 import { LargeHeadBudget } from "../http/large-heads.ts";
+import type { RequestOrigin } from "../http/real-client.ts";
 import { RequestMetrics } from "../http/request-metrics.ts";
 import { IdMap } from "../id-map.ts";
-import type { ProxyAddress } from "../proxy-header.ts";
+import { IngressPolicy } from "../ingress-policy.ts";
+import type { ServerAddress } from "../proxy-header.ts";
 import type { PublishedSocketId } from "../published-ports.ts";
 import type { AccessLogs } from "./access-logs.ts";
 import type { Conn, TcpBackend, TcpListener } from "./conn.ts";
 import { HttpConnection } from "./http-connection.ts";
 import { Http2Connection } from "./http2-connection.ts";
+import { ProxyHeaderReader } from "./proxy-header-reader.ts";
 import { SharedRoundRobinCounter } from "./shared-counter.ts";
 import type { StreamDialer } from "./stream-dialer.ts";
 import type { TaskSession } from "./task-session.ts";
@@ -74,8 +77,13 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   add(client: IngressClient): void;
   remove(client: IngressClient): void;
   options(service: string): IngressOptions;
-  /** The ingress's own response to a request for a domain. Undefined if a task should get it. */
-  answer(port: number, head: RequestHead): ReturnType<typeof answerDomainRequest>;
+  readonly policy: IngressPolicy;
+  /** The ingress's own response to a request. Undefined if a task should get it. */
+  answer(
+    port: number,
+    head: RequestHead,
+    origin: RequestOrigin,
+  ): ReturnType<typeof answerDomainRequest>;
   /** True if the port passes bytes untouched, under the client's address. */
   isTransparent(transport: Transport, port: number): boolean;
   /** True if any service uses source-hash. Otherwise the peer lookup, a system call, is skipped. */
@@ -94,6 +102,7 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
 }
 
 export class Ingress {
+  readonly policy: IngressPolicy;
   readonly #deps: IngressDeps;
   readonly #context: IngressContext;
   /** Keyed by address and port. */
@@ -123,6 +132,7 @@ export class Ingress {
     this.#deps = deps;
     this.#pool = new HttpConnectionPool(() => deps.clock.now());
     this.#sessions = new HttpConnectionPool(() => deps.clock.now());
+    this.policy = new IngressPolicy(deps.log, () => deps.clock.now());
     this.#tick();
     const { tcp, connectUdp, dialer, submit, nextId } = deps;
     this.#context = {
@@ -139,9 +149,12 @@ export class Ingress {
       add: (client) => void this.#clients.add(client),
       remove: (client) => void this.#clients.delete(client),
       options: (service) => this.#plan.services.get(service) ?? DEFAULT_INGRESS,
-      answer: (port, head) => {
+      policy: this.policy,
+      answer: (port, head, origin) => {
+        if (this.policy.isHealthCheck(head))
+          return { service: "", ...this.policy.answerHealthCheck() };
         const rules = this.#plan.domains.get(port);
-        return rules === undefined ? undefined : answerDomainRequest(rules, head);
+        return rules === undefined ? undefined : answerDomainRequest(rules, head, origin);
       },
       isTransparent: (transport, port) => this.#plan.transparent[transport].has(port),
       choosesBySource: () => this.#bySource,
@@ -171,6 +184,7 @@ export class Ingress {
 
   certificate({ name, data }: { readonly name: string; readonly data: Uint8Array }): void {
     this.#tls.put(name, data);
+    this.policy.keyArrived();
   }
 
   /** Request metrics in the Prometheus text format. */
@@ -301,6 +315,7 @@ export class Ingress {
 
   #finished(record: AccessLogRecord): void {
     const { service, task, status, durationMs } = record;
+    if (service === "" && this.policy.isHealthCheck(record)) return;
     this.#requestMetrics.finished({ service, task, status, durationMs });
     const format = (this.#plan.services.get(service) ?? DEFAULT_INGRESS).accessLog;
     if (format === "off" || service === "") return;
@@ -310,18 +325,27 @@ export class Ingress {
     );
   }
 
-  #accepted(server: ProxyAddress, conn: Conn): void {
-    if (!this.#tls.usesTls(server.port)) return this.#begin(server, conn);
+  #accepted(server: ServerAddress, conn: Conn): void {
+    if (!this.policy.expectsProxyHeader(server.port, conn))
+      return this.#secure(server, conn, EMPTY);
+    new ProxyHeaderReader(this.#context, conn, (header, early) =>
+      this.#secure({ address: server.address, port: server.port, header }, conn, early),
+    );
+  }
+
+  #secure(server: ServerAddress, conn: Conn, early: Buffer): void {
+    if (!this.#tls.usesTls(server.port)) return this.#begin(server, conn, early);
     const isTcp = this.#plan.ports.get(server.port) === "tcp";
     this.#tls.secure(server.port, conn, {
-      secured: (secured) => this.#begin(server, secured),
+      early,
+      secured: (secured) => this.#begin(server, secured, EMPTY),
       http2: isTcp ? undefined : (socket) => new Http2Connection(this.#context, socket, server),
     });
   }
 
-  #begin(server: ProxyAddress, conn: Conn): void {
+  #begin(server: ServerAddress, conn: Conn, early: Buffer): void {
     const protocol = this.#plan.ports.get(server.port) ?? "tcp";
-    if (protocol === "http") new HttpConnection(this.#context, conn, server).start(EMPTY);
-    else new TcpConnection(this.#context, conn, { server, sniffs: protocol === "auto" });
+    if (protocol === "http") new HttpConnection(this.#context, conn, server).start(early);
+    else new TcpConnection(this.#context, conn, { server, sniffs: protocol === "auto", early });
   }
 }

@@ -7,7 +7,7 @@
 
 import { SPLICE_QUEUE_BYTES_MAX } from "../../limits.ts";
 import { looksLikeHttp } from "../http/http-head.ts";
-import { encodeProxyHeader, type ProxyAddress } from "../proxy-header.ts";
+import { encodeProxyHeader, type ProxyAddress, type ServerAddress } from "../proxy-header.ts";
 import { type Conn, IGNORE_EVENTS } from "./conn.ts";
 import { HttpConnection } from "./http-connection.ts";
 import type { IngressClient, IngressContext } from "./ingress.ts";
@@ -30,7 +30,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
   readonly #context: IngressContext;
   readonly #conn: Conn;
   /** The address and port that the client connected to. */
-  readonly #server: ProxyAddress;
+  readonly #server: ServerAddress;
   readonly #attempts: ConnectAttempts;
   readonly #id: number;
   readonly #isTransparent: boolean;
@@ -45,7 +45,11 @@ export class TcpConnection implements BackendRequester, IngressClient {
   #reportedIn = 0;
   #reportedOut = 0;
 
-  constructor(context: IngressContext, conn: Conn, to: { server: ProxyAddress; sniffs: boolean }) {
+  constructor(
+    context: IngressContext,
+    conn: Conn,
+    to: { server: ServerAddress; sniffs: boolean; early: Buffer },
+  ) {
     this.#context = context;
     this.#conn = conn;
     this.#server = to.server;
@@ -68,7 +72,9 @@ export class TcpConnection implements BackendRequester, IngressClient {
     if (to.sniffs) {
       this.#sniffTimer = setTimeout(() => this.#requestBackend(), SNIFF_MS);
       conn.resume();
-    } else this.#requestBackend();
+    }
+    if (to.early.length > 0) this.#onData(to.early);
+    if (!to.sniffs) this.#requestBackend();
   }
 
   connect(connect: ConnectEffect): void {
@@ -86,7 +92,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
     this.#service = upstream.connect.service;
     this.#upstream = upstream;
     if (!this.#isTransparent && this.#context.options(this.#service).proxyProtocol) {
-      upstream.conn.write(encodeProxyHeader(this.#conn.peer(), this.#server));
+      upstream.conn.write(encodeProxyHeader(this.#peer(), this.#server));
     }
     if (!this.#sniffs) return this.#splice(EMPTY);
     upstream.conn.listen({
@@ -126,13 +132,17 @@ export class TcpConnection implements BackendRequester, IngressClient {
     this.#upstream?.conn.reset();
   }
 
+  #peer(): ProxyAddress {
+    return this.#server.header?.client ?? this.#conn.peer();
+  }
+
   #requestBackend(): void {
     if (this.#requested) return;
     this.#requested = true;
     clearTimeout(this.#sniffTimer);
     const request = { kind: "asked", id: this.#id, publishedPort: this.#server.port } as const;
     if (!this.#context.choosesBySource()) return this.#context.submit(request);
-    this.#context.submit({ ...request, source: this.#conn.peer().address });
+    this.#context.submit({ ...request, source: this.#peer().address });
   }
 
   #onData(bytes: Buffer): void {
