@@ -82,6 +82,10 @@ export const TASK_LISTEN_PORTS_MAX = 256;
 export const PUBLISH_ENTRIES_MAX = 64;
 /** Addresses of one host on which published ports listen. Each port has a socket on each. */
 export const PUBLISH_ADDRESSES_MAX = 256;
+/** Response headers that the labels of one service set or remove. */
+export const SERVICE_RESPONSE_HEADERS_MAX = 32;
+/** The value of one such header. A content security policy can be long. */
+export const RESPONSE_HEADER_VALUE_BYTES_MAX = 4 * 1024;
 /** Domains of one service (label `skein.domain`). Each has a certificate of its own. */
 export const SERVICE_DOMAINS_MAX = 20;
 /** Certificates of one service (label `skein.tls`); one can name a hundred hosts. */

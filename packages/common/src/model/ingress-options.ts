@@ -7,6 +7,12 @@ import { SERVICE_CERTIFICATES_MAX } from "../limits.ts";
 import { fail, ok, type Result } from "../result.ts";
 import { count, type Decoded, flag, shortText, strings } from "../schema.ts";
 import { INGRESS_DURATION_FORM, readStoredDuration } from "./duration-label.ts";
+import {
+  findHttpLabelReader,
+  type HttpOptionsDraft,
+  httpOptionsSchema,
+  STRIP_PREFIX_LABEL,
+} from "./http-labels.ts";
 
 export const INGRESS_PROTOCOLS = ["auto", "http", "tcp"] as const;
 export const BALANCING_POLICIES = [
@@ -40,6 +46,8 @@ export const ingressOptionsSchema = v.object({
   certificates: v.exactOptional(strings),
   /** How long a task may be silent after its HTTP/1 client has half-closed; 0: no limit. */
   halfCloseTimeoutMs: v.exactOptional(count),
+  /** Present if a label of http-labels.ts has an effect. */
+  http: v.exactOptional(httpOptionsSchema),
 });
 export type IngressOptions = Decoded<typeof ingressOptionsSchema>;
 
@@ -59,7 +67,10 @@ const PREFIX = "skein.";
 type Draft = { -readonly [K in keyof IngressOptions]: IngressOptions[K] };
 type Read = (draft: Draft, value: string) => string | undefined;
 
-/** A parser for each label. On invalid input it returns a description of what it expected. */
+/**
+ * A parser for each label up to command version 10. On invalid input it returns a description of
+ * what it expected. `apply` depends on them, so they are frozen.
+ */
 const LABELS: Readonly<Record<string, Read>> = {
   "skein.protocol": (draft, value) =>
     pick(INGRESS_PROTOCOLS, value, (found) => (draft.protocol = found)),
@@ -116,10 +127,12 @@ export function parseIngressOptions(
   labels: Readonly<Record<string, string>>,
 ): Result<IngressOptions, string> {
   const draft: Draft = { ...DEFAULT_INGRESS };
+  const later: HttpOptionsDraft = {};
   for (const [label, value] of Object.entries(labels)) {
     if (!isIngressLabel(label)) continue;
     const read = Object.hasOwn(LABELS, label) ? LABELS[label] : undefined;
-    const expected = read === undefined ? "a label that Skein knows" : read(draft, value);
+    const readLater = findHttpLabelReader(label) ?? (() => "a label that Skein knows");
+    const expected = read === undefined ? readLater(later, value) : read(draft, value);
     if (expected !== undefined) {
       return fail(`label ${label} is ${JSON.stringify(value)}, not ${expected}`);
     }
@@ -129,7 +142,18 @@ export function parseIngressOptions(
     return fail("label skein.protocol is tcp, but skein.http.host and skein.http.path need http");
   }
   if (http) draft.protocol = "http";
-  return ok(draft);
+  return Object.keys(later).length === 0 ? ok(draft) : addHttpOptions(draft, later);
+}
+
+/** The port then speaks only HTTP: with `auto`, other bytes would pass these options by. */
+function addHttpOptions(draft: Draft, http: HttpOptionsDraft): Result<IngressOptions, string> {
+  if (draft.protocol === "tcp") {
+    return fail("label skein.protocol is tcp, but the labels below skein.http need http");
+  }
+  if (http.stripPrefix && draft.path === undefined) {
+    return fail(`label ${STRIP_PREFIX_LABEL} needs the prefix in the label skein.http.path`);
+  }
+  return ok({ ...draft, protocol: "http", http });
 }
 
 /**

@@ -114,6 +114,8 @@ export const serviceRouteSchema = v.object({
   suspects: v.exactOptional(v.array(backendSchema)),
   /** The host-mode ports of one task. Only the task's own node has such a route. */
   hostMode: v.exactOptional(v.literal(true)),
+  /** The row holds only the ports of this service, whose own row has the tasks (split-route.ts). */
+  portsOf: v.exactOptional(id<ServiceId>()),
 });
 export type ServiceRoute = Decoded<typeof serviceRouteSchema>;
 export type RouteBackend = Decoded<typeof backendSchema>;

@@ -4,6 +4,7 @@
  */
 
 import { BIND_PLACEMENT_LABEL } from "@skein/common/model/bind-label";
+import { findHttpLabel } from "@skein/common/model/http-labels";
 import { isExtendedMount, type Mount } from "@skein/common/model/mount";
 import type { NetworkSpec } from "@skein/common/model/network";
 import type { ServiceSpec } from "@skein/common/model/service";
@@ -51,6 +52,9 @@ export const MOUNT_SOURCES_COMMAND_VERSION = 10;
 
 /** The command version that added the table of volume sets. */
 export const VOLUME_SETS_COMMAND_VERSION = 11;
+
+/** The command version that added the labels of http-labels.ts. Older managers refuse them. */
+export const HTTP_LABELS_COMMAND_VERSION = 11;
 
 /**
  * Command kinds added after the first version, with the version that added each. Older managers
@@ -275,8 +279,10 @@ export function versionToPropose(command: Command): number {
   const steps = command.kind === "write-stack" ? command.steps : [command];
   const hasSingleton = steps.some((step) => isServiceWrite(step) && isSingleton(step.spec.task));
   const hasBinds = listWrittenSpecs(command).some(({ labels }) => BIND_PLACEMENT_LABEL in labels);
+  const hasHttpLabel = listWrittenSpecs(command).some(({ labels }) => findHttpLabel(labels));
   return Math.max(
     requiredCommandVersion(command),
+    hasHttpLabel ? HTTP_LABELS_COMMAND_VERSION : COMMAND_VERSION_FIRST,
     hasBinds ? MOUNT_SOURCES_COMMAND_VERSION : COMMAND_VERSION_FIRST,
     hasSingleton ? SINGLETON_COMMAND_VERSION : COMMAND_VERSION_FIRST,
   );

@@ -151,7 +151,9 @@ function nameFaults(view: ClusterView): readonly string[] {
   return [
     ...repeated(live.map(({ spec }) => spec.name)).map((name) => `service name ${name} twice`),
     ...repeated(configs.map(({ spec }) => spec.name)).map((name) => `config name ${name} twice`),
-    ...repeated(live.flatMap(ingressPorts)).map((port) => `port ${port} twice`),
+    ...repeated(live.flatMap((service) => ingressPorts(view, service))).map(
+      (port) => `port ${port} twice`,
+    ),
     ...ingress.filter((port) => host.has(portKey(port))).map((port) => `${portKey(port)} on host`),
     ...ingress.filter((port) => port.publishedPort === 0).map(() => "a port is not assigned"),
     ...live
@@ -167,11 +169,11 @@ function nameFaults(view: ClusterView): readonly string[] {
 }
 
 /** Each ingress port with its request rule. Services with different rules may share a port. */
-function ingressPorts({ ports, spec }: Service): readonly string[] {
+function ingressPorts(view: ClusterView, { ports, spec }: Service): readonly string[] {
   return ports
     .filter(({ mode }) => mode === "ingress")
     .flatMap((port) => {
-      const rules = listRoutingRules(spec, port);
+      const rules = listRoutingRules(view, spec, port);
       return (rules.length === 0 ? [""] : rules).map((rule) => `${portKey(port)} ${rule}`);
     });
 }

@@ -12,11 +12,11 @@
  */
 
 import { isDomainPort } from "@skein/common/model/domain";
-import { parseIngressOptions } from "@skein/common/model/ingress-options";
 import type { PortSpec, Service, ServiceSpec } from "@skein/common/model/service";
 import { ok, type Result } from "@skein/common/result";
 import type { CommandError } from "./command.ts";
 import { duplicatePortError, portsExhausted, portTaken, routingRuleTaken } from "./errors.ts";
+import { readStoredIngressOptions } from "./ingress-labels.ts";
 import type { StoreView } from "./tables.ts";
 
 /** First port assigned to a service that specifies no published port (Swarm's range). */
@@ -39,7 +39,7 @@ export function assignPorts(
   for (const port of wanted) {
     if (port.publishedPort === 0) continue;
     if (reserved.has(portKey(port))) return duplicatePortError();
-    const conflict = findConflict(view, { port, rules: listRoutingRules(spec, port) }, old);
+    const conflict = findConflict(view, { port, rules: listRoutingRules(view, spec, port) }, old);
     if (conflict !== undefined) return conflict;
     reserved.add(portKey(port));
   }
@@ -59,12 +59,13 @@ export function assignPorts(
  * requests, so the service cannot share the port (P4).
  */
 export function listRoutingRules(
+  view: Pick<StoreView, "cluster">,
   { labels, domain }: Pick<ServiceSpec, "labels" | "domain">,
   port: PortSpec,
 ): readonly string[] {
-  const options = parseIngressOptions(labels);
-  if (!options.ok) return [];
-  const { host, path } = options.value;
+  const options = readStoredIngressOptions(view, labels);
+  if (options === undefined) return [];
+  const { host, path } = options;
   if (domain !== undefined && isDomainPort(port)) {
     return domain.hosts.map((name) => `${name}${path ?? "/"}`);
   }
@@ -82,7 +83,7 @@ function findConflict(view: StoreView, { port, rules }: PortRequest, old: Servic
     if (holder.id === old?.id) continue;
     const held = holder.ports.find((other) => portKey(other) === portKey(port));
     if (held === undefined || (held.mode === "host" && port.mode === "host")) continue;
-    const theirs = listRoutingRules(holder.spec, held);
+    const theirs = listRoutingRules(view, holder.spec, held);
     const shares = held.mode === "ingress" && port.mode === "ingress" && port.protocol === "tcp";
     if (
       !shares ||

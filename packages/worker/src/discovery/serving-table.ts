@@ -23,6 +23,7 @@ import { ROUTES_NAMESPACE } from "@skein/common/gossip/protocol";
 import { compareIds, type NodeId, type TaskId } from "@skein/common/ids";
 import type { BackendSuspicion, RouteBackend, ServiceRoute } from "@skein/common/model/routes";
 import { getSuspicionRank, serviceRouteSchema } from "@skein/common/model/routes";
+import { joinRoutes } from "@skein/common/model/split-route";
 import { isIpv4Address, parseNodeHost } from "@skein/common/relay/node-address";
 import { decodeJson } from "@skein/common/schema";
 import type { DataPlanePeer, ServedTable } from "../dataplane/protocol.ts";
@@ -50,7 +51,7 @@ export class ServingTable {
 
   /** Takes the leader's whole table and its store index. */
   setLeaderRoutes(routes: readonly ServiceRoute[], index: number): void {
-    this.#fromLeader = { routes, index };
+    this.#fromLeader = { routes: joinRoutes(routes), index };
   }
 
   /** The table to serve now, or undefined if it has not changed. */
@@ -95,7 +96,7 @@ export class ServingTable {
       return this.#fromLeader.routes;
     }
     const own = this.#fromLeader?.routes.filter(({ hostMode }) => hostMode) ?? []; // V5
-    return [...this.decodeRoutes(gossip), ...own].toSorted((a, b) =>
+    return [...joinRoutes(this.decodeRoutes(gossip)), ...own].toSorted((a, b) =>
       compareIds(a.serviceId, b.serviceId),
     );
   }

@@ -50,6 +50,7 @@ import { HOST_IMAGE, isHostImage } from "./image.ts";
 import { readLogDriver } from "./log-driver.ts";
 import { applyDomainLabel } from "./service-domain.ts";
 import { readTaskFiles, validateTaskFiles } from "./service-files.ts";
+import { validateHttpLabels } from "./service-http-labels.ts";
 import {
   readPlacementStrategyLabel,
   readUpdateDeadlineLabel,
@@ -133,7 +134,8 @@ export function readServiceSpec(
   if (!placed.ok) return placed;
   const routed = applyDomainLabel(placed.value, context);
   if (!routed.ok) return routed;
-  const spec = withPlatforms(routed.value, engine, context);
+  const spec =
+    validateHttpLabels(routed.value, context) ?? withPlatforms(routed.value, engine, context);
   if (!spec.ok) return spec;
   const unfit = findSnapshotLabelError(spec.value);
   if (unfit) return badRequest(`Cannot ${context.verb} service ${engine.Name}: ${unfit}`);

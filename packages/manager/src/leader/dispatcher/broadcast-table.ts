@@ -32,6 +32,8 @@ export interface TableSource<Id, Row> {
   /** Returns undefined if the table has no such row. */
   findRow(view: ClusterView, id: Id): Row | undefined;
   getId(row: Row): Id;
+  /** The ids of all rows that may change when `id` is marked. Absent: only that one. */
+  listAffectedIds?(id: Id): readonly Id[];
   message(update: TableUpdate<Id, Row>): MessageToWorker;
 }
 
@@ -78,7 +80,8 @@ export class BroadcastTable<Id extends string, Row extends object> {
   flush(view: ClusterView): readonly MessageToWorker[] {
     const put: Row[] = [];
     const remove: Id[] = [];
-    for (const id of [...this.dirty].sort(compareIds)) {
+    const ids = [...this.dirty].flatMap((id) => this.kind.listAffectedIds?.(id) ?? [id]);
+    for (const id of ids.sort(compareIds)) {
       const row = this.kind.findRow(view, id);
       if (row === undefined) {
         if (this.rows.delete(id)) remove.push(id);

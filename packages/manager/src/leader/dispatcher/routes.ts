@@ -11,7 +11,7 @@
  *   D12. A blue-green service has two sets of tasks, and one set gets the traffic. A single message
  *        switches between them.
  */
-import type { ServiceId } from "@skein/common/ids";
+import { compareIds, type ServiceId } from "@skein/common/ids";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { isDomainPort } from "@skein/common/model/domain";
 import { DEFAULT_INGRESS, readRouteOptions } from "@skein/common/model/ingress-options";
@@ -24,6 +24,7 @@ import {
   toRoutePorts,
 } from "@skein/common/model/routes";
 import type { PortSpec, Service } from "@skein/common/model/service";
+import { splitRoute, toPortsRowId, toRowServiceId } from "@skein/common/model/split-route";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { expandTemplate } from "@skein/common/model/template";
@@ -33,11 +34,17 @@ import type { TableSource } from "./broadcast-table.ts";
 import { isStoppedWithNode, mayBootWithoutLeader } from "./stopped-tasks.ts";
 
 export const routeTable: TableSource<ServiceId, ServiceRoute> = {
-  listRows: listRoutes,
+  listRows: (view) =>
+    listRoutes(view)
+      .flatMap(splitRoute)
+      .toSorted((a, b) => compareIds(a.serviceId, b.serviceId)),
   findRow: (view, id) => {
-    const service = view.services.get(id);
-    return service === undefined ? undefined : buildRoute(view, service);
+    const service = view.services.get(toRowServiceId(id));
+    if (service === undefined) return undefined;
+    const route = buildRoute(view, service);
+    return route && splitRoute(route).find(({ serviceId }) => serviceId === id);
   },
+  listAffectedIds: (id) => [id, toPortsRowId(id)],
   getId: ({ serviceId }) => serviceId,
   message: (update) => ({ kind: "routes", ...update }),
 };

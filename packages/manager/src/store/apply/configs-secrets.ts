@@ -1,6 +1,5 @@
 /** Commands that create, update and remove configs and secrets. */
 
-import { parseIngressOptions } from "@skein/common/model/ingress-options";
 import type { Service } from "@skein/common/model/service";
 import { isDeepEqual } from "../compare.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
@@ -13,6 +12,7 @@ import {
   storeKeyReplaced,
   versionConflict,
 } from "../errors.ts";
+import { readStoredIngressOptions } from "../ingress-labels.ts";
 import { trafficAfterUpdate } from "../traffic.ts";
 
 export const applyCreateConfig: CommandHandler<"create-config"> = (draft, command) => {
@@ -85,7 +85,7 @@ export const applyRemoveSecret: CommandHandler<"remove-secret"> = (draft, comman
     .filter((service) => service.removed !== true)
     .filter((service) =>
       [service, { spec: service.held?.spec ?? service.spec }].some(
-        (user) => usesSecretOrConfig(user, secret.id) || usesCertificate(user, secret.spec.name),
+        (user) => usesSecretOrConfig(user, secret.id) || usesOnPorts(draft, user, secret.spec.name),
       ),
     );
   if (users.length > 0) return objectInUse("secret", secret.spec.name, users);
@@ -93,10 +93,10 @@ export const applyRemoveSecret: CommandHandler<"remove-secret"> = (draft, comman
   return draft.accept(secret.id);
 };
 
-/** True if the service uses the secret as a TLS certificate for its ports. */
-function usesCertificate({ spec }: Pick<Service, "spec">, name: string): boolean {
-  const options = parseIngressOptions(spec.labels);
-  return options.ok && options.value.certificates?.includes(name) === true;
+/** True if the service's ports use the secret, as a TLS certificate or for authentication. */
+function usesOnPorts({ view }: StoreDraft, { spec }: Pick<Service, "spec">, name: string): boolean {
+  const options = readStoredIngressOptions(view, spec.labels);
+  return options?.certificates?.includes(name) === true || options?.http?.basicAuth === name;
 }
 
 /**

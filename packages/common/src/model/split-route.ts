@@ -1,0 +1,58 @@
+/**
+ * Keeps a route from the nodes that are too old to serve it correctly. Such a node drops the fields
+ * that it does not know, so the leader sends two rows: one with the tasks and no TCP port, and one
+ * with the ports and no task. Only a node that knows `portsOf` joins them.
+ *
+ * An older node still holds the routing rules and answers ACME challenges. Other requests get 503,
+ * so no broader rule takes them. The same holds for rows that it has saved or passed on.
+ */
+import { type ServiceId, serviceId } from "../ids.ts";
+import type { ServiceRoute } from "./routes.ts";
+
+const PORTS_ROW_SUFFIX = ".ports";
+
+export function toPortsRowId(id: ServiceId): ServiceId {
+  return serviceId(`${id}${PORTS_ROW_SUFFIX}`);
+}
+
+/** The service that a row of either kind belongs to. */
+export function toRowServiceId(id: ServiceId): ServiceId {
+  return id.endsWith(PORTS_ROW_SUFFIX) ? serviceId(id.slice(0, -PORTS_ROW_SUFFIX.length)) : id;
+}
+
+/** True if only a node with `HTTP_LABELS_CAPABILITY` may serve the route's TCP ports. */
+export function needsHttpLabels({ ingress }: ServiceRoute): boolean {
+  return ingress?.http !== undefined;
+}
+
+/** The rows that the leader sends for a route. */
+export function splitRoute(route: ServiceRoute): readonly ServiceRoute[] {
+  if (!needsHttpLabels(route)) return [route];
+  const { loopbackPorts: _loopbackPorts, domain: _domain, ...tasks } = route;
+  const { serviceId: portsOf, name } = route;
+  return [
+    { ...tasks, ports: [] },
+    { serviceId: toPortsRowId(portsOf), name, ...selectPorts(route), backends: [], portsOf },
+  ];
+}
+
+/** Reverses `splitRoute`. A row of ports without its other row stays, and has no tasks. */
+export function joinRoutes(rows: readonly ServiceRoute[]): readonly ServiceRoute[] {
+  if (rows.every(({ portsOf }) => portsOf === undefined)) return rows;
+  const byId = new Map(rows.map((row) => [row.serviceId, row]));
+  return rows.flatMap((row) => {
+    if (row.portsOf !== undefined) return byId.has(row.portsOf) ? [] : [row];
+    const ports = byId.get(toPortsRowId(row.serviceId));
+    // The options come with the ports: an older release may have saved only the other row.
+    return [ports?.portsOf === undefined ? row : { ...row, ...selectPorts(ports) }];
+  });
+}
+
+function selectPorts({ ports, loopbackPorts, domain, ingress }: ServiceRoute) {
+  return {
+    ports,
+    ...(loopbackPorts && { loopbackPorts }),
+    ...(domain && { domain }),
+    ...(ingress && { ingress }),
+  };
+}

@@ -1,0 +1,73 @@
+import { serviceId } from "@skein/common/ids";
+import type { ServiceSpec } from "@skein/common/model/service";
+import { joinRoutes } from "@skein/common/model/split-route";
+import { expect } from "chai";
+import { BroadcastTable } from "../../leader/dispatcher/broadcast-table.ts";
+import { listRoutes, routeTable } from "../../leader/dispatcher/routes.ts";
+import { COMMAND_VERSION, versionToPropose } from "../../store/command-version.ts";
+import { createCluster, createService, port, serviceSpec } from "../../store/testing.ts";
+import { validateHttpLabels } from "./service-http-labels.ts";
+
+const AUTH = { "skein.http.basic-auth": "users" };
+
+function createBench(version: number) {
+  const bench = createCluster();
+  bench.run({ kind: "raise-version", version });
+  const create = (name: string, labels: ServiceSpec["labels"]): string =>
+    bench.say(createService(name, serviceSpec(name, { labels, ports: [port(80)] })), { version });
+  return { bench, view: bench.store.view, create };
+}
+
+describe("the labels of command version 11 below skein.http", () => {
+  const check = (change: Partial<ServiceSpec>, version = COMMAND_VERSION): string => {
+    const { cluster } = createBench(version).view;
+    const spec = serviceSpec("web", { labels: AUTH, ...change });
+    const error = validateHttpLabels(spec, { verb: "create", cluster });
+    return error?.ok === false ? error.error.message : "valid";
+  };
+
+  it("are refused while a manager is older", () => {
+    expect(check({}, 10)).to.match(/lacks the label skein.http.basic-auth\nUpgrade all managers/);
+    expect(check({})).to.equal("valid");
+    const command = createService("web", serviceSpec("web", { labels: AUTH }));
+    expect(versionToPropose(command)).to.equal(11);
+  });
+
+  it("are refused for ports that clients reach past them", () => {
+    expect(check({ ports: [{ ...port(80), mode: "host" }] })).to.include("not in host mode");
+    expect(check({ ports: [{ ...port(53, 53), protocol: "udp" }] })).to.include("port 53/udp");
+    const { task } = serviceSpec("web");
+    expect(check({ task: { ...task, hostNetwork: true } })).to.include("network host");
+  });
+
+  it("leave a service without a routing rule under version 10, as that release does", () => {
+    for (const [version, result] of [
+      [10, /^port-taken/],
+      [11, /^accepted/],
+    ] as const) {
+      const { create } = createBench(version);
+      expect(create("web", { "skein.http.path": "/" })).to.equal("accepted");
+      expect(create("admin", { "skein.http.path": "/admin", ...AUTH })).to.match(result);
+    }
+  });
+
+  it("put a route's ports into a row without tasks, which only a new node joins", () => {
+    const { bench, view, create } = createBench(COMMAND_VERSION);
+    const table = new BroadcastTable(routeTable, view);
+    create("admin", { "skein.http.path": "/admin", ...AUTH });
+    const id = view.serviceByName("admin")?.id ?? serviceId("missing");
+    const rows = routeTable.listRows(view);
+    expect(rows.map(({ ports }) => ports.length)).to.deep.equal([0, 1]);
+    expect(rows[1]).to.deep.include({ backends: [], portsOf: id });
+    expect(joinRoutes(rows)).to.deep.equal(listRoutes(view));
+    // What an older release has saved stays apart.
+    const saved = rows.map(({ portsOf: _portsOf, ...row }) => row);
+    expect(joinRoutes(saved)).to.deep.equal(saved);
+
+    table.mark(id);
+    expect(table.flush(view)[0]).to.deep.include({ put: rows });
+    bench.run({ kind: "remove-service", serviceId: id });
+    table.mark(id);
+    expect(table.flush(view)[0]).to.deep.include({ remove: [id, `${id}.ports`] });
+  });
+});

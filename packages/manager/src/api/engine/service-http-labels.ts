@@ -1,0 +1,32 @@
+/** Checks that the cluster and a service's ports can do what its newer `skein.http` labels ask. */
+import { badRequest, type Checked, unsupported } from "@skein/common/api/api-error";
+import type { Cluster } from "@skein/common/model/cluster";
+import { BASIC_AUTH_LABEL, findHttpLabel } from "@skein/common/model/http-labels";
+import type { ServiceSpec } from "@skein/common/model/service";
+import { HTTP_LABELS_COMMAND_VERSION } from "../../store/command-version.ts";
+
+export function validateHttpLabels(
+  { name, labels, ports, task }: ServiceSpec,
+  { verb, cluster }: { readonly verb: string; readonly cluster?: Cluster | undefined },
+): Checked<never> | undefined {
+  const label = findHttpLabel(labels);
+  if (label === undefined) return undefined;
+  const what = `Cannot ${verb} service ${name}`;
+  if (cluster !== undefined && cluster.clusterVersion < HTTP_LABELS_COMMAND_VERSION) {
+    const reason = `a manager runs a release before 0.7.0, which lacks the label ${label}`;
+    return unsupported(`${what}: ${reason}\nUpgrade all managers.`);
+  }
+  // Clients would reach these tasks past the ingress.
+  if (task.hostNetwork === true) {
+    return badRequest(`${what}: label ${label} cannot apply to a task on network host`);
+  }
+  if (ports.some(({ mode }) => mode === "host")) {
+    return badRequest(`${what}: label ${label} needs ports in ingress mode, not in host mode`);
+  }
+  const open = ports.find(({ protocol }) => protocol !== "tcp");
+  if (open === undefined || labels[BASIC_AUTH_LABEL] === undefined) return undefined;
+  return badRequest(
+    `${what}: label ${BASIC_AUTH_LABEL} cannot protect port ${open.targetPort}/${open.protocol}\n` +
+      "Publish only TCP ports that speak HTTP.",
+  );
+}
