@@ -16,6 +16,7 @@ class Bench {
   machine = new AlertMachine(DELAY_MS, EMPTY_ALERT_STATE);
   second = 0;
   error: string | undefined;
+  retryAfterMs: number | undefined;
   undecided: readonly string[] = [];
   readonly attempts: number[] = [];
   readonly accepted: string[] = [];
@@ -29,7 +30,7 @@ class Bench {
         this.attempts.push(this.second);
         const subjects = message.alerts.map(({ subject }) => subject).join();
         if (error === undefined) this.accepted.push(`${this.second} ${message.status} ${subjects}`);
-        this.machine.step(now, { kind: "sent", error });
+        this.machine.step(now, { kind: "sent", error, retryAfterMs: this.retryAfterMs });
       }
     }
   }
@@ -52,6 +53,26 @@ describe("the alert machine", () => {
     bench.run(2, b);
     bench.run(100);
     expect(bench.accepted).to.deep.equal(["20 firing a,b", "134 resolved a,b"]);
+  });
+
+  it("waits as long as the receiver asks, and then sends what happened meanwhile (N4)", () => {
+    Object.assign(bench, { error: "status 429", retryAfterMs: 600_000 });
+    bench.run(30, a);
+    expect(bench.machine.state.error).to.equal("status 429");
+    bench.error = undefined;
+    bench.run(30, b);
+    bench.run(600);
+    expect(bench.attempts).to.deep.equal([20, 620, 626]);
+    expect(bench.accepted).to.deep.equal(["620 firing a,b", "626 resolved a,b"]);
+  });
+
+  it("waits at least its own pause, and at most an hour", () => {
+    Object.assign(bench, { error: "status 503", retryAfterMs: 0 });
+    bench.run(22, a);
+    expect(bench.machine.state.error).to.equal(undefined);
+    bench.retryAfterMs = 86_400_000;
+    bench.run(3700, a);
+    expect(bench.attempts).to.deep.equal([20, 22, 3622]);
   });
 
   it("is silent about a short problem, a muted one and a slow start", () => {

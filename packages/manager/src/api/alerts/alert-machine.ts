@@ -7,7 +7,8 @@
  *   N2. A problem fires only after it was present for its delay. Short gaps do not reset that time.
  *   N3. A problem resolves only after it was absent, without a gap, for twice the delay. That time
  *       doubles whenever the problem returns soon after it was resolved.
- *   N4. At most one message is in flight. Failed attempts back off.
+ *   N4. At most one message is in flight. Failed attempts back off, for at least as long as
+ *       the receiver asks.
  *   N5. At most `ALERTS_MAX` problems are tracked.
  */
 import { unreachable } from "@skein/common/assert";
@@ -42,8 +43,12 @@ const FLAP_RESOLVE_MS_MAX = 1_800_000;
 const RETRY_MS_MIN = 2000;
 /** Longest pause between two attempts to deliver. */
 export const ALERT_RETRY_MS_MAX = 300_000;
+/** Longest pause that a receiver can ask for. Problems are kept for much longer than this. */
+const RETRY_AFTER_MS_MAX = 3_600_000;
 /** Failed attempts in a row after which the error is shown to users. */
 const FAILURES_SHOWN = 3;
+/** The error is shown at once if the next attempt is further away than this. */
+const PAUSE_SHOWN_MS = 60_000;
 /** A problem that has been gone this long is dropped, even if its messages were not delivered. */
 export const ALERT_UNDELIVERED_MS_MAX = 86_400_000;
 
@@ -92,7 +97,7 @@ export class AlertMachine {
         return this.#maybeSend(now);
       case "sent":
         if (input.error === undefined) this.#accepted(now);
-        else this.#failed(now, input.error);
+        else this.#failed(now, input.error, input.retryAfterMs);
         this.#inFlight = undefined;
         return [];
       case "tested":
@@ -183,10 +188,13 @@ export class AlertMachine {
     for (const key of [...this.#resolved.keys()].slice(0, -ALERTS_MAX)) this.#resolved.delete(key);
   }
 
-  #failed(now: Instant, error: string): void {
-    this.#sendAt = now + Math.min(RETRY_MS_MIN * 2 ** this.#failures, ALERT_RETRY_MS_MAX);
+  /** N4 */
+  #failed(now: Instant, error: string, retryAfterMs = 0): void {
+    const backoffMs = Math.min(RETRY_MS_MIN * 2 ** this.#failures, ALERT_RETRY_MS_MAX);
+    const pauseMs = Math.max(backoffMs, Math.min(retryAfterMs, RETRY_AFTER_MS_MAX));
+    this.#sendAt = now + pauseMs;
     this.#failures += 1;
-    if (this.#failures >= FAILURES_SHOWN) this.#error = error;
+    if (this.#failures >= FAILURES_SHOWN || pauseMs > PAUSE_SHOWN_MS) this.#error = error;
   }
 
   #endBackoff(): void {

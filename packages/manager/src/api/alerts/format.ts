@@ -1,6 +1,6 @@
 /**
  * Builds the HTTP request of a message for each kind of receiver. Names and program output are
- * untrusted. They appear only in the body, and only where the receiver shows text as it is.
+ * untrusted. They appear only where the receiver shows text as it is.
  */
 import { formatWallTime } from "@skein/common/api/time";
 import type { AlertFormat } from "@skein/common/model/alert";
@@ -8,6 +8,12 @@ import type { Alert, AlertMessage } from "./protocol.ts";
 
 /** Discord takes 2,000 characters, a Slack block 3,000 and ntfy 4,096 bytes. */
 const MESSAGE_BYTES_MAX = 1900;
+/** Bounds each text of an alert, so that one alert fits in any receiver's message. */
+export const ALERT_TEXT_BYTES_MAX = 500;
+/** Bounds the problem in a title. A phone shows no more than a line or two of it. */
+const TITLE_PROBLEM_BYTES_MAX = 120;
+/** An encoded word has at most 75 characters (RFC 2047, 2), which hold this many bytes. */
+const ENCODED_WORD_BYTES_MAX = 45;
 /** Leaves room for one alert beside the heading. */
 const CLUSTER_NAME_BYTES_MAX = 100;
 /** Discord's message flag that turns off previews of links. */
@@ -38,8 +44,12 @@ export function formatWebhookPayload(format: AlertFormat, message: WebhookMessag
 export function toPlainLine(text: string, bytesMax: number): string {
   const line = text.replace(/[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]+/gu, " ");
   if (Buffer.byteLength(line) <= bytesMax) return line;
-  const { read } = new TextEncoder().encodeInto(line, new Uint8Array(bytesMax - 3));
-  return `${line.slice(0, read)}…`;
+  return `${takeBytes(line, bytesMax - 3)}…`;
+}
+
+/** The longest start of `text` that fits, in whole characters. */
+function takeBytes(text: string, bytesMax: number): string {
+  return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(bytesMax)).read);
 }
 
 function formatJson(message: WebhookMessage): WebhookPayload {
@@ -53,20 +63,30 @@ function formatJson(message: WebhookMessage): WebhookPayload {
   });
 }
 
-/** Slack shows the block. It uses `text` for notifications, and parses `<…>` in it. */
+/**
+ * Slack shows the block, and uses `text` for notifications. Mattermost shows only `text`, always as
+ * Markdown. Both parse `<…>` even in a code block, so look-alikes replace it and `@NAME`.
+ */
 function formatSlack(message: WebhookMessage): WebhookPayload {
   const text = formatText(message);
+  const [heading = "", ...paragraphs] = text.split("\n\n");
+  const title = heading.replace(/[^\p{L}\p{N} .:-]/gu, " ");
+  const problems = paragraphs
+    .join("\n\n")
+    .replaceAll("<", "‹")
+    .replaceAll(">", "›")
+    .replace(/(?<![A-Za-z0-9])@/g, "＠");
   return toJsonPayload({
-    text: formatHeading(message).replace(/[^\p{L}\p{N} .:-]/gu, " "),
+    text: problems === "" ? title : `${title}\n${toCodeBlock(problems)}`,
     mrkdwn: false,
     blocks: [{ type: "section", text: { type: "plain_text", text, emoji: false } }],
   });
 }
 
-/** Discord has no plain text. A code block turns off Markdown, and only a backtick can end it. */
+/** Discord has no plain text. */
 function formatDiscord(message: WebhookMessage): WebhookPayload {
   return toJsonPayload({
-    content: `\`\`\`\n${formatText(message).replaceAll("`", "'")}\n\`\`\``,
+    content: toCodeBlock(formatText(message)),
     allowed_mentions: { parse: [] },
     flags: DISCORD_SUPPRESS_EMBEDS,
   });
@@ -77,11 +97,36 @@ function formatNtfy(message: WebhookMessage): WebhookPayload {
   const isUrgent = isFiring && message.alerts.some(({ severity }) => severity === "critical");
   const headers = {
     "Content-Type": "text/plain; charset=utf-8",
-    Title: `Skein: ${summarize(message)}`,
+    Title: encodeHeaderText(formatTitle(message)),
     Priority: isUrgent ? "high" : "default",
     Tags: isFiring ? "warning" : "white_check_mark",
   };
   return { headers, body: formatText(message) };
+}
+
+function formatTitle(message: AlertMessage): string {
+  const title = `Skein: ${summarize(message)}`;
+  const [first, second] = message.alerts;
+  if (first === undefined) return title;
+  const problem = toPlainLine(`${first.object}: ${first.problem}`, TITLE_PROBLEM_BYTES_MAX);
+  return `${title} (${problem}${second === undefined ? "" : ", and more"})`;
+}
+
+/** A header holds only ASCII. ntfy decodes RFC 2047, so text that looks encoded is encoded too. */
+function encodeHeaderText(text: string): string {
+  if (!/[^ -~]|=\?/.test(text)) return text;
+  const words: string[] = [];
+  for (let rest = text; rest !== ""; ) {
+    const word = takeBytes(rest, ENCODED_WORD_BYTES_MAX);
+    words.push(`=?UTF-8?B?${Buffer.from(word).toString("base64")}?=`);
+    rest = rest.slice(word.length);
+  }
+  return words.join(" ");
+}
+
+/** A code block turns off Markdown, and only a backtick can end it. */
+function toCodeBlock(text: string): string {
+  return `\`\`\`\n${text.replaceAll("`", "'")}\n\`\`\``;
 }
 
 function toJsonPayload(value: object): WebhookPayload {

@@ -8,11 +8,8 @@ import type { RaftMemberInfo } from "../../replication/status.ts";
 import { isActiveTask } from "../../store/task-writes.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { STATUS_PROBLEMS_MAX } from "../limits.ts";
-import { toPlainLine } from "./format.ts";
+import { ALERT_TEXT_BYTES_MAX, toPlainLine } from "./format.ts";
 import type { Observation, ObservedProblem } from "./protocol.ts";
-
-/** Bounds each text of an alert, so that one alert fits in any receiver's message. */
-const TEXT_BYTES_MAX = 500;
 
 /** These replace an object's other problems in the status, though those are not over. */
 const HIDING_KINDS: ReadonlySet<string | undefined> = new Set([
@@ -78,11 +75,11 @@ function toObserved(found: ClusterProblem, isMuted: boolean): ObservedProblem {
   const { object, kind = "other", subject = object, severity = "warning" } = found;
   return {
     kind,
-    subject: toPlainLine(subject, TEXT_BYTES_MAX),
+    subject: toPlainLine(subject, ALERT_TEXT_BYTES_MAX),
     severity,
-    object: toPlainLine(object, TEXT_BYTES_MAX),
-    problem: toPlainLine(found.problem, TEXT_BYTES_MAX),
-    remedy: toPlainLine(found.remedy, TEXT_BYTES_MAX),
+    object: toPlainLine(object, ALERT_TEXT_BYTES_MAX),
+    problem: toPlainLine(found.problem, ALERT_TEXT_BYTES_MAX),
+    remedy: toPlainLine(found.remedy, ALERT_TEXT_BYTES_MAX),
     isMuted,
   };
 }

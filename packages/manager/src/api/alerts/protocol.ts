@@ -37,10 +37,17 @@ export interface Observation {
   readonly undecided: readonly string[] | "all";
 }
 
+export interface DeliveryResult {
+  /** Undefined if the receiver accepted the message. */
+  readonly error: string | undefined;
+  /** The pause that the receiver asked for. */
+  readonly retryAfterMs?: number | undefined;
+}
+
 export type AlertInput =
   | ({ readonly kind: "observed" } & Observation)
   /** The result of the last `send`. */
-  | { readonly kind: "sent"; readonly error: string | undefined }
+  | ({ readonly kind: "sent" } & DeliveryResult)
   /** The receiver has accepted a test message. */
   | { readonly kind: "tested" };
 

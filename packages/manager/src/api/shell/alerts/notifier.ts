@@ -23,6 +23,7 @@ import {
   type AlertMessage,
   type AlertState,
   alertStateSchema,
+  type DeliveryResult,
   EMPTY_ALERT_STATE,
   type Observation,
 } from "../../alerts/protocol.ts";
@@ -84,7 +85,7 @@ export class AlertNotifier {
   }
 
   async #test(webhook: Webhook): Promise<string | undefined> {
-    const error = await this.#deliver(webhook, { status: "test", alerts: [] });
+    const { error } = await this.#deliver(webhook, { status: "test", alerts: [] });
     if (error !== undefined) return error;
     this.#poll();
     this.#cluster.get(webhook.secret.id)?.step(this.#clock.now(), { kind: "tested" });
@@ -139,14 +140,14 @@ export class AlertNotifier {
     machines.set(id, machine);
     const effects = machine.step(this.#clock.now(), { kind: "observed", ...observation });
     for (const { message } of effects) {
-      void this.#deliver(webhook, message).then((error) => {
-        machine.step(this.#clock.now(), { kind: "sent", error });
+      void this.#deliver(webhook, message).then((result) => {
+        machine.step(this.#clock.now(), { kind: "sent", ...result });
         return this.#record();
       });
     }
   }
 
-  async #deliver(webhook: Webhook, message: AlertMessage): Promise<string | undefined> {
+  async #deliver(webhook: Webhook, message: AlertMessage): Promise<DeliveryResult> {
     const { trust, log, metrics } = this.#backend;
     const { id, spec } = webhook.secret;
     const url = trust?.keyring.unseal(getSecretAssociatedData(id), spec.data);
@@ -154,15 +155,20 @@ export class AlertNotifier {
     const wall = this.#backend.wall();
     const payload = formatWebhookPayload(webhook.format, { ...message, cluster, wall });
     const timeoutMs = message.status === "test" ? WEBHOOK_TEST_TIMEOUT_MS : WEBHOOK_TIMEOUT_MS;
-    const error = url?.ok
+    const { error, retryAfterMs }: DeliveryResult = url?.ok
       ? await postWebhook(url.value.toString("utf8"), payload, timeoutMs)
-      : "this manager cannot decrypt the URL";
+      : { error: "this manager cannot decrypt the URL" };
     const fields = { webhook: webhook.name, status: message.status, count: message.alerts.length };
     if (error === undefined) log.write("info", "alert delivered", fields);
-    else log.write("warn", "alert not delivered", { ...fields, reason: error });
+    else
+      log.write("warn", "alert not delivered", {
+        ...fields,
+        reason: error,
+        ...(retryAfterMs ? { retryAfterMs } : {}),
+      });
     const result = error === undefined ? "delivered" : "failed";
     metrics.count("skein_alert_deliveries_total", 1, { webhook: webhook.name, result });
-    return error;
+    return { error, retryAfterMs };
   }
 
   /** Stores each state that has changed. A write that fails is repeated after the next poll. */

@@ -10,13 +10,15 @@ describe("a request to a webhook", () => {
     received.push(request);
     const status = Number(request.url?.split("/")[1]);
     if (status === 0) request.socket.destroy();
-    else if (status > 0) response.writeHead(status, { Location: "/200" }).end(request.url);
+    else if (status > 0)
+      response.writeHead(status, { Location: "/200", "Retry-After": "30" }).end(request.url);
   });
-  const post = (path: string, timeoutMs = 30_000) => {
+  const send = (path: string, timeoutMs = 30_000) => {
     const { port } = server.address() as AddressInfo;
     const url = `http://me:p%40ss@127.0.0.1:${port}${path}`;
     return postWebhook(url, { headers: { Title: "t" }, body: "é" }, timeoutMs);
   };
+  const post = async (path: string, timeoutMs?: number) => (await send(path, timeoutMs)).error;
   before(() => once(server.listen(0, "127.0.0.1"), "listening"));
   after(() => {
     server.close();
@@ -28,6 +30,11 @@ describe("a request to a webhook", () => {
     const authorization = `Basic ${Buffer.from("me:p@ss").toString("base64")}`;
     const headers = { authorization, title: "t", "content-length": "2" };
     expect(received.at(-1)?.headers).to.include(headers);
+  });
+
+  it("returns the pause that the receiver asks for", async () => {
+    expect(await send("/429/token")).to.include({ retryAfterMs: 30_000 });
+    expect(await send("/503/token")).to.include({ retryAfterMs: 30_000 });
   });
 
   it("fails with a reason that has no part of the URL, and follows no redirect", async () => {
