@@ -33,7 +33,7 @@ export function findLabels(source: string): ReadonlySet<string> {
 }
 
 /** Variables that a dependency reads, or that the code names in a form that no pattern matches. */
-const OTHER_VARIABLES = ["NO_COLOR", "USER"];
+const OTHER_VARIABLES = ["NO_COLOR", "USER", "HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
 
 export function findVariables(source: string): ReadonlySet<string> {
   const constants = new Set(findAll(source, /\bconst ([A-Z_]+)\b/g));

@@ -31,7 +31,9 @@ export function startSession(command: readonly string[], options: SessionOptions
   const [program = "", ...args] = [...nice, ...command];
   // With this variable, every start of Node.js parses all root certificates, which more than
   // doubles its CPU time. No suite connects to a server outside this machine.
-  const { NODE_EXTRA_CA_CERTS: _certificates, ...env } = options.env;
+  const { NODE_EXTRA_CA_CERTS: _certificates, ...inherited } = options.env;
+  // A developer's proxy cannot reach the registries and authorities that tests start.
+  const env = { ...inherited, SKEIN_PROXY: "off" };
   const child = spawn(program, args, { stdio: options.stdio, env, detached: true });
   running.add(child);
   child.once("close", () => running.delete(child));

@@ -4,6 +4,7 @@ import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import type { Duplex } from "node:stream";
+import { pickProxyVariables } from "@skein/common/system/outbound/proxy";
 
 export interface TestProxy {
   readonly port: number;
@@ -65,12 +66,11 @@ export async function startTestProxy(options: TestProxyOptions = {}): Promise<Te
 
 /** Sets the proxy variables of this process, and unsets the others. Returns the undo. */
 export function setProxyVariables(values: Readonly<Record<string, string>>): () => void {
-  const isProxy = ([name]: [string, unknown]) => /^(?:https?|no)_proxy$/i.test(name);
   const replace = (next: object) => {
-    const before = Object.entries(process.env).filter(isProxy);
-    for (const [name] of before) delete process.env[name];
+    const before = pickProxyVariables(process.env);
+    for (const name of Object.keys(before)) delete process.env[name];
     Object.assign(process.env, next);
-    return Object.fromEntries(before);
+    return before;
   };
   const before = replace(values);
   return () => void replace(before);

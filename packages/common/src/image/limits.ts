@@ -20,5 +20,3 @@ export const LAYER_BLOB_RETENTION_MS = 10 * 60_000;
 export const REGISTRY_TRIES_MAX = 4;
 /** First pause before a registry request is retried, unless the registry names one. It doubles. */
 export const REGISTRY_RETRY_MS = 500;
-/** Time to connect to one of a host's addresses. The 250 ms of Node.js fail across an ocean. */
-export const CONNECT_ATTEMPT_MS = 2000;

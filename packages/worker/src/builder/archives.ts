@@ -1,8 +1,6 @@
-/** Receives, downloads and unpacks the archives and files that a build takes in. */
+/** Receives and unpacks the archives and files that a build takes in. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { createHash } from "node:crypto";
-import { createReadStream, createWriteStream, utimesSync } from "node:fs";
-import { unescape as decodePercents } from "node:querystring";
+import { createReadStream, createWriteStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { BuildError } from "@skein/common/dockerfile/build-error";
@@ -157,40 +155,4 @@ export async function extractTar(file: string, directory: string, flags: readonl
   // Only the machine's root can make devices, and no step copies them.
   const harmless = /Cannot mknod: Operation not permitted|Exiting with failure status/;
   if (stderr?.split("\n").some((line) => !harmless.test(line))) throw new BuildError(stderr);
-}
-
-/** Moves a URL's login into a header, so that no message shows it. */
-function splitLogin(source: string) {
-  if (!URL.canParse(source)) throw new BuildError("the source is not a valid URL");
-  const url = new URL(source);
-  const login = Buffer.from(decodePercents(`${url.username}:${url.password}`));
-  const headers = login.length > 1 ? { authorization: `Basic ${login.toString("base64")}` } : {};
-  url.username = "";
-  url.password = "";
-  return { url, headers };
-}
-
-export async function downloadAddSource(
-  source: string,
-  file: string,
-  checksum: string | undefined,
-) {
-  const { url, headers } = splitLogin(source);
-  const response = await fetch(url, {
-    headers: { ...headers, "accept-encoding": "identity" },
-  }).catch((error: Error) => {
-    const { message } = error.cause instanceof Error ? error.cause : error;
-    throw new BuildError(`cannot fetch ${url}: ${message}`);
-  });
-  if (!response.ok || response.body === null)
-    throw new BuildError(`${url} returned status ${response.status}`);
-  await saveWithSizeLimit(response.body, file);
-  const modified = Date.parse(response.headers.get("last-modified") ?? "") / 1000;
-  if (modified > 0) utimesSync(file, modified, modified);
-  if (checksum === undefined) return;
-  const algorithm = /^sha(384|512)/.exec(checksum)?.[0] ?? "sha256";
-  const hash = createHash(algorithm);
-  for await (const chunk of createReadStream(file)) hash.update(chunk);
-  const found = `${algorithm}:${hash.digest("hex")}`;
-  if (found !== checksum) throw new BuildError(`${url} has the checksum ${found}, not ${checksum}`);
 }

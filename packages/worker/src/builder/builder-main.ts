@@ -4,13 +4,11 @@
  */
 import { once } from "node:events";
 import { rmSync, writeFileSync } from "node:fs";
-import { setDefaultAutoSelectFamilyAttemptTimeout } from "node:net";
 import { basename, dirname, join } from "node:path";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { type Dockerfile, parseDockerfile } from "@skein/common/dockerfile/dockerfile";
 import { parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import { UPLOADED_DOCKERFILE_NAME } from "@skein/common/dockerfile/request";
-import { CONNECT_ATTEMPT_MS } from "@skein/common/image/limits";
 import type { Result } from "@skein/common/result";
 import { defaultOomScore, lowerCpuPriority, OOM_SCORE_FILE } from "../engine/priority.ts";
 import { removeDeviceNodesOnce } from "../images/device-nodes.ts";
@@ -23,7 +21,6 @@ import { BuildCache } from "./step-cache.ts";
 import { BuildWorkspace } from "./workspace.ts";
 
 process.umask(0o022);
-setDefaultAutoSelectFamilyAttemptTimeout(CONNECT_ATTEMPT_MS);
 process.on("disconnect", () => process.exit(1));
 process.once("message", (job: BuilderJob) => {
   runJob(job).then(

@@ -5,6 +5,7 @@ import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { fail, ok } from "@skein/common/result";
+import { pickProxyVariables } from "@skein/common/system/outbound/proxy";
 import { buildUnshareCommand } from "@skein/common/system/process/id-map";
 import { findHostTool } from "../engine/tool.ts";
 import type { BuilderJob, BuilderWorkerApi, MessageFromBuilder } from "./protocol.ts";
@@ -27,6 +28,7 @@ function start(program: URL) {
       PATH: `${process.env["PATH"] ?? "/usr/local/bin"}:/usr/bin:/usr/sbin:/bin`,
       NODE_EXTRA_CA_CERTS: process.env["NODE_EXTRA_CA_CERTS"],
       LC_ALL: "C.UTF-8",
+      ...pickProxyVariables(process.env),
     },
   });
 }

@@ -7,14 +7,9 @@ import { BuildError } from "@skein/common/dockerfile/build-error";
 import { parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import type { ImageSettings } from "@skein/common/dockerfile/stage-state";
 import { hasWildcard, splitPath } from "@skein/common/dockerfile/wildcard";
-import {
-  downloadAddSource,
-  extractTar,
-  isTarArchive,
-  readTarEntries,
-  UnusualArchiveError,
-} from "./archives.ts";
+import { extractTar, isTarArchive, readTarEntries, UnusualArchiveError } from "./archives.ts";
 import type { CopySource, CopyStepPlan } from "./copy-plan.ts";
+import { downloadAddSource } from "./download.ts";
 import type { BuildEnvironment, BuildFileStep, LayerStack } from "./file-step.ts";
 import { findUserInRoot } from "./file-step.ts";
 import { ImageFileWriter } from "./file-writer.ts";

@@ -1,5 +1,7 @@
 /** Turns failed connections and responses of a registry into errors, and says which may pass. */
 import type { IncomingMessage } from "node:http";
+import { ProxyError } from "../outbound/proxy.ts";
+import { parseRetryAfter } from "../outbound/retry-after.ts";
 import { readImageDocument } from "./documents.ts";
 import { ImageError } from "./image-error.ts";
 
@@ -26,7 +28,7 @@ export function toConnectionError(host: string, error: NodeJS.ErrnoException): I
     const remedy = `Run: skein image registries --insecure ${host}`;
     return new ImageError(502, `${host} does not support TLS\n${remedy}`);
   }
-  if (/SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)/.test(code)) {
+  if (/SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)/.test(code) && !(error instanceof ProxyError)) {
     const remedy = "Run: skein image registries --authority FILE";
     return new ImageError(502, `the certificate of ${host} is not trusted\n${remedy}`);
   }
@@ -51,7 +53,7 @@ export async function toResponseError(
   if (status === 401 || status === 403)
     return new ImageError(403, `${host} denied access (${detail})`);
   if (status === 404) return new ImageError(404, `${host} has no such image (${detail})`);
-  const retryAfterMs = parseRetryAfter(headers["retry-after"]);
+  const retryAfterMs = parseRetryAfter(headers, Date.now());
   if (status === 429) {
     const message = `${host} is rate-limiting requests (${detail})\nLog in, or try again later.`;
     return new TransientRegistryError(429, message, retryAfterMs);
@@ -60,10 +62,4 @@ export async function toResponseError(
   return status === 408 || (status >= 500 && status !== 501)
     ? new TransientRegistryError(502, message, retryAfterMs)
     : new UnexpectedStatusError(502, message);
-}
-
-/** The header holds seconds or a date. */
-function parseRetryAfter(header = ""): number | undefined {
-  const pauseMs = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - Date.now();
-  return Number.isNaN(pauseMs) ? undefined : Math.max(0, pauseMs);
 }

@@ -7,14 +7,11 @@
  *   R3. A cached token is used only with the origin, scope and login that it was granted for.
  */
 import type { IncomingMessage } from "node:http";
-import http from "node:http";
-import https from "node:https";
-import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { rootCertificates } from "node:tls";
 import * as v from "valibot";
-import { CONNECT_ATTEMPT_MS, REGISTRY_RETRY_MS, REGISTRY_TRIES_MAX } from "../../image/limits.ts";
+import { REGISTRY_RETRY_MS, REGISTRY_TRIES_MAX } from "../../image/limits.ts";
 import type { RegistrySettings } from "../../model/image.ts";
+import { sendOutbound } from "../outbound/client.ts";
 import { BoundedCache } from "./bounded-cache.ts";
 import { computeBlobDigest, decodeImageDocument, readImageDocument } from "./documents.ts";
 import { ImageError } from "./image-error.ts";
@@ -208,7 +205,7 @@ export class RegistrySession {
     return authorization;
   }
 
-  /** Node.js's default agents keep connections open, which saves round trips to a far registry. */
+  /** Connections are kept open, which saves round trips to a far registry. */
   async #send(
     url: URL,
     { method = "GET", headers, body }: Request,
@@ -220,38 +217,28 @@ export class RegistrySession {
       // R1
       throw new ImageError(502, `${this.#base.host} points to ${url.origin} without TLS`);
     }
-    const options = {
+    let sourceError: unknown;
+    async function* upload(read: NonNullable<Request["body"]>) {
+      try {
+        yield* read();
+      } catch (error) {
+        sourceError = error;
+        throw error;
+      }
+    }
+    return sendOutbound(url, {
       method,
+      headers: { ...headers, ...(authorization === undefined ? {} : { authorization }) },
+      body: body && upload(body),
       signal,
-      timeout: timeoutMs,
-      autoSelectFamilyAttemptTimeout: CONNECT_ATTEMPT_MS,
-      headers: {
-        "user-agent": "skein",
-        ...headers,
-        ...(authorization === undefined ? {} : { authorization }),
-      },
-      rejectUnauthorized: !this.#isInsecure(url),
-      ca:
-        settings.authorities.length === 0
-          ? undefined
-          : [...rootCertificates, ...settings.authorities],
-    };
-    return new Promise((resolve, reject) => {
-      const outgoing = (isPlain ? http : https).request(url, options);
-      let waitMs = timeoutMs;
-      outgoing.on("response", resolve);
-      outgoing.on("timeout", () =>
-        outgoing.destroy(
-          Object.assign(new Error(`timed out after ${waitMs} ms`), { code: "ETIMEDOUT" }),
-        ),
-      );
-      outgoing.on("error", (error) => reject(toConnectionError(url.host, error)));
-      if (body === undefined) return void outgoing.end();
-      pipeline(body(), outgoing).then(() => {
-        if (method !== "PUT") return;
-        waitMs = timeoutMs * REGISTRY_COMMIT_TIMEOUTS;
-        outgoing.setTimeout(waitMs);
-      }, reject);
+      timeoutMs,
+      headTimeoutMs: timeoutMs * (method === "PUT" && body ? REGISTRY_COMMIT_TIMEOUTS : 1),
+      insecure: this.#isInsecure(url),
+      authorities: settings.authorities,
+      keepAlive: true,
+    }).catch((error: Error) => {
+      // The registry is not the cause if the blob could not be read.
+      throw sourceError ?? toConnectionError(url.host, error);
     });
   }
 }

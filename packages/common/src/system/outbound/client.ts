@@ -37,6 +37,8 @@ export interface OutboundRequest {
   readonly body?: string | AsyncIterable<Uint8Array> | Iterable<Uint8Array> | undefined;
   /** Bounds each of: connecting, a pause in either body, and the wait for the response's head. */
   readonly timeoutMs: number;
+  /** Replaces `timeoutMs` for connecting: the lookup, a tunnel and the TLS handshake. */
+  readonly connectTimeoutMs?: number;
   /** Replaces `timeoutMs` for the head, which is awaited from the end of the request. */
   readonly headTimeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -118,7 +120,7 @@ export function sendOutbound(url: URL, options: OutboundRequest): Promise<Incomi
       clearTimeout(timer);
       timer = setTimeout(() => fail(createTimeoutError(ms)), ms);
     };
-    setDeadline(timeoutMs);
+    setDeadline(options.connectTimeoutMs ?? timeoutMs);
     signal?.addEventListener("abort", abort);
     request.on("socket", (socket) => {
       clearTimeout(timer);

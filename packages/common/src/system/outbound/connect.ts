@@ -139,6 +139,7 @@ export function toProxyRefusal({ url, variable }: HttpProxy, status: number): Pr
 }
 
 function toProxyError({ url, variable }: HttpProxy, what: string, error: unknown): ProxyError {
-  const { code = "EPROXY" } = error as NodeJS.ErrnoException;
+  const { code: cause, name } = error as NodeJS.ErrnoException;
+  const code = name === "TimeoutError" ? "ETIMEDOUT" : typeof cause === "string" ? cause : "EPROXY";
   return new ProxyError(`the proxy ${url.host} of ${variable} ${what} (${code})`, code);
 }

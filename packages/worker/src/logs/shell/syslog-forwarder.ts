@@ -178,6 +178,8 @@ function expandTag(tag: string, task: Assignment): string {
 
 /** Pause between attempts to reach a syslog server. Output waits in files meanwhile. */
 const SYSLOG_RETRY_MS = 1000;
+/** Time for each of a server's addresses. The 250 ms of Node.js fail across an ocean. */
+const SYSLOG_ADDRESS_TIMEOUT_MS = 2000;
 /** Timeout for connecting to a syslog server, after which the node retries. */
 const SYSLOG_TIMEOUT_MS = 5000;
 
@@ -299,10 +301,10 @@ class Stream implements SyslogSocket {
 
   #connect(): Socket {
     const { host, port, tls, transport } = this.#options;
-    if (transport === "tcp") return connect({ host, port });
+    const server = { host, port, autoSelectFamilyAttemptTimeout: SYSLOG_ADDRESS_TIMEOUT_MS };
+    if (transport === "tcp") return connect(server);
     return connectTls({
-      host,
-      port,
+      ...server,
       rejectUnauthorized: !tls.skipVerify,
       ...(tls.ca === undefined ? {} : { ca: readFileSync(tls.ca) }),
       ...(tls.cert === undefined ? {} : { cert: readFileSync(tls.cert) }),
