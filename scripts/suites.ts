@@ -110,6 +110,7 @@ const MATRICES = [
   "test/images/networks.test.ts",
   "test/kernel/flows.test.ts",
   "test/kernel/planes.test.ts",
+  "test/production/ssh.test.ts",
   "test/production/without-leader.test.ts",
   "test/machines/disaster.test.ts",
   "test/machines/expired-certificates.test.ts",

@@ -1,7 +1,7 @@
 /** Three machines with a stack, a job and a crashing service. Only the manager has an API port. */
 import { type ChildProcess, execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { expect } from "chai";
 import { makeDirectory, Shell, SKEIN, waitForExit } from "../cli/support/shell.ts";
@@ -14,17 +14,11 @@ export const PASSWORD = "correct-horse";
 export const HOSTILE_TEXT = "<img src=x onerror=document.title=1>";
 export const WAIT_MS = 60_000;
 
-/** Stands in for ssh: it forwards the socket of `-L`, and runs the command on this machine. */
-const SSH = `#!/usr/bin/env node
-const net = require("net");
-const [from, to] = process.argv[process.argv.indexOf("-L") + 1].split(":");
-net.createServer({ allowHalfOpen: true }, (client) => {
-  const server = net.connect({ path: to, allowHalfOpen: true });
-  require("stream").pipeline(client, server, client, () => {});
-}).listen(from, () => {
-  require("child_process").spawn("sh", ["-c", process.argv.at(-1)], { stdio: "inherit" })
-    .on("exit", () => process.exit());
-});
+/** Stands in for ssh: it has no configuration, and runs the command on this machine. */
+const SSH = `#!/bin/sh
+[ "$1" = -G ] && exit
+for command; do :; done
+PATH="${dirname(SKEIN)}:$PATH" exec sh -c "$command"
 `;
 const SERVER = `
 console.log("release " + process.env.RELEASE + "\\n${HOSTILE_TEXT}");

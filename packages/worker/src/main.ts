@@ -24,6 +24,7 @@ import { linkDockerSocket } from "@skein/common/system/install/docker-socket";
 import { hasSystemd, isSystemdShuttingDown } from "@skein/common/system/process/systemd";
 import { createJsonLog } from "@skein/common/system/telemetry/json-log";
 import { createWorkerAdapters, WorkerStartError } from "./node/adapters.ts";
+import { openSocketDirectory } from "./node/api-group.ts";
 import { assembleNode } from "./node/assemble-node.ts";
 import {
   checkCommandLine,
@@ -78,6 +79,7 @@ async function main(): Promise<void> {
   const { name, apiSocket } = readWorkerOptions(stateDir);
   const startLog = createJsonLog({ node: name, role: "worker", level: "info" });
   restrictPrivateDirectories(stateDir, startLog);
+  openSocketDirectory(apiSocket, stateDir, startLog);
   try {
     // /run is empty after a boot.
     if (findOwnInstallation() !== undefined) linkDockerSocket(apiSocket);

@@ -14,15 +14,11 @@ import { hasMessageCode } from "@skein/common/model/message-codes";
 import { fail, ok, type Result } from "@skein/common/result";
 import { REQUEST_RETRY_PAUSE_MS, REQUEST_TIMEOUT_MS, RESPONSE_BYTES_MAX } from "../limits.ts";
 import type { TcpEndpoint } from "./contexts.ts";
+import { REQUEST_RETRY_MS } from "./limits.ts";
 import { retryWhileOverloaded } from "./retry-after.ts";
 
 /** How long a request is repeated while managers reject it with 503 and `Retry-After`. */
 const OVERLOAD_RETRY_MS = 30_000;
-/**
- * After a refused or broken connection, a request is retried this long, with the same idempotency
- * key.
- */
-const REQUEST_RETRY_MS = 3000;
 /** If a manager has not begun to respond in this time, the request also goes to the next one. */
 const REQUEST_HEDGE_MS = 1500;
 
@@ -353,6 +349,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOENT: "socket not found",
   EACCES: "the socket belongs to another user",
   ECONNRESET: "connection reset",
+  EPIPE: "connection reset",
 };
 
 function readAll(response: IncomingMessage): Promise<Result<string, ApiCallError>> {

@@ -4,3 +4,5 @@
 export const LIVE_STREAM_TIMEOUT_MS = 2500;
 /** The pause between two attempts to connect to a manager's live stream. */
 export const STREAM_RETRY_MS = 250;
+/** After a refused or broken connection, a request is repeated this long with the same key. */
+export const REQUEST_RETRY_MS = 3000;

@@ -1,153 +1,117 @@
 /**
- * Reaches a server's API through the user's own `ssh`, which forwards a private local socket to the
- * node's socket. One SSH connection serves all requests of a command.
+ * Keeps a private local socket connected to one of a cluster's servers, for as long as a command
+ * runs. A command such as `dashboard` outlives a connection, and the server too.
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import type { Socket } from "node:net";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
-import { errorMessage } from "@skein/common/error-message";
-import { fail, ok, type Result } from "@skein/common/result";
-import { SYSTEM_API_SOCKET } from "@skein/common/system/install/docker-socket";
+import { rmSync, symlinkSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ok, type Result } from "@skein/common/result";
 import type { SshHost } from "./host.ts";
+import { REQUEST_RETRY_MS } from "./limits.ts";
+import {
+  chooseServer,
+  describeNodeState,
+  type OpenServer,
+  readNodeState,
+  type ServerChoice,
+} from "./server-choice.ts";
+import { openSshLink, SSH_PROBE_MS, type SshLink } from "./ssh-link.ts";
+import { SocketDirectory } from "./ssh-process.ts";
 
-const CONNECT_TIMEOUT_SECONDS = 10;
 const RECONNECT_MS = 1000;
-/** Only the end of ssh's output is kept. It may start with a long banner. */
-const OUTPUT_CHARACTERS_MAX = 2000;
-const MARKER = "skein-socket ";
+/** The server in use is checked at this interval. */
+const CHECK_MS = 5000;
+/** One failed check may be a restart or an election. */
+const FAILED_CHECKS_MAX = 2;
 
-/**
- * Prints the first socket that the user may use, and waits. The wait ends when this process does,
- * even by SIGKILL, because ssh's input is then closed.
- */
-const REMOTE_SCRIPT =
-  'for s in "$@"; do [ -S "$s" ] && [ -w "$s" ] && break; s=; done; ' +
-  `echo; echo "${MARKER}$s"; read -r _`;
-const DEFAULT_SOCKETS = `${SYSTEM_API_SOCKET} "$HOME/.local/state/skein-node/skein.sock"`;
+type Server = OpenServer & SshLink;
 
 export class SshTunnel {
-  /** The local socket. It stays the same when the tunnel reconnects. */
-  readonly path: string;
+  readonly #directory = new SocketDirectory();
+  /** A link to the current connection's socket. */
+  readonly path = this.#directory.createPath();
   readonly #hosts: readonly SshHost[];
-  #output = "";
-  #child: ChildProcess | undefined;
+  readonly #needsManager: boolean;
+  readonly #notify: (text: string) => void;
 
-  /** All hosts are managers of one cluster. */
-  constructor(hosts: readonly SshHost[]) {
+  /** All hosts are nodes of one cluster. A single one is used whatever its role. */
+  constructor(hosts: readonly SshHost[], needsManager: boolean, notify: (text: string) => void) {
     this.#hosts = hosts;
-    this.path = join(mkdtempSync(join(tmpdir(), "skein-ssh-")), "api.sock");
-    removeAtExit(dirname(this.path));
+    this.#needsManager = needsManager && hosts.length > 1;
+    this.#notify = notify;
   }
 
-  /** The last line that ssh printed. */
-  get #lastError(): string {
-    return this.#output.trim().split("\n").at(-1)?.trim() ?? "";
-  }
-
-  /** Connects to the first host that works. With `canPrompt`, ssh may ask for a password. */
+  /** With `canPrompt`, ssh may ask for a password. It never may when the tunnel reconnects. */
   async open(canPrompt: boolean): Promise<Result<void, string>> {
-    const errors: string[] = [];
-    for (const host of this.#hosts) {
-      const connected = await this.#connect(host, canPrompt);
-      if (connected.ok) {
-        this.#child?.once("exit", () => this.#reconnect());
-        return connected;
-      }
-      errors.push(`${host.url}: ${connected.error}`);
-    }
-    return fail(errors.join("\n"));
+    const choice = await this.#choose(canPrompt);
+    if (!choice.ok) return choice;
+    this.#use(choice.value);
+    void this.#maintain(choice.value.server);
+    return ok(undefined);
   }
 
-  /** A command such as `dashboard` outlives a connection, and the server too. */
-  #reconnect(): void {
-    const retry = async (): Promise<void> => {
-      if (!(await this.open(false)).ok) this.#reconnect();
-    };
-    setTimeout(() => void retry(), RECONNECT_MS).unref();
-  }
-
-  async #connect(host: SshHost, canPrompt: boolean): Promise<Result<void, string>> {
-    // ssh needs the remote path before it connects. Root's is the likeliest.
-    const assumed = host.socket ?? SYSTEM_API_SOCKET;
-    const found = await this.#spawn(host, assumed, canPrompt);
-    if (found.ok && found.value === assumed) return ok(undefined);
-    this.#child?.kill();
-    if (!found.ok) return found;
-    if (found.value !== "" && host.socket === undefined) {
-      return this.#connect({ ...host, socket: found.value }, canPrompt);
-    }
-    return fail(
-      `this user has no access to a socket at ${assumed}\n` +
-        "Connect as the user who ran skein install, or add the socket's path to the address.",
-    );
-  }
-
-  /** Resolves with the path of the socket that the server has, or "" if it has none. */
-  #spawn(host: SshHost, forwarded: string, canPrompt: boolean): Promise<Result<string, string>> {
-    rmSync(this.path, { force: true });
-    const forward = `${this.path}:${forwarded}`;
-    const child = spawn("ssh", buildSshArguments(host, { forward, canPrompt }));
-    this.#child = child;
-    this.#output = "";
-    let printed = "";
-    child.stdin.on("error", () => undefined);
-    child.stderr.setEncoding("utf8").on("data", (text: string) => {
-      this.#output = (this.#output + text).slice(-OUTPUT_CHARACTERS_MAX);
-    });
-    return new Promise((resolve) => {
-      child.stdout.setEncoding("utf8").on("data", (text: string) => {
-        printed = (printed + text).slice(-OUTPUT_CHARACTERS_MAX);
-        const socket = new RegExp(`^${MARKER}(.*)\n`, "m").exec(printed)?.[1];
-        if (socket === undefined) return;
-        detach(child);
-        resolve(ok(socket));
-      });
-      child.on("error", (error) => {
-        resolve(fail(`failed to run ssh: ${errorMessage(error)}\nInstall the OpenSSH client.`));
-      });
-      child.on("close", (code) => resolve(fail(this.#lastError || `ssh exited with ${code}`)));
+  #choose(canPrompt: boolean): Promise<Result<ServerChoice<Server>, string>> {
+    return chooseServer(this.#hosts, async (host): Promise<Result<Server, string>> => {
+      const link = await openSshLink(host, canPrompt, this.#directory);
+      if (!link.ok) return link;
+      const server = { ...link.value, url: host.url };
+      if (!this.#needsManager) return ok(server);
+      const state = await readNodeState(server.path, SSH_PROBE_MS);
+      if (!state.ok) server.close();
+      return state.ok ? ok({ ...server, state: state.value }) : state;
     });
   }
+
+  #use({ server, notice }: ServerChoice<Server>): void {
+    symlinkSync(server.path, this.path);
+    if (notice !== "") this.#notify(notice);
+  }
+
+  async #maintain(first: Server): Promise<void> {
+    for (let server = first; server.lost !== undefined; ) {
+      const next = await this.#findReplacement(server, server.lost);
+      rmSync(this.path, { force: true });
+      server.close();
+      // By then the client has stopped repeating any request that the old server may have got.
+      if (next.server.url !== server.url) await pause(REQUEST_RETRY_MS + RECONNECT_MS);
+      this.#use({ ...next, notice: next.notice || `Using ${next.server.url}` });
+      server = next.server;
+    }
+  }
+
+  /** Resolves once the server has failed and another connection is open. */
+  async #findReplacement(server: Server, lost: Promise<unknown>): Promise<ServerChoice<Server>> {
+    let isLost = false;
+    let isCurrent = true;
+    let wake = new AbortController();
+    void lost.then(() => {
+      isLost = true;
+      wake.abort();
+      if (isCurrent) this.#notify(`Lost the connection to ${server.url}`);
+    });
+    for (let failed = 0; ; ) {
+      await pause(CHECK_MS, wake.signal);
+      wake = new AbortController();
+      if (isLost) wake.abort();
+      failed = isLost || (await this.#isFailing(server)) ? failed + 1 : 0;
+      if (isLost) await pause(RECONNECT_MS);
+      else if (failed < FAILED_CHECKS_MAX) continue;
+      const choice = await this.#choose(false);
+      if (!choice.ok) continue;
+      isCurrent = !isLost && !choice.value.isSuitable;
+      if (!isCurrent) return choice.value;
+      choice.value.server.close();
+    }
+  }
+
+  async #isFailing({ path }: Server): Promise<boolean> {
+    const state = await readNodeState(path, SSH_PROBE_MS);
+    if (state.ok) return this.#needsManager && describeNodeState(state.value) !== undefined;
+    // A new connection to the same server helps only if this one is silent.
+    return this.#needsManager || state.error.includes("timed out");
+  }
 }
 
-function buildSshArguments(
-  { destination, port, socket }: SshHost,
-  { forward, canPrompt }: { readonly forward: string; readonly canPrompt: boolean },
-): readonly string[] {
-  const options = [
-    `ConnectTimeout=${CONNECT_TIMEOUT_SECONDS}`,
-    "ServerAliveInterval=5",
-    // The user's configuration may set a command, which would conflict with ours.
-    "RemoteCommand=none",
-    ...(canPrompt ? [] : ["BatchMode=yes"]),
-  ];
-  const sockets = socket === undefined ? DEFAULT_SOCKETS : quote(socket);
-  return [
-    ...["-T", "-L", forward],
-    ...options.flatMap((option) => ["-o", option]),
-    ...(port === undefined ? [] : ["-p", port]),
-    ...["--", destination, `sh -c ${quote(REMOTE_SCRIPT)} sh ${sockets}`],
-  ];
-}
-
-/** ssh passes its command to the remote user's shell. */
-function quote(word: string): string {
-  return `'${word.replaceAll("'", `'\\''`)}'`;
-}
-
-/** Lets this process exit while the child runs. */
-function detach(child: ChildProcess): void {
-  child.unref();
-  // The cast is safe: the pipes of a child are sockets.
-  for (const pipe of child.stdio) (pipe as Socket | null)?.unref();
-}
-
-/** A separate process does it, because this one may be ended by a signal. */
-function removeAtExit(directory: string): void {
-  const args = ["-c", 'read -r _; rm -rf "$0"', directory];
-  const child = spawn("/bin/sh", args, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
-  child.on("error", () => undefined);
-  detach(child);
+/** Does not keep this process running. */
+function pause(ms: number, signal?: AbortSignal): Promise<void> {
+  return sleep(ms, undefined, { ref: false, signal }).catch(() => undefined);
 }

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import os from "node:os";
 import { resolve as absolute, join } from "node:path";
+import { findApiGroup } from "@skein/common/system/config/api-group";
 import { checkDaemonArgs, type DaemonUsage } from "@skein/common/system/config/daemon-options";
 import { checkDirectoryOwnership } from "@skein/common/system/fs/state-directory";
 import type { OverlayOptionsMessage } from "../dataplane/protocol.ts";
@@ -19,6 +20,11 @@ const PROGRAM: DaemonUsage = {
   options: [
     { name: "--state-dir", value: "DIR", about: "directory for identity, log and tasks" },
     { name: "--api-socket", value: "PATH", about: "socket of the API (DIR/skein.sock)" },
+    {
+      name: "--api-group",
+      value: "GROUP",
+      about: "group that may use the socket, with full control",
+    },
     { name: "--ready-file", value: "PATH", about: "exists while the socket is being served" },
     {
       name: "--keep-tasks",
@@ -68,6 +74,9 @@ export function checkCommandLine(): void {
   const read = checkDaemonArgs(PROGRAM, process.argv.slice(2));
   if (!read.ok) return stop(read.error);
   readNetworkOptions();
+  // Without --state-dir, skein install is checking the options. A node starts without the group.
+  const group = findApiGroup();
+  if (!group.ok && findOption("--state-dir") === undefined) stop(group.error);
   if (read.value === undefined) return checkStateDirectory(requiredOption("--state-dir"));
   process.stdout.write(read.value);
   process.exit(0);

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Log } from "@skein/common/io/log";
 import { decodeWith } from "@skein/common/schema";
+import { API_GROUP_OPTION, getApiGroupId } from "@skein/common/system/config/api-group";
 import { buildManagerEnvironment } from "@skein/common/system/config/manager-environment";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { killProcess } from "@skein/common/system/process/kill";
@@ -82,7 +83,9 @@ export class ManagerSupervisor {
   }
 
   #fork(): Promise<string | undefined> {
-    const child = fork(PROGRAM, ["--state-dir", this.#options.stateDir], {
+    const group = getApiGroupId();
+    const access = group === undefined ? [] : [API_GROUP_OPTION, String(group)];
+    const child = fork(PROGRAM, ["--state-dir", this.#options.stateDir, ...access], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
       env: buildManagerEnvironment(process.env),
       execArgv: [],

@@ -4,6 +4,7 @@
  */
 
 import type { ApiClientRow } from "@skein/common/model/client";
+import { getApiGroupId } from "@skein/common/system/config/api-group";
 import type { AuditTrail } from "@skein/common/system/http/audit-trail";
 import { serveUnixSocket, type UnixServer } from "@skein/common/system/http/http-server";
 import { serveApiOverTls, type TlsApiListener } from "@skein/common/system/tls/client-listener";
@@ -37,6 +38,7 @@ export class WorkerApiListener {
     const deps = { ...this.#options, images: adapters.images, expiry: this.#expiry };
     const server = await serveUnixSocket({
       path: config.apiSocket,
+      group: getApiGroupId(),
       handler: audit.around(createWorkerApi(deps)),
       onUpgrade: (request, socket, head) => {
         audit.upgraded(request, 101);

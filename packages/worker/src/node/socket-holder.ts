@@ -3,8 +3,10 @@
  * requests until they can be answered. Otherwise `docker swarm leave --force && docker swarm init`
  * would find no server.
  */
+
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { request } from "node:http";
+import { getApiGroupId } from "@skein/common/system/config/api-group";
 import { serveUnixSocket, type UnixServer } from "@skein/common/system/http/http-server";
 
 type Exchange = readonly [IncomingMessage, ServerResponse];
@@ -20,7 +22,7 @@ export class SocketHolder {
     if (this.#server !== undefined) return;
     this.#handler = undefined;
     const handler: RequestListener = (incoming, response) => this.#onRequest([incoming, response]);
-    const server = await serveUnixSocket({ path, handler });
+    const server = await serveUnixSocket({ path, group: getApiGroupId(), handler });
     // If this fails, clients are only refused for a moment.
     if (server.ok) this.#server = server.value;
   }

@@ -6,6 +6,7 @@
 import { existsSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import { join } from "node:path";
+import { getApiGroupId } from "@skein/common/system/config/api-group";
 import { isNodeLocked } from "@skein/common/system/crypto/autolock";
 import { AuditTrail } from "@skein/common/system/http/audit-trail";
 import { serveUnixSocket } from "@skein/common/system/http/http-server";
@@ -101,6 +102,7 @@ async function serveUntil(
   };
   const server = await serveUnixSocket({
     path: home.apiSocket,
+    group: getApiGroupId(),
     handler,
     ...(engine && { onUpgrade }),
   });

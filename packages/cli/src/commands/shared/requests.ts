@@ -17,6 +17,11 @@ export async function connectApi(flags: GlobalFlags, what: string): Promise<ApiC
   return orFail(await tryConnectApi(flags), what);
 }
 
+/** For a command that acts on one node. A context does not pass over a node for its role. */
+export async function connectAnyNode(flags: GlobalFlags, what: string): Promise<ApiClient> {
+  return orFail(await tryConnectApi(flags, { needsManager: false }), what);
+}
+
 /** Returns the route's response, checked against its schema. `what` completes "Cannot …". */
 export async function callRoute<Route extends TypedEndpoint>(
   api: ApiClient,

@@ -9,7 +9,13 @@ import { ApiClient } from "../../api/client.ts";
 import { findClientContext, readCurrentContextName } from "../../api/contexts.ts";
 import { findHomeDirectory } from "../../api/home.ts";
 import { parseApiHost } from "../../api/host.ts";
-import { connectRemote, formatRemoteApi, type RemoteApi, toRemoteApi } from "../../api/remote.ts";
+import {
+  type ConnectOptions,
+  connectRemote,
+  formatRemoteApi,
+  type RemoteApi,
+  toRemoteApi,
+} from "../../api/remote.ts";
 import { READY_POLL_MS } from "../../limits.ts";
 import { type ClusterFile, readClusterFile, toSocketPath } from "../../local/cluster-file.ts";
 import { isClusterRunning, isSocketStale } from "../../local/is-running.ts";
@@ -216,12 +222,12 @@ export function findLocalCluster(
  */
 export async function tryConnectApi(
   options: GlobalFlags,
-  { canPrompt = true } = {},
+  connect: ConnectOptions = {},
 ): Promise<Result<ApiClient, string>> {
   const found = resolveTarget(options);
   if (!found.ok) return found;
   const target = found.value;
-  const api = await connectTarget(target, options, canPrompt);
+  const api = await connectTarget(target, options, connect);
   if (api.ok || namesTarget(options)) return api;
   const installed = findInstalledSettings();
   const hidesInstalled =
@@ -236,9 +242,9 @@ export async function tryConnectApi(
 async function connectTarget(
   target: Target,
   options: GlobalFlags,
-  canPrompt: boolean,
+  connect: ConnectOptions,
 ): Promise<Result<ApiClient, string>> {
-  if (target.kind !== "local") return connectRemote(target, canPrompt);
+  if (target.kind !== "local") return connectRemote(target, printNotice, connect);
   const local = await connectLocal(target.stateDir);
   const docker = process.env["DOCKER_HOST"] ?? "";
   const given = options.stateDir ?? options.cluster ?? options.host ?? hostVariable();
@@ -252,7 +258,7 @@ async function connectTarget(
   if (!named.ok) return named;
   return named.value.kind === "local"
     ? connectLocal(named.value.stateDir)
-    : connectRemote(named.value, canPrompt);
+    : connectRemote(named.value, printNotice, connect);
 }
 
 /** A node that is restarting gets a moment to come back. */

@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline/promises";
 import type { ApiClient } from "../../api/client.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { callApi, callRoute, connectApi } from "../shared/requests.ts";
+import { callApi, callRoute, connectAnyNode, connectApi } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, print, printJson, printText } from "../shared/target.ts";
 
 type KeyFlags = GlobalFlags & { readonly rotate?: boolean; readonly quiet?: boolean };
@@ -68,7 +68,7 @@ async function unlockKey(flags: KeyFlags): Promise<void> {
 
 async function unlock(flags: GlobalFlags): Promise<void> {
   const what = "unlock the manager";
-  const api = await connectApi(flags, what);
+  const api = await connectAnyNode(flags, what);
   const lines = createInterface({ input: process.stdin, terminal: false });
   if (process.stdin.isTTY) process.stderr.write("Unlock key: ");
   const { value } = await lines[Symbol.asyncIterator]().next();

@@ -20,7 +20,7 @@ export async function connectOwnNode(
   what: string,
   joinLine?: string,
 ): Promise<ApiClient> {
-  const api = await tryConnectApi(flags);
+  const api = await tryConnectApi(flags, { needsManager: false });
   const local = api.ok ? findClusterOfApi(api.value) : findLocalCluster(flags);
   if (local === undefined && (api.ok || namesOtherNode(flags))) return orFail(api, what);
   const installation = findInstallation();

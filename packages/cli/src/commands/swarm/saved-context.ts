@@ -69,7 +69,7 @@ async function add(
       `Cannot ${what}: ${hosts[0]} does not start with ssh://\nFor TCP, use skein context create.`,
     );
   }
-  orFail(await connectRemote(orFail(toRemoteApi(context), what), true), what);
+  orFail(await connectRemote(orFail(toRemoteApi(context), what), printNotice), what);
   writeClientContext(context);
   if (flags.use === true) use(name, flags);
   else if (flags.json === true) printJson(context);

@@ -8,7 +8,7 @@ import { shellQuote } from "../../output/text.ts";
 import { forceNewRemoteCluster } from "../diagnose/doctor-remote.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseCountFlag, parseDurationFlag } from "../shared/flag-parsers.ts";
-import { callApi, callRoute, connectApi } from "../shared/requests.ts";
+import { callApi, callRoute, connectAnyNode, connectApi } from "../shared/requests.ts";
 import {
   CommandError,
   type GlobalFlags,
@@ -71,7 +71,7 @@ export function addSwarmCommands(program: SkeinCommand): void {
     .option("-f, --force", "Leave even if this node is a manager")
     .examples("skein swarm leave")
     .run(async (flags: LeaveFlags) => {
-      const api = await connectApi(flags, "leave the swarm");
+      const api = await connectAnyNode(flags, "leave the swarm");
       const query: Record<string, string> = flags.force === true ? { force: "1" } : {};
       await callApi(api, { method: "POST", path: "/swarm/leave", query }, "leave the swarm");
       print("Node left the swarm.");

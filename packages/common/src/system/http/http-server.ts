@@ -1,6 +1,6 @@
 /** The HTTP server on a unix socket that carries the Engine API. The caller does the routing. */
 
-import { chmodSync, renameSync, rmSync, statSync } from "node:fs";
+import { chmodSync, chownSync, renameSync, rmSync, statSync } from "node:fs";
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import { createServer } from "node:http";
 import { dirname, join } from "node:path";
@@ -25,8 +25,10 @@ export interface UnixServerOptions {
   readonly handler: RequestListener;
   /** Without it, an upgrade request is answered by `handler` like any other. */
   readonly onUpgrade?: OnUpgrade;
-  /** The mode of the socket file. Defaults to 0600. */
+  /** The mode of the socket file. Defaults to 0600, or to 0660 with `group`. */
   readonly mode?: number;
+  /** The id of a group that may also connect. */
+  readonly group?: number | undefined;
 }
 
 export interface UnixServer {
@@ -66,7 +68,9 @@ export async function serveUnixSocket(
   let inode: number;
   try {
     await listen(server, temporary);
-    chmodSync(temporary, options.mode ?? 0o600);
+    const { group, mode = group === undefined ? 0o600 : 0o660 } = options;
+    chmodSync(temporary, mode);
+    if (group !== undefined) chownSync(temporary, -1, group);
     inode = statSync(temporary).ino;
     renameSync(temporary, options.path);
   } catch (error) {

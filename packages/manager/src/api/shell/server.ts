@@ -13,6 +13,7 @@ import type { RouteName } from "@skein/common/api/routes";
 import { must } from "@skein/common/assert";
 import type { LinkReceiver } from "@skein/common/io/network";
 import { ok, type Result } from "@skein/common/result";
+import { getApiGroupId } from "@skein/common/system/config/api-group";
 import { getApiCaller } from "@skein/common/system/http/caller";
 import type { ListenError, UnixServer } from "@skein/common/system/http/http-server";
 import { serveUnixSocket } from "@skein/common/system/http/http-server";
@@ -77,7 +78,12 @@ export interface ApiServer extends UnixServer {
 export async function serveApi(options: ServeApiOptions): Promise<Result<ApiServer, ListenError>> {
   const api = new ManagerApi(options.backend);
   const { handler, onUpgrade } = api;
-  const server = await serveUnixSocket({ path: options.path, handler, onUpgrade });
+  const server = await serveUnixSocket({
+    path: options.path,
+    group: getApiGroupId(),
+    handler,
+    onUpgrade,
+  });
   if (!server.ok) {
     api.close();
     return server;
