@@ -63,7 +63,7 @@ function toServiceRow(
     mode: Replicated ? "replicated" : Global ? "global" : "job",
     running: own.filter(({ state, node = "" }) => state === "running" && !down.has(node)).length,
     desired: Replicated?.Replicas ?? own.length,
-    ports: (service.Endpoint.Ports ?? []).map((port) => port.PublishedPort ?? 0),
+    ports: [...new Set(service.Endpoint.Ports?.map((port) => port.PublishedPort ?? 0))],
     version: service.Version.Index,
     ...(update !== undefined && { update: { state: update.State, message: update.Message } }),
   };

@@ -2,12 +2,8 @@
 import type { ApiImage } from "@skein/common/api/engine-responses";
 import type { ApiServiceSpec } from "@skein/common/api/objects";
 import { isContainerImage } from "@skein/common/image/reference";
-import {
-  CERTIFICATE_SECRET_PREFIX,
-  DOMAIN_LABEL,
-  getCertificateSecretName,
-  parseDomainLabel,
-} from "@skein/common/model/domain";
+import { CERTIFICATE_SECRET_PREFIX, getCertificateSecretName } from "@skein/common/model/domain";
+import { listDomainHosts } from "@skein/common/model/redirect";
 import type { ResourceKind, ResourceList, ResourceRow } from "@skein/dashboard/details";
 import { textAt } from "../api/json-path.ts";
 import { describeCopyState } from "../commands/resource/volume-choice.ts";
@@ -144,8 +140,7 @@ export function listFileNames(spec: ApiServiceSpec, field: "Secret" | "Config"):
 
 function listCertificateSecrets({ Labels: labels = {} }: ApiServiceSpec): readonly string[] {
   const own = labels["skein.tls"]?.split(",").map((name) => name.trim());
-  const domain = parseDomainLabel(labels[DOMAIN_LABEL] ?? "");
-  return own ?? (domain.ok ? domain.value.hosts.map(getCertificateSecretName) : []);
+  return own ?? listDomainHosts(labels).map(getCertificateSecretName);
 }
 
 const EXPIRY_SERIES =

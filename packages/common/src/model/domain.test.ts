@@ -12,6 +12,17 @@ describe("the label skein.domain", () => {
     });
   });
 
+  it("gives hosts different ports", () => {
+    expect(parseDomainLabel("a.example:1,b.example:2,c.example:1")).to.deep.equal({
+      ok: true,
+      value: {
+        hosts: ["a.example", "b.example", "c.example"],
+        targetPort: 1,
+        otherTargets: [{ host: "b.example", targetPort: 2 }],
+      },
+    });
+  });
+
   const many = Array.from({ length: SERVICE_DOMAINS_MAX + 1 }, (_, at) => `h${at}.example`);
   for (const [text, error] of [
     ["https://shop.example", "is not a host name"],
@@ -19,7 +30,8 @@ describe("the label skein.domain", () => {
     ["192.0.2.1", "is not a host name"],
     ["a.example,", "is not a host name"],
     ["a.example:0", "not between 1 and 65535"],
-    ["a.example:1,b.example:2", "must have one port"],
+    ["a.example:1,a.example:2", "a.example has two ports"],
+    ["a.example:1,www.a.example,b.example:2", "www.a.example has no port"],
     [many.join(), "exceed the limit"],
   ] as const) {
     it(`rejects ${text.slice(0, 30)}`, () => {

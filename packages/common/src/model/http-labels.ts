@@ -5,6 +5,7 @@
 import * as v from "valibot";
 import { RESPONSE_HEADER_VALUE_BYTES_MAX, SERVICE_RESPONSE_HEADERS_MAX } from "../limits.ts";
 import { type Decoded, shortText } from "../schema.ts";
+import { REDIRECT_LABEL } from "./redirect.ts";
 
 /** In a node's `namespaces`: it applies these labels. */
 export const HTTP_LABELS_CAPABILITY = "http-labels";
@@ -28,6 +29,8 @@ export type HttpOptionsDraft = { -readonly [K in keyof HttpOptions]: HttpOptions
 type Read = (draft: HttpOptionsDraft, value: string) => string | undefined;
 
 const LABELS: Readonly<Record<string, Read>> = {
+  // `readRouteOptions` reads it. It protects nothing, so older nodes serve the route without it.
+  [REDIRECT_LABEL]: () => undefined,
   [STRIP_PREFIX_LABEL]: (draft, value) => {
     if (value === "true") draft.stripPrefix = true;
     else if (value !== "false") return '"true" or "false": the prefix is that of skein.http.path';

@@ -13,6 +13,7 @@ import {
   httpOptionsSchema,
   STRIP_PREFIX_LABEL,
 } from "./http-labels.ts";
+import { hostRedirectSchema, readRedirects } from "./redirect.ts";
 
 export const INGRESS_PROTOCOLS = ["auto", "http", "tcp"] as const;
 export const BALANCING_POLICIES = [
@@ -48,6 +49,7 @@ export const ingressOptionsSchema = v.object({
   halfCloseTimeoutMs: v.exactOptional(count),
   /** Present if a label of http-labels.ts has an effect. */
   http: v.exactOptional(httpOptionsSchema),
+  redirects: v.exactOptional(v.array(hostRedirectSchema)),
 });
 export type IngressOptions = Decoded<typeof ingressOptionsSchema>;
 
@@ -164,7 +166,15 @@ export function readRouteOptions(labels: Readonly<Record<string, string>>): Ingr
   const options = parseIngressOptions(labels);
   if (!options.ok) return DEFAULT_INGRESS;
   const halfCloseTimeoutMs = readStoredDuration(labels[HALF_CLOSE_TIMEOUT_LABEL]);
-  return { ...options.value, ...(halfCloseTimeoutMs !== undefined && { halfCloseTimeoutMs }) };
+  const redirects = readRedirects(labels);
+  // The keys are in the schema's order, because the leader signs the route's JSON text.
+  const { http, ...rest } = options.value;
+  return {
+    ...rest,
+    ...(halfCloseTimeoutMs !== undefined && { halfCloseTimeoutMs }),
+    ...(http && { http }),
+    ...(redirects.length > 0 && { redirects }),
+  };
 }
 
 /** Labels of users and of other parts of Skein are ignored here. */

@@ -5,6 +5,7 @@
 import * as v from "valibot";
 import type { NetworkId, NodeId, ServiceId, TaskId } from "../ids.ts";
 import { count, type Decoded, flag, id, shortText, strings } from "../schema.ts";
+import { serviceDomainSchema } from "./domain.ts";
 import { ingressOptionsSchema } from "./ingress-options.ts";
 import { networkAddressSchema } from "./network.ts";
 import type { PortSpec } from "./service.ts";
@@ -93,7 +94,7 @@ export const serviceRouteSchema = v.object({
    * earlier release would serve them without TLS. `thumbprint` answers ACME challenges.
    */
   domain: v.exactOptional(
-    v.object({ hosts: strings, targetPort: count, thumbprint: v.exactOptional(shortText) }),
+    v.object({ ...serviceDomainSchema.entries, thumbprint: v.exactOptional(shortText) }),
   ),
   /** Absent: the defaults. */
   ingress: v.exactOptional(ingressOptionsSchema),

@@ -187,7 +187,7 @@ export const serviceSpecSchema = v.object({
   standbyMs: v.exactOptional(count),
   endpointMode: v.picklist(["vip", "dnsrr"]),
   ports: v.array(portSpecSchema),
-  /** From the label `skein.domain`. `ports` then begins with 443 and 80. */
+  /** From `skein.domain`. `ports` then begins with 443, 80, and 443 for each other target port. */
   domain: v.exactOptional(serviceDomainSchema),
   /**
    * The spec's Engine API JSON as the client sent it. `inspect` returns this, so a client that

@@ -21,8 +21,9 @@ export function toRowServiceId(id: ServiceId): ServiceId {
 }
 
 /** True if only a node with `HTTP_LABELS_CAPABILITY` may serve the route's TCP ports. */
-export function needsHttpLabels({ ingress }: ServiceRoute): boolean {
-  return ingress?.http !== undefined;
+export function needsHttpLabels({ ingress, domain }: ServiceRoute): boolean {
+  // An older node would send all domains to the first one's port.
+  return ingress?.http !== undefined || domain?.otherTargets !== undefined;
 }
 
 /** The rows that the leader sends for a route. */

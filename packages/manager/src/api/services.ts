@@ -28,6 +28,7 @@ import { withVolumePolicy } from "../volumes/policy.ts";
 import { listOrderWarnings } from "../volumes/warnings.ts";
 import { listDefaultOrderWarnings, withDefaultOrder } from "./engine/default-order.ts";
 import type { ServiceTaskCounts } from "./engine/service.ts";
+import { validatePathLabel } from "./engine/service-path.ts";
 import {
   type DefaultUserLookup,
   readServiceSpec,
@@ -66,6 +67,8 @@ export function buildServiceCreate(
     ...context.names,
   });
   if (!read.ok) return read;
+  const invalid = validatePathLabel(read.value.spec, "create");
+  if (invalid !== undefined) return invalid;
   const { warnings } = read.value;
   const sent = withDefaultOrder(read.value.spec, body);
   const spec = withVolumePolicy(sent);
@@ -125,6 +128,8 @@ export function buildServiceUpdate(
     ...request.names,
   });
   if (!read.ok) return read;
+  const invalid = validatePathLabel(read.value.spec, "update", service.spec);
+  if (invalid !== undefined) return invalid;
   const { warnings } = read.value;
   const sent = withDefaultOrder(read.value.spec, request.body, service.spec);
   const spec = withVolumePolicy(sent, service.spec);

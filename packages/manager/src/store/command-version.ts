@@ -125,6 +125,9 @@ export function getSettingsCommandVersion(settings: NewerSettings): number {
 /** The command version that added a service's `domain`. Older managers would drop the field. */
 export const DOMAIN_COMMAND_VERSION = 6;
 
+/** The command version that added a domain's `otherTargets`. Older managers would drop it. */
+export const DOMAIN_PORTS_COMMAND_VERSION = 11;
+
 /** The command version that added `hostNetwork`. Older managers would drop the field. */
 export const HOST_NETWORK_COMMAND_VERSION = 6;
 
@@ -185,6 +188,10 @@ const LATER_FIELDS: readonly LaterField[] = [
   serviceField(IMAGES_COMMAND_VERSION, ({ task }) => task.platforms !== undefined),
   serviceField(FORCE_UPDATE_COMMAND_VERSION, ({ task }) => task.forceUpdateHigh !== undefined),
   serviceField(DOMAIN_COMMAND_VERSION, ({ domain }) => domain !== undefined),
+  {
+    version: DOMAIN_PORTS_COMMAND_VERSION,
+    isUsedBy: (command) => listWrittenSpecs(command).some(({ domain }) => domain?.otherTargets),
+  },
   serviceField(PORT_ADDRESS_COMMAND_VERSION, ({ ports }) =>
     ports.some(({ hostAddress }) => hostAddress !== undefined),
   ),

@@ -11,7 +11,7 @@ import { hasVolumeTable } from "../volumes/copies.ts";
 import { parseAddressPool } from "./addresses.ts";
 import { checkBundleExists } from "./bundle-uses.ts";
 import { findNetworkViolations } from "./network-audit.ts";
-import { listRoutingRules, portKey } from "./ports.ts";
+import { isFurtherTarget, listRoutingRules, portKey } from "./ports.ts";
 import { getTaskAddressRange } from "./subnets.ts";
 import { isActiveTask } from "./task-writes.ts";
 import type { ClusterView } from "./view.ts";
@@ -171,7 +171,7 @@ function nameFaults(view: ClusterView): readonly string[] {
 /** Each ingress port with its request rule. Services with different rules may share a port. */
 function ingressPorts(view: ClusterView, { ports, spec }: Service): readonly string[] {
   return ports
-    .filter(({ mode }) => mode === "ingress")
+    .filter((port) => port.mode === "ingress" && !isFurtherTarget(spec, port))
     .flatMap((port) => {
       const rules = listRoutingRules(view, spec, port);
       return (rules.length === 0 ? [""] : rules).map((rule) => `${portKey(port)} ${rule}`);

@@ -12,6 +12,7 @@
  */
 
 import { isDomainPort } from "@skein/common/model/domain";
+import { readRedirects } from "@skein/common/model/redirect";
 import type { PortSpec, Service, ServiceSpec } from "@skein/common/model/service";
 import { ok, type Result } from "@skein/common/result";
 import type { CommandError } from "./command.ts";
@@ -37,7 +38,7 @@ export function assignPorts(
   const { ports: wanted } = spec;
   const reserved = new Set<string>();
   for (const port of wanted) {
-    if (port.publishedPort === 0) continue;
+    if (port.publishedPort === 0 || isFurtherTarget(spec, port)) continue;
     if (reserved.has(portKey(port))) return duplicatePortError();
     const conflict = findConflict(view, { port, rules: listRoutingRules(view, spec, port) }, old);
     if (conflict !== undefined) return conflict;
@@ -52,6 +53,12 @@ export function assignPorts(
     assigned.push(next.value);
   }
   return ok(assigned);
+}
+
+/** True for the repeated entries of port 443, which only name another port of the tasks. */
+export function isFurtherTarget({ domain }: Pick<ServiceSpec, "domain">, port: PortSpec): boolean {
+  if (domain?.otherTargets === undefined) return false;
+  return isDomainPort(port) && port.targetPort !== domain.targetPort;
 }
 
 /**
@@ -69,7 +76,9 @@ export function listRoutingRules(
   if (domain !== undefined && isDomainPort(port)) {
     return domain.hosts.map((name) => `${name}${path ?? "/"}`);
   }
-  return host === undefined && path === undefined ? [] : [`${host ?? "*"}${path ?? "/"}`];
+  if (host === undefined && path === undefined) return [];
+  const sources = readRedirects(labels).flatMap(({ from, to }) => (to === host ? from : []));
+  return [host ?? "*", ...sources].map((name) => `${name}${path ?? "/"}`);
 }
 
 interface PortRequest {

@@ -19,6 +19,7 @@ import fc from "fast-check";
 import type { Command, CommandEnvelope, CommandOf } from "./command.ts";
 import { MESSAGE_CODES_COMMAND_VERSION, requiredCommandVersion } from "./command-version.ts";
 import { MORE_MAKERS } from "./random-bundles.testing.ts";
+import { DOMAIN_MAKERS } from "./random-domains.testing.ts";
 import { FALLBACK_MAKERS } from "./random-fallbacks.testing.ts";
 import { HOLD_MAKERS } from "./random-holds.testing.ts";
 import { NETWORK_MAKERS, network } from "./random-networks.testing.ts";
@@ -255,6 +256,7 @@ const MAKERS: readonly Maker[] = [
   ...FALLBACK_MAKERS,
   ...HOLD_MAKERS,
   ...VOLUME_MAKERS,
+  ...DOMAIN_MAKERS,
   writeStack,
   writeStack,
   (view, { items }) => ({

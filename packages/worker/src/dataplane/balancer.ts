@@ -17,7 +17,6 @@
 
 import { compareIds, type NodeId, type ServiceId, type TaskId } from "@skein/common/ids";
 import { PUBLISHED_PORTS_MAX } from "@skein/common/limits";
-import { getCertificateSecretName, HTTP_PORT, HTTPS_PORT } from "@skein/common/model/domain";
 import {
   type BalancingPolicy,
   DEFAULT_INGRESS,
@@ -32,6 +31,7 @@ import {
 import { type Instant, later } from "@skein/common/time";
 import { selectWithinLimit } from "@skein/common/within-limit";
 import { resolveHostModeOptions } from "./host-mode.ts";
+import { addRedirectRules, listDomainRules } from "./host-rules.ts";
 import { findCookie } from "./http/http-rewrite.ts";
 import { listRoutedPorts } from "./loopback-ports.ts";
 import { matchRoutingRule, type RequestTarget } from "./request-rules.ts";
@@ -71,6 +71,8 @@ export interface PortRoute {
   readonly hostAddress?: string;
   /** Present if the route is one of the service's domains. */
   readonly domain?: { readonly thumbprint: string | undefined };
+  /** Present if requests are redirected to this host. */
+  readonly redirectTo?: string;
   /** The least suspect tasks that listen on the target port, sorted by task id. */
   readonly backends: readonly RouteBackend[];
   /** The join time of each task that is still in slow start. */
@@ -329,7 +331,11 @@ function portRoutes(
       const key = transport === "tcp" ? `${port}/${serviceId}` : `${port}/udp/${serviceId}`;
       return { key, port, options, ...rest };
     });
-    for (const entry of transport === "tcp" ? [...listed, ...listDomainPorts(route)] : listed) {
+    const rules =
+      transport === "tcp"
+        ? [...listed.flatMap(addRedirectRules), ...listDomainRules(route)]
+        : listed;
+    for (const entry of rules) {
       const { port } = entry;
       const backends = selectBackendsForPort(sorted, transport, entry.targetPort);
       const before = found.get(port) ?? [];
@@ -363,22 +369,6 @@ function limitPorts(
     [...groups.values()].flatMap((ports) => selectWithinLimit(ports, served, PUBLISHED_PORTS_MAX)),
   );
   return new Map([...wanted].filter(([port]) => kept.has(port)));
-}
-
-/** Each domain is a routing rule on ports 80 and 443. Only the second has TLS. */
-function listDomainPorts({ serviceId, domain, ingress = DEFAULT_INGRESS }: ServiceRoute) {
-  if (domain === undefined) return [];
-  const { hosts, targetPort, thumbprint } = domain;
-  const { certificates: own, ...rest } = ingress;
-  return hosts.flatMap((host) =>
-    [HTTP_PORT, HTTPS_PORT].map((port) => {
-      const certificates = own ?? [getCertificateSecretName(host)];
-      const tls = port === HTTPS_PORT ? { certificates } : {};
-      const options: IngressOptions = { ...rest, protocol: "http", host, ...tls };
-      const key = `${port}/${serviceId}/${host}`;
-      return { key, port, targetPort, options, domain: { thumbprint } };
-    }),
-  );
 }
 
 /** Slow start applies only if the route already had backends: some task must carry the load. */

@@ -21,7 +21,7 @@ import {
   ProxyConnections,
 } from "./connections.ts";
 import { type DrainEffect, DrainMonitor, type RelayedStream } from "./drain-monitor.ts";
-import type { DomainRule } from "./http/domain-response.ts";
+import { indexDomainRules, type PortRules } from "./http/domain-response.ts";
 import { indexLoopbackAddresses } from "./loopback-ports.ts";
 import { type ProbeEffect, type ProbeResult, ReadinessProber } from "./probe.ts";
 import type { LocalTask, MessageToDataPlane, PublishedPortId } from "./protocol.ts";
@@ -110,8 +110,8 @@ export interface ServingPlan {
   readonly ports: ReadonlyMap<number, IngressOptions["protocol"]>;
   /** The TLS ports, each with the certificate names of all services that share the port. */
   readonly certificates: ReadonlyMap<number, readonly string[]>;
-  /** The ports that have domains, each with all its routing rules. */
-  readonly domains: ReadonlyMap<number, readonly DomainRule[]>;
+  /** The ports that have domains or redirects, each with all its routing rules. */
+  readonly domains: ReadonlyMap<number, PortRules>;
   /** Host-mode ports that pass bytes untouched. Their tasks should see the client's address. */
   readonly transparent: Readonly<Record<Transport, ReadonlySet<number>>>;
   readonly services: ReadonlyMap<string, IngressOptions>;
@@ -395,13 +395,6 @@ function buildServingPlan(routes: readonly PortRoute[]): ServingPlan {
       nodes.add(nodeId);
     }
   }
-  const domains = new Map<number, readonly DomainRule[]>();
-  for (const { port, domain } of routes) {
-    if (domain === undefined || domains.has(port)) continue;
-    domains.set(
-      port,
-      routes.filter((route) => route.port === port && route.transport === "tcp"),
-    );
-  }
+  const domains = indexDomainRules(routes.filter(({ transport }) => transport === "tcp"));
   return { ports, certificates, domains, transparent, services, tasks, nodes };
 }

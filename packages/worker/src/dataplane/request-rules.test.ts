@@ -27,6 +27,8 @@ describe("request rules", () => {
     { host: "example", path: "/", name: "any" },
     { host: "Shop.Example:8080", path: "/cart/1?size=/api", name: "cart" },
     { host: "else.where", path: "/api?v2/x", name: "api" },
+    { host: "shop.example.", path: "/", name: "shop" },
+    { host: "a.example.:8080", path: "/", name: "wild" },
     { host: "[::1]", path: "/x?/api", name: "any" },
   ];
   for (const { host, path: target, name } of rows) {

@@ -31,10 +31,11 @@ export function matchRoutingRule<T extends WithRule>(
   return best;
 }
 
-/** Lower case, without the port. */
+/** Lower case, without the port and the final dot of a fully qualified name. */
 export function getHostName(host: string): string {
   const colon = host.lastIndexOf(":");
-  return (colon > host.lastIndexOf("]") ? host.slice(0, colon) : host).toLowerCase();
+  const end = colon > host.lastIndexOf("]") ? colon : host.length;
+  return host.slice(0, host[end - 1] === "." ? end - 1 : end).toLowerCase();
 }
 
 function stripQuery(target: string): string {

@@ -1,11 +1,8 @@
 /** Waits briefly for the first certificates of a service's domains, and says why one is missing. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiService } from "@skein/common/api/objects";
-import {
-  DOMAIN_LABEL,
-  getCertificateSecretName,
-  parseDomainLabel,
-} from "@skein/common/model/domain";
+import { getCertificateSecretName } from "@skein/common/model/domain";
+import { listDomainHosts } from "@skein/common/model/redirect";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import type { ProgressLine } from "../../output/progress.ts";
@@ -20,11 +17,10 @@ export async function waitForCertificates(
   { Spec: { Labels: labels = {}, Name: name } }: ApiService,
   progress: ProgressLine,
 ): Promise<readonly string[]> {
-  const label = parseDomainLabel(labels[DOMAIN_LABEL] ?? "");
-  if (!label.ok || labels["skein.tls"] !== undefined) return [];
+  if (labels["skein.tls"] !== undefined) return [];
   const deadline = performance.now() + CERTIFICATE_WAIT_MS;
   const notices: string[] = [];
-  for (const host of label.value.hosts) {
+  for (const host of listDomainHosts(labels)) {
     const path = `/secrets/${encodeURIComponent(getCertificateSecretName(host))}`;
     while (!(await api.call({ method: "GET", path })).ok) {
       const problem = await findProblem(api, host);

@@ -19,6 +19,16 @@ describe("the URLs of a service", () => {
     expect(urlsWith(tls, 8443)).to.equal(", https://10.0.0.1:8443/");
   });
 
+  it("name each domain once, except those that redirect", () => {
+    const Labels = {
+      "skein.domain": "a.example:1,b.example:2,www.a.example:1",
+      "skein.http.redirect": "www.a.example=a.example",
+    };
+    const Ports = [443, 80, 443].map((PublishedPort) => ({ PublishedPort }));
+    const service = { Spec: { Labels }, Endpoint: { Ports } } as unknown as ApiService;
+    expect(formatServiceUrls(service, "")).to.equal(", https://a.example/, https://b.example/");
+  });
+
   it("name the host and path of an HTTPS site", () => {
     const site = { ...tls, "skein.http.host": "shop.example", "skein.http.path": "/api" };
     expect(urlsWith(site, 443)).to.equal(", https://shop.example/api");

@@ -2,14 +2,10 @@
 
 import { isIP } from "node:net";
 import type { ApiService } from "@skein/common/api/objects";
-import {
-  DOMAIN_LABEL,
-  HTTPS_PORT,
-  isDomainPort,
-  parseDomainLabel,
-} from "@skein/common/model/domain";
+import { DOMAIN_LABEL, isDomainPort, parseDomainLabel } from "@skein/common/model/domain";
 import { formatPortHost } from "@skein/common/model/port-address";
 import { PUBLISH_ALL, selectListenAddresses } from "@skein/common/model/publish-addresses";
+import { readRedirects } from "@skein/common/model/redirect";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 
@@ -17,13 +13,16 @@ import { tryCallRoute } from "../../api/typed-call.ts";
 export function formatServiceUrls(service: ApiService, publicHost: string): string {
   const labels = service.Spec.Labels ?? {};
   const name = labels["skein.http.host"];
-  const path = labels["skein.http.path"] ?? "/";
+  const path = labels["skein.http.path"]?.replaceAll("\\,", ",") ?? "/";
   const domain = parseDomainLabel(labels[DOMAIN_LABEL] ?? "");
-  return (service.Endpoint.Ports ?? [])
-    .map(({ HostIP, PublishedPort = 0, PublishMode, Protocol = "tcp" }) => {
+  const sources = new Set(readRedirects(labels).map(({ from }) => from));
+  const ports = service.Endpoint.Ports ?? [];
+  return ports
+    .map(({ HostIP, PublishedPort = 0, PublishMode, Protocol = "tcp" }, at) => {
       const host = HostIP === undefined ? publicHost : formatPortHost(HostIP);
       if (domain.ok && isDomainPort({ protocol: Protocol, publishedPort: PublishedPort })) {
-        const hosts = PublishedPort === HTTPS_PORT ? domain.value.hosts : [];
+        // Port 443 comes first, and again for each further port of the tasks.
+        const hosts = at === 0 ? domain.value.hosts.filter((each) => !sources.has(each)) : [];
         return hosts.map((each) => `, https://${each}${path}`).join("");
       }
       if (labels["skein.tls"] === undefined || PublishMode === "host") {

@@ -1,17 +1,27 @@
 /** Turns the label `skein.domain` into a service's domains and their published ports. */
 import { badRequest, type Checked, unsupported } from "@skein/common/api/api-error";
 import { parsePinnedImage } from "@skein/common/image/reference";
+import { SERVICE_DOMAINS_MAX } from "@skein/common/limits";
 import type { Cluster } from "@skein/common/model/cluster";
 import {
   DOMAIN_LABEL,
+  type DomainLabel,
   HTTP_PORT,
   HTTPS_PORT,
   isDomainPort,
+  mapDomainPorts,
   parseDomainLabel,
+  type ServiceDomain,
+  toServiceDomain,
 } from "@skein/common/model/domain";
+import { readRedirects } from "@skein/common/model/redirect";
 import type { PortSpec, ServiceSpec } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";
-import { DOMAIN_COMMAND_VERSION } from "../../store/command-version.ts";
+import {
+  DOMAIN_COMMAND_VERSION,
+  DOMAIN_PORTS_COMMAND_VERSION,
+} from "../../store/command-version.ts";
+import { findRedirectError } from "./service-redirects.ts";
 
 /** Where a task is expected to listen if nothing says so. A program reads it from `$PORT`. */
 const DEFAULT_TARGET_PORTS = { image: 80, program: 3000 } as const;
@@ -21,23 +31,63 @@ export function applyDomainLabel(
   { verb, cluster }: { readonly verb: string; readonly cluster?: Cluster | undefined },
 ): Checked<ServiceSpec> {
   const text = spec.labels[DOMAIN_LABEL] ?? "";
-  if (text === "") return ok(spec);
   const what = `Cannot ${verb} service ${spec.name}`;
-  const label = parseDomainLabel(text);
+  const label = text === "" ? ok(undefined) : parseDomainLabel(text);
   if (!label.ok) return badRequest(`${what}: label ${DOMAIN_LABEL}: ${label.error}`);
-  const { hosts, targetPort = getDefaultTargetPort(spec) } = label.value;
-  const conflict = findConflict(spec, hosts);
+  const misdirected = findRedirectError(spec.labels, label.value?.hosts ?? []);
+  if (misdirected !== undefined) return badRequest(`${what}: ${misdirected}`);
+  if (label.value === undefined) return ok(spec);
+  const domain = buildDomain(spec, label.value);
+  const conflict = findConflict(spec, domain.hosts);
   if (conflict !== undefined) return badRequest(`${what}: ${conflict}`);
-  if (cluster !== undefined && cluster.clusterVersion < DOMAIN_COMMAND_VERSION) {
-    const reason = "a manager runs an earlier release, which has no domains";
+  const missing = cluster && findMissingFeature(cluster, domain);
+  if (missing !== undefined) {
+    const reason = `a manager runs an earlier release, which has ${missing}`;
     return unsupported(`${what}: ${reason}\nUpgrade all managers.`);
   }
-  const own = [HTTPS_PORT, HTTP_PORT].map(
-    (publishedPort): PortSpec => ({ protocol: "tcp", targetPort, publishedPort, mode: "ingress" }),
-  );
   // The domain's ports come first, because a program gets the first target port as `$PORT`.
-  const ports = [...own, ...spec.ports.filter((port) => !isDomainPort(port))];
-  return ok({ ...spec, ports, domain: { hosts, targetPort } });
+  const ports = [...listDomainPorts(domain), ...spec.ports.filter((port) => !isDomainPort(port))];
+  return ok({ ...spec, ports, domain });
+}
+
+/**
+ * A host that redirects to a domain is a domain too, so that it has a rule and a certificate. It
+ * gets its target's port, because a node before 0.7.0 serves it instead of redirecting.
+ */
+function buildDomain(spec: ServiceSpec, label: DomainLabel): ServiceDomain {
+  const { targetPort = getDefaultTargetPort(spec) } = label;
+  const ports = mapDomainPorts({ ...label, targetPort });
+  for (const { from, to } of readRedirects(spec.labels)) {
+    const port = ports.get(to);
+    if (port !== undefined) ports.set(from, port);
+  }
+  return toServiceDomain(ports);
+}
+
+/**
+ * Port 443 is listed once for each target port, so that nodes of every release probe and relay to
+ * all of them. The order is fixed, because a change of the list replaces the tasks.
+ */
+function listDomainPorts({ targetPort: first, otherTargets = [] }: ServiceDomain): PortSpec[] {
+  const others = [...new Set(otherTargets.map(({ targetPort }) => targetPort))];
+  const publish = (publishedPort: number, targetPort: number): PortSpec => {
+    return { protocol: "tcp", targetPort, publishedPort, mode: "ingress" };
+  };
+  return [
+    publish(HTTPS_PORT, first),
+    publish(HTTP_PORT, first),
+    ...others.toSorted((a, b) => a - b).map((port) => publish(HTTPS_PORT, port)),
+  ];
+}
+
+function findMissingFeature(
+  { clusterVersion }: Cluster,
+  domain: ServiceDomain,
+): string | undefined {
+  if (clusterVersion < DOMAIN_COMMAND_VERSION) return "no domains";
+  const isKnown =
+    domain.otherTargets === undefined || clusterVersion >= DOMAIN_PORTS_COMMAND_VERSION;
+  return isKnown ? undefined : "one port for all domains of a service";
 }
 
 function getDefaultTargetPort({ ports, task }: ServiceSpec): number {
@@ -51,6 +101,10 @@ function findConflict(spec: ServiceSpec, hosts: readonly string[]): string | und
   if (spec.task.hostNetwork === true) return "a domain cannot be forwarded to network host";
   if (spec.ports.some((port) => isDomainPort(port) && port.mode === "host")) {
     return "a domain needs ports 80 and 443 in ingress mode, not in host mode";
+  }
+  if (hosts.length > SERVICE_DOMAINS_MAX) {
+    const count = `${hosts.length} domains, with those that redirect,`;
+    return `${count} exceed the limit of ${SERVICE_DOMAINS_MAX}`;
   }
   const wildcard = hosts.find((host) => host.startsWith("*"));
   if (wildcard === undefined || spec.labels["skein.tls"] !== undefined) return undefined;

@@ -2,6 +2,7 @@
 import { badRequest, type Checked, unsupported } from "@skein/common/api/api-error";
 import type { Cluster } from "@skein/common/model/cluster";
 import { BASIC_AUTH_LABEL, findHttpLabel } from "@skein/common/model/http-labels";
+import { REDIRECT_LABEL } from "@skein/common/model/redirect";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { HTTP_LABELS_COMMAND_VERSION } from "../../store/command-version.ts";
 
@@ -16,6 +17,17 @@ export function validateHttpLabels(
     const reason = `a manager runs a release before 0.7.0, which lacks the label ${label}`;
     return unsupported(`${what}: ${reason}\nUpgrade all managers.`);
   }
+  const { [REDIRECT_LABEL]: _redirect, ...enforced } = labels;
+  return validatePorts({ labels: enforced, ports, task }, what);
+}
+
+/** A redirect may leave some ports alone. The other labels must hold for all of them. */
+function validatePorts(
+  { labels, ports, task }: Pick<ServiceSpec, "labels" | "ports" | "task">,
+  what: string,
+): Checked<never> | undefined {
+  const label = findHttpLabel(labels);
+  if (label === undefined) return undefined;
   // Clients would reach these tasks past the ingress.
   if (task.hostNetwork === true) {
     return badRequest(`${what}: label ${label} cannot apply to a task on network host`);

@@ -62,10 +62,11 @@ const DURATION_LABELS = [
 ];
 const INGRESS_DURATION_LABELS = ["skein.lb.slow-start", "skein.http.answer-within"];
 
-/** The labels with their durations in the stored form. Inspect still shows what the client sent. */
+/** The labels with durations and paths in the stored form. Inspect shows what the client sent. */
 export function toStoredLabels(sent: Labels = {}): Labels {
   const convert = (name: string, text: string): string => {
     if (DURATION_LABELS.includes(name)) return toStoredDuration(text);
+    if (name === "skein.http.path") return text.replaceAll("\\,", ",");
     const isIngress = INGRESS_DURATION_LABELS.includes(name);
     return isIngress ? toStoredDuration(text, INGRESS_DURATION_FORM) : text;
   };

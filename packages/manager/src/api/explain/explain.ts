@@ -40,6 +40,7 @@ import { listSpecDigests } from "../spec-digests.ts";
 import { describeJob } from "../status/job-summary.ts";
 import { describeUpdateStatus, findServiceProblems } from "../status/service-problems.ts";
 import { explainMissingTasks } from "../status/unavailable-nodes.ts";
+import { explainHosts } from "./hosts.ts";
 import { explainNodeEligibility } from "./placement.ts";
 import {
   describeDeferredReplacement,
@@ -228,6 +229,7 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
       ...explainSchedule(service, context.wall),
       ...(update === undefined ? [] : [describeUpdateStatus(view, update)]),
       ...explainTraffic(context, service),
+      ...explainHosts(service.spec),
       ...explainDomains(view, service, context.wall),
       ...(update?.state === "updating" || update?.state === "rollback_started"
         ? [...phases].flatMap(([kind, names]) =>

@@ -143,7 +143,7 @@ function serviceRow(view: ClusterView, id: ServiceId, now: StoreTime): LiveServi
     mode: spec.mode.kind,
     running,
     desired,
-    ports: ports.map(({ publishedPort }) => publishedPort),
+    ports: [...new Set(ports.map(({ publishedPort }) => publishedPort))],
     version,
     taskVersion,
     image,

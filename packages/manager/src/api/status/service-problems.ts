@@ -6,7 +6,12 @@
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { taskId } from "@skein/common/ids";
 import { RESTART_STABLE_MS } from "@skein/common/limits";
-import { HTTPS_PORT } from "@skein/common/model/domain";
+import {
+  HTTPS_PORT,
+  isDomainPort,
+  mapDomainPorts,
+  type ServiceDomain,
+} from "@skein/common/model/domain";
 import { readWarningPorts } from "@skein/common/model/message-codes";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import { formatHostPrefix } from "@skein/common/model/port-address";
@@ -50,7 +55,7 @@ export function findServiceProblems(
     const volume = findVolumeProblem(view, task, wall);
     // A task that waits for its volume is not restarting, whatever happened to the earlier ones.
     if (volume && (!loop || task.nodeId === undefined)) return { ...volume, kind: VOLUME };
-    return loop ?? findTaskIssue(task) ?? [];
+    return loop ?? findTaskIssue(task, service) ?? [];
   });
   const issues = [
     ...findHeldIssue(view, service),
@@ -59,30 +64,16 @@ export function findServiceProblems(
   ].map((issue) =>
     issue.remedy === explainCommand(name) ? addUnavailableNodes(view, service, issue) : issue,
   );
-  return issues
-    .map((issue) => adaptToDomain(service, issue))
-    .map(({ kind, ...advice }) => ({
-      ...classifyProblem(
-        service.job !== undefined && FAILURES.has(kind) ? "job-failed" : kind,
-        name,
-      ),
-      object: `service ${name}`,
-      ...advice,
-    }));
+  return issues.map(({ kind, ...advice }) => ({
+    ...classifyProblem(service.job !== undefined && FAILURES.has(kind) ? "job-failed" : kind, name),
+    object: `service ${name}`,
+    ...advice,
+  }));
 }
 
 const VOLUME = "volume-unavailable" as const;
 /** A job goes from one of these to another while it is retried. They are one problem. */
 const FAILURES: ReadonlySet<ProblemKind> = new Set(["crash-loop", "task-failed", "task-rejected"]);
-
-/** A domain's port is set by `--domain`, not by `--publish`. */
-function adaptToDomain({ spec }: Service, issue: Issue): Issue {
-  const { publish = "", ...rest } = issue;
-  const [published, own] = publish.split(":");
-  if (spec.domain === undefined || Number(published) !== HTTPS_PORT) return issue;
-  const domains = spec.domain.hosts.map((host) => `${host}:${own}`).join(",");
-  return { ...rest, remedy: `skein service update --domain '${domains}' ${spec.name}` };
-}
 
 /** The remedy for a task that waits, if no better one is known. */
 function explainCommand(serviceName: string): string {
@@ -125,11 +116,11 @@ function crashLoop(task: Task, slot: Slot, now: StoreTime): Issue | undefined {
 }
 
 /** Finds one task's problem. Tasks that are stopping are ignored. */
-function findTaskIssue(task: Task): Issue | undefined {
+function findTaskIssue(task: Task, { spec }: Service): Issue | undefined {
   const { status, desired, serviceName } = task;
   if (desired !== "running" && desired !== "ready") return undefined;
   if (status.warning !== undefined && !isTerminal(status.state)) {
-    return { kind: "task-not-serving", ...describeWarning(task, status.warning) };
+    return { kind: "task-not-serving", ...describeWarning(task, status.warning, spec.domain) };
   }
   if (status.error === undefined) return undefined;
   const condition = status.state === "failed" ? "failed" : `is ${status.state}`;
@@ -150,12 +141,12 @@ function findTaskIssue(task: Task): Issue | undefined {
   return { kind, problem, remedy: explainCommand(serviceName) };
 }
 
-function describeWarning(task: Task, problem: string): Advice {
+function describeWarning(task: Task, problem: string, domain?: ServiceDomain): Advice {
   const { status, serviceName } = task;
-  if (hasWarningCode(status, "partly-listening")) return unusedPorts(task, problem);
+  if (hasWarningCode(status, "partly-listening")) return unusedPorts(task, problem, domain);
   if (status.inRotation === false) return { problem, remedy: `skein logs ${serviceName}` };
   const wait = listensOnWrongAddress(status) ? { isFinal: true } : {};
-  return { problem, ...wait, ...suggestPort(task) };
+  return { problem, ...wait, ...suggestPort(task, domain) };
 }
 
 function suggestFlag({ status }: Task): string {
@@ -170,23 +161,46 @@ function listWarningPorts({ status }: Task): readonly number[] {
 }
 
 /** The task serves some of its published ports. The others may be unused on purpose. */
-function unusedPorts(task: Task, problem: string): Advice {
+function unusedPorts(task: Task, problem: string, domain?: ServiceDomain): Advice {
   const ports = listWarningPorts(task);
-  const flags = ports.map((port) => `--publish-rm ${port}`).join(" ");
+  const kept = (port: number): number | undefined => (ports.includes(port) ? undefined : port);
+  const own = task.ports.filter((port) => domain !== undefined && isDomainPort(port));
+  const others = ports.filter((port) => !own.some(({ targetPort }) => targetPort === port));
+  const flags = [
+    ...(domain === undefined || others.length === ports.length
+      ? []
+      : [formatDomainFlag(domain, kept)]),
+    ...others.map((port) => `--publish-rm ${port}`),
+  ].join(" ");
   const update = `skein service update ${flags} ${task.serviceName}`;
   return { problem, remedy: `listen on port ${ports.join(" and ")}, or ${update}` };
 }
 
 /** If the program listens on another port at a reachable address, suggests publishing that port. */
-function suggestPort(task: Task): Omit<Advice, "problem"> {
+function suggestPort(task: Task, domain?: ServiceDomain): Omit<Advice, "problem"> {
   const { ports, serviceName, status } = task;
   const [wanted, own] = hasWarningCode(status, "wrong-address") ? listWarningPorts(task) : [];
   const { publishedPort: published = 0, hostAddress } =
     ports.find(({ targetPort }) => targetPort === wanted) ?? {};
   if (own === wanted || published === 0) return { remedy: "listen on $HOST and $PORT" };
+  if (domain !== undefined && published === HTTPS_PORT) {
+    const flag = formatDomainFlag(domain, (port) => (port === wanted ? own : port));
+    return { remedy: `skein service update ${flag} ${serviceName}` };
+  }
   const publish = `${formatHostPrefix(hostAddress)}${published}:${own}`;
   const edit = `--publish-rm ${wanted} --publish-add ${publish}`;
   return { remedy: `skein service update ${edit} ${serviceName}`, publish };
+}
+
+/** A domain's port is set by `--domain`, not by `--publish`. `toPort` may remove a host. */
+function formatDomainFlag(
+  domain: ServiceDomain,
+  toPort: (port: number) => number | undefined,
+): string {
+  const entries = [...mapDomainPorts(domain)].flatMap(([host, port]) =>
+    toPort(port) === undefined ? [] : `${host}:${toPort(port)}`,
+  );
+  return `--domain '${entries.join(",")}'`;
 }
 
 /** Merges the problems that have the same remedy into one line. */

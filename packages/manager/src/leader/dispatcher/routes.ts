@@ -90,10 +90,10 @@ function buildLabelRoute(service: Service): ServiceRoute | undefined {
 }
 
 function domainField(view: ClusterView, service: Service): Pick<ServiceRoute, "domain"> {
-  if (service.spec.domain === undefined) return {};
-  const { hosts, targetPort } = service.spec.domain;
+  const { domain } = service.spec;
+  if (domain === undefined) return {};
   const thumbprint = listAcmeHosts(service).length > 0 ? readAccountThumbprint(view) : undefined;
-  return { domain: { hosts, targetPort, ...(thumbprint === undefined ? {} : { thumbprint }) } };
+  return { domain: { ...domain, ...(thumbprint === undefined ? {} : { thumbprint }) } };
 }
 
 function listIngressPorts(service: Service): readonly PortSpec[] {

@@ -10,6 +10,8 @@ describe("choice of a certificate", () => {
   const rows: readonly (readonly [string | undefined, string])[] = [
     ["api.shop.example", "exact"],
     ["API.Shop.Example", "exact"],
+    ["api.shop.example.", "exact"],
+    ["www.shop.example.", "wild"],
     ["www.shop.example", "wild"],
     ["shop.example", "wild"],
     ["a.b.shop.example", "first"],

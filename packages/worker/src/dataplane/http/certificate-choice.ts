@@ -1,4 +1,5 @@
 /** Chooses a certificate by the server name that the client sends (SNI, RFC 6066). */
+import { getHostName } from "../request-rules.ts";
 
 export interface CertificateHostnames {
   /** "shop.example", "*.example": lower case. */
@@ -10,7 +11,8 @@ export function chooseCertificate<T extends CertificateHostnames>(
   certificates: readonly T[],
   serverName: string | undefined,
 ): T | undefined {
-  const name = (serverName ?? "").toLowerCase();
+  // The RFC forbids a final dot, but some clients send the one in their URL.
+  const name = getHostName(serverName ?? "");
   const domain = name.replace(/^[^.]*/, "*");
   return (
     certificates.find(({ hosts }) => hosts.includes(name)) ??

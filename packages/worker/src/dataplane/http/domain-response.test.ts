@@ -1,6 +1,6 @@
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import { expect } from "chai";
-import { answerDomainRequest, type DomainRule } from "./domain-response.ts";
+import { answerDomainRequest, type DomainRule, indexDomainRules } from "./domain-response.ts";
 import { parseRequestHeadText } from "./http-head.ts";
 
 const CHALLENGE = "/.well-known/acme-challenge/";
@@ -20,7 +20,8 @@ const RULES = [
 function answer(host: string, target: string, more = "", rules = RULES): string | undefined {
   const parsed = parseRequestHeadText(`GET ${target} HTTP/1.1\r\nHost: ${host}\r\n${more}`);
   if (parsed.kind !== "head") return expect.fail("invalid request");
-  const own = answerDomainRequest(rules, parsed.head, {
+  const [port = expect.fail("no rules")] = indexDomainRules(rules).values();
+  const own = answerDomainRequest(port, parsed.head, {
     client: { address: "192.0.2.7", port: 1 },
     isHttps: false,
   });

@@ -78,6 +78,9 @@ export class GrpcCall implements BackendRequester {
 
   begin(): void {
     const { head, server } = this.#request;
+    const { location } = this.#context.answer(server.port, head, this.#origin) ?? {};
+    // gRPC clients do not follow redirects.
+    if (location !== undefined) return this.#fail(404, `this host redirects to ${location}`);
     const source = this.#origin.client.address;
     const client = { request: head, source, cookies: head.fields.cookies };
     this.#context.submit({ kind: "asked", id: this.#id, publishedPort: server.port, ...client });

@@ -16,6 +16,7 @@ import { withVolumePolicy } from "../../../volumes/policy.ts";
 import { withDefaultOrder } from "../../engine/default-order.ts";
 import { nodeToEngine } from "../../engine/node.ts";
 import { serviceToEngine } from "../../engine/service.ts";
+import { validatePathLabel } from "../../engine/service-path.ts";
 import { readServiceSpec } from "../../engine/service-spec.ts";
 import { taskToEngine } from "../../engine/task.ts";
 import { explainObject } from "../../explain/explain.ts";
@@ -58,6 +59,8 @@ const planHandler = skeinHandler("plan", ["service"], (backend, request) => {
   const context = { view: backend.view, now: backend.storeNow() };
   const parsed = orThrow(read);
   const before = current?.value.spec;
+  const invalid = validatePathLabel(parsed.spec, "plan", before);
+  if (invalid?.ok === false) return { kind: "error", error: invalid.error };
   const spec = withVolumePolicy(withDefaultOrder(parsed.spec, body, before), before);
   const writes = [{ serviceId: current?.value.id ?? serviceId("planned"), ports: spec.ports }];
   orThrow(validatePortLimit(backend.view, { what: `Cannot plan service ${spec.name}`, writes }));

@@ -1,0 +1,25 @@
+/** Refuses a list in the label `skein.http.path`, which takes one prefix. */
+import { badRequest, type Checked } from "@skein/common/api/api-error";
+import type { ServiceSpec } from "@skein/common/model/service";
+import { serviceSpecToEngine } from "./service.ts";
+
+const PATH_LABEL = "skein.http.path";
+/** Any other comma is part of the path. `toStoredLabels` removes the backslash. */
+const SEPARATOR = /(?<!\\),\//;
+
+/** Releases before 0.7.0 accepted such a value, so a service that has it may keep it. */
+export function validatePathLabel(
+  spec: ServiceSpec,
+  verb: string,
+  before?: ServiceSpec,
+): Checked<never> | undefined {
+  const stored = spec.labels[PATH_LABEL];
+  if (stored === undefined || stored === before?.labels[PATH_LABEL]) return undefined;
+  const sent = serviceSpecToEngine(spec, false).Labels?.[PATH_LABEL] ?? "";
+  if (!SEPARATOR.test(sent)) return undefined;
+  return badRequest(
+    `Cannot ${verb} service ${spec.name}: label ${PATH_LABEL} takes one prefix, not ${sent}\n` +
+      "Remove the label to get all paths, or use one service for each prefix.\n" +
+      'Write a comma that is part of the path as "\\,".',
+  );
+}
