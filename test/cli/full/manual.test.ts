@@ -6,8 +6,12 @@ import { ManualShell } from "../support/manual-shell.ts";
 /** These pages copy the cluster or change its nodes, so they run last and one at a time. */
 const EXCLUSIVE = ["docs/operations/backup.md", "docs/operations/nodes.md"];
 
+/** This page changes the cluster's settings, and has its own test (cdn-guide.test.ts). */
+const SEPARATE = "docs/guides/cdn.md";
+
 const SHARED = ["docs/guides", "docs/operations"]
   .flatMap((directory) => readdirSync(directory).map((name) => `${directory}/${name}`))
+  .filter((path) => path !== SEPARATE)
   .filter((path) => !EXCLUSIVE.includes(path) && readFileSync(path, "utf8").includes("```console"));
 
 describe("the manual's examples", function () {

@@ -19,6 +19,8 @@ import { followTranscript, parseTranscript, SESSION_SCRIPT } from "../../support
 const COMMAND_MS = 120_000;
 /** The published ports of the examples. They are replaced, since they may be in use here. */
 const EXAMPLE_PORT = /\b8\d{3}\b/g;
+/** A block that the reader saves under the name in its first line. */
+const CONFIG_FILE = /^```haproxy\n(# (\S+)\n.*?)^```/gms;
 
 export class ManualShell {
   readonly #home = mkdtempSync(join(tmpdir(), "skein-manual-"));
@@ -32,7 +34,11 @@ export class ManualShell {
 
   /** Fails if a command fails, or prints something other than the page shows for it. */
   async runPage(path: string): Promise<void> {
-    const commands = parseTranscript(await withFreePorts(readFileSync(path, "utf8")));
+    const page = await withFreePorts(readFileSync(path, "utf8"));
+    for (const [, text = "", name = ""] of page.matchAll(CONFIG_FILE)) {
+      writeFileSync(join(this.#home, name), text);
+    }
+    const commands = parseTranscript(page);
     if (commands.length === 0) throw new Error(`${path} has no console block`);
     const session = this.#newSession();
     await followTranscript(commands, (command) => this.run(command, session));

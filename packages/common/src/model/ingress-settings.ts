@@ -13,8 +13,8 @@ export const INGRESS_SETTING_PREFIX = "skein.ingress.";
 
 /** Each request from a proxy is compared with all entries. */
 const TRUSTED_PROXIES_MAX = 500;
-/** The init system allows five minutes for this and for the tasks to stop. */
-const SHUTDOWN_DELAY_MS_MAX = 60_000;
+/** `swarm leave` waits 30 s for this and for the tasks to stop. */
+const SHUTDOWN_DELAY_MS_MAX = 20_000;
 const IDLE_TIMEOUT_MS_MAX = 24 * 3_600_000;
 const PROXY_PROTOCOL_PORTS_MAX = 100;
 

@@ -23,6 +23,7 @@ export const PROBLEM_SEVERITIES = {
   "link-unstable": "warning",
   "record-unreadable": "warning",
   "process-stalled": "warning",
+  "setting-ignored": "warning",
   "limit-reached": "warning",
   "update-failed": "critical",
   "crash-loop": "critical",

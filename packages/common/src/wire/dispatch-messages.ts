@@ -9,6 +9,7 @@
 import * as v from "valibot";
 import type { NodeId, SessionId, TaskId } from "../ids.ts";
 import { apiClientSchema } from "../model/client.ts";
+import { ingressSettingsSchema } from "../model/ingress-settings.ts";
 import { attachedNetworkSchema } from "../model/network.ts";
 import { availabilitySchema, nodeDescriptionSchema, roleSchema } from "../model/node.ts";
 import { serviceRouteSchema } from "../model/routes.ts";
@@ -199,6 +200,8 @@ export const caUpdateSchema = v.object({
   clients: v.exactOptional(v.array(apiClientSchema)),
   /** Where published ports listen. Absent: on the advertised address. */
   publishAddresses: v.exactOptional(strings),
+  /** Absent if the cluster has none of these settings. */
+  ingress: v.exactOptional(ingressSettingsSchema),
 });
 export type CaUpdate = Decoded<typeof caUpdateSchema>;
 

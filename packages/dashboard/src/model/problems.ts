@@ -31,6 +31,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "link-unstable": "* keeps disconnecting",
   "record-unreadable": "* has an unreadable record",
   "process-stalled": "* has a stalled process",
+  "setting-ignored": "* ignores a setting",
   "limit-reached": "* has reached a limit",
   "update-failed": "The update of * failed",
   "crash-loop": "* is in a crash loop",

@@ -15,6 +15,7 @@ import type {
   LinkReceiver,
   Listener,
 } from "@skein/common/io/network";
+import type { IngressSettings } from "@skein/common/model/ingress-settings";
 import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost } from "@skein/common/model/node-config";
 import type { PublishAddresses } from "@skein/common/model/publish-addresses";
@@ -39,6 +40,7 @@ import { type VolumeDisk, VolumeReporter } from "../volumes/reporter.ts";
 import { VolumeStartGuard } from "../volumes/start-guard.ts";
 import type { Agent } from "./agent.ts";
 import { createRecordedAgent } from "./agent-recording.ts";
+import { IngressState } from "./ingress-state.ts";
 import { LeaderLinks, type LeaderLinksDeps } from "./leader-links.ts";
 import { listLeaderlessTasks } from "./leaderless-tasks.ts";
 import { LeasedEngine } from "./leased-engine.ts";
@@ -83,6 +85,8 @@ export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps {
   readonly fatal: (reason: string) => void;
   /** Receives the leader's notices about this node's role, root certificates and removed nodes. */
   readonly trusted?: (notice: CaUpdate) => void;
+  /** The cluster's settings as last received. */
+  readonly ingress?: IngressSettings | undefined;
   /** The published ports this node serves have changed. */
   readonly published: (ports: readonly number[]) => void;
   readonly limitReported?: (report: LimitReport) => void;
@@ -115,6 +119,8 @@ export interface Worker {
   start(done: (error: string | undefined) => void): void;
   /** Begins a planned shutdown and calls `left` when it is complete (shutdown.ts). */
   leave(options: WorkerLeaveOptions, left: () => void): void;
+  /** Makes the health path answer 503. Returns how long to wait before `leave`. */
+  failHealthCheck(): number;
   info(): WorkerInfo;
   /** True while the task database waits for disk space. */
   cannotWrite(): boolean;
@@ -168,6 +174,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
   readonly #logs: LogServer;
   readonly #published = new Set<number>();
   readonly #watchers = new Set<(taskId: TaskId) => void>();
+  readonly #ingress: IngressState;
   #table: ServedTable | undefined;
   #publishAddresses: PublishAddresses | undefined;
   #database: TaskDatabase | undefined;
@@ -175,11 +182,13 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
   #left: (() => void) | undefined;
   #hasLeft = false;
   readonly cannotWrite = () => this.#database?.isBehind() === true;
+  readonly failHealthCheck = () => this.#ingress.failHealthCheck();
 
   constructor(deps: WorkerDeps) {
     this.#deps = deps;
     const { config, clock, disk, log, metrics } = deps;
     this.#publishAddresses = config.publishAddresses;
+    this.#ingress = new IngressState(deps.ingress, () => this.#table && this.#serve(this.#table));
     const options: AgentOptions = {
       nodeId: config.nodeId,
       name: config.name,
@@ -414,6 +423,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       case "data-plane":
         return this.postToDataPlane(effect.message);
       case "learnt":
+        this.#ingress.leaderTableArrived();
         return this.#gossip.applyLeaderTable(effect.message);
       case "note":
         return log.write(effect.level, effect.message, effect.fields);
@@ -493,7 +503,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     this.#table = table;
     const publishAddresses = this.#publishAddresses;
     const setting = publishAddresses && { publishAddresses };
-    this.#deps.dataPlane.post({ kind: "routes", ...table, ...setting });
+    this.#deps.dataPlane.post({ kind: "routes", ...table, ...setting, ...this.#ingress.fields() });
   }
 
   #onTrustNotice(notice: CaUpdate): void {
@@ -502,6 +512,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     const isChanged = setting?.join() !== this.#publishAddresses?.join();
     this.#publishAddresses = setting;
     if (isChanged && this.#table !== undefined) this.#serve(this.#table);
+    this.#ingress.setSettings(notice.ingress);
     this.#deps.trusted?.(notice);
   }
 

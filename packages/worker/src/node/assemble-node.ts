@@ -28,6 +28,7 @@ import { describeNode } from "./describe-node.ts";
 import { NodeRoleReconciler } from "./follow-role.ts";
 import { HostWatcher } from "./host-watcher.ts";
 import { IdentityWatch } from "./identity-watch.ts";
+import { readIngressFile, writeIngressFile } from "./ingress-file.ts";
 import { announcePorts } from "./launcher-channel.ts";
 import { LimitFaults } from "./limit-faults.ts";
 import { WorkerApiListener } from "./node-api.ts";
@@ -216,6 +217,7 @@ function connectTrust(
     membersListed: (members, isCached) => peers.setMembers(members, isCached),
     trusted: (notice) => {
       machine.setPublishAddresses(notice.publishAddresses);
+      writeIngressFile(host.stateDir, notice.ingress, adapters.log);
       peers.setRemoved(notice.removed);
       host.node()?.api.onTrustNotice(notice);
       renewer.onTrustNotice(notice);
@@ -277,6 +279,7 @@ function buildWorker(
     limitReported: (report) => {
       if (limits.record(report)) host.node()?.worker.identityChanged(false);
     },
+    ingress: readIngressFile(host.stateDir),
     published: announcePorts(adapters),
   });
 }

@@ -49,6 +49,7 @@ import {
 } from "./advertise.ts";
 import { checkCanListen, isForeignAddress } from "./can-listen.ts";
 import { openBackupSource, writeRestoredState } from "./from-backup.ts";
+import { INGRESS_FILE } from "./ingress-file.ts";
 import { checkAddressPool } from "./init-settings.ts";
 
 /** How long `swarm init` and `join` wait for the new node to be in touch with a leader. */
@@ -289,6 +290,7 @@ const CLUSTER_FILES = [
   "member.json",
   RESTORE_FILE,
   "gossip.json",
+  INGRESS_FILE,
   RECORDING_DIRECTORY,
   "tasks",
   "tasks.db",

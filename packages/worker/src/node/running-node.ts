@@ -86,8 +86,11 @@ export async function stopNode(
   { reason, keep, machineStops = false }: StopNodeOptions,
 ): Promise<void> {
   const { stateDir, adapters, worker, standalone, renewer, reach, manager } = node;
+  // A node that is ending already is a refused copy, which must not serve any longer.
+  const delayMs = keep || node.isEnding ? 0 : worker.failHealthCheck();
   node.isEnding = true;
   adapters.log.write("info", "stopping", { reason, keepTasks: keep });
+  if (delayMs > 0) await sleep(delayMs);
   renewer.close();
   if (machineStops) await stopTasksForShutdown(node);
   else {

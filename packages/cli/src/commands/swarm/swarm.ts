@@ -20,6 +20,13 @@ import {
 } from "../shared/target.ts";
 import { type AcmeFlags, addAcmeOptions, toAcmeLabels } from "./acme.ts";
 import { addFromBackupOptions, createWithBackup, type FromBackupFlags } from "./from-backup.ts";
+import {
+  addIngressOptions,
+  type IngressFlags,
+  requireIngressSettings,
+  toIngressLabels,
+  warnOfIgnoredSettings,
+} from "./ingress.ts";
 import { fetchJoinToken, printJoinLine } from "./join-line.ts";
 import {
   type MembershipFlags,
@@ -42,7 +49,7 @@ interface JoinFlags extends MembershipFlags, FromBackupFlags {
 type TokenFlags = GlobalFlags & { readonly rotate?: boolean; readonly quiet?: boolean };
 type CaFlags = TokenFlags & { readonly detach?: boolean };
 type LeaveFlags = GlobalFlags & { readonly force?: boolean };
-interface UpdateFlags extends GlobalFlags, AcmeFlags {
+interface UpdateFlags extends GlobalFlags, AcmeFlags, IngressFlags {
   readonly name?: string;
   readonly certExpiry?: number;
   readonly taskHistoryLimit?: number;
@@ -131,7 +138,7 @@ function addInitAndJoin(swarm: SkeinCommand): void {
 }
 
 function addSettings(swarm: SkeinCommand): void {
-  addAcmeOptions(swarm.subcommand("update", "Update the cluster's settings"))
+  addIngressOptions(addAcmeOptions(swarm.subcommand("update", "Update the cluster's settings")))
     .option(...NAME)
     .option(
       "--cert-expiry <duration>",
@@ -259,11 +266,15 @@ async function update(flags: UpdateFlags): Promise<void> {
     taskHistoryLimit === undefined ? {} : { TaskHistoryRetentionLimit: taskHistoryLimit };
   const { autolock } = flags;
   const encryption = autolock === undefined ? {} : { AutoLockManagers: autolock === "true" };
+  const ingress = toIngressLabels(flags);
+  const isIngress = Object.keys(ingress).length > 0;
+  if (isIngress) await requireIngressSettings(api, what);
   await writeSpec(api, {
     what,
     labels: {
       ...toLabels(flags),
       ...toAcmeLabels(flags),
+      ...ingress,
       ...(flags.endRehearsal === true && { [REHEARSAL_LABEL]: "false" }),
     },
     ca,
@@ -274,6 +285,7 @@ async function update(flags: UpdateFlags): Promise<void> {
   });
   if (flags.publishAddr !== undefined) await checkPublishAddressesStored(api);
   print("Swarm updated.");
+  if (isIngress) await warnOfIgnoredSettings(api);
   if (autolock === "true") await printUnlockKey(api);
 }
 

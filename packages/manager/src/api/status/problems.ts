@@ -16,6 +16,7 @@ import { findVolumeRisks } from "../../volumes/problems.ts";
 import { findSetProblems } from "../../volumes/set-status/problems.ts";
 import { findWebhookProblems } from "../alerts/webhooks.ts";
 import { formatShortDuration } from "../explain/traffic.ts";
+import { findIngressProblems } from "../ingress-settings.ts";
 import { findBackupProblems } from "./backup-problems.ts";
 import type { RaftSummary } from "./cluster-status.ts";
 import { findLimitProblems } from "./limit-problems.ts";
@@ -58,6 +59,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...findOutageProblems(view, now),
     ...findRotationProblems(view),
     ...nodes.flatMap((node) => nodeProblems(node, input)),
+    ...findIngressProblems(view),
     ...findBackupProblems(view),
     ...services.flatMap((service) => findServiceProblems(view, service, now, wall)),
     ...services.flatMap((service) => findPastFailures(view, service, now)),

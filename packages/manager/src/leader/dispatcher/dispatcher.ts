@@ -338,7 +338,8 @@ export class DispatcherMachine implements Dispatcher {
   private changed(ctx: DispatcherContext, { changes }: Input<"changed">): void {
     for (const change of changes) {
       this.delivery.changed(change, (nodeId, after) => this.nodeChanged(ctx, nodeId, after));
-      for (const live of listCaUpdateRecipients(this.roster, change)) this.sendTrust(ctx, live);
+      const recipients = listCaUpdateRecipients(this.view, this.roster, change);
+      for (const live of recipients) this.sendTrust(ctx, live);
       if (change.table !== "cluster") continue;
       for (const live of this.roster.live()) this.storeHeldFaults(ctx, live);
     }

@@ -1,5 +1,7 @@
 /** Builds the notice that tells a node its role, the root CAs to trust and the nodes to refuse. */
 import { type NodeId, nodeId } from "@skein/common/ids";
+import { readIngressSettings } from "@skein/common/model/ingress-settings";
+import type { Node } from "@skein/common/model/node";
 import { UNLOCK_KEY_ID } from "@skein/common/model/secret";
 import type { ClusterTrust } from "@skein/common/model/trust";
 import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
@@ -32,8 +34,16 @@ export function buildCaUpdate(
     removed: (removed ?? []).map((entry) => entry.nodeId),
     clients: clients ?? [],
     ...(publishAddresses && { publishAddresses }),
+    ...ingressField(view, node),
     ...unlockKeyField(trust, isManager, open),
   };
+}
+
+function ingressField(view: ClusterView, node: Node): Pick<CaUpdate, "ingress"> {
+  const ingress = readIngressSettings(view.cluster?.labels);
+  if (ingress === undefined) return {};
+  const isDrained = ingress.healthPath !== undefined && node.spec.availability === "drain";
+  return { ingress: isDrained ? { ...ingress, isDrained } : ingress };
 }
 
 /** Splits a notice into parts if its list of removed nodes is too long for one message. */
@@ -70,18 +80,22 @@ function unlockKeyField(
 
 /** Returns the connections whose trust notice `change` may alter. */
 export function listCaUpdateRecipients(
+  view: ClusterView,
   roster: ConnectionTable,
   change: RowChange,
 ): readonly LiveConnection[] {
   if (change.table === "cluster") return roster.live();
-  if (change.table !== "node" || roleFingerprint(change.before) === roleFingerprint(change.after))
-    return [];
+  if (change.table !== "node") return [];
+  if (nodeFingerprint(view, change.before) === nodeFingerprint(view, change.after)) return [];
   const connection = roster.findLive(nodeId(change.id));
   return connection === undefined ? [] : [connection];
 }
 
 /** `row` must come from the node table. A `Change` does not carry the type of its rows. */
-function roleFingerprint(row: unknown): string {
-  const node = row as { readonly spec: { readonly role: string }; readonly manager?: unknown };
-  return row === undefined ? "" : `${node.spec.role} ${node.manager !== undefined}`;
+function nodeFingerprint(view: ClusterView, row: unknown): string {
+  if (row === undefined) return "";
+  const node = row as Node;
+  const isDrained =
+    node.spec.availability === "drain" && ingressField(view, node).ingress?.isDrained;
+  return `${node.spec.role} ${node.manager !== undefined} ${isDrained === true}`;
 }

@@ -46,6 +46,7 @@ export class SocketConn implements Conn {
   /** The underlying TCP socket. It is needed for resets, which TLS lacks. */
   readonly #tcpSocket: Socket;
   #error: string | undefined;
+  readonly #onData = (chunk: Buffer): void => this.#events.data(chunk);
 
   constructor(socket: Socket, tcpSocket = socket) {
     this.#socket = socket;
@@ -65,7 +66,8 @@ export class SocketConn implements Conn {
 
   release(): Socket {
     this.#events = IGNORE_EVENTS;
-    this.#socket.removeAllListeners();
+    // Without `off`, the socket would flow again and discard what it has buffered.
+    this.#socket.off("data", this.#onData).removeAllListeners();
     return this.#socket;
   }
 
@@ -79,7 +81,7 @@ export class SocketConn implements Conn {
 
   listen(events: ConnEvents): void {
     if (this.#events === IGNORE_EVENTS) {
-      this.#socket.on("data", (chunk: Buffer) => this.#events.data(chunk));
+      this.#socket.off("data", this.#onData).on("data", this.#onData);
       this.#socket.pause();
     }
     this.#events = events;

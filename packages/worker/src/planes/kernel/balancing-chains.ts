@@ -7,6 +7,7 @@
  */
 import type { NetworkId } from "@skein/common/ids";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
+import { expectsProxyHeader } from "@skein/common/model/ingress-settings";
 import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
 import { selectBackendsForPort, selectPreferredBackends } from "@skein/common/model/routes";
 import { isRelayed, RELAY_RULE } from "./egress-rules.ts";
@@ -101,6 +102,8 @@ export class NftBalancingChains {
     for (const transport of ["tcp", "udp"] as const) {
       const ports = transport === "tcp" ? route.ports : (route.udpPorts ?? []);
       for (const { publishedPort, targetPort } of ports) {
+        const isIngressTcp = transport === "tcp" && route.hostMode !== true;
+        if (isIngressTcp && expectsProxyHeader(this.#input.ingress, publishedPort)) continue;
         const chosen = selectBackendsForPort(backends, transport, targetPort);
         if (chosen.length === 0) continue;
         const targets = chosen.map(({ address }) => `${address} . ${targetPort}`);

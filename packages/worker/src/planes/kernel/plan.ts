@@ -14,6 +14,7 @@
 
 import type { NetworkId, NodeId, TaskId } from "@skein/common/ids";
 import { deriveIpv6Address } from "@skein/common/ipv6";
+import type { IngressSettings } from "@skein/common/model/ingress-settings";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import { IPV6_MTU_MIN } from "@skein/common/model/network-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
@@ -103,6 +104,7 @@ export interface NftRulesInput {
   readonly routes: readonly ServiceRoute[];
   /** The addresses on which published ports listen. Absent: the node's address. */
   readonly listenAddresses?: readonly string[];
+  readonly ingress?: IngressSettings | undefined;
   /** The kernel has CONFIG_NF_CONNTRACK_TIMEOUT. Those of Raspberry Pi OS and WSL may lack it. */
   readonly hasCtTimeout?: boolean;
   /** Absent in an inner network. */

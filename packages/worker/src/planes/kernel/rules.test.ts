@@ -104,6 +104,16 @@ describe("rules of an inner network on the loopback plane", () => {
   });
 });
 
+describe("rules of the kernel plane behind a load balancer", () => {
+  it("leave a port with the PROXY protocol to the node, except in host mode", () => {
+    const on = (port: number) => ({ ingress: { proxyProtocolPorts: [port] } });
+    expect(elements("published", on(8001))).to.have.length(1);
+    expect(elements("published", on(8000))).to.deep.equal([]);
+    const routes = [{ ...API, hostMode: true } as const];
+    expect(elements("published", { ...on(8000), routes })).to.have.length(1);
+  });
+});
+
 describe("rules of the kernel plane for a relayed node", () => {
   it("route its tasks to its own host, as if it had no relay", () => {
     const backends = API.backends.map((backend) => ({

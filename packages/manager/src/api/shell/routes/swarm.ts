@@ -19,6 +19,7 @@ import type { CaServer } from "../../../trust/ca-server.ts";
 import { formatJoinTokens } from "../../../trust/keyring.ts";
 import { buildSwarmTlsInfo } from "../../../trust/root-certificates.ts";
 import { clusterToEngine } from "../../engine/swarm.ts";
+import { mergeIngressLabels } from "../../ingress-settings.ts";
 import { mergeStorageLabels } from "../../storage-labels.ts";
 import { getSwarmSettings, validateSwarmVersion } from "../../update-swarm.ts";
 import type { ApiBackend } from "../backend.ts";
@@ -65,7 +66,8 @@ const swarmUpdate = idempotentWrite(
     const settings = orThrow(readSwarmSpec(body, getSwarmSettings(cluster)));
     const trust = orThrow(await nextTrust(known, settings, request));
     const { taskHistoryLimit } = settings;
-    const labels = orThrow(mergeStorageLabels(cluster, settings.labels));
+    const sent = orThrow(mergeIngressLabels(cluster, settings.labels));
+    const labels = orThrow(mergeStorageLabels(cluster, sent));
     const changed = { labels, taskHistoryLimit, ...diffNewerSettings(cluster, settings) };
     if (backend.config.local && changed.publishAddresses !== undefined) {
       const reason = "it does not apply to a local cluster\nUse skein up --listen ADDRESS.";

@@ -8,6 +8,7 @@ import { errorMessage } from "@skein/common/error-message";
 import type { TaskId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
+import type { IngressSettings } from "@skein/common/model/ingress-settings";
 import {
   type PublishAddresses,
   selectListenAddresses,
@@ -112,6 +113,7 @@ export class KernelPlane implements NetworkPlane {
   #awaited: Set<TaskId> = new Set();
   #routes: readonly ServiceRoute[] | undefined;
   #publishAddresses: PublishAddresses | undefined;
+  #ingress: IngressSettings | undefined;
   #hosts: readonly string[] = [];
   #mtu = 0;
   #lastError: string | undefined;
@@ -246,6 +248,7 @@ export class KernelPlane implements NetworkPlane {
     if (message.kind === "routes") {
       this.#routes = message.routes;
       this.#publishAddresses = message.publishAddresses;
+      this.#ingress = message.ingress;
     } else if (message.kind === "hosts") this.#hosts = message.hosts;
     else return;
     void this.#run();
@@ -338,6 +341,7 @@ export class KernelPlane implements NetworkPlane {
         machines,
         routes,
         listenAddresses,
+        ingress: this.#ingress,
         hasCtTimeout: this.#hasCtTimeout,
       });
     } catch (error) {

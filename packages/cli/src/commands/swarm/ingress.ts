@@ -1,0 +1,76 @@
+/** The flags of `skein swarm update` for a CDN or load balancer in front. */
+import { INGRESS_SETTING_PREFIX, splitSettingList } from "@skein/common/model/ingress-settings";
+import { InvalidArgumentError } from "commander";
+import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
+import type { SkeinCommand } from "../shared/command.ts";
+import { CommandError, printNotice } from "../shared/target.ts";
+
+export interface IngressFlags {
+  readonly trustedProxies?: string;
+  readonly proxyProtocol?: string;
+  readonly healthPath?: string;
+  readonly shutdownDelay?: string;
+  readonly idleTimeout?: string;
+  readonly errorPages?: string;
+}
+
+export function addIngressOptions(command: SkeinCommand): SkeinCommand {
+  return command
+    .option(
+      "--trusted-proxies <list>",
+      "IP addresses and CIDR prefixes of the proxies in front, which may name the client",
+      collectList,
+    )
+    .option(
+      "--proxy-protocol <ports>",
+      "Published ports on which trusted proxies send a PROXY header, or all",
+      collectList,
+    )
+    .option("--health-path <path>", "Path that every node answers itself, for a load balancer")
+    .option(
+      "--shutdown-delay <duration>",
+      "Time for which the health path fails before a node stops (default: 5s)",
+    )
+    .option("--idle-timeout <duration>", "Time until an idle HTTP connection closes (default: 60s)")
+    .option("--error-pages <kind>", "plain (the default), or detailed to show visitors the cause");
+}
+
+export function toIngressLabels(flags: IngressFlags): Readonly<Record<string, string>> {
+  const values = Object.entries({
+    "trusted-proxies": flags.trustedProxies,
+    "proxy-protocol": flags.proxyProtocol,
+    "health-path": flags.healthPath,
+    "shutdown-delay": flags.shutdownDelay,
+    "idle-timeout": flags.idleTimeout,
+    "error-pages": flags.errorPages,
+  });
+  return Object.fromEntries(
+    values.flatMap(([name, value]) =>
+      value === undefined ? [] : [[`${INGRESS_SETTING_PREFIX}${name}`, value]],
+    ),
+  );
+}
+
+/** An earlier release would store the labels and ignore them. It lacks this route too. */
+export async function requireIngressSettings(api: ApiClient, what: string): Promise<void> {
+  const probe = await tryCallRoute(api, "GET /skein/v1/backup/offsite");
+  if (probe.ok || probe.error.status !== 404) return;
+  throw new CommandError(`Cannot ${what}: a manager runs an earlier release\nRun: skein upgrade`);
+}
+
+export async function warnOfIgnoredSettings(api: ApiClient): Promise<void> {
+  const status = await tryCallRoute(api, "GET /skein/v1/status");
+  const problems = status.ok && "problems" in status.value ? status.value.problems : [];
+  for (const { kind, object, problem, remedy } of problems) {
+    if (kind === "setting-ignored") printNotice(`${object}: ${problem}. Run: ${remedy}`);
+  }
+}
+
+function collectList(value: string, previous = ""): string {
+  const entries = splitSettingList(value);
+  if (entries.length === 0 && value.trim() !== "") {
+    throw new InvalidArgumentError("the list has no entries. To remove the setting, give ''.");
+  }
+  return [...splitSettingList(previous), ...entries].join(",");
+}
