@@ -210,6 +210,21 @@ describe("ingress behind trusted proxies", function () {
     expect([...node.logged]).to.include("rejected a trusted proxy");
   });
 
+  it("balances by the real client's address", async () => {
+    await publish(TRUSTED);
+    const other = new TestTask(node, task.port);
+    await other.start((socket) => socket.once("data", () => socket.end("HTTP/1.0 204 \r\n\r\n")));
+    const ingress = { ...DEFAULT_INGRESS, policy: "source-hash" } as const;
+    const routes = [{ ...routeTo(port, [task, other]), ingress }];
+    node.send({ kind: "routes", routes, ingress: TRUSTED });
+    const statuses = new Set<string>();
+    for (let host = 10; host < 250 && statuses.size < 2; host += 1) {
+      statuses.add((await send(PROXY, GET.replace("192.0.2.7", `192.0.2.${host}`))).slice(9, 12));
+    }
+    other.close();
+    expect([...statuses]).to.have.members(["200", "204"]);
+  });
+
   it("answers the health path only while it is set", async () => {
     await publish({ healthPath: "/up" });
     const check = "OPTIONS /up?x HTTP/1.0\r\n\r\n";

@@ -1,6 +1,10 @@
-import { readIngressSettings } from "@skein/common/model/ingress-settings";
+import {
+  INGRESS_SETTINGS_CAPABILITY,
+  readIngressSettings,
+} from "@skein/common/model/ingress-settings";
 import { expect } from "chai";
-import { mergeIngressLabels } from "./ingress-settings.ts";
+import type { ClusterView } from "../store/view.ts";
+import { findIngressProblems, mergeIngressLabels } from "./ingress-settings.ts";
 
 const PROXIES = "skein.ingress.trusted-proxies";
 
@@ -39,6 +43,23 @@ describe("the cluster's ingress settings", () => {
   for (const [name, value, error] of invalid) {
     it(`reject ${name}=${value}`, () => expect(update(name, value)).to.include(error));
   }
+
+  it("make a node of an earlier release a problem", () => {
+    const nodes = Object.entries({ old: [], new: [INGRESS_SETTINGS_CAPABILITY] }).map(
+      ([hostname, namespaces]) => ({
+        spec: {},
+        status: { state: "ready" },
+        description: { hostname, namespaces },
+      }),
+    );
+    const find = (labels: object) => {
+      // The cast: only these parts of the view are read.
+      const view = { cluster: { labels }, nodes: { list: () => nodes } } as unknown as ClusterView;
+      return findIngressProblems(view).map(({ kind, object }) => `${kind}: ${object}`);
+    };
+    expect(find({ [PROXIES]: "10.0.0.1" })).to.deep.equal(["setting-ignored: node old"]);
+    expect(find({})).to.deep.equal([]);
+  });
 
   it("need managers that all know them", () => {
     expect(update("health-path", "/up", {}, 10)).to.include("a manager runs an earlier release");
