@@ -6,6 +6,7 @@ import type { ServiceSpec } from "@skein/common/model/service";
 import { storeTime } from "@skein/common/time";
 import { expect } from "chai";
 import { SmallCluster, serviceSpec } from "../../leader/orchestrator/small-cluster.test.ts";
+import { applyDomainLabel } from "../engine/service-domain.ts";
 import { reconstructStateAt } from "../history/past-state.ts";
 import { listServiceVersions } from "../history/service-history.ts";
 import { buildTimeline } from "../history/timeline.ts";
@@ -194,6 +195,29 @@ describe("explain", () => {
     const kind = classifyProblem("task-not-serving", "web");
     const problems = [{ ...kind, object: "service web", problem: warning, remedy }];
     expect(result.ok && result.value).to.deep.include({ serving: 1, problems });
+  });
+
+  it("suggests --domain for a domain's port, and keeps the ports of the others", () => {
+    const cluster = createCluster();
+    const labels = { "skein.domain": "a.example:1,b.example:2" };
+    const spec = applyDomainLabel({ ...serviceSpec("web", {}), labels }, { verb: "create" });
+    const { ports, domain } = spec.ok ? spec.value : expect.fail(spec.error.message);
+    cluster.create("web", { ports, ...(domain && { domain }) });
+    cluster.settle();
+    for (const [warningCode, warningPorts, remedy] of [
+      ["wrong-address", [1, 3], "skein service update --domain 'a.example:3,b.example:2' web"],
+      ["not-listening", [], "listen on $HOST and the port of each domain"],
+      [
+        "partly-listening",
+        [2],
+        "listen on port 2, or skein service update --domain 'a.example:1' web",
+      ],
+    ] as const) {
+      const warning = { warning: warningCode, warningCode, warningPorts };
+      cluster.report(cluster.task("web", 1).id, { state: "running", ...warning });
+      const result = explainObject(cluster.context, "web");
+      expect(result.ok && result.value).to.have.nested.property("problems[0].remedy", remedy);
+    }
   });
 
   it("takes the remedy for a warning from its code and ports, whatever its text", () => {

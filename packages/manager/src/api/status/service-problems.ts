@@ -182,7 +182,10 @@ function suggestPort(task: Task, domain?: ServiceDomain): Omit<Advice, "problem"
   const [wanted, own] = hasWarningCode(status, "wrong-address") ? listWarningPorts(task) : [];
   const { publishedPort: published = 0, hostAddress } =
     ports.find(({ targetPort }) => targetPort === wanted) ?? {};
-  if (own === wanted || published === 0) return { remedy: "listen on $HOST and $PORT" };
+  if (own === wanted || published === 0) {
+    const where = domain?.otherTargets === undefined ? "$PORT" : "the port of each domain";
+    return { remedy: `listen on $HOST and ${where}` };
+  }
   if (domain !== undefined && published === HTTPS_PORT) {
     const flag = formatDomainFlag(domain, (port) => (port === wanted ? own : port));
     return { remedy: `skein service update ${flag} ${serviceName}` };
