@@ -5,6 +5,7 @@
  */
 import { type NetworkId, networkId, serviceId, taskId } from "@skein/common/ids";
 import { deriveIpv6Address } from "@skein/common/ipv6";
+import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { expect } from "chai";
 import {
@@ -291,6 +292,18 @@ describe("kernel plane, five machines", function () {
     const others = await machines.request("client", request);
     expect(others).to.not.include(first);
     for (const target of hosts) await sendRoutes(target);
+  });
+
+  it("resets a forwarded connection once its service requires authentication", async () => {
+    const host = hosts[3] ?? expect.fail("no host");
+    const talk = () => machines.request("client", { kind: "talk", to: published(host) });
+    expect((await talk())[0]).to.match(/^api\./);
+    const ingress = { ...DEFAULT_INGRESS, protocol: "http", http: { basicAuth: "users" } } as const;
+    const routes = [{ ...buildRoute("api", placed), ingress }];
+    await host.send({ kind: "tell", message: { kind: "routes", routes } });
+    await host.send({ kind: "audit" });
+    expect(await talk()).to.deep.equal(["ECONNRESET"]);
+    await sendRoutes(host);
   });
 
   it("only delays a client by a second when a task refuses or does not respond", async () => {

@@ -86,6 +86,8 @@ export const PUBLISH_ADDRESSES_MAX = 256;
 export const SERVICE_RESPONSE_HEADERS_MAX = 32;
 /** The value of one such header. A content security policy can be long. */
 export const RESPONSE_HEADER_VALUE_BYTES_MAX = 4 * 1024;
+/** The cost of a bcrypt hash in an htpasswd file. Each step doubles it, and 14 takes a second. */
+export const BCRYPT_COST_MAX = 14;
 /** Domains of one service (label `skein.domain`). Each has a certificate of its own. */
 export const SERVICE_DOMAINS_MAX = 20;
 /** Certificates of one service (label `skein.tls`); one can name a hundred hosts. */

@@ -34,6 +34,11 @@ export const NET = `127.${120 + (process.pid % 100)}.${(process.pid >> 8) % 256}
 /** Below the ephemeral ports. */
 export const BASE_PORT = 20_000 + (process.pid % 9000);
 const DATA_PORT = BASE_PORT - 1;
+/** The bundle of the thread that checks passwords. */
+export const PASSWORD_PROGRAM = new URL(
+  "../../../packages/worker/dist/password-thread.mjs",
+  import.meta.url,
+);
 const CLUSTER = clusterId("test-cluster");
 
 export async function makeAuthority(): Promise<RootCa> {
@@ -98,6 +103,7 @@ export class TestNode {
       ...ports,
       ...(this.extension && { extension: this.extension }),
       accessDirectory: this.accessDirectory,
+      passwordProgram: PASSWORD_PROGRAM,
       ended: () => {
         this.hasEnded = true;
       },

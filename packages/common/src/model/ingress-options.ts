@@ -8,6 +8,7 @@ import { fail, ok, type Result } from "../result.ts";
 import { count, type Decoded, flag, shortText, strings } from "../schema.ts";
 import { INGRESS_DURATION_FORM, readStoredDuration } from "./duration-label.ts";
 import {
+  BASIC_AUTH_LABEL,
   findHttpLabelReader,
   type HttpOptionsDraft,
   httpOptionsSchema,
@@ -136,7 +137,9 @@ export function parseIngressOptions(
     const readLater = findHttpLabelReader(label) ?? (() => "a label that Skein knows");
     const expected = read === undefined ? readLater(later, value) : read(draft, value);
     if (expected !== undefined) {
-      return fail(`label ${label} is ${JSON.stringify(value)}, not ${expected}`);
+      // Other proxies take password hashes in such a label.
+      const shown = label === BASIC_AUTH_LABEL ? "" : ` ${JSON.stringify(value)},`;
+      return fail(`label ${label} is${shown} not ${expected}`);
     }
   }
   const http = draft.host !== undefined || draft.path !== undefined;

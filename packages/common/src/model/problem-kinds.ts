@@ -32,6 +32,8 @@ export const PROBLEM_SEVERITIES = {
   "task-rejected": "critical",
   "task-pending": "warning",
   "task-not-serving": "warning",
+  "route-not-served": "critical",
+  "authentication-unavailable": "critical",
   "volume-unavailable": "critical",
   "volume-split": "warning",
   "volume-overlap": "warning",

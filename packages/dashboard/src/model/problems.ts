@@ -50,6 +50,8 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "volume-operation-failed": "An operation on * failed",
   "volume-operation-stuck": "An operation on * is stuck",
   "retired-copy": "A retired copy of * takes up room",
+  "route-not-served": "An old node does not serve *",
+  "authentication-unavailable": "* cannot check passwords",
   "certificate-not-issued": "* has no certificate",
   "certificate-not-renewed": "A certificate of * was not renewed",
   "certificate-expiring": "A certificate of * expires soon",

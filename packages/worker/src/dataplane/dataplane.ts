@@ -112,6 +112,8 @@ export interface ServingPlan {
   readonly certificates: ReadonlyMap<number, readonly string[]>;
   /** The ports that have domains or redirects, each with all its routing rules. */
   readonly domains: ReadonlyMap<number, PortRules>;
+  /** The ports on which a service has `options.http`, each with all its routing rules. */
+  readonly gated: ReadonlyMap<number, readonly PortRoute[]>;
   /** Host-mode ports that pass bytes untouched. Their tasks should see the client's address. */
   readonly transparent: Readonly<Record<Transport, ReadonlySet<number>>>;
   readonly services: ReadonlyMap<string, IngressOptions>;
@@ -396,5 +398,12 @@ function buildServingPlan(routes: readonly PortRoute[]): ServingPlan {
     }
   }
   const domains = indexDomainRules(routes.filter(({ transport }) => transport === "tcp"));
-  return { ports, certificates, domains, transparent, services, tasks, nodes };
+  const gated = indexGatedPorts(routes);
+  return { ports, certificates, domains, gated, transparent, services, tasks, nodes };
+}
+
+function indexGatedPorts(routes: readonly PortRoute[]): ServingPlan["gated"] {
+  const tcp = routes.filter(({ transport }) => transport === "tcp");
+  const ports = new Set(tcp.flatMap(({ port, options }) => (options.http ? port : [])));
+  return new Map([...ports].map((port) => [port, tcp.filter((route) => route.port === port)]));
 }

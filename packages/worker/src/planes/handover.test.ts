@@ -34,6 +34,12 @@ describe("a new data plane takes over", () => {
     expect(canTakeOver([routes, certificate("shop.pem")])).to.equal(true);
   });
 
+  it("once it has the users of a service with authentication", () => {
+    const routes = table({ ingress: { ...DEFAULT_INGRESS, http: { basicAuth: "users" } } });
+    expect(canTakeOver([routes, certificate("users")])).to.equal(false);
+    expect(canTakeOver([routes, certificate("basic-auth:users")])).to.equal(true);
+  });
+
   it("without a certificate that the newest routes no longer name", () => {
     expect(canTakeOver([table({ domain }), table({})])).to.equal(true);
   });

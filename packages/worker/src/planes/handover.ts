@@ -12,6 +12,7 @@
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { getCertificateSecretName } from "@skein/common/model/domain";
+import { toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { parseListenSockets, parseSocketInode } from "../dataplane/listeners.ts";
 import type { MessageToDataPlaneHost } from "../dataplane/protocol.ts";
 import type { ListenAddress } from "../dataplane/shell/conn.ts";
@@ -57,17 +58,17 @@ export function startSuccessorDataPlane(
 
 /**
  * Whether a new data plane that has these messages can serve every port. A restarted agent has its
- * routes at once, but certificates come only from the leader.
+ * routes at once, but certificates and passwords come only from the leader.
  */
 export function canTakeOver(messages: readonly MessageToDataPlaneHost[]): boolean {
   const table = messages.findLast((message) => message.kind === "routes");
   if (table === undefined) return false;
   const held = new Set(messages.flatMap((one) => (one.kind === "certificate" ? one.name : [])));
   return table.routes
-    .flatMap(
-      ({ ingress, domain }) =>
-        ingress?.certificates ?? domain?.hosts.map(getCertificateSecretName) ?? [],
-    )
+    .flatMap(({ ingress, domain }) => [
+      ...(ingress?.certificates ?? domain?.hosts.map(getCertificateSecretName) ?? []),
+      ...(ingress?.http?.basicAuth ? [toHtpasswdDeliveryName(ingress.http.basicAuth)] : []),
+    ])
     .every((name) => held.has(name));
 }
 

@@ -40,6 +40,12 @@ describe("the labels of command version 11 below skein.http", () => {
     expect(check({ task: { ...task, hostNetwork: true } })).to.include("network host");
   });
 
+  it("are refused on a service's containers, where they would protect nothing", () => {
+    const { task } = serviceSpec("web");
+    const misplaced = { ...task, process: { ...task.process, labels: AUTH } };
+    expect(check({ labels: {}, task: misplaced })).to.include("deploy.labels");
+  });
+
   it("leave a service without a routing rule under version 10, as that release does", () => {
     for (const [version, result] of [
       [10, /^port-taken/],

@@ -10,9 +10,15 @@ export function validateHttpLabels(
   { name, labels, ports, task }: ServiceSpec,
   { verb, cluster }: { readonly verb: string; readonly cluster?: Cluster | undefined },
 ): Checked<never> | undefined {
+  const what = `Cannot ${verb} service ${name}`;
+  // It would have no effect there, and the service would be open.
+  const misplaced = findHttpLabel(task.process.labels);
+  if (misplaced !== undefined) {
+    const place = "a label of the service (--label, deploy.labels), not of its containers";
+    return badRequest(`${what}: ${misplaced} is ${place}`);
+  }
   const label = findHttpLabel(labels);
   if (label === undefined) return undefined;
-  const what = `Cannot ${verb} service ${name}`;
   if (cluster !== undefined && cluster.clusterVersion < HTTP_LABELS_COMMAND_VERSION) {
     const reason = `a manager runs a release before 0.7.0, which lacks the label ${label}`;
     return unsupported(`${what}: ${reason}\nUpgrade all managers.`);

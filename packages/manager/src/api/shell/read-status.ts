@@ -3,7 +3,9 @@ import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { findCertificateProblems } from "../status/certificate-problems.ts";
 import { buildClusterStatus, type RaftSummary } from "../status/cluster-status.ts";
 import { findOffsiteProblems } from "../status/offsite-problems.ts";
+import { findOldNodeProblems } from "../status/old-node-problems.ts";
 import type { ApiBackend } from "./backend.ts";
+import { findBasicAuthProblems } from "./basic-auth-secrets.ts";
 import { listCertificateValidities } from "./certificate-validity.ts";
 
 export function leadsMajority(backend: ApiBackend, { quorum }: RaftSummary): boolean {
@@ -24,6 +26,8 @@ export function readClusterStatus(backend: ApiBackend): ManagerStatusResponse {
     expiry: backend.identity?.report(),
     otherProblems: [
       ...findCertificateProblems(listCertificateValidities(backend), backend.wall()),
+      ...findBasicAuthProblems(backend),
+      ...findOldNodeProblems(view),
       ...findOffsiteProblems(view, backend.wall()),
     ],
   });

@@ -16,6 +16,7 @@ import { ok } from "@skein/common/result";
 import type { CommandOf } from "../../store/command.ts";
 import { pinComposeImages } from "../find-image.ts";
 import { getStackFileStore } from "./file-store.ts";
+import { resolveBasicAuthLabels } from "./plan-basic-auth.ts";
 import { planStackFiles } from "./plan-files.ts";
 import { planStackNetworks, planUnusedNetworks } from "./plan-networks.ts";
 import { planStackPaths, type VolumeFill } from "./plan-paths.ts";
@@ -54,7 +55,8 @@ export function planStackDeployment(
   const files = planStackFiles(stack.files, request, context);
   if (!files.ok) return files;
   const names = { network: networks.value.names, file: files.value.names };
-  const services = planStackServices(stack.services, { request, context, names });
+  const wanted = resolveBasicAuthLabels(request.name, stack, names.file);
+  const services = planStackServices(wanted, { request, context, names });
   if (!services.ok) return services;
   const paths = planStackPaths(request, context.view, services.value);
   if (!paths.ok) return paths;

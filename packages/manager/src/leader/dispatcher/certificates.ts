@@ -1,12 +1,14 @@
 /**
  * Distributes the certificates and keys of published TLS ports. Every node serves every port, so
  * every node gets them, and keeps them in memory only. They are sent separately from the routes,
- * because nodes pass routes on by gossip.
+ * because nodes pass routes on by gossip. The files of `skein.http.basic-auth` take the same way.
  *
  * Invariant D13. A connected worker gets a certificate before any route that names it.
  */
 
 import { getCertificateSecretName } from "@skein/common/model/domain";
+import { readHtpasswdDeliveryName, toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
+import { BASIC_AUTH_LABEL } from "@skein/common/model/http-labels";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
 import type { Service } from "@skein/common/model/service";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
@@ -32,7 +34,7 @@ export class CertificateTable {
     if (table !== "service") return;
     // The table's name determines the type of its rows (store/view.ts).
     const rows = [before, after] as readonly (Service | undefined)[];
-    this.dirty ||= rows.some((row) => listCertificateNames(row).length > 0);
+    this.dirty ||= rows.some((row) => listDeliveredNames(row).length > 0);
   }
 
   /** Returns all certificates, for a worker that begins a session. */
@@ -55,9 +57,9 @@ export class CertificateTable {
   }
 
   private versions(): ReadonlyMap<string, number> {
-    const names = new Set(this.view.services.list().flatMap(listCertificateNames));
+    const names = new Set(this.view.services.list().flatMap(listDeliveredNames));
     const found = [...names].toSorted().flatMap((name) => {
-      const secret = this.view.secretByName(name);
+      const secret = this.view.secretByName(readHtpasswdDeliveryName(name) ?? name);
       return secret === undefined ? [] : [[name, secret.version] as const];
     });
     return new Map(found);
@@ -65,11 +67,17 @@ export class CertificateTable {
 
   private messages(names: readonly string[]): readonly MessageToWorker[] {
     return names.flatMap((name) => {
-      const secret = this.view.secretByName(name);
+      const secret = this.view.secretByName(readHtpasswdDeliveryName(name) ?? name);
       const data = secret === undefined ? undefined : this.open(secret.id, secret.spec.data);
       return data === undefined ? [] : [{ kind: "certificate", name, data } as const];
     });
   }
+}
+
+function listDeliveredNames(service: Service | undefined): readonly string[] {
+  const users = service?.removed === true ? undefined : service?.spec.labels[BASIC_AUTH_LABEL];
+  const certificates = listCertificateNames(service);
+  return users === undefined ? certificates : [...certificates, toHtpasswdDeliveryName(users)];
 }
 
 /** Names of the secrets that hold a service's certificates. Those of ACME may not exist yet. */

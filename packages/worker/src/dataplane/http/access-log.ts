@@ -11,6 +11,8 @@ export interface AccessLogRecord {
   /** When the request came, in milliseconds since 1970. */
   readonly at: number;
   readonly client: string;
+  /** Set if the request has passed basic authentication. */
+  readonly user?: string | undefined;
   readonly method: string;
   readonly target: string;
   readonly minor: number;
@@ -36,7 +38,9 @@ export function formatCombinedLogLine(record: AccessLogRecord): string {
   const upstream = record.task === "" ? "-" : record.task;
   const tenths = Math.round(record.durationMs * 10);
   const duration = `${Math.floor(tenths / 10)}.${tenths % 10}`;
-  const head = `${client || "-"} - - [${ncsaTime(record.at)}] "${request}" ${status} ${bytes}`;
+  const user = record.user === undefined ? "-" : escapeText(record.user).replaceAll(" ", "\\x20");
+  const time = ncsaTime(record.at);
+  const head = `${client || "-"} - ${user} [${time}] "${request}" ${status} ${bytes}`;
   return `${head} "${referer}" "${agent}" ${upstream} ${duration}ms\n`;
 }
 

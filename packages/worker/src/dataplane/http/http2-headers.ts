@@ -113,7 +113,8 @@ export function copyHeaders(raw: readonly string[]): Http2Headers {
   return groupFields(toPairs(raw));
 }
 
-const GRPC_UNIMPLEMENTED = "12";
+/** UNAUTHENTICATED and UNIMPLEMENTED, by HTTP status. */
+const GRPC_STATUSES: Readonly<Record<number, string>> = { 401: "16", 404: "12" };
 const GRPC_UNAVAILABLE = "14";
 
 /** gRPC reports errors with status 200, in a response that has only trailers. */
@@ -121,7 +122,7 @@ export function buildGrpcError(status: number, message: string): Http2Headers {
   return {
     ":status": "200",
     "content-type": "application/grpc",
-    "grpc-status": status === 404 ? GRPC_UNIMPLEMENTED : GRPC_UNAVAILABLE,
+    "grpc-status": GRPC_STATUSES[status] ?? GRPC_UNAVAILABLE,
     "grpc-message": `${message.replaceAll(/[^\x20-\x24\x26-\x7e]/g, "?")} (sent by Skein)`,
   };
 }

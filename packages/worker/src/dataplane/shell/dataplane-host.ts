@@ -21,6 +21,7 @@ import type { TcpBackend } from "./conn.ts";
 import type { DataPlaneExtension, OverlayExtension } from "./extension.ts";
 import { Ingress } from "./ingress.ts";
 import { ListenAddressWatcher } from "./listen-addresses.ts";
+import { PasswordThread } from "./password-thread.ts";
 import { PortProbes } from "./port-probes.ts";
 import { StreamDialer } from "./stream-dialer.ts";
 import { StreamServer } from "./stream-server.ts";
@@ -47,6 +48,8 @@ export interface DataPlaneOptions {
   readonly accessDirectory: string;
   /** See `IngressDeps`. */
   readonly roundRobinPath?: string;
+  /** See `PasswordThread`. */
+  readonly passwordProgram?: URL;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: MetricsRegistry;
@@ -98,10 +101,11 @@ export class DataPlaneHost {
     this.#probes = new PortProbes(tcp.connect);
     this.#accessLogs = openAccessLogs({ directory: options.accessDirectory, log, metrics });
     const files = { accessLogs: this.#accessLogs, log, metrics, clock };
-    const dialers = { tcp, connectUdp, dialer: this.#dialer };
+    const passwords = new PasswordThread(files, options.passwordProgram);
+    const backends = { tcp, connectUdp, dialer: this.#dialer, passwords };
     const { roundRobinPath } = options;
     const sharedCounter = roundRobinPath === undefined ? {} : { roundRobinPath };
-    this.#ingress = new Ingress({ address, ...dialers, ...files, ...shared, ...sharedCounter });
+    this.#ingress = new Ingress({ address, ...backends, ...files, ...shared, ...sharedCounter });
     this.#streams = new StreamServer({ tcp, connectUdp, ...shared });
     this.#metrics = new DataPlaneMetrics(metrics);
     this.#driver = new StateMachineDriver(

@@ -6,14 +6,21 @@
 import { type ClientHttp2Stream, constants, type ServerHttp2Stream } from "node:http2";
 import { HTTP_REPLAY_BYTES_MAX } from "../../limits.ts";
 import type { RequestHead } from "../http/http-head.ts";
-import { buildErrorResponse, describeForwarding } from "../http/http-rewrite.ts";
+import { buildErrorResponse, describeForwarding, type OwnResponse } from "../http/http-rewrite.ts";
 import { buildGrpcError, buildGrpcRequest, copyHeaders } from "../http/http2-headers.ts";
+import { selectOwnResponseHeaders, setHttp2Headers } from "../http/label-rewrite.ts";
 import type { RequestOrigin } from "../http/real-client.ts";
 import type { ConnectionEnds } from "../ingress-policy.ts";
 import { encodeProxyHeader } from "../proxy-header.ts";
 import { IGNORE_EVENTS } from "./conn.ts";
 import { isSentInFull } from "./http2-stream-conn.ts";
 import type { IngressContext } from "./ingress.ts";
+import {
+  type Admission,
+  type AdmittedRequest,
+  mayReachTask,
+  NOT_ADMITTED,
+} from "./request-gate.ts";
 import { TaskSession } from "./task-session.ts";
 import {
   type BackendRequester,
@@ -38,6 +45,8 @@ export class GrpcCall implements BackendRequester {
   readonly #attempts: ConnectAttempts<TaskSession>;
   readonly #id: number;
   readonly #startedAt = performance.now();
+  #service = "";
+  #admitted: AdmittedRequest | undefined;
   #connect: ConnectEffect | undefined;
   #task: TaskSession | undefined;
   #upstream: ClientHttp2Stream | undefined;
@@ -81,6 +90,22 @@ export class GrpcCall implements BackendRequester {
     const { location } = this.#context.answer(server.port, head, this.#origin) ?? {};
     // gRPC clients do not follow redirects.
     if (location !== undefined) return this.#fail(404, `this host redirects to ${location}`);
+    const { gate } = this.#context;
+    if (!gate.covers(server.port)) return this.#requestBackend();
+    const request = { port: server.port, head, client: this.#origin.client.address };
+    gate.admit(request, (admission) => this.#admit(admission));
+  }
+
+  #admit(admission: Admission): void {
+    if (this.#isOver) return;
+    this.#service = admission.service;
+    if ("refusal" in admission) return this.#respond(admission.refusal);
+    this.#admitted = admission;
+    this.#requestBackend();
+  }
+
+  #requestBackend(): void {
+    const { head, server } = this.#request;
     const source = this.#origin.client.address;
     const client = { request: head, source, cookies: head.fields.cookies };
     this.#context.submit({ kind: "asked", id: this.#id, publishedPort: server.port, ...client });
@@ -88,6 +113,7 @@ export class GrpcCall implements BackendRequester {
 
   connect(connect: ConnectEffect): void {
     this.#connect = connect;
+    this.#service = connect.service;
     const pooled = this.#mayPool() ? this.#context.sessions.take(connect, false) : undefined;
     this.#attempts.begin(connect, pooled);
   }
@@ -118,7 +144,7 @@ export class GrpcCall implements BackendRequester {
   }
 
   #mayPool(): boolean {
-    return !this.#context.options(this.#connect?.service ?? "").proxyProtocol;
+    return !this.#context.options(this.#service).proxyProtocol;
   }
 
   #sessionClosed(task: TaskSession): void {
@@ -131,8 +157,10 @@ export class GrpcCall implements BackendRequester {
     if (this.#task !== task) return;
     if (task.session.closed || task.session.destroyed) return this.#retry();
     const { head, peer } = this.#request;
-    const trusted = this.#context.options(this.#connect?.service ?? "").trustForwarded;
-    const headers = buildGrpcRequest(head, describeForwarding(this.#origin, peer, trusted));
+    const options = this.#context.options(this.#service);
+    if (!mayReachTask(options, this.#admitted)) return this.#fail(503, NOT_ADMITTED);
+    const forwarding = describeForwarding(this.#origin, peer, options.trustForwarded);
+    const headers = buildGrpcRequest(this.#admitted?.head ?? head, forwarding);
     let upstream: ClientHttp2Stream;
     try {
       upstream = task.session.request(headers, { endStream: false });
@@ -197,8 +225,12 @@ export class GrpcCall implements BackendRequester {
   #beginResponse(raw: readonly string[], endStream: boolean): void {
     const client = this.#client;
     this.#replay = undefined;
+    const [sent, set] = [copyHeaders(raw), this.#admitted?.responseHeaders];
     try {
-      client.respond(copyHeaders(raw), { endStream, waitForTrailers: !endStream });
+      client.respond(set ? setHttp2Headers(sent, set) : sent, {
+        endStream,
+        waitForTrailers: !endStream,
+      });
     } catch {
       return this.#fail(502, "invalid response from the task");
     }
@@ -231,7 +263,13 @@ export class GrpcCall implements BackendRequester {
   }
 
   #fail(status: number, message: string): void {
+    this.#respond(buildErrorResponse(status, message));
+  }
+
+  #respond(response: OwnResponse): void {
     if (this.#isOver) return;
+    const { status, advice } = response;
+    const message = advice?.cause ?? response.body.trim();
     const client = this.#client;
     if (client.headersSent) {
       // Each message states its size, so the client cannot take a partial one for a whole one.
@@ -239,12 +277,11 @@ export class GrpcCall implements BackendRequester {
       this.#trailers = ["grpc-status", String(code), "grpc-message", String(text)];
       client.end();
     } else if (!client.closed && !client.destroyed) {
-      client.respond(buildGrpcError(status, message), { endStream: true });
+      const { responseHeaders = [] } = this.#context.options(this.#service).http ?? {};
+      const set = selectOwnResponseHeaders(responseHeaders);
+      client.respond(setHttp2Headers(buildGrpcError(status, message), set), { endStream: true });
     }
-    this.#context.policy.logAdvice(
-      buildErrorResponse(status, message),
-      this.#connect?.service ?? "",
-    );
+    this.#context.policy.logAdvice(response, this.#service);
     this.#status = status;
     this.#finish();
   }
@@ -274,7 +311,7 @@ export class GrpcCall implements BackendRequester {
     if (this.#isLogged) return;
     this.#isLogged = true;
     const context = this.#context;
-    const { service = "", taskId: task = "" } = this.#connect ?? {};
+    const [service, task] = [this.#service, this.#connect?.taskId ?? ""];
     const [bytesIn, bytesOut] = [this.#bytesIn, this.#bytesOut - this.#queuedBytes];
     if (service !== "") context.submit({ kind: "carried", service, bytesIn, bytesOut });
     const { head } = this.#request;
@@ -282,6 +319,7 @@ export class GrpcCall implements BackendRequester {
     context.finished({
       at: Math.floor(Date.now() - durationMs),
       client: this.#origin.client.address,
+      user: this.#admitted?.user,
       method: head.method,
       target: head.target,
       minor: 1,

@@ -8,12 +8,14 @@ import {
   isKeepAlive,
   type OwnResponse,
 } from "../http/http-rewrite.ts";
+import { selectOwnResponseHeaders, setResponseHeaders } from "../http/label-rewrite.ts";
 import { HeadBuffer, HeadReservation } from "../http/large-heads.ts";
 import { getLingerMs } from "../http/linger.ts";
 import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import type { Conn, ConnEvents } from "./conn.ts";
 import { type ExchangeOwner, HttpExchange } from "./http-exchange.ts";
 import type { IngressClient, IngressContext } from "./ingress.ts";
+import { mayReachTask } from "./request-gate.ts";
 import { splice } from "./splice.ts";
 
 /** Time from the first byte of a request's head to its last, which cuts off slow senders. */
@@ -94,7 +96,9 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const keep = exchange !== undefined && status !== 400 && !exchange.wantsBody() && !this.#ended;
     const close = !keep || !isKeepAlive(exchange.head) || this.context.isRetired();
     const explained = this.context.policy.explain(response, exchange?.service ?? "");
-    const { head, body } = formatOwnResponse(explained, { close, method });
+    const { head: own, body } = formatOwnResponse(explained, { close, method });
+    const headers = this.context.options(exchange?.service ?? "").http?.responseHeaders;
+    const head = headers ? setResponseHeaders(own, selectOwnResponseHeaders(headers)) : own;
     if (exchange !== undefined) exchange.headBytes += head.length;
     this.conn.writeText(head + body);
     this.done(!close);
@@ -156,6 +160,11 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     if (this.#exchange === undefined && !this.#isQueued()) this.conn.destroy();
     else this.conn.reset();
     this.#tunnel?.reset();
+  }
+
+  isUnchecked(): boolean {
+    const options = this.context.options(this.#service);
+    return this.#tunnel !== undefined && !mayReachTask(options, this.#exchange?.admitted);
   }
 
   drained(): void {
@@ -299,6 +308,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     this.context.finished({
       at: Math.floor(Date.now() - durationMs),
       client: exchange.origin.client.address,
+      user: exchange.admitted?.user,
       method: head.method,
       target: head.target,
       minor: head.minor,

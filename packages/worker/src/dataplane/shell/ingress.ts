@@ -4,6 +4,7 @@ import { closeSync } from "node:fs";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
+import { readHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import type { Transport } from "@skein/common/model/routes";
 import { untilTickMs } from "@skein/common/time";
@@ -23,7 +24,9 @@ import type { AccessLogs } from "./access-logs.ts";
 import type { Conn, TcpBackend, TcpListener } from "./conn.ts";
 import { HttpConnection } from "./http-connection.ts";
 import { Http2Connection } from "./http2-connection.ts";
+import type { PasswordChecker } from "./password-thread.ts";
 import { ProxyHeaderReader } from "./proxy-header-reader.ts";
+import { RequestGate } from "./request-gate.ts";
 import { SharedRoundRobinCounter } from "./shared-counter.ts";
 import type { StreamDialer } from "./stream-dialer.ts";
 import type { TaskSession } from "./task-session.ts";
@@ -39,6 +42,7 @@ export interface IngressDeps {
   /** Opens a UDP connection to a task of this node. */
   readonly connectUdp: TcpBackend["connect"];
   readonly dialer: StreamDialer;
+  readonly passwords: PasswordChecker;
   readonly log: Log;
   readonly metrics: Metrics;
   readonly clock: Clock;
@@ -63,6 +67,8 @@ export interface IngressClient {
   tick(now: number): void;
   /** True while bytes wait for the client, or a response with a known end is on its way. */
   isSending?(): boolean;
+  /** True if its bytes pass unread to a service that now requires authentication. */
+  isUnchecked?(): boolean;
   shut(): void;
 }
 
@@ -90,6 +96,7 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   choosesBySource(): boolean;
   /** True once another process owns the ports. Connections close after their next response. */
   isRetired(): boolean;
+  readonly gate: RequestGate;
   readonly pool: HttpConnectionPool;
   /** Idle HTTP/2 connections to tasks, for gRPC. */
   readonly sessions: HttpConnectionPool<TaskSession>;
@@ -122,6 +129,7 @@ export class Ingress {
     ports: new Map(),
     certificates: new Map(),
     domains: new Map(),
+    gated: new Map(),
     transparent: { tcp: new Set(), udp: new Set() },
     services: new Map(),
     tasks: new Set(),
@@ -159,6 +167,7 @@ export class Ingress {
       isTransparent: (transport, port) => this.#plan.transparent[transport].has(port),
       choosesBySource: () => this.#bySource,
       isRetired: () => this.#isRetired,
+      gate: new RequestGate(deps.log, deps.passwords),
       pool: this.#pool,
       sessions: this.#sessions,
       largeHeads: new LargeHeadBudget(),
@@ -173,7 +182,12 @@ export class Ingress {
   }
 
   serve(plan: ServingPlan): void {
+    const before = this.#plan.services;
     this.#plan = plan;
+    this.#context.gate.serve(plan);
+    if ([...plan.services].some(([name, { http }]) => isNewlyProtected(http, before.get(name)))) {
+      for (const client of [...this.#clients]) if (client.isUnchecked?.() === true) client.shut();
+    }
     this.#bySource = [...plan.services.values()].some(({ policy }) => policy === "source-hash");
     this.#pool.retain(plan.tasks);
     this.#sessions.retain(plan.tasks);
@@ -183,6 +197,8 @@ export class Ingress {
   }
 
   certificate({ name, data }: { readonly name: string; readonly data: Uint8Array }): void {
+    const secret = readHtpasswdDeliveryName(name);
+    if (secret !== undefined) return this.#context.gate.putUsers(secret, data);
     this.#tls.put(name, data);
     this.policy.keyArrived();
   }
@@ -296,6 +312,7 @@ export class Ingress {
   shut(): void {
     this.retire();
     this.#tls.shut();
+    this.#context.gate.shut();
     for (const client of [...this.#clients]) client.shut();
     this.#timer?.cancel();
     this.#pool.shut();
@@ -348,4 +365,11 @@ export class Ingress {
     if (protocol === "http") new HttpConnection(this.#context, conn, server).start(early);
     else new TcpConnection(this.#context, conn, { server, sniffs: protocol === "auto", early });
   }
+}
+
+function isNewlyProtected(
+  now: IngressOptions["http"],
+  before: IngressOptions | undefined,
+): boolean {
+  return now?.basicAuth !== undefined && before?.http?.basicAuth === undefined;
 }

@@ -11,6 +11,7 @@ import { encodeProxyHeader, type ProxyAddress, type ServerAddress } from "../pro
 import { type Conn, IGNORE_EVENTS } from "./conn.ts";
 import { HttpConnection } from "./http-connection.ts";
 import type { IngressClient, IngressContext } from "./ingress.ts";
+import { mayReachTask } from "./request-gate.ts";
 import { splice } from "./splice.ts";
 import {
   type BackendRequester,
@@ -91,6 +92,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
     if (upstream === undefined) return this.#conn.reset();
     this.#service = upstream.connect.service;
     this.#upstream = upstream;
+    if (this.isUnchecked()) return this.shut();
     if (!this.#isTransparent && this.#context.options(this.#service).proxyProtocol) {
       upstream.conn.write(encodeProxyHeader(this.#peer(), this.#server));
     }
@@ -124,6 +126,10 @@ export class TcpConnection implements BackendRequester, IngressClient {
 
   isSending(): boolean {
     return (this.#conn.queuedBytes ?? 0) > 0;
+  }
+
+  isUnchecked(): boolean {
+    return !mayReachTask(this.#context.options(this.#service), undefined);
   }
 
   shut(): void {

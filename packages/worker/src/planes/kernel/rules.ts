@@ -54,6 +54,7 @@ import {
   type NftRulesInput,
   type TaskNetworkConfig,
 } from "./plan.ts";
+import { buildNftProtectedChain } from "./protected-ports.ts";
 import { formatNftSet } from "./sets.ts";
 
 /** UDP port of the tunnel. */
@@ -96,6 +97,7 @@ export function buildNftRules(input: NftRulesInput): string {
     ),
     ...buildNftHostSets(input),
     ...new NftBalancingChains(input).lines(),
+    ...buildNftProtectedChain(input),
     ...(node.isInner === true
       ? [...buildNftRelayedSet(input), ...buildNftAliasRules(input.tasks)]
       : []),

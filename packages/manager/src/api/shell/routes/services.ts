@@ -24,6 +24,7 @@ import {
   validateFileReferences,
 } from "../../services.ts";
 import type { ApiBackend } from "../backend.ts";
+import { validateBasicAuthSecrets } from "../basic-auth-secrets.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { withAdmittedPorts } from "../port-admission.ts";
 import { getParameter, jsonBody, readFilters, restoreExactSpec } from "../request.ts";
@@ -67,6 +68,7 @@ const serviceCreate = idempotentWrite(createdReply, async (backend, request) => 
   countUnknown(backend, warnings);
   const notes = [...created.orderWarnings, ...listSharingWarnings(backend.view, [command.spec])];
   const what = `Cannot create service ${command.spec.name}`;
+  orThrow(validateBasicAuthSecrets(backend, what, command));
   return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
     const operation = `creation of service ${command.spec.name}`;
     const written = await proposeWrite(backend, request, { command, operation });
@@ -97,6 +99,7 @@ const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => 
   countUnknown(backend, update.warnings);
   const notes = [...update.orderWarnings, ...listSharingWarnings(backend.view, [command.spec])];
   const what = `Cannot ${command.rollback ? "roll back" : "update"} service ${service.spec.name}`;
+  orThrow(validateBasicAuthSecrets(backend, what, command));
   return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
     const operation = `update of service ${service.spec.name}`;
     const written = await proposeWrite(backend, request, { command, operation });

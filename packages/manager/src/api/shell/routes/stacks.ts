@@ -23,6 +23,7 @@ import {
   type StackRequest,
 } from "../../stack/types.ts";
 import type { ApiBackend } from "../backend.ts";
+import { validateBasicAuthSecrets } from "../basic-auth-secrets.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { withAdmittedPorts } from "../port-admission.ts";
 import { type ApiRequest, getParameter, jsonBody } from "../request.ts";
@@ -123,6 +124,7 @@ async function deploy(
   if (command === undefined) return done();
   const verb = stackRequest.revision === undefined ? "deploy" : "roll back";
   const what = `Cannot ${verb} stack ${stackRequest.name}`;
+  orThrow(validateBasicAuthSecrets(backend, what, command));
   if (dry) {
     orThrow(validatePortLimit(backend.view, { what, writes: listPortWrites(command) }));
     return done();

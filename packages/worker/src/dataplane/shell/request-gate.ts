@@ -1,0 +1,155 @@
+/**
+ * Admits the requests of ports on which a service has authentication, a prefix to strip or response
+ * headers. Whatever is missing or in doubt, a request for a protected service is refused.
+ */
+import type { Log } from "@skein/common/io/log";
+import { HTPASSWD_REMEDY, parseHtpasswd } from "@skein/common/model/htpasswd";
+import type { HttpOptions } from "@skein/common/model/http-labels";
+import type { IngressOptions } from "@skein/common/model/ingress-options";
+import { readBasicCredentials } from "../http/basic-credentials.ts";
+import type { RequestHead } from "../http/http-head.ts";
+import { buildErrorResponse, describeStatus, type OwnResponse } from "../http/http-rewrite.ts";
+import { replaceCredentials, stripPrefix } from "../http/label-rewrite.ts";
+import { hasDotSegment, PathGuard } from "../http/path-guard.ts";
+import { matchRoutingRule } from "../request-rules.ts";
+import type { PasswordChecker } from "./password-thread.ts";
+import { UserList } from "./user-list.ts";
+
+interface Rule {
+  readonly serviceName: string;
+  readonly options: IngressOptions;
+}
+
+export interface AdmittedRequest {
+  readonly service: string;
+  /** The request as the task gets it. */
+  readonly head: RequestHead;
+  readonly user?: string | undefined;
+  readonly responseHeaders?: HttpOptions["responseHeaders"];
+}
+
+export type Admission =
+  | AdmittedRequest
+  | { readonly service: string; readonly refusal: OwnResponse };
+
+export interface GateRequest {
+  readonly port: number;
+  readonly head: RequestHead;
+  /** The client's address. */
+  readonly client: string;
+}
+
+/** False if the service has gained authentication since the request was admitted. */
+export function mayReachTask({ http }: IngressOptions, admitted: AdmittedRequest | undefined) {
+  return http?.basicAuth === undefined || admitted?.user !== undefined;
+}
+export const NOT_ADMITTED = "the service has just begun to require authentication";
+
+export class RequestGate {
+  readonly #log: Log;
+  readonly #checker: PasswordChecker;
+  #ports = new Map<number, { readonly rules: readonly Rule[]; readonly guard?: PathGuard }>();
+  /** By the name of their secret. They stay in memory only. */
+  readonly #users = new Map<string, UserList>();
+  #secrets: ReadonlySet<string> = new Set();
+
+  constructor(log: Log, checker: PasswordChecker) {
+    this.#log = log;
+    this.#checker = checker;
+  }
+
+  /** Takes a new table. A secret that no service names any more is forgotten. */
+  serve({ gated }: { readonly gated: ReadonlyMap<number, readonly Rule[]> }): void {
+    const secrets = new Set<string>();
+    this.#ports = new Map();
+    for (const [port, rules] of gated) {
+      const named = rules.flatMap(({ options }) => options.http?.basicAuth ?? []);
+      for (const name of named) secrets.add(name);
+      const isShared = named.length > 0 && rules.length > 1;
+      this.#ports.set(port, isShared ? { rules, guard: new PathGuard(rules) } : { rules });
+    }
+    for (const name of this.#secrets) if (!secrets.has(name)) this.#users.delete(name);
+    this.#secrets = secrets;
+  }
+
+  /** An invalid value locks everybody out: the previous one may have a user who must be. */
+  putUsers(secret: string, data: Uint8Array): void {
+    const users = parseHtpasswd(data);
+    if (users.ok) return void this.#users.set(secret, new UserList(users.value, this.#checker));
+    this.#users.delete(secret);
+    this.#log.write("warn", `invalid htpasswd file: ${users.error}. ${HTPASSWD_REMEDY}`, {
+      secret,
+    });
+  }
+
+  /** False if the port's requests need no `admit`. */
+  covers(port: number): boolean {
+    return this.#ports.has(port);
+  }
+
+  /** Calls `done` once, and at once unless a password must be hashed. */
+  admit(request: GateRequest, done: (admission: Admission) => void): void {
+    const { head } = request;
+    const { rules = [], guard } = this.#ports.get(request.port) ?? {};
+    const rule = matchRoutingRule(rules, head);
+    if (rule === undefined) return done({ service: "", head });
+    const { http } = rule.options;
+    if (guard?.isAmbiguous(head, rule) || (http?.stripPrefix && hasDotSegment(head.target))) {
+      return done({ service: rule.serviceName, refusal: AMBIGUOUS });
+    }
+    if (http?.basicAuth === undefined) done(forward(rule, head, undefined));
+    else this.#authenticate(request, rule, done);
+  }
+
+  shut(): void {
+    this.#checker.shut();
+  }
+
+  #authenticate(request: GateRequest, rule: Rule, done: (admission: Admission) => void): void {
+    const { serviceName: service, options } = rule;
+    const users = this.#users.get(options.http?.basicAuth ?? "");
+    if (users === undefined) return done({ service, refusal: NO_USERS });
+    const credentials = readBasicCredentials(request.head);
+    if (credentials === undefined) return done({ service, refusal: buildChallenge(service) });
+    const verified = users.verify(credentials, request.client);
+    if (verified === "match") return done(forward(rule, request.head, credentials.user));
+    void verified.then((result) => {
+      // The table or the secret may have changed meanwhile.
+      if (result === "match") this.admit(request, done);
+      else done({ service, refusal: result === "busy" ? BUSY : buildChallenge(service) });
+    });
+  }
+}
+
+function forward(rule: Rule, sent: RequestHead, user: string | undefined): AdmittedRequest {
+  const { path = "", http } = rule.options;
+  const head = user === undefined ? sent : replaceCredentials(sent, user);
+  return {
+    service: rule.serviceName,
+    head: http?.stripPrefix ? stripPrefix(head, path) : head,
+    user,
+    responseHeaders: http?.responseHeaders,
+  };
+}
+
+/** A service's name has no character that needs quoting. */
+function buildChallenge(service: string): OwnResponse {
+  const fields = `WWW-Authenticate: Basic realm="${service}", charset="UTF-8"\r\n`;
+  return { status: 401, fields, body: `${describeStatus(401)}\n` };
+}
+
+function buildRefusal(status: number, cause: string, remedy: string): OwnResponse {
+  return { ...buildErrorResponse(status, cause), advice: { cause, remedy } };
+}
+
+const AMBIGUOUS = buildRefusal(
+  400,
+  "a server could read this host or path as another",
+  "Send it without dot segments, and spell its prefix as in the label skein.http.path.",
+);
+const NO_USERS = buildRefusal(
+  503,
+  "this node has no valid secret for skein.http.basic-auth",
+  "Run: skein status",
+);
+const BUSY = buildRefusal(503, "too many passwords wait to be checked", "Try again later.");

@@ -1,0 +1,250 @@
+/** Authentication, a stripped prefix and response headers, over real sockets. */
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { Agent, createServer, get, type IncomingMessage } from "node:http";
+import * as http2 from "node:http2";
+import type { Socket } from "node:net";
+import { join } from "node:path";
+import { json, text } from "node:stream/consumers";
+import { silentLog } from "@skein/common/io/log";
+import { toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
+import { parseIngressOptions } from "@skein/common/model/ingress-options";
+import { systemClock } from "@skein/common/system/system-clock";
+import { PasswordThread } from "@skein/worker/dataplane/shell/password-thread";
+import { expect } from "chai";
+import { until } from "../support/wait.ts";
+import {
+  BASE_PORT,
+  dial,
+  makeAuthority,
+  makeIdentity,
+  PASSWORD_PROGRAM,
+  routeTo,
+  TestNode,
+  TestTask,
+} from "./support/dataplane.ts";
+
+type Strings = Readonly<Record<string, string>>;
+
+const HASH = "$2y$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
+const AUTH = { "skein.http.basic-auth": "users" };
+const ALL = {
+  ...AUTH,
+  "skein.http.path": "/api",
+  "skein.http.strip-prefix": "true",
+  "skein.http.response-header.X-Frame-Options": "DENY",
+  "skein.http.response-header.Cache-Control": "max-age=60",
+  "skein.http.response-header.Server": "",
+};
+const ANN = { authorization: `Basic ${btoa("ann:secret")}` };
+const TASK_HEADERS = { server: "task", "x-frame-options": "SAMEORIGIN" };
+const UPGRADE = "GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: echo\r\n";
+
+describe("ingress with labels for authentication, a prefix and response headers", function () {
+  this.timeout(60_000);
+  let node: TestNode;
+  let task: TestTask;
+  let grpcTask: TestTask;
+  let port = BASE_PORT + 3200;
+  let agent: Agent;
+  let pem: Buffer;
+  let retried = 0;
+  const sessions: http2.Http2Session[] = [];
+
+  before(async () => {
+    const identity = await makeIdentity(await makeAuthority(), "node-67");
+    node = new TestNode(identity, 67);
+    await node.waitFor("ready");
+    pem = Buffer.from(identity.certificatePem + identity.privateKeyPem);
+    const server = createServer(({ url, headers }, response) => {
+      if (url === "/retry" && ++retried === 1) response.destroy();
+      else response.writeHead(200, TASK_HEADERS).end(JSON.stringify({ url, ...headers }));
+    });
+    server.on("upgrade", (_request, socket) => {
+      socket.write("HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: echo\r\n\r\n");
+    });
+    // The task keeps a connection that does not speak HTTP.
+    server.on("clientError", (_error, socket) => socket.write("?"));
+    const grpc = http2.createServer().on("stream", (stream, headers) => {
+      stream.respond({ ":status": 200, ...TASK_HEADERS });
+      stream.end(JSON.stringify({ url: headers[":path"], ...headers }));
+    });
+    [task, grpcTask] = [new TestTask(node, BASE_PORT + 975), new TestTask(node, BASE_PORT + 976)];
+    await task.start((socket) => server.emit("connection", socket));
+    await grpcTask.start((socket) => grpc.emit("connection", socket));
+  });
+
+  beforeEach(() => {
+    port += 1;
+    agent = new Agent({ keepAlive: true, maxSockets: 1 });
+    node.send({ kind: "routes", routes: [] });
+    node.send({ kind: "certificate", name: "pem", data: pem });
+    putUsers(`ann:${HASH}`);
+  });
+  afterEach(() => {
+    agent.destroy();
+    for (const session of sessions.splice(0)) session.destroy();
+  });
+  after(() => {
+    task.close();
+    grpcTask.close();
+    node.close();
+  });
+
+  function putUsers(users: string, secret = "users"): void {
+    const name = toHtpasswdDeliveryName(secret);
+    node.send({ kind: "certificate", name, data: Buffer.from(users) });
+  }
+
+  async function publish(labels: Strings, to = task): Promise<void> {
+    const options = parseIngressOptions(labels);
+    const ingress = options.ok ? options.value : expect.fail(options.error);
+    node.send({ kind: "routes", routes: [{ ...routeTo(port, [to]), ingress }] });
+    await node.waitFor("listening", (message) => message.publishedPort === port);
+  }
+
+  async function ask(path: string, sent: Strings = {}) {
+    const request = get({ host: node.address, port, path, headers: sent, agent });
+    const response: IncomingMessage = (await once(request, "response"))[0];
+    const { statusCode: status, headers } = response;
+    const seen = status === 200 ? await json(response) : await text(response);
+    return { status, headers, seen, isReused: request.reusedSocket };
+  }
+
+  function connectHttp2() {
+    const session = http2.connect(`https://${node.address}:${port}`, { rejectUnauthorized: false });
+    sessions.push(session);
+    return async (path: string, sent: Strings = {}) => {
+      const stream = session.request({ ":path": path, ...sent }).end();
+      const headers: http2.IncomingHttpHeaders = (await once(stream, "response"))[0];
+      const body = await text(stream);
+      return { headers, seen: body.startsWith("{") ? JSON.parse(body) : body };
+    };
+  }
+
+  async function open(bytes: string): Promise<{ socket: Socket; reply: string }> {
+    const socket = await dial(node.address, port);
+    socket.on("error", () => undefined).on("end", () => socket.end());
+    socket.write(bytes);
+    return { socket, reply: String((await once(socket, "data"))[0]) };
+  }
+
+  function expectAdmitted({ headers, seen }: { headers: object; seen: unknown }): void {
+    expect(seen)
+      .to.include({ url: "/x?y", "x-forwarded-user": "ann", "x-forwarded-prefix": "/api" })
+      .and.not.have.property("authorization");
+    expect(headers)
+      .to.include({ "x-frame-options": "DENY", "cache-control": "max-age=60" })
+      .and.not.have.property("server");
+  }
+
+  it("admits only a listed user, whose name and prefix no client can forge", async () => {
+    await publish({ ...ALL, "skein.http.trust-forwarded": "true" });
+    for (const login of ["ann:wrong", "bob:secret", "ann"]) {
+      const { status, headers } = await ask("/api", { authorization: `Basic ${btoa(login)}` });
+      expect(status).to.equal(401);
+      expect(headers)
+        .to.include({ "x-frame-options": "DENY" })
+        .and.not.have.property("cache-control");
+      expect(headers["www-authenticate"]).to.equal(`Basic realm="web${port}", charset="UTF-8"`);
+    }
+    const forged = { "X-Forwarded-User": "root", "X-Forwarded-Prefix": "/evil" };
+    const admitted = await ask("/api/x?y", { ...ANN, ...forged, X_Forwarded_User: "root" });
+    expectAdmitted(admitted);
+    expect(admitted.seen).to.not.have.property("x_forwarded_user");
+    const log = await until(30_000, "the access log", () => {
+      const lines = readFileSync(join(node.accessDirectory, `web${port}.log`), "utf8");
+      return lines.includes(" 200 ") && lines;
+    });
+    expect(log).to.match(/ - - \[.*"GET \/api HTTP\/1.1" 401 /);
+    expect(log).to.match(/ - ann \[.*"GET \/api\/x\?y HTTP\/1.1" 200 /);
+  });
+
+  it("leaves the cached headers of other services alone", async () => {
+    await publish(ALL);
+    await ask("/api", ANN);
+    await publish({});
+    const { headers, seen } = await ask("/api", ANN);
+    expect(headers).to.include(TASK_HEADERS);
+    expect(seen)
+      .to.include({ ...ANN, url: "/api" })
+      .and.not.have.property("x-forwarded-user");
+  });
+
+  it("retries with the stripped target", async () => {
+    await publish(ALL);
+    expect((await ask("/api/retry", ANN)).seen).to.include({ url: "/retry" });
+    expect(retried).to.equal(2);
+  });
+
+  it("refuses everybody until it has the secret, and follows its updates", async () => {
+    await publish({ "skein.http.basic-auth": "late" });
+    expect((await ask("/", ANN)).status).to.equal(503);
+    putUsers(`ann:${HASH}`, "late");
+    expect((await ask("/", ANN)).status).to.equal(200);
+    putUsers(`bob:${HASH}`, "late");
+    expect((await ask("/", ANN)).status).to.equal(401);
+  });
+
+  it("checks or closes the connections from before the label", async () => {
+    await publish({});
+    expect((await ask("/")).status).to.equal(200);
+    const opaque = [await open(`${UPGRADE}\r\n`), await open("\0binary\r\n")];
+    const closed = opaque.map(({ socket }) => new Promise((done) => socket.once("close", done)));
+    await publish(AUTH);
+    expect(await ask("/")).to.include({ status: 401, isReused: true });
+    await Promise.all(closed);
+  });
+
+  it("checks upgrades, and passes no other protocol", async () => {
+    await publish(AUTH);
+    const login = `Authorization: ${ANN.authorization}\r\n`;
+    for (const [bytes, status] of [
+      [`${UPGRADE}\r\n`, 401],
+      [`${UPGRADE}${login}\r\n`, 101],
+      ["\0binary\r\n", 400],
+      ["PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 505],
+    ] as const) {
+      const { socket, reply } = await open(bytes);
+      socket.destroy();
+      expect(reply).to.include(`HTTP/1.1 ${status} `);
+    }
+  });
+
+  it("does the same on an open HTTP/2 connection", async () => {
+    await publish({ "skein.tls": "pem" });
+    const request = connectHttp2();
+    expect((await request("/api")).headers[":status"]).to.equal(200);
+    await publish({ ...ALL, "skein.tls": "pem" });
+    expect((await request("/api")).headers[":status"]).to.equal(401);
+    expectAdmitted(await request("/api/x?y", ANN));
+  });
+
+  it("does the same for gRPC", async () => {
+    await publish({ ...ALL, "skein.tls": "pem" }, grpcTask);
+    const request = connectHttp2();
+    const call = { ":method": "POST", "content-type": "application/grpc" };
+    const { headers } = await request("/api/x?y", call);
+    expect(headers).to.include({ "grpc-status": "16", "x-frame-options": "DENY" });
+    expectAdmitted(await request("/api/x?y", { ...call, ...ANN }));
+  });
+
+  it("bounds the password checks of one client, and of all", async () => {
+    const thread = new PasswordThread({ clock: systemClock(), log: silentLog }, PASSWORD_PROGRAM);
+    const check = (client: string) => thread.check({ password: "secret", hash: HASH }, client);
+    const own = Array.from({ length: 9 }, () => check("one"));
+    const others = Array.from({ length: 57 }, (_, at) => check(`other ${at}`));
+    expect(await Promise.all([own[8], others[56], own[0]])).to.deep.equal([
+      "busy",
+      "busy",
+      "match",
+    ]);
+    thread.shut();
+  });
+
+  it("admits nobody if passwords cannot be checked", async () => {
+    const missing = new URL("./missing.mjs", PASSWORD_PROGRAM);
+    const thread = new PasswordThread({ clock: systemClock(), log: silentLog }, missing);
+    expect(await thread.check({ password: "secret", hash: HASH }, "one")).to.equal("busy");
+  });
+});

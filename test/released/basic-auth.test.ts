@@ -1,0 +1,122 @@
+/** Basic authentication in a cluster whose worker runs the last release that lacks it. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { ApiTask } from "@skein/common/api/objects";
+import { expect } from "chai";
+import { findFreePort } from "../support/free-port.ts";
+import type { BuiltRelease } from "../support/last-release.ts";
+import { buildRelease, hasRelease, LAST_WITHOUT_SNAPSHOTS } from "../support/last-release.ts";
+import { Machine } from "../support/machine.ts";
+import { until } from "../support/wait.ts";
+
+const DEADLINE_MS = 120_000;
+const HASH = "$2y$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
+const LABEL = "skein.http.basic-auth=users";
+const SERVER = `require("http").createServer((q, s) => s.end(process.env.SKEIN_SERVICE_NAME))
+  .listen(3000)`;
+
+describe("basic authentication with a worker of an earlier release", function () {
+  this.timeout(300_000);
+  this.bail(true);
+  let built: BuiltRelease | undefined;
+  let manager: Machine;
+  let worker: Machine;
+  let scratch: string;
+  let port: number;
+
+  before("a cluster with such a worker (needs the repository's history)", async function start() {
+    if (!hasRelease(LAST_WITHOUT_SNAPSHOTS)) this.skip();
+    built = buildRelease(LAST_WITHOUT_SNAPSHOTS);
+    scratch = mkdtempSync(join(tmpdir(), "skein-basic-auth-"));
+    [manager, worker] = [new Machine(1), new Machine(2)];
+    worker.root = built.root;
+    await Promise.all([manager.start(), worker.start()]);
+    await manager.init();
+    const tokens = await until(DEADLINE_MS, "tokens", () => manager.tokens());
+    expect((await worker.join(manager, tokens.Worker)).status).to.equal(200);
+    port = await findFreePort();
+    const user = process.getuid?.() === 0 ? " --user root" : "";
+    const common = `--constraint node.role==worker -p ${port}:3000${user} --`;
+    const run = (flags: string) => skein(`run ${flags} ${common}`, process.execPath, "-e", SERVER);
+    await run("--name web --label skein.http.path=/");
+    await run("--name admin --label skein.http.path=/admin");
+    await waitFor(worker, "/admin", "200 admin");
+  });
+  after(async () => {
+    if (built === undefined) return;
+    await Promise.all([manager.remove(), worker.remove()]);
+    rmSync(scratch, { recursive: true });
+    built.remove();
+  });
+
+  async function skein(words: string, ...more: readonly string[]): Promise<string> {
+    return (await manager.skein(...words.split(" "), ...more)).text;
+  }
+
+  function writeUsers(verb: "create" | "update", text: string): Promise<string> {
+    writeFileSync(join(scratch, "users"), text);
+    return skein(`secret ${verb} users`, join(scratch, "users"));
+  }
+
+  async function ask({ address }: Machine, path: string, user?: string): Promise<string> {
+    const headers = user === undefined ? {} : { authorization: `Basic ${btoa(`${user}:secret`)}` };
+    const response = await fetch(`http://${address}:${port}${path}`, { headers });
+    const body = await response.text();
+    return response.ok ? `${response.status} ${body}` : `${response.status}`;
+  }
+
+  function waitFor(machine: Machine, path: string, wanted: string, user?: string) {
+    return until(DEADLINE_MS, `${machine.name} answers ${path} with ${wanted}`, async () => {
+      const got = await ask(machine, path, user);
+      if (got !== wanted) throw new Error(`it answered ${got}`);
+      return true;
+    });
+  }
+
+  async function listTasks(): Promise<readonly string[]> {
+    const tasks = (await manager.request("GET /tasks")).body as readonly ApiTask[];
+    return tasks.map(({ ID, DesiredState }) => `${ID} ${DesiredState}`);
+  }
+
+  it("needs a secret with an htpasswd file", async () => {
+    const add = () => skein(`service update --label-add ${LABEL} admin`);
+    expect(await add()).to.include("secret not found: users");
+    await writeUsers("create", "ann:secret");
+    expect(await add()).to.match(/line 1 has no complete .*hash\n.*htpasswd -nB/);
+  });
+
+  it("is served by the new node only, from the same task", async () => {
+    const tasks = await listTasks();
+    await writeUsers("update", `ann:${HASH}`);
+    await skein(`service update --detach --label-add ${LABEL} admin`);
+    await waitFor(manager, "/admin", "401");
+    await waitFor(manager, "/admin", "200 admin", "ann");
+    await waitFor(worker, "/admin", "503", "ann");
+    expect(await ask(worker, "/admin/x")).to.equal("503");
+    expect(await ask(worker, "/")).to.equal("200 web");
+    expect(await skein("status")).to.include(`its requests get status 503 on ${worker.name}:`);
+    expect(await listTasks()).to.deep.equal(tasks);
+  });
+
+  it("keeps its secret valid, and follows an update", async () => {
+    expect(await skein("secret rm users")).to.include("is in use");
+    expect(await writeUsers("update", "bob")).to.include("line 1 is not USER:HASH");
+    await writeUsers("update", `bob:${HASH}`);
+    await waitFor(manager, "/admin", "200 admin", "bob");
+    expect(await ask(manager, "/admin", "ann")).to.equal("401");
+  });
+
+  it("stays closed after an upgrade without a manager, until the secret arrives", async () => {
+    await manager.stop();
+    await worker.stopWorker();
+    worker.root = manager.root;
+    await worker.start();
+    await waitFor(worker, "/", "200 web");
+    expect(await ask(worker, "/admin", "bob")).to.equal("503");
+    await manager.start();
+    await waitFor(worker, "/admin", "200 admin", "bob");
+    expect(await ask(worker, "/admin")).to.equal("401");
+    expect(await skein("status")).to.not.include("status 503");
+  });
+});
