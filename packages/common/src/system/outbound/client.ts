@@ -14,7 +14,7 @@ import http, {
 import https from "node:https";
 import { isIP, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
-import { rootCertificates } from "node:tls";
+import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
 import { SKEIN_VERSION } from "../../api/api-version.ts";
 import {
   awaitHandshake,
@@ -153,6 +153,16 @@ export function sendOutbound(url: URL, options: OutboundRequest): Promise<Incomi
   });
 }
 
+/** Parsing all root certificates blocks the process for long, so the last result is kept. */
+let lastTrust: { readonly ca: readonly string[]; readonly context: SecureContext } | undefined;
+
+function getSecureContext(ca: string[]): SecureContext {
+  if (lastTrust?.ca.length !== ca.length || lastTrust.ca.some((pem, at) => pem !== ca[at])) {
+    lastTrust = { ca, context: createSecureContext({ ca }) };
+  }
+  return lastTrust.context;
+}
+
 function createRequest(
   url: URL,
   options: OutboundRequest,
@@ -182,6 +192,7 @@ function createRequest(
     agent: isPlain ? agents.plain : agents.secure,
     timeout: options.timeoutMs,
     ca,
+    ...(ca === undefined || isPlain ? {} : { secureContext: getSecureContext(ca) }),
     servername: isIP(host) === 0 ? host.replace(/\.$/, "") : "",
     ...(options.insecure ? { rejectUnauthorized: false } : {}),
     route: address ?? proxy?.url.origin ?? "",
