@@ -30,11 +30,14 @@ tests:
             exp_annotations:
               summary: "The cluster has no leader, so changes are rejected. Run: skein doctor"
 
-  - name: only the certificate with two days left is reported
+  - name: a certificate with two days left is reported, unless it lasts only six
     interval: 1m
     input_series:
       - { series: 'skein_certificate_expiry_timestamp_seconds{secret="old"}', values: "172800x10" }
       - { series: 'skein_certificate_expiry_timestamp_seconds{secret="new"}', values: "7776000x10" }
+      - { series: 'skein_certificate_lifetime_seconds{secret="old"}', values: "7776000x10" }
+      - { series: 'skein_certificate_expiry_timestamp_seconds{secret="short"}', values: "172800x10" }
+      - { series: 'skein_certificate_lifetime_seconds{secret="short"}', values: "518400x10" }
     alert_rule_test:
       - eval_time: 6m
         alertname: SkeinCertificateExpiring

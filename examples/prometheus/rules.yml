@@ -65,9 +65,12 @@ groups:
         annotations:
           summary: "{{ $labels.service }} has not succeeded for 26 hours."
 
-      # Certificates that are valid for less than a month need a shorter time.
+      # A short-lived certificate is reported only in the last sixth of its lifetime.
       - alert: SkeinCertificateExpiring
-        expr: max by (secret) (skein_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
+        expr: >
+          max by (secret) (skein_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
+          unless max by (secret) (skein_certificate_expiry_timestamp_seconds) - time()
+          > max by (secret) (skein_certificate_lifetime_seconds) / 6
         for: 5m
         labels: { severity: warning }
         annotations:

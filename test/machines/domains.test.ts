@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { connect } from "node:tls";
-import { fetchText } from "@skein/manager/acme/shell/fetch-text";
+import { fetchText } from "@skein/common/system/outbound/client";
 import { expect } from "chai";
 import { type CommandResult, LocalCluster } from "../support/local-cluster.ts";
 import { HAS_PEBBLE, Pebble } from "../support/pebble.ts";
@@ -41,8 +41,8 @@ describe("a service with a domain", function () {
   });
 
   function get(scheme: string, host: string) {
-    const options = { ca, servername: host, headers: { host }, timeoutMs: 10_000 };
-    return fetchText(new URL(`${scheme}://${address}/cart?x`), options).catch(() => undefined);
+    const options = { authorities: [ca], address, timeoutMs: 10_000 };
+    return fetchText(new URL(`${scheme}://${host}/cart?x`), options).catch(() => undefined);
   }
 
   function serves(host: string, text: string): Promise<unknown> {
@@ -76,7 +76,10 @@ describe("a service with a domain", function () {
     await until(WAIT_MS, "the status has the problem", async () =>
       JSON.stringify((await cluster.request("GET /skein/v1/status")).body).includes(problem),
     );
-    expect(await cluster.skein("explain", "blog")).to.include(problem);
+    // The order was placed anyway, so the authority's reason follows.
+    const explained = await cluster.skein("explain", "blog");
+    expect(explained).to.include(problem);
+    expect(explained).to.match(/the order failed: .*key authorization/);
     // On a slow machine, the command may stop waiting before the reason is known.
     const { code, err } = await blog;
     expect(code).to.equal(0);

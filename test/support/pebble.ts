@@ -3,7 +3,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fetchText } from "@skein/manager/acme/shell/fetch-text";
+import { fetchText } from "@skein/common/system/outbound/client";
 import { until } from "./wait.ts";
 
 export const HAS_PEBBLE = existsSync("/usr/bin/pebble");
@@ -55,7 +55,7 @@ export class Pebble {
     const [command = "", ...args] = [...this.inside, "pebble", "-config", config];
     const env = { ...process.env, PEBBLE_VA_NOSLEEP: "1", PEBBLE_AUTHZREUSE: "0" };
     this.#child = spawn(command, args, { env, stdio: "ignore" });
-    const options = { ca: readFileSync(this.#ca), timeoutMs: 10_000 };
+    const options = { authorities: [readFileSync(this.#ca, "utf8")], address, timeoutMs: 10_000 };
     let root = "";
     await until(60_000, "pebble serves its root", async () => {
       const url = new URL(`https://${address}:15000/roots/0`);

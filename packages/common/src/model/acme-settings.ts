@@ -4,7 +4,20 @@ import { SHORT_TEXT_MAX } from "../schema.ts";
 export const ACME_DIRECTORY_LABEL = "skein.acme.directory";
 export const ACME_CA_LABEL = "skein.acme.ca";
 export const ACME_EMAIL_LABEL = "skein.acme.email";
-const ACME_LABELS = [ACME_DIRECTORY_LABEL, ACME_CA_LABEL, ACME_EMAIL_LABEL];
+export const ACME_SELF_CHECK_LABEL = "skein.acme.self-check";
+export const ACME_RENEWAL_LABEL = "skein.acme.renewal";
+const ACME_LABELS = [
+  ACME_DIRECTORY_LABEL,
+  ACME_CA_LABEL,
+  ACME_EMAIL_LABEL,
+  ACME_SELF_CHECK_LABEL,
+  ACME_RENEWAL_LABEL,
+];
+/** The labels that choose a mode, each with its flag and values. */
+const ACME_MODES = [
+  [ACME_SELF_CHECK_LABEL, "--acme-self-check", ["advise", "require"]],
+  [ACME_RENEWAL_LABEL, "--acme-renewal", ["auto", "fixed"]],
+] as const;
 
 /** Bytes of the PEM certificates that are trusted for the authority's API. */
 const ACME_CA_BYTES_MAX = 16 * 1024;
@@ -19,6 +32,10 @@ export interface AcmeSettings {
   readonly directory: string | undefined;
   readonly ca: string | undefined;
   readonly email: string | undefined;
+  /** Nothing is ordered for a host that has no address, or leads the leader to another server. */
+  readonly isCheckRequired?: boolean;
+  /** Renewal is due after two thirds of any lifetime, whatever the authority suggests. */
+  readonly isRenewalFixed?: boolean;
 }
 
 /** No public authority can reach a local cluster, so it has no default. Empty means unset. */
@@ -32,6 +49,8 @@ export function readAcmeSettings(
     directory: chosen === undefined ? undefined : (LETS_ENCRYPT.get(chosen) ?? chosen),
     ca: read(ACME_CA_LABEL),
     email: read(ACME_EMAIL_LABEL),
+    ...(read(ACME_SELF_CHECK_LABEL) === "require" && { isCheckRequired: true }),
+    ...(read(ACME_RENEWAL_LABEL) === "fixed" && { isRenewalFixed: true }),
   };
 }
 
@@ -49,6 +68,10 @@ export function validateAcmeLabels(labels: Readonly<Record<string, string>>): st
   );
   if (unknown !== undefined) {
     return `unknown label ${unknown}: must be one of ${ACME_LABELS.join(", ")}`;
+  }
+  for (const [label, flag, modes] of ACME_MODES) {
+    if (["", ...modes].includes(labels[label] ?? "")) continue;
+    return `invalid ${flag}: it must be ${modes.join(" or ")}`;
   }
   const { directory, ca, email } = readAcmeSettings(labels, true);
   if (

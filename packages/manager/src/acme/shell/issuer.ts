@@ -10,8 +10,14 @@ import type { ReplicationAccess } from "../../replication/shell/access.ts";
 import type { Command } from "../../store/command.ts";
 import type { RowChange } from "../../store/view.ts";
 import type { Keyring } from "../../trust/keyring.ts";
-import { type AcmeContext, CertificateOrders } from "../orders.ts";
-import type { AcmeResult, AcmeStep, AcmeWrite } from "../protocol.ts";
+import { CertificateOrders } from "../orders.ts";
+import {
+  type AcmeContext,
+  type AcmeResult,
+  type AcmeStep,
+  type AcmeWrite,
+  isAuthorityRequest,
+} from "../protocol.ts";
 import {
   ACCOUNT_SECRET_NAME,
   formatAccountLabels,
@@ -37,16 +43,18 @@ export class CertificateIssuer {
   readonly #backend: IssuerBackend;
   readonly #keyring: Keyring;
   readonly #clock: Clock;
+  readonly #checkHost: typeof checkHost;
   #orders = new CertificateOrders();
   #client: { readonly identity: string; readonly client: AcmeClient } | undefined;
   #timer: Timer | undefined;
   /** True from a change until the steps that it causes are done. */
   #isBusy = false;
 
-  constructor(backend: IssuerBackend, keyring: Keyring, clock: Clock) {
+  constructor(backend: IssuerBackend, keyring: Keyring, clock: Clock, check = checkHost) {
     this.#backend = backend;
     this.#keyring = keyring;
     this.#clock = clock;
+    this.#checkHost = check;
     backend.watch((changes) => {
       const isRelevant = ({ table }: RowChange): boolean =>
         table === "service" || table === "secret" || table === "cluster";
@@ -98,10 +106,13 @@ export class CertificateIssuer {
 
   async #perform(step: AcmeStep): Promise<AcmeResult> {
     if (step.kind === "check-host") {
-      return { kind: "checked", check: await checkHost(step.host, step.thumbprint) };
+      return { kind: "checked", check: await this.#checkHost(step.host, step.thumbprint) };
     }
-    if (step.kind === "place-order" || "url" in step) {
-      return this.#getClient().perform(step, () => this.#open(getOrderSecretName(step.host)));
+    if (isAuthorityRequest(step)) {
+      return this.#getClient().perform(step, {
+        readKey: () => this.#open(getOrderSecretName(step.host)),
+        readCertificate: () => this.#open(getCertificateSecretName(step.host)),
+      });
     }
     const written = await this.#backend.propose(this.#toCommand(step), undefined);
     if (!written.ok) throw new Error(written.error.message);
@@ -127,6 +138,14 @@ export class CertificateIssuer {
     if (step.kind === "create-account") {
       const key = generateNodeKey().privateKeyPem;
       return this.#put(ACCOUNT_SECRET_NAME, formatAccountLabels(computeThumbprint(key)), key);
+    }
+    if (step.kind === "save-renewal") {
+      const secret = view.secretByName(getCertificateSecretName(step.host));
+      if (secret === undefined) throw new Error(`the certificate of ${step.host} was removed`);
+      const { id, version } = secret;
+      const spec = { ...secret.spec, labels: formatCertificateLabels(step.record) };
+      // The value is the same, so the tasks that mount it keep running.
+      return { kind: "update-secret", secretId: id, version, spec, isOther: false };
     }
     const name = getOrderSecretName(step.host);
     if (step.kind === "save-order") {
@@ -166,10 +185,15 @@ export class CertificateIssuer {
     if (step.kind === "save-certificate") {
       const expires = new Date(step.record.expiresAt).toISOString();
       log.write("info", "certificate issued", { host: step.host, expires });
+    } else if (step.kind === "save-renewal") {
+      const { renewAt, explanation } = step.record;
+      const due = new Date(renewAt).toISOString();
+      log.write("info", "certificate renewal scheduled", { host: step.host, due, explanation });
     } else if (step.kind === "save-order") {
-      const { url, error: reason } = step.record;
+      const { url, error, finding } = step.record;
+      const reason = error || finding;
       if (url === "") log.write("warn", "certificate not issued", { host: step.host, reason });
-      else log.write("info", "certificate order in progress", { host: step.host, url });
+      else log.write("info", "certificate order in progress", { host: step.host, url, reason });
     }
   }
 }

@@ -49,13 +49,36 @@ export async function createCertificateRequest(host: string, keyPem: string): Pr
   return Buffer.from(request.rawData).toString("base64url");
 }
 
-/** When the chain's first certificate expires. Undefined unless it is for this host and key. */
-export function readExpiry(chain: string, host: string, keyPem: string): number | undefined {
+const PEM_BLOCK = /-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g;
+
+/** Undefined unless the text has certificates, and no other object (RFC 8555, 11.4). */
+export function parseChain(text: string): readonly X509Certificate[] | undefined {
+  const blocks = text.match(PEM_BLOCK) ?? [];
+  if (blocks.length !== text.split("-----BEGIN").length - 1) return undefined;
   try {
-    const leaf = new X509Certificate(chain);
-    const fits = leaf.checkPrivateKey(createPrivateKey(keyPem)) && leaf.checkHost(host);
-    return fits ? Date.parse(leaf.validTo) : undefined;
+    return blocks.length === 0 ? undefined : blocks.map((block) => new X509Certificate(block));
   } catch {
-    return undefined; // The text is no certificate.
+    return undefined; // A block is no certificate.
+  }
+}
+
+export function isCertificateFor(leaf: X509Certificate, host: string, keyPem: string): boolean {
+  return leaf.checkPrivateKey(createPrivateKey(keyPem)) && leaf.checkHost(host) !== undefined;
+}
+
+/** Names the first certificate (RFC 9773, 4.1). Undefined if it does not name its issuer's key. */
+export async function computeCertificateId(pem: string): Promise<string | undefined> {
+  const { x509 } = await import("@skein/common/system/tls/x509");
+  try {
+    const { raw, serialNumber } = new X509Certificate(pem);
+    const issuer = new x509.X509Certificate(raw).getExtension(x509.AuthorityKeyIdentifierExtension);
+    if (issuer?.keyId === undefined) return undefined;
+    // DER puts a zero before a positive number whose first bit is set.
+    const serial = /^[89a-f]/i.test(serialNumber) ? `00${serialNumber}` : serialNumber;
+    return [issuer.keyId, serial]
+      .map((hex) => Buffer.from(hex, "hex").toString("base64url"))
+      .join(".");
+  } catch {
+    return undefined; // A user has replaced the value. The renewal must go on.
   }
 }

@@ -28,6 +28,7 @@ describe("the cluster's metrics", () => {
       'skein_service_desired_replicas{service="web"} 2',
       'skein_service_running_replicas{service="web"} 1',
       'skein_certificate_expiry_timestamp_seconds{secret="site"} 5',
+      'skein_certificate_lifetime_seconds{secret="site"} 5',
     ]);
   });
 

@@ -28,8 +28,9 @@ export function reportClusterMetrics(
       metrics.gauge("skein_job_last_success_timestamp_seconds", seconds, labels);
     }
   }
-  for (const { name: secret, notAfter } of certificates) {
+  for (const { name: secret, notBefore, notAfter } of certificates) {
     metrics.gauge("skein_certificate_expiry_timestamp_seconds", notAfter / 1000, { secret });
+    metrics.gauge("skein_certificate_lifetime_seconds", (notAfter - notBefore) / 1000, { secret });
   }
   reportSetMetrics(metrics, view);
   reportOffsiteMetrics(metrics, view);
