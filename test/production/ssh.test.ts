@@ -10,6 +10,14 @@ const ASKPASS = "SSH_ASKPASS=/run/askpass SSH_ASKPASS_REQUIRE=force";
 /** The second node's state directory. Shells and ssh would each expand a part of it. */
 const SECOND = "/run/it's $(id) %h";
 const SECOND_URL = `ssh://open${SECOND}/skein.sock`;
+/** Responds as a manager does. At a write, it ends the relay and itself. */
+const DYING_MANAGER = `require("http").createServer((request, response) => {
+  response.setHeader("Swarm", "active/manager");
+  if (request.method === "GET") return response.end('{"Platform":{"Name":"Skein"}}');
+  console.log(request.method);
+  require("child_process").execSync("kill -9 $(pgrep -f 'bin/skein system dial-[s]tdio')");
+  process.exit();
+}).listen("/run/dying.sock")`;
 
 describe("ssh://", function () {
   this.timeout(2 * DEADLINE_MS);
@@ -186,6 +194,25 @@ describe("ssh://", function () {
     await sh("skein run --detach --name later -- sleep 3600");
     await waitFor("the new service", "grep -q later /run/watch");
     await sh("kill -KILL $(cat /run/pid)");
+  });
+
+  it("does not repeat a write at the next server when the first is lost with it", async () => {
+    await sh(`node -e ${quote(DYING_MANAGER)} >/run/dying.log 2>&1 &`);
+    await waitFor("the stand-in", "test -S /run/dying.sock");
+    await rig.run("skein context add dying ssh://open/run/dying.sock ssh://closed");
+    const result = await rig.run("skein --context dying config create once /etc/hosts");
+    expect(result.code, result.err).to.equal(1);
+    expect(result.err).to.include("Lost the connection to ssh://open/run/dying.sock");
+    expect(await sh("cat /run/dying.log")).to.equal("POST\n");
+    expect(await sh("skein config ls")).not.to.include("once");
+  });
+
+  it("says so when it loses the connection during a stream", async () => {
+    await sh("skein run --name talker -- sh -c 'echo hello; exec sleep 3600'");
+    const cut = "until grep -q hello out; do sleep 0.1; done; kill $(pgrep -P $! -x ssh); wait $!";
+    const result = await rig.run(`skein --host ssh://closed logs -f talker & ${cut}`);
+    expect(result.code, result.err).to.equal(1);
+    expect(result.err).to.include("the connection was lost");
   });
 
   it("leaves no process or socket behind", async () => {

@@ -24,27 +24,32 @@ export interface TaskLogLine {
 const HEADER_BYTES = 8;
 
 /**
- * Yields lines as they arrive, and fails at a frame that is too long. A frame that is incomplete
- * when the stream ends is dropped.
+ * Yields lines as they arrive, and fails at a frame that is too long or if the connection breaks.
+ * A frame that is incomplete when the stream ends is dropped.
  */
 export async function* readLogLines(
   response: IncomingMessage,
 ): AsyncGenerator<TaskLogLine, Result<undefined, string>> {
   let pending = Buffer.alloc(0);
-  for await (const chunk of response) {
-    // A response without an encoding gives buffers.
-    pending = Buffer.concat([pending, chunk as Buffer]);
-    for (;;) {
-      if (pending.length < HEADER_BYTES) break;
-      const length = pending.readUInt32BE(4);
-      if (length > LOG_FRAME_BYTES_MAX) {
-        return fail(`invalid log stream (a frame of ${length} bytes)\nCheck SKEIN_HOST.`);
+  try {
+    for await (const chunk of response) {
+      // A response without an encoding gives buffers.
+      pending = Buffer.concat([pending, chunk as Buffer]);
+      for (;;) {
+        if (pending.length < HEADER_BYTES) break;
+        const length = pending.readUInt32BE(4);
+        if (length > LOG_FRAME_BYTES_MAX) {
+          return fail(`invalid log stream (a frame of ${length} bytes)\nCheck SKEIN_HOST.`);
+        }
+        const end = HEADER_BYTES + length;
+        if (pending.length < end) break;
+        yield parseLogFrame(pending.subarray(HEADER_BYTES, end), pending[0] === 2);
+        pending = pending.subarray(end);
       }
-      const end = HEADER_BYTES + length;
-      if (pending.length < end) break;
-      yield parseLogFrame(pending.subarray(HEADER_BYTES, end), pending[0] === 2);
-      pending = pending.subarray(end);
     }
+  } catch (error) {
+    if (Reflect.get(Object(error), "code") !== "ECONNRESET") throw error;
+    return fail("the connection was lost");
   }
   return ok(undefined);
 }
