@@ -34,6 +34,11 @@ const rows: readonly Row[] = [
     rules: [],
   },
   { name: "process itself", text: "export const a = process.env;", rules: ["pure-core"] },
+  { name: "fetch", path: SHELL, text: "export const a = fetch(b);", rules: ["outbound"] },
+  { name: "a local fetch", path: SHELL, text: "export const a = (fetch) => fetch();", rules: [] },
+  { name: "all of https", path: SHELL, text: 'import a from "node:https";', rules: ["outbound"] },
+  { name: "get", path: SHELL, text: 'import { a, get } from "node:http";', rules: ["outbound"] },
+  { name: "a server", path: SHELL, text: 'import { createServer } from "node:http";', rules: [] },
   { name: "node: in the core", text: 'import { a } from "node:fs";', rules: ["import"] },
   { name: "node: in a shell", path: SHELL, text: 'import { a } from "node:fs";', rules: [] },
   {

@@ -6,10 +6,12 @@ import {
   CORE_BANNED_GLOBALS,
   FILE_LINES_MAX,
   FUNCTION_LINES_MAX,
+  HTTP_CLIENT_PATHS,
   KILL_FILE,
   LINE_COLUMNS_MAX,
   LOCAL_TIME_METHOD,
   LONG_FILES,
+  OUTBOUND_FILE,
   PARAMETERS_MAX,
   TEST_FILE_LINES_MAX,
 } from "./rules.ts";
@@ -78,6 +80,21 @@ function checkNode(context: Context, node: ts.Node): void {
   }
   if (context.zone === "core") checkPurity(context, node);
   else checkKill(context, node);
+  if (context.zone === "shell") checkHttpClient(context, node);
+}
+
+function checkHttpClient({ path, add }: Context, node: ts.Node): void {
+  const isFetch = ts.isIdentifier(node) && node.text === "fetch" && isReference(node);
+  if (!(isFetch ? !isDeclaredHere(node) : importsHttpClient(node))) return;
+  if (HTTP_CLIENT_PATHS.some((allowed) => path.startsWith(allowed))) return;
+  add(node, "outbound", `use ${OUTBOUND_FILE}, or see HTTP_CLIENT_PATHS for a request to a node`);
+}
+
+/** Imports all of `node:http` or `node:https`, or its `request` or `get`. */
+function importsHttpClient(node: ts.Node): boolean {
+  if (!ts.isImportDeclaration(node)) return false;
+  if (!/^"node:https?"$/.test(node.moduleSpecifier.getText())) return false;
+  return /^(?!type )(?:[\w*]|.*[{,]\s*(?:request|get)\b)/s.test(node.importClause?.getText() ?? "");
 }
 
 /** What a node imports: by a declaration, by `import("…")`, or by the same in a type. */

@@ -11,6 +11,19 @@ export const PARAMETERS_MAX = 4;
 /** The only file that may signal other processes: `process.kill(0)` would hit our own group. */
 export const KILL_FILE = "packages/common/src/system/process/kill.ts";
 
+/** The client for servers outside the cluster. It alone knows proxies and far hosts. */
+export const OUTBOUND_FILE = "packages/common/src/system/outbound/client.ts";
+
+/** Where an HTTP client of Node.js may be used: the outbound client, and requests to nodes. */
+export const HTTP_CLIENT_PATHS: readonly string[] = [
+  "packages/common/src/system/outbound/",
+  "packages/common/src/system/http/",
+  "packages/manager/src/api/shell/forward/",
+  "packages/manager/src/api/shell/workers/",
+  "packages/manager/src/replication/shell/",
+  "packages/worker/src/node/socket-holder.ts",
+];
+
 /** Globals that pure core code must not use. It gets time and I/O through injected interfaces. */
 export const CORE_BANNED_GLOBALS: ReadonlySet<string> = new Set([
   "Date",
