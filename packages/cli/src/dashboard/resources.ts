@@ -3,6 +3,7 @@ import type { ApiImage } from "@skein/common/api/engine-responses";
 import type { ApiServiceSpec } from "@skein/common/api/objects";
 import { isContainerImage } from "@skein/common/image/reference";
 import { CERTIFICATE_SECRET_PREFIX, getCertificateSecretName } from "@skein/common/model/domain";
+import { BASIC_AUTH_LABEL } from "@skein/common/model/http-labels";
 import { listDomainHosts } from "@skein/common/model/redirect";
 import type { ResourceKind, ResourceList, ResourceRow } from "@skein/dashboard/details";
 import { textAt } from "../api/json-path.ts";
@@ -122,7 +123,7 @@ async function listFiles(
   const files = await callRoute(watch.api(), `GET /${kind}`, `list ${kind}`);
   const users = await indexServices(watch, (spec) => [
     ...listFileNames(spec, field),
-    ...(kind === "secrets" ? listCertificateSecrets(spec) : []),
+    ...(kind === "secrets" ? listPortSecrets(spec) : []),
   ]);
   const rows = files.map(({ ID: id, Spec: { Name: name }, UpdatedAt }) => ({
     id,
@@ -136,6 +137,11 @@ async function listFiles(
 export function listFileNames(spec: ApiServiceSpec, field: "Secret" | "Config"): readonly string[] {
   const files = spec.TaskTemplate?.ContainerSpec?.[`${field}s`] ?? [];
   return files.map((file) => textAt(file, `${field}Name`));
+}
+
+function listPortSecrets(spec: ApiServiceSpec): readonly string[] {
+  const users = spec.Labels?.[BASIC_AUTH_LABEL];
+  return [...listCertificateSecrets(spec), ...(users === undefined ? [] : [users])];
 }
 
 function listCertificateSecrets({ Labels: labels = {} }: ApiServiceSpec): readonly string[] {
