@@ -18,6 +18,7 @@ import type { ClusterView } from "../../../store/view.ts";
 import type { CaServer } from "../../../trust/ca-server.ts";
 import { formatJoinTokens } from "../../../trust/keyring.ts";
 import { buildSwarmTlsInfo } from "../../../trust/root-certificates.ts";
+import { checkAcmeLabels } from "../../acme-labels.ts";
 import { clusterToEngine } from "../../engine/swarm.ts";
 import { mergeIngressLabels } from "../../ingress-settings.ts";
 import { mergeStorageLabels } from "../../storage-labels.ts";
@@ -66,6 +67,7 @@ const swarmUpdate = idempotentWrite(
     const settings = orThrow(readSwarmSpec(body, getSwarmSettings(cluster)));
     const trust = orThrow(await nextTrust(known, settings, request));
     const { taskHistoryLimit } = settings;
+    orThrow(checkAcmeLabels(cluster, settings.labels));
     const sent = orThrow(mergeIngressLabels(cluster, settings.labels));
     const labels = orThrow(mergeStorageLabels(cluster, sent));
     const changed = { labels, taskHistoryLimit, ...diffNewerSettings(cluster, settings) };
