@@ -89,6 +89,7 @@ const ONLY_LONG = [
   "test/docker/docker-api.test.ts", // test/docker/golden.test.ts, and test/contract
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
   "test/integration/scale.test.ts", // test/failures/task-lost.test.ts
+  "test/released/basic-auth.test.ts", // service-http-labels.test.ts, and ingress-labels.test.ts
 ];
 
 /** Each runs some rows of its matrix in the full tier, and the others in the long tier. */
@@ -174,7 +175,7 @@ const FULL: readonly Definition[] = [
     needs: ["root", "namespaces", "docker"],
   },
   { name: "machines", ...REAL, mocha: ["test/machines/*.test.ts"], except: ONLY_LONG },
-  { name: "upgrades", ...REAL, mocha: ["test/released/*.test.ts"] },
+  { name: "upgrades", ...REAL, mocha: ["test/released/*.test.ts"], except: ONLY_LONG },
   {
     name: "simulators",
     ...SIMULATED,
