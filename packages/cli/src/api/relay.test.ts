@@ -15,8 +15,7 @@ function findGreeting(read: string): number | undefined {
   return at < 0 ? undefined : at + RELAY_GREETING.length;
 }
 
-describe("the relay over standard input and output", function () {
-  this.timeout(30_000);
+describe("the relay over standard input and output", () => {
   let directory = "";
   let cut = (): void => undefined;
   const servers: Server[] = [];
