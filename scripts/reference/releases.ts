@@ -126,6 +126,9 @@ export const RELEASES: readonly Release[] = [
       "Snapshots of volumes",
       "off-site backups of volumes",
       "moving, promoting and restoring a volume through the leader",
+      "the labels for prefixes, passwords, response headers and redirects",
+      "domains for several ports",
+      "the settings for proxies in front, the self-check and renewal",
     ],
   },
 ];

@@ -33,7 +33,10 @@ export function addIngressOptions(command: SkeinCommand): SkeinCommand {
       "Time for which the health path fails before a node stops (default: 5s)",
     )
     .option("--idle-timeout <duration>", "Time until an idle HTTP connection closes (default: 60s)")
-    .option("--error-pages <kind>", "plain (the default), or detailed to show visitors the cause");
+    .option(
+      "--error-pages <kind>",
+      "What error pages show: plain (the default), or detailed with the cause",
+    );
 }
 
 export function toIngressLabels(flags: IngressFlags): Readonly<Record<string, string>> {
