@@ -1,6 +1,20 @@
 /** The benchmarks of published ports and networks. */
 import type { Benchmarks } from "./benchmark.ts";
 
+const BROWSER_METHOD = `h2load sends requests over TLS and HTTP/2, four at a time on each of eight
+connections. A POST has 500 bytes, and its response 10 kB. The task is a Node.js server in a
+container, on one of two workers of a local cluster. A local request arrives at that worker, and a
+remote one at the other, so it passes two data planes with TLS between them. HAProxy and Caddy reach
+the same server as a plain process on loopback, and have no such hop.
+
+The paths take turns of one second, after a warm-up. HAProxy has one thread and Caddy one core
+(\`GOMAXPROCS=1\`). All log their requests: Skein to a file, the others to \`/dev/null\`. The client
+and the task share the machine with the proxies. Skein's CPU time is that of both workers. A failed
+request ends the benchmark.
+
+Bare Node.js shows the limit of the runtime: an HTTP/2 server that responds from memory. It has no
+task, so it also leaves the client a core.`;
+
 const INGRESS_METHOD = `wrk sends GET requests on 32 connections, or on one, and a task responds
 with five bytes. The paths take turns of one second, after a warm-up. Each proxy has one thread, and
 all processes share the machine. HTTP requests are logged: Skein writes a file, and HAProxy writes
@@ -20,6 +34,13 @@ Bare Node.js shows the limit of the runtime: two processes on loopback that pipe
 TLS, without packets, routing or namespaces.`;
 
 export const NETWORK_BENCHMARKS: Benchmarks = {
+  browser: {
+    measures: "HTTP/2 over TLS to a container on this node and another, beside HAProxy and Caddy",
+    argument: { counts: "rounds", full: 9, short: 5, max: 15 },
+    needs: ["crun", "haproxy", "caddy", "h2load"],
+    page: { title: "Requests of a browser", method: BROWSER_METHOD },
+    run: async ({ rounds }) => (await import("./browser.ts")).benchBrowser(rounds),
+  },
   ingress: {
     measures: "Published ports, beside HAProxy",
     argument: { counts: "rounds", full: 7, short: 7, max: 15 },

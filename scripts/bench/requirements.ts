@@ -5,10 +5,13 @@ import { spawnSync } from "node:child_process";
 const PROGRAMS = {
   buildah: ["buildah", "--version"],
   busybox: ["busybox-static", "--help"],
+  caddy: ["caddy", "version"],
   containerd: ["containerd", "--version"],
+  crun: ["crun", "--version"],
   docker: ["docker.io", "--version"],
   dockerd: ["docker.io", "--version"],
   etcd: ["etcd-server", "--version"],
+  h2load: ["nghttp2-client", "--version"],
   haproxy: ["haproxy", "-v"],
   iperf3: ["iperf3", "--version"],
   iptables: ["iptables", "--version"],

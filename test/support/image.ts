@@ -25,6 +25,8 @@ export interface TestImageOptions {
   readonly files?: Readonly<Record<string, string>>;
   /** The uid and gid of the second layer's files. The default is root. */
   readonly owner?: number;
+  /** More programs of this machine, by their names on PATH. */
+  readonly programs?: readonly string[];
   readonly config?: object;
   readonly architecture?: string;
 }
@@ -34,7 +36,7 @@ export function makeImage(directory: string, options: TestImageOptions = {}): Te
   const { name = "tools:v1", files = {}, config = {}, architecture = goArchitecture() } = options;
   const base = join(directory, "base");
   const above = join(directory, "above");
-  for (const tool of TOOLS) addProgram(base, tool);
+  for (const tool of [...TOOLS, ...(options.programs ?? [])]) addProgram(base, tool);
   writeAll(base, {
     "etc/passwd": "root:x:0:0:root:/root:/bin/sh\napp:x:1000:1000::/home/app:/bin/sh\n",
     "etc/group": "root:x:0:\napp:x:1000:\nmore:x:7:app\n",

@@ -1,0 +1,135 @@
+/** Sets up the paths that the browser benchmark compares. Each serves HTTP/2 over TLS. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { must } from "@skein/common/assert";
+import { findFreePort } from "../../test/support/free-port.ts";
+import { makeImage } from "../../test/support/image.ts";
+import type { LocalCluster } from "../../test/support/local-cluster.ts";
+import { runH2load } from "./h2load.ts";
+import { PeerProcess } from "./peer-process.ts";
+
+export interface BrowserPath {
+  readonly name: string;
+  /** Without a path. */
+  readonly url: string;
+  /** The processes whose CPU time is counted. */
+  readonly pids: readonly number[];
+}
+
+const BODIES = `const bodies = { "/small": Buffer.alloc(1e4), "/large": Buffer.alloc(1e6) };`;
+const TASK = `${BODIES}
+require("http")
+  .createServer((request, response) =>
+    request.resume().on("end", () => response.end(bodies[request.url])))
+  .listen(Number(process.argv[1]), process.argv[2]);`;
+const BARE = `${BODIES}
+const pem = require("fs").readFileSync(process.argv[2]);
+require("http2")
+  .createSecureServer({ cert: pem, key: pem })
+  .on("stream", (stream, headers) =>
+    stream.on("error", () => {}).resume().on("end", () => {
+      if (!stream.destroyed) stream.end(bodies[headers[":path"]]);
+    }))
+  .listen(Number(process.argv[1]), "127.0.0.1");`;
+
+/** Runs the task on the first of two workers. Returns the path through each of them. */
+export async function startSkeinPaths(
+  cluster: LocalCluster,
+  directory: string,
+  pemFile: string,
+): Promise<readonly BrowserPath[]> {
+  await cluster.up(1, 2);
+  const imageDirectory = join(directory, cluster.name);
+  mkdirSync(imageDirectory);
+  const { archive } = makeImage(imageDirectory, { name: "web:v1", programs: ["node"] });
+  await cluster.skein("image", "load", archive);
+  await cluster.skein("secret", "create", "site", pemFile);
+  const port = await findFreePort();
+  const options = `--name web -p ${port}:3000 --label skein.tls=site --stop-signal SIGKILL`;
+  await cluster.skein(
+    ...["service", "create", ...options.split(" "), "--constraint", "node.hostname==worker-1"],
+    ...["web:v1", "node", "-e", TASK, "3000", "0.0.0.0"],
+  );
+  const workers = [cluster.node("worker-1"), cluster.node("worker-2")];
+  const pids = workers.map((worker) => must(worker.pids.worker, "a worker's pid"));
+  return workers.map(({ address }, at) => ({
+    name: at === 0 ? "local" : "remote",
+    url: `https://${address}:${port}`,
+    pids,
+  }));
+}
+
+/** Adds the processes that it starts to `started`. */
+export async function startPeerPaths(
+  directory: string,
+  pemFile: string,
+  started: PeerProcess[],
+): Promise<readonly BrowserPath[]> {
+  const taskPort = await findFreePort();
+  const task = [process.execPath, "-e", TASK, `${taskPort}`, "127.0.0.1"];
+  started.push(new PeerProcess(task, join(directory, "task.log")));
+  const write = (name: string, text: string): string => {
+    writeFileSync(join(directory, name), text);
+    return join(directory, name);
+  };
+  const caddy = ["env", "GOMAXPROCS=1", `HOME=${directory}`, "caddy", "run", "--config"];
+  const commands: Readonly<Record<string, (port: number) => readonly string[]>> = {
+    HAProxy: (port) => [
+      ...["sh", "-c", 'exec haproxy -db -f "$0" >/dev/null'],
+      write("haproxy.cfg", configureHaproxy(port, taskPort, pemFile)),
+    ],
+    Caddy: (port) => [...caddy, write("Caddyfile", configureCaddy(port, taskPort, pemFile))],
+    "bare Node.js": (port) => [process.execPath, "-e", BARE, `${port}`, pemFile],
+  };
+  const paths: BrowserPath[] = [];
+  for (const [name, command] of Object.entries(commands)) {
+    const port = await findFreePort();
+    const peer = new PeerProcess(command(port), join(directory, `${port}.log`));
+    started.push(peer);
+    const url = `https://127.0.0.1:${port}`;
+    await peer.waitUntil(() => runH2load(`${url}/small`, []));
+    paths.push({ name, url, pids: [must(peer.pid, `the pid of ${name}`)] });
+  }
+  return paths;
+}
+
+function configureHaproxy(port: number, taskPort: number, pemFile: string): string {
+  return `global
+  nbthread 1
+  maxconn 1000
+  log stdout format raw local0
+defaults
+  mode http
+  log global
+  option httplog
+  option forwardfor
+  http-reuse always
+  timeout connect 5s
+  timeout client 30s
+  timeout server 30s
+listen web
+  bind 127.0.0.1:${port} ssl crt ${pemFile} alpn h2,http/1.1
+  server task 127.0.0.1:${taskPort}
+`;
+}
+
+function configureCaddy(port: number, taskPort: number, pemFile: string): string {
+  return `{
+  admin off
+  auto_https off
+  servers {
+    protocols h1 h2
+  }
+}
+https://:${port} {
+  bind 127.0.0.1
+  tls ${pemFile} ${pemFile}
+  log {
+    output file /dev/null {
+      roll_disabled
+    }
+  }
+  reverse_proxy 127.0.0.1:${taskPort}
+}
+`;
+}

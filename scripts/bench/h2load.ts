@@ -1,0 +1,32 @@
+/** h2load as the client, and the CPU time that a proxy spends meanwhile. */
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import { readCpuMicroseconds } from "./usage.ts";
+
+export interface H2loadSample {
+  readonly requests: number;
+  readonly rate: number;
+  /** The CPU time of the processes, per request. */
+  readonly cpuMicros: number;
+}
+
+const SECONDS = 1;
+const TIMEOUT_MS = 20_000;
+
+/** `bodyFile` makes the requests POSTs. Rejects if a request fails, or HTTP/2 is not used. */
+export async function runH2load(
+  url: string,
+  pids: readonly number[],
+  bodyFile?: string,
+): Promise<H2loadSample> {
+  const body = bodyFile === undefined ? [] : ["--data", bodyFile];
+  const args = ["--duration", `${SECONDS}`, "--clients=8", "--max-concurrent-streams=4", ...body];
+  const before = readCpuMicroseconds(...pids);
+  const { stdout } = await promisify(execFile)("h2load", [...args, url], { timeout: TIMEOUT_MS });
+  const spent = readCpuMicroseconds(...pids) - before;
+  const requests = Number(/(\d+) succeeded, 0 failed, 0 errored, 0 timeout/.exec(stdout)?.[1] ?? 0);
+  if (requests === 0 || !stdout.includes("Application protocol: h2")) {
+    throw new Error(`Requests to ${url} failed:\n${stdout}`);
+  }
+  return { requests, rate: requests / SECONDS, cpuMicros: spent / requests };
+}
