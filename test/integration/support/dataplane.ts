@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { clusterId, type NodeId, nodeId, serviceId, type TaskId, taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
+import type { Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
 import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
@@ -25,6 +26,11 @@ import type {
 } from "../../../packages/worker/src/dataplane/protocol.ts";
 import type { TcpBackend } from "../../../packages/worker/src/dataplane/shell/conn.ts";
 import { chooseTcpBackend } from "../../../packages/worker/src/dataplane/shell/raw-tcp.ts";
+import { decodeStreamMessage } from "../../../packages/worker/src/dataplane/stream-batch.ts";
+import type {
+  StreamFrame,
+  StreamFrameWithId,
+} from "../../../packages/worker/src/dataplane/stream-frame.ts";
 import { chooseDnsPort } from "../../../packages/worker/src/dns/shell/port.ts";
 import { CONNECT_HEDGE_DELAY_MS } from "../../../packages/worker/src/limits.ts";
 import { createPlaneExtension } from "../../../packages/worker/src/planes/create-extension.ts";
@@ -70,6 +76,10 @@ export class TestNode {
   readonly #network: TlsNetwork;
   /** The data plane has closed everything. */
   hasEnded = false;
+  /** Sees each frame before it is sent on a link that this node has dialled. */
+  onSend: ((frame: StreamFrame) => void) | undefined;
+  /** Drops the messages with such a frame that arrive on those links. */
+  dropsReceived: ((frame: StreamFrameWithId) => boolean) | undefined;
   #waiting: (() => void)[] = [];
   #skippedMs = 0;
 
@@ -91,7 +101,7 @@ export class TestNode {
     this.#network = createTlsNetwork({ identity, log: silentLog, metrics, clock });
     const ports = {
       config: { nodeId: this.id, address: this.address, dataPort: DATA_PORT },
-      network: this.#network,
+      network: this.#observe(this.#network),
       tcp,
       clock: { ...clock, now: () => later(clock.now(), this.#skippedMs) },
       log: { write: (_level: string, message: string) => void this.logged.add(message) },
@@ -140,6 +150,11 @@ export class TestNode {
     this.#network.setCut(addresses);
   }
 
+  /** Sends every message this much later. */
+  delay(milliseconds: number): void {
+    this.#network.setDelay(milliseconds);
+  }
+
   /** Moves the data plane's clock forward. Its timers see that when they next fire. */
   skip(milliseconds: number): void {
     this.#skippedMs += milliseconds;
@@ -156,6 +171,31 @@ export class TestNode {
   close(): void {
     this.send({ kind: "close" });
     this.#network.close("test");
+  }
+
+  #observe(network: Network): Network {
+    const decode = (bytes: Uint8Array): readonly StreamFrameWithId[] => {
+      const decoded = decodeStreamMessage(bytes);
+      return decoded.ok ? decoded.value : [];
+    };
+    const dial: Network["dial"] = (target, receiver) =>
+      network.dial(target, {
+        opened: (link) => {
+          const send = link.send.bind(link);
+          link.send = (bytes) => {
+            if (this.onSend) for (const { frame } of decode(bytes)) this.onSend(frame);
+            return send(bytes);
+          };
+          receiver.opened(link);
+        },
+        message: (bytes) => {
+          if (!(this.dropsReceived && decode(bytes).some(this.dropsReceived)))
+            receiver.message(bytes);
+        },
+        closed: (end) => receiver.closed(end),
+        drained: () => receiver.drained?.(),
+      });
+    return { dial, listen: network.listen.bind(network) };
   }
 
   #posted(message: MessageFromDataPlane): void {

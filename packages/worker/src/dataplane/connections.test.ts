@@ -53,6 +53,19 @@ describe("client connections and suspect backends", () => {
 });
 
 describe("client connections", () => {
+  it("starts an unsent request again on the same task, without a retry (C7)", () => {
+    const port = new Port("a");
+    for (let id = 1; id <= 2 * RETRY_BUDGET_MAX; id += 1) {
+      port.accept(id);
+      port.connections.connected(port.now, id, 1);
+      expect(port.text(port.connections.unsent(port.now, id))).to.deep.equal([`connect ${id}.2 a`]);
+      port.connections.closed(id);
+    }
+    expect(port.connections.counts()).to.deep.equal({ waiting: 0, connecting: 0, active: 0 });
+    expect(port.balancer.counts(port.now).ejected).to.equal(0);
+    expect(port.meters.list().map(({ retries }) => retries)).to.deep.equal([0]);
+  });
+
   it("offers a connection to a backend and joins it when that answers", () => {
     const port = new Port("a", "b");
     expect(port.accept(1)).to.deep.equal(["connect 1.1 a"]);

@@ -19,6 +19,7 @@
  *     request does not get twice as many. One unit is retried at most RETRIES_MAX times.
  * C6. An active request whose node is silent may also be `connecting` (`hedge`), for one round and
  *     within the same budget. It keeps its task until another accepts, and is never rejected.
+ * C7. A request of which no byte reached its task (`unsent`) starts again, and that is no retry.
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { RouteBackend, Transport } from "@skein/common/model/routes";
@@ -245,6 +246,12 @@ export class ProxyConnections {
     return [rejected(id, "down", "retry budget exhausted")];
   }
 
+  /** C7. The task has not failed, so it may be chosen again. */
+  unsent(now: Instant, id: number): readonly ConnectionEffect[] {
+    const active = this.#endActive(id);
+    return active === undefined ? [] : this.#enqueue(now, this.#reopen(id, active));
+  }
+
   /** Looks for another task for an active request whose node is silent (C6). */
   hedge(now: Instant, id: number): readonly ConnectionEffect[] {
     const active = this.#active.get(id);
@@ -293,12 +300,18 @@ export class ProxyConnections {
 
   #retry(now: Instant, id: number, active: Active): readonly ConnectionEffect[] {
     this.#count(active.route, "retries");
+    const pending = this.#reopen(id, active);
+    pending.last = active.task;
+    pending.retries += 1;
+    return this.#enqueue(now, pending);
+  }
+
+  #reopen(id: number, active: Active): PendingConnection {
     this.#usage.get(active.route).pending += 1;
     const pending = createPendingConnection(id, active.route, active.client);
-    pending.last = active.task;
     pending.attempt = active.attempt;
-    pending.retries = active.retries + 1;
-    return this.#enqueue(now, pending);
+    pending.retries = active.retries;
+    return pending;
   }
 
   #enqueue(now: Instant, pending: PendingConnection): readonly ConnectionEffect[] {

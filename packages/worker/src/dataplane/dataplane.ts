@@ -24,7 +24,7 @@ import { type DrainEffect, DrainMonitor, type RelayedStream } from "./drain-moni
 import { indexDomainRules, type PortRules } from "./http/domain-response.ts";
 import { indexLoopbackAddresses } from "./loopback-ports.ts";
 import { type ProbeEffect, type ProbeResult, ReadinessProber } from "./probe.ts";
-import type { LocalTask, MessageToDataPlane, PublishedPortId } from "./protocol.ts";
+import type { LocalTask, MessageToDataPlane } from "./protocol.ts";
 import { type PortEffect, PublishedPorts, type PublishedSocketId } from "./published-ports.ts";
 import { ServiceCounters, type ServiceTraffic } from "./service-counters.ts";
 import type { StreamErrorCode } from "./stream-frame.ts";
@@ -47,6 +47,8 @@ export type DataPlaneInput =
   | { readonly kind: "upgraded"; readonly id: number }
   /** The backend failed before the client got a byte from it, and the request is retryable. */
   | { readonly kind: "lost"; readonly id: number }
+  /** No byte of the request was written to its task, so it needs a backend again. */
+  | { readonly kind: "unsent"; readonly id: number }
   /** A safe request waits for a response from a silent node. Repeated while that lasts. */
   | { readonly kind: "hedge"; readonly id: number }
   /** The task of a hedged request has responded after all. */
@@ -79,6 +81,7 @@ export type DataPlaneInput =
   | ({ readonly kind: "link-requests"; readonly count: number } & RelayedStream);
 
 type StreamRequest = Extract<DataPlaneInput, { kind: "stream" }>;
+type PortChange = Extract<DataPlaneInput, { kind: "port-opened" | "port-failed" }>;
 type TaskChange = Extract<DataPlaneInput, { kind: "task" | "task-gone" }>;
 
 export type DataPlaneEffect =
@@ -182,9 +185,8 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "handed-port":
         return this.#ports.handed(input.publishedPort, input.fd);
       case "port-opened":
-        return this.#portsFor(input).opened(input);
       case "port-failed":
-        return this.#portsFor(input).failed(now, input, input.error);
+        return this.#portChanged(now, input);
       case "asked":
         return this.#connections.begin(now, input);
       case "connected":
@@ -197,6 +199,8 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
         return this.#connections.upgraded(input.id);
       case "lost":
         return this.#lost(now, input.id);
+      case "unsent":
+        return this.#connections.unsent(now, input.id);
       case "hedge":
         return this.#connections.hedge(now, input.id);
       case "cancel-hedge":
@@ -238,6 +242,11 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     return this.#connections.openRequests(taskId);
   }
 
+  /** Whether a task of this node may get another request on an open stream. */
+  acceptsRequests(taskId: TaskId): boolean {
+    return this.#prober.get(taskId)?.draining === false;
+  }
+
   #taskChanged(now: Instant, input: TaskChange): readonly DataPlaneEffect[] {
     if (input.kind === "task-gone") {
       this.#drains.remove(input.taskId);
@@ -257,8 +266,10 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     return [];
   }
 
-  #portsFor({ transport }: PublishedPortId): PublishedPorts {
-    return transport === "udp" ? this.#udpPorts : this.#ports;
+  #portChanged(now: Instant, input: PortChange): readonly DataPlaneEffect[] {
+    const ports = input.transport === "udp" ? this.#udpPorts : this.#ports;
+    if (input.kind === "port-opened") return ports.opened(input);
+    return ports.failed(now, input, input.error);
   }
 
   #routes(now: Instant, routes: readonly ServiceRoute[]): readonly DataPlaneEffect[] {

@@ -7,6 +7,7 @@ import {
   StreamFlow,
   type StreamFlowEffect,
 } from "./stream-flow.ts";
+import type { StreamFrame } from "./stream-frame.ts";
 
 const CHUNK = new Uint8Array(STREAM_CHUNK_BYTES_MAX - STREAM_FRAME_COST_BYTES);
 
@@ -120,6 +121,95 @@ describe("stream flow", () => {
     );
   });
 });
+
+describe("reuse of a stream", () => {
+  const STEPS = ["request", "forward", "back", "allow", "refuse", "data", "end", "reset"] as const;
+
+  it("reports a request as unsent if and only if none of it was written (S4)", () => {
+    const outcomes = new Set<string>();
+    fc.assert(
+      fc.property(fc.array(fc.constantFrom(...STEPS), { maxLength: 12 }), (steps) => {
+        const [entry, relay] = [new End(), new End()];
+        let [hasAsked, hasEnded] = [false, false];
+        const forward = (): void => relay.receive(entry.sent.shift());
+        const back = (): void => entry.receive(relay.sent.shift());
+        const actions: Record<(typeof STEPS)[number], () => void> = {
+          request: () => {
+            // The pool drops a stream at its end.
+            if (!hasAsked && !entry.isEnded) entry.perform(entry.flow.reuse());
+            if (!hasAsked && !entry.isEnded) entry.perform(entry.flow.read("POST"));
+            hasAsked ||= !entry.isEnded;
+          },
+          forward,
+          back,
+          allow: () => relay.answer(true),
+          refuse: () => relay.answer(false),
+          data: () => relay.perform(hasEnded ? [] : relay.flow.read("408")),
+          end: () => {
+            hasEnded = true;
+            relay.perform(relay.flow.ended());
+          },
+          reset: () => relay.perform(relay.flow.broken("reset")),
+        };
+        for (const step of steps) actions[step]();
+        while (entry.sent.length > 0) forward();
+        actions.allow();
+        actions.reset();
+        while (relay.sent.length > 0) back();
+        if (hasAsked) expect(relay.written).to.equal(entry.flow.unsent === undefined ? "POST" : "");
+        else expect(entry.flow.unsent).to.equal(undefined);
+        if (hasAsked) outcomes.add(entry.flow.unsent ?? "written");
+      }),
+      { numRuns: 2000 },
+    );
+    expect([...outcomes].sort()).to.deep.equal(["closed", "refused", "written"]);
+  });
+
+  it("does not report a request as unsent when the link is lost", () => {
+    const flow = new StreamFlow();
+    flow.reuse();
+    flow.read("POST");
+    expect(kinds(flow.linkClosed("lost"))).to.deep.equal(["break"]);
+    expect(flow.unsent).to.equal(undefined);
+  });
+
+  it("holds no more than a window", () => {
+    const flow = new StreamFlow();
+    flow.received({ kind: "reuse", bytes: 0 });
+    let held = 0;
+    while (!kinds(flow.received({ kind: "data", payload: CHUNK })).includes("break")) {
+      held += CHUNK.length;
+    }
+    expect(held).to.be.within(STREAM_WINDOW_BYTES, STREAM_WINDOW_BYTES + 2 * CHUNK.length);
+    expect(flow.answerReuse(true)).to.deep.equal([]);
+  });
+});
+
+/** One end of a stream, with the frames that are on their way from it. */
+class End {
+  readonly flow = new StreamFlow();
+  readonly sent: StreamFrame[] = [];
+  written = "";
+  #isChecking = false;
+  isEnded = false;
+
+  receive(frame: StreamFrame | undefined): void {
+    if (frame !== undefined) this.perform(this.flow.received(frame));
+  }
+
+  answer(isAllowed: boolean): void {
+    if (this.#isChecking) this.perform(this.flow.answerReuse(isAllowed));
+  }
+
+  perform(effects: readonly StreamFlowEffect[]): void {
+    for (const effect of effects) {
+      if (effect.kind === "send") this.sent.push(effect.frame);
+      if (effect.kind === "check-reuse") this.#isChecking = true;
+      if (effect.kind === "write") this.written += effect.payload.toString();
+      if (effect.kind === "end-socket" || effect.kind === "break") this.isEnded = true;
+    }
+  }
+}
 
 /**
  * Sends chunks of these sizes; `order` says whether the sender's or the receiver's side moves next.

@@ -10,6 +10,8 @@
  * S2. The last effect is `finish` if both halves ended, or `break` if anything failed. Exactly one
  *     of them comes, once.
  * S3. Order is kept: an end comes after all bytes of its half.
+ * S4. The bytes that follow `reuse` are written only if `accepted` is the next frame back, other
+ *     than `window`. After any other frame, the sender knows that none of them was written.
  */
 import { assert } from "@skein/common/assert";
 import type { StreamFrame, StreamPayload } from "./stream-frame.ts";
@@ -21,11 +23,19 @@ export const STREAM_WINDOW_BYTES = 512 * 1024;
 /** Window bytes charged per frame besides its payload, so that tiny frames cannot pile up. */
 export const STREAM_FRAME_COST_BYTES = 256;
 
+/** The reason of a `break` that the socket at the other end caused. */
+export const STREAM_RESET_BY_PEER = "reset by peer";
+
+/** Why the bytes after `reuse` were not written: the other node refused, or its socket closed. */
+export type UnsentCause = "refused" | "closed";
+
 export type StreamFlowEffect =
   | { readonly kind: "send"; readonly frame: StreamFrame }
   /** Write to the socket, then call `flushed` once it has taken the bytes. */
   | { readonly kind: "write"; readonly payload: StreamPayload }
   | { readonly kind: "end-socket" }
+  /** The peer wants to reuse the socket. Its bytes are held until `answerReuse` is called. */
+  | { readonly kind: "check-reuse" }
   | { readonly kind: "pause" }
   | { readonly kind: "resume" }
   /** Both halves are done: forget the stream, let the socket flush. */
@@ -36,8 +46,11 @@ export type StreamFlowEffect =
 /** Confirming every quarter of a window needs few frames, and comes before credit runs out. */
 const CONFIRM_BYTES = STREAM_WINDOW_BYTES / 4;
 const NO_EFFECTS: readonly StreamFlowEffect[] = [];
+const ACCEPTED: StreamFlowEffect = { kind: "send", frame: { kind: "accepted" } };
 
 export class StreamFlow {
+  /** Set with the `break` of a stream whose bytes after `reuse` were certainly not written (S4). */
+  unsent: UnsentCause | undefined;
   /** Bytes that may still be sent. A large read can make this negative. */
   #credit = STREAM_WINDOW_BYTES;
   #paused = false;
@@ -47,12 +60,21 @@ export class StreamFlow {
   #sentEnd = false;
   #gotEnd = false;
   #over = false;
+  /** Payload bytes, modulo 2^32. */
+  #sentBytes = 0;
+  #receivedBytes = 0;
+  #awaitsAccepted = false;
+  /** `accepted` travels with the next frame, because only its order matters. */
+  #owesAccepted = false;
+  /** The peer's `reuse` that has no answer yet, and the bytes that have followed it. */
+  #held: { readonly bytes: number; readonly payloads: StreamPayload[] } | undefined;
 
   /** The socket gave bytes. */
   read(payload: StreamPayload): readonly StreamFlowEffect[] {
     if (this.#over) return NO_EFFECTS;
     assert(!this.#sentEnd, "bytes after the end of the socket");
-    const effects: StreamFlowEffect[] = [];
+    this.#sentBytes = (this.#sentBytes + payload.length) >>> 0;
+    const effects = this.#beginSending();
     for (let at = 0; at < payload.length; at += STREAM_CHUNK_BYTES_MAX) {
       const end = at + STREAM_CHUNK_BYTES_MAX;
       const chunk =
@@ -71,7 +93,33 @@ export class StreamFlow {
   ended(): readonly StreamFlowEffect[] {
     if (this.#over || this.#sentEnd) return NO_EFFECTS;
     this.#sentEnd = true;
-    return [{ kind: "send", frame: { kind: "end" } }, ...this.#finishIfDone()];
+    const end: StreamFlowEffect = { kind: "send", frame: { kind: "end" } };
+    return [...this.#beginSending(), end, ...this.#finishIfDone()];
+  }
+
+  /** Makes the peer check its socket before it writes the bytes that follow. */
+  reuse(): readonly StreamFlowEffect[] {
+    if (this.#over) return NO_EFFECTS;
+    this.#awaitsAccepted = true;
+    return [{ kind: "send", frame: { kind: "reuse", bytes: this.#receivedBytes } }];
+  }
+
+  /** Answers `check-reuse`. */
+  answerReuse(isAllowed: boolean): readonly StreamFlowEffect[] {
+    const held = this.#held;
+    this.#held = undefined;
+    if (this.#over || held === undefined) return NO_EFFECTS;
+    // S4: the peer takes an end or bytes that crossed its `reuse` for a refusal.
+    if (!isAllowed || this.#sentEnd || held.bytes !== this.#sentBytes) {
+      const frame: StreamFrame = { kind: "refused", code: "unreachable", reason: "not reusable" };
+      return [{ kind: "send", frame }, ...this.#break(frame.reason)];
+    }
+    this.#owesAccepted = true;
+    // As bytes, because a socket defers text, and its task may close it meanwhile.
+    return held.payloads.map((payload) => ({
+      kind: "write",
+      payload: typeof payload === "string" ? Buffer.from(payload, "latin1") : payload,
+    }));
   }
 
   /** The socket took the `bytes` of one `write`. */
@@ -89,7 +137,8 @@ export class StreamFlow {
   /** The socket broke. */
   broken(reason: string): readonly StreamFlowEffect[] {
     if (this.#over) return NO_EFFECTS;
-    return [{ kind: "send", frame: { kind: "reset" } }, ...this.#break(reason)];
+    const reset: StreamFlowEffect = { kind: "send", frame: { kind: "reset" } };
+    return [...this.#beginSending(), reset, ...this.#break(reason)];
   }
 
   /** The link ended. */
@@ -99,6 +148,7 @@ export class StreamFlow {
 
   received(frame: StreamFrame): readonly StreamFlowEffect[] {
     if (this.#over) return NO_EFFECTS;
+    if (this.#awaitsAccepted && frame.kind !== "window") return this.#reuseAnswered(frame);
     switch (frame.kind) {
       case "data":
         return this.#data(frame.payload);
@@ -107,10 +157,31 @@ export class StreamFlow {
       case "window":
         return this.#confirmed(frame.bytes);
       case "reset":
-        return this.#break("reset by peer");
+        return this.#break(STREAM_RESET_BY_PEER);
+      case "reuse":
+        return this.#hold(frame.bytes);
       default:
         return this.#violation(`unexpected ${frame.kind}`);
     }
+  }
+
+  #beginSending(): StreamFlowEffect[] {
+    if (!this.#owesAccepted) return [];
+    this.#owesAccepted = false;
+    return [ACCEPTED];
+  }
+
+  #hold(bytes: number): readonly StreamFlowEffect[] {
+    if (this.#held !== undefined || this.#owesAccepted) return this.#violation("duplicate reuse");
+    this.#held = { bytes, payloads: [] };
+    return NO_EFFECTS;
+  }
+
+  #reuseAnswered({ kind }: StreamFrame): readonly StreamFlowEffect[] {
+    this.#awaitsAccepted = false;
+    if (kind === "accepted") return NO_EFFECTS;
+    this.unsent = kind === "refused" ? "refused" : "closed";
+    return this.broken("not reusable");
   }
 
   #data(payload: StreamPayload): readonly StreamFlowEffect[] {
@@ -120,11 +191,15 @@ export class StreamFlow {
     if (this.#unconfirmed >= STREAM_WINDOW_BYTES + 2 * STREAM_CHUNK_BYTES_MAX) {
       return this.#violation(`${this.#unconfirmed} bytes unconfirmed`);
     }
-    return [{ kind: "write", payload }];
+    this.#receivedBytes = (this.#receivedBytes + payload.length) >>> 0;
+    if (this.#held === undefined) return [{ kind: "write", payload }];
+    // The check waits for the first bytes, so that it comes just before they are written.
+    return this.#held.payloads.push(payload) === 1 ? [{ kind: "check-reuse" }] : NO_EFFECTS;
   }
 
   #end(): readonly StreamFlowEffect[] {
     if (this.#gotEnd) return this.#violation("duplicate end of stream");
+    if (this.#held !== undefined) return this.answerReuse(false); // S3
     this.#gotEnd = true;
     return [{ kind: "end-socket" }, ...this.#finishIfDone()];
   }
@@ -145,8 +220,7 @@ export class StreamFlow {
   }
 
   #violation(reason: string): readonly StreamFlowEffect[] {
-    const reset: StreamFlowEffect = { kind: "send", frame: { kind: "reset" } };
-    return [reset, ...this.#break(`protocol: ${reason}`)];
+    return this.broken(`protocol: ${reason}`);
   }
 
   #break(reason: string): readonly StreamFlowEffect[] {

@@ -15,6 +15,7 @@ describe("stream frames", () => {
     { kind: "reset" },
     { kind: "window", bytes: 4_000_000_000 },
     { kind: "got", bytes: 1 },
+    { kind: "reuse", bytes: 4_000_000_000 },
     { kind: "requests", taskId: taskId("n3x5"), count: 0 },
     { kind: "requests", taskId: taskId("n3x5"), count: 10_000 },
   ];

@@ -35,6 +35,8 @@ export type StreamFrame =
   | { readonly kind: "reset" }
   /** Grants credit for this many more bytes on the stream. */
   | { readonly kind: "window"; readonly bytes: number }
+  /** Precedes a request that must not be sent twice. `bytes` have arrived so far, modulo 2^32. */
+  | { readonly kind: "reuse"; readonly bytes: number }
   /** Acknowledges this many bytes for the whole link (stream 0). */
   | { readonly kind: "got"; readonly bytes: number }
   /** Liveness check between the two data planes (stream 0). */
@@ -62,6 +64,7 @@ export const STREAM_FRAME_KINDS = {
   /** Several frames in one message (stream-batch.ts). */
   batch: 11,
   requests: 12,
+  reuse: 13,
 } as const;
 export const STREAM_HEAD_BYTES = 5;
 const TEXT_BYTES_MAX = 1024;
@@ -102,6 +105,7 @@ function encodeBody(frame: StreamFrame): StreamPayload {
       return encodeText(`${frame.count} ${frame.taskId}`);
     case "window":
     case "got":
+    case "reuse":
       return u32(frame.bytes);
     default:
       return EMPTY;
@@ -130,6 +134,8 @@ function decodeBody(kind: number | undefined, body: Uint8Array): Result<StreamFr
       return decodeOpen(body);
     case STREAM_FRAME_KINDS.got:
       return decodeBytes("got", body);
+    case STREAM_FRAME_KINDS.reuse:
+      return decodeBytes("reuse", body);
     case STREAM_FRAME_KINDS.requests:
       return decodeRequests(body);
     default:
@@ -137,7 +143,10 @@ function decodeBody(kind: number | undefined, body: Uint8Array): Result<StreamFr
   }
 }
 
-function decodeBytes(kind: "window" | "got", body: Uint8Array): Result<StreamFrame, string> {
+function decodeBytes(
+  kind: "window" | "got" | "reuse",
+  body: Uint8Array,
+): Result<StreamFrame, string> {
   if (body.length !== 4) return fail(`${kind} frame of ${body.length} bytes`);
   return ok({ kind, bytes: readU32(body, 0) });
 }

@@ -106,7 +106,8 @@ export class DataPlaneHost {
     const { roundRobinPath } = options;
     const sharedCounter = roundRobinPath === undefined ? {} : { roundRobinPath };
     this.#ingress = new Ingress({ address, ...backends, ...files, ...shared, ...sharedCounter });
-    this.#streams = new StreamServer({ tcp, connectUdp, ...shared });
+    const acceptsRequests = plane.acceptsRequests.bind(plane);
+    this.#streams = new StreamServer({ tcp, connectUdp, acceptsRequests, ...shared });
     this.#metrics = new DataPlaneMetrics(metrics);
     this.#driver = new StateMachineDriver(
       plane,

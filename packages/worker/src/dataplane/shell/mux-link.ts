@@ -29,7 +29,12 @@ export interface MuxEvents {
   requests?(task: TaskId, count: number): void;
 }
 
+/** What this end understands. 1: the frame `reuse`. */
+const STREAM_FEATURE_LEVEL = 1;
+
 export class MuxLink {
+  /** The other end has announced that it knows the frame `reuse`. */
+  checksReuse = false;
   /** The other end has called `retire`. */
   isRetiring = false;
   /** A ping has timed out, and no frame has arrived since. Only the end that dialled sets it. */
@@ -50,8 +55,10 @@ export class MuxLink {
   constructor(link: Link, events: MuxEvents) {
     this.#link = link;
     this.#events = events;
-    // Announces that this end reads batches. Older nodes ignore it: no stream has number 0.
+    // Announces that this end reads batches, and its level. Older nodes ignore both: no stream has
+    // number 0.
     this.send(0, { kind: "accepted" });
+    this.send(0, { kind: "window", bytes: STREAM_FEATURE_LEVEL });
   }
 
   add(stream: number, receiver: StreamReceiver): void {
@@ -153,6 +160,7 @@ export class MuxLink {
   #dispatchToLink(frame: StreamFrame): void {
     if (frame.kind === "end") this.#retiring();
     else if (frame.kind === "accepted") this.#unsent.usesBatches = true;
+    else if (frame.kind === "window") this.checksReuse = frame.bytes >= 1;
     else if (frame.kind === "refused" && frame.code === "draining") {
       this.#answerRequests(taskId(frame.reason));
     }

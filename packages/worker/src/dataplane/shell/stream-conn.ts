@@ -4,14 +4,20 @@
  * link's budget is used up.
  */
 import { unreachable } from "@skein/common/assert";
-import { StreamFlow, type StreamFlowEffect } from "../stream-flow.ts";
+import { StreamFlow, type StreamFlowEffect, type UnsentCause } from "../stream-flow.ts";
 import type { StreamFrame, StreamPayload } from "../stream-frame.ts";
-import { type Conn, type ConnEvents, IGNORE_EVENTS } from "./conn.ts";
+import { type Conn, type ConnEvents, IGNORE_EVENTS, type ReusableStream } from "./conn.ts";
 import type { MuxLink, StreamReceiver } from "./mux-link.ts";
 
-export class StreamConn implements Conn, StreamReceiver {
+export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   bytesRead = 0;
   bytesWritten = 0;
+  requests = 0;
+  requestedAt = 0;
+  /** The `performance.now()` at which the reader last got bytes. Kept only at the task's node. */
+  deliveredAt = 0;
+  /** Called when the peer wants to reuse the stream. It must lead to a call of `answerReuse`. */
+  onReuse = (): void => this.answerReuse(false);
   readonly #mux: MuxLink;
   readonly #stream: number;
   readonly #isToTask: boolean;
@@ -38,6 +44,22 @@ export class StreamConn implements Conn, StreamReceiver {
 
   listen(events: ConnEvents): void {
     this.#events = events;
+  }
+
+  get reusable(): ReusableStream | undefined {
+    return this.#mux.checksReuse ? this : undefined;
+  }
+
+  reuse(): void {
+    this.#perform(this.#flow.reuse());
+  }
+
+  answerReuse(isAllowed: boolean): void {
+    this.#perform(this.#flow.answerReuse(isAllowed));
+  }
+
+  unsent(): UnsentCause | undefined {
+    return this.#flow.unsent;
   }
 
   isRetiring(): boolean {
@@ -159,6 +181,8 @@ export class StreamConn implements Conn, StreamReceiver {
         return this.#received(effect.payload);
       case "end-socket":
         return this.#ended();
+      case "check-reuse":
+        return this.onReuse();
       case "pause":
         this.#noCredit = true;
         return;
@@ -182,6 +206,7 @@ export class StreamConn implements Conn, StreamReceiver {
 
   /** Delivered bytes count as consumed. A receiver that cannot take more calls `pause`. */
   #deliver(payload: StreamPayload): void {
+    if (!this.#isToTask) this.deliveredAt = performance.now();
     if (typeof payload !== "string") {
       this.#events.data(Buffer.from(payload.buffer, payload.byteOffset, payload.length));
     } else if (this.#events.text?.(payload) !== true) {

@@ -4,6 +4,7 @@
  */
 import type { TaskId } from "@skein/common/ids";
 import type { Link, LinkAcceptor, LinkReceiver } from "@skein/common/io/network";
+import { REUSE_AGE_MS_MAX } from "../connection-reuse.ts";
 import type { DataPlaneEffect, DataPlaneInput } from "../dataplane.ts";
 import type { StreamErrorCode, StreamFrame } from "../stream-frame.ts";
 import type { Conn, PendingDial, TcpBackend } from "./conn.ts";
@@ -11,6 +12,7 @@ import { MuxLink, type StreamReceiver } from "./mux-link.ts";
 import { wrapDatagramStream } from "./packets.ts";
 import { splice } from "./splice.ts";
 import { StreamConn } from "./stream-conn.ts";
+import { batchPerTurn } from "./turn-batch.ts";
 
 type Relay = Extract<DataPlaneEffect, { kind: "relay" }>;
 
@@ -19,7 +21,14 @@ export interface StreamServerOptions {
   readonly connectUdp: TcpBackend["connect"];
   readonly nextId: () => number;
   readonly submit: (input: DataPlaneInput) => void;
+  /** False for a task that is draining or gone. */
+  readonly acceptsRequests: (taskId: TaskId) => boolean;
 }
+
+/** Waits for the end of the turn, so that a close that has already arrived is read first. */
+const scheduleReuseAnswer = batchPerTurn<ServedStream>((streams) => {
+  for (const stream of streams) stream.answerReuse();
+});
 
 export class StreamServer {
   readonly #options: StreamServerOptions;
@@ -103,7 +112,8 @@ export class StreamServer {
     const ended = (): void => {
       if (this.#streams.delete(id)) this.#options.submit({ kind: "stream-closed", id });
     };
-    this.#streams.set(id, new ServedStream(mux, stream, ended));
+    const acceptsRequests = (): boolean => this.#options.acceptsRequests(taskId);
+    this.#streams.set(id, new ServedStream(mux, stream, { ended, acceptsRequests }));
     this.#options.submit({ kind: "stream", id, link, taskId, port, transport });
   }
 }
@@ -133,20 +143,26 @@ class ServedLink implements LinkReceiver {
   }
 }
 
+interface ServedStreamDeps {
+  readonly ended: () => void;
+  readonly acceptsRequests: () => boolean;
+}
+
 /** A stream that waits for its task to accept. It is then spliced with the task's connection. */
 class ServedStream implements StreamReceiver {
   /** Set once the task has accepted. */
   conn: StreamConn | undefined;
   readonly #mux: MuxLink;
   readonly #stream: number;
-  readonly #ended: () => void;
+  readonly #deps: ServedStreamDeps;
   #dial: PendingDial | undefined;
+  #task: Conn | undefined;
   #over = false;
 
-  constructor(mux: MuxLink, stream: number, ended: () => void) {
+  constructor(mux: MuxLink, stream: number, deps: ServedStreamDeps) {
     this.#mux = mux;
     this.#stream = stream;
-    this.#ended = ended;
+    this.#deps = deps;
     mux.add(stream, this);
   }
 
@@ -164,8 +180,18 @@ class ServedStream implements StreamReceiver {
       this.#over = true;
       this.#mux.send(this.#stream, { kind: "accepted" });
       this.conn = new StreamConn(this.#mux, this.#stream, "client");
-      splice(wrap(this.conn), result, { onClosed: this.#ended });
+      this.conn.onReuse = () => scheduleReuseAnswer(this);
+      this.#task = result;
+      splice(wrap(this.conn), result, { onClosed: this.#deps.ended });
     });
+  }
+
+  answerReuse(): void {
+    if (this.conn === undefined) return;
+    const isRecent = performance.now() - this.conn.deliveredAt <= REUSE_AGE_MS_MAX; // R2
+    // A task that has not read the previous body is likely to close the connection.
+    const hasRead = this.#task?.queuedBytes === 0;
+    this.conn.answerReuse(isRecent && hasRead && this.#deps.acceptsRequests());
   }
 
   reject(code: StreamErrorCode, reason: string): void {
@@ -196,6 +222,6 @@ class ServedStream implements StreamReceiver {
   #end(): void {
     this.#over = true;
     this.#mux.remove(this.#stream);
-    this.#ended();
+    this.#deps.ended();
   }
 }
