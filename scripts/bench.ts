@@ -3,7 +3,7 @@
  * with a peer that was measured in the same run.
  */
 import { chooseBenchOptions } from "./bench/benchmark.ts";
-import { publishBenchmarks, renderSavedRun } from "./bench/publish.ts";
+import { publishBenchmarks, writeBenchmarksPage } from "./bench/publish.ts";
 import { BENCHMARKS } from "./bench/registry.ts";
 import { listMissingRequirements } from "./bench/requirements.ts";
 import { runBenchmark } from "./bench/runner.ts";
@@ -34,7 +34,10 @@ async function main(args: readonly string[]): Promise<readonly string[]> {
     return [];
   }
   if (args[0] === "publish") return publishBenchmarks(args.slice(1), interrupt.signal);
-  if (args[0] === "render") return renderSavedRun();
+  if (args[0] === "render") {
+    writeBenchmarksPage();
+    return [];
+  }
   const [name = "", ...rest] = args.filter((word) => word !== "--short");
   const benchmark = Object.hasOwn(BENCHMARKS, name) ? BENCHMARKS[name] : undefined;
   if (benchmark === undefined) refuse(name, `choose one of the names below\n\n${USAGE}`);

@@ -14,7 +14,7 @@ export interface Benchmark {
   /** How the short form differs, apart from its rounds and their length. */
   readonly shortForm?: string;
   /** What ROUNDS counts, its default in each form, and the most that is used. */
-  readonly argument?: {
+  readonly argument: {
     readonly counts: string;
     readonly full: number;
     readonly short: number;
@@ -24,8 +24,8 @@ export interface Benchmark {
   readonly needs?: readonly BenchRequirement[];
   /** Without these it measures Skein alone, and is not published. */
   readonly peers?: readonly BenchRequirement[];
-  /** For a benchmark that takes one sample of each case: how many runs give the spread. */
-  readonly runs?: number;
+  /** Without a `page`: the figure in the manual that it backs, or the promise that it guards. */
+  readonly purpose?: string;
   /** Its section of the benchmarks page. The method is Markdown, and holds no results. */
   readonly page?: {
     readonly title: string;
@@ -44,6 +44,6 @@ export function chooseBenchOptions(
   short: boolean,
   rounds?: number,
 ): BenchOptions {
-  const wanted = rounds ?? argument?.[short ? "short" : "full"] ?? 1;
-  return { short, rounds: Math.min(wanted, argument?.max ?? wanted) };
+  const wanted = rounds ?? argument[short ? "short" : "full"];
+  return { short, rounds: Math.min(wanted, argument.max ?? wanted) };
 }

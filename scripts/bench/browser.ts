@@ -58,7 +58,7 @@ async function compare(
   for (const path of ours) {
     for (const peer of path === ours[0] ? peers : peers.slice(0, 1)) {
       const isMain = peer === peers[0];
-      const label = `HTTP/2 ${load.name}, ${path.name}${isMain ? "" : `, beside ${peer.name}`}`;
+      const label = `HTTP/2 ${load.name}, ${path.name}`;
       const rate = { case: label, unit: "requests/s", better: "higher" } as const;
       const cpu = { case: `${label}, CPU time`, unit: "µs/request", better: "lower" } as const;
       const theirs = (field: keyof H2loadSample) => ({

@@ -24,7 +24,8 @@ async function publish(names: readonly string[], isBusy: (second: number) => boo
     return Promise.resolve();
   };
   const failures: Record<string, BenchRecord["failure"]> = {};
-  const benchmarks = names.map((name) => [name, { measures: name, run: () => pause(0) }]);
+  const argument = { counts: "rounds", full: 1, short: 1 };
+  const benchmarks = names.map((name) => [name, { measures: name, argument, run: () => pause(0) }]);
   const refusal = await measureForPage(Object.fromEntries(benchmarks), {
     ownPid: OWN_PID,
     setup: { date: "", skein: "", machine: "", software: "" },

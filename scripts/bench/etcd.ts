@@ -1,45 +1,41 @@
 /**
- * Three etcd members on loopback, with default settings. Their peer traffic is either plain
+ * Three etcd members, with default settings. Their peer traffic is either plain
  * (etcd's default) or encrypted (as Skein's always is).
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { textAt } from "@skein/cli/api/json-path";
 import { findFreePort } from "../../test/support/free-port.ts";
 import { until } from "../../test/support/wait.ts";
-import { PeerProcess } from "./peer-process.ts";
-import {
-  type ReplicatedStore,
-  type StoreLeader,
-  WRITE_VALUE,
-  type WriteRequest,
-} from "./replicated-store.ts";
+import type { PeerHost, PeerProcess } from "./peer-process.ts";
+import { type ReplicatedStore, WRITE_VALUE, type WriteRequest } from "./replicated-store.ts";
 import { readProgramVersion } from "./requirements.ts";
-import { takeSamples } from "./turns.ts";
 
 const WAIT_MS_MAX = 60_000;
 type Links = "http" | "https";
 
-export class EtcdCluster implements ReplicatedStore {
+export class EtcdCluster<Host extends PeerHost> implements ReplicatedStore {
   readonly name: string;
   readonly write: WriteRequest = {
     path: "/v3/kv/put",
     body: (key) => JSON.stringify({ key: Buffer.from(key).toString("base64"), value: WRITE_VALUE }),
   };
+  readonly machines: readonly Host[];
   readonly #links: Links;
-  readonly #directory = mkdtempSync(join(tmpdir(), "skein-bench-etcd-"));
   readonly #members = new Map<string, PeerProcess>();
 
-  private constructor(version: string, links: Links) {
+  private constructor(version: string, links: Links, machines: readonly Host[]) {
+    this.machines = machines;
     this.name = links === "http" ? `etcd ${version}` : `etcd ${version} with peer TLS`;
     this.#links = links;
   }
 
   /** Returns undefined if etcd is not installed. */
-  static create(links: Links): EtcdCluster | undefined {
+  static create<Host extends PeerHost>(
+    links: Links,
+    machines: readonly Host[],
+  ): EtcdCluster<Host> | undefined {
     const version = readProgramVersion("etcd");
-    return version === undefined ? undefined : new EtcdCluster(version, links);
+    return version === undefined ? undefined : new EtcdCluster(version, links, machines);
   }
 
   get targets(): readonly string[] {
@@ -47,15 +43,16 @@ export class EtcdCluster implements ReplicatedStore {
   }
 
   async start(): Promise<void> {
-    const members = await takeSamples(3, async (at) => ({
-      name: `m${at}`,
-      target: `127.0.0.1:${await findFreePort()}`,
-      peer: `${this.#links}://127.0.0.1:${await findFreePort()}`,
-    }));
-    for (const { name, target, peer } of members) {
+    const members = [];
+    for (const [at, machine] of this.machines.entries()) {
+      const target = `${machine.address}:${await findFreePort()}`;
+      const peer = `${this.#links}://${machine.address}:${await findFreePort()}`;
+      members.push({ name: `m${at}`, machine, target, peer });
+    }
+    for (const { name, machine, target, peer } of members) {
       const flags = {
         name,
-        "data-dir": join(this.#directory, name),
+        "data-dir": join(machine.directory, "data"),
         "listen-client-urls": `http://${target}`,
         "advertise-client-urls": `http://${target}`,
         "listen-peer-urls": peer,
@@ -65,19 +62,17 @@ export class EtcdCluster implements ReplicatedStore {
         "peer-auto-tls": String(this.#links === "https"),
       };
       const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-      const log = join(this.#directory, `${name}.log`);
-      this.#members.set(target, new PeerProcess(["etcd", ...args], log));
+      this.#members.set(target, machine.run(["etcd", ...args]));
     }
     for (const [target, member] of this.#members) await member.waitUntil(() => readStatus(target));
     await this.findLeader();
   }
 
-  findLeader(): Promise<StoreLeader> {
+  findLeader(): Promise<string> {
     return until(WAIT_MS_MAX, "etcd has a leader", async () => {
-      for (const [target, member] of this.#members) {
+      for (const target of this.targets) {
         const status = await readStatus(target);
-        if (textAt(status, "leader") !== textAt(status, "header", "member_id")) continue;
-        return { target, kill: () => member.kill(), restart: () => member.restart() };
+        if (textAt(status, "leader") === textAt(status, "header", "member_id")) return target;
       }
       return undefined;
     });
@@ -85,7 +80,6 @@ export class EtcdCluster implements ReplicatedStore {
 
   async stop(): Promise<void> {
     for (const member of this.#members.values()) await member.stop();
-    rmSync(this.#directory, { recursive: true, force: true });
   }
 }
 

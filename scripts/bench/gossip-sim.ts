@@ -7,7 +7,8 @@ import { churn, type Strategy, starve, untilAll } from "../../test/sim/gossip/st
 import { ourStrategy } from "../../test/sim/gossip/strategy-ours.ts";
 import { report, reportTimes } from "./report.ts";
 
-export const SEED = 7;
+const SIZES = [3, 100];
+const SEED = 7;
 const LIMIT_MS = 120_000;
 const STARVED_MS = 60_000;
 const CUT_MS = 30_000;
@@ -22,7 +23,7 @@ const TIMES = [
   "state after a partition",
 ] as const;
 type Timed = (typeof TIMES)[number];
-export type GossipTimes = Readonly<Record<Timed, number[]>>;
+type GossipTimes = Readonly<Record<Timed, number[]>>;
 
 interface SimResults {
   readonly times: GossipTimes;
@@ -30,14 +31,15 @@ interface SimResults {
   readonly falseDeaths: number;
 }
 
-/** `npm run bench -- gossip-sim ROUNDS`; `gossip-sim-1000` for a large size. */
-export function benchGossipSim(sizes: readonly number[], rounds: number): Promise<void> {
-  for (const size of sizes) {
+export function benchGossipSim(rounds: number): Promise<void> {
+  for (const size of SIZES) {
     const began = Date.now();
     const { times, falseDeaths, idleBytes } = measure(ourStrategy(SEED, size), rounds);
-    reportGossipTimes(size, times);
+    for (const what of TIMES) {
+      reportTimes("gossip-sim", `${size} members, ${what} known to all`, times[what]);
+    }
     reportCase(size, "false failures in 60 s with 4% of them short of CPU", "times", falseDeaths);
-    reportIdleTraffic(size, idleBytes);
+    reportCase(size, "an idle one sends", "B/s", idleBytes);
     console.error(`${size} members: ${Math.round((Date.now() - began) / 1000)} s of real time`);
   }
   return Promise.resolve();
@@ -55,7 +57,7 @@ function measure(strategy: Strategy, rounds: number): SimResults {
   return { times, idleBytes, falseDeaths: starved(strategy) };
 }
 
-export function emptyGossipTimes(): GossipTimes {
+function emptyGossipTimes(): GossipTimes {
   return {
     update: [],
     "update under churn": [],
@@ -66,13 +68,13 @@ export function emptyGossipTimes(): GossipTimes {
 }
 
 /** Returns the bytes that an idle member sends per second. */
-export function idle(strategy: Strategy): number {
+function idle(strategy: Strategy): number {
   const before = strategy.bytes();
   strategy.clock.runFor(10_000, 1e9);
   return Math.round((strategy.bytes() - before) / 10 / strategy.size);
 }
 
-export function steady(strategy: Strategy, rounds: number, times: GossipTimes): void {
+function steady(strategy: Strategy, rounds: number, times: GossipTimes): void {
   for (let round = 0; round < rounds; round += 1) {
     times.update.push(...updates(strategy, round));
     times.kill.push(killed(strategy, (round * 7 + 1) % strategy.size));
@@ -108,7 +110,7 @@ function frozen(strategy: Strategy, victim: number): number {
 }
 
 /** Times updates while one member keeps restarting and 1 % of the messages are lost. */
-export function churned(strategy: Strategy, rounds: number): readonly number[] {
+function churned(strategy: Strategy, rounds: number): readonly number[] {
   strategy.lossOneIn = 100;
   const flapper = strategy.size - 1;
   const turmoil = churn(strategy, flapper, SEED);
@@ -149,17 +151,6 @@ function starved(strategy: Strategy): number {
   strategy.clock.runFor(STARVED_MS, 1e9);
   starving.end();
   return strategy.falseDeaths() - before;
-}
-
-/** Reports the cases that have samples. */
-export function reportGossipTimes(size: number, times: GossipTimes): void {
-  for (const what of TIMES.filter((name) => times[name].length > 0)) {
-    reportTimes("gossip-sim", `${size} members, ${what} known to all`, times[what]);
-  }
-}
-
-export function reportIdleTraffic(size: number, bytes: number): void {
-  reportCase(size, "an idle one sends", "B/s", bytes);
 }
 
 function reportCase(size: number, what: string, unit: string, ours: number): void {

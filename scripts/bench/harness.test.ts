@@ -2,8 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect } from "chai";
-import { timeFirstWrite } from "./first-write.ts";
-import { mergeBenchRuns, summarizeSamples } from "./report.ts";
+import { timeFirstSuccess } from "./first-success.ts";
 import { takeTurns } from "./turns.ts";
 
 describe("the benchmark harness", () => {
@@ -14,18 +13,6 @@ describe("the benchmark harness", () => {
     );
     expect(order.join("")).to.equal("abcbca");
     expect(samples.map(String)).to.deep.equal(["1,6", "2,4", "3,5"]);
-  });
-
-  it("merges repeated runs by case and unit", () => {
-    const about = { bench: "a", case: "one", better: "lower" } as const;
-    const runs = [9, 1, 2].flatMap((value) => [
-      summarizeSamples({ ...about, unit: "ms" }, [value], { name: "b", values: [2 * value] }),
-      summarizeSamples({ ...about, unit: "MB" }, [10 * value]),
-    ]);
-    const [time, memory] = mergeBenchRuns(runs);
-    expect(time).to.include({ ours: 2, min: 1, max: 9, samples: 3 });
-    expect(time?.peer).to.include({ value: 4, min: 2, max: 18 });
-    expect(memory).to.include({ ours: 20, peer: null });
   });
 
   it("overlaps its attempts to write, and counts no error as a write", async () => {
@@ -45,7 +32,8 @@ describe("the benchmark harness", () => {
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
     const target = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-    await timeFirstWrite([target], { path: "/", body: String }).finally(() => server.close());
+    const call = { method: "POST", path: "/", body: "" };
+    await timeFirstSuccess([target], () => call).finally(() => server.close());
     expect(accepted).to.be.above(0);
   });
 });

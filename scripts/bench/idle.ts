@@ -1,8 +1,6 @@
-/** The CPU time and memory of an idle cluster of 3 managers and 3 workers, and of idle tasks. */
+/** The CPU time and memory of an idle cluster of 3 managers and 3 workers. */
 import { LocalCluster } from "../../test/support/local-cluster.ts";
 import { pause } from "../../test/support/wait.ts";
-import { BareCluster } from "./bare-cluster.ts";
-import type { BenchOptions } from "./benchmark.ts";
 import { report, reportSamples, summarizeSamples } from "./report.ts";
 import { takeSamples } from "./turns.ts";
 import { measureCpuPercent, pssMegabytes, readWakeUps } from "./usage.ts";
@@ -10,21 +8,16 @@ import { measureCpuPercent, pssMegabytes, readWakeUps } from "./usage.ts";
 /** New processes compile and collect garbage for a while. */
 const SETTLE_MS = 60_000;
 const WINDOW_MS = 10_000;
-const QUIET_TASKS = 150;
 const CPU = { bench: "idle", unit: "% of a core", better: "lower" } as const;
 
-export async function benchIdle({ rounds, short }: BenchOptions): Promise<void> {
+export async function benchIdle(rounds: number): Promise<void> {
   const cluster = new LocalCluster("bench");
-  const bare = new BareCluster();
   try {
-    await bare.startIdlers();
     await cluster.up(3, 3);
     await pause(SETTLE_MS);
     reportMemory(cluster);
-    await reportCpu(cluster, bare, rounds);
-    if (!short) await reportQuietTasks(cluster, rounds);
+    await reportCpu(cluster, rounds);
   } finally {
-    await bare.stop();
     await cluster.down();
   }
 }
@@ -41,14 +34,13 @@ function reportMemory(cluster: LocalCluster): void {
   }
 }
 
-async function reportCpu(cluster: LocalCluster, bare: BareCluster, rounds: number): Promise<void> {
+async function reportCpu(cluster: LocalCluster, rounds: number): Promise<void> {
   const all = cluster.nodes().flatMap(({ pids }) => Object.values(pids));
   const managers = cluster.nodes().flatMap(({ pids }) => pids.manager ?? []);
   const groups = [
     { name: "all nine processes", pids: all },
     { name: "the three manager processes among them", pids: managers },
     { name: "the launcher of the local cluster", pids: [cluster.launcherPid()] },
-    { name: "nine bare Node.js processes that send as many messages", pids: bare.pids },
   ];
   const windows = await takeSamples(rounds, async () => {
     const before = readWakeUps(all);
@@ -63,22 +55,4 @@ async function reportCpu(cluster: LocalCluster, bare: BareCluster, rounds: numbe
   }
   const rates = windows.map(({ wakeUps }) => wakeUps);
   reportSamples({ ...CPU, case: "wake-ups of all nine processes", unit: "/s" }, rates);
-}
-
-async function reportQuietTasks(cluster: LocalCluster, rounds: number): Promise<void> {
-  await cluster.skein("run", "--replicas", `${QUIET_TASKS}`, "--", "sleep", "1000");
-  await pause(SETTLE_MS);
-  // The managers' nodes are reserved, so their worker processes show the cost without tasks.
-  const measure = (role: string): Promise<number> => {
-    const nodes = cluster.nodes().filter((node) => node.role === role);
-    return measureCpuPercent(
-      nodes.flatMap(({ pids }) => pids.worker ?? []),
-      WINDOW_MS,
-    );
-  };
-  const costs = await takeSamples(rounds, async () => {
-    const [loaded, empty] = await Promise.all([measure("worker"), measure("manager")]);
-    return (loaded - empty) / QUIET_TASKS;
-  });
-  reportSamples({ ...CPU, case: "a quiet task" }, costs);
 }

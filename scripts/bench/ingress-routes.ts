@@ -1,8 +1,8 @@
 /**
- * Sets up the paths to a task that the ingress benchmark compares: two data planes, HAProxy, and
- * nginx if it is installed. The task is another HAProxy. Each runs on a single thread.
+ * Sets up the paths to a task that the ingress benchmark compares: two data planes, and
+ * HAProxy. The task is another HAProxy. Each runs on a single thread.
  */
-import { type ChildProcess, fork, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,30 +26,20 @@ const NET = `127.88.${process.pid % 256}`;
  * The task has one address per published port. Closed connections block their source ports for a
  * while, and one proxy's leftovers must not slow down another's search for a free port.
  */
-export const taskAt = (publishedPort: number): string => `${NET}.${publishedPort % 1000}`;
-const PORTS = [9101, 9102, 9103, 9104, 9105, 9106, 9107, 9201, 9202, 9203, 9204, 9205, 9206];
-/** The port of the server that sends the large response. */
-export const BIG_PORT = 9100;
+const taskAt = (publishedPort: number): string => `${NET}.${publishedPort % 1000}`;
+const PORTS = [9102, 9104, 9106, 9107, 9201, 9203, 9204, 9205, 9206];
 const TASK_PORT = 9101;
-/** Published UDP ports for a task on the first and on the second node, and the task's port. */
-export const UDP = { host: `${NET}.1`, near: 9207, far: 9208, task: 9209 } as const;
 const PLANE = fileURLToPath(new URL("./ingress-plane.ts", import.meta.url));
 
 export interface IngressRoute {
   readonly name: string;
   readonly port: number;
   readonly host: string;
-  /** Gets half of the connections, from a second client. */
-  readonly secondUrl?: string;
   readonly scheme?: "https";
   /** The processes whose CPU time is counted. */
   readonly pids: readonly number[];
   /** The names of the paths that this one is compared with. Empty unless it is Skein's. */
   readonly peers: readonly string[];
-}
-
-function isInstalled(program: string): boolean {
-  return spawnSync(program, ["-v"]).error === undefined;
 }
 
 export async function setUpIngressRoutes(
@@ -58,36 +48,28 @@ export async function setUpIngressRoutes(
 ): Promise<readonly IngressRoute[]> {
   const pem = await createCertificate();
   writeFileSync(join(directory, "site.pem"), pem);
-  const start = async (program: string, config: string): Promise<number> => {
+  const start = async (config: string): Promise<number> => {
     const path = join(directory, `${children.length}.conf`);
     writeFileSync(path, config);
-    const args = program === "nginx" ? ["-c", path] : ["-f", path];
-    const child = spawn(program, args, { stdio: "ignore" });
+    const child = spawn("haproxy", ["-f", path], { stdio: "ignore" });
     children.push(child);
     await once(child, "spawn");
     return child.pid ?? 0;
   };
-  const server = await start("haproxy", haproxyTask());
-  const haproxy = await start("haproxy", haproxyProxy(directory));
-  const second = await start("haproxy", haproxySecondHop(directory));
-  const nginx = isInstalled("nginx") ? await start("nginx", nginxProxy(directory)) : undefined;
+  const server = await start(haproxyTask());
+  const haproxy = await start(haproxyProxy(directory));
+  const second = await start(haproxySecondHop(directory));
   const planes = await startPlanes(directory, children);
   publish(planes, server, pem);
   await sleep(2000);
   const both = planes.map(({ pid = 0 }) => pid);
   const first = both.slice(0, 1);
   return [
-    { ...via("direct", TASK_PORT, [server]), host: taskAt(9101) },
     via("HAProxy, TCP", 9102, [haproxy]),
-    // Forwarding bytes is the least that a request costs, so it also stands beside HAProxy's HTTP.
-    via("TCP", 9201, first, ["HAProxy, TCP", "HAProxy"]),
-    via("TCP, task on another node", 9204, both, ["HAProxy, TCP", "HAProxy"]),
-    via("HAProxy, no log", 9103, [haproxy]),
-    via("HTTP, no log", 9202, first, ["HAProxy, no log"]),
-    ...(nginx === undefined ? [] : [via("nginx", 9105, [nginx])]),
+    via("TCP", 9201, first, ["HAProxy, TCP"]),
+    via("TCP, task on another node", 9204, both, ["HAProxy, TCP"]),
     via("HTTP", 9203, first, ["HAProxy"]),
     via("HAProxy", 9104, [haproxy]),
-    { ...via("HTTP, on two cores", 9203, both, ["HAProxy"]), secondUrl: `http://${NET}.2:9205/` },
     via("HTTP, task on another node", 9205, both, ["HAProxy", "two HAProxies"]),
     via("two HAProxies", 9107, [haproxy, second]),
     { ...via("HAProxy, TLS", 9106, [haproxy]), scheme: "https" },
@@ -160,31 +142,26 @@ async function bundled(directory: string): Promise<string> {
 /** Publishes the task as running on the first node for some services, the second for others. */
 function publish(planes: readonly ChildProcess[], pid: number, pem: string): void {
   const tcp = { protocol: "tcp" } as const;
-  const quiet = { protocol: "http", accessLog: "off" } as const;
   const logged = { protocol: "http" } as const;
   const routes = [
     route(9201, 1, tcp),
-    route(9202, 1, quiet),
     route(9203, 1, logged),
     route(9204, 2, tcp),
     route(9205, 2, logged),
     route(9206, 1, { ...logged, certificates: ["site.pem"] }),
-    asUdp(route(UDP.near, 1, tcp)),
-    asUdp(route(UDP.far, 2, tcp)),
   ];
   planes.forEach((plane, at) => {
     const send = (message: MessageToDataPlane): void => void plane.send(message);
-    for (const { backends, ports, udpPorts = [] } of routes) {
+    for (const { backends, ports } of routes) {
       const backend = backends[0];
-      const port = ports[0] ?? udpPorts[0];
+      const port = ports[0];
       if (backend?.nodeId !== `node-${at + 1}` || port === undefined) continue;
       const hostAddress = taskAt(port.publishedPort);
       const targetPorts = ports.map(({ targetPort }) => targetPort);
-      const its = { targetPorts, udpPorts: udpPorts.map(({ targetPort }) => targetPort) };
-      const own = { hostAddress, ...its, pid, draining: false };
+      const own = { hostAddress, targetPorts, pid, draining: false };
       send({ kind: "task", task: { ...own, taskId: backend.taskId, name: "web" } });
     }
-    if (at > 0) return send({ kind: "routes", routes: [route(9205, 2, logged)] });
+    if (at > 0) return;
     send({ kind: "certificate", name: "site.pem", data: Buffer.from(pem) });
     send({ kind: "routes", routes });
   });
@@ -207,11 +184,6 @@ function route(port: number, node: number, options: Partial<IngressOptions>): Se
   };
 }
 
-function asUdp(service: ServiceRoute): ServiceRoute {
-  const udpPorts = service.ports.map((port) => ({ ...port, targetPort: UDP.task }));
-  return { ...service, ports: [], udpPorts };
-}
-
 async function waitForMessage(
   child: ChildProcess,
   kind: MessageFromDataPlane["kind"],
@@ -221,20 +193,6 @@ async function waitForMessage(
     if (message.kind === "failed") throw new Error(message.error);
     if (message.kind === kind) return;
   }
-}
-
-function nginxProxy(directory: string): string {
-  const upstream = `upstream task { server ${taskAt(9105)}:${TASK_PORT}; keepalive 64; }`;
-  const pass =
-    "proxy_http_version 1.1; proxy_set_header Connection ''; proxy_set_header Host $host;" +
-    "proxy_set_header X-Forwarded-For $remote_addr; proxy_pass http://task;";
-  const server = `server { listen ${NET}.1:9105; location / { ${pass} } }`;
-  const log = `access_log ${directory}/nginx-access.log;`;
-  return `user root; daemon off; worker_processes 1; pid ${directory}/nginx.pid;
-error_log ${directory}/nginx-error.log;
-events { worker_connections 4096; }
-http { ${log} keepalive_requests 100000000; ${upstream} ${server} }
-`;
 }
 
 const HAPROXY = `global
@@ -252,8 +210,7 @@ function haproxyTask(): string {
   return `${HAPROXY}
 listen task
   mode http
-${binds}  http-request return status 200 content-type text/plain string "hello" unless { path /big }
-  server big ${taskAt(BIG_PORT)}:${BIG_PORT}
+${binds}  http-request return status 200 content-type text/plain string "hello"
 `;
 }
 
@@ -264,7 +221,6 @@ function haproxyProxy(directory: string): string {
   const logged = "  mode http\n  option forwardfor\n  option httplog\n  log global\n";
   return `${HAPROXY}
 ${listen("t", 9102, "  mode tcp\n")}
-${listen("h", 9103, "  mode http\n  option forwardfor\n")}
 ${listen("l", 9104, logged)}
 ${listen("s", 9106, logged, ` ssl crt ${directory}/site.pem`)}
 listen first

@@ -11,7 +11,7 @@ import { createInterface } from "node:readline";
 import { killProcessGroup } from "@skein/common/system/process/kill";
 import { until } from "../../test/support/wait.ts";
 
-/** The cgroup that an isolated program may create. It is removed afterwards. */
+/** The prefix of the cgroups that an isolated program may create. They are removed afterwards. */
 export const BENCH_CGROUP = process.env["SKEIN_BENCH_CGROUP"] ?? `skein-bench-${process.pid}`;
 
 const CLEANUP_MS_MAX = 30_000;
@@ -77,7 +77,7 @@ export async function runIsolated({
 
 /** cgroup v2 has one hierarchy, and v1 has one for each controller. */
 function removeCgroup(name: string): boolean {
-  const script = `for group in /sys/fs/cgroup/"$0" /sys/fs/cgroup/*/"$0"; do
+  const script = `for group in /sys/fs/cgroup/"$0"* /sys/fs/cgroup/*/"$0"*; do
     [ ! -d "$group" ] || find "$group" -depth -type d -delete || exit
   done`;
   return spawnSync("sh", ["-c", script, name]).status === 0;

@@ -5,15 +5,11 @@ import { median, roundFigure } from "./statistics.ts";
 export interface LoadOptions {
   readonly connections: number;
   readonly durationMs: number;
-  /** Ends the load early, after so many requests. */
-  readonly requests?: number;
   /** Where each connection goes; "/path" is a unix socket, "host:port" is TCP. */
   readonly targets: readonly string[];
   readonly path: string;
   /** The body of request number `n`; absent: a GET. */
   readonly body?: (n: number) => string;
-  /** The path of what request `n` made. The connection deletes it with its next request. */
-  readonly made?: (n: number) => string;
 }
 
 export interface LoadResult {
@@ -41,11 +37,10 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
       if (status >= 200 && status < 300) latencies.push(performance.now() - since);
       else errors += 1;
     };
-    while (performance.now() < end && next !== options.requests) {
+    while (performance.now() < end) {
       next += 1;
       const n = next;
       await sendOnce(options.body === undefined ? "GET" : "POST", options.path, options.body?.(n));
-      if (options.made !== undefined) await sendOnce("DELETE", options.made(n));
     }
   };
   await Promise.all(agents.map(worker));
@@ -71,7 +66,7 @@ export function summarizeLoads(rounds: readonly LoadResult[]): LoadSummary {
   };
 }
 
-interface Call {
+export interface HttpCall {
   readonly method: string;
   readonly path: string;
   readonly body: string | undefined;
@@ -81,7 +76,7 @@ interface Call {
 export function sendRequest(
   agent: Agent,
   target: string,
-  { method, path, body }: Call,
+  { method, path, body }: HttpCall,
   signal?: AbortSignal,
 ): Promise<number> {
   const [host = "", port = ""] = target.split(":");

@@ -8,7 +8,6 @@ import { BridgedHosts } from "../../test/hosts/network.ts";
 import { NOBODY, whyNotRootless } from "../../test/kernel/rootless.ts";
 import { Machine } from "../../test/support/machine.ts";
 import { until } from "../../test/support/wait.ts";
-import { BareTunnel } from "./bare-tunnel.ts";
 import { reportSamples } from "./report.ts";
 import { takeTurns } from "./turns.ts";
 
@@ -28,10 +27,8 @@ export async function benchOverlay(rounds: number): Promise<void> {
   const planes = planeSchema.options.filter((plane) => plane !== "rootless" || problem === "");
   const hosts = new BridgedHosts(2 * planes.length);
   const clusters = planes.map((plane, at) => createCluster(hosts, plane, 2 * at + 1));
-  const tunnel = new BareTunnel(IPERF);
   try {
     await hosts.make();
-    await tunnel.start();
     for (const { first, second } of clusters) await startServices(first, second);
     for (const { first } of clusters) {
       await until(DEADLINE_MS, "the sink responds", async () =>
@@ -39,19 +36,16 @@ export async function benchOverlay(rounds: number): Promise<void> {
       );
     }
     const amount = `--time=${ROUND_SECONDS}`;
-    const rates = await takeTurns(rounds, [...clusters, tunnel], async (path) =>
-      readRate(await ("first" in path ? runClient(path.first, amount) : path.run(amount))),
+    const rates = await takeTurns(rounds, clusters, async ({ first }) =>
+      readRate(await runClient(first, amount)),
     );
-    const bare = { name: "bare Node.js", values: rates.at(-1) ?? [] };
     const kernel = { name: "kernel plane", values: rates[planes.indexOf("kernel")] ?? [] };
     const about = { bench: "overlay", unit: "Gbit/s", better: "higher" } as const;
     for (const [at, plane] of planes.entries()) {
       const label = `iperf3 to another node, ${plane} plane`;
       if (plane !== "kernel") reportSamples({ ...about, case: label }, rates[at] ?? [], kernel);
-      if (plane === "loopback") reportSamples({ ...about, case: label }, rates[at] ?? [], bare);
     }
   } finally {
-    await tunnel.stop();
     await Promise.all(clusters.map(({ second }) => second.remove()));
     await Promise.all(clusters.map(({ first }) => first.remove()));
     await hosts.remove();

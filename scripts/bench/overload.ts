@@ -38,28 +38,23 @@ interface Scenario {
   readonly run: (cluster: LocalCluster, count: Count) => Promise<number>;
 }
 
-type ScenarioName = "lists" | "writes" | "services";
-
-function createScenarios(short: boolean): Readonly<Record<ScenarioName, Scenario>> {
+function createScenarios(short: boolean): readonly Scenario[] {
   const [sleepers, services] = short ? [59, 8] : [209, 100];
-  return {
-    lists: { name: "64 clients list tasks", cpuPercent: 50, sleepers, run: listTasks },
-    writes: { name: "256 clients write", cpuPercent: 50, sleepers: 9, run: writeConfigs },
-    services: {
+  return [
+    { name: "64 clients list tasks", cpuPercent: 50, sleepers, run: listTasks },
+    { name: "256 clients write", cpuPercent: 50, sleepers: 9, run: writeConfigs },
+    {
       name: `${services} new services`,
       cpuPercent: 30,
       sleepers: 9,
       run: (cluster, count) => createServices(cluster, count, services),
     },
-  };
+  ];
 }
 
 /** ROUNDS is the rate of requests to the bystanders. */
-export async function benchOverload(
-  names: readonly ScenarioName[],
-  { rounds: perSecond, short }: BenchOptions,
-): Promise<void> {
-  for (const scenario of names.map((name) => createScenarios(short)[name])) {
+export async function benchOverload({ rounds: perSecond, short }: BenchOptions): Promise<void> {
+  for (const scenario of createScenarios(short)) {
     const quota = new CpuQuota();
     const root = process.env["SKEIN_BENCH_ROOT"] ?? REPOSITORY;
     const cluster = new LocalCluster("bench", undefined, quota.prefix, root);

@@ -1,15 +1,19 @@
+import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import type { Benchmarks } from "./benchmark.ts";
 import { renderBenchmarksPage } from "./page.ts";
+import { BENCHMARKS_PAGE_PATH, renderSavedRun } from "./publish.ts";
 import type { BenchRecord } from "./published-run.ts";
+import { BENCHMARKS } from "./registry.ts";
 import { summarizeSamples } from "./report.ts";
+import { SUMMARY_ROWS } from "./summary.ts";
 
 const run = (): Promise<void> => Promise.resolve();
 const argument = { counts: "rounds", full: 9, short: 3 };
 const REGISTRY: Benchmarks = {
-  a: { measures: "A", argument, page: { title: "First", method: "\n    One.\n    Two." }, run },
-  b: { measures: "B", page: { title: "Second", method: "Three." }, run },
-  c: { measures: "C", shortForm: "less", argument, needs: ["root"], run },
+  a: { measures: "A", argument, page: { title: "The first", method: "\n    One.\n    Two." }, run },
+  b: { measures: "B", argument, page: { title: "Second", method: "Three." }, run },
+  c: { measures: "C", shortForm: "less", purpose: "Guards D", argument, needs: ["root"], run },
 };
 const ABOUT = { bench: "a", case: "kill -> a|b", unit: "ms", better: "lower" } as const;
 const RECORD: BenchRecord = {
@@ -17,20 +21,36 @@ const RECORD: BenchRecord = {
   options: { rounds: 3, short: true },
   seconds: 12,
   load: { others: 2, steal: 0 },
-  results: [summarizeSamples(ABOUT, [300, 100, 200], { name: "etcd", values: [1000, 3000] })],
+  results: [
+    summarizeSamples(ABOUT, [300, 100, 200], { name: "etcd", values: [1000, 3000] }),
+    summarizeSamples(ABOUT, [300, 100, 200], { name: "Swarm", values: [400] }),
+  ],
 };
-const listHeadings = (page: string): readonly string[] => page.match(/^#.*/gm) ?? [];
+const FIGURES =
+  "ms | 200 (100 to 300, n=3) | etcd: 2,000 (1,000 to 3,000, n=2)<br>Swarm: 400 | 0.1<br>0.5 |";
+const SUMMARY = [{ bench: "a", case: ABOUT.case, label: "Kill" }];
 
 describe("the benchmarks page", () => {
   it("shows the setup, method, spread, ratio and command, and lists other benchmarks", () => {
-    expect(renderBenchmarksPage(REGISTRY, { a: RECORD }).split("\n")).to.include.members([
+    expect(renderBenchmarksPage(REGISTRY, { a: RECORD }, []).split("\n")).to.include.members([
       "| Machine | 2 cores |",
       "| Software | etcd 3.4 |",
       "Two.",
-      "| kill → a\\|b | ms | 200 (100 to 300, n=3) | etcd | 2,000 (1,000 to 3,000, n=2) | 0.1 |",
+      `| kill → a\\|b | ${FIGURES}`,
       "`npm run bench -- a 3 --short` took 12 s.",
-      "| `c` | C. Short form: less | 9 rounds | root |",
+      "| `c` | C. Short form: less | Guards D | 9 rounds | root |",
     ]);
+  });
+
+  it("opens with the summary, whose figures stand nowhere else", () => {
+    const page = renderBenchmarksPage(REGISTRY, { a: RECORD }, SUMMARY);
+    expect(page.split("\n## ")[0]).to.include(`| [Kill](#the-first) | ${FIGURES}`);
+    expect(page.split(FIGURES)).to.have.length(2);
+  });
+
+  it("does not lose a row of the summary silently", () => {
+    const render = () => renderBenchmarksPage(REGISTRY, { a: { ...RECORD, results: [] } }, SUMMARY);
+    expect(render).to.throw('a has no result "kill -> a|b"');
   });
 
   it("leaves out secondary results, and renders saved results without a value", () => {
@@ -40,20 +60,28 @@ describe("the benchmarks page", () => {
       summarizeSamples({ ...ABOUT, case: "unknown" }, [Number.NaN]),
     ];
     const saved = JSON.parse(JSON.stringify({ a: { ...RECORD, results } }));
-    const page = renderBenchmarksPage(REGISTRY, saved);
+    const page = renderBenchmarksPage(REGISTRY, saved, []);
     expect(page).to.include("|---|\n| small | ms | 0.00314 |\n| unknown | ms | n/a |\n");
   });
 
-  it("keeps the headings of failed and missing benchmarks, but shows no figures", () => {
-    const page = renderBenchmarksPage(REGISTRY, { a: { ...RECORD, failure: "it was busy" } });
-    expect(listHeadings(page)).to.include.members(["## First", "## Second"]);
-    expect(page).to.include("`a`: it was busy.").and.include("`b`: it was not run.");
-    expect(page).not.to.include("etcd");
+  it("keeps the heading of a benchmark without results", () => {
+    const page = renderBenchmarksPage(REGISTRY, {}, SUMMARY);
+    expect(page).to.include("## Second\n\nThree.\n\n`b` has no published results yet.");
   });
 
   it("says which benchmark ran on another version", () => {
     const b = { ...RECORD, setup: { ...RECORD.setup, skein: "1.1" } };
-    const page = renderBenchmarksPage(REGISTRY, { a: RECORD, b });
+    const page = renderBenchmarksPage(REGISTRY, { a: RECORD, b }, []);
     expect(page).to.include("| Skein | 1.0 (a); 1.1 (b) |");
+  });
+
+  it("is what `npm run bench -- render` writes", () => {
+    expect(readFileSync(BENCHMARKS_PAGE_PATH, "utf8")).to.equal(renderSavedRun());
+  });
+
+  it("publishes each benchmark or gives its purpose", () => {
+    const unexplained = Object.values(BENCHMARKS).filter(({ page, purpose }) => !page && !purpose);
+    expect(unexplained).to.deep.equal([]);
+    expect(SUMMARY_ROWS.filter(({ bench }) => !BENCHMARKS[bench]?.page)).to.deep.equal([]);
   });
 });

@@ -1,11 +1,27 @@
-/** A server of a compared system, which can be killed and started again. */
+/** A server, which can be killed and started again. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { until } from "../../test/support/wait.ts";
 
 const START_MS_MAX = 60_000;
 const LOG_TAIL_CHARACTERS = 2000;
+
+/** Where a server runs. */
+export interface PeerHost {
+  readonly address: string;
+  /** Empty at first. It goes with the benchmark's temporary directory. */
+  readonly directory: string;
+  run(argv: readonly string[]): PeerProcess;
+}
+
+export function createLoopbackHost(): PeerHost {
+  const directory = mkdtempSync(join(tmpdir(), "peer-"));
+  const log = join(directory, "log");
+  return { address: "127.0.0.1", directory, run: (argv) => new PeerProcess(argv, log) };
+}
 
 export class PeerProcess {
   readonly #argv: readonly string[];
@@ -29,7 +45,7 @@ export class PeerProcess {
       if (this.#hasExited()) throw new Error("the server exited");
     } catch (cause) {
       const tail = readFileSync(this.#log, "utf8").slice(-LOG_TAIL_CHARACTERS);
-      throw new Error(`Cannot start a peer. Its log ends with:\n${tail}`, { cause });
+      throw new Error(`Cannot start a server. Its log ends with:\n${tail}`, { cause });
     }
   }
 

@@ -1,8 +1,7 @@
 /** `publish` and `render`: the files, and the description of this machine. */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus, release, tmpdir, totalmem } from "node:os";
-import { dirname } from "node:path";
 import { pause } from "../../test/support/wait.ts";
 import { readCpuSnapshot } from "./busy.ts";
 import { canUseNamespaces } from "./isolation.ts";
@@ -11,17 +10,18 @@ import { type BenchSetup, measureForPage, type PublishedRun } from "./published-
 import { BENCHMARKS } from "./registry.ts";
 import { listMissingRequirements, readProgramVersion } from "./requirements.ts";
 import { runBenchmark } from "./runner.ts";
+import { SUMMARY_ROWS } from "./summary.ts";
 
-const PAGE_PATH = "docs/reference/benchmarks.md";
-const RESULTS_PATH = "dist/bench/results.json";
+export const BENCHMARKS_PAGE_PATH = "docs/reference/benchmarks.md";
+const RESULTS_PATH = "docs/reference/benchmarks.json";
 /** A benchmark that hangs must not hold up the others. */
-const BENCHMARK_MS_MAX = 420_000;
+const BENCHMARK_MS_MAX = 900_000;
 const PUBLISHED = Object.entries(BENCHMARKS).filter(([, { page }]) => page !== undefined);
 const REQUIREMENTS = [
   ...new Set(PUBLISHED.flatMap(([, { needs = [], peers = [] }]) => [...needs, ...peers])),
 ];
 
-/** Without names it starts a new run. With names it amends the saved one. Returns any problems. */
+/** Measures all benchmarks, or the named ones. The others keep their results. Returns problems. */
 export async function publishBenchmarks(
   names: readonly string[],
   interrupt: AbortSignal,
@@ -37,7 +37,7 @@ export async function publishBenchmarks(
   ];
   if (obstacles.length > 0) return obstacles.map((text) => `Cannot publish: ${text}`);
   const chosen = PUBLISHED.filter(([name]) => names.length === 0 || names.includes(name));
-  const run = names.length === 0 ? {} : { ...readSavedRun() };
+  const open = new Set(chosen.map(([name]) => name));
   console.error("Waiting for a quiet machine");
   const refusal = await measureForPage(Object.fromEntries(chosen), {
     ownPid: process.pid,
@@ -47,39 +47,31 @@ export async function publishBenchmarks(
     interrupt,
     run: (name, options) => runBenchmark(name, options, interrupt, BENCHMARK_MS_MAX),
     save: (name, record) => {
-      run[name] = record;
-      saveRun(run);
-      console.error(
-        `${name}, ${record.seconds} s: ${record.failure ?? `saved in ${RESULTS_PATH}`}`,
-      );
+      console.error(`${name}, ${record.seconds} s: ${record.failure ?? "saved"}`);
+      if (record.failure !== undefined) return;
+      const text = JSON.stringify({ ...readSavedRun(), [name]: record }, null, 1);
+      writeFileSync(`${RESULTS_PATH}.new`, `${text}\n`);
+      renameSync(`${RESULTS_PATH}.new`, RESULTS_PATH);
+      open.delete(name);
     },
   });
-  const open = all.filter((name) => run[name] === undefined || run[name].failure !== undefined);
-  if (open.length === 0) return refusal === undefined ? renderSavedRun() : [refusal];
-  const rest = open.length === all.length ? [] : open;
-  const command = ["npm run bench -- publish", ...rest].join(" ");
-  return [refusal ?? [], `The page is unchanged. On a quiet machine, run: ${command}`].flat();
+  writeBenchmarksPage();
+  if (open.size === 0) return [];
+  const command = ["npm run bench -- publish", ...open].join(" ");
+  return [refusal ?? [], `Some results are old. On a quiet machine, run: ${command}`].flat();
 }
 
-/** Writes the page, with a note in place of each missing benchmark. Returns any problems. */
-export function renderSavedRun(): readonly string[] {
-  const run = readSavedRun();
-  if (!Object.values(run).some(({ failure }) => failure === undefined)) {
-    return [`Cannot render: ${RESULTS_PATH} has no valid results. Run: npm run bench -- publish`];
-  }
-  writeFileSync(PAGE_PATH, renderBenchmarksPage(BENCHMARKS, run));
-  console.error(`Wrote ${PAGE_PATH}`);
-  return [];
+export function writeBenchmarksPage(): void {
+  writeFileSync(BENCHMARKS_PAGE_PATH, renderSavedRun());
+  console.error(`Wrote ${BENCHMARKS_PAGE_PATH}`);
+}
+
+export function renderSavedRun(): string {
+  return renderBenchmarksPage(BENCHMARKS, readSavedRun(), SUMMARY_ROWS);
 }
 
 function readSavedRun(): PublishedRun {
-  return existsSync(RESULTS_PATH) ? JSON.parse(readFileSync(RESULTS_PATH, "utf8")) : {};
-}
-
-function saveRun(run: PublishedRun): void {
-  mkdirSync(dirname(RESULTS_PATH), { recursive: true });
-  writeFileSync(`${RESULTS_PATH}.new`, `${JSON.stringify(run, null, 1)}\n`);
-  renameSync(`${RESULTS_PATH}.new`, RESULTS_PATH);
+  return JSON.parse(readFileSync(RESULTS_PATH, "utf8"));
 }
 
 function describeSetup(): BenchSetup {

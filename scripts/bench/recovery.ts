@@ -1,78 +1,83 @@
-/** Recovery from `kill -9` of a task, a worker and the leader, in turns with Swarm and etcd. */
+/** Recovery from killed tasks and from killed and silent machines, in turns with Swarm and etcd. */
+import { randomUUID } from "node:crypto";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { must } from "@skein/common/assert";
 import { PROBE_IMAGE, writeProbeImage } from "../../test/differential/probe-image.ts";
-import { LocalCluster } from "../../test/support/local-cluster.ts";
+import { BridgedHosts } from "../../test/hosts/network.ts";
 import { pause } from "../../test/support/wait.ts";
 import type { BenchOptions } from "./benchmark.ts";
+import { SKEIN_ENGINE, SWARM_ENGINE } from "./engines.ts";
 import { EtcdCluster } from "./etcd.ts";
-import { timeFirstWrite } from "./first-write.ts";
-import { asOrchestrator } from "./orchestrator.ts";
-import {
-  createRecoveryService,
-  RECOVERY_REPLICAS,
-  timeTaskKill,
-  timeWorkerKill,
-} from "./recovery-service.ts";
+import { timeFirstSuccess } from "./first-success.ts";
+import { BenchMachine, type MachineFault } from "./machine.ts";
+import { Orchestrator } from "./orchestrator.ts";
+import { createRecoveryService, timeTaskKill, timeWorkerFault } from "./recovery-service.ts";
 import type { ReplicatedStore } from "./replicated-store.ts";
 import { reportTimes } from "./report.ts";
-import { SwarmCluster } from "./swarm.ts";
+import { listMissingRequirements, SWARM_REQUIREMENTS } from "./requirements.ts";
 import { takeSamples, takeTurns } from "./turns.ts";
 
+const FAULTS: readonly MachineFault[] = ["killed", "silent"];
 /** Election timeouts are random, so the systems that elect quickly give more samples. */
-const QUICK_KILLS_PER_TURN = 3;
-/** Lets a restarted member finish its start before the next kill. */
+const QUICK_FAULTS_PER_TURN = 3;
+/** Lets a restarted member finish its start before the next fault. */
 const SETTLE_MS = 1000;
 
+/** Member `n` of `targets` runs on machine `n`. */
+type StoreOnMachines = ReplicatedStore & { readonly machines: readonly BenchMachine[] };
+
 export async function benchRecovery({ rounds, short }: BenchOptions): Promise<void> {
-  const cluster = new LocalCluster("bench");
-  const swarm = SwarmCluster.create(RECOVERY_REPLICAS);
-  const etcd = EtcdCluster.create("http");
+  const hosts = new BridgedHosts(15);
+  const machines = Array.from({ length: 15 }, (_, at) => new BenchMachine(hosts, at + 1));
+  const hasSwarm = !short && listMissingRequirements(SWARM_REQUIREMENTS).length === 0;
+  const swarm = hasSwarm ? new Orchestrator(SWARM_ENGINE, machines.slice(6, 12)) : undefined;
+  const both = [new Orchestrator(SKEIN_ENGINE, machines.slice(0, 6)), swarm ?? []].flat();
+  const etcd = EtcdCluster.create("http", machines.slice(12));
   try {
-    await cluster.up(3, RECOVERY_REPLICAS);
-    const skein = asOrchestrator(cluster);
-    if (swarm === undefined) await createRecoveryService(skein, "host");
-    else await startContainers(cluster, swarm);
+    await hosts.make();
+    const image = { archive: join(tmpdir(), "image.tar"), name: PROBE_IMAGE };
+    await writeProbeImage(image.archive);
+    for (const system of both) {
+      await system.start();
+      await createRecoveryService(system, await system.loadImage(image));
+    }
     await etcd?.start();
-    const kind = swarm === undefined ? "process" : "container";
-    const both = [skein, swarm ?? []].flat();
-    await compare(`task killed -> new ${kind} running`, both, { rounds, kill: timeTaskKill });
-    await compare(`worker killed -> new ${kind} running`, both, { rounds, kill: timeWorkerKill });
+    await compare("task killed -> new container running", both, { rounds, time: timeTaskKill });
+    for (const fault of FAULTS) {
+      const time = (system: Orchestrator): Promise<number> => timeWorkerFault(system, fault);
+      await compare(`worker ${fault} -> replacement responds`, both, { rounds, time });
+    }
     // Last, because Swarm waits longer for its workers after an election.
-    await compare("leader killed -> write accepted", [...both, etcd ?? []].flat(), {
-      rounds,
-      kill: timeLeaderKill,
-      killsPerTurn: (store) => (short || store === swarm ? 1 : QUICK_KILLS_PER_TURN),
-    });
+    for (const fault of FAULTS) {
+      await compare(`leader ${fault} -> write accepted`, [...both, etcd ?? []].flat(), {
+        rounds,
+        time: (store) => timeLeaderFault(store, fault),
+        faultsPerTurn: (store) => (short || store === swarm ? 1 : QUICK_FAULTS_PER_TURN),
+      });
+    }
   } finally {
-    await Promise.all([swarm?.stop(), etcd?.stop(), cluster.down()]);
+    await Promise.all(machines.map((machine) => machine.remove()));
+    await hosts.remove();
   }
 }
 
-async function startContainers(cluster: LocalCluster, swarm: SwarmCluster): Promise<void> {
-  const archive = join(cluster.stateDir, "image.tar");
-  await writeProbeImage(archive);
-  await cluster.skein("image", "load", archive);
-  await createRecoveryService(asOrchestrator(cluster), PROBE_IMAGE);
-  await swarm.start();
-  await createRecoveryService(swarm, await swarm.loadImage(archive, PROBE_IMAGE));
-}
-
-interface Kills<System> {
+interface Faults<System> {
   readonly rounds: number;
-  readonly kill: (system: System) => Promise<number>;
-  readonly killsPerTurn?: (system: System) => number;
+  readonly time: (system: System) => Promise<number>;
+  readonly faultsPerTurn?: (system: System) => number;
 }
 
 /** The first system is Skein. */
 async function compare<System extends ReplicatedStore>(
   name: string,
   systems: readonly System[],
-  { rounds, kill, killsPerTurn }: Kills<System>,
+  { rounds, time, faultsPerTurn }: Faults<System>,
 ): Promise<void> {
   const turns = await takeTurns(rounds, systems, (system) =>
-    takeSamples(killsPerTurn?.(system) ?? 1, async () => {
+    takeSamples(faultsPerTurn?.(system) ?? 1, async () => {
       await pause(SETTLE_MS);
-      const tookMs = await kill(system);
+      const tookMs = await time(system);
       console.error(`${system.name}: ${name}: ${Math.round(tookMs)} ms`);
       return tookMs;
     }),
@@ -84,12 +89,15 @@ async function compare<System extends ReplicatedStore>(
   }
 }
 
-async function timeLeaderKill(store: ReplicatedStore): Promise<number> {
+async function timeLeaderFault(store: StoreOnMachines, fault: MachineFault): Promise<number> {
   const leader = await store.findLeader();
-  const survivors = store.targets.filter((target) => target !== leader.target);
-  leader.kill();
-  const tookMs = await timeFirstWrite(survivors, store.write);
-  await leader.restart();
-  await timeFirstWrite([leader.target], store.write);
+  const machine = must(store.machines[store.targets.indexOf(leader)], "the leader's machine");
+  const { path, body } = store.write;
+  const timeFirstWrite = (targets: readonly string[]): Promise<number> =>
+    timeFirstSuccess(targets, () => ({ method: "POST", path, body: body(randomUUID()) }));
+  await machine.fail(fault);
+  const tookMs = await timeFirstWrite(store.targets.filter((target) => target !== leader));
+  await machine.reboot();
+  await timeFirstWrite([leader]);
   return tookMs;
 }

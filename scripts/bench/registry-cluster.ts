@@ -4,26 +4,38 @@ import { SWARM_REQUIREMENTS } from "./requirements.ts";
 
 export const CLUSTER_BENCHMARKS: Benchmarks = {
   recovery: {
-    measures: "Recovery from a killed task, worker and leader, beside Swarm and etcd",
-    argument: { counts: "rounds", full: 20, short: 2 },
+    measures: "Recovery from killed tasks and killed and silent machines, beside Swarm and etcd",
+    argument: { counts: "rounds", full: 10, short: 1 },
+    needs: ["root", "busybox", "crun"],
     peers: [...SWARM_REQUIREMENTS, "etcd"],
     page: {
       title: "Recovery",
       options: { rounds: 3, short: false },
       method: `
-        Skein and Docker Swarm have 3 managers and 3 workers, and etcd has 3 members. Each dockerd
-        has its own network namespace, and the others use loopback. All have their default settings,
-        so the times mostly reflect those: Swarm waits 5 s before it restarts a task, and the
-        election timeouts of Swarm and etcd can be shortened.
+        Skein and Docker Swarm have 3 managers and 3 workers, and etcd has 3 members. Each node has
+        its own network and pid namespaces, on one bridge. All have their default settings, so the
+        times mostly reflect those. Swarm and etcd can be set to shorter timeouts.
 
-        The clock starts at \`kill -9\`. Both orchestrators run three containers of one busybox
-        image, which every worker has. A worker is killed with its containers, and the clock stops
-        when the API shows three running again. After a leader is killed, one client writes to the
-        survivors alternately: every 10 ms, or every 2% of the time so far if that is longer. It
-        does not wait for earlier attempts, so no client timeout is measured.
+        | Default | Skein | Swarm | etcd |
+        |---|---|---|---|
+        | Election timeout | 0.5 to 1 s | 10 to 20 s | 1 to 2 s |
+        | A worker's heartbeat period | 1 s | 5 s | |
+        | Delay before a task is replaced | none | 5 s | |
 
-        A killed process closes its ports, which Skein detects at once. A machine that goes silent
-        is detected by a timeout, which takes seconds for a worker. \`partition\` measures that.`,
+        The faults are the same for every system, and the clock starts with them. A **killed** node
+        loses all its processes and containers to \`kill -9\`, so its kernel closes their
+        connections. A **silent** node loses its link first, as in a power cut: it sends no FIN, RST
+        or ARP reply. The node starts again before the next sample.
+
+        After a leader's fault, a client writes to the two survivors alternately until one accepts.
+        For the other rows, two busybox web servers run in containers, with a port in host mode.
+        A worker fails at a random point of its heartbeat period. The client then requests a file
+        from the spare worker, which has the image, until the replacement responds. For a killed
+        task, the clock stops when the API shows its replacement as running.
+
+        The client opens a new connection every 10 ms, or every 2% of the time so far if that is
+        longer. It does not wait for earlier attempts, so none of its timeouts is measured.
+        The short form leaves out Swarm.`,
     },
     run: async (options) => (await import("./recovery.ts")).benchRecovery(options),
   },
@@ -40,7 +52,7 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
     run: async ({ rounds }) => (await import("./failover.ts")).benchFailover(rounds),
   },
   cli: {
-    measures: "Time of skein up, run and service ls, beside Node.js alone and the docker CLI",
+    measures: "Time of skein up, run and service ls, beside Node.js and the docker CLI",
     argument: { counts: "rounds", full: 10, short: 3 },
     peers: ["docker"],
     page: {
@@ -50,14 +62,12 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         dashboard, which is eleven processes. \`skein run\` waits for three Node.js servers with a
         published port, and then for 1 s more, to report a program that exits right after its start.
         Both CLIs list that service of the same Skein cluster. \`node -e 0\` is the start of Node.js
-        alone. The single request prints the raw list, and is the least that a client can do.
-        Bare Node.js starts as many empty servers at once, and waits only until they listen.
-        \`NODE_EXTRA_CA_CERTS\` is unset, because it slows every start of Node.js.`,
+        alone. \`NODE_EXTRA_CA_CERTS\` is unset, because it slows every start of Node.js.`,
     },
     run: async ({ rounds }) => (await import("./cli.ts")).benchCli(rounds),
   },
   writes: {
-    measures: "Durable replicated writes per second, beside etcd and bare Node.js",
+    measures: "Durable replicated writes per second, beside etcd",
     argument: { counts: "rounds", full: 3, short: 3, max: 3 },
     peers: ["etcd"],
     page: {
@@ -68,16 +78,12 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         Skein gets \`POST /configs/create\` on unix sockets, and always uses TLS between managers.
         etcd gets \`POST /v3/kv/put\` over TCP. That is its JSON gateway, which costs it more CPU
         time than gRPC clients would. The ratios depend on the disk: the faster it syncs, the more
-        CPU time counts.
-
-        Bare Node.js shows the limit of the runtime. Its leader takes every request, sends the body
-        to two followers over TLS, and responds after its own synced write and one follower's. It
-        does not parse, check or apply anything.`,
+        CPU time counts.`,
     },
     run: async (options) => (await import("./writes.ts")).benchWrites(options),
   },
   idle: {
-    measures: "CPU and memory of an idle cluster, and in the full form of idle tasks",
+    measures: "CPU and memory of an idle cluster",
     argument: { counts: "rounds", full: 6, short: 3, max: 20 },
     page: {
       title: "Idle cluster",
@@ -85,110 +91,36 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         3 managers and 3 workers without services, a minute after their start. A manager's node has
         a worker process too, which makes nine. CPU time comes from the kernel's \`schedstat\`, in
         windows of 10 s. PSS divides shared pages among the processes, so a node that has a machine
-        to itself shows more.
-
-        The bare processes show the limit of the runtime. They only exchange small TLS messages at
-        the rates of Raft's heartbeats, the nodes' heartbeats and gossip's probes.`,
+        to itself shows more.`,
     },
-    run: async (options) => (await import("./idle.ts")).benchIdle(options),
-  },
-  partition: {
-    measures: "Recovery from a partitioned worker, a frozen leader and a lost quorum",
-    argument: { counts: "rounds", full: 10, short: 3, max: 10 },
-    run: async ({ rounds }) => (await import("./partition.ts")).benchPartition(rounds),
-  },
-  replicas: {
-    measures: "Time to start 100 replicas",
-    argument: { counts: "rounds", full: 5, short: 3, max: 5 },
-    run: async ({ rounds }) => (await import("./replicas.ts")).benchReplicas(rounds),
-  },
-  many: {
-    measures: "Time and memory to create, update and remove 500 tasks",
-    shortForm: "100 tasks",
-    runs: 3,
-    run: async ({ short }) => (await import("./many.ts")).benchMany(short ? 100 : 500),
-  },
-  reads: {
-    measures: "Linearizable reads per second",
-    argument: { counts: "rounds", full: 5, short: 3, max: 5 },
-    run: async ({ rounds }) => (await import("./reads.ts")).benchReads(rounds),
-  },
-  "write-cost": {
-    measures: "CPU time per write on the leader, a follower and the client",
-    argument: { counts: "rounds", full: 5, short: 3, max: 5 },
-    run: async ({ rounds }) => (await import("./write-cost.ts")).benchWriteCost(rounds),
-  },
-  recording: {
-    measures: "CPU time per write with and without recording",
-    shortForm: "a sixth of the writes",
-    argument: { counts: "rounds", full: 20, short: 2, max: 20 },
-    run: async (options) => (await import("./recording.ts")).benchRecording(options),
-  },
-  join: {
-    measures: "Time to join a node, and the manager's CPU time for it",
-    argument: { counts: "rounds", full: 10, short: 3, max: 10 },
-    runs: 3,
-    run: async ({ rounds }) => (await import("./join.ts")).benchJoin(rounds),
-  },
-  images: {
-    measures: "Builds beside buildah, unpacking beside tar, and the start and memory of containers",
-    argument: { counts: "rounds", full: 10, short: 3, max: 10 },
-    peers: ["buildah"],
-    run: async ({ rounds }) => (await import("./images.ts")).benchImages(rounds),
+    run: async ({ rounds }) => (await import("./idle.ts")).benchIdle(rounds),
   },
   volumes: {
     measures: "Pause, downtime of a move and memory for a PostgreSQL of 0.7 and 7 GB, beside 0.6.0",
     shortForm: "0.7 GB only",
+    purpose: "Backs the [limits of volumes](../guides/volumes.md#limits)",
     argument: { counts: "moves", full: 3, short: 1, max: 10 },
     needs: ["root"],
     run: async (options) => (await import("./volumes.ts")).benchVolumes(options),
   },
-  growth: {
-    measures: "CPU time and memory per object, at two counts that differ tenfold",
-    shortForm: "configs only",
-    runs: 2,
-    run: async ({ short }) => (await import("./growth.ts")).benchGrowth(short),
-  },
   soak: {
     measures: "Failed requests and needless failovers in a healthy cluster under load",
+    purpose: "Guards that a healthy cluster replaces no task",
     argument: { counts: "minutes", full: 20, short: 1 },
     run: async ({ rounds }) => (await import("./soak.ts")).benchSoak(rounds),
   },
   churn: {
     measures: "Failed requests and memory growth while services change and leaders are killed",
+    purpose: "Guards that updates and elections drop no request",
     argument: { counts: "minutes", full: 60, short: 1 },
     run: async ({ rounds }) => (await import("./churn.ts")).benchChurn(rounds),
   },
   overload: {
-    measures: "The next three benchmarks",
+    measures: "Harm to running tasks from floods of lists, writes and services, on part of a core",
+    shortForm: "fewer tasks and services",
+    purpose: "Guards that an overloaded cluster stops no healthy task",
     argument: { counts: "requests a second", full: 20, short: 5 },
     needs: ["root"],
-    run: async (options) =>
-      (await import("./overload.ts")).benchOverload(["lists", "writes", "services"], options),
-  },
-  "overload-lists": {
-    measures: "Harm to running tasks when 64 clients list tasks, on half a core",
-    shortForm: "fewer tasks",
-    argument: { counts: "requests a second", full: 20, short: 5 },
-    needs: ["root"],
-    run: async (options) => (await import("./overload.ts")).benchOverload(["lists"], options),
-  },
-  "overload-writes": {
-    measures: "Harm to running tasks when 256 clients write, on half a core",
-    argument: { counts: "requests a second", full: 20, short: 5 },
-    needs: ["root"],
-    run: async (options) => (await import("./overload.ts")).benchOverload(["writes"], options),
-  },
-  "overload-services": {
-    measures: "Harm to running tasks when 100 services are created, on 30% of a core",
-    shortForm: "8 services",
-    argument: { counts: "requests a second", full: 20, short: 5 },
-    needs: ["root"],
-    run: async (options) => (await import("./overload.ts")).benchOverload(["services"], options),
-  },
-  "page-idle": {
-    measures: "CPU use of an idle cluster with and without an open dashboard",
-    argument: { counts: "rounds", full: 3, short: 3, max: 3 },
-    run: async (options) => (await import("./dashboard.ts")).benchIdleDashboard(options),
+    run: async (options) => (await import("./overload.ts")).benchOverload(options),
   },
 };

@@ -10,20 +10,14 @@ the same server as a plain process on loopback, and have no such hop.
 The paths take turns of one second, after a warm-up. HAProxy has one thread and Caddy one core
 (\`GOMAXPROCS=1\`). All log their requests: Skein to a file, the others to \`/dev/null\`. The client
 and the task share the machine with the proxies. Skein's CPU time is that of both workers. A failed
-request ends the benchmark.
-
-Bare Node.js shows the limit of the runtime: an HTTP/2 server that responds from memory. It has no
-task, so it also leaves the client a core.`;
+request ends the benchmark.`;
 
 const INGRESS_METHOD = `wrk sends GET requests on 32 connections, or on one, and a task responds
 with five bytes. The paths take turns of one second, after a warm-up. Each proxy has one thread, and
 all processes share the machine. HTTP requests are logged: Skein writes a file, and HAProxy writes
 to \`/dev/null\`. A request to another node passes two data planes with TLS between them, and the
 CPU time is that of both. It is compared with one HAProxy, which has no such hop, and with two that
-use HTTP/2 over TLS between them. The TCP rows forward the same requests without parsing them.
-Beside HAProxy in HTTP mode, they show the highest ratio that Skein's HTTP rows could reach.
-"On two cores" splits the connections between two data planes that each have a local task. It shows
-the most that a second proxy thread could gain on this machine.`;
+use HTTP/2 over TLS between them. The TCP rows forward the same requests without parsing them.`;
 
 const OVERLAY_METHOD = `iperf3 sends one TCP stream through a virtual IP, between tasks with their
 own networks on two nodes. The nodes are network namespaces on one machine, so the CPU limits the
@@ -46,16 +40,11 @@ export const NETWORK_BENCHMARKS: Benchmarks = {
     argument: { counts: "rounds", full: 7, short: 7, max: 15 },
     needs: ["haproxy", "wrk"],
     page: { title: "Published ports", method: INGRESS_METHOD },
-    run: async (options) => (await import("./ingress.ts")).benchIngress(options),
-  },
-  "ingress-kernel": {
-    measures: "A port that the kernel plane forwards, beside HAProxy",
-    argument: { counts: "rounds", full: 5, short: 3, max: 5 },
-    needs: ["root", "haproxy", "wrk"],
-    run: async ({ rounds }) => (await import("./ingress-kernel.ts")).benchIngressKernel(rounds),
+    run: async ({ rounds }) => (await import("./ingress.ts")).benchIngress(rounds),
   },
   "ingress-soak": {
     measures: "Failed, late and wrong responses over HTTP and TLS, and memory growth",
+    purpose: "Guards that the ingress drops and corrupts no response",
     argument: { counts: "minutes", full: 60, short: 2 },
     run: async ({ rounds }) => (await import("./ingress-soak.ts")).benchIngressSoak(rounds),
   },
@@ -65,10 +54,5 @@ export const NETWORK_BENCHMARKS: Benchmarks = {
     needs: ["root", "iperf3"],
     page: { title: "Networks", method: OVERLAY_METHOD },
     run: async ({ rounds }) => (await import("./overlay.ts")).benchOverlay(rounds),
-  },
-  planes: {
-    measures: "Throughput and latency through a virtual IP, on one machine",
-    argument: { counts: "rounds", full: 5, short: 3, max: 5 },
-    run: async ({ rounds }) => (await import("./planes.ts")).benchPlanes(rounds),
   },
 };

@@ -22,10 +22,4 @@ export const SCALE_BENCHMARKS: Benchmarks = {
     page: { title: "Scale", method: SCALE_METHOD, options: { rounds: 1000, short: false } },
     run: async ({ rounds }) => (await import("./scale.ts")).benchScale(rounds),
   },
-  large: {
-    measures:
-      "Nodes as separate processes, each with 20 services and 100 tasks, and a killed leader",
-    argument: { counts: "nodes", full: 50, short: 5 },
-    run: async ({ rounds }) => (await import("./large.ts")).benchLarge(rounds),
-  },
 };

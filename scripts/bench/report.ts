@@ -94,24 +94,6 @@ export function reportTimes(
   );
 }
 
-/** Joins the results of repeated runs. Each run gives one sample of a case. */
-export function mergeBenchRuns(all: readonly BenchResult[]): readonly BenchResult[] {
-  const keyOf = (result: BenchResult): string =>
-    [result.case, result.unit, result.peer?.name].join("\n");
-  return [...new Map(all.map((result) => [keyOf(result), result]))].map(([key, last]) => {
-    const runs = all.filter((result) => keyOf(result) === key);
-    const values = runs.map(({ ours }) => ours);
-    const theirs = runs.flatMap(({ peer }) => peer?.value ?? []);
-    const peer = last.peer === null ? undefined : { name: last.peer.name, values: theirs };
-    const p50 = roundFigure(median(runs.flatMap((run) => run.p50 ?? [])));
-    const p99 = percentile(
-      runs.flatMap((run) => run.p99 ?? []),
-      1,
-    );
-    return summarizeSamples(last.p50 === undefined ? last : { ...last, p50, p99 }, values, peer);
-  });
-}
-
 function spreadOf(values: readonly number[]): BenchSpread {
   const [min, max] = [percentile(values, 0), percentile(values, 1)];
   return { samples: values.length, min: roundFigure(min), max: roundFigure(max) };

@@ -3,7 +3,6 @@ import { spawnSync } from "node:child_process";
 
 /** Each program's Debian package, and the argument that prints its version. */
 const PROGRAMS = {
-  buildah: ["buildah", "--version"],
   busybox: ["busybox-static", "--help"],
   caddy: ["caddy", "version"],
   containerd: ["containerd", "--version"],
@@ -16,7 +15,6 @@ const PROGRAMS = {
   iperf3: ["iperf3", "--version"],
   iptables: ["iptables", "--version"],
   runc: ["runc", "--version"],
-  serf: ["serf", "version"],
   wrk: ["wrk", "--version"],
 } as const;
 

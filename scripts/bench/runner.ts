@@ -1,10 +1,8 @@
 /** Runs a benchmark in a process of its own, limits its time, and collects its results. */
 import { fileURLToPath } from "node:url";
-import { must } from "@skein/common/assert";
 import type { BenchOptions } from "./benchmark.ts";
 import { runIsolated } from "./isolation.ts";
-import { BENCHMARKS } from "./registry.ts";
-import { type BenchResult, mergeBenchRuns, report } from "./report.ts";
+import type { BenchResult } from "./report.ts";
 
 /** With the grace period and the cleanup, a short form ends within three minutes. */
 const SHORT_MS_MAX = 170_000;
@@ -24,7 +22,6 @@ export async function runBenchmark(
   interrupt: AbortSignal,
   fullMsMax?: number,
 ): Promise<BenchOutcome> {
-  const { runs = 1 } = must(BENCHMARKS[name], name);
   const deadline = new AbortController();
   const limitMs = short ? SHORT_MS_MAX : fullMsMax;
   const expire = (afterMs: number): void =>
@@ -39,20 +36,15 @@ export async function runBenchmark(
     `${rounds}`,
     short ? "short" : "full",
   ];
-  const printed: BenchResult[] = [];
+  const results: BenchResult[] = [];
   const onLine = (line: string): void => {
     const result = parseResult(line);
-    if (result === undefined) console.error(line);
-    else printed.push(result);
-    if (result !== undefined && runs === 1) console.log(line);
+    if (result === undefined) return console.error(line);
+    results.push(result);
+    console.log(line);
   };
-  let isOk = true;
-  for (let run = 0; run < runs && isOk; run += 1) {
-    isOk = await runIsolated({ argv, onLine, signal, graceMs: GRACE_MS });
-  }
+  const isOk = await runIsolated({ argv, onLine, signal, graceMs: GRACE_MS });
   clearTimeout(timer);
-  const results = runs === 1 ? printed : mergeBenchRuns(printed);
-  if (runs > 1) for (const result of results) report(result);
   if (signal.aborted) return { results, failure: String(signal.reason) };
   return isOk ? { results } : { results, failure: "it ended with an error" };
 }

@@ -1,43 +1,43 @@
-/** Durable replicated writes over HTTP with three members, beside etcd and bare Node.js. */
+/** Durable replicated writes over HTTP with three members, beside etcd. */
 import { LocalCluster } from "../../test/support/local-cluster.ts";
-import { BareCluster } from "./bare-cluster.ts";
 import type { BenchOptions } from "./benchmark.ts";
 import { EtcdCluster } from "./etcd.ts";
 import { type LoadOptions, type LoadResult, runLoad, summarizeLoads } from "./load.ts";
-import { asReplicatedStore, type WritableStore } from "./replicated-store.ts";
+import { createLoopbackHost } from "./peer-process.ts";
+import { asReplicatedStore, type ReplicatedStore } from "./replicated-store.ts";
 import { reportSamples } from "./report.ts";
 import { takeTurns } from "./turns.ts";
 
-type WriteLoad = Pick<LoadOptions, "connections" | "durationMs" | "requests" | "made">;
+type WriteLoad = Pick<LoadOptions, "connections" | "durationMs">;
 
 const CONNECTIONS = [1, 16, 64, 256];
 /** JIT compilation takes a third of a leader's CPU time after 8 s of load, a twelfth after 40 s. */
-export const WARM_UP = { connections: 64, durationMs: 25_000 };
-/** etcd is compiled ahead of time, and the bare processes have little code. */
+const WARM_UP = { connections: 64, durationMs: 25_000 };
+/** etcd is compiled ahead of time. */
 const PEER_WARM_UP = { connections: 64, durationMs: 3000 };
 
 export async function benchWrites({ rounds, short }: BenchOptions): Promise<void> {
   const cluster = new LocalCluster("bench");
-  const bare = new BareCluster();
-  const etcds = (["http", "https"] as const).flatMap((links) => EtcdCluster.create(links) ?? []);
+  const etcds = (["http", "https"] as const).flatMap(
+    (links) => EtcdCluster.create(links, Array.from({ length: 3 }, createLoopbackHost)) ?? [],
+  );
   try {
     await cluster.up(3, 1);
     for (const etcd of etcds) await etcd.start();
-    const peers = [...etcds, await bare.startWriters()];
-    for (const peer of peers) await runWrites(peer, PEER_WARM_UP, "warm");
-    await ourWrites(cluster, WARM_UP, "warm");
+    for (const etcd of etcds) await runWrites(etcd, PEER_WARM_UP, "warm");
+    await runWrites(asReplicatedStore(cluster), WARM_UP, "warm");
     for (const connections of CONNECTIONS) {
-      await compare(cluster, peers, { connections, durationMs: short ? 1500 : 5000 }, rounds);
+      await compare(cluster, etcds, { connections, durationMs: short ? 1500 : 5000 }, rounds);
     }
   } finally {
-    for (const peer of [...etcds, bare]) await peer.stop();
+    for (const etcd of etcds) await etcd.stop();
     await cluster.down();
   }
 }
 
 async function compare(
   cluster: LocalCluster,
-  peers: readonly WritableStore[],
+  peers: readonly ReplicatedStore[],
   load: WriteLoad,
   rounds: number,
 ): Promise<void> {
@@ -57,25 +57,17 @@ async function compare(
   }
 }
 
-export function ourWrites(
-  cluster: LocalCluster,
+/** A single client writes to the leader. More clients are spread over all members. */
+async function runWrites(
+  store: ReplicatedStore,
   load: WriteLoad,
   run: string,
 ): Promise<LoadResult> {
-  return runWrites(asReplicatedStore(cluster), load, run);
-}
-
-export function configName(run: string, n: number): string {
-  return `c-${run}-${n}`;
-}
-
-/** A single client writes to the leader. More clients are spread over all members. */
-async function runWrites(store: WritableStore, load: WriteLoad, run: string): Promise<LoadResult> {
-  const { target: leader } = await store.findLeader();
+  const leader = await store.findLeader();
   return runLoad({
     ...load,
     targets: [leader, ...store.targets.filter((target) => target !== leader)],
     path: store.write.path,
-    body: (n) => store.write.body(configName(run, n)),
+    body: (n) => store.write.body(`c-${run}-${n}`),
   });
 }

@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { IngressRoute } from "./ingress-routes.ts";
-import { readCpuMicroseconds, readProc } from "./usage.ts";
+import { readCpuMicroseconds } from "./usage.ts";
 
 export interface WrkOptions {
   readonly connections: number;
@@ -22,28 +22,12 @@ export interface WrkSample {
 
 export async function runWrk(route: IngressRoute, how: WrkOptions): Promise<WrkSample> {
   const url = `${route.scheme ?? "http"}://${route.host}:${route.port}/`;
-  const urls = [url, route.secondUrl ?? []].flat().slice(0, how.connections);
-  const each = { ...how, connections: how.connections / urls.length };
-  const before = cpuMillis(route.pids);
-  const runs = await Promise.all(
-    urls.map((one) => promisify(execFile)("wrk", wrkArguments(one, each))),
-  );
-  const spent = cpuMillis(route.pids) - before;
-  const failed = failures(runs.map(({ stdout }) => stdout).join("\n"));
+  const before = readCpuMicroseconds(...route.pids);
+  const { stdout } = await promisify(execFile)("wrk", wrkArguments(url, how));
+  const spentMs = (readCpuMicroseconds(...route.pids) - before) / 1000;
+  const failed = failures(stdout);
   if (failed !== "" && how.keepAlive) throw new Error(`${route.name}: ${failed}`);
-  return runs.map(({ stdout }) => parseWrkOutput(stdout, spent)).reduce(addSamples);
-}
-
-/** Adds two runs that took place at the same time, and so share their processor time. */
-function addSamples(a: WrkSample, b: WrkSample): WrkSample {
-  const requests = a.requests + b.requests;
-  return {
-    rate: a.rate + b.rate,
-    p50: Math.max(a.p50, b.p50),
-    p99: Math.max(a.p99, b.p99),
-    requests,
-    cpuMicros: (a.cpuMicros * a.requests) / requests,
-  };
+  return parseWrkOutput(stdout, spentMs);
 }
 
 export function wrkArguments(url: string, how: WrkOptions): readonly string[] {
@@ -65,19 +49,11 @@ export function parseWrkOutput(output: string, spentMillis: number): WrkSample {
 }
 
 /** Returns wrk's lines about failed requests, or "" if none failed. */
-export function failures(output: string): string {
+function failures(output: string): string {
   return (output.match(/Non-2xx[^\n]*|Socket errors[^\n]*/g) ?? []).join(", ");
 }
 
 function milliseconds(found: RegExpExecArray | null): number {
   const factor = { us: 0.001, ms: 1, s: 1000 }[found?.[2] ?? "ms"] ?? 1;
   return Number(found?.[1] ?? Number.NaN) * factor;
-}
-
-/** CPU time of processes and their children, since nginx works in a child. */
-function cpuMillis(pids: readonly number[]): number {
-  const children = pids.flatMap(
-    (pid) => readProc(`${pid}/task/${pid}/children`).match(/\d+/g) ?? [],
-  );
-  return readCpuMicroseconds(...pids, ...children.map(Number)) / 1000;
 }

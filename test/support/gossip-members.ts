@@ -1,4 +1,4 @@
-/** Runs real gossip members in several processes, for a benchmark and for fault tests. */
+/** Runs real gossip members in several processes, for fault tests. */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -59,7 +59,7 @@ export class GossipMembers {
     for (const { child } of this.#processes) this.#send(child, { kind: "admit", roster });
     await until(120_000, "every member is linked and sees all", async () => {
       await pause(250);
-      await this.sampleUsage();
+      await this.#sample();
       return this.#processes.every(({ seen, ids }) => seen?.whole === ids.length);
     });
   }
@@ -81,8 +81,8 @@ export class GossipMembers {
     this.#send(this.#at(number).child, { kind: "block", milliseconds });
   }
 
-  /** Returns the total bytes sent and CPU time of the live processes. */
-  async sampleUsage(): Promise<{ readonly bytesSent: number; readonly cpuMs: number }> {
+  /** Updates what each live process has seen. */
+  async #sample(): Promise<void> {
     const lives = this.#living();
     await Promise.all(
       lives.map(async (running) => {
@@ -91,9 +91,6 @@ export class GossipMembers {
         await told;
       }),
     );
-    const sum = (what: "bytesSent" | "cpuMs"): number =>
-      lives.reduce((total, { seen }) => total + (seen?.[what] ?? 0), 0);
-    return { bytesSent: sum("bytesSent"), cpuMs: sum("cpuMs") };
   }
 
   async stop(): Promise<void> {

@@ -40,8 +40,6 @@ export type FromGossipProcess =
       readonly kind: "seen";
       /** How many members have all their links up and see every member as alive. */
       readonly whole: number;
-      readonly bytesSent: number;
-      readonly cpuMs: number;
     };
 
 const hosts: GossipHost[] = [];
@@ -130,9 +128,7 @@ function sample(): void {
       members.list().every(({ state, epoch }) => state === "alive" && epoch > 0)
     );
   }).length;
-  const { user, system } = process.cpuUsage();
-  const bytesSent = hosts.reduce((sum, host) => sum + host.bytesSent(), 0);
-  emit({ kind: "seen", whole, bytesSent, cpuMs: Math.round((user + system) / 1000) });
+  emit({ kind: "seen", whole });
 }
 
 function emit(message: FromGossipProcess): void {

@@ -1,7 +1,6 @@
 /**
  * Checks the properties of gossip at several cluster sizes. The long tier adds a run with 100
- * members. A run with 1,000 takes minutes: `SKEIN_GOSSIP_MEMBERS=1000 npm test -- FILE`. A run with
- * 5,000 uses one process per property: `npm run bench -- gossip-sim-5000`.
+ * members. A run with 1,000 takes minutes: `SKEIN_GOSSIP_MEMBERS=1000 npm test -- FILE`.
  */
 
 import { expect } from "chai";

@@ -207,10 +207,6 @@ export class GossipHost {
     this.#driver.submit({ kind: "leave" });
   }
 
-  bytesSent(): number {
-    return this.#links.bytesSent;
-  }
-
   status(): object {
     const { traffic: messages, bytesSent: sent, bytesReceived: received } = this.#links;
     const now = this.#deps.clock.now();

@@ -1,9 +1,7 @@
-/** The client that times how long a store accepts no write. */
-import { randomUUID } from "node:crypto";
+/** The client that times how long a system accepts no request. */
 import { Agent } from "node:http";
 import { pause } from "../../test/support/wait.ts";
-import { sendRequest } from "./load.ts";
-import type { WriteRequest } from "./replicated-store.ts";
+import { type HttpCall, sendRequest } from "./load.ts";
 
 const ATTEMPT_MS_MAX = 2000;
 const INTERVAL_MS_MIN = 10;
@@ -12,25 +10,26 @@ const INTERVAL_SHARE = 0.02;
 const WAIT_MS_MAX = 90_000;
 
 /**
- * Returns the milliseconds until one of the targets accepts a write. The attempts overlap: a member
- * may hold a request that it sent to a dead leader, and waiting for it would measure a timeout.
+ * Returns the milliseconds until one of the targets accepts a request. The attempts overlap: a
+ * member may hold one that it sent to a dead leader, and waiting for it would measure a timeout.
  */
-export async function timeFirstWrite(
+export async function timeFirstSuccess(
   targets: readonly string[],
-  write: WriteRequest,
+  createCall: () => HttpCall,
 ): Promise<number> {
   const agent = new Agent();
   const since = performance.now();
   const accepted: number[] = [];
   const attempt = async (target: string): Promise<void> => {
-    const call = { method: "POST", path: write.path, body: write.body(randomUUID()) };
+    const call = createCall();
     const status = await sendRequest(agent, target, call, AbortSignal.timeout(ATTEMPT_MS_MAX));
     if (status >= 200 && status < 300) accepted.push(performance.now() - since);
   };
   try {
     for (let count = 0; accepted[0] === undefined; count += 1) {
       const waitedMs = performance.now() - since;
-      if (waitedMs > WAIT_MS_MAX) throw new Error(`${targets} took no write in ${WAIT_MS_MAX} ms`);
+      if (waitedMs > WAIT_MS_MAX)
+        throw new Error(`${targets} accepted nothing in ${WAIT_MS_MAX} ms`);
       void attempt(targets[count % targets.length] ?? "");
       await pause(Math.max(INTERVAL_MS_MIN, waitedMs * INTERVAL_SHARE));
     }

@@ -1,0 +1,73 @@
+/**
+ * A machine for one member of a cluster, whatever the system. It has its own network, mount and pid
+ * namespaces and control groups, so a fault is the same for every system.
+ */
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { must } from "@skein/common/assert";
+import { killProcess } from "@skein/common/system/process/kill";
+import type { BridgedHosts } from "../../test/hosts/network.ts";
+import { ServerCgroups } from "../../test/support/server-cgroups.ts";
+import { BENCH_CGROUP } from "./isolation.ts";
+import { type PeerHost, PeerProcess } from "./peer-process.ts";
+import { readProc } from "./usage.ts";
+
+/** The shell stays as the namespace's first process, which has to reap orphans. */
+const INIT = `set -e
+  mount -n -t tmpfs tmpfs /run
+  mount -n -t tmpfs tmpfs /dev/shm
+  "$@"
+  exit`;
+const NAMESPACES = ["unshare", "--mount", "--pid", "--mount-proc", "--kill-child"];
+
+export type MachineFault = "killed" | "silent";
+
+export class BenchMachine implements PeerHost {
+  readonly address: string;
+  readonly directory = mkdtempSync(join(tmpdir(), "m-"));
+  readonly #hosts: BridgedHosts;
+  readonly #at: number;
+  readonly #cgroups: ServerCgroups;
+  #process: PeerProcess | undefined;
+
+  constructor(hosts: BridgedHosts, at: number) {
+    this.address = hosts.address(at);
+    this.#hosts = hosts;
+    this.#at = at;
+    this.#cgroups = new ServerCgroups(`${BENCH_CGROUP}-${at}`);
+  }
+
+  /** Starts the machine's one server, now and after every `reboot`. */
+  run(argv: readonly string[]): PeerProcess {
+    const inside = [...this.#cgroups.enter, ...this.#hosts.inside(this.#at), ...NAMESPACES];
+    const log = join(this.directory, "log");
+    this.#process = new PeerProcess([...inside, "sh", "-c", INIT, "init", ...argv], log);
+    return this.#process;
+  }
+
+  /**
+   * Kills every process, including tasks. A silent machine loses its link first, so its kernel can
+   * send no FIN, RST or ARP reply. Resolves when the fault has begun.
+   */
+  async fail(fault: MachineFault): Promise<void> {
+    if (fault === "silent") await this.#hosts.setCable(this.#at, "down");
+    const { pid } = must(this.#process, "a server");
+    const init = Number.parseInt(readProc(`${pid}/task/${pid}/children`), 10);
+    if (Number.isNaN(init)) this.#process?.kill();
+    else killProcess(init, "SIGKILL");
+  }
+
+  /** Call after `fail`. No socket or firewall rule remains. */
+  async reboot(): Promise<void> {
+    await this.#process?.waitForExit();
+    await this.#hosts.reset(this.#at);
+    await this.#process?.restart();
+  }
+
+  async remove(): Promise<void> {
+    if (this.#process !== undefined) await this.fail("killed");
+    await this.#process?.waitForExit();
+    await this.#cgroups.remove();
+  }
+}

@@ -1,0 +1,34 @@
+/** The rows of the table that opens the benchmarks page. Their sections do not repeat them. */
+
+export interface SummaryRow {
+  readonly bench: string;
+  /** As the benchmark reports it. */
+  readonly case: string;
+  readonly label: string;
+}
+
+export const SUMMARY_ROWS: readonly SummaryRow[] = Object.entries({
+  recovery: {
+    "leader killed -> write accepted": "Leader killed, until a write is accepted",
+    "leader silent -> write accepted": "Leader silent, until a write is accepted",
+    "worker killed -> replacement responds": "Worker killed, until a replacement responds",
+    "worker silent -> replacement responds": "Worker silent, until a replacement responds",
+  },
+  browser: {
+    "HTTP/2 GET of 10 kB, local": "HTTP/2 GET of 10 kB, task on the same node",
+    "HTTP/2 GET of 10 kB, remote": "HTTP/2 GET of 10 kB, task on another node",
+    "HTTP/2 POST, local": "HTTP/2 POST, task on the same node",
+    "HTTP/2 POST, remote": "HTTP/2 POST, task on another node",
+  },
+  writes: { "64 connections": "Replicated writes from 64 connections" },
+  idle: {
+    "memory of a manager (PSS), the largest of 3": "Memory of the largest idle manager",
+    "memory of a worker (PSS), the largest of 6": "Memory of the largest idle worker",
+  },
+  scale: {
+    "leader killed, until all nodes have reconnected":
+      "Leader of 1,000 nodes killed, until all have reconnected",
+  },
+}).flatMap(([bench, labels]) =>
+  Object.entries(labels).map(([name, label]) => ({ bench, case: name, label })),
+);
