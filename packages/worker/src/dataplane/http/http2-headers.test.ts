@@ -38,6 +38,18 @@ describe("an HTTP/2 request as HTTP/1.1", () => {
   });
 });
 
+describe("a response in HTTP/2", () => {
+  it("keeps fields that are named like the properties of an object", () => {
+    const lines = "constructor: a\r\n__proto__: b\r\n__proto__: c\r\nContent-Length: 0\r\n";
+    const parsed = parseResponseHeadText(`HTTP/1.1 204 No Content\r\n${lines}`, "GET");
+    expect(parsed.kind === "head" && Object.entries(translateResponse(parsed.head))).to.deep.equal([
+      [":status", "204"],
+      ["constructor", "a"],
+      ["__proto__", "b, c"],
+    ]);
+  });
+});
+
 describe("a repeated response field in HTTP/2", () => {
   const cases = [
     ["location", ["/a", "/a"], "/a"],

@@ -44,11 +44,18 @@ const SINGLE_VALUED: ReadonlySet<string> = new Set([
   "x-content-type-options",
 ]);
 
+const LINE_END = /[\r\n]/;
+const GRPC_TYPE = /^application\/grpc($|[+;])/i;
+
+type KnownField = "method" | "path" | "authority" | "host" | "length" | "type";
+
 export interface TranslatedRequest {
   /** The head without its final empty line. */
   readonly text: string;
   readonly method: string;
   readonly isChunked: boolean;
+  /** Infinite if the body is chunked. */
+  readonly bodyBytes: number;
   /** gRPC needs HTTP/2 all the way to the task. gRPC-Web does not. */
   readonly isGrpc: boolean;
 }
@@ -58,34 +65,49 @@ export function translateRequest(
   raw: readonly string[],
   hasBody: boolean,
 ): TranslatedRequest | undefined {
-  if (raw.some((text) => /[\r\n]/.test(text))) return undefined;
-  const pairs = toPairs(raw);
-  const list = (wanted: string) => pairs.flatMap(([name, value]) => (name === wanted ? value : []));
-  const [method = ""] = list(":method");
-  const [host = ""] = [...list(":authority"), ...list("host")];
-  let text = `${method} ${list(":path")[0] ?? ""} HTTP/1.1\r\nHost: ${host}\r\n`;
-  for (const [name, value] of pairs) {
-    const isDropped = name.startsWith(":") || name === "cookie" || NOT_IN_HTTP2.has(name);
-    if (!isDropped) text += `${name}: ${value}\r\n`;
+  const known: Partial<Record<KnownField, string>> = {};
+  let lines = "";
+  let cookies: string | undefined;
+  for (let at = 0; at < raw.length; at += 2) {
+    const name = raw[at] ?? "";
+    const value = raw[at + 1] ?? "";
+    if (LINE_END.test(name) || LINE_END.test(value)) return undefined;
+    if (name === "cookie") cookies = cookies === undefined ? value : `${cookies}; ${value}`;
+    else if (!name.startsWith(":") && !NOT_IN_HTTP2.has(name)) lines += `${name}: ${value}\r\n`;
+    noteField(known, name, value);
   }
-  const cookies = list("cookie");
-  if (cookies.length > 0) text += `cookie: ${cookies.join("; ")}\r\n`;
-  const isChunked = hasBody && list("content-length").length === 0;
-  if (isChunked) text += "Transfer-Encoding: chunked\r\n";
-  const isGrpc = /^application\/grpc($|[+;])/i.test(list("content-type")[0] ?? "");
+  const { method = "", path = "", authority = known.host ?? "", length, type = "" } = known;
+  if (cookies !== undefined) lines += `cookie: ${cookies}\r\n`;
+  const isChunked = hasBody && length === undefined;
+  if (isChunked) lines += "Transfer-Encoding: chunked\r\n";
   // A stream carries one request, so nothing after it may be read as another.
-  return { text: `${text}Connection: close\r\n`, method, isChunked, isGrpc };
+  const text = `${method} ${path} HTTP/1.1\r\nHost: ${authority}\r\n${lines}Connection: close\r\n`;
+  const bodyBytes = isChunked ? Number.POSITIVE_INFINITY : Number(hasBody ? length : 0);
+  return { text, method, isChunked, bodyBytes, isGrpc: GRPC_TYPE.test(type) };
+}
+
+/** The first field of each name counts. */
+function noteField(known: Partial<Record<KnownField, string>>, name: string, value: string): void {
+  if (name === ":method") known.method ??= value;
+  else if (name === ":path") known.path ??= value;
+  else if (name === ":authority") known.authority ??= value;
+  else if (name === "host") known.host ??= value;
+  else if (name === "content-length") known.length ??= value;
+  else if (name === "content-type") known.type ??= value;
 }
 
 export function translateResponse({ status, fields }: ResponseHead): Http2Headers {
-  const headers = groupFields([
-    [":status", String(status)],
-    ...fields.list.map(({ lower, value }) => [lower, value] as const),
-  ]);
-  for (const [name, value] of Object.entries(headers)) {
+  const headers: Http2Headers = { ":status": String(status) };
+  const hasLength = status >= 200 && status !== 204;
+  let isRepeated = false;
+  for (const { lower, value } of fields.list) {
+    if (hasLength || lower !== "content-length") {
+      isRepeated = addField(headers, lower, value) || isRepeated;
+    }
+  }
+  for (const [name, value] of isRepeated ? Object.entries(headers) : []) {
     if (Array.isArray(value)) headers[name] = mergeRepeatedField(name, value);
   }
-  if (status === 204 || status < 200) delete headers["content-length"];
   return headers;
 }
 
@@ -136,12 +158,20 @@ function toPairs(raw: readonly string[]): readonly Field[] {
 }
 
 function groupFields(fields: readonly Field[]): Http2Headers {
-  const groups = new Map<string, string | string[]>();
-  for (const [name, value] of fields) {
-    if (NOT_IN_HTTP2.has(name)) continue;
-    const before = groups.get(name);
-    if (Array.isArray(before)) before.push(value);
-    else groups.set(name, before === undefined ? value : [before, value]);
-  }
-  return Object.fromEntries(groups);
+  const headers: Http2Headers = {};
+  for (const [name, value] of fields) addField(headers, name, value);
+  return headers;
 }
+
+/** Returns true if the field is repeated. */
+function addField(headers: Http2Headers, name: string, value: string): boolean {
+  if (NOT_IN_HTTP2.has(name)) return false;
+  const before = Object.hasOwn(headers, name) ? headers[name] : undefined;
+  if (Array.isArray(before)) before.push(value);
+  else if (before !== undefined) headers[name] = [before, value];
+  // An assignment would take this name for the prototype.
+  else if (name === "__proto__") Object.defineProperty(headers, name, { ...OWN_PROPERTY, value });
+  else headers[name] = value;
+  return before !== undefined;
+}
+const OWN_PROPERTY = { enumerable: true, writable: true } as const;

@@ -17,11 +17,19 @@ export class DeferredText {
     this.#write = write;
   }
 
-  /** False if the text does not fit. The caller then writes it. */
-  add(text: string): boolean {
-    if (this.#text.length + text.length > DEFERRED_BYTES_MAX) return false;
-    if (this.#text === "") scheduleFlush(this);
-    this.#text += text;
+  /**
+   * False if the data does not fit. The caller then writes it. Bytes are taken only behind text, as
+   * a body behind its head: the copy then saves a system call.
+   */
+  add(data: Uint8Array | string): boolean {
+    if (this.#text.length + data.length > DEFERRED_BYTES_MAX) return false;
+    if (typeof data === "string") {
+      if (this.#text === "") scheduleFlush(this);
+      this.#text += data;
+      return true;
+    }
+    if (this.#text === "" || !Buffer.isBuffer(data)) return false;
+    this.#text += data.toString("latin1");
     return true;
   }
 

@@ -72,6 +72,13 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     if (bytes.length > 0) this.data(bytes);
   }
 
+  /** Like `start`, for a head as latin1 text. */
+  startText(text: string): void {
+    this.conn.resume();
+    const isTaken = text.length <= HTTP_HEAD_FREE_BYTES && this.text(text);
+    if (!isTaken) this.data(Buffer.from(text, "latin1"));
+  }
+
   setService(service: string): void {
     if (service === this.#service) return;
     this.reportBytes();

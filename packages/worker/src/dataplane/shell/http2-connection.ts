@@ -31,8 +31,8 @@ export class Http2Connection implements IngressClient {
   readonly #session: ServerHttp2Session;
   readonly #server: ServerAddress;
   readonly #peer: ProxyAddress;
-  /** Streams whose response has not been sent in full. */
-  readonly #open = new Set<ServerHttp2Stream>();
+  /** Holds every stream whose response has not been sent in full. */
+  #open: ServerHttp2Stream[] = [];
   #activeAt: number;
   /** When the session ended our half of the connection. */
   #endedAt: number | undefined;
@@ -76,7 +76,8 @@ export class Http2Connection implements IngressClient {
 
   /** `close` sends GOAWAY: open requests finish, and the client reconnects for new ones. */
   tick(now: number): void {
-    if (this.#open.size > 0) this.#activeAt = now;
+    this.#open = this.#open.filter(isOpen);
+    if (this.#open.length > 0) this.#activeAt = now;
     const overdueMs = now - this.#activeAt - this.#context.policy.idleTimeoutMs;
     const lingerMs = getLingerMs(this.#socket.bytesWritten);
     if (this.#endedAt !== undefined) {
@@ -86,7 +87,9 @@ export class Http2Connection implements IngressClient {
   }
 
   isSending(): boolean {
-    return this.#endedAt !== undefined || [...this.#open].some((it) => it.writableLength > 0);
+    return (
+      this.#endedAt !== undefined || this.#open.some((it) => isOpen(it) && it.writableLength > 0)
+    );
   }
 
   /** The session then cancels its streams. Destroying it would close them without an error. */
@@ -105,12 +108,11 @@ export class Http2Connection implements IngressClient {
   #begin(stream: ServerHttp2Stream, raw: readonly string[]): void {
     const context = this.#context;
     // Every error is followed by "close".
-    stream.on("error", () => undefined);
+    stream.on("error", ignoreError);
     if (stream.destroyed) return;
     this.#activeAt = context.now();
-    this.#open.add(stream);
-    const finished = (): void => void this.#open.delete(stream);
-    stream.once("finish", finished).once("close", finished);
+    this.#open = this.#open.filter(isOpen);
+    this.#open.push(stream);
     const request = translateRequest(raw, !stream.endAfterHeaders);
     if (request === undefined) {
       context.countBadRequest(400);
@@ -122,7 +124,12 @@ export class Http2Connection implements IngressClient {
       return new GrpcCall(context, stream, { head: parsed.head, ...ends }).begin();
     }
     const conn = new Http2StreamConn(stream, request, this.#peer);
-    const head = Buffer.from(`${request.text}\r\n`, "latin1");
-    new HttpConnection(context, conn, this.#server).start(head);
+    new HttpConnection(context, conn, this.#server).startText(`${request.text}\r\n`);
   }
 }
+
+function isOpen(stream: ServerHttp2Stream): boolean {
+  return !stream.writableFinished && !stream.destroyed;
+}
+
+function ignoreError(): void {}

@@ -1,10 +1,14 @@
 /**
  * Presents an HTTP/2 stream as an HTTP/1.1 connection with one request. So routing, retries,
  * timeouts and logs are the same for both versions, and tasks need not speak HTTP/2.
+ *
+ * The stream is paused before the end of a request whose length is known. Node.js destroys a stream
+ * that was read to its end before it completes the last write, and builds an error with a stack
+ * trace for that write. This took a tenth of the time of a request.
  */
 import { constants, type ServerHttp2Stream } from "node:http2";
 import { HttpBodyReader } from "../http/http-body.ts";
-import { parseResponseHead, type ResponseHead } from "../http/http-head.ts";
+import { parseResponseHeadText, type ResponseHead } from "../http/http-head.ts";
 import { type TranslatedRequest, translateResponse } from "../http/http2-headers.ts";
 import type { ProxyAddress } from "../proxy-header.ts";
 import { type Conn, type ConnEvents, IGNORE_EVENTS } from "./conn.ts";
@@ -30,6 +34,8 @@ export class Http2StreamConn implements Conn {
   #events: ConnEvents = IGNORE_EVENTS;
   /** Set once the response's head is sent. */
   #body: HttpBodyReader | undefined;
+  /** Bytes of the request's body that are still to come. */
+  #unreadBytes: number;
   #isOver = false;
 
   constructor(stream: ServerHttp2Stream, request: TranslatedRequest, peer: ProxyAddress) {
@@ -37,19 +43,17 @@ export class Http2StreamConn implements Conn {
     this.#method = request.method;
     this.#peer = peer;
     this.bytesRead = request.text.length;
+    this.#unreadBytes = request.bodyBytes;
     stream.pause();
-    stream.on("data", (bytes: Buffer) => {
-      if (bytes.length === 0) return;
-      this.bytesRead += bytes.length;
-      const size = Buffer.from(`${bytes.length.toString(16)}\r\n`);
-      this.#events.data(request.isChunked ? Buffer.concat([size, bytes, CRLF]) : bytes);
-    });
-    // Node.js also ends a stream that was reset. The task must not take that body for complete.
-    stream.on("end", () => {
-      if (request.isChunked && !stream.aborted) this.#events.data(LAST_CHUNK);
-    });
-    stream.once("aborted", () => this.reset());
-    stream.once("close", () => {
+    if (request.isChunked) {
+      stream.on("data", (bytes: Buffer) => this.#readChunk(bytes));
+      // Node.js also ends a stream that was reset. The task must not take that body for complete.
+      stream.on("end", () => {
+        if (!stream.aborted) this.#events.data(LAST_CHUNK);
+      });
+    } else if (request.bodyBytes > 0) stream.on("data", (bytes: Buffer) => this.#read(bytes));
+    stream.on("aborted", () => this.reset());
+    stream.on("close", () => {
       if (!this.#isOver && isSentInFull(stream)) this.queuedBytes = 0;
       this.#close("closed");
     });
@@ -64,21 +68,14 @@ export class Http2StreamConn implements Conn {
   }
 
   resume(): void {
-    this.#stream.resume();
+    if (this.#unreadBytes > 0) this.#stream.resume();
   }
 
-  /** A head always arrives in one piece, at the start of a write. */
   write(data: Uint8Array): boolean {
+    const bytes = Buffer.isBuffer(data)
+      ? data
+      : Buffer.from(data.buffer, data.byteOffset, data.length);
     if (this.#isOver || this.#stream.destroyed) return true;
-    let bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
-    if (this.#body === undefined) {
-      const parsed = parseResponseHead(bytes, this.#method);
-      if (parsed.kind !== "head" || !this.#sendHead(parsed.head)) this.reset();
-      else {
-        this.bytesWritten += parsed.length;
-        bytes = bytes.subarray(parsed.length);
-      }
-    }
     this.#body?.feed(bytes, (part) => {
       if (this.#stream.writableEnded || part.length === 0) return;
       this.bytesWritten += part.length;
@@ -88,8 +85,11 @@ export class Http2StreamConn implements Conn {
     return !this.#stream.writableNeedDrain;
   }
 
+  /** A head always arrives here, in one piece, at the start of the text. */
   writeText(text: string): boolean {
-    return this.write(Buffer.from(text, "latin1"));
+    if (this.#isOver || this.#stream.destroyed) return true;
+    const headBytes = this.#body === undefined ? this.#takeHead(text) : 0;
+    return headBytes === text.length || this.write(Buffer.from(text.slice(headBytes), "latin1"));
   }
 
   /** The stream sends what is queued by itself, and discards the rest of the request. */
@@ -97,7 +97,7 @@ export class Http2StreamConn implements Conn {
     if (this.#isOver) return;
     if (this.#body?.ended() !== true) return this.reset();
     this.#stream.end();
-    this.#stream.resume();
+    this.resume();
     if (this.queuedBytes === 0) this.#close(undefined);
   }
 
@@ -116,9 +116,43 @@ export class Http2StreamConn implements Conn {
     return this.#peer;
   }
 
+  /** Node.js waits forever for the writes of a stream that the client has reset without an error. */
+  closeIfBroken(): void {
+    if (this.#stream.closed) this.#stream.destroy();
+  }
+
+  #read(bytes: Buffer): void {
+    if (bytes.length === 0 || this.#unreadBytes <= 0) return;
+    this.bytesRead += bytes.length;
+    this.#unreadBytes -= bytes.length;
+    // A pause alone does not hold back the end of a stream whose buffer is empty.
+    if (this.#unreadBytes <= 0 && !this.#isOver) this.#stream.pause().unshift(CRLF);
+    this.#events.data(bytes);
+  }
+
+  #readChunk(bytes: Buffer): void {
+    if (bytes.length === 0) return;
+    this.bytesRead += bytes.length;
+    const size = Buffer.from(`${bytes.length.toString(16)}\r\n`);
+    this.#events.data(Buffer.concat([size, bytes, CRLF]));
+  }
+
+  /** Returns the length of the head at the start of `text`. */
+  #takeHead(text: string): number {
+    const head = text.slice(0, text.indexOf("\r\n\r\n") + CRLF.length);
+    const parsed = parseResponseHeadText(head, this.#method);
+    if (parsed.kind !== "head" || !this.#sendHead(parsed.head)) {
+      this.reset();
+      return text.length;
+    }
+    this.bytesWritten += parsed.length;
+    return parsed.length;
+  }
+
   /** Node.js also calls back for the writes that a closed stream has dropped. */
   readonly #written = (): void => {
-    if (this.#isOver || this.#stream.closed) return;
+    if (this.#stream.closed) return void this.#stream.resume();
+    if (this.#isOver) return;
     this.queuedBytes = this.#stream.writableLength;
     if (this.queuedBytes > 0) return;
     if (this.#stream.writableEnded) this.#close(undefined);
@@ -146,6 +180,10 @@ export class Http2StreamConn implements Conn {
     this.#isOver = true;
     const events = this.#events;
     this.#events = IGNORE_EVENTS;
-    process.nextTick(() => events.closed(error));
+    this.#stream.resume();
+    process.nextTick(() => {
+      this.closeIfBroken();
+      events.closed(error);
+    });
   }
 }

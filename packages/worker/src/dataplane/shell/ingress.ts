@@ -8,6 +8,7 @@ import { readHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import type { Transport } from "@skein/common/model/routes";
 import { untilTickMs } from "@skein/common/time";
+import { ArraySet, type ArraySetMember } from "../array-set.ts";
 import type { DataPlaneInput, ServingPlan } from "../dataplane.ts";
 import type { AccessLogRecord } from "../http/access-log.ts";
 import { formatCombinedLogLine, formatJsonLogLine } from "../http/access-log.ts";
@@ -60,7 +61,7 @@ const EMPTY = Buffer.alloc(0);
 const TICK_MS = 1000;
 
 /** One client's connection. */
-export interface IngressClient {
+export interface IngressClient extends ArraySetMember {
   /** Reports the bytes forwarded since the last call, for metrics. */
   reportBytes(): void;
   /** Called once a second to enforce timeouts. */
@@ -116,7 +117,7 @@ export class Ingress {
   readonly #own = new Map<string, TcpListener>();
   readonly #handed = new Map<number, TcpListener>();
   readonly #requesters = new IdMap<BackendRequester>();
-  readonly #clients = new Set<IngressClient>();
+  readonly #clients = new ArraySet<IngressClient>();
   readonly #pool: HttpConnectionPool;
   readonly #sessions: HttpConnectionPool<TaskSession>;
   readonly #requestMetrics = new RequestMetrics();
@@ -186,7 +187,7 @@ export class Ingress {
     this.#plan = plan;
     this.#context.gate.serve(plan);
     if ([...plan.services].some(([name, { http }]) => isNewlyProtected(http, before.get(name)))) {
-      for (const client of [...this.#clients]) if (client.isUnchecked?.() === true) client.shut();
+      for (const client of this.#clients) if (client.isUnchecked?.() === true) client.shut();
     }
     this.#bySource = [...plan.services.values()].some(({ policy }) => policy === "source-hash");
     this.#pool.retain(plan.tasks);
@@ -313,7 +314,7 @@ export class Ingress {
     this.retire();
     this.#tls.shut();
     this.#context.gate.shut();
-    for (const client of [...this.#clients]) client.shut();
+    for (const client of this.#clients) client.shut();
     this.#timer?.cancel();
     this.#pool.shut();
     this.#sessions.shut();

@@ -181,7 +181,7 @@ export class TlsConn implements Conn {
     // Empty writes are skipped, because `#writing` counts bytes and would show no write.
     if (this.#closed || this.#endRequested || data.length === 0) return true;
     this.bytesWritten += data.length;
-    if (typeof data === "string" && this.#writing === 0 && this.#deferred.add(data)) return true;
+    if (this.#writing === 0 && this.#deferred.add(data)) return true;
     this.#deferred.flush();
     if (this.#writing === 0) this.#send(data);
     else {
