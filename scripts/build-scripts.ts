@@ -43,6 +43,9 @@ export async function buildScripts(
     define: { "import.meta.url": "importMetaUrl" },
     // A script from a code cache cannot use `import()`.
     supported: { "dynamic-import": false },
+    // V8 keeps a script's text and an index of its lines in the memory of each process.
+    minifyWhitespace: true,
+    lineLimit: 200,
     plugins: [SHARE_X509],
     metafile: true,
     write: false,

@@ -1,7 +1,7 @@
 /**
  * Bundles the daemons and the command line: a bundled daemon starts in half the time and takes less
- * memory. The worker's smaller programs share their code in chunks. Nothing is minified, so stack
- * traces stay readable.
+ * memory. The worker's smaller programs share their code in chunks. Names are not minified, so
+ * stack traces stay readable.
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
