@@ -34,12 +34,14 @@ interface SharedState {
 }
 
 class Side implements ConnEvents {
+  readonly borrowsData: boolean;
   readonly #own: Conn;
   readonly #other: Conn;
   readonly #shared: SharedState;
   #ended = false;
 
   constructor(own: Conn, other: Conn, shared: SharedState) {
+    this.borrowsData = other.copiesWrites === true;
     this.#own = own;
     this.#other = other;
     this.#shared = shared;

@@ -10,6 +10,7 @@ import { type Conn, type ConnEvents, IGNORE_EVENTS, type ReusableStream } from "
 import type { MuxLink, StreamReceiver } from "./mux-link.ts";
 
 export class StreamConn implements Conn, ReusableStream, StreamReceiver {
+  readonly copiesWrites = true;
   bytesRead = 0;
   bytesWritten = 0;
   requests = 0;
