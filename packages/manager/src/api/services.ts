@@ -23,6 +23,7 @@ import { ok } from "@skein/common/result";
 import { SERVICE_HISTORY_MAX } from "../limits.ts";
 import type { CommandOf } from "../store/command.ts";
 import { bundleNotFound, bundleVersionNotFound } from "../store/errors.ts";
+import { cacheByService } from "../store/service-cache.ts";
 import type { ClusterView } from "../store/view.ts";
 import { withVolumePolicy } from "../volumes/policy.ts";
 import { listOrderWarnings } from "../volumes/warnings.ts";
@@ -206,7 +207,9 @@ function matches(service: Service, filters: ListFilters): boolean {
 }
 
 /** Does not count tasks that are being stopped: "4/3" would look like a fault. */
-export function countServiceTasks(view: ClusterView, service: Service): ServiceTaskCounts {
+export const countServiceTasks = cacheByService(countTasks);
+
+function countTasks(view: ClusterView, service: Service): ServiceTaskCounts {
   const { job, traffic } = service;
   const wanted = view
     .tasksOfService(service.id)

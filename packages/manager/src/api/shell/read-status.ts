@@ -1,7 +1,13 @@
 /** The one source of a manager's status. `skein status`, alerts and metrics all read it. */
-import type { ManagerStatusResponse } from "@skein/common/api/status-response";
+import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
+import { STATUS_PROBLEMS_MAX } from "../limits.ts";
 import { findCertificateProblems } from "../status/certificate-problems.ts";
-import { buildClusterStatus, type RaftSummary } from "../status/cluster-status.ts";
+import {
+  buildClusterStatus,
+  type ClusterStatusInput,
+  listClusterProblems,
+  type RaftSummary,
+} from "../status/cluster-status.ts";
 import { findOffsiteProblems } from "../status/offsite-problems.ts";
 import { findOldNodeProblems } from "../status/old-node-problems.ts";
 import type { ApiBackend } from "./backend.ts";
@@ -13,9 +19,19 @@ export function leadsMajority(backend: ApiBackend, { quorum }: RaftSummary): boo
 }
 
 export function readClusterStatus(backend: ApiBackend): ManagerStatusResponse {
+  return buildClusterStatus(readStatusInput(backend));
+}
+
+/** The status's problems, or none if it is stale: only the leader knows which managers respond. */
+export function readCurrentProblems(backend: ApiBackend): readonly ClusterProblem[] {
+  if (!leadsMajority(backend, backend.status())) return [];
+  return listClusterProblems(readStatusInput(backend)).slice(0, STATUS_PROBLEMS_MAX);
+}
+
+function readStatusInput(backend: ApiBackend): ClusterStatusInput {
   const { config, view } = backend;
   const raft = backend.status();
-  return buildClusterStatus({
+  return {
     config,
     view,
     raft,
@@ -30,5 +46,5 @@ export function readClusterStatus(backend: ApiBackend): ManagerStatusResponse {
       ...findOldNodeProblems(view),
       ...findOffsiteProblems(view, backend.wall()),
     ],
-  });
+  };
 }

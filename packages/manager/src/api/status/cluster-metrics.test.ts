@@ -2,18 +2,12 @@ import { createMetrics } from "@skein/common/system/telemetry/metrics";
 import { expect } from "chai";
 import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
 import { observeCluster } from "../alerts/observe.ts";
-import { countServiceTasks } from "../services.ts";
 import { reportClusterMetrics } from "./cluster-metrics.ts";
 
 function scrape({ view }: SmallCluster): string {
-  const services = view.services.list().map((service) => {
-    const names = { id: service.id, name: service.spec.name, ports: [] };
-    return { ...names, ...countServiceTasks(view, service) };
-  });
   const metrics = createMetrics();
   const certificates = [{ name: "site", notBefore: 0, notAfter: 5000 }];
-  const status = { services, problems: [], stale: false };
-  reportClusterMetrics(metrics, { status, view, certificates });
+  reportClusterMetrics(metrics, { problems: [], view, certificates });
   return metrics.text();
 }
 

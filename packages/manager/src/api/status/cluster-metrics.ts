@@ -1,26 +1,28 @@
-/** Gauges about the cluster as a whole. They are computed from the status at each scrape. */
-import type { ManagerStatusResponse } from "@skein/common/api/status-response";
+/** Gauges about the cluster as a whole. They are computed at each scrape. */
+import type { ClusterProblem } from "@skein/common/api/status-response";
 import type { Metrics } from "@skein/common/io/metrics";
 import { findLastJobSuccess } from "../../store/job-success.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { reportSetMetrics } from "../../volumes/set-status/metrics.ts";
+import { countServiceTasks } from "../services.ts";
 import type { CertificateValidity } from "./certificate-problems.ts";
 import { reportOffsiteMetrics } from "./offsite-problems.ts";
 
 export interface ClusterMetricsInput {
-  readonly status: Pick<ManagerStatusResponse, "services" | "problems" | "stale">;
+  readonly problems: readonly ClusterProblem[];
   readonly view: ClusterView;
   readonly certificates: readonly CertificateValidity[];
 }
 
 export function reportClusterMetrics(
   metrics: Metrics,
-  { status, view, certificates }: ClusterMetricsInput,
+  { problems, view, certificates }: ClusterMetricsInput,
 ): void {
-  for (const { name, running, desired } of status.services) {
-    const labels = { service: name };
-    const service = view.serviceByName(name);
-    if (service?.job === undefined) {
+  for (const service of view.services.list()) {
+    if (service.removed === true) continue;
+    const labels = { service: service.spec.name };
+    if (service.job === undefined) {
+      const { running, desired } = countServiceTasks(view, service);
       metrics.gauge("skein_service_desired_replicas", desired, labels);
       metrics.gauge("skein_service_running_replicas", running, labels);
     } else {
@@ -34,10 +36,7 @@ export function reportClusterMetrics(
   }
   reportSetMetrics(metrics, view);
   reportOffsiteMetrics(metrics, view);
-  // Only the leader knows which managers respond.
-  for (const { kind = "other", subject = "", severity = "" } of status.stale
-    ? []
-    : status.problems) {
+  for (const { kind = "other", subject = "", severity = "" } of problems) {
     metrics.gauge("skein_problem", 1, { kind, subject, severity });
   }
 }

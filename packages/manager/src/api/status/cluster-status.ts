@@ -76,10 +76,7 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
   const publishAddresses = local ? ["127.0.0.1"] : resolvePublishAddresses(setting, config);
   // A new cluster stores its settings together with its certificate authority.
   const isUnset = !local && view.cluster?.trust !== undefined && setting === undefined;
-  const problems = withExpiryProblems(
-    findClusterProblems({ ...input, isLocal: local, now }),
-    input,
-  );
+  const problems = listClusterProblems(input);
   const worst = new Map(problems.toReversed().map(({ object, kind }) => [object, kind]));
   return {
     cluster: { id, name, plane, publishAddresses },
@@ -104,6 +101,11 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
     problems: problems.slice(0, STATUS_PROBLEMS_MAX),
     notes: isUnset ? [PUBLISH_NOTE] : [],
   };
+}
+
+export function listClusterProblems(input: ClusterStatusInput): readonly ClusterProblem[] {
+  const { config, view, now = view.time } = input;
+  return withExpiryProblems(findClusterProblems({ ...input, isLocal: config.local, now }), input);
 }
 
 function nodeRow(node: Node, raft: RaftSummary, message: string): StatusNode {

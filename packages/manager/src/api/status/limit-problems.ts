@@ -8,6 +8,7 @@ import type { PortSpec, Service } from "@skein/common/model/service";
 import { taskName } from "@skein/common/model/task";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { listNotableTasks } from "./notable-tasks.ts";
 
 type Advice = Pick<ClusterProblem, "problem" | "remedy">;
 
@@ -81,13 +82,11 @@ function findExcessPorts({ ports }: Service, ingress: ExcessPorts): readonly Adv
   ];
 }
 
-function findListenLimit(view: ClusterView, { id }: Service): readonly Advice[] {
-  const task = view
-    .tasksOfService(id)
-    .find(
-      ({ status }) =>
-        status.state === "running" && (status.listens?.length ?? 0) >= TASK_LISTEN_PORTS_MAX,
-    );
+function findListenLimit(view: ClusterView, service: Service): readonly Advice[] {
+  const task = listNotableTasks(view, service).find(
+    ({ status }) =>
+      status.state === "running" && (status.listens?.length ?? 0) >= TASK_LISTEN_PORTS_MAX,
+  );
   if (task === undefined) return [];
   const problem =
     `${taskName(task)} listens on ${TASK_LISTEN_PORTS_MAX} ports or more: ` +

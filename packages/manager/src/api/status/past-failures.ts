@@ -6,6 +6,7 @@ import type { Service } from "@skein/common/model/service";
 import { MACHINE_LOST_SUFFIX, type Task, taskName } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
+import { listNotableTasks } from "./notable-tasks.ts";
 
 /** This many failures of a replica within the window are a crash loop. The history keeps four. */
 const SLOW_LOOP_FAILURES = 3;
@@ -37,12 +38,14 @@ function findRollback(view: ClusterView, service: Service): readonly ClusterProb
 /** A task that ran for a while resets its slot's count of failures. Only the history shows it. */
 function findSlowCrashLoop(
   view: ClusterView,
-  { id, job, taskIndex, spec: { name } }: Service,
+  service: Service,
   now: StoreTime,
 ): readonly ClusterProblem[] {
+  const { job, taskIndex } = service;
+  const { name } = service.spec;
   if (job !== undefined) return [];
   const bySlot = new Map<number, readonly Task[]>();
-  for (const task of view.tasksOfService(id)) {
+  for (const task of listNotableTasks(view, service)) {
     const { status, stateSince, runningSince = stateSince, slot } = task;
     if (status.state !== "failed" || task.taskIndex !== taskIndex) continue;
     if (status.error?.endsWith(MACHINE_LOST_SUFFIX) === true) continue;

@@ -22,6 +22,7 @@ import {
   hasErrorCode,
   hasWarningCode,
   type Slot,
+  slotKey,
   type Task,
   taskName,
 } from "@skein/common/model/task";
@@ -34,6 +35,7 @@ import type { ClusterView } from "../../store/view.ts";
 import { findVolumeProblem } from "../../volumes/problems.ts";
 import { formatFailureCount } from "../explain/task-problem.ts";
 import { describeHeldChange } from "../held-changes.ts";
+import { listNotableTasks } from "./notable-tasks.ts";
 import { explainUnavailableNodes } from "./unavailable-nodes.ts";
 
 type Advice = Omit<ClusterProblem, "object" | "kind" | "subject" | "severity">;
@@ -48,10 +50,9 @@ export function findServiceProblems(
   const { name } = service.spec;
   // The client of a one-off job reports its result. A restored job's tasks are of a cancelled run.
   if (isOneOffJob(service.spec) || service.job?.restored === true) return [];
-  const slots = new Map(view.slotsOfService(service.id).map((slot) => [slot.taskId, slot]));
-  const found = view.tasksOfService(service.id).flatMap((task) => {
-    const slot = slots.get(task.id);
-    const loop = slot === undefined ? undefined : crashLoop(task, slot, now);
+  const found = listNotableTasks(view, service).flatMap((task) => {
+    const slot = view.slots.get(slotKey(service.id, task.slot));
+    const loop = slot?.taskId === task.id ? crashLoop(task, slot, now) : undefined;
     const volume = findVolumeProblem(view, task, wall);
     // A task that waits for its volume is not restarting, whatever happened to the earlier ones.
     if (volume && (!loop || task.nodeId === undefined)) return { ...volume, kind: VOLUME };

@@ -8,6 +8,7 @@ import { findFailedTask, type Service, type UpdateStatus } from "@skein/common/m
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import { type Task, taskName } from "@skein/common/model/task";
 import { getDisplayError } from "../../store/display-text.ts";
+import { cacheByService } from "../../store/service-cache.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -31,23 +32,9 @@ export interface SlotsRollout {
   readonly until?: number;
 }
 
-/** The store returns the same row and list objects until they change. */
-const cache = new WeakMap<Service, { inputs: readonly unknown[]; result: SlotsRollout }>();
-
-export function getSlotsRollout(view: ClusterView, service: Service): SlotsRollout {
-  const { id } = service;
-  const inputs = [
-    view.slotsOfService(id),
-    view.tasksOfService(id),
-    view.nodes.list(),
-    view.cluster,
-  ];
-  const known = cache.get(service);
-  if (known?.inputs.every((input, at) => input === inputs[at])) return known.result;
-  const result = service.job === undefined ? checkService(view, service) : checkJob(view, service);
-  cache.set(service, { inputs, result });
-  return result;
-}
+export const getSlotsRollout = cacheByService((view, service) =>
+  service.job === undefined ? checkService(view, service) : checkJob(view, service),
+);
 
 const NO_NODE: SlotRollout = {
   state: "blocked",

@@ -4,7 +4,7 @@ import { createMetrics, mergeMetricsTexts } from "@skein/common/system/telemetry
 import { reportClusterMetrics } from "../../status/cluster-metrics.ts";
 import { listCertificateValidities } from "../certificate-validity.ts";
 import type { ApiHandler } from "../handler.ts";
-import { readClusterStatus } from "../read-status.ts";
+import { readCurrentProblems } from "../read-status.ts";
 import { pollNodeText } from "../workers/request.ts";
 
 /** How long a scrape waits for the worker. Prometheus waits 10 s by default. */
@@ -26,10 +26,9 @@ export const metricsHandler: ApiHandler = async (backend) => {
   const labels = { process: "manager", node: config.name };
   const metrics = createMetrics({ labels, seriesMax: CLUSTER_SERIES_MAX });
   metrics.gauge("skein_worker_up", worker.ok ? 1 : 0);
-  const status = readClusterStatus(backend);
-  if (status.leader !== null) {
+  if (backend.status().leader !== undefined) {
     const certificates = listCertificateValidities(backend);
-    reportClusterMetrics(metrics, { status, view, certificates });
+    reportClusterMetrics(metrics, { problems: readCurrentProblems(backend), view, certificates });
   }
   const texts = [await backend.metricsText(), metrics.text(), worker.ok ? worker.value : ""];
   return metricsReply(mergeMetricsTexts(texts));
