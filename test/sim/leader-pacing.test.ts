@@ -1,10 +1,13 @@
-/** How a leader limits its writes and its probes in a large cluster. */
+/** How a large cluster paces the writes and probes of its leader, and an election. */
+import { must } from "@skein/common/assert";
 import { nodeId, sessionId } from "@skein/common/ids";
 import { NodeProber, PROBE_BURST_MAX, PROBE_WINDOW_MS } from "@skein/manager/leader/node-prober";
 import { SEND_QUEUE_MAX, WorkerSendQueue } from "@skein/manager/leader/send-queue";
 import { createStore } from "@skein/manager/store/store";
 import { expect } from "chai";
+import { Endpoint } from "./sim-network.ts";
 import { VirtualClock } from "./virtual-clock.ts";
+import { World } from "./world/world.ts";
 
 describe("the leader's send queue", () => {
   function send(count: number, bytes: Uint8Array) {
@@ -63,5 +66,32 @@ describe("the leader's probes", () => {
     clock.run();
     const burst = (at: number): number[] => Array(PROBE_BURST_MAX).fill(at);
     expect(times).to.deep.equal([...burst(0), ...burst(PROBE_WINDOW_MS), 2 * PROBE_WINDOW_MS]);
+  });
+});
+
+describe("an election among 60 nodes", () => {
+  const { dial } = Endpoint.prototype;
+  afterEach(() => {
+    Endpoint.prototype.dial = dial;
+  });
+
+  it("sends each node to the next leader first, and marks none down", () => {
+    const world = new World({ seed: 1, managers: 3, workers: 57 });
+    const areConnected = () => world.nodes.every((node) => node.hasSession);
+    world.start();
+    world.until("sessions", 30_000, () => areConnected() && world.everyManagerVotes());
+    world.run(3000);
+    const firstDials = new Map<Endpoint, string>();
+    Endpoint.prototype.dial = function record(target, receiver) {
+      if (target.path === "/dispatch" && !firstDials.has(this))
+        firstDials.set(this, target.address);
+      return dial.call(this, target, receiver);
+    };
+    must(world.leader(), "a leader").killManager(false);
+    world.until("first dials", 5000, () => firstDials.size === world.nodes.length);
+    world.until("new sessions", 5000, areConnected);
+    const { leader, view } = must(world.leader()?.manager, "the next leader");
+    expect(new Set(firstDials.values())).to.deep.equal(new Set([leader?.address]));
+    expect(view.nodes.list().filter(({ status }) => status.state !== "ready")).to.deep.equal([]);
   });
 });

@@ -66,6 +66,7 @@ import {
   openMemberLog,
 } from "./replication/shell/member-log.ts";
 import { requestFromWorker, restartAsNewCluster } from "./replication/shell/worker-request.ts";
+import { isSessionChange } from "./store/session-change.ts";
 import { CaServer } from "./trust/ca-server.ts";
 import { guardMachines } from "./trust/guard-machines.ts";
 import { MemberCheck } from "./trust/member-check.ts";
@@ -176,7 +177,8 @@ function openTrust(adapters: Adapters, manager: Manager): ApiBackend {
   trustService = trust;
   issuer = new CertificateIssuer(base, trust.keyring, adapters.clock);
   manager.store.onChange((changes) => {
-    if (changes.some(({ table }) => table === "cluster" || table === "node")) trust.changed();
+    const rows = changes.filter(({ table }) => table === "cluster" || table === "node");
+    if (!rows.every(isSessionChange)) trust.changed();
     if (changes.some(({ table }) => table === "cluster")) clients?.clientsChanged();
   });
   trust.changed();

@@ -30,6 +30,7 @@ import { createRaftHost } from "./replication/raft-host.ts";
 import { PendingReads, type ReadCallback } from "./replication/reads.ts";
 import {
   createNoopLinkReceiver,
+  findSuccessorAddress,
   listManagerAddresses,
   redirectWorker,
   restrictToManagers,
@@ -357,6 +358,7 @@ export class Manager {
       deflate: this.#deps.deflate,
       recorder: this.#deps.recorder,
       delayMs: () => Math.max(this.#slowness.recentMs(), this.#raft.status().contactSlackMs),
+      successor: () => findSuccessorAddress(this.status()),
       propose,
       linearize: (done) => this.linearize(done),
     });

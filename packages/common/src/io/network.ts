@@ -117,6 +117,8 @@ export interface Network {
       readonly expectRole?: PeerIdentity["role"];
       /** A shorter wait for the host to accept the connection. The handshake has its usual time. */
       readonly connectTimeoutMs?: number;
+      /** A longer wait for each step of the handshake: TLS, and the upgrade. */
+      readonly handshakeTimeoutMs?: number;
       /** An open link to this address has gone silent, so the direct path may be broken. */
       readonly isSilent?: boolean;
     },

@@ -22,6 +22,11 @@ export function encode(value: unknown): Uint8Array {
   return Uint8Array.prototype.slice.call(packr.pack(value));
 }
 
+/** The length that `encode` would give, without its copy. */
+export function countEncodedBytes(value: unknown): number {
+  return packr.pack(value).length;
+}
+
 /** Decodes and validates. Never throws: any bytes give a value or an error. */
 export function decode<S extends v.GenericSchema>(
   schema: S,

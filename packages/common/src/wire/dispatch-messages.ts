@@ -33,6 +33,8 @@ export const DISPATCH_VERSION = 1;
 export const DISPATCH_DEFLATE_QUERY = "deflate";
 /** The most that a leader sends and a worker accepts as `reconnectSpreadMs`. */
 export const RECONNECT_SPREAD_MS_MAX = 60_000;
+/** The most periods that a leader sends and a worker accepts as `quietMs`. */
+export const QUIET_HEARTBEATS_MAX = 2;
 
 /** Everything an agent needs to run one task; templates are expanded by the agent. */
 export const assignmentSchema = v.object({
@@ -157,7 +159,8 @@ export const fromWorkerSchema = variant("kind", [
     /** The machine's boot ID. Absent before 0.6.0, and on a system that has none. */
     bootId: v.exactOptional(shortText),
   }),
-  v.object({ kind: v.literal("heartbeat") }),
+  /** A `quiet` heartbeat needs no response. It is sent only within the leader's `quietMs`. */
+  v.object({ kind: v.literal("heartbeat"), quiet: v.exactOptional(v.literal(true)) }),
   v.object({ kind: v.literal("taken"), version: count }),
   v.object({ kind: v.literal("status"), sequence: count, reports: v.array(taskReportSchema) }),
   /** The description in `hello` has changed, for example because the node trusts new roots. */
@@ -279,16 +282,26 @@ export const toWorkerSchema = variant("kind", [
   v.object({ kind: v.literal("certificate"), name: shortText, data: bytes }),
   /**
    * The reply to a heartbeat. Its absence lets a worker detect a frozen leader. It also precedes a
-   * late `welcome`. `lagMs` is how late the leader's event loop has been recently.
+   * late `welcome`. `lagMs` is how late the leader's event loop has been recently. The other fields
+   * are sent only in a large cluster, and those after `reconnectSpreadMs` only since 0.8.0.
    */
   v.object({
     kind: v.literal("heartbeat"),
     lagMs: v.exactOptional(count),
     /** In a large cluster: a worker without a session delays each dial by up to this long. */
     reconnectSpreadMs: v.exactOptional(count),
+    /** The limit just after a session ends. It grows to `reconnectSpreadMs`. */
+    firstSpreadMs: v.exactOptional(count),
+    /** The manager that would probably win the next election. The worker dials it first. */
+    successor: v.exactOptional(shortText),
+    /** Heartbeats should leave this long from now, and whole periods later. */
+    beatInMs: v.exactOptional(count),
+    /** The heartbeats of this long from now may be `quiet`. */
+    quietMs: v.exactOptional(count),
   }),
 ]);
 export type MessageToWorker = Decoded<typeof toWorkerSchema>;
+export type HeartbeatResponse = Extract<MessageToWorker, { readonly kind: "heartbeat" }>;
 export const toNodeSchema = variant("kind", [
   toWorkerSchema,
   leaseResponseSchema,

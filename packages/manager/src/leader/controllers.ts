@@ -5,6 +5,7 @@
  */
 
 import type { ControllerFunction } from "../store/decision.ts";
+import { isSessionChange } from "../store/session-change.ts";
 import type { RowChange } from "../store/view.ts";
 import { claimVolumes } from "../volumes/claim-volumes.ts";
 import { reconcileVolumeSets } from "../volumes/sets/controller.ts";
@@ -53,7 +54,9 @@ export const controllers: readonly Controller[] = [
   { name: "rotate-root", decide: finishRootRotation },
 ];
 
-/** No controller reads configs. */
-export function affectsControllers(changes: readonly RowChange[]): boolean {
-  return changes.some(({ table }) => table !== "config");
+/** No controller reads configs. The scheduler reads sessions, but only after a cold start. */
+export function affectsControllers(changes: readonly RowChange[], isColdStart: boolean): boolean {
+  return changes.some(
+    (change) => change.table !== "config" && (isColdStart || !isSessionChange(change)),
+  );
 }

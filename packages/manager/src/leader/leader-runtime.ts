@@ -44,6 +44,9 @@ import { describeColdStart } from "./scheduler/awaited-nodes.ts";
 import { WorkerSendQueue } from "./send-queue.ts";
 import { TableEncoder, type TableEncoderDeps } from "./table-encoder.ts";
 
+/** Hundreds of responses a second name the successor, so it is looked up only this often. */
+const SUCCESSOR_CACHE_MS = 1000;
+
 export interface LeaderRuntimeOptions extends TableEncoderDeps {
   readonly view: ClusterView;
   readonly clock: Clock;
@@ -61,6 +64,8 @@ export interface LeaderRuntimeOptions extends TableEncoderDeps {
   readonly recorder?: Recorder | undefined;
   /** The longest recent delay of this manager's disk, commits or contact with other managers. */
   readonly delayMs?: () => number;
+  /** The address of the manager that would probably win the next election. */
+  readonly successor?: () => string | undefined;
   linearize(done: ReadCallback): void;
   propose(command: Command, done: ProposalCallback): void;
 }
@@ -88,6 +93,7 @@ export class LeaderRuntime {
   readonly #jobs: JobServer;
   readonly listJobProgress = (setId: string) => this.#jobs.listProgress(setId);
   readonly #faults: LinkFaultReporter;
+  #successor: { readonly address: string | undefined; readonly until: number } | undefined;
   #nextConnection = 1;
   #closed = false;
 
@@ -128,7 +134,8 @@ export class LeaderRuntime {
   changed(changes: readonly RowChange[]): void {
     if (this.#closed || changes.length === 0) return;
     if (affectsDispatcher(changes)) this.#dispatcher.submit({ kind: "changed", changes });
-    if (affectsControllers(changes)) this.#controllers.changed();
+    const { isColdStart = false } = this.#options;
+    if (affectsControllers(changes, isColdStart)) this.#controllers.changed();
     this.#lessor.changed(changes);
     this.#jobs.changed(changes);
     for (const change of changes) {
@@ -255,6 +262,14 @@ export class LeaderRuntime {
     if (link !== undefined) this.#queue.add({ link, bytes: encode(list) });
   }
 
+  #findSuccessor(): string | undefined {
+    const now = this.#options.clock.now();
+    if (this.#successor === undefined || now >= this.#successor.until) {
+      this.#successor = { address: this.#options.successor?.(), until: now + SUCCESSOR_CACHE_MS };
+    }
+    return this.#successor.address;
+  }
+
   /** A `welcome` tells the node which calls are served here, and how many attachments it holds. */
   #encode(message: MessageToWorker, worker: WorkerLink): Uint8Array {
     if (message.kind === "routes" || message.kind === "members") {
@@ -263,6 +278,10 @@ export class LeaderRuntime {
     if (message.kind === "welcome") {
       const attachments = this.#options.view.nodes.get(worker.nodeId)?.attachments?.length ?? 0;
       return encode({ ...message, attachments, volumes: true, volumeJobs: true });
+    }
+    if (message.kind === "heartbeat" && message.reconnectSpreadMs !== undefined) {
+      const successor = this.#findSuccessor();
+      if (successor !== undefined) return encode(Object.assign({}, message, { successor }));
     }
     if (message.kind === "assignments") {
       const { index } = this.#options.view;

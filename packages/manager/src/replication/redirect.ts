@@ -1,6 +1,7 @@
 /** How a manager that is not the leader redirects clients to the leader. */
 import type { Link, LinkAcceptor } from "@skein/common/io/network";
 import { encode } from "@skein/common/wire/codec";
+import { listVoters } from "../raft/quorum.ts";
 import type { ManagerStatus } from "./dependencies.ts";
 
 /** Restricts a path to managers. Workers are rejected. */
@@ -43,6 +44,12 @@ export function listManagerAddresses({ raft }: ManagerStatus): readonly string[]
   return Object.values(addresses)
     .map((member) => member.address)
     .sort();
+}
+
+/** The manager that would campaign first if this leader died (raft/election.ts). */
+export function findSuccessorAddress({ raft, linked }: ManagerStatus): string | undefined {
+  const first = listVoters(raft.configuration).find((id) => linked.includes(id));
+  return raft.configuration.addresses[first ?? ""]?.address;
 }
 
 /** Handlers for a link that carries no messages and only shows that this process is alive. */

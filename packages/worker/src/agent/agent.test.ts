@@ -1,123 +1,14 @@
-import { nodeId, serviceId, sessionId, taskId } from "@skein/common/ids";
-import type { Random } from "@skein/common/io/random";
-import { instant, wallTime } from "@skein/common/time";
-import type { Assignment, MessageToWorker } from "@skein/common/wire/dispatch-messages";
+import { nodeId, serviceId, taskId } from "@skein/common/ids";
+import { instant } from "@skein/common/time";
+import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
 import * as fc from "fast-check";
-import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
-import { Agent } from "./agent.ts";
+import type { EngineEvent } from "../engine/engine.ts";
 import { DeadNodeOutbox } from "./dead-node-outbox.ts";
-import { describeAgent, describeAgentEffect } from "./describe.ts";
-import { assignment, DESCRIPTION, NODE } from "./fixtures.ts";
-import { checkAgentInvariants, createAgentHistory } from "./invariants.ts";
+import { describeAgent } from "./describe.ts";
+import { assignment } from "./fixtures.ts";
+import { complete, put, REDIRECT, T1, Talk, WELCOME } from "./harness.test.ts";
 import type { AgentEffect, AgentInput } from "./protocol.ts";
-import type { TaskRecord } from "./task-record.ts";
-
-/** Always draws the middle value, so backoff delays are predictable and within their range. */
-const MIDDLE: Random = { below: (bound) => Math.floor(bound / 2), id: () => "id" };
-
-class Talk {
-  readonly agent;
-  readonly #history = createAgentHistory();
-  now = 0;
-
-  constructor(managers: readonly string[] = ["m1", "m2", "m3"]) {
-    this.agent = new Agent({
-      nodeId: NODE,
-      name: "worker-1",
-      availability: "active",
-      managers,
-      defaults: { env: {} },
-      random: MIDDLE,
-      wall: () => wallTime(this.now),
-      describe: () => DESCRIPTION,
-      startsMax: 2,
-    });
-  }
-
-  step(input: AgentInput | { readonly kind: "wake" }): readonly AgentEffect[] {
-    const effects = this.agent.step(instant(this.now), input);
-    checkAgentInvariants(this.agent, effects, this.#history);
-    return effects;
-  }
-
-  /** Runs one step and prints its effects, except for metrics and log notes. */
-  feed(input: AgentInput | { readonly kind: "wake" }): readonly string[] {
-    const effects = this.step(input);
-    return effects
-      .filter((effect) => effect.kind !== "count" && effect.kind !== "note")
-      .map(describeAgentEffect);
-  }
-
-  /** Advances the clock to the agent's next wake time and wakes the agent. */
-  wait(): readonly string[] {
-    this.now = Math.max(this.now, this.agent.wakeAt() ?? this.now);
-    return this.feed({ kind: "wake" });
-  }
-
-  restore(records: readonly TaskRecord[] = [], found: readonly AdoptedTask[] = []) {
-    return this.feed({ kind: "restore", records, managers: [], found });
-  }
-
-  receive(link: number, message: MessageToWorker): readonly string[] {
-    return this.feed({ kind: "received", link, message });
-  }
-
-  engine(event: EngineEvent): readonly string[] {
-    return this.feed({ kind: "engine", event });
-  }
-
-  close(link: number): readonly string[] {
-    return this.feed({ kind: "closed", link, end: { kind: "closed", reason: "gone" } });
-  }
-
-  /** A session on link 1 with an empty assignment set. */
-  live(): this {
-    this.restore();
-    this.feed({ kind: "opened", link: 1 });
-    this.receive(1, WELCOME);
-    this.receive(1, complete(0));
-    return this;
-  }
-
-  /** A session on link 1 with one running task. */
-  running(options: Parameters<typeof assignment>[1] = {}): this {
-    this.live();
-    this.receive(1, put(1, assignment("t1", options)));
-    this.receive(1, { kind: "status-stored", sequence: 1 });
-    this.engine({ kind: "prepared", taskId: T1 });
-    this.engine({ kind: "started", taskId: T1, pid: 7 });
-    this.receive(1, { kind: "status-stored", sequence: 2 });
-    this.receive(1, { kind: "status-stored", sequence: 3 });
-    return this;
-  }
-}
-
-const T1 = taskId("t1");
-const WELCOME: MessageToWorker = {
-  kind: "welcome",
-  version: 1,
-  session: sessionId("s1"),
-  heartbeatMs: 1000,
-  managers: [],
-};
-
-function complete(version: number, ...tasks: readonly Assignment[]): MessageToWorker {
-  return { kind: "assignments", complete: true, base: 0, version, put: tasks, remove: [] };
-}
-
-function put(version: number, ...tasks: readonly Assignment[]): MessageToWorker {
-  return {
-    kind: "assignments",
-    complete: false,
-    base: version - 1,
-    version,
-    put: tasks,
-    remove: [],
-  };
-}
-
-const REDIRECT: MessageToWorker = { kind: "redirect", managers: [], reason: "not the leader" };
 
 describe("the agent's session", () => {
   it("sends hello, is welcomed, and sends a heartbeat each second", () => {
@@ -129,24 +20,6 @@ describe("the agent's session", () => {
     expect(talk.now).to.equal(1000);
     expect(talk.wait()).to.deep.equal(["send #1 heartbeat"]);
     expect(talk.now).to.equal(2000);
-  });
-
-  it("delays its dials in a large cluster, but follows a redirect at once", () => {
-    const talk = new Talk().running();
-    talk.receive(1, { kind: "heartbeat", reconnectSpreadMs: 8000 });
-    expect(talk.close(1)).to.deep.equal([]);
-    expect([talk.wait(), talk.now]).to.deep.equal([["dial #2 m3"], 4000]);
-    talk.feed({ kind: "opened", link: 2 });
-    expect(talk.receive(2, { ...REDIRECT, leader: "m1" })).to.include("dial #3 m1");
-  });
-
-  it("delays no dial while it has a singleton", () => {
-    const singleton = { process: { labels: { "skein.singleton.lease": "15s" } } };
-    const [earlier, later] = [new Talk().running(singleton), new Talk().live()];
-    for (const talk of [earlier, later])
-      talk.receive(1, { kind: "heartbeat", reconnectSpreadMs: 8000 });
-    later.receive(1, put(1, assignment("t1", singleton)));
-    for (const talk of [earlier, later]) expect(talk.close(1)).to.deep.equal(["dial #2 m3"]);
   });
 
   it("tries every manager at once, then pauses twice as long each time, up to 2 s", () => {

@@ -275,18 +275,19 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
       case "trust":
         return ctx.emit({ kind: "trust", notice: message });
       case "heartbeat":
-        return this.heartbeatAcked(message);
+        return this.heartbeatAcked(message, ctx.now);
       default:
         return unreachable(message);
     }
   }
 
-  /** A node with a singleton never delays a dial: it must renew the lease in time. */
-  private heartbeatAcked({ lagMs, reconnectSpreadMs }: Received<"heartbeat">): void {
-    this.session.heartbeatAcked(lagMs);
+  /** A node with a singleton takes no part in pacing: it must renew the lease in time. */
+  private heartbeatAcked(response: Received<"heartbeat">, now: Instant): void {
+    this.session.heartbeatAcked(response.lagMs);
     if (!this.session.isLive()) return;
-    const spreads = reconnectSpreadMs !== undefined && ![...this.byId.values()].some(needsLease);
-    this.session.spreadReconnects(spreads ? reconnectSpreadMs : undefined);
+    const isPaced =
+      response.reconnectSpreadMs !== undefined && ![...this.byId.values()].some(needsLease);
+    this.session.setPacing(now, isPaced ? response : {});
   }
 
   private redirected(message: Received<"redirect">, ctx: TaskContext): void {
@@ -337,7 +338,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     const task = known ?? new AgentTask(assignment.taskId, ctx.wall);
     this.byId.set(assignment.taskId, task);
     task.assign(this.restarts?.confirm(assignment) ?? assignment);
-    if (needsLease(task)) this.session.spreadReconnects(undefined);
+    if (needsLease(task)) this.session.setPacing(ctx.now, {});
     this.advance(task, ctx);
   }
 

@@ -74,6 +74,7 @@ export function describeMessageFromWorker(message: MessageFromWorker): string {
     case "taken":
       return `taken ${message.version}`;
     case "heartbeat":
+      return message.quiet === true ? "quiet heartbeat" : "heartbeat";
     case "description":
       return message.kind;
     case "verdict":

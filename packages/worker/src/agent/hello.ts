@@ -6,7 +6,7 @@
 
 import { TASK_STATES } from "@skein/common/model/task-state";
 import { passThroughValue, type ValueRecorder } from "@skein/common/recording/draws";
-import { encode } from "@skein/common/wire/codec";
+import { countEncodedBytes } from "@skein/common/wire/codec";
 import type { MessageFromWorker, TaskReport } from "@skein/common/wire/dispatch-messages";
 import { DISPATCH_VERSION } from "@skein/common/wire/dispatch-messages";
 import { STATUS_BATCH_BYTES } from "../limits.ts";
@@ -43,7 +43,7 @@ function buildReports(
   return tasks.map((task) => {
     const { taskId } = task;
     const status = truncateStatus(task.status);
-    bytes += encode({ taskId, status }).length;
+    bytes += countEncodedBytes({ taskId, status });
     if (noted(bytes <= STATUS_BATCH_BYTES)) return { taskId, status };
     outbox.add(taskId, status);
     // The store never moves a state backwards, so this is harmless for a task that is further on.

@@ -86,9 +86,16 @@ export class LeaderLinks {
     this.#submit = submit;
   }
 
-  dial(number: number, address: string): void {
+  dial(number: number, address: string, handshakeTimeoutMs?: number): void {
     const offer = this.#deps.inflate && { query: DISPATCH_DEFLATE_QUERY };
-    const target = { address, path: "/dispatch", expectRole: "manager", ...offer } as const;
+    const limit = handshakeTimeoutMs !== undefined && { handshakeTimeoutMs };
+    const target = {
+      address,
+      path: "/dispatch",
+      expectRole: "manager",
+      ...offer,
+      ...limit,
+    } as const;
     const dial = this.#deps.network.dial(target, {
       opened: (link) => {
         const entry = this.#links.get(number);

@@ -80,7 +80,12 @@ export type AgentInput =
   | { readonly kind: "withdrawn"; readonly taskId: TaskId; readonly reason: string };
 
 export type AgentEffect =
-  | { readonly kind: "dial"; readonly link: number; readonly address: string }
+  | {
+      readonly kind: "dial";
+      readonly link: number;
+      readonly address: string;
+      readonly handshakeTimeoutMs?: number;
+    }
   | { readonly kind: "send"; readonly link: number; readonly message: MessageFromWorker }
   | { readonly kind: "close"; readonly link: number; readonly reason: string }
   | { readonly kind: "save"; readonly entry: TaskDatabaseEntry }

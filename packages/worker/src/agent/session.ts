@@ -11,7 +11,8 @@
  *   L1. At most one link is in use; its number grows, and inputs of older links change nothing.
  *   L2. Nothing but `hello` is sent before the leader's `welcome`.
  *   L3. A lost live session is followed by a dial at once; only repeated failure makes it wait. In
- *       a large cluster, every dial but that after a redirect waits for a part of the spread.
+ *       a large cluster, every dial but that after a redirect waits for a part of the spread. The
+ *       spread starts short, and grows with the time since the session ended.
  *   L4. No manager is dialled before `begin`: if a `hello` omitted the tasks that run here, the
  *       leader would replace them elsewhere.
  *   L5. Only silence makes the agent leave a leader, not slow commits. Time during which the agent
@@ -22,8 +23,13 @@
  */
 
 import type { Random } from "@skein/common/io/random";
+import { DIAL_TIMEOUT_MS } from "@skein/common/limits";
 import { type Instant, instant, later, untilTickMs } from "@skein/common/time";
-import { RECONNECT_SPREAD_MS_MAX } from "@skein/common/wire/dispatch-messages";
+import {
+  type HeartbeatResponse,
+  QUIET_HEARTBEATS_MAX,
+  RECONNECT_SPREAD_MS_MAX,
+} from "@skein/common/wire/dispatch-messages";
 import type { AgentContext } from "./protocol.ts";
 
 /** First pause after every manager was tried in vain. It doubles with each round. */
@@ -66,6 +72,15 @@ type SessionState =
       readonly lagMs?: number;
     }
   | { readonly kind: "ended" };
+/** The least part of a period between two heartbeats, so that a phase's jitter adds none. */
+const BEAT_GAP_SHARE_MIN = 0.05;
+/**
+ * A handshake may take this part of the longest spread more, because it queues behind others.
+ * A manager would still do the work of an abandoned one, and so soon finish none in time.
+ */
+const HANDSHAKE_SPREAD_SHARE = 1 / 3;
+/** The spread is this many times the time without a session, so overloaded managers get relief. */
+const SPREAD_GROWTH = 2;
 
 /** Why the next dial may have to wait. */
 type RetryCause = "none" | "failed" | "no-leader";
@@ -87,6 +102,16 @@ export class AgentSession {
   private address: string | undefined;
   /** The longest random delay of a dial. Set only in a large cluster. */
   private spreadMs: number | undefined;
+  /** The same just after a session has ended. Leaders before 0.8.0 send none. */
+  private firstSpreadMs: number | undefined;
+  /** When the last session ended. Set only in a large cluster. */
+  private lostAt: Instant | undefined;
+  /** The manager to dial first when this session ends. Set only in a large cluster. */
+  private successor: string | undefined;
+  /** Heartbeats leave whole periods before or after this. Set only in a large cluster. */
+  private beatPhase: Instant | undefined;
+  /** Heartbeats up to this time ask for no response, so the leader's silence counts from it. */
+  private quietUntil: Instant | undefined;
   private linkNumber = 0;
   private state: SessionState = { kind: "unbegun" };
 
@@ -139,13 +164,15 @@ export class AgentSession {
 
   /** Begins a session, or changes the heartbeat period of the live one. */
   welcomed(now: Instant, heartbeatMs: number): void {
-    const beatAt = nextBeatAt(now, heartbeatMs);
+    const beatAt = nextBeatAt(now, heartbeatMs, undefined);
     if (this.state.kind === "live") {
       this.state = { ...this.state, heartbeatMs, beatAt };
       return;
     }
     this.redirects = 0;
     this.greetingMs = undefined;
+    this.successor = undefined;
+    this.quietUntil = undefined;
     this.state = { kind: "live", since: now, heartbeatMs, beatAt, heardAt: now, answers: false };
   }
 
@@ -160,8 +187,16 @@ export class AgentSession {
     this.state = { ...this.state, answers: true, lagMs: Math.min(lagMs, LEADER_LAG_MS_MAX) };
   }
 
-  spreadReconnects(spreadMs: number | undefined): void {
+  /** Follows what the leader of a large cluster asks for. */
+  setPacing(now: Instant, pacing: Omit<HeartbeatResponse, "kind">): void {
+    if (this.state.kind !== "live") return;
+    const { reconnectSpreadMs: spreadMs, beatInMs, quietMs = 0 } = pacing;
     this.spreadMs = spreadMs ? Math.min(spreadMs, RECONNECT_SPREAD_MS_MAX) : undefined;
+    this.firstSpreadMs = pacing.firstSpreadMs;
+    this.successor = pacing.successor;
+    this.beatPhase = beatInMs === undefined ? undefined : later(now, beatInMs);
+    const quietMsMax = QUIET_HEARTBEATS_MAX * this.state.heartbeatMs;
+    this.quietUntil = quietMs > 0 ? later(now, Math.min(quietMs, quietMsMax)) : undefined;
   }
 
   /** From now on the leader's silence counts, even if it has never responded to a heartbeat. */
@@ -226,8 +261,10 @@ export class AgentSession {
       return true;
     }
     if (now >= state.beatAt) {
-      ctx.emit({ kind: "send", link: this.linkNumber, message: { kind: "heartbeat" } });
-      this.state = { ...state, beatAt: nextBeatAt(now, state.heartbeatMs) };
+      const isQuiet = now - state.heartbeatMs / 2 < (this.quietUntil ?? Number.NEGATIVE_INFINITY);
+      const message = { kind: "heartbeat", ...(isQuiet && { quiet: true as const }) } as const;
+      ctx.emit({ kind: "send", link: this.linkNumber, message });
+      this.state = { ...state, beatAt: nextBeatAt(now, state.heartbeatMs, this.beatPhase) };
     }
     return false;
   }
@@ -256,7 +293,8 @@ export class AgentSession {
   private silentAt(): Instant | undefined {
     if (this.state.kind !== "live" || !this.state.answers) return undefined;
     const { heardAt, heartbeatMs, lagMs = 0 } = this.state;
-    return later(heardAt, SILENT_HEARTBEATS_MAX * heartbeatMs + lagMs);
+    const since = instant(Math.max(heardAt, this.quietUntil ?? heardAt));
+    return later(since, SILENT_HEARTBEATS_MAX * heartbeatMs + lagMs);
   }
 
   private lost(now: Instant, cause: RetryCause, ctx: AgentContext): void {
@@ -267,14 +305,19 @@ export class AgentSession {
     if (state.kind === "live" && this.spreadMs !== undefined) {
       // A dial in vain costs another delay, so the lost leader comes last.
       this.cursor = this.addresses.indexOf(this.address ?? "") + 1;
+      this.hint ??= this.successor;
+      this.lostAt = now;
     }
-    const pause = cause === "none" ? 0 : this.pause(cause) + this.spread();
+    const pause = cause === "none" ? 0 : this.pause(cause) + this.spread(now);
     this.state = { kind: "waiting", until: later(now, pause) };
     if (pause === 0) this.dial(now, ctx);
   }
 
-  private spread(): number {
-    return this.spreadMs === undefined ? 0 : this.random.below(this.spreadMs);
+  private spread(now: Instant): number {
+    const { spreadMs, firstSpreadMs, lostAt = now } = this;
+    if (spreadMs === undefined) return 0;
+    const grownMs = Math.max(firstSpreadMs || spreadMs, SPREAD_GROWTH * Math.floor(now - lostAt));
+    return this.random.below(Math.min(spreadMs, grownMs));
   }
 
   /** The backoff: zero during the first round over all managers (L3), then doubling. */
@@ -298,7 +341,9 @@ export class AgentSession {
     this.address = address;
     this.linkNumber += 1;
     this.state = { kind: "dialing" };
-    ctx.emit({ kind: "dial", link: this.linkNumber, address });
+    const waitMs = Math.floor((this.spreadMs ?? 0) * HANDSHAKE_SPREAD_SHARE);
+    const limit = waitMs > 0 && { handshakeTimeoutMs: DIAL_TIMEOUT_MS + waitMs };
+    ctx.emit({ kind: "dial", link: this.linkNumber, address, ...limit });
   }
 }
 
@@ -306,7 +351,12 @@ function unique(managers: readonly string[]): readonly string[] {
   return [...new Set(managers)];
 }
 
-/** Heartbeats leave on the tick of the node's other routine work, to share its wake-up. */
-function nextBeatAt(now: Instant, heartbeatMs: number): Instant {
-  return later(now, untilTickMs(now, heartbeatMs));
+/**
+ * Heartbeats leave on the tick of the node's other routine work, to share its wake-up. In a large
+ * cluster they leave in the leader's `phase`, to share the leader's.
+ */
+function nextBeatAt(now: Instant, heartbeatMs: number, phase: Instant | undefined): Instant {
+  if (phase === undefined) return later(now, untilTickMs(now, heartbeatMs));
+  const earliestAt = later(now, Math.floor(heartbeatMs * BEAT_GAP_SHARE_MIN));
+  return later(phase, Math.ceil((earliestAt - phase) / heartbeatMs) * heartbeatMs);
 }

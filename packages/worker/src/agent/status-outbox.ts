@@ -10,7 +10,7 @@ import { compareIds, type TaskId } from "@skein/common/ids";
 import type { TaskStatus } from "@skein/common/model/task";
 import { passThroughValue, type ValueRecorder } from "@skein/common/recording/draws";
 import { type Instant, later } from "@skein/common/time";
-import { encode } from "@skein/common/wire/codec";
+import { countEncodedBytes } from "@skein/common/wire/codec";
 import type { TaskReport } from "@skein/common/wire/dispatch-messages";
 import { STATUS_BATCH_BYTES } from "../limits.ts";
 
@@ -43,7 +43,7 @@ export class StatusOutbox {
       if (noted(bytes >= STATUS_BATCH_BYTES)) break;
       const status = this.waiting.get(taskId);
       if (status !== undefined) reports.push({ taskId, status });
-      bytes += encode({ taskId, status }).length;
+      bytes += countEncodedBytes({ taskId, status });
       this.waiting.delete(taskId);
     }
     this.sequence += 1;

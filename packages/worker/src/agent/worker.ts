@@ -265,11 +265,20 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
   }
 
   info(): WorkerInfo {
-    const states = this.#agent.tasks().map((task) => containerState(task.status()));
-    const running = states.filter((state) => state === "running").length;
-    const ended = states.filter((state) => state === "exited").length;
     const { connected, managers } = this.#agent.info();
-    return { connected, managers, running, ended };
+    const count = (state: string): number =>
+      this.#agent.tasks().filter((task) => containerState(task.status()) === state).length;
+    // Most callers want only the session, so the tasks are counted on demand.
+    return {
+      connected,
+      managers,
+      get running() {
+        return count("running");
+      },
+      get ended() {
+        return count("exited");
+      },
+    };
   }
 
   tasks(): readonly AgentTask[] {
@@ -394,7 +403,11 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     const { log, metrics } = this.#deps;
     switch (effect.kind) {
       case "dial":
-        return this.#links.dial(effect.link, this.#gossip.moves.resolve(effect.address));
+        return this.#links.dial(
+          effect.link,
+          this.#gossip.moves.resolve(effect.address),
+          effect.handshakeTimeoutMs,
+        );
       case "send":
         return this.#links.send(effect.link, this.#restarts.addFileRequests(effect.message));
       case "close":

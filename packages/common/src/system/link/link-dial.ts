@@ -24,6 +24,7 @@ export interface DialTarget {
   readonly expect?: NodeId;
   readonly expectRole?: PeerIdentity["role"];
   readonly connectTimeoutMs?: number;
+  readonly handshakeTimeoutMs?: number;
 }
 
 /**
@@ -119,7 +120,7 @@ export class LinkDial {
   }
 
   #connect(where: ConnectionOptions): TLSSocket {
-    const { secureContext, session, cacheSession } = this.#options;
+    const { secureContext, session, cacheSession, target } = this.#options;
     const socket = connect({
       ...(where.host === undefined ? {} : { host: where.host }),
       ...(where.port === undefined ? {} : { port: where.port }),
@@ -129,13 +130,16 @@ export class LinkDial {
       // Peers are identified by the node id in their certificate, not by their address.
       checkServerIdentity: () => undefined,
     });
+    // Node.js would copy the whole chain for that callback, which takes about a millisecond.
+    const readCertificate = socket.getPeerCertificate.bind(socket);
+    Object.assign(socket, { getPeerCertificate: () => readCertificate(false) });
     socket.setNoDelay(true);
-    socket.once("connect", () => this.#restartDeadline());
+    socket.once("connect", () => this.#restartDeadline(target.handshakeTimeoutMs));
     socket.once("secureConnect", () => {
-      this.#restartDeadline();
+      this.#restartDeadline(target.handshakeTimeoutMs);
       const certificate = this.#identifyPeer(socket);
       if (certificate === undefined) return;
-      const { check, target, verified } = this.#options;
+      const { check, verified } = this.#options;
       if (decidePeerAccess(check, certificate, target.path) === "accepted")
         return verified(certificate);
       // Fail before the response is read, so that not even a rejection by this peer counts.

@@ -1,8 +1,9 @@
 /** Tests beyond the network contract suite: certificates, hostile peers, half-open sockets. */
 
+import { once } from "node:events";
 import { request } from "node:https";
-import { connect as connectTcp, type Socket } from "node:net";
-import { connect as connectTls, type TLSSocket } from "node:tls";
+import { connect as connectTcp, createServer, type Socket } from "node:net";
+import { connect as connectTls, TLSSocket } from "node:tls";
 import { expect } from "chai";
 import { WebSocket } from "ws";
 import { clusterId, nodeId } from "../../ids.ts";
@@ -314,6 +315,39 @@ describe("createTlsNetwork", () => {
     serverNetwork.setCut([]);
     await until("what was held", () => server.got.length === 1);
     expect(client.ends).to.deep.equal([]);
+  });
+
+  it("gives a handshake the time that the dial asks for", async () => {
+    const hand = new HandClock();
+    let hasHello = false;
+    const silent = createServer((socket) => socket.on("data", () => (hasHello = true)));
+    await once(silent.listen(0, "127.0.0.1"), "listening");
+    const to = { address: `127.0.0.1:${Object(silent.address()).port}`, path: "/raft" } as const;
+    const client = new Recorder();
+    const network = open(await issue(authority, "client"), { clock: hand });
+    network.dial({ ...to, handshakeTimeoutMs: 9000 }, client);
+    await until("the handshake's start", () => hasHello);
+    silent.close();
+    hand.advance(9000);
+    await until("the timeout", () => client.ends.length > 0);
+    expect(client.ends[0]?.reason).to.match(/within 9000 ms$/);
+  });
+
+  it("reads no certificate chain in a dial", async () => {
+    const { prototype } = TLSSocket;
+    const { getPeerCertificate } = prototype;
+    const chains: unknown[] = [];
+    function record(this: TLSSocket, withChain?: boolean) {
+      chains.push(withChain);
+      return getPeerCertificate.call(this, withChain);
+    }
+    const network = open(await issue(authority, "client"));
+    Object.assign(prototype, { getPeerCertificate: record });
+    const client = await dial(network).finally(() =>
+      Object.assign(prototype, { getPeerCertificate }),
+    );
+    expect(client.link?.peer.nodeId).to.equal("server");
+    expect(chains).to.include(false).and.not.include(true);
   });
 
   describe("on a slow link", () => {

@@ -72,9 +72,11 @@ const UNREACHABLE = "cannot be reached by other nodes: connection refused";
 
 export class DisconnectedNodes {
   private readonly absences = new Map<NodeId, DisconnectedNode>();
+  /** Caches `wakeAt`, which every step reads. A new leader has an absence for each node. */
+  private first: Instant | undefined;
 
   lost(now: Instant, nodeId: NodeId, session: SessionId | undefined, deadline: NodeDeadline): void {
-    this.absences.set(nodeId, {
+    this.put(nodeId, {
       kind: "lost",
       session,
       until: deadline.at,
@@ -86,14 +88,14 @@ export class DisconnectedNodes {
 
   restarting(nodeId: NodeId, session: SessionId | undefined, until: Instant): void {
     const base = { kind: "restarting", session, until, reason: RESTART_OVERDUE } as const;
-    this.absences.set(nodeId, { ...base, probeAt: undefined, refusals: 0 });
+    this.put(nodeId, { ...base, probeAt: undefined, refusals: 0 });
   }
 
   /** From now on the absent node is waited for only while its data port responds (D14). */
   watchDataPort(now: Instant, nodeId: NodeId, restart: RestartWait, silence: NodeDeadline): void {
     const session = this.absences.get(nodeId)?.session;
     const base = { kind: "restarting", session, restart, probeAt: now, refusals: 0 } as const;
-    this.absences.set(nodeId, { ...base, ...chooseDeadline(restart, silence) });
+    this.put(nodeId, { ...base, ...chooseDeadline(restart, silence) });
   }
 
   /**
@@ -111,7 +113,7 @@ export class DisconnectedNodes {
     const next = chooseDeadline(restart, silence);
     const deadline = isOn && next.until >= absence.until ? next : {};
     const probeAt = later(now, DISPATCH_DATA_PROBE_MS);
-    this.absences.set(nodeId, { ...absence, ...deadline, probeAt });
+    this.put(nodeId, { ...absence, ...deadline, probeAt });
     return undefined;
   }
 
@@ -121,7 +123,7 @@ export class DisconnectedNodes {
     session: SessionId | undefined,
     deadline: NodeDeadline,
   ): void {
-    this.absences.set(nodeId, {
+    this.put(nodeId, {
       kind: "returning",
       session,
       until: deadline.at,
@@ -136,7 +138,7 @@ export class DisconnectedNodes {
   }
 
   end(nodeId: NodeId): void {
-    this.absences.delete(nodeId);
+    if (this.absences.delete(nodeId)) this.first = undefined;
   }
 
   list(): readonly (readonly [NodeId, DisconnectedNode])[] {
@@ -147,7 +149,7 @@ export class DisconnectedNodes {
   takeProbes(now: Instant): readonly (readonly [NodeId, DisconnectedNode])[] {
     const due = this.list().filter(([, { probeAt }]) => probeAt !== undefined && probeAt <= now);
     for (const [nodeId, absence] of due) {
-      this.absences.set(nodeId, { ...absence, probeAt: undefined });
+      this.put(nodeId, { ...absence, probeAt: undefined });
     }
     return due;
   }
@@ -159,7 +161,7 @@ export class DisconnectedNodes {
   reported(now: Instant, nodeId: NodeId): void {
     const absence = this.absences.get(nodeId);
     if (absence === undefined || absence.isReported === true) return;
-    this.absences.set(nodeId, { ...absence, isReported: true, probeAt: now });
+    this.put(nodeId, { ...absence, isReported: true, probeAt: now });
   }
 
   /** Records a probe's result. If it proves that the node is down, returns the reason. */
@@ -169,13 +171,13 @@ export class DisconnectedNodes {
     if (absence.restart !== undefined) return undefined;
     if (absence.isReported === true && outcome !== "answered") return UNREACHABLE;
     if (outcome !== "refused") {
-      this.absences.set(nodeId, { ...absence, isReported: false });
+      this.put(nodeId, { ...absence, isReported: false });
       return undefined;
     }
     const refusals = absence.refusals + 1;
     if (absence.kind === "lost" || refusals > 1) return PROCESS_EXITED;
     const probeAt = later(now, DISPATCH_PROBE_RETRY_MS);
-    this.absences.set(nodeId, { ...absence, refusals, probeAt });
+    this.put(nodeId, { ...absence, refusals, probeAt });
     return undefined;
   }
 
@@ -183,7 +185,7 @@ export class DisconnectedNodes {
   shorten(nodeId: NodeId, { at, reason }: NodeDeadline): void {
     const absence = this.absences.get(nodeId);
     if (absence === undefined || absence.until <= at) return;
-    this.absences.set(nodeId, { ...absence, until: at, reason });
+    this.put(nodeId, { ...absence, until: at, reason });
   }
 
   /** Removes and returns the absences whose deadline and slack have passed. */
@@ -197,10 +199,10 @@ export class DisconnectedNodes {
         "absent",
       );
       if (overdue.kind === "extended") {
-        this.absences.set(nodeId, { ...absence, checkAt: overdue.checkAt });
+        this.put(nodeId, { ...absence, checkAt: overdue.checkAt });
         continue;
       }
-      this.absences.delete(nodeId);
+      this.end(nodeId);
       due.push({ nodeId, reason: overdue.reason, cause: absence.cause ?? "silent" });
     }
     return due;
@@ -213,19 +215,28 @@ export class DisconnectedNodes {
   extendAfterStall(lateMs: number, fullAt: Instant): void {
     for (const [nodeId, absence] of this.absences) {
       const until = instant(Math.max(absence.until + lateMs, absence.isForgiven ? 0 : fullAt));
-      this.absences.set(nodeId, { ...absence, until, isForgiven: true });
+      this.put(nodeId, { ...absence, until, isForgiven: true });
     }
   }
 
   /** Gives every node this deadline, except those that announced their own. */
   restartDeadlines({ at, reason }: NodeDeadline): void {
     for (const [nodeId, absence] of this.absences) {
-      if (absence.kind !== "restarting")
-        this.absences.set(nodeId, { ...absence, until: at, reason });
+      if (absence.kind !== "restarting") this.put(nodeId, { ...absence, until: at, reason });
     }
   }
 
   wakeAt(): Instant | undefined {
+    this.first ??= this.findFirst();
+    return this.first;
+  }
+
+  private put(nodeId: NodeId, absence: DisconnectedNode): void {
+    this.absences.set(nodeId, absence);
+    this.first = undefined;
+  }
+
+  private findFirst(): Instant | undefined {
     let first: Instant | undefined;
     for (const { until, checkAt = until, probeAt } of this.absences.values()) {
       first = earliest(earliest(first, checkAt > until ? checkAt : until), probeAt);

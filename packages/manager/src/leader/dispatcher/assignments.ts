@@ -24,7 +24,7 @@ import { type DesiredState, isTerminal, TASK_STATES } from "@skein/common/model/
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { ValueRecorder } from "@skein/common/recording/draws";
 import { type Instant, later } from "@skein/common/time";
-import { encode } from "@skein/common/wire/codec";
+import { countEncodedBytes } from "@skein/common/wire/codec";
 import type {
   Assignment,
   HelloTaskReport,
@@ -108,7 +108,7 @@ export class AssignmentStream {
       const isPrepared = state !== undefined && TASK_STATES[state] >= TASK_STATES.preparing;
       if (!isPrepared || lacking.has(item.taskId)) this.files.enqueue(item);
     }
-    return this.message(now, true, { put, remove: [] });
+    return this.message(now, true, { put, remove: [] }, fits ? bytes : undefined);
   }
 
   mark(taskId: TaskId): void {
@@ -128,9 +128,9 @@ export class AssignmentStream {
   flush(now: Instant, view: ClusterView): readonly MessageToWorker[] {
     const messages: MessageToWorker[] = [];
     while (this.isDirty() && this.hasRoom()) {
-      const changes = this.changes(view);
+      const { bytes, ...changes } = this.changes(view);
       const hasChanges = changes.put.length > 0 || changes.remove.length > 0;
-      if (hasChanges || this.owesIncrement) messages.push(this.message(now, false, changes));
+      if (hasChanges || this.owesIncrement) messages.push(this.message(now, false, changes, bytes));
       const files = this.files.next(view, DISPATCH_BATCH_BYTES);
       this.owesIncrement = files.length > 0;
       for (const file of files) this.bytesSent += file.data.length;
@@ -170,9 +170,10 @@ export class AssignmentStream {
     now: Instant,
     complete: boolean,
     changes: { readonly put: readonly Assignment[]; readonly remove: readonly TaskId[] },
+    bytes = changes.put.reduce((sum, item) => sum + encodedSize(item), 0),
   ): MessageToWorker {
     this.untakenSince ??= now;
-    this.bytesSent += changes.put.reduce((sum, item) => sum + encodedSize(item), 0);
+    this.bytesSent += bytes;
     const base = this.version;
     this.version += 1;
     this.bytesAt.set(this.version, this.bytesSent);
@@ -180,7 +181,11 @@ export class AssignmentStream {
   }
 
   /** Collects the current state of the changed tasks, up to about `DISPATCH_BATCH_BYTES`. */
-  private changes(view: ClusterView): { readonly put: Assignment[]; readonly remove: TaskId[] } {
+  private changes(view: ClusterView): {
+    readonly put: Assignment[];
+    readonly remove: TaskId[];
+    readonly bytes: number;
+  } {
     const put: Assignment[] = [];
     const remove: TaskId[] = [];
     const node = view.nodes.get(this.nodeId);
@@ -201,7 +206,7 @@ export class AssignmentStream {
       this.files.enqueue(assignment);
       bytes += encodedSize(assignment);
     }
-    return { put, remove };
+    return { put, remove, bytes };
   }
 }
 
@@ -254,9 +259,9 @@ const specBytes = new WeakMap<TaskSpec, number>();
 
 /** The encoded size of an assignment. */
 function encodedSize({ spec, ...rest }: Assignment): number {
-  const known = specBytes.get(spec) ?? encode(spec).length;
+  const known = specBytes.get(spec) ?? countEncodedBytes(spec);
   specBytes.set(spec, known);
-  return known + encode(rest).length;
+  return known + countEncodedBytes(rest);
 }
 
 function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignment {

@@ -8,7 +8,7 @@
  * flush, and those rows are at least as new as the index that it was sent.
  */
 import { compareIds } from "@skein/common/ids";
-import { encode } from "@skein/common/wire/codec";
+import { countEncodedBytes } from "@skein/common/wire/codec";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import type { ClusterView } from "../../store/view.ts";
 import { DISPATCH_BATCH_BYTES } from "./limits.ts";
@@ -134,7 +134,7 @@ function splitRows<Row extends object>(rows: readonly Row[]): readonly Row[][] {
   const parts = [part];
   let bytes = 0;
   for (const row of rows) {
-    const length = encodedLengths.get(row) ?? encode(row).length;
+    const length = encodedLengths.get(row) ?? countEncodedBytes(row);
     encodedLengths.set(row, length);
     if (part.length > 0 && bytes + length > DISPATCH_BATCH_BYTES) {
       part = [];

@@ -39,7 +39,7 @@ export class CertificateTable {
 
   /** Returns all certificates, for a worker that begins a session. */
   complete(): readonly MessageToWorker[] {
-    return this.messages([...this.versions().keys()]);
+    return this.messages([...(this.dirty ? this.versions() : this.told).keys()]);
   }
 
   /** Returns the new and changed certificates, for all workers. */

@@ -251,11 +251,7 @@ export class DispatcherMachine implements Dispatcher {
   ) {
     switch (message.kind) {
       case "heartbeat":
-        return ctx.emit({
-          kind: "send",
-          connection: connection.id,
-          message: this.patience.response(ctx.now),
-        });
+        return this.onHeartbeat(ctx, connection.id, message.quiet === true);
       case "taken":
         return this.delivery.acknowledged(ctx, connection, message.version);
       case "status":
@@ -269,6 +265,11 @@ export class DispatcherMachine implements Dispatcher {
       default:
         return unreachable(message);
     }
+  }
+
+  private onHeartbeat(ctx: DispatcherContext, connection: number, isQuiet: boolean): void {
+    const message = this.patience.response(ctx.now, connection, isQuiet);
+    if (message !== undefined) ctx.emit({ kind: "send", connection, message });
   }
 
   private storesFaults(): boolean {

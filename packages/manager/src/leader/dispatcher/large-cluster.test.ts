@@ -1,7 +1,11 @@
-import { taskId } from "@skein/common/ids";
+import { nodeId, taskId } from "@skein/common/ids";
+import { instant } from "@skein/common/time";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
+import type { ClusterView } from "../../store/view.ts";
+import { DisconnectedNodes } from "./absence.ts";
 import { DispatcherHarness, status } from "./harness.test.ts";
+import { NodeTimeouts } from "./node-timeouts.ts";
 
 const PORT = { protocol: "tcp", targetPort: 3000, publishedPort: 8080, mode: "ingress" } as const;
 
@@ -71,13 +75,77 @@ describe("the dispatcher of a large cluster", () => {
   it("spreads reconnects, and delays a new leader's probes and deadlines to match", () => {
     const { stage, sent } = staged();
     stage.send(1, { kind: "heartbeat" });
-    expect(sent).to.deep.equal([{ kind: "heartbeat", reconnectSpreadMs: 1500 }]);
+    const spreads = { reconnectSpreadMs: 1500, firstSpreadMs: 500 };
+    expect(sent).to.deep.equal([{ kind: "heartbeat", ...spreads, beatInMs: 740, quietMs: 0 }]);
     stage.changeLeader();
     expect(stage.advance(3999)).to.deep.equal([]);
     expect(stage.advance(7000)).to.have.lengthOf(100);
     expect(stage.state("w1")).to.equal("ready");
     stage.advance(1);
     expect(stage.state("w1")).to.equal("down: silent for 11 s after a change of leader");
+  });
+
+  it("asks for the heartbeats of all nodes at four moments of a period", () => {
+    const { stage } = staged();
+    const moments = new Set<number>();
+    stage.receive = (_connection, message) => {
+      if (message.kind === "heartbeat") moments.add((stage.now + (message.beatInMs ?? 0)) % 1000);
+    };
+    for (let at = 1; at <= 100; at += 1) {
+      stage.send(at, { kind: "heartbeat" });
+      stage.advance(7);
+    }
+    expect([...moments]).to.have.members([0, 250, 500, 750]);
+  });
+
+  it("offers quiet heartbeats for as long as followers wait for a silent leader anyway", () => {
+    const offers = [50, 399, 400, 700, 2000].map((size) => {
+      const view = { nodes: { size } } as ClusterView;
+      return new NodeTimeouts(1000, () => 0, view).response(instant(0), 1, false)?.quietMs;
+    });
+    expect(offers).to.deep.equal([undefined, 0, 1000, 2000, 2000]);
+  });
+
+  it("counts a quiet heartbeat, and responds to it only to report its own lag", () => {
+    const { stage, sent } = staged();
+    for (let second = 0; second < 5; second += 1) {
+      stage.send(1, { kind: "heartbeat", quiet: true });
+      stage.advance(1000);
+    }
+    expect([stage.state("w1"), stage.state("w2")]).to.eql(["ready", "down: silent for 3 s"]);
+    expect(sent.filter(({ kind }) => kind === "heartbeat")).to.deep.equal([]);
+    stage.now = instant((stage.dispatcher.wakeAt() ?? 0) + 600);
+    stage.send(1, { kind: "heartbeat", quiet: true });
+    expect(sent.at(-1)).to.include({ kind: "heartbeat", lagMs: 600 });
+  });
+
+  it("visits no service for a node that reconnects without tasks", () => {
+    const { stage } = staged();
+    stage.changeLeader();
+    let visits = 0;
+    const { services } = stage.cluster.view;
+    const { list } = services;
+    services.list = () => {
+      visits += 1;
+      return list();
+    };
+    stage.join(1, "w1");
+    expect(visits).to.equal(0);
+  });
+
+  it("visits the absent nodes for its next deadline only after one has changed", () => {
+    const absent = new DisconnectedNodes();
+    absent.restarting(nodeId("w1"), undefined, instant(5));
+    absent.restarting(nodeId("w2"), undefined, instant(7));
+    let visits = 0;
+    const get = () => {
+      visits += 1;
+      return 7;
+    };
+    Object.defineProperty(absent.get(nodeId("w2")), "until", { get });
+    expect([absent.wakeAt(), absent.wakeAt(), visits]).to.deep.equal([5, 5, 1]);
+    absent.end(nodeId("w1"));
+    expect([absent.wakeAt(), visits]).to.deep.equal([7, 2]);
   });
 
   it("waits longer only for a node that may be reconnecting", () => {

@@ -7,10 +7,12 @@ import { HEARTBEAT_MS_DEFAULT } from "@skein/common/limits";
 import { addDelaySample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
 import { type Instant, instant, later } from "@skein/common/time";
 import {
-  type MessageToWorker,
+  type HeartbeatResponse,
+  QUIET_HEARTBEATS_MAX,
   RECONNECT_SPREAD_MS_MAX,
 } from "@skein/common/wire/dispatch-messages";
 import { SLOW_WRITE_MS_MIN, SLOW_WRITE_WINDOW_MS } from "../../limits.ts";
+import { computeBaseSlackMs } from "../../raft/slack.ts";
 import type { ClusterView } from "../../store/view.ts";
 
 /** A node is down after this many heartbeat periods of silence, so two may be lost or late. */
@@ -37,8 +39,15 @@ const DISPATCH_RECONNECT_MS_MIN = 5000;
 const DISPATCH_SPREAD_NODES_MIN = 50;
 /** Each further node adds this to the time over which reconnects are spread: 33 a second. */
 const DISPATCH_SPREAD_NODE_MS = 30;
+/** The first dials are spread over this part of that time: 100 a second. */
+const DISPATCH_FIRST_SPREAD_DIVISOR = 3;
 /** A node has time for this many delayed dials: managers may be down, or know no leader yet. */
 const DISPATCH_SPREAD_DIALS = 4;
+/**
+ * The heartbeats of a large cluster arrive in this many bursts per period. Waking up for each one
+ * would cost the leader more than handling it.
+ */
+const DISPATCH_HEARTBEAT_GROUPS = 4;
 
 /** A deadline that has passed is either final, or is checked again later. */
 export type NodeTimeoutDecision =
@@ -123,15 +132,27 @@ export class NodeTimeouts {
     if (ms >= SLOW_WRITE_MS_MIN) addDelaySample(this.roundTrip, now, ms, SLOW_WRITE_WINDOW_MS);
   }
 
-  /** The response to a heartbeat. It reports the lag, so that workers stay with a late leader. */
-  response(now: Instant): MessageToWorker {
+  /**
+   * The response to a heartbeat. It reports the lag, so that workers stay with a late leader. A
+   * quiet heartbeat gets one only for that.
+   */
+  response(now: Instant, connection: number, isQuiet: boolean): HeartbeatResponse | undefined {
     const lagMs = Math.ceil(recentMaxMs(this.lag, now));
+    if (isQuiet && lagMs === 0) return undefined;
+    const response = { kind: "heartbeat", ...(lagMs > 0 && { lagMs }) } as const;
     const reconnectSpreadMs = this.reconnectSpreadMs();
-    return {
-      kind: "heartbeat",
-      ...(lagMs > 0 && { lagMs }),
-      ...(reconnectSpreadMs > 0 && { reconnectSpreadMs }),
-    };
+    if (reconnectSpreadMs === 0) return response;
+    const { heartbeatMs } = this;
+    const groupMs =
+      ((connection % DISPATCH_HEARTBEAT_GROUPS) * heartbeatMs) / DISPATCH_HEARTBEAT_GROUPS;
+    // Followers wait this much longer for a silent leader, so workers gain nothing by noticing it.
+    const quietPeriods = Math.floor(computeBaseSlackMs(this.view?.nodes.size ?? 0) / heartbeatMs);
+    return Object.assign(response, {
+      reconnectSpreadMs,
+      firstSpreadMs: Math.ceil(reconnectSpreadMs / DISPATCH_FIRST_SPREAD_DIVISOR),
+      beatInMs: Math.round(heartbeatMs - ((now + groupMs) % heartbeatMs)),
+      quietMs: Math.min(quietPeriods, QUIET_HEARTBEATS_MAX) * heartbeatMs,
+    });
   }
 
   /** Decides on a deadline that has passed. A node that must reconnect needs more round trips. */

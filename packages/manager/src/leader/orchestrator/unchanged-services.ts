@@ -19,8 +19,8 @@ import type { Service } from "@skein/common/model/service";
 import type { Slot, Task } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import type { Command } from "../../store/command.ts";
-import { isDeepEqual } from "../../store/compare.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
+import { isSameButForSession } from "../../store/session-change.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { getHoldsRevision } from "../../volumes/sets/holds.ts";
 import { earlierDeadline } from "./slot-state.ts";
@@ -115,13 +115,6 @@ function getNodesRevision(view: ClusterView): NodesRevision {
   revision.checked = nodes;
   revisions.set(view.nodes, revision);
   return revision;
-}
-
-function isSameButForSession(node: Node, before: Node | undefined): boolean {
-  if (node === before || before === undefined) return node === before;
-  const { version, updatedAt, status } = before;
-  const rest = { ...node, version, updatedAt, status: { ...node.status, session: status.session } };
-  return isDeepEqual(rest, before);
 }
 
 /** Counts the commands' items. A new service causes work although it has no tasks yet. */
