@@ -30,7 +30,8 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         After a leader's fault, a client writes to the two survivors alternately until one accepts.
         For the other rows, two busybox web servers run in containers, with a port in host mode.
         A worker fails at a random point of its heartbeat period. The client then requests a file
-        from the spare worker, which has the image, until the replacement responds. For a killed
+        from the spare worker, which has the image, until the replacement responds. The spare is
+        the worker that failed last, so this is its first container since it started. For a killed
         task, the clock stops when the API shows its replacement as running.
 
         The client opens a new connection every 10 ms, or every 2% of the time so far if that is
