@@ -11,8 +11,8 @@ import { reportSamples } from "./report.ts";
 import { takeTurns } from "./turns.ts";
 
 const POST_BYTES = 500;
-/** Runs before the first measured one, for the JIT compiler. */
-const WARM_UP_RUNS = 2;
+/** Runs before the first measured one. The JIT compiler needs about 15,000 requests of a kind. */
+const WARM_UP_RUNS = 4;
 
 interface Load {
   readonly name: string;
