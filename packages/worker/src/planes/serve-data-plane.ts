@@ -25,6 +25,7 @@ import { DATA_PLANE_METRIC_HELP, DataPlaneHost } from "../dataplane/shell/datapl
 import { chooseTcpBackend } from "../dataplane/shell/raw-tcp.ts";
 import { ACCESS_LOG_DIRECTORY } from "../logs/log-files.ts";
 import { createPlaneExtension } from "./create-extension.ts";
+import { keepTicksFast } from "./keep-ticks-fast.ts";
 
 export interface ServeDataPlaneOptions {
   readonly config: NodeConfig;
@@ -47,6 +48,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const { config, identityDirectory, post, ended, claim = (at) => at } = options;
   const identity = readNodeIdentity(identityDirectory);
   if (!identity.ok) return fail(identity.error.reason);
+  keepTicksFast();
   const log = createJsonLog({ node: config.name, role: "dataplane", level: "info" });
   const metrics = createMetrics({ labels: { process: "dataplane" }, help: DATA_PLANE_METRIC_HELP });
   const clock = systemClock();

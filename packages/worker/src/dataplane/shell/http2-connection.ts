@@ -22,6 +22,10 @@ const HTTP2_STREAMS_MAX = 128;
 /** Unread bytes of one request's body. The default of 64 KiB would slow uploads from far away. */
 const HTTP2_STREAM_WINDOW_BYTES = 256 * 1024;
 const HTTP2_CONNECTION_WINDOW_BYTES = 1024 * 1024;
+/** Bytes of one response that may wait for the client. With less, each read needs its own write. */
+const HTTP2_STREAM_QUEUE_BYTES_MAX = 128 * 1024;
+/** A new stream may queue this much, divided by the number of its connection's open streams. */
+const HTTP2_QUEUE_SHARED_BYTES = 1024 * 1024;
 /** Megabytes that one connection may buffer before it refuses new requests. */
 const HTTP2_SESSION_MEGABYTES_MAX = 32;
 
@@ -123,7 +127,9 @@ export class Http2Connection implements IngressClient {
       const ends = { server: this.#server, peer: this.#peer };
       return new GrpcCall(context, stream, { head: parsed.head, ...ends }).begin();
     }
-    const conn = new Http2StreamConn(stream, request, this.#peer);
+    const share = HTTP2_QUEUE_SHARED_BYTES / this.#open.length;
+    const queueBytesMax = Math.min(HTTP2_STREAM_QUEUE_BYTES_MAX, share);
+    const conn = new Http2StreamConn(stream, request, { peer: this.#peer, queueBytesMax });
     new HttpConnection(context, conn, this.#server).startText(`${request.text}\r\n`);
   }
 }

@@ -29,7 +29,10 @@ describe("an HTTP/2 stream as a connection", () => {
     if (body !== undefined) sent.end(body);
     const [stream, , , raw] = await once(server, "stream");
     const translated = must(translateRequest(raw, !stream.endAfterHeaders), "a request");
-    const conn = new Http2StreamConn(stream, translated, { address: "", port: 0 });
+    const conn = new Http2StreamConn(stream, translated, {
+      peer: { address: "", port: 0 },
+      queueBytesMax: 0,
+    });
     const seen = { body: "" };
     await new Promise<void>((resolve) => {
       const data = (bytes: Buffer) => {

@@ -21,6 +21,12 @@ export function isSentInFull(stream: ServerHttp2Stream): boolean {
   return !stream.aborted && stream.rstCode === constants.NGHTTP2_NO_ERROR;
 }
 
+interface StreamOptions {
+  readonly peer: ProxyAddress;
+  /** `write` returns false above this. */
+  readonly queueBytesMax: number;
+}
+
 export class Http2StreamConn implements Conn {
   readonly isSecure = true;
   readonly isHttp2 = true;
@@ -31,6 +37,7 @@ export class Http2StreamConn implements Conn {
   readonly #stream: ServerHttp2Stream;
   readonly #method: string;
   readonly #peer: ProxyAddress;
+  readonly #queueBytesMax: number;
   #events: ConnEvents = IGNORE_EVENTS;
   /** Set once the response's head is sent. */
   #body: HttpBodyReader | undefined;
@@ -38,7 +45,12 @@ export class Http2StreamConn implements Conn {
   #unreadBytes: number;
   #isOver = false;
 
-  constructor(stream: ServerHttp2Stream, request: TranslatedRequest, peer: ProxyAddress) {
+  constructor(
+    stream: ServerHttp2Stream,
+    request: TranslatedRequest,
+    { peer, queueBytesMax }: StreamOptions,
+  ) {
+    this.#queueBytesMax = queueBytesMax;
     this.#stream = stream;
     this.#method = request.method;
     this.#peer = peer;
@@ -55,7 +67,7 @@ export class Http2StreamConn implements Conn {
     stream.on("aborted", () => this.reset());
     stream.on("close", () => {
       if (!this.#isOver && isSentInFull(stream)) this.queuedBytes = 0;
-      this.#close("closed");
+      this.#detach()?.closed("closed");
     });
   }
 
@@ -82,7 +94,7 @@ export class Http2StreamConn implements Conn {
       this.queuedBytes += part.length;
       this.#stream.write(part, this.#written);
     });
-    return !this.#stream.writableNeedDrain;
+    return this.queuedBytes <= this.#queueBytesMax;
   }
 
   /** A head always arrives here, in one piece, at the start of the text. */
@@ -151,7 +163,7 @@ export class Http2StreamConn implements Conn {
 
   /** Node.js also calls back for the writes that a closed stream has dropped. */
   readonly #written = (): void => {
-    if (this.#stream.closed) return void this.#stream.resume();
+    if (this.#stream.closed) return this.#releaseEnd();
     if (this.#isOver) return;
     this.queuedBytes = this.#stream.writableLength;
     if (this.queuedBytes > 0) return;
@@ -176,14 +188,25 @@ export class Http2StreamConn implements Conn {
 
   /** Deferred, because the receiver may be in the middle of a write. */
   #close(error: string | undefined): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    const events = this.#events;
-    this.#events = IGNORE_EVENTS;
-    this.#stream.resume();
+    const events = this.#detach();
+    if (events === undefined) return;
+    this.#releaseEnd();
     process.nextTick(() => {
       this.closeIfBroken();
       events.closed(error);
     });
+  }
+
+  /** Returns the receiver, which gets no further events. Undefined after the first call. */
+  #detach(): ConnEvents | undefined {
+    if (this.#isOver) return undefined;
+    this.#isOver = true;
+    const events = this.#events;
+    this.#events = IGNORE_EVENTS;
+    return events;
+  }
+
+  #releaseEnd(): void {
+    if (this.#stream.readableLength > 0) this.#stream.resume();
   }
 }
