@@ -131,6 +131,7 @@ export const RELEASES: readonly Release[] = [
       "the settings for proxies in front, the self-check and renewal",
     ],
   },
+  { version: "0.8.0", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

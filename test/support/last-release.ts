@@ -41,6 +41,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "8b368171c4af9287098fc779b969034a02b0ca08", commandVersion: 9, carriesPackets: true },
   { commit: "4157a2ed26faa9dc4474455755fc64eaa442c0aa", commandVersion: 10, carriesPackets: true },
   LAST_WITHOUT_SNAPSHOTS,
+  { commit: "fa01001fac28521212c8529ec830173934d98440", commandVersion: 11, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
