@@ -1,7 +1,7 @@
 /**
- * `process.nextTick` builds an object with computed keys. If a full collection finds no such object,
- * as in an idle process, V8 forgets its shape and gives up its inline cache for good. Each call then
- * takes four times as long, and Node.js makes about ten for one HTTP/2 request.
+ * `process.nextTick` builds an object with computed keys. If a full collection finds no such
+ * object, as in an idle process, V8 forgets its shape and gives up its inline cache for good. Each
+ * call then takes four times as long, and Node.js makes several for one HTTP/2 request.
  */
 import { createHook } from "node:async_hooks";
 

@@ -27,6 +27,8 @@ import { ACCESS_LOG_DIRECTORY } from "../logs/log-files.ts";
 import { createPlaneExtension } from "./create-extension.ts";
 import { keepTicksFast } from "./keep-ticks-fast.ts";
 
+keepTicksFast();
+
 export interface ServeDataPlaneOptions {
   readonly config: NodeConfig;
   readonly identityDirectory: string;
@@ -48,7 +50,6 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const { config, identityDirectory, post, ended, claim = (at) => at } = options;
   const identity = readNodeIdentity(identityDirectory);
   if (!identity.ok) return fail(identity.error.reason);
-  keepTicksFast();
   const log = createJsonLog({ node: config.name, role: "dataplane", level: "info" });
   const metrics = createMetrics({ labels: { process: "dataplane" }, help: DATA_PLANE_METRIC_HELP });
   const clock = systemClock();

@@ -73,7 +73,7 @@ describe("an HTTP/2 stream as a connection", () => {
 
     for (const isComplete of [true, false]) {
       const when = isComplete ? "a complete response" : "a part of a response";
-      it(`destroys a stream that is reset without an error behind ${when}, and ${what}`, async () => {
+      it(`destroys a stream that is reset with code 0 behind ${when}, and ${what}`, async () => {
         const { sent, stream, conn } = await request(body, { initialWindowSize: 1 });
         const closed = once(stream, "close");
         conn.writeText(RESPONSE.replace("5", "50000") + "x".repeat(isComplete ? 49_995 : 40_000));

@@ -128,7 +128,7 @@ export class Http2StreamConn implements Conn {
     return this.#peer;
   }
 
-  /** Node.js waits forever for the writes of a stream that the client has reset without an error. */
+  /** Node.js waits forever for the writes of a stream that the client has reset with code 0. */
   closeIfBroken(): void {
     if (this.#stream.closed) this.#stream.destroy();
   }
