@@ -16,21 +16,42 @@ export interface BrowserPath {
   readonly pids: readonly number[];
 }
 
-const BODIES = `const bodies = { "/small": Buffer.alloc(1e4), "/large": Buffer.alloc(1e6) };`;
-const TASK = `${BODIES}
+const TASK = `const bodies = { "/small": Buffer.alloc(1e4), "/large": Buffer.alloc(1e6) };
 require("http")
   .createServer((request, response) =>
     request.resume().on("end", () => response.end(bodies[request.url])))
   .listen(Number(process.argv[1]), process.argv[2]);`;
-const BARE = `${BODIES}
-const pem = require("fs").readFileSync(process.argv[2]);
+/** It relies on the task: a head arrives in one read, and each path has one length. */
+const BARE_PROXY = `const [port, taskPort, pemFile] = process.argv.slice(1);
+const pem = require("fs").readFileSync(pemFile);
+const idle = [];
+function connect() {
+  const task = require("net").connect({ host: "127.0.0.1", port: taskPort, noDelay: true });
+  return task.on("error", () => {}).on("data", (bytes) => task.take(bytes))
+    .on("end", () => idle.includes(task) && idle.splice(idle.indexOf(task), 1));
+}
+function forward(stream, { ":method": method, ":path": path }, body) {
+  const task = idle.pop() ?? connect();
+  const length = path === "/small" ? 1e4 : 1e6;
+  let left = length;
+  task.take = (bytes) => {
+    const part = left === length ? bytes.subarray(bytes.indexOf("\\r\\n\\r\\n") + 4) : bytes;
+    left -= part.length;
+    if (left === 0) idle.push(task);
+    if (!stream.destroyed) stream[left === 0 ? "end" : "write"](part);
+  };
+  const fields = "Host: a\\r\\nContent-Length: " + body.length;
+  task.write(method + " " + path + " HTTP/1.1\\r\\n" + fields + "\\r\\n\\r\\n" + body, "latin1");
+}
 require("http2")
   .createSecureServer({ cert: pem, key: pem })
-  .on("stream", (stream, headers) =>
-    stream.on("error", () => {}).resume().on("end", () => {
-      if (!stream.destroyed) stream.end(bodies[headers[":path"]]);
-    }))
-  .listen(Number(process.argv[1]), "127.0.0.1");`;
+  .on("stream", (stream, headers) => {
+    stream.on("error", () => {});
+    if (stream.endAfterHeaders) return forward(stream.pause(), headers, "");
+    let body = "";
+    stream.on("data", (bytes) => (body += bytes)).on("end", () => forward(stream, headers, body));
+  })
+  .listen(Number(port), "127.0.0.1");`;
 
 /** Runs the task on the first of two workers. Returns the path through each of them. */
 export async function startSkeinPaths(
@@ -79,7 +100,7 @@ export async function startPeerPaths(
       write("haproxy.cfg", configureHaproxy(port, taskPort, pemFile)),
     ],
     Caddy: (port) => [...caddy, write("Caddyfile", configureCaddy(port, taskPort, pemFile))],
-    "bare Node.js": (port) => [process.execPath, "-e", BARE, `${port}`, pemFile],
+    "bare Node.js": (port) => [process.execPath, "-e", BARE_PROXY, `${port}`, `${taskPort}`, pemFile],
   };
   const paths: BrowserPath[] = [];
   for (const [name, command] of Object.entries(commands)) {

@@ -50,7 +50,7 @@ async function compare(
   rounds: number,
 ): Promise<void> {
   const run = ({ url, pids }: BrowserPath) => runH2load(url + load.target, pids, load.bodyFile);
-  await takeTurns(WARM_UP_RUNS, ours, run);
+  await takeTurns(WARM_UP_RUNS, [...ours, ...peers.slice(-1)], run);
   const paths = [...ours, ...peers];
   const samples = await takeTurns(rounds, paths, run);
   const valuesOf = (path: BrowserPath, field: keyof H2loadSample): readonly number[] =>
