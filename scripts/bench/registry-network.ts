@@ -10,7 +10,10 @@ the same server as a plain process on loopback, and have no such hop.
 The paths take turns of one second, after a warm-up. HAProxy has one thread and Caddy one core
 (\`GOMAXPROCS=1\`). All log their requests: Skein to a file, the others to \`/dev/null\`. The client
 and the task share the machine with the proxies. Skein's CPU time is that of both workers. A failed
-request ends the benchmark.`;
+request ends the benchmark.
+
+Bare Node.js shows the limit of the runtime: a proxy of 30 lines on its HTTP/2 server, with pooled
+connections to the plain process. It parses no head, forwards no header, and writes no log.`;
 
 const INGRESS_METHOD = `wrk sends GET requests on 32 connections, or on one, and a task responds
 with five bytes. The paths take turns of one second, after a warm-up. Each proxy has one thread, and
@@ -22,10 +25,7 @@ use HTTP/2 over TLS between them. The TCP rows forward the same requests without
 const OVERLAY_METHOD = `iperf3 sends one TCP stream through a virtual IP, between tasks with their
 own networks on two nodes. The nodes are network namespaces on one machine, so the CPU limits the
 rate. The planes take turns of two seconds. The loopback plane is the default, and runs in a thread
-of the worker here. It and the rootless plane encrypt this traffic. The kernel plane does not.
-
-Bare Node.js shows the limit of the runtime: two processes on loopback that pipe the stream through
-TLS, without packets, routing or namespaces.`;
+of the worker here. It and the rootless plane encrypt this traffic. The kernel plane does not.`;
 
 export const NETWORK_BENCHMARKS: Benchmarks = {
   browser: {
