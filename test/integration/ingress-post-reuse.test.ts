@@ -12,6 +12,7 @@ import {
   REUSE_OBSERVED_MS,
 } from "../../packages/worker/src/dataplane/connection-reuse.ts";
 import { HTTP_REPLAY_BYTES_MAX } from "../../packages/worker/src/limits.ts";
+import { addEnvironmentSettings } from "../../packages/worker/src/planes/data-plane-runner.ts";
 import { pause, until } from "../support/wait.ts";
 import {
   BASE_PORT,
@@ -23,7 +24,9 @@ import {
 } from "./support/dataplane.ts";
 
 const LIMIT_MS = 20_000;
-const LATENCY_MS = 20;
+const LATENCY_MS = 10;
+/** Cases that run at once. Many would slow each other's requests, and slow ones are not reused. */
+const LANES = 3;
 
 /** `served` counts the requests of the connection, with this one. */
 type Responder = (response: ServerResponse, socket: Socket, served: number) => void;
@@ -34,7 +37,7 @@ interface PostOptions {
   readonly expectsContinue?: boolean;
 }
 
-/** Two nodes and one service. Every test has its own, so that they can all wait at once. */
+/** Two nodes and one service. Every test has its own, so that several can wait at once. */
 class Pair {
   readonly deliveries: { path: string; task: TestTask; served: number }[] = [];
   readonly sockets = new Set<Socket>();
@@ -42,6 +45,10 @@ class Pair {
   remote: TestNode;
   respond: Responder = (response) => void response.end("ok");
   reuseFrames = 0;
+  /** False for a task that closes connections by a timer, which the entry node must not outrun. */
+  skipsObservation = true;
+  /** The environment of the entry node's worker. */
+  env: NodeJS.ProcessEnv = {};
   /** Runs once, when the next `reuse` frame is about to leave the entry node. */
   onReuse: (() => void) | undefined;
   readonly #port = BASE_PORT + 1400;
@@ -94,7 +101,8 @@ class Pair {
   async publish(...tasks: readonly TestTask[]): Promise<void> {
     const ingress = { ...DEFAULT_INGRESS, protocol: "http" } as const;
     const routes: ServiceRoute[] = [{ ...routeTo(this.#port, tasks), ingress }];
-    this.entry.send({ kind: "routes", routes });
+    const message = addEnvironmentSettings({ kind: "routes", routes }, this.env);
+    if (message.kind === "routes") this.entry.send(message);
     await this.entry.waitFor("listening");
   }
 
@@ -133,6 +141,7 @@ class Pair {
 
   async postUntil(what: string, isDone: () => boolean, options?: PostOptions): Promise<void> {
     await until(LIMIT_MS, what, async () => {
+      if (this.skipsObservation) this.entry.skip(REUSE_OBSERVED_MS);
       // Polls become too rare for a connection to be reused.
       for (let count = 0; count < 8; count += 1) {
         await this.post(options);
@@ -144,7 +153,10 @@ class Pair {
 
   async postUntilFailure(): Promise<void> {
     const fails = async (): Promise<boolean> => (await this.send()) === 502;
-    await until(LIMIT_MS, "a request fails", async () => (await fails()) || fails());
+    await until(LIMIT_MS, "a request fails", async () => {
+      this.entry.skip(REUSE_OBSERVED_MS);
+      return (await fails()) || (await fails()) || fails();
+    });
   }
 
   /** Posts until a request is at least the `served`-th of its connection. */
@@ -161,7 +173,7 @@ class Pair {
 
   /** Two clients post for several times as long as it takes to begin reusing. */
   async load(): Promise<void> {
-    const end = performance.now() + 4 * REUSE_OBSERVED_MS;
+    const end = performance.now() + 3 * REUSE_OBSERVED_MS;
     const client = async (): Promise<void> => {
       for (let count = 0; performance.now() < end; count += 1) {
         await this.post();
@@ -213,6 +225,7 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
   },
 
   "stays below a maximum of requests that the task does not announce": async (pair) => {
+    pair.skipsObservation = false;
     pair.respond = (response, socket, served) => {
       response.end("ok");
       if (served < 3) return;
@@ -297,6 +310,18 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
     expect(pair.deliveries.filter(({ served }) => served > 1)).to.deep.equal([]);
   },
 
+  "opens a connection for each request with SKEIN_POST_REUSE=off": async (pair) => {
+    await pair.postUntilReused();
+    pair.env = { SKEIN_POST_REUSE: "off" };
+    await pair.publish(pair.task);
+    const before = pair.deliveries.length;
+    await pair.load();
+    expect(pair.deliveries.slice(before).filter(({ served }) => served > 1)).to.deep.equal([]);
+    pair.env = {};
+    await pair.publish(pair.task);
+    await pair.postUntilReused();
+  },
+
   "does not send a request again if its link breaks": async (pair) => {
     await pair.postUntilReused();
     const local = await pair.addTask(pair.entry);
@@ -339,30 +364,32 @@ for (const idleMs of [0, 5, 30, 200]) {
 
 describe("POSTs to a task on another node", function () {
   this.timeout(3 * LIMIT_MS);
-  const pairs: Pair[] = [];
   const results = new Map<string, Promise<void>>();
+  const lanes: Promise<void>[] = [];
 
   before(async () => {
     const authority = await makeAuthority();
     const entry = await makeIdentity(authority, "entry");
     const remote = await makeIdentity(authority, "remote");
-    for (const at of Object.keys(CASES).keys()) {
-      const number = 200 + 2 * at;
-      pairs.push(new Pair(new TestNode(entry, number), () => new TestNode(remote, number + 1)));
-    }
-    await Promise.all(pairs.map(async (pair) => pair.publish(await pair.addTask())));
     for (const [at, [name, run]] of Object.entries(CASES).entries()) {
-      const pair = pairs[at] ?? expect.fail("no pair");
-      const result = run(pair).then(() => pair.expectEachOnce());
+      const number = 150 + 2 * at;
+      const result = Promise.resolve(lanes[at % LANES]).then(async () => {
+        const pair = new Pair(new TestNode(entry, number), () => new TestNode(remote, number + 1));
+        try {
+          await pair.publish(await pair.addTask());
+          await run(pair);
+          pair.expectEachOnce();
+        } finally {
+          pair.close();
+        }
+      });
       // The case's test reports a failure.
-      result.catch(() => undefined);
+      lanes[at % LANES] = result.catch(() => undefined);
       results.set(name, result);
     }
   });
 
-  after(() => {
-    for (const pair of pairs) pair.close();
-  });
+  after(() => Promise.all(lanes));
 
   for (const name of Object.keys(CASES)) it(name, () => results.get(name) ?? expect.fail(name));
 });

@@ -22,6 +22,7 @@ export interface ConnectionEnds {
 
 export class IngressPolicy {
   idleTimeoutMs = HTTP_IDLE_MS;
+  skipsPostReuse = false;
   readonly #log: Log;
   readonly #now: () => number;
   #settings: IngressSettings = {};
@@ -38,7 +39,8 @@ export class IngressPolicy {
     this.#now = now;
   }
 
-  update({ routes, ingress = {}, isStopping, hasAllKeys }: ServedTable): void {
+  update({ routes, ingress = {}, isStopping, hasAllKeys, skipsPostReuse }: ServedTable): void {
+    this.skipsPostReuse = skipsPostReuse === true;
     this.#settings = ingress;
     this.idleTimeoutMs = ingress.idleTimeoutMs ?? HTTP_IDLE_MS;
     this.#trusted = ingress.trustedProxies?.flatMap((entry) => parseIpRange(entry) ?? []);
