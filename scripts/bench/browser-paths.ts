@@ -100,7 +100,14 @@ export async function startPeerPaths(
       write("haproxy.cfg", configureHaproxy(port, taskPort, pemFile)),
     ],
     Caddy: (port) => [...caddy, write("Caddyfile", configureCaddy(port, taskPort, pemFile))],
-    "bare Node.js": (port) => [process.execPath, "-e", BARE_PROXY, `${port}`, `${taskPort}`, pemFile],
+    "bare Node.js": (port) => [
+      process.execPath,
+      "-e",
+      BARE_PROXY,
+      `${port}`,
+      `${taskPort}`,
+      pemFile,
+    ],
   };
   const paths: BrowserPath[] = [];
   for (const [name, command] of Object.entries(commands)) {

@@ -57,7 +57,7 @@ describe("connections kept to tasks of another node", function () {
     expect(new Set(used).size).to.equal(1);
   });
 
-  it("opens a new connection for each of the first requests that must not be retried", async () => {
+  it("opens a new connection for a request that must not be retried", async () => {
     const used: Socket[] = [];
     const at = await publish([await begin(1, used)]);
     for (let count = 0; count < 3; count += 1) await send(at, POST);

@@ -22,7 +22,6 @@ export interface ConnectionEnds {
 
 export class IngressPolicy {
   idleTimeoutMs = HTTP_IDLE_MS;
-  skipsPostReuse = false;
   readonly #log: Log;
   readonly #now: () => number;
   #settings: IngressSettings = {};
@@ -39,8 +38,7 @@ export class IngressPolicy {
     this.#now = now;
   }
 
-  update({ routes, ingress = {}, isStopping, hasAllKeys, skipsPostReuse }: ServedTable): void {
-    this.skipsPostReuse = skipsPostReuse === true;
+  update({ routes, ingress = {}, isStopping, hasAllKeys }: ServedTable): void {
     this.#settings = ingress;
     this.idleTimeoutMs = ingress.idleTimeoutMs ?? HTTP_IDLE_MS;
     this.#trusted = ingress.trustedProxies?.flatMap((entry) => parseIpRange(entry) ?? []);

@@ -37,8 +37,6 @@ export interface ServedTable {
   readonly isStopping?: boolean;
   /** With a health path: the leader has sent the certificates that exist. */
   readonly hasAllKeys?: boolean;
-  /** A request that cannot be retried opens a new connection to a task on another node. */
-  readonly skipsPostReuse?: boolean;
 }
 
 /** A task of this node, as the data plane must know it. */

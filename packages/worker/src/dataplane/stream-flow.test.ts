@@ -156,13 +156,13 @@ describe("reuse of a stream", () => {
         actions.allow();
         actions.reset();
         while (relay.sent.length > 0) back();
-        if (hasAsked) expect(relay.written).to.equal(entry.flow.unsent === undefined ? "POST" : "");
-        else expect(entry.flow.unsent).to.equal(undefined);
-        if (hasAsked) outcomes.add(entry.flow.unsent ?? "written");
+        if (hasAsked) expect(relay.written).to.equal(entry.flow.isUnsent ? "" : "POST");
+        else expect(entry.flow.isUnsent).to.equal(false);
+        if (hasAsked) outcomes.add(relay.written);
       }),
       { numRuns: 2000 },
     );
-    expect([...outcomes].sort()).to.deep.equal(["closed", "refused", "written"]);
+    expect([...outcomes].sort()).to.deep.equal(["", "POST"]);
   });
 
   it("does not report a request as unsent when the link is lost", () => {
@@ -170,7 +170,7 @@ describe("reuse of a stream", () => {
     flow.reuse();
     flow.read("POST");
     expect(kinds(flow.linkClosed("lost"))).to.deep.equal(["break"]);
-    expect(flow.unsent).to.equal(undefined);
+    expect(flow.isUnsent).to.equal(false);
   });
 
   it("holds no more than a window", () => {

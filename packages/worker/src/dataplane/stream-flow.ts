@@ -23,18 +23,12 @@ export const STREAM_WINDOW_BYTES = 512 * 1024;
 /** Window bytes charged per frame besides its payload, so that tiny frames cannot pile up. */
 export const STREAM_FRAME_COST_BYTES = 256;
 
-/** The reason of a `break` that the socket at the other end caused. */
-export const STREAM_RESET_BY_PEER = "reset by peer";
-
-/** Why the bytes after `reuse` were not written: the other node refused, or its socket closed. */
-export type UnsentCause = "refused" | "closed";
-
 export type StreamFlowEffect =
   | { readonly kind: "send"; readonly frame: StreamFrame }
   /** Write to the socket, then call `flushed` once it has taken the bytes. */
   | { readonly kind: "write"; readonly payload: StreamPayload }
   | { readonly kind: "end-socket" }
-  /** The peer wants to reuse the socket. Its bytes are held until `answerReuse` is called. */
+  /** The peer wants a new socket for a request. Its bytes are held until `answerReuse`. */
   | { readonly kind: "check-reuse" }
   | { readonly kind: "pause" }
   | { readonly kind: "resume" }
@@ -50,7 +44,7 @@ const ACCEPTED: StreamFlowEffect = { kind: "send", frame: { kind: "accepted" } }
 
 export class StreamFlow {
   /** Set with the `break` of a stream whose bytes after `reuse` were certainly not written (S4). */
-  unsent: UnsentCause | undefined;
+  isUnsent = false;
   /** Bytes that may still be sent. A large read can make this negative. */
   #credit = STREAM_WINDOW_BYTES;
   #paused = false;
@@ -97,7 +91,7 @@ export class StreamFlow {
     return [...this.#beginSending(), end, ...this.#finishIfDone()];
   }
 
-  /** Makes the peer check its socket before it writes the bytes that follow. */
+  /** Makes the peer replace its socket before it writes the bytes that follow. */
   reuse(): readonly StreamFlowEffect[] {
     if (this.#over) return NO_EFFECTS;
     this.#awaitsAccepted = true;
@@ -110,16 +104,10 @@ export class StreamFlow {
     this.#held = undefined;
     if (this.#over || held === undefined) return NO_EFFECTS;
     // S4: the peer takes an end or bytes that crossed its `reuse` for a refusal.
-    if (!isAllowed || this.#sentEnd || held.bytes !== this.#sentBytes) {
-      const frame: StreamFrame = { kind: "refused", code: "unreachable", reason: "not reusable" };
-      return [{ kind: "send", frame }, ...this.#break(frame.reason)];
-    }
+    const isCrossed = this.#sentEnd || held.bytes !== this.#sentBytes;
+    if (!isAllowed || isCrossed) return this.broken("not reusable");
     this.#owesAccepted = true;
-    // As bytes, because a socket defers text, and its task may close it meanwhile.
-    return held.payloads.map((payload) => ({
-      kind: "write",
-      payload: typeof payload === "string" ? Buffer.from(payload, "latin1") : payload,
-    }));
+    return held.payloads.map((payload) => ({ kind: "write", payload }));
   }
 
   /** The socket took the `bytes` of one `write`. */
@@ -157,7 +145,7 @@ export class StreamFlow {
       case "window":
         return this.#confirmed(frame.bytes);
       case "reset":
-        return this.#break(STREAM_RESET_BY_PEER);
+        return this.#break("reset by peer");
       case "reuse":
         return this.#hold(frame.bytes);
       default:
@@ -180,7 +168,7 @@ export class StreamFlow {
   #reuseAnswered({ kind }: StreamFrame): readonly StreamFlowEffect[] {
     this.#awaitsAccepted = false;
     if (kind === "accepted") return NO_EFFECTS;
-    this.unsent = kind === "refused" ? "refused" : "closed";
+    this.isUnsent = true;
     return this.broken("not reusable");
   }
 
@@ -193,7 +181,7 @@ export class StreamFlow {
     }
     this.#receivedBytes = (this.#receivedBytes + payload.length) >>> 0;
     if (this.#held === undefined) return [{ kind: "write", payload }];
-    // The check waits for the first bytes, so that it comes just before they are written.
+    // Waits for the first bytes, so that an accepted request is one that is written.
     return this.#held.payloads.push(payload) === 1 ? [{ kind: "check-reuse" }] : NO_EFFECTS;
   }
 

@@ -65,15 +65,11 @@ export abstract class DataPlaneRunner implements DataPlaneChannel {
   protected abstract ping(): void;
   protected abstract sample(): ThreadSample | undefined;
   protected abstract kill(id: number): void;
-  protected abstract send(message: MessageToDataPlaneHost): void;
+  abstract post(message: MessageToDataPlaneHost): void;
   /** A listening socket of 127.0.0.1, handed over by the launcher of a local cluster. */
   abstract handOverSocket(publishedPort: number, handle: RawSocketHandle): void;
   /** With `keep`, tasks keep running, and a data plane process keeps serving them. */
   abstract close(keep: boolean): Promise<void>;
-
-  post(message: MessageToDataPlaneHost): void {
-    this.send(addEnvironmentSettings(message, process.env));
-  }
 
   onMessage(listener: (message: MessageFromDataPlane) => void): void {
     this.#listeners.push(listener);
@@ -178,7 +174,7 @@ class DataPlaneThread extends DataPlaneRunner {
     this.#thread = this.#start();
   }
 
-  protected send(message: MessageToDataPlaneHost): void {
+  post(message: MessageToDataPlaneHost): void {
     this.#sent.record(message);
     this.#thread.postMessage(message);
   }
@@ -283,7 +279,7 @@ class DataPlaneProcess extends DataPlaneRunner {
     this.#connect();
   }
 
-  protected send(message: MessageToDataPlaneHost): void {
+  post(message: MessageToDataPlaneHost): void {
     this.#sent.record(message);
     this.#link?.send(message);
   }
@@ -392,13 +388,4 @@ class DataPlaneProcess extends DataPlaneRunner {
     }, this.#backoffMs).unref();
     this.#backoffMs = Math.min(2 * this.#backoffMs, DATA_PLANE_BACKOFF_MS_MAX);
   }
-}
-
-/** They go with every table: a process and its successors keep an earlier worker's environment. */
-export function addEnvironmentSettings(
-  message: MessageToDataPlaneHost,
-  env: NodeJS.ProcessEnv,
-): MessageToDataPlaneHost {
-  if (message.kind !== "routes" || env["SKEIN_POST_REUSE"] !== "off") return message;
-  return { ...message, skipsPostReuse: true };
 }

@@ -107,7 +107,7 @@ export class DataPlaneHost {
     const sharedCounter = roundRobinPath === undefined ? {} : { roundRobinPath };
     this.#ingress = new Ingress({ address, ...backends, ...files, ...shared, ...sharedCounter });
     const acceptsRequests = plane.acceptsRequests.bind(plane);
-    this.#streams = new StreamServer({ tcp, connectUdp, acceptsRequests, ...shared });
+    this.#streams = new StreamServer({ tcp, connectUdp, clock, acceptsRequests, ...shared });
     this.#metrics = new DataPlaneMetrics(metrics);
     this.#driver = new StateMachineDriver(
       plane,

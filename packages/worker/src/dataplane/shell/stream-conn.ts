@@ -4,7 +4,7 @@
  * link's budget is used up.
  */
 import { unreachable } from "@skein/common/assert";
-import { StreamFlow, type StreamFlowEffect, type UnsentCause } from "../stream-flow.ts";
+import { StreamFlow, type StreamFlowEffect } from "../stream-flow.ts";
 import type { StreamFrame, StreamPayload } from "../stream-frame.ts";
 import { type Conn, type ConnEvents, IGNORE_EVENTS, type ReusableStream } from "./conn.ts";
 import type { MuxLink, StreamReceiver } from "./mux-link.ts";
@@ -13,10 +13,6 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   readonly copiesWrites = true;
   bytesRead = 0;
   bytesWritten = 0;
-  requests = 0;
-  requestedAt = 0;
-  /** The `performance.now()` at which the reader last got bytes. Kept only at the task's node. */
-  deliveredAt = 0;
   /** Called when the peer wants to reuse the stream. It must lead to a call of `answerReuse`. */
   onReuse = (): void => this.answerReuse(false);
   readonly #mux: MuxLink;
@@ -48,7 +44,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   }
 
   get reusable(): ReusableStream | undefined {
-    return this.#mux.checksReuse ? this : undefined;
+    return this.#mux.checksReuse && !this.#mux.isRetiring ? this : undefined;
   }
 
   reuse(): void {
@@ -59,8 +55,8 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
     this.#perform(this.#flow.answerReuse(isAllowed));
   }
 
-  unsent(): UnsentCause | undefined {
-    return this.#flow.unsent;
+  isUnsent(): boolean {
+    return this.#flow.isUnsent;
   }
 
   isRetiring(): boolean {
@@ -207,7 +203,6 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
 
   /** Delivered bytes count as consumed. A receiver that cannot take more calls `pause`. */
   #deliver(payload: StreamPayload): void {
-    if (!this.#isToTask) this.deliveredAt = performance.now();
     if (typeof payload !== "string") {
       this.#events.data(Buffer.from(payload.buffer, payload.byteOffset, payload.length));
     } else if (this.#events.text?.(payload) !== true) {

@@ -3,32 +3,28 @@
  * stream, and this file forwards its bytes.
  */
 import type { TaskId } from "@skein/common/ids";
+import type { Clock } from "@skein/common/io/clock";
 import type { Link, LinkAcceptor, LinkReceiver } from "@skein/common/io/network";
-import { REUSE_AGE_MS_MAX } from "../connection-reuse.ts";
+import { CONNECT_HEDGE_DELAY_MS } from "../../limits.ts";
 import type { DataPlaneEffect, DataPlaneInput } from "../dataplane.ts";
 import type { StreamErrorCode, StreamFrame } from "../stream-frame.ts";
-import type { Conn, PendingDial, TcpBackend } from "./conn.ts";
+import { type Conn, IGNORE_EVENTS, type PendingDial, type TcpBackend } from "./conn.ts";
 import { MuxLink, type StreamReceiver } from "./mux-link.ts";
 import { wrapDatagramStream } from "./packets.ts";
 import { splice } from "./splice.ts";
 import { StreamConn } from "./stream-conn.ts";
-import { batchPerTurn } from "./turn-batch.ts";
 
 type Relay = Extract<DataPlaneEffect, { kind: "relay" }>;
 
 export interface StreamServerOptions {
   readonly tcp: TcpBackend;
   readonly connectUdp: TcpBackend["connect"];
+  readonly clock: Clock;
   readonly nextId: () => number;
   readonly submit: (input: DataPlaneInput) => void;
   /** False for a task that is draining or gone. */
   readonly acceptsRequests: (taskId: TaskId) => boolean;
 }
-
-/** Waits for the end of the turn, so that a close that has already arrived is read first. */
-const scheduleReuseAnswer = batchPerTurn<ServedStream>((streams) => {
-  for (const stream of streams) stream.answerReuse();
-});
 
 export class StreamServer {
   readonly #options: StreamServerOptions;
@@ -113,7 +109,8 @@ export class StreamServer {
       if (this.#streams.delete(id)) this.#options.submit({ kind: "stream-closed", id });
     };
     const acceptsRequests = (): boolean => this.#options.acceptsRequests(taskId);
-    this.#streams.set(id, new ServedStream(mux, stream, { ended, acceptsRequests }));
+    const { clock } = this.#options;
+    this.#streams.set(id, new ServedStream(mux, stream, { clock, ended, acceptsRequests }));
     this.#options.submit({ kind: "stream", id, link, taskId, port, transport });
   }
 }
@@ -144,6 +141,7 @@ class ServedLink implements LinkReceiver {
 }
 
 interface ServedStreamDeps {
+  readonly clock: Clock;
   readonly ended: () => void;
   readonly acceptsRequests: () => boolean;
 }
@@ -179,19 +177,45 @@ class ServedStream implements StreamReceiver {
       if (this.#over) return result.destroy();
       this.#over = true;
       this.#mux.send(this.#stream, { kind: "accepted" });
-      this.conn = new StreamConn(this.#mux, this.#stream, "client");
-      this.conn.onReuse = () => scheduleReuseAnswer(this);
-      this.#task = result;
-      splice(wrap(this.conn), result, { onClosed: this.#deps.ended });
+      const conn = new StreamConn(this.#mux, this.#stream, "client");
+      conn.onReuse = () => this.#reconnect(conn, (done) => connect(address, port, done));
+      this.conn = conn;
+      this.#splice(wrap(conn), result);
     });
   }
 
-  answerReuse(): void {
-    if (this.conn === undefined) return;
-    const isRecent = performance.now() - this.conn.deliveredAt <= REUSE_AGE_MS_MAX; // R2
-    // A task that has not read the previous body is likely to close the connection.
-    const hasRead = this.#task?.queuedBytes === 0;
-    this.conn.answerReuse(isRecent && hasRead && this.#deps.acceptsRequests());
+  #splice(stream: Conn, task: Conn): void {
+    this.#task = task;
+    splice(stream, task, { onClosed: this.#deps.ended });
+  }
+
+  /**
+   * Gives a request that must not be sent twice a new connection. A task may close an idle one at
+   * any time, and nothing would show whether it had read the request.
+   */
+  #reconnect(
+    conn: StreamConn,
+    dial: (done: Parameters<TcpBackend["connect"]>[2]) => PendingDial,
+  ): void {
+    const { clock, ended, acceptsRequests } = this.#deps;
+    if (!acceptsRequests()) return conn.answerReuse(false);
+    this.#task?.listen(IGNORE_EVENTS);
+    this.#task?.reset();
+    // The other node can try several tasks at once only after a refusal.
+    const deadline = clock.after(CONNECT_HEDGE_DELAY_MS, () => conn.answerReuse(false));
+    const pending = dial((result) => {
+      deadline.cancel();
+      if ("error" in result) return conn.answerReuse(false);
+      this.#splice(conn, result);
+      conn.answerReuse(true);
+    });
+    const closed = (): void => {
+      deadline.cancel();
+      pending.cancel();
+      ended();
+    };
+    conn.listen({ ...IGNORE_EVENTS, closed });
+    conn.resume();
   }
 
   reject(code: StreamErrorCode, reason: string): void {

@@ -6,10 +6,8 @@
 
 import type { TaskId } from "@skein/common/ids";
 import type { Transport } from "@skein/common/model/routes";
-import { KeepAliveHistory, REUSE_OBSERVED_MS } from "../connection-reuse.ts";
 import type { ConnectionEffect, ConnectTarget } from "../connections.ts";
 import type { DataPlaneInput } from "../dataplane.ts";
-import { STREAM_RESET_BY_PEER } from "../stream-flow.ts";
 import type { StreamFrame } from "../stream-frame.ts";
 import {
   type Conn,
@@ -27,7 +25,7 @@ import type { StreamDialer } from "./stream-dialer.ts";
 const POOL_PER_TASK_MAX = 64;
 /** Idle time of a pooled connection: below the 5 s after which Node.js servers close theirs. */
 const POOL_IDLE_MS = 4000;
-/** A request that must not be sent twice only reuses a local connection idle for less than this. */
+/** A request that must not be sent twice only reuses a connection idle for less than this. */
 const POOL_FRESH_MS = 500;
 
 export type ConnectEffect = Extract<ConnectionEffect, { kind: "connect" }>;
@@ -254,29 +252,24 @@ export class HttpConnectionPool<Pooled extends PooledConn = Conn> {
   readonly #now: () => number;
   /** Idle connections by task. The most recently used is last. */
   readonly #idle = new Map<TaskId, Idle<Pooled>[]>();
-  /** By task and port, for tasks on other nodes. */
-  readonly #histories = new Map<TaskId, Map<number, KeepAliveHistory>>();
   #tasks: ReadonlySet<TaskId> = new Set();
 
   constructor(now: () => number) {
     this.#now = now;
   }
 
-  /** `isOnce` is for requests that must not be sent twice. */
-  take({ taskId, target }: ConnectEffect, isOnce: boolean): Pooled | undefined {
-    const list = this.#idle.get(taskId);
-    const last = list?.findLast(({ port, isObserved }) => port === target.port && !isObserved);
+  /**
+   * `fresh` is for requests that must not be sent twice, and accepts only a connection that was
+   * just used. A stream qualifies only if its other node can replace the task's connection.
+   */
+  take({ taskId, target }: ConnectEffect, fresh: boolean): Pooled | undefined {
+    const last = this.#idle.get(taskId)?.findLast(({ port }) => port === target.port);
     if (last === undefined) return undefined;
-    if (isOnce && target.kind === "remote" && !this.#checkStream(last)) return undefined;
-    if (isOnce && this.#now() - last.since > POOL_FRESH_MS) return undefined;
+    if (fresh && this.#now() - last.since > POOL_FRESH_MS) return undefined;
+    if (fresh && target.kind === "remote" && last.conn.reusable === undefined) return undefined;
     this.#drop(last);
     last.conn.listen(IGNORE_EVENTS);
     return last.conn;
-  }
-
-  /** The task closed a connection that was taken, and had not responded on it. */
-  closedEarly({ taskId, target }: ConnectEffect): void {
-    this.#histories.get(taskId)?.get(target.port)?.closedEarly();
   }
 
   put({ taskId, target }: ConnectEffect, conn: Pooled): void {
@@ -296,9 +289,6 @@ export class HttpConnectionPool<Pooled extends PooledConn = Conn> {
   /** Closes connections to tasks that are not in rotation any more. */
   retain(tasks: ReadonlySet<TaskId>): void {
     this.#tasks = tasks;
-    for (const taskId of this.#histories.keys()) {
-      if (!tasks.has(taskId)) this.#histories.delete(taskId);
-    }
     this.#closeIf(({ taskId }) => !tasks.has(taskId));
   }
 
@@ -319,44 +309,7 @@ export class HttpConnectionPool<Pooled extends PooledConn = Conn> {
     }
   }
 
-  /**
-   * True if a request that must not be sent twice may use the stream. If not, the request's new
-   * connection replaces it. One such stream stays idle, to show that the task keeps it open (R1).
-   */
-  #checkStream(idle: Idle<Pooled>): boolean {
-    const stream = idle.conn.reusable;
-    if (stream === undefined || idle.conn.isRetiring?.() === true) return false;
-    const history = this.#history(idle);
-    if (history.allowsReuse(stream.requests, performance.now() - stream.requestedAt)) return true;
-    const list = this.#idle.get(idle.taskId);
-    const observed = list?.find(({ port, isObserved }) => port === idle.port && isObserved);
-    idle.isObserved = observed === undefined && history.needsObserving(stream.requests);
-    if (!idle.isObserved) this.#evict(idle);
-    if (observed !== undefined || idle.isObserved) this.#endObserving(observed ?? idle, history);
-    return false;
-  }
-
-  /** Waits for a frame from the task's node, because a stalled link would hide a close. */
-  #endObserving(idle: Idle<Pooled>, history: KeepAliveHistory): void {
-    if (this.#now() - idle.since < REUSE_OBSERVED_MS) return;
-    idle.conn.checkAlive?.(() => {
-      if (this.#idle.get(idle.taskId)?.includes(idle) !== true) return;
-      history.stayedOpen(idle.conn.reusable?.requests ?? 0);
-      this.#evict(idle);
-    });
-  }
-
-  #history({ taskId, port }: Idle<Pooled>): KeepAliveHistory {
-    const known = this.#histories.get(taskId)?.get(port);
-    if (known !== undefined) return known;
-    const history = new KeepAliveHistory();
-    this.#histories.set(taskId, new Map(this.#histories.get(taskId)).set(port, history));
-    return history;
-  }
-
-  readonly #evict = (idle: Idle<Pooled>, isClosedByTask = false): void => {
-    const isEarly = isClosedByTask && this.#now() - idle.since < REUSE_OBSERVED_MS;
-    if (isEarly && idle.conn.reusable !== undefined) this.#history(idle).closedEarly(); // R3
+  readonly #evict = (idle: Idle<Pooled>): void => {
     this.#drop(idle);
     discard(idle.conn);
   };
@@ -376,14 +329,12 @@ class Idle<Pooled> implements ConnEvents {
   readonly taskId: TaskId;
   readonly port: number;
   readonly since: number;
-  /** No request takes it, so that it shows whether the task keeps it open. */
-  isObserved = false;
-  readonly #evict: (idle: Idle<Pooled>, isClosedByTask: boolean) => void;
+  readonly #evict: (idle: Idle<Pooled>) => void;
 
   constructor(
     conn: Pooled,
     { taskId, port, since }: Pick<Idle<Pooled>, "taskId" | "port" | "since">,
-    evict: (idle: Idle<Pooled>, isClosedByTask: boolean) => void,
+    evict: (idle: Idle<Pooled>) => void,
   ) {
     this.conn = conn;
     this.taskId = taskId;
@@ -393,19 +344,19 @@ class Idle<Pooled> implements ConnEvents {
   }
 
   data(): void {
-    this.#evict(this, true);
+    this.#evict(this);
   }
 
   end(): void {
-    this.#evict(this, true);
+    this.#evict(this);
   }
 
   drained(): void {
     // Nothing is written to an idle connection.
   }
 
-  closed(error: string | undefined): void {
-    this.#evict(this, error === STREAM_RESET_BY_PEER);
+  closed(): void {
+    this.#evict(this);
   }
 }
 
