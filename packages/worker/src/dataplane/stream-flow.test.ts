@@ -190,7 +190,7 @@ class End {
   readonly flow = new StreamFlow();
   readonly sent: StreamFrame[] = [];
   written = "";
-  #isChecking = false;
+  #isReconnecting = false;
   isEnded = false;
 
   receive(frame: StreamFrame | undefined): void {
@@ -198,13 +198,13 @@ class End {
   }
 
   answer(isAllowed: boolean): void {
-    if (this.#isChecking) this.perform(this.flow.answerReuse(isAllowed));
+    if (this.#isReconnecting) this.perform(this.flow.answerReuse(isAllowed));
   }
 
   perform(effects: readonly StreamFlowEffect[]): void {
     for (const effect of effects) {
       if (effect.kind === "send") this.sent.push(effect.frame);
-      if (effect.kind === "check-reuse") this.#isChecking = true;
+      if (effect.kind === "reconnect") this.#isReconnecting = true;
       if (effect.kind === "write") this.written += effect.payload.toString();
       if (effect.kind === "end-socket" || effect.kind === "break") this.isEnded = true;
     }

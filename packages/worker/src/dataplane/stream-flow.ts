@@ -29,7 +29,7 @@ export type StreamFlowEffect =
   | { readonly kind: "write"; readonly payload: StreamPayload }
   | { readonly kind: "end-socket" }
   /** The peer wants a new socket for a request. Its bytes are held until `answerReuse`. */
-  | { readonly kind: "check-reuse" }
+  | { readonly kind: "reconnect" }
   | { readonly kind: "pause" }
   | { readonly kind: "resume" }
   /** Both halves are done: forget the stream, let the socket flush. */
@@ -98,7 +98,7 @@ export class StreamFlow {
     return [{ kind: "send", frame: { kind: "reuse", bytes: this.#receivedBytes } }];
   }
 
-  /** Answers `check-reuse`. */
+  /** Answers `reconnect`. */
   answerReuse(isAllowed: boolean): readonly StreamFlowEffect[] {
     const held = this.#held;
     this.#held = undefined;
@@ -182,7 +182,7 @@ export class StreamFlow {
     this.#receivedBytes = (this.#receivedBytes + payload.length) >>> 0;
     if (this.#held === undefined) return [{ kind: "write", payload }];
     // Waits for the first bytes, so that an accepted request is one that is written.
-    return this.#held.payloads.push(payload) === 1 ? [{ kind: "check-reuse" }] : NO_EFFECTS;
+    return this.#held.payloads.push(payload) === 1 ? [{ kind: "reconnect" }] : NO_EFFECTS;
   }
 
   #end(): readonly StreamFlowEffect[] {

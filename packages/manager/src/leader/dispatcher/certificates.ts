@@ -20,17 +20,17 @@ export class CertificateTable {
   private readonly view: ClusterView;
   private readonly open: SecretDecryptor;
   /** The version of each secret that workers were sent last, by name. */
-  private told: ReadonlyMap<string, number>;
+  private sentVersions: ReadonlyMap<string, number>;
   private dirty = false;
 
   constructor(view: ClusterView, open: SecretDecryptor) {
     this.view = view;
     this.open = open;
-    this.told = this.versions();
+    this.sentVersions = this.versions();
   }
 
   changed({ table, before, after }: RowChange): void {
-    if (table === "secret") this.dirty ||= this.told.size > 0 || this.versions().size > 0;
+    if (table === "secret") this.dirty ||= this.sentVersions.size > 0 || this.versions().size > 0;
     if (table !== "service") return;
     // The table's name determines the type of its rows (store/view.ts).
     const rows = [before, after] as readonly (Service | undefined)[];
@@ -39,16 +39,16 @@ export class CertificateTable {
 
   /** Returns all certificates, for a worker that begins a session. */
   complete(): readonly MessageToWorker[] {
-    return this.messages([...(this.dirty ? this.versions() : this.told).keys()]);
+    return this.messages([...(this.dirty ? this.versions() : this.sentVersions).keys()]);
   }
 
   /** Returns the new and changed certificates, for all workers. */
   flush(): readonly MessageToWorker[] {
     if (!this.dirty) return [];
     this.dirty = false;
-    const sent = this.told;
+    const sent = this.sentVersions;
     const now = this.versions();
-    this.told = now;
+    this.sentVersions = now;
     return this.messages([...now.keys()].filter((name) => sent.get(name) !== now.get(name)));
   }
 

@@ -36,9 +36,9 @@ describe("MuxLink", () => {
     };
     const singles = [...announcement, ...(await sendTwo())];
     expect(singles.map((bytes) => decodeStreamFrame(bytes).ok)).to.deep.equal(Array(4).fill(true));
-    expect(mux.checksReuse).to.equal(false);
+    expect(mux.supportsReuse).to.equal(false);
     for (const bytes of announcement) mux.message(bytes);
-    expect(mux.checksReuse).to.equal(true);
+    expect(mux.supportsReuse).to.equal(true);
     const value = [1, 2].map((stream) => ({ stream, frame: { kind: "data", payload: "hello" } }));
     expect((await sendTwo()).map(decodeStreamMessage)).to.deep.equal([{ ok: true, value }]);
   });

@@ -34,7 +34,7 @@ const STREAM_FEATURE_LEVEL = 1;
 
 export class MuxLink {
   /** The other end has announced that it knows the frame `reuse`. */
-  checksReuse = false;
+  supportsReuse = false;
   /** The other end has called `retire`. */
   isRetiring = false;
   /** A ping has timed out, and no frame has arrived since. Only the end that dialled sets it. */
@@ -160,7 +160,7 @@ export class MuxLink {
   #dispatchToLink(frame: StreamFrame): void {
     if (frame.kind === "end") this.#retiring();
     else if (frame.kind === "accepted") this.#unsent.usesBatches = true;
-    else if (frame.kind === "window") this.checksReuse = frame.bytes >= 1;
+    else if (frame.kind === "window") this.supportsReuse = frame.bytes >= 1;
     else if (frame.kind === "refused" && frame.code === "draining") {
       this.#answerRequests(taskId(frame.reason));
     }

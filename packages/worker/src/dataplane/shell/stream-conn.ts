@@ -44,7 +44,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   }
 
   get reusable(): ReusableStream | undefined {
-    return this.#mux.checksReuse && !this.#mux.isRetiring ? this : undefined;
+    return this.#mux.supportsReuse && !this.#mux.isRetiring ? this : undefined;
   }
 
   reuse(): void {
@@ -178,7 +178,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
         return this.#received(effect.payload);
       case "end-socket":
         return this.#ended();
-      case "check-reuse":
+      case "reconnect":
         return this.onReuse();
       case "pause":
         this.#noCredit = true;
