@@ -232,14 +232,31 @@ open("new", "w").write(str(server.getsockname()[1])); os.rename("new", "port"); 
   });
 
   if (findCgroupDirectory("freezer") !== undefined) {
-    it("are frozen by version 1 too, and a singleton's guard can then kill them", async () => {
-      await startWriter();
+    async function moveToVersion1() {
       const tree = getTree();
       const folder = must(findCgroupDirectory("freezer"), "version 1");
       const own = must(findTaskCgroup(tree.taskId, tree.identity), "a cgroup");
       const group = { version: 1, directory: join(folder, ...own.split("/").slice(-2)) } as const;
       fs.mkdirSync(group.directory, { recursive: true });
       await gatherTaskProcesses(new ProcessTrees(readBootId(), systemClock()), tree, group);
+      return { tree, own, group };
+    }
+
+    // About one request in forty misses such a shell.
+    it("are frozen by version 1 while a shell starts programs", async () => {
+      await start("db", ["sh", "-c", "echo >main; while :; do /bin/true; done"]);
+      await waitFor("main");
+      const { group } = await moveToVersion1();
+      for (let round = 0; round < 200; round += 1) {
+        const frozen = new GroupPause(node.root, systemClock());
+        await frozen.freeze([group], WAIT_MS);
+        expect(await frozen.thaw()).to.include({ ok: true });
+      }
+    });
+
+    it("are frozen by version 1 too, and a singleton's guard can then kill them", async () => {
+      await startWriter();
+      const { tree, own, group } = await moveToVersion1();
       const frozen = new GroupPause(node.root, systemClock());
       await frozen.freeze([group], LIMIT_MS);
       await expectStill();

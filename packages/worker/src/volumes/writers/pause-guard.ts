@@ -44,18 +44,24 @@ export class PauseGuard {
       });
     });
     if (child.pid !== undefined) raiseGuardPriority(child.pid);
-    const output = new Promise((resolve) => child.stdout?.once("data", resolve));
-    this.ready = Promise.race([output, this.ended]);
+    this.ready = this.#nextLine();
   }
 
-  freeze(): void {
+  /** Resolves when the guard has requested the freeze, or has ended. The first starts the limit. */
+  freeze(): Promise<unknown> {
     this.#child.stdin?.write("\n");
+    return this.#nextLine();
   }
 
   /** Ends the guard without a thaw. */
   kill(): void {
     const { pid } = this.#child;
     if (pid !== undefined && !this.#hasEnded) killProcessGroup(pid, "SIGKILL");
+  }
+
+  #nextLine(): Promise<unknown> {
+    const line = new Promise((resolve) => this.#child.stdout?.once("data", resolve));
+    return Promise.race([line, this.ended]);
   }
 }
 
@@ -68,11 +74,13 @@ function buildScript(groups: readonly FreezerGroup[], limitMs: number): string {
   return [
     // An error message must not end the shell if the agent has died.
     "trap '' PIPE",
-    `thaw() { ${write("thaw").join("; ")}; kill -KILL 0; }`,
+    `freeze() { ${write("freeze").join(" && ")} && echo; }`,
+    `thaw() { ${write("thaw").join("; ")}; }`,
     "echo ready && read -r _ || exit",
-    "trap thaw EXIT HUP INT TERM",
-    ...write("freeze").map((command) => `${command} || exit`),
-    `{ ${shellQuote(findHostTool("sleep") || "sleep")} ${limitMs / 1000}; thaw; } &`,
-    "read -r _",
+    "trap 'thaw; kill -KILL 0' EXIT HUP INT TERM",
+    "freeze || exit",
+    // SIGTERM makes the shell thaw once more, because it may just be freezing again.
+    `{ ${shellQuote(findHostTool("sleep") || "sleep")} ${limitMs / 1000}; thaw; kill -TERM 0; } &`,
+    "while read -r _; do freeze || exit; done",
   ].join("\n");
 }

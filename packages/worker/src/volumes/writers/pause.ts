@@ -3,8 +3,8 @@
  *
  * Invariants:
  *   Z1. Only a guard freezes, and it thaws at the limit whatever becomes of the agent.
- *   Z2. `thaw` succeeds only if every group is still frozen. A group is frozen once in a pause, so
- *       that notices any thaw in between, also by the guard of an earlier agent.
+ *   Z2. `thaw` succeeds only if every group is still frozen. No group is frozen again after
+ *       `freeze` has resolved, so that notices any thaw, also by the guard of an earlier agent.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Clock, Timer } from "@skein/common/io/clock";
@@ -21,6 +21,11 @@ import { PauseGuard } from "./pause-guard.ts";
 
 /** Longest wait for the guard to start, or to end after SIGKILL. */
 const GUARD_WAIT_MS = 10_000;
+/**
+ * A freeze is requested again after this many polls. Version 1 of the freezer misses a process that
+ * begins to wait for its `vfork` child just then, and that child is frozen.
+ */
+const FREEZE_POLLS_MAX = 10;
 
 export class GroupPause {
   /** Resolves when nothing is frozen, and the guard is gone. */
@@ -70,8 +75,9 @@ export class GroupPause {
     }
     this.#since = this.#clock.now();
     this.#timer = this.#clock.after(limitMs, () => this.interrupt(overLimit));
-    this.#guard?.freeze();
-    while (!groups.every(isGroupFrozen)) {
+    for (let polls = 0; ; polls += 1) {
+      if (polls % FREEZE_POLLS_MAX === 0) await Promise.race([this.#guard?.freeze(), this.ended]);
+      if (groups.every(isGroupFrozen)) break;
       await sleep(1);
       if (this.#result?.ok !== false) continue;
       throw new Error(`${this.#result.error}, before every process had finished its system call`);
