@@ -4,9 +4,13 @@ import { MESSAGE_BYTES_MAX } from "@skein/common/limits";
 import { ok } from "@skein/common/result";
 import { deflateMessage, inflateMessage } from "@skein/common/system/link/deflate";
 import { encode } from "@skein/common/wire/codec";
+import { RouteHistory } from "@skein/common/wire/route-history";
 import { TableEncoder } from "@skein/manager/leader/table-encoder";
 import { decodeLeaderMessage } from "@skein/worker/agent/leader-links";
 import { expect } from "chai";
+
+const NEW = { inflates: true, patches: true };
+const read = (bytes: Uint8Array) => decodeLeaderMessage(bytes, inflateMessage, new RouteHistory());
 
 function members(length: number): StoreTableMessage {
   const put = Array.from({ length }, (_, at) => {
@@ -20,26 +24,24 @@ describe("compressed tables", () => {
   const large = members(200);
 
   it("are built once for all workers, which read the same rows", () => {
-    const bytes = encoder.encode(large, { inflates: true });
+    const bytes = encoder.encode(large, NEW);
     expect(bytes.length).to.be.below(encode(large).length / 2);
-    expect(encoder.encode(large, { inflates: true })).to.equal(bytes);
-    expect(decodeLeaderMessage(bytes, inflateMessage)).to.deep.equal(ok(large));
+    expect(encoder.encode(large, NEW)).to.equal(bytes);
+    expect(read(bytes)).to.deep.equal(ok(large));
   });
 
   it("are not used for a worker of an earlier release, or for a small table", () => {
-    expect(encoder.encode(large, { inflates: false })).to.deep.equal(encode(large));
-    expect(encoder.encode(members(3), { inflates: true })).to.deep.equal(encode(members(3)));
+    expect(encoder.encode(large, { inflates: false, patches: false })).to.deep.equal(encode(large));
+    expect(encoder.encode(members(3), NEW)).to.deep.equal(encode(members(3)));
   });
 
   it("are rejected if they are truncated, nested, too long or not requested", () => {
-    const valid = encoder.encode(large, { inflates: true });
+    const valid = encoder.encode(large, NEW);
     const long = encode({ kind: "file", id: "f", data: new Uint8Array(MESSAGE_BYTES_MAX) });
     const truncated = deflateMessage(encode(large)).subarray(0, 100);
     for (const data of [truncated, deflateMessage(valid), deflateMessage(long)]) {
-      expect(decodeLeaderMessage(encode({ kind: "deflated", data }), inflateMessage).ok).to.equal(
-        false,
-      );
+      expect(read(encode({ kind: "deflated", data })).ok).to.equal(false);
     }
-    expect(decodeLeaderMessage(valid, undefined).ok).to.equal(false);
+    expect(decodeLeaderMessage(valid, undefined, new RouteHistory()).ok).to.equal(false);
   });
 });

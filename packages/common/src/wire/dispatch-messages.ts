@@ -12,7 +12,7 @@ import { apiClientSchema } from "../model/client.ts";
 import { ingressSettingsSchema } from "../model/ingress-settings.ts";
 import { attachedNetworkSchema } from "../model/network.ts";
 import { availabilitySchema, nodeDescriptionSchema, roleSchema } from "../model/node.ts";
-import { serviceRouteSchema } from "../model/routes.ts";
+import { backendSchema, serviceRouteSchema } from "../model/routes.ts";
 import { portSpecSchema, taskSpecSchema } from "../model/service.ts";
 import { taskStatusSchema } from "../model/task.ts";
 import { desiredStateSchema } from "../model/task-state.ts";
@@ -31,6 +31,8 @@ import {
 export const DISPATCH_VERSION = 1;
 /** A worker that accepts `deflated` messages dials with this query parameter. */
 export const DISPATCH_DEFLATE_QUERY = "deflate";
+/** A worker that accepts `routes-patch` messages dials with this query parameter. */
+export const DISPATCH_PATCH_QUERY = "patch";
 /** The most that a leader sends and a worker accepts as `reconnectSpreadMs`. */
 export const RECONNECT_SPREAD_MS_MAX = 60_000;
 /** The most periods that a leader sends and a worker accepts as `quietMs`. */
@@ -208,6 +210,36 @@ export const caUpdateSchema = v.object({
 });
 export type CaUpdate = Decoded<typeof caUpdateSchema>;
 
+const routesSchema = v.object({
+  kind: v.literal("routes"),
+  complete: flag,
+  base: count,
+  version: count,
+  put: v.array(serviceRouteSchema),
+  remove: strings,
+  /** The data is at least as new as this store index. Nodes gossip it under this version. */
+  index: v.exactOptional(count),
+  /** The next message of this kind continues this one. They apply together after the last. */
+  more: v.exactOptional(v.literal(true)),
+  signed: v.exactOptional(tableSignatureSchema),
+});
+
+/** A number is the position of a task in the route's last version (route-history.ts). */
+const patchedTasksSchema = v.array(v.union([count, backendSchema]));
+const routesPatchSchema = v.object({
+  ...routesSchema.entries,
+  kind: v.literal("routes-patch"),
+  put: v.array(
+    v.object({
+      ...serviceRouteSchema.entries,
+      backends: patchedTasksSchema,
+      expected: v.exactOptional(patchedTasksSchema),
+      suspects: v.exactOptional(patchedTasksSchema),
+    }),
+  ),
+});
+export type RoutesPatch = Decoded<typeof routesPatchSchema>;
+
 export const toWorkerSchema = variant("kind", [
   v.object({
     kind: v.literal("redirect"),
@@ -242,19 +274,7 @@ export const toWorkerSchema = variant("kind", [
     put: v.array(assignmentSchema),
     remove: v.array(id<TaskId>()),
   }),
-  v.object({
-    kind: v.literal("routes"),
-    complete: flag,
-    base: count,
-    version: count,
-    put: v.array(serviceRouteSchema),
-    remove: strings,
-    /** The data is at least as new as this store index. Nodes gossip it under this version. */
-    index: v.exactOptional(count),
-    /** The next message of this kind continues this one. They apply together after the last. */
-    more: v.exactOptional(v.literal(true)),
-    signed: v.exactOptional(tableSignatureSchema),
-  }),
+  routesSchema,
   /** The nodes of the cluster, which are the gossip members. Versioned like `assignments`. */
   v.object({
     kind: v.literal("members"),
@@ -302,12 +322,13 @@ export const toWorkerSchema = variant("kind", [
 ]);
 export type MessageToWorker = Decoded<typeof toWorkerSchema>;
 export type HeartbeatResponse = Extract<MessageToWorker, { readonly kind: "heartbeat" }>;
+export const inflatedSchema = variant("kind", [toWorkerSchema, routesPatchSchema]);
 export const toNodeSchema = variant("kind", [
-  toWorkerSchema,
+  inflatedSchema,
   leaseResponseSchema,
   attachmentResponseSchema,
   volumeResponseSchema,
   jobListSchema,
-  /** A `MessageToWorker`, compressed with raw DEFLATE. */
+  /** A message of `inflatedSchema`, compressed with raw DEFLATE. */
   v.object({ kind: v.literal("deflated"), data: bytes }),
 ]);

@@ -18,6 +18,7 @@ import type { Recorder } from "@skein/common/recording/recorder";
 import { decode, encode } from "@skein/common/wire/codec";
 import {
   DISPATCH_DEFLATE_QUERY,
+  DISPATCH_PATCH_QUERY,
   fromNodeSchema,
   type MessageToWorker,
 } from "@skein/common/wire/dispatch-messages";
@@ -42,7 +43,7 @@ import { LinkFaultReporter } from "./link-faults.ts";
 import { NodeProber } from "./node-prober.ts";
 import { describeColdStart } from "./scheduler/awaited-nodes.ts";
 import { WorkerSendQueue } from "./send-queue.ts";
-import { TableEncoder, type TableEncoderDeps } from "./table-encoder.ts";
+import { TableEncoder, type TableEncoderDeps, type TableFormats } from "./table-encoder.ts";
 
 /** Hundreds of responses a second name the successor, so it is looked up only this often. */
 const SUCCESSOR_CACHE_MS = 1000;
@@ -70,11 +71,9 @@ export interface LeaderRuntimeOptions extends TableEncoderDeps {
   propose(command: Command, done: ProposalCallback): void;
 }
 
-interface WorkerLink {
+interface WorkerLink extends TableFormats {
   readonly link: Link;
   readonly nodeId: NodeId;
-  /** The worker accepts compressed messages. */
-  readonly inflates: boolean;
 }
 
 export class LeaderRuntime {
@@ -156,7 +155,9 @@ export class LeaderRuntime {
           link.close("no longer the leader");
           return;
         }
-        this.#links.set(connection, { link, nodeId, inflates: query.has(DISPATCH_DEFLATE_QUERY) });
+        const inflates = query.has(DISPATCH_DEFLATE_QUERY);
+        const patches = query.has(DISPATCH_PATCH_QUERY);
+        this.#links.set(connection, { link, nodeId, inflates, patches });
         this.#dispatcher.submit({ kind: "opened", connection, nodeId, role });
       },
       message: (bytes) => this.#received(connection, nodeId, bytes),

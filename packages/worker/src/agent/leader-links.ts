@@ -11,12 +11,14 @@ import type { AttachmentCall, AttachmentResponse } from "@skein/common/wire/atta
 import { decode, encode } from "@skein/common/wire/codec";
 import {
   DISPATCH_DEFLATE_QUERY,
+  DISPATCH_PATCH_QUERY,
+  inflatedSchema,
   type LeaseRequest,
   type MessageFromWorker,
   type MessageToWorker,
   toNodeSchema,
-  toWorkerSchema,
 } from "@skein/common/wire/dispatch-messages";
+import { RouteHistory } from "@skein/common/wire/route-history";
 import type { JobMessage, VolumeCall } from "@skein/common/wire/volume-messages";
 import type { JobRunner } from "../volumes/jobs/runner.ts";
 import type { VolumeReporter } from "../volumes/reporter.ts";
@@ -41,7 +43,7 @@ export interface AttachmentListener {
 export interface LeaderLinksDeps {
   /** Absent in a simulation. */
   readonly attachments?: AttachmentListener;
-  /** Absent in a simulation. The leader then compresses nothing. */
+  /** Absent in a simulation. The leader then sends whole, uncompressed tables. */
   readonly inflate?: (bytes: Uint8Array) => Result<Uint8Array, DecodeError>;
   readonly network: Network;
   /** Absent on a system that has none. */
@@ -58,6 +60,7 @@ interface Entry {
   readonly address: string;
   readonly dial: { cancel(): void };
   readonly parts: TableAssembler;
+  readonly routes: RouteHistory;
   link?: Link;
   isWelcomed?: true;
 }
@@ -87,7 +90,9 @@ export class LeaderLinks {
   }
 
   dial(number: number, address: string, handshakeTimeoutMs?: number): void {
-    const offer = this.#deps.inflate && { query: DISPATCH_DEFLATE_QUERY };
+    const offer = this.#deps.inflate && {
+      query: `${DISPATCH_DEFLATE_QUERY}&${DISPATCH_PATCH_QUERY}`,
+    };
     const limit = handshakeTimeoutMs !== undefined && { handshakeTimeoutMs };
     const target = {
       address,
@@ -110,7 +115,12 @@ export class LeaderLinks {
         this.#submit({ kind: "closed", link: number, end });
       },
     });
-    this.#links.set(number, { address, dial, parts: new TableAssembler() });
+    this.#links.set(number, {
+      address,
+      dial,
+      parts: new TableAssembler(),
+      routes: new RouteHistory(),
+    });
   }
 
   send(number: number, message: MessageFromWorker): void {
@@ -162,7 +172,7 @@ export class LeaderLinks {
   #received(number: number, bytes: Uint8Array): void {
     const entry = this.#links.get(number);
     if (entry === undefined) return;
-    const message = decodeLeaderMessage(bytes, this.#deps.inflate);
+    const message = decodeLeaderMessage(bytes, this.#deps.inflate, entry.routes);
     if (message.ok) {
       const { value } = message;
       if (value.kind === "leased") return this.#leases.applyResponse(value);
@@ -185,10 +195,24 @@ export class LeaderLinks {
   }
 }
 
-export function decodeLeaderMessage(bytes: Uint8Array, inflate: LeaderLinksDeps["inflate"]) {
+/** `routes` is the history of the link. It records the message. */
+export function decodeLeaderMessage(
+  bytes: Uint8Array,
+  inflate: LeaderLinksDeps["inflate"],
+  routes: RouteHistory,
+) {
+  const decoded = decodeAndInflate(bytes, inflate);
+  if (!decoded.ok) return decoded;
+  const { value } = decoded;
+  const message = value.kind === "routes-patch" ? routes.restore(value) : ok(value);
+  if (message.ok && message.value.kind === "routes") routes.record(message.value);
+  return message;
+}
+
+function decodeAndInflate(bytes: Uint8Array, inflate: LeaderLinksDeps["inflate"]) {
   const message = decode(toNodeSchema, bytes);
   if (!message.ok) return message;
   if (message.value.kind !== "deflated") return ok(message.value);
   const plain = inflate?.(message.value.data) ?? fail({ reason: "compression was not requested" });
-  return plain.ok ? decode(toWorkerSchema, plain.value) : plain;
+  return plain.ok ? decode(inflatedSchema, plain.value) : plain;
 }
