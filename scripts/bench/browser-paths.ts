@@ -14,6 +14,8 @@ export interface BrowserPath {
   readonly url: string;
   /** The processes whose CPU time is counted. */
   readonly pids: readonly number[];
+  /** A peer that is compared with only this path of Skein. */
+  readonly only?: "local" | "remote";
 }
 
 const TASK = `const bodies = { "/small": Buffer.alloc(1e4), "/large": Buffer.alloc(1e6) };
@@ -22,11 +24,12 @@ require("http")
     request.resume().on("end", () => response.end(bodies[request.url])))
   .listen(Number(process.argv[1]), process.argv[2]);`;
 /** It relies on the task: a head arrives in one read, and each path has one length. */
-const BARE_PROXY = `const [port, taskPort, pemFile] = process.argv.slice(1);
+const BARE_PROXY = `const [port, taskPort, pemFile, module] = process.argv.slice(1);
 const pem = require("fs").readFileSync(pemFile);
 const idle = [];
 function connect() {
-  const task = require("net").connect({ host: "127.0.0.1", port: taskPort, noDelay: true });
+  const to = { host: "127.0.0.1", port: taskPort, rejectUnauthorized: false };
+  const task = require(module).connect(to).setNoDelay();
   return task.on("error", () => {}).on("data", (bytes) => task.take(bytes))
     .on("end", () => idle.includes(task) && idle.splice(idle.indexOf(task), 1));
 }
@@ -50,6 +53,23 @@ require("http2")
     if (stream.endAfterHeaders) return forward(stream.pause(), headers, "");
     let body = "";
     stream.on("data", (bytes) => (body += bytes)).on("end", () => forward(stream, headers, body));
+  })
+  .listen(Number(port), "127.0.0.1");`;
+/** The second hop. Like Skein, it gives each POST a new connection. A request is one read. */
+const BARE_RELAY = `const [port, taskPort, pemFile] = process.argv.slice(1);
+const pem = require("fs").readFileSync(pemFile);
+require("tls")
+  .createServer({ cert: pem, key: pem, noDelay: true }, (proxy) => {
+    let task;
+    proxy.on("error", () => {}).on("data", (bytes) => {
+      if (task === undefined || bytes[0] === 80) {
+        task?.resetAndDestroy();
+        task = require("net").connect({ host: "127.0.0.1", port: taskPort, noDelay: true });
+        task.on("error", () => {}).on("data", (part) => proxy.write(part));
+        task.on("end", () => proxy.end());
+      }
+      task.write(bytes);
+    });
   })
   .listen(Number(port), "127.0.0.1");`;
 
@@ -93,32 +113,39 @@ export async function startPeerPaths(
     writeFileSync(join(directory, name), text);
     return join(directory, name);
   };
-  const caddy = ["env", "GOMAXPROCS=1", `HOME=${directory}`, "caddy", "run", "--config"];
-  const commands: Readonly<Record<string, (port: number) => readonly string[]>> = {
-    HAProxy: (port) => [
-      ...["sh", "-c", 'exec haproxy -db -f "$0" >/dev/null'],
-      write("haproxy.cfg", configureHaproxy(port, taskPort, pemFile)),
-    ],
-    Caddy: (port) => [...caddy, write("Caddyfile", configureCaddy(port, taskPort, pemFile))],
-    "bare Node.js": (port) => [
-      process.execPath,
-      "-e",
-      BARE_PROXY,
-      `${port}`,
-      `${taskPort}`,
-      pemFile,
-    ],
-  };
-  const paths: BrowserPath[] = [];
-  for (const [name, command] of Object.entries(commands)) {
+  const start = async (name: string, command: (port: number) => readonly string[]) => {
     const port = await findFreePort();
     const peer = new PeerProcess(command(port), join(directory, `${port}.log`));
     started.push(peer);
     const url = `https://127.0.0.1:${port}`;
     await peer.waitUntil(() => runH2load(`${url}/small`, []));
-    paths.push({ name, url, pids: [must(peer.pid, `the pid of ${name}`)] });
-  }
-  return paths;
+    return { name, url, pids: [must(peer.pid, `the pid of ${name}`)] };
+  };
+  const node = (program: string, port: number, to: number, ...rest: string[]) => [
+    ...[process.execPath, "-e", program, `${port}`, `${to}`, pemFile, ...rest],
+  ];
+  const relayPort = await findFreePort();
+  const relay = new PeerProcess(
+    node(BARE_RELAY, relayPort, taskPort),
+    join(directory, "relay.log"),
+  );
+  started.push(relay);
+  const haproxy = await start("HAProxy", (port) => [
+    ...["sh", "-c", 'exec haproxy -db -f "$0" >/dev/null'],
+    write("haproxy.cfg", configureHaproxy(port, taskPort, pemFile)),
+  ]);
+  const caddy = await start("Caddy", (port) => [
+    ...["env", "GOMAXPROCS=1", `HOME=${directory}`, "caddy", "run", "--config"],
+    write("Caddyfile", configureCaddy(port, taskPort, pemFile)),
+  ]);
+  const one = await start("bare Node.js", (port) => node(BARE_PROXY, port, taskPort, "net"));
+  const two = await start("two bare Node.js", (port) => node(BARE_PROXY, port, relayPort, "tls"));
+  return [
+    haproxy,
+    { ...caddy, only: "local" },
+    { ...one, only: "local" },
+    { ...two, only: "remote", pids: [...two.pids, must(relay.pid, "the pid of the relay")] },
+  ];
 }
 
 function configureHaproxy(port: number, taskPort: number, pemFile: string): string {

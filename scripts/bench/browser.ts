@@ -50,13 +50,13 @@ async function compare(
   rounds: number,
 ): Promise<void> {
   const run = ({ url, pids }: BrowserPath) => runH2load(url + load.target, pids, load.bodyFile);
-  await takeTurns(WARM_UP_RUNS, [...ours, ...peers.slice(-1)], run);
+  await takeTurns(WARM_UP_RUNS, [...ours, ...peers.slice(-2)], run);
   const paths = [...ours, ...peers];
   const samples = await takeTurns(rounds, paths, run);
   const valuesOf = (path: BrowserPath, field: keyof H2loadSample): readonly number[] =>
     (samples[paths.indexOf(path)] ?? []).map((sample) => sample[field]);
   for (const path of ours) {
-    for (const peer of path === ours[0] ? peers : peers.slice(0, 1)) {
+    for (const peer of peers.filter(({ only = path.name }) => only === path.name)) {
       const isMain = peer === peers[0];
       const label = `HTTP/2 ${load.name}, ${path.name}`;
       const rate = { case: label, unit: "requests/s", better: "higher" } as const;

@@ -13,7 +13,9 @@ and the task share the machine with the proxies. Skein's CPU time is that of bot
 request ends the benchmark.
 
 Bare Node.js shows the limit of the runtime: a proxy of 30 lines on its HTTP/2 server, with pooled
-connections to the plain process. It parses no head, forwards no header, and writes no log.`;
+connections to the plain process. It parses no head, forwards no header, and writes no log. For the
+remote path, it passes each request over TLS to a second one, which gives each POST a new
+connection.`;
 
 const INGRESS_METHOD = `wrk sends GET requests on 32 connections, or on one, and a task responds
 with five bytes. The paths take turns of one second, after a warm-up. Each proxy has one thread, and
