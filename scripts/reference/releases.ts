@@ -132,6 +132,7 @@ export const RELEASES: readonly Release[] = [
     ],
   },
   { version: "0.8.0", formats: {}, features: [] },
+  { version: "0.9.0", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

@@ -42,6 +42,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "4157a2ed26faa9dc4474455755fc64eaa442c0aa", commandVersion: 10, carriesPackets: true },
   LAST_WITHOUT_SNAPSHOTS,
   { commit: "fa01001fac28521212c8529ec830173934d98440", commandVersion: 11, carriesPackets: true },
+  { commit: "a4ce477ede3b5debf8977c4ba240016a7b305495", commandVersion: 11, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
