@@ -76,7 +76,7 @@ describe("the dispatcher of a large cluster", () => {
     const { stage, sent } = staged();
     stage.send(1, { kind: "heartbeat" });
     const spreads = { reconnectSpreadMs: 1500, firstSpreadMs: 500 };
-    expect(sent).to.deep.equal([{ kind: "heartbeat", ...spreads, beatInMs: 740, quietMs: 0 }]);
+    expect(sent).to.deep.equal([{ kind: "heartbeat", ...spreads, beatInMs: 490, quietMs: 0 }]);
     stage.changeLeader();
     expect(stage.advance(3999)).to.deep.equal([]);
     expect(stage.advance(7000)).to.have.lengthOf(100);
@@ -85,7 +85,7 @@ describe("the dispatcher of a large cluster", () => {
     expect(stage.state("w1")).to.equal("down: silent for 11 s after a change of leader");
   });
 
-  it("asks for the heartbeats of all nodes at four moments of a period", () => {
+  it("asks for the heartbeats of all nodes at two moments of a period", () => {
     const { stage } = staged();
     const moments = new Set<number>();
     stage.receive = (_connection, message) => {
@@ -95,7 +95,7 @@ describe("the dispatcher of a large cluster", () => {
       stage.send(at, { kind: "heartbeat" });
       stage.advance(7);
     }
-    expect([...moments]).to.have.members([0, 250, 500, 750]);
+    expect([...moments]).to.have.members([0, 500]);
   });
 
   it("offers quiet heartbeats for as long as followers wait for a silent leader anyway", () => {

@@ -47,7 +47,7 @@ const DISPATCH_SPREAD_DIALS = 4;
  * The heartbeats of a large cluster arrive in this many bursts per period. Waking up for each one
  * would cost the leader more than handling it.
  */
-const DISPATCH_HEARTBEAT_GROUPS = 4;
+const DISPATCH_HEARTBEAT_GROUPS = 2;
 
 /** A deadline that has passed is either final, or is checked again later. */
 export type NodeTimeoutDecision =
