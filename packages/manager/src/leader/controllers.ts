@@ -54,16 +54,9 @@ export const controllers: readonly Controller[] = [
   { name: "rotate-root", decide: finishRootRotation },
 ];
 
-/** Up to this many nodes, a run for each new session costs next to nothing. */
-const CONTROLLERS_SESSION_NODES_MAX = 50;
-
 /** No controller reads configs. The scheduler reads sessions, but only after a cold start. */
-export function affectsControllers(
-  changes: readonly RowChange[],
-  cluster: { readonly nodes: number; readonly isColdStart: boolean },
-): boolean {
-  const skipsSessions = !cluster.isColdStart && cluster.nodes > CONTROLLERS_SESSION_NODES_MAX;
+export function affectsControllers(changes: readonly RowChange[], isColdStart: boolean): boolean {
   return changes.some(
-    (change) => change.table !== "config" && !(skipsSessions && isSessionChange(change)),
+    (change) => change.table !== "config" && (isColdStart || !isSessionChange(change)),
   );
 }

@@ -133,9 +133,8 @@ export class LeaderRuntime {
   changed(changes: readonly RowChange[]): void {
     if (this.#closed || changes.length === 0) return;
     if (affectsDispatcher(changes)) this.#dispatcher.submit({ kind: "changed", changes });
-    const { view, isColdStart = false } = this.#options;
-    if (affectsControllers(changes, { nodes: view.nodes.size, isColdStart }))
-      this.#controllers.changed();
+    const { isColdStart = false } = this.#options;
+    if (affectsControllers(changes, isColdStart)) this.#controllers.changed();
     this.#lessor.changed(changes);
     this.#jobs.changed(changes);
     for (const change of changes) {

@@ -25,13 +25,9 @@ describe("a node's new session", () => {
     expect(results).to.deep.equal([[true], [false], [false], [false], [false]]);
   });
 
-  it("runs no controller in a large cluster, except after a cold start", () => {
-    const large = { nodes: 51, isColdStart: false };
-    expect(affectsControllers(changesOf(reconnect), large)).to.equal(false);
-    expect(affectsControllers(changesOf(reconnect), { ...large, nodes: 50 })).to.equal(true);
-    expect(affectsControllers(changesOf(reconnect), { ...large, isColdStart: true })).to.equal(
-      true,
-    );
-    expect(affectsControllers(changesOf(reconnect, true), large)).to.equal(true);
+  it("runs no controller, except after a cold start", () => {
+    expect(affectsControllers(changesOf(reconnect), false)).to.equal(false);
+    expect(affectsControllers(changesOf(reconnect), true)).to.equal(true);
+    expect(affectsControllers(changesOf(reconnect, true), false)).to.equal(true);
   });
 });
