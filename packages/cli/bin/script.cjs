@@ -16,6 +16,15 @@ const SAVE_AFTER_MS = 4000;
  * The built-in modules in `lazyModules` are loaded when one of their properties is first read.
  */
 function runScript(path, { cacheName = basename(path, ".cjs"), lazyModules = [] } = {}) {
+  const script = compileScript(path, cacheName);
+  const load = createScriptRequire(path, lazyModules);
+  const loaded = { exports: {} };
+  script.runInThisContext()(load, loaded, pathToFileURL(path).href);
+  return loaded.exports;
+}
+
+/** A function of its own, so that the cache's buffer is garbage before the script runs. */
+function compileScript(path, cacheName) {
   // The build escapes everything but ASCII, so the text needs no decoding.
   const source = fs.readFileSync(path, "latin1");
   // The first line holds the bundle's digest. V8 itself checks only its version, its flags and the
@@ -26,10 +35,7 @@ function runScript(path, { cacheName = basename(path, ".cjs"), lazyModules = [] 
   const cachedData = readCache(cachePath, header);
   const script = new Script(source, { filename: path, cachedData });
   if (script.cachedDataRejected !== false) saveCacheLater(cachePath, header, script);
-  const load = createScriptRequire(path, lazyModules);
-  const loaded = { exports: {} };
-  script.runInThisContext()(load, loaded, pathToFileURL(path).href);
-  return loaded.exports;
+  return script;
 }
 
 function createScriptRequire(path, lazyModules) {
