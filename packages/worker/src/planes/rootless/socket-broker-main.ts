@@ -17,6 +17,7 @@ import {
   type SocketRequest,
   type ToSocketBroker,
 } from "./socket-broker.ts";
+import { sendUnacknowledged } from "./unacknowledged-handles.ts";
 
 /** How often the process that creates sockets for tasks checks that its parent is alive. */
 const BROKER_PARENT_POLL_MS = 1000;
@@ -32,6 +33,7 @@ setInterval(() => {
 // Only the data plane has the other end.
 process.on("message", (request: ToSocketBroker) => {
   if (request.kind === "ping") return reply({ id: request.id });
+  if (request.kind === "spares") return request.ids.forEach(sendSpare);
   createRequested(request).then(
     ({ handle, close }) => reply({ id: request.id }, handle, close),
     (error: unknown) => {
@@ -40,8 +42,17 @@ process.on("message", (request: ToSocketBroker) => {
   );
 });
 
-interface CreatedSocket {
-  readonly handle: TcpHandle | Server | Socket;
+function sendSpare(id: number): void {
+  try {
+    const { handle, close } = createTcp();
+    if (!binding || !sendUnacknowledged(binding, id, handle)) reply({ id }, handle, close);
+  } catch (error) {
+    reply({ id, error: errorMessage(error) });
+  }
+}
+
+interface CreatedSocket<Handle = TcpHandle | Server | Socket> {
+  readonly handle: Handle;
   /** Closes this process's copy of the socket. */
   readonly close: () => void;
 }
@@ -71,7 +82,7 @@ function findHostLinkAddress(): string {
   return own.address;
 }
 
-function createTcp(host = "0.0.0.0"): CreatedSocket {
+function createTcp(host = "0.0.0.0"): CreatedSocket<TcpHandle> {
   if (binding === undefined) throw new Error("this version of Node.js has no raw TCP handles");
   const handle = binding.newSocket();
   // The handle has no descriptor to pass until it is bound.

@@ -16,11 +16,14 @@ import { sampleThread } from "../../watchdog/shell/thread-sample.ts";
 import type { StallReporter } from "../../watchdog/stall-reports.ts";
 import { canPassClientAddress, toTaskAlias } from "../kernel/client-address.ts";
 import { HOST_LINK_DEVICE } from "../kernel/names.ts";
+import { receiveUnacknowledged } from "./unacknowledged-handles.ts";
 
 /** The error for a socket of the host link, in a network that has none. */
 export const NO_HOST_LINK = "no host link";
 /** Sockets created in advance in the tasks' network, so that no connection waits for one. */
 const BROKER_SPARE_SOCKETS_MAX = 32;
+/** Spare sockets are requested this many at a time, so that the helper wakes up once for them. */
+const BROKER_SPARE_BATCH = 16;
 /** Pause before restarting the process that creates sockets in the tasks' network. */
 const BROKER_RETRY_MS = 250;
 
@@ -33,12 +36,16 @@ export type SocketRequest =
   | { readonly kind: "tcp"; readonly host?: string }
   | { readonly kind: "server" | "udp"; readonly host: string; readonly port: number };
 
-export type ToSocketBroker = (SocketRequest | { readonly kind: "ping" }) & { readonly id: number };
+export type ToSocketBroker =
+  | ((SocketRequest | { readonly kind: "ping" }) & { readonly id: number })
+  /** Requests for TCP sockets without a host. The replies may be `unacknowledged`. */
+  | { readonly kind: "spares"; readonly ids: readonly number[] };
 
 /** The reply. The socket is sent along with it, unless there is an error. */
 export interface FromSocketBroker {
   readonly id: number;
   readonly error?: string;
+  readonly unacknowledged?: true;
 }
 
 type Take = (handle: TcpHandle) => void;
@@ -174,16 +181,19 @@ export class SocketBroker {
   }
 
   #fill(): void {
-    while (this.#spare.length + this.#requested < BROKER_SPARE_SOCKETS_MAX + this.#waiters.size) {
-      this.#requested += 1;
-      this.#request({ kind: "tcp" }).then(
-        // Cast: a raw handle has no class to check, and only the helper sends them.
-        (handle) => this.#onSocket(handle as TcpHandle),
-        () => {
-          this.#requested -= 1;
-        },
-      );
-    }
+    const wanted = BROKER_SPARE_SOCKETS_MAX + this.#waiters.size;
+    const length = wanted - this.#spare.length - this.#requested;
+    if (length < BROKER_SPARE_BATCH) return;
+    this.#requested += length;
+    const pending: PendingRequest = {
+      request: { kind: "tcp" },
+      // Cast: a raw handle has no class to check, and only the helper sends them.
+      resolve: (handle) => this.#onSocket(handle as TcpHandle),
+      failed: () => {
+        this.#requested -= 1;
+      },
+    };
+    this.#send({ kind: "spares", ids: Array.from({ length }, () => this.#addPending(pending)) });
   }
 
   #onSocket(handle: TcpHandle): void {
@@ -197,10 +207,14 @@ export class SocketBroker {
 
   #request(request: SocketRequest): Promise<unknown> {
     return new Promise((resolve, failed) => {
-      this.#last += 1;
-      this.#pending.set(this.#last, { request, resolve, failed });
-      this.#send({ ...request, id: this.#last });
+      this.#send({ ...request, id: this.#addPending({ request, resolve, failed }) });
     });
+  }
+
+  #addPending(pending: PendingRequest): number {
+    this.#last += 1;
+    this.#pending.set(this.#last, pending);
+    return this.#last;
   }
 
   #send(message: ToSocketBroker): void {
@@ -222,8 +236,9 @@ export class SocketBroker {
       },
       this.#stalls,
     );
+    const received = receiveUnacknowledged(this.#binding, child);
     child.on("message", (message: FromSocketBroker, handle: unknown) =>
-      this.#onReply(message, handle),
+      this.#onReply(message, message.unacknowledged ? received.shift() : handle),
     );
     const onExit = (): void => this.#onExit(child);
     // Every message to a helper that has died is another error.
@@ -239,13 +254,17 @@ export class SocketBroker {
     if (!this.#closed) this.#retry = setTimeout(() => this.#start(), BROKER_RETRY_MS);
   }
 
-  #onReply({ id, error }: FromSocketBroker, handle: unknown): void {
+  #onReply({ id, error, unacknowledged }: FromSocketBroker, handle: unknown): void {
     this.#watchdog?.heard();
     const pending = this.#pending.get(id);
     if (pending !== undefined && error?.includes("EADDRINUSE") === true) {
       // The previous agent still holds the address, and is about to release it.
       setTimeout(() => this.#send({ ...pending.request, id }), BROKER_RETRY_MS).unref();
       return;
+    }
+    // The socket was lost on its way, for example because this process has no free descriptor.
+    if (pending !== undefined && unacknowledged && handle === undefined) {
+      return this.#send({ ...pending.request, id });
     }
     this.#pending.delete(id);
     if (error === undefined) pending?.resolve(handle);
