@@ -151,6 +151,23 @@ describe("the copy of a volume", () => {
     expect(fs.statSync(join(fixture.copy, "acl/large")).blocks * 512).to.be.below(2 * MIB);
   });
 
+  it("can be applied if a directory replaces other files while attributes are read", async () => {
+    const create = `${EVERYTHING.split("\nos.mkdir")[0]}
+os.mkdir("acl"); open("file", "w").close(); os.mkfifo("fifo"); os.symlink("file", "link")
+for name in ["system.posix_acl_default", "system.posix_acl_access", "user.a"]:
+    os.setxattr("acl", name, acl)`;
+    run(PYTHON, "-c", create, fixture.data);
+    fixture.copier = await buildMutant(
+      fixture.scratch,
+      "scan.ts",
+      "readAttributes(inodes)",
+      `readAttributes(inodes.map((one) =>
+        /^(file|fifo|link)$/.test(one.name) ? { ...one, name: "acl" } : one))`,
+    );
+    await fixture.transfer({ mode: "prepare" });
+    expect(fs.readdirSync(fixture.copy)).to.have.members(["acl", "file", "fifo", "link"]);
+  });
+
   it("sends only changed blocks, and repairs a damaged standby", async () => {
     write("file", randomBytes(MIB));
     await fixture.transfer();

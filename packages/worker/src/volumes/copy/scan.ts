@@ -231,7 +231,18 @@ function isUnchanged(old: IndexedFile, stats: fs.Stats, first: string | undefine
   return old.ctimeMs === stats.ctimeMs && old.inode === stats.ino && oldFirst === first;
 }
 
-function describeFound(found: Found, attributes: Attributes): Entry {
+/**
+ * tar reads attributes by name, so in a live pass they may be those of another inode. A later pass
+ * corrects that, but this one must still give a patch that can be applied. See xattr(7) and acl(5).
+ */
+function canHaveAttribute(stats: fs.Stats, name: string): boolean {
+  if (stats.isDirectory()) return true;
+  if (name.startsWith("user.")) return stats.isFile();
+  if (name === "system.posix_acl_access") return !stats.isSymbolicLink();
+  return name !== "system.posix_acl_default";
+}
+
+function describeFound(found: Found, read: Attributes): Entry {
   const { path, stats, first } = found;
   if (first !== undefined)
     return { path, kind: "link", mode: 0, uid: 0, gid: 0, mtimeUs: 0, size: 0, target: first };
@@ -249,6 +260,7 @@ function describeFound(found: Found, attributes: Attributes): Entry {
   };
   if (kind === "symlink")
     entry.target = fs.readlinkSync(getPathIn(found.directory, found.name), "latin1");
+  const attributes = read.filter(([name]) => canHaveAttribute(stats, name));
   if (attributes.length > 0) entry.attributes = attributes;
   if (attributes.flat().join("").length > FILE_ATTRIBUTES_BYTES_MAX)
     throw createLimitError(`${quotePath(path)} has too many extended attributes`);
