@@ -104,6 +104,14 @@ async function createSessionDirectory(scratch: string): Promise<string> {
   return fs.mkdtemp(join(scratch, `${SESSION_PREFIX}${process.pid}-`));
 }
 
+/** restic can exit before it has passed on ssh's messages, so they go to this file. */
+const SSH_ERRORS_FILE = "ssh-errors";
+
+async function readSshErrors({ directory }: Session): Promise<readonly string[]> {
+  const text = await fs.readFile(join(directory, SSH_ERRORS_FILE), "utf8").catch(() => "");
+  return text.split(/\r?\n/).slice(-ERROR_LINES_MAX);
+}
+
 /** Returns restic's options. ssh reads none of the user's own settings, keys or known hosts. */
 async function prepareSsh(access: RepositoryAccess, directory: string): Promise<string[]> {
   const address = parseSftpAddress(access.url);
@@ -114,10 +122,11 @@ async function prepareSsh(access: RepositoryAccess, directory: string): Promise<
     ...["IdentityAgent=none", "ConnectTimeout=30", "ServerAliveInterval=30"],
   ].map((setting) => `-o ${setting}`);
   const target = `-p ${address.port} -l ${address.user} -s ${address.host} sftp`;
+  const ssh = `ssh -F /dev/null -i key ${settings.join(" ")}`;
   const files = {
     key: access.environment[SSH_KEY_VARIABLE] ?? "",
     known_hosts: access.environment[SSH_HOSTS_VARIABLE] ?? "",
-    ssh: `cd "$HOME" && exec ssh -F /dev/null -i key ${settings.join(" ")} ${target}\n`,
+    ssh: `cd "$HOME" && exec ${ssh} ${target} 2>${SSH_ERRORS_FILE}\n`,
   };
   for (const [name, text] of Object.entries(files))
     await fs.writeFile(join(directory, name), text, { mode: 0o600 });
@@ -216,6 +225,7 @@ async function runRestic(
     const [code, killedBy] = await once(child, "close");
     if (code === 0 && stopReason === undefined) return output;
     const ended = stopReason ?? (killedBy === null ? undefined : `restic was ended by ${killedBy}`);
+    errors.unshift(...(await readSshErrors(session)));
     throw explainResticFailure({ code, ended, errors }, access);
   } finally {
     clearInterval(timer);
