@@ -4,10 +4,11 @@
  */
 import http from "node:http";
 import { NO_LEADER_MESSAGE } from "@skein/common/api/api-version";
+import { LEADER_WAIT_MS } from "@skein/manager/limits";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
-import { within } from "../support/wait.ts";
+import { pause, within } from "../support/wait.ts";
 
 const CONFIG = { Name: "cf", Data: "eA==" };
 
@@ -69,6 +70,19 @@ describe("engine-api: leadership", () => {
     const response = await requestApi(socket(0), "POST /configs/create", { body: CONFIG });
     expect(response.status).to.equal(201);
   });
+
+  for (const [through, index] of Object.entries({ "the leader": 0, "a follower": 1 })) {
+    it(`waits for the successor of a leader that stalls on a request to ${through}`, async () => {
+      cluster.beforeRead = async () => {
+        cluster.beforeRead = undefined;
+        await pause(LEADER_WAIT_MS);
+        cluster.leader = undefined;
+        setTimeout(() => (cluster.leader = 2), 100);
+      };
+      const response = await requestApi(socket(index), "GET /nodes");
+      expect(response.status, String(response.message)).to.equal(200);
+    });
+  }
 
   it("switches from a frozen leader to its successor as soon as there is one", async () => {
     cluster.frozen = 0;

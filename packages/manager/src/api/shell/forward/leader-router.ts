@@ -36,6 +36,7 @@ export class LeaderRouter {
     const leader = this.#backend.leaderId();
     let request = first;
     let broken: string | undefined;
+    let firstFailure: number | undefined;
     for (;;) {
       if (response.destroyed && isReadRequest(request)) return undefined;
       const reply = this.#backend.isLeader()
@@ -47,8 +48,11 @@ export class LeaderRouter {
         request = resent(first);
       } else if (reply.kind !== "no-leader") return settle(reply, request, broken);
       if (response.destroyed) return undefined;
-      const timeoutMs = broken === undefined ? LEADER_WAIT_MS : FORWARD_TIMEOUT_MS;
-      if (performance.now() - start >= timeoutMs) break;
+      // A stalled leader may hold the request until the election begins, so the wait starts here.
+      firstFailure ??= performance.now();
+      const deadline =
+        broken === undefined ? firstFailure + LEADER_WAIT_MS : start + FORWARD_TIMEOUT_MS;
+      if (performance.now() >= deadline) break;
       await sleep(LEADER_POLL_MS);
     }
     if (broken === undefined) return NO_LEADER_REPLY;
