@@ -201,7 +201,8 @@ const LONG: readonly Definition[] = [
   },
   {
     name: "properties: fuzz",
-    ...PURE,
+    // Its files have their own time limits, so it does not run at a low priority.
+    oneProcess: true,
     mocha: ["test/fuzz/*.test.ts"],
     env: { SKEIN_FUZZ_SEED: PROPERTY_SEED },
   },

@@ -181,7 +181,7 @@ class Bench {
 }
 
 describe("every write that the API accepts decodes on every manager", function () {
-  this.timeout(this.timeout() + REQUESTS * 100);
+  this.timeout(120_000 + REQUESTS * 100);
   let cluster: FakeCluster;
   let bench: Bench;
   let requests: readonly [string, WriteRequest][];

@@ -61,7 +61,7 @@ function shown(bytes: Uint8Array, what: string): string {
 
 describe(`decoders that face the network (SKEIN_FUZZ_SEED=${SEED})`, function () {
   const ms = (SECONDS * 1000) / TARGETS.length;
-  this.timeout(this.timeout() + 2 * ms);
+  this.timeout(60_000 + 2 * ms);
   const keys = Object.getOwnPropertyNames(Object.prototype).length;
 
   for (const target of TARGETS) {

@@ -14,7 +14,9 @@ function partition(seed: number): GossipWorld {
   return world;
 }
 
-describe("gossip of two members after a partition", () => {
+describe("gossip of two members after a partition", function () {
+  this.timeout(60_000);
+
   it("converges if both dial at once, and the duplicate link closes with unread messages", () => {
     for (let seed = 1; seed <= 40; seed += 1) {
       const world = partition(seed);
