@@ -44,7 +44,10 @@ async function* bounded(source: Bytes): Bytes {
 }
 
 export function saveWithSizeLimit(source: Bytes, file: string): Promise<void> {
-  return pipeline(bounded(source), createWriteStream(file, { mode: 0o600 }));
+  const output = createWriteStream(file, { mode: 0o600 });
+  const closed = new Promise<void>((resolve) => output.once("close", resolve));
+  // A pipeline can fail before the file is open, which would then appear during the cleanup.
+  return pipeline(bounded(source), output).finally(() => closed);
 }
 
 const MAGIC = { gzip: "1f8b08", bzip2: "425a683", xz: "fd377a585a00", zstd: "28b52ffd" };
