@@ -119,13 +119,8 @@ export class DispatcherReplayer implements StateMachineReplayer {
 function toMarkers(effect: DispatcherEffect): readonly ReplayMarker[] {
   if (effect.kind !== "propose" || effect.command.kind !== "set-node-state") return [];
   const { nodeId, state, message } = effect.command;
-  return [
-    {
-      kind: "verdict",
-      text: `decides that ${nodeId} is ${state}: ${message}`,
-      isFailure: state === "down",
-    },
-  ];
+  if (state !== "down") return [];
+  return [{ kind: "verdict", text: `decides that ${nodeId} is down: ${message}`, isFailure: true }];
 }
 
 function describeInput(input: DispatcherInput | Wake): string {

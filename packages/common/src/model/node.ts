@@ -82,7 +82,10 @@ export type DownCause = v.InferOutput<typeof downCauseSchema>;
 
 export const nodeStatusSchema = v.object({
   state: nodeStateSchema,
-  /** Set while the node is down, since command version 5. */
+  /**
+   * Set while the node is down, since command version 5. On a ready node, `ended` means that its
+   * worker announced a restart. Releases before 0.9.0 keep that value and ignore it.
+   */
   cause: v.exactOptional(downCauseSchema),
   /** The reason shown to users: "worker process exited: connection refused". Empty when ready. */
   message: shortText,

@@ -314,7 +314,7 @@ export class DispatcherMachine implements Dispatcher {
     if (message.restarting) {
       const waitMs = Math.min(message.backWithinMs, DISPATCH_RESTART_MS_MAX);
       connection.patientUntil = later(ctx.now, waitMs);
-      return;
+      return this.watch.storeRestart(ctx, connection.nodeId);
     }
     connection.isLeaving = true;
     this.watch.markDown(ctx, connection.nodeId, "worker was stopped", "stopped");

@@ -21,7 +21,7 @@ import { DISPATCH_CRASH_MS_MAX, DISPATCH_RESTART_MS_MAX } from "./limits.ts";
 import type { NodeTimeouts } from "./node-timeouts.ts";
 import type { PendingProposals } from "./pending-proposals.ts";
 import type { DispatcherContext } from "./protocol.ts";
-import { getRestartEvidence } from "./restart-wait.ts";
+import { buildRestartCommand, getRestartEvidence, hasAnnouncedRestart } from "./restart-wait.ts";
 
 export class NodeMonitor {
   private readonly view: ClusterView;
@@ -30,6 +30,8 @@ export class NodeMonitor {
   private readonly patience: NodeTimeouts;
   private readonly absent = new DisconnectedNodes();
   private readonly pending = new NodeDownDecisions();
+  /** Absent in the recordings of releases before 0.9.0. */
+  private readonly storesRestarts: boolean | undefined = true;
 
   constructor(
     view: ClusterView,
@@ -45,16 +47,18 @@ export class NodeMonitor {
 
   /**
    * Called on a new leader. Gives every ready node some time to reconnect. A leader transfers its
-   * leadership before its node restarts, and only that leader knew of the restart. So its node is
-   * treated as restarting. A node that stops for good is marked down before the transfer.
+   * leadership before its node restarts, and may not have stored the restart. So its node is
+   * treated as restarting too. A node that stops for good is marked down before the transfer.
    */
   begin(now: Instant, transferredBy: RaftId | undefined): void {
     const deadline = this.patience.returning(now);
     // A probe costs a handshake too, so it waits until most nodes have dialled twice.
     const probeFrom = later(now, 2 * this.patience.reconnectSpreadMs());
-    for (const { id, status, manager } of this.view.nodes.list()) {
+    for (const node of this.view.nodes.list()) {
+      const { id, status, manager } = node;
       if (status.state !== "ready") continue;
-      if (transferredBy !== undefined && manager?.raftId === transferredBy) {
+      const hasTransferred = transferredBy !== undefined && manager?.raftId === transferredBy;
+      if (hasTransferred || hasAnnouncedRestart(node)) {
         this.awaitRestart(now, id, later(now, DISPATCH_RESTART_MS_MAX));
       } else this.absent.returning(probeFrom, id, status.session, deadline);
     }
@@ -71,6 +75,14 @@ export class NodeMonitor {
   /** Stops watching a node that has connected. */
   connected(nodeId: NodeId): void {
     this.absent.end(nodeId);
+  }
+
+  /** Stores an announced restart. The command says `ready`, so it must not follow a `down`. */
+  storeRestart(ctx: DispatcherContext, nodeId: NodeId): void {
+    const node = this.view.nodes.get(nodeId);
+    if (!this.storesRestarts || node === undefined || this.pending.has(nodeId)) return;
+    const command = buildRestartCommand(node);
+    if (command !== undefined) this.ledger.propose(ctx, command, { kind: "farewell" });
   }
 
   /** Starts watching a node whose connection has closed (D9). */

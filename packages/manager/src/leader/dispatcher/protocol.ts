@@ -58,7 +58,7 @@ export type ProposalPurpose =
   | { readonly kind: "describe"; readonly connection: number }
   | { readonly kind: "judge"; readonly nodeId: NodeId }
   | { readonly kind: "report"; readonly connection: number; readonly batch: number }
-  /** The last statuses of a closed connection. The result is ignored. */
+  /** A restart, or the last statuses of a closed connection. The result is ignored. */
   | { readonly kind: "farewell" };
 
 export interface DispatcherOptions {

@@ -85,6 +85,66 @@ describe("an announced restart (D14)", () => {
   });
 });
 
+describe("an announced restart, after a change of leader", () => {
+  function expectExitAfterTwoRefusals(stage: DispatcherHarness): void {
+    for (const ms of [1000, 250]) {
+      stage.advance(ms);
+      stage.probed("w1", "refused");
+    }
+    expect(stage.state("w1")).to.equal(EXITED);
+  }
+
+  const cases = [
+    ["a data plane process", INSTALLED, "answered", 60_000, OVERDUE],
+    ["a thread", {}, "refused", 60_000, OVERDUE],
+    ["a machine that is off", INSTALLED, "unknown", 5000, SILENT],
+  ] as const;
+  for (const [kind, more, outcome, ms, state] of cases) {
+    it(`is honoured for ${ms} ms with ${kind}`, () => {
+      const stage = staged(more);
+      stage.dataPorts.set("w1", outcome);
+      announce(stage);
+      stage.close(1);
+      stage.advance(2000);
+      stage.changeLeader();
+      expectDownAfter(stage, ms, state);
+    });
+  }
+
+  it("is forgotten once the worker is back", () => {
+    const stage = staged({});
+    announce(stage);
+    stage.close(1);
+    join(stage, 2, {});
+    stage.changeLeader();
+    expectExitAfterTwoRefusals(stage);
+  });
+
+  it("does not apply to a newer session, if it is stored late", () => {
+    const stage = staged({});
+    stage.commitsAtOnce = false;
+    announce(stage);
+    const [late] = stage.open.splice(0);
+    stage.commitsAtOnce = true;
+    stage.close(1);
+    join(stage, 2, {});
+    stage.change((cluster) => cluster.apply((late ?? expect.fail("no proposal")).command));
+    stage.changeLeader();
+    expectExitAfterTwoRefusals(stage);
+  });
+
+  for (const isStored of [false, true]) {
+    it(`does not undo a shutdown that is ${isStored ? "stored" : "proposed"}`, () => {
+      const stage = staged({});
+      stage.commitsAtOnce = isStored;
+      stage.send(1, { kind: "leaving", restarting: false, backWithinMs: 0 });
+      announce(stage);
+      while (stage.open.length > 0) stage.commit();
+      expect(stage.state("w1")).to.equal("down: worker was stopped");
+    });
+  }
+});
+
 describe("a worker that crashed", () => {
   function crash(stage: DispatcherHarness): void {
     stage.close(1);

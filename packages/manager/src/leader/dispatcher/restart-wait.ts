@@ -8,6 +8,21 @@
  */
 import { LIVE_RESTORE_CAPABILITY, type Node } from "@skein/common/model/node";
 import { parseNodeAddress } from "@skein/common/relay/node-address";
+import type { CommandOf } from "../../store/command.ts";
+
+/**
+ * Returns the command that stores an announced restart for the next leader. The node stays ready,
+ * with the cause `ended`. Its next session clears the cause.
+ */
+export function buildRestartCommand({ id, status }: Node): CommandOf<"set-node-state"> | undefined {
+  const { state, session, message } = status;
+  if (state !== "ready" || session === undefined) return undefined;
+  return { kind: "set-node-state", nodeId: id, session, state, message, cause: "ended" };
+}
+
+export function hasAnnouncedRestart({ status }: Node): boolean {
+  return status.state === "ready" && status.cause === "ended";
+}
 
 /**
  * What shows that a node's tasks still run while its worker is away.
