@@ -24,6 +24,8 @@ export interface Suite {
   readonly bundled?: true;
   /** Uses no network. Outside the quick tier it runs at a low priority. */
   readonly background?: true;
+  /** Needs most of a small machine's CPU. Only one background job runs beside it. */
+  readonly exclusive?: true;
   /** Uses real processes and real time, so a file that only timed out is retried once. */
   readonly realProcesses?: true;
   /** The command line chose only some files of its one process. */
@@ -175,7 +177,13 @@ const FULL: readonly Definition[] = [
     needs: ["root", "namespaces", "docker"],
   },
   { name: "machines", ...REAL, mocha: ["test/machines/*.test.ts"], except: ONLY_LONG },
-  { name: "upgrades", ...REAL, mocha: ["test/released/*.test.ts"], except: ONLY_LONG },
+  {
+    name: "upgrades",
+    ...REAL,
+    exclusive: true,
+    mocha: ["test/released/*.test.ts"],
+    except: ONLY_LONG,
+  },
   {
     name: "simulators",
     ...SIMULATED,
