@@ -246,6 +246,7 @@ const LONG: readonly Definition[] = [
   {
     name: "older upgrades",
     ...REAL,
+    exclusive: true,
     mocha: ["test/released/mixed-cluster.test.ts"],
     env: LONG_ENV,
   },
