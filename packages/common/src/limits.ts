@@ -84,6 +84,8 @@ export const PUBLISH_ENTRIES_MAX = 64;
 export const PUBLISH_ADDRESSES_MAX = 256;
 /** Response headers that the labels of one service set or remove. */
 export const SERVICE_RESPONSE_HEADERS_MAX = 32;
+/** Path prefixes for which one service asks for a password. Each request is compared with all. */
+export const PASSWORD_PATHS_MAX = 32;
 /** The value of one such header. A content security policy can be long. */
 export const RESPONSE_HEADER_VALUE_BYTES_MAX = 4 * 1024;
 /** The cost of a bcrypt hash in an htpasswd file. Each step doubles it, and 14 takes a second. */

@@ -4,7 +4,8 @@
  */
 import * as v from "valibot";
 import { RESPONSE_HEADER_VALUE_BYTES_MAX, SERVICE_RESPONSE_HEADERS_MAX } from "../limits.ts";
-import { type Decoded, shortText } from "../schema.ts";
+import { type Decoded, shortText, strings } from "../schema.ts";
+import { PASSWORD_PATHS_LABEL, parsePasswordPaths } from "./password-paths.ts";
 import { REDIRECT_LABEL } from "./redirect.ts";
 
 /** In a node's `namespaces`: it applies these labels. */
@@ -21,6 +22,8 @@ export const httpOptionsSchema = v.object({
   basicAuth: v.exactOptional(shortText),
   /** Each replaces the task's fields of that name. An empty value only removes them. */
   responseHeaders: v.exactOptional(v.array(v.object({ name: shortText, value: v.string() }))),
+  /** Only these prefixes need the password. A node that drops the field protects all paths. */
+  basicAuthPaths: v.exactOptional(strings),
 });
 export type HttpOptions = Decoded<typeof httpOptionsSchema>;
 
@@ -39,6 +42,12 @@ const LABELS: Readonly<Record<string, Read>> = {
   [BASIC_AUTH_LABEL]: (draft, value) => {
     if (!/^[\w.-]{1,64}$/.test(value)) return "the name of a secret with an htpasswd file";
     draft.basicAuth = value;
+    return undefined;
+  },
+  [PASSWORD_PATHS_LABEL]: (draft, value) => {
+    const paths = parsePasswordPaths(value);
+    if (!paths.ok) return paths.error;
+    draft.basicAuthPaths = paths.value;
     return undefined;
   },
 };

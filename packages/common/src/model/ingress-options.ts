@@ -14,6 +14,7 @@ import {
   httpOptionsSchema,
   STRIP_PREFIX_LABEL,
 } from "./http-labels.ts";
+import { findPathOutside, PASSWORD_PATHS_LABEL } from "./password-paths.ts";
 import { hostRedirectSchema, readRedirects } from "./redirect.ts";
 
 export const INGRESS_PROTOCOLS = ["auto", "http", "tcp"] as const;
@@ -157,6 +158,16 @@ function addHttpOptions(draft: Draft, http: HttpOptionsDraft): Result<IngressOpt
   }
   if (http.stripPrefix && draft.path === undefined) {
     return fail(`label ${STRIP_PREFIX_LABEL} needs the prefix in the label skein.http.path`);
+  }
+  if (http.basicAuthPaths && http.basicAuth === undefined) {
+    return fail(`label ${PASSWORD_PATHS_LABEL} needs a secret in the label ${BASIC_AUTH_LABEL}`);
+  }
+  const outside = findPathOutside(http.basicAuthPaths ?? [], draft.path);
+  if (outside !== undefined) {
+    return fail(
+      `label ${PASSWORD_PATHS_LABEL} has ${outside}, which is not below skein.http.path. ` +
+        `Write the path as clients send it, beginning with ${draft.path}`,
+    );
   }
   return ok({ ...draft, protocol: "http", http });
 }
