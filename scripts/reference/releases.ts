@@ -172,9 +172,7 @@ function mayFollow(previous: Release, next: Release): boolean {
   return order > 0 || (order === 0 && REUSED_VERSIONS.includes(next.version));
 }
 
-/** Finds the format constants. A feature's first command version is not a format of its own. */
 export function findFormats(source: string): Formats {
   const constants = source.matchAll(/\bconst (\w+_(?:FORMAT|VERSION)) = (\d+)\b/g);
-  const formats = [...constants].filter(([, name = ""]) => !name.endsWith("_COMMAND_VERSION"));
-  return Object.fromEntries(formats.map(([, name, value]) => [name, Number(value)]));
+  return Object.fromEntries([...constants].map(([, name, value]) => [name, Number(value)]));
 }

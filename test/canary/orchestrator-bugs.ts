@@ -23,7 +23,7 @@ export const ORCHESTRATOR_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${ORCHESTRATOR}/restart.ts`,
-        from: "const isKept = suspicion !== undefined && supportsFallbacks(view);",
+        from: 'const isKept = suspicion !== undefined && hasFeature(view.cluster, "fallbacks");',
         to: "const isKept = false;",
       },
     ],

@@ -6,7 +6,7 @@ import {
   findSourceCopy,
   prepareSwitch,
 } from "@skein/cli/commands/resource/volume-table";
-import { VOLUMES_COMMAND_VERSION } from "@skein/manager/store/command-version";
+import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
@@ -40,7 +40,7 @@ for (const hasTable of [true, false]) {
 
     beforeEach(async () => {
       cluster = await FakeCluster.start(1, 2);
-      const version = VOLUMES_COMMAND_VERSION - (hasTable ? 0 : 1);
+      const version = FEATURES.volumes - (hasTable ? 0 : 1);
       cluster.apply({ kind: "raise-version", version });
       socket = cluster.managers[0]?.socket ?? "";
       api = new ApiClient([socket]);

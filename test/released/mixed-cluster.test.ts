@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ApiNode, ApiService, ApiTask } from "@skein/common/api/objects";
+import { FEATURES } from "@skein/common/model/features";
 import { readBackup } from "@skein/common/system/backup/backup-file";
 import {
   findPackageRoot,
@@ -14,7 +15,7 @@ import {
   writePackage,
 } from "@skein/common/system/install/program-package";
 import { DIGEST_EVERY_ENTRIES } from "@skein/manager/replication/state-audit";
-import { COMMAND_VERSION, VOLUMES_COMMAND_VERSION } from "@skein/manager/store/command-version";
+import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { failures, Load } from "../failures/support/load.ts";
 import { commandProgram, PORT, PROGRAM } from "../kernel/program.ts";
@@ -234,7 +235,7 @@ class MixedCluster {
     const { text } = await this.#first.skein("status");
     expect(text).to.match(/files.*it is split.*\(left\.1\) and .*\(right\.1\)/s);
     // Since the table of volumes, such a service is stored as stop-first.
-    const overlaps = commandVersion < VOLUMES_COMMAND_VERSION;
+    const overlaps = commandVersion < FEATURES.volumes;
     const warning = "in a start-first update, two tasks write to volume files";
     expect(text.includes(warning), text).to.equal(overlaps);
     const update = "service update --force --update-monitor 100ms right".split(" ");

@@ -1,12 +1,12 @@
 /** A node's attachment client and the leader's server, on a real store and a simulated clock. */
 import { logIndex, networkId, nodeId, sessionId, taskId } from "@skein/common/ids";
 import type { AttachmentRequest } from "@skein/common/model/attachment";
+import { FEATURES } from "@skein/common/model/features";
 import { serviceRouteSchema } from "@skein/common/model/routes";
 import { fail, ok } from "@skein/common/result";
 import { decodeWith } from "@skein/common/schema";
 import { AttachmentServer } from "@skein/manager/leader/attachment-server";
 import { servingTable } from "@skein/manager/leader/dispatcher/attachment-routes";
-import { ATTACHMENTS_COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { findStoreViolations } from "@skein/manager/store/invariants";
 import { createCluster, joinNode, setNodeState } from "@skein/manager/store/testing";
 import { AttachmentClient } from "@skein/worker/standalone/attachment-client";
@@ -33,7 +33,7 @@ class World {
   readonly #server: AttachmentServer;
   #sessions = 0;
 
-  constructor(version = ATTACHMENTS_COMMAND_VERSION) {
+  constructor(version: number = FEATURES.attachments) {
     const { bench, clock } = this;
     bench.run({ kind: "raise-version", version });
     for (const name of ["shared", "closed"]) {
@@ -134,8 +134,8 @@ describe("attachments of standalone containers", () => {
     const older = new World(5);
     older.connect();
     older.acquire("a");
-    expect(older.find("shared")).to.include("upgrade all managers");
-    expect(older.errors.join()).to.include("upgrade all managers");
+    expect(older.find("shared")).to.include("Run: skein upgrade");
+    expect(older.errors.join()).to.include("Run: skein upgrade");
     expect(older.proposals).to.equal(0);
   });
 

@@ -1,8 +1,8 @@
 /** Runs one seed of the set simulator: an operator moves, promotes and restores between faults. */
 import { assert, must } from "@skein/common/assert";
 import { secretId } from "@skein/common/ids";
+import { FEATURES } from "@skein/common/model/features";
 import { OFFSITE_SCHEDULE_LABEL, OFFSITE_SECRET } from "@skein/common/model/offsite";
-import { VOLUME_SETS_COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { SeedError, type SeedReport } from "../report.ts";
 import { CarelessOperator } from "../volumes/operator.ts";
 import { managersAgree, SafetyChecks } from "../world/checks.ts";
@@ -31,7 +31,7 @@ function run(seed: number, sim: SetWorld): SeedReport {
   world.start();
   world.until("nodes ready", 30_000, () => nodesReady(world));
   const getVersion = (): number => history.view.cluster?.clusterVersion ?? 0;
-  world.until("a table of sets", 30_000, () => getVersion() >= VOLUME_SETS_COMMAND_VERSION);
+  world.until("a table of sets", 30_000, () => getVersion() >= FEATURES.volumeSets);
   setDestination(sim);
   const operator = new CarelessOperator(sim, { ...CLUSTER_ACTIONS, ...SET_ACTIONS });
   world.run(AIMED_FAULTS_MS);

@@ -1,5 +1,5 @@
 /** Runs one seed of the volume simulator: a careless operator works between faults. */
-import { VOLUMES_COMMAND_VERSION } from "@skein/manager/store/command-version";
+import { FEATURES } from "@skein/common/model/features";
 import { SeedError, type SeedReport } from "../report.ts";
 import { managersAgree, SafetyChecks } from "../world/checks.ts";
 import { injectFaults } from "../world/faults.ts";
@@ -37,7 +37,7 @@ function run(seed: number, sim: VolumeWorld): SeedReport {
   world.start();
   world.until("nodes ready", 30_000, () => nodesReady(world));
   const getVersion = (): number => history.view.cluster?.clusterVersion ?? 0;
-  world.until("a table of volumes", 30_000, () => getVersion() >= VOLUMES_COMMAND_VERSION);
+  world.until("a table of volumes", 30_000, () => getVersion() >= FEATURES.volumes);
   const operator = new CarelessOperator(sim, { ...SERVICE_ACTIONS, ...NODE_ACTIONS });
   world.run(CALM_MS);
   injectFaults(world, FAULT_MS);

@@ -7,11 +7,11 @@
  */
 import { assert } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import { isSingleton } from "@skein/common/model/singleton";
 import { slotKey, type Task, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { Manager } from "@skein/manager/manager";
-import { FALLBACK_COMMAND_VERSION } from "@skein/manager/store/command-version";
 import type { ClusterView } from "@skein/manager/store/view";
 
 export class NoHarmChecks {
@@ -55,7 +55,7 @@ export class NoHarmChecks {
       if (node.spec.availability === "drain" || constraints.length > 0) this.#moved.add(task.id);
       const isDown = node.status.state === "down";
       // A new cluster has command version 1 until its leader has heard from every manager.
-      const isEarly = (view.cluster?.clusterVersion ?? 0) < FALLBACK_COMMAND_VERSION;
+      const isEarly = !hasFeature(view.cluster, "fallbacks");
       if (isDown && (isEarly || node.status.cause === "stopped")) this.#moved.add(task.id);
       if (isDown) this.#suspects.add(task.id);
       else if (isCurrent && this.#suspects.delete(task.id)) this.#survivors += 1;

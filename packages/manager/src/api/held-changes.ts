@@ -1,11 +1,11 @@
 /** How a direct update, and the status of a service, relate to a stack's held changes. */
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
+import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { taskName } from "@skein/common/model/task";
 import { listUnmetDependencies } from "../leader/orchestrator/dependencies.ts";
 import { listBlockingJobTasks } from "../leader/orchestrator/running-jobs.ts";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
-import { supportsHeldChanges } from "../store/held-changes.ts";
 import type { ClusterView } from "../store/view.ts";
 import type { ServiceWrite } from "./services.ts";
 import { isReleaseJob } from "./stack/plan-release.ts";
@@ -49,6 +49,8 @@ export function adaptDirectUpdate(
   }
   const specs = () => listActiveServices(view).map(({ spec, held }) => held?.spec ?? spec);
   const isRestored =
-    command.rollback && supportsHeldChanges(view) && isReleaseJob(command.spec, specs());
+    command.rollback &&
+    hasFeature(view.cluster, "heldChanges") &&
+    isReleaseJob(command.spec, specs());
   return { ...write, warnings, command: isRestored ? { ...command, run: false } : command };
 }

@@ -1,5 +1,5 @@
 /** Checks an update of the cluster's ingress settings, and finds the nodes that ignore them. */
-import { type Checked, invalidArgument, unsupported } from "@skein/common/api/api-error";
+import { type Checked, invalidArgument } from "@skein/common/api/api-error";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import type { Cluster } from "@skein/common/model/cluster";
 import {
@@ -12,9 +12,7 @@ import { classifyProblem } from "@skein/common/model/problem-kinds";
 import { ok } from "@skein/common/result";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
-
-/** An older leader would send the nodes no settings, and they would drop theirs. */
-const INGRESS_SETTINGS_COMMAND_VERSION = 11;
+import { requireFeature } from "./require-feature.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -23,9 +21,10 @@ type Labels = Readonly<Record<string, string>>;
  * send no labels unless they are given some. An empty value removes it.
  */
 export function mergeIngressLabels(
-  { labels: current = {}, clusterVersion }: Pick<Cluster, "labels" | "clusterVersion">,
+  cluster: Pick<Cluster, "labels" | "clusterVersion">,
   sent: Labels,
 ): Checked<Labels> {
+  const current = cluster.labels ?? {};
   const isSetting = (label: string): boolean => label.startsWith(INGRESS_SETTING_PREFIX);
   const kept = Object.entries(current).filter(([label]) => isSetting(label));
   const merged = Object.entries({ ...Object.fromEntries(kept), ...sent });
@@ -35,10 +34,8 @@ export function mergeIngressLabels(
   const error = validateIngressSettings(labels);
   if (error !== undefined) return invalidArgument(error);
   const isRemoval = changed.every(([, value]) => value === "");
-  if (isRemoval || clusterVersion >= INGRESS_SETTINGS_COMMAND_VERSION) return ok(labels);
-  return unsupported(
-    "Cannot change the ingress settings: a manager runs an earlier release\nRun: skein upgrade",
-  );
+  const supported = requireFeature(cluster, "ingressSettings", "change the ingress settings");
+  return isRemoval || supported.ok ? ok(labels) : supported;
 }
 
 export function findIngressProblems(view: ClusterView): readonly ClusterProblem[] {

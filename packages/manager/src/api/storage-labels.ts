@@ -1,5 +1,5 @@
 /** Checks an update of the cluster's labels that control scheduled backups and image pruning. */
-import { badRequest, type Checked, unsupported } from "@skein/common/api/api-error";
+import { badRequest, type Checked } from "@skein/common/api/api-error";
 import {
   BACKUP_DIRECTORY_LABEL,
   BACKUP_KEEP_LABEL,
@@ -13,7 +13,7 @@ import { OFFSITE_REQUEST_LABEL, OFFSITE_SCHEDULE_LABEL } from "@skein/common/mod
 import { ok } from "@skein/common/result";
 import { parseBackupSettings } from "../backups/schedule.ts";
 import { parseCron } from "../leader/orchestrator/cron-schedule.ts";
-import { BACKUPS_COMMAND_VERSION, VOLUME_SETS_COMMAND_VERSION } from "../store/command-version.ts";
+import { requireFeature } from "./require-feature.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -49,22 +49,18 @@ export function mergeStorageLabels(cluster: Cluster, sent: Labels): Checked<Labe
     if (!checked.ok) return checked;
   }
   if (BACKUP_KEYS.every(isKept)) return ok(labels);
-  if (cluster.clusterVersion < BACKUPS_COMMAND_VERSION) {
-    return unsupported(
-      "Cannot schedule backups: a manager runs an earlier release\nRun: skein upgrade",
-    );
-  }
+  const supported = requireFeature(cluster, "backups", "schedule backups");
+  if (!supported.ok) return supported;
   const backups = parseBackupSettings(labels);
   return backups.ok ? ok(labels) : badRequest(`Cannot schedule backups: ${backups.error}`);
 }
 
-export function checkOffsiteSchedule({ clusterVersion }: Cluster, cron: string): Checked<void> {
-  const what = "Cannot schedule off-site backups";
-  if (clusterVersion < VOLUME_SETS_COMMAND_VERSION) {
-    return unsupported(`${what}: a manager runs an earlier release\nRun: skein upgrade`);
-  }
+export function checkOffsiteSchedule(cluster: Cluster, cron: string): Checked<void> {
+  const action = "schedule off-site backups";
+  const supported = requireFeature(cluster, "volumeSets", action);
+  if (!supported.ok) return supported;
   const schedule = parseCron(cron);
   return schedule.ok
     ? ok(undefined)
-    : badRequest(`${what}: the schedule is invalid: ${schedule.error}`);
+    : badRequest(`Cannot ${action}: the schedule is invalid: ${schedule.error}`);
 }

@@ -1,11 +1,11 @@
 import { must } from "@skein/common/assert";
 import { nodeId, secretId } from "@skein/common/ids";
 import { BACKUP_PASSPHRASE_SECRET, type BackupReport } from "@skein/common/model/backup-schedule";
+import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
 import fc from "fast-check";
 import { findBackupProblems } from "../api/status/backup-problems.ts";
 import { mergeStorageLabels } from "../api/storage-labels.ts";
-import { BACKUPS_COMMAND_VERSION as version } from "../store/command-version.ts";
 import { trust } from "../store/random-trust.testing.ts";
 import { type Bench, createCluster } from "../store/testing.ts";
 import {
@@ -14,6 +14,8 @@ import {
   listExpiredBackups,
   parseBackupSettings,
 } from "./schedule.ts";
+
+const version = FEATURES.backups;
 
 const NIGHTLY = { "skein.backup.schedule": "0 3 * * *" };
 const at = (time: string): number => Date.parse(`2026-01-${time}:00Z`);

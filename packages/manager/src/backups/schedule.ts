@@ -16,6 +16,7 @@ import {
   BACKUP_SCHEDULE_OFF,
   type BackupReport,
 } from "@skein/common/model/backup-schedule";
+import { hasFeature } from "@skein/common/model/features";
 import type { Secret } from "@skein/common/model/secret";
 import { fail, ok, type Result } from "@skein/common/result";
 import {
@@ -23,7 +24,6 @@ import {
   lastCronTime,
   parseCron,
 } from "../leader/orchestrator/cron-schedule.ts";
-import { BACKUPS_COMMAND_VERSION } from "../store/command-version.ts";
 import { isRehearsal } from "../store/rehearsal.ts";
 import type { ClusterView } from "../store/view.ts";
 
@@ -71,8 +71,8 @@ export function parseBackupSettings(
 
 /** What the managers are to do, or why they cannot. Undefined if no backups are scheduled. */
 export function readBackupPlan(view: ClusterView): Result<BackupPlan | undefined, string> {
-  const { labels = {}, clusterVersion = 0 } = view.cluster ?? {};
-  if (clusterVersion < BACKUPS_COMMAND_VERSION || isRehearsal(view)) return ok(undefined);
+  const { labels = {} } = view.cluster ?? {};
+  if (!hasFeature(view.cluster, "backups") || isRehearsal(view)) return ok(undefined);
   const settings = parseBackupSettings(labels);
   if (!settings.ok) return settings;
   if (settings.value === undefined) return ok(undefined);

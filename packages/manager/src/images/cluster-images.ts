@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { NO_LEADER_MESSAGE } from "@skein/common/api/api-version";
 import { formatPlatform } from "@skein/common/image/manifest";
+import { hasFeature } from "@skein/common/model/features";
 import { type ImageChange, NO_REGISTRY_SETTINGS } from "@skein/common/model/image";
 import type { BlobStore } from "@skein/common/system/bundle/blob-store";
 import { HOST_PLATFORM } from "@skein/common/system/image/documents";
@@ -15,7 +16,7 @@ import { mapLayersConcurrently } from "@skein/common/system/image/transfer";
 import type { BundleStore } from "../bundles/bundle-store.ts";
 import { LEADER_POLL_MS, LEADER_WAIT_MS } from "../limits.ts";
 import type { Manager } from "../manager.ts";
-import { buildImageCatalog, supportsImages } from "../store/image-uses.ts";
+import { buildImageCatalog } from "../store/image-uses.ts";
 
 export class ClusterImageStore implements ImageStore {
   readonly files: BlobStore;
@@ -46,7 +47,7 @@ export class ClusterImageStore implements ImageStore {
   async change(change: ImageChange): Promise<void> {
     // Images need a recent command version, which a new cluster enables just after its first
     // election.
-    if (!(await waitUntil(async () => supportsImages(this.#manager.view)))) {
+    if (!(await waitUntil(async () => hasFeature(this.#manager.view.cluster, "images")))) {
       throw new ImageError(
         503,
         "a manager is too old for images, or down since the upgrade\n" +

@@ -6,15 +6,14 @@
  * that the node wants, so a newer one replaces the one that waits.
  */
 import type { NodeId } from "@skein/common/ids";
+import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
 import type { AttachmentCall, AttachmentResponse } from "@skein/common/wire/attachment-messages";
 import type { ProposalCallback } from "../replication/proposals.ts";
 import type { Command, CommandResult } from "../store/command.ts";
-import { ATTACHMENTS_COMMAND_VERSION } from "../store/command-version.ts";
 import { describeNotAttachable } from "../store/errors.ts";
 import type { ClusterView } from "../store/view.ts";
 import { attachedTo } from "./dispatcher/assignments.ts";
 
-const OLD_MANAGER = "a manager runs an earlier release; upgrade all managers";
 /** A shorter reference, such as "db", is never taken for the beginning of an id. */
 const ID_PREFIX_LENGTH_MIN = 6;
 
@@ -38,7 +37,7 @@ export class AttachmentServer {
   request(nodeId: NodeId, call: AttachmentCall, respond: Respond): void {
     const { view } = this.#deps;
     const { sequence } = call;
-    const isSupported = (view.cluster?.clusterVersion ?? 0) >= ATTACHMENTS_COMMAND_VERSION;
+    const isSupported = hasFeature(view.cluster, "attachments");
     if (call.kind === "find-network") {
       const found = findNetwork(view, call.reference);
       const result = isSupported || !("network" in found) ? found : { error: OLD_MANAGER };

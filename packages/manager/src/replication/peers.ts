@@ -10,15 +10,12 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, LinkAcceptor, LinkCloseInfo, Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
+import { FEATURES } from "@skein/common/model/features";
 import type { Instant } from "@skein/common/time";
 import { decode, encode } from "@skein/common/wire/codec";
 import { type RaftConfiguration, type RaftMessage, raftMessageSchema } from "../raft/protocol.ts";
 import { isExpelled } from "../raft/quorum.ts";
-import {
-  COMMAND_VERSION,
-  COMMAND_VERSION_FIRST,
-  DISK_FULL_COMMAND_VERSION,
-} from "../store/command-version.ts";
+import { COMMAND_VERSION, COMMAND_VERSION_FIRST } from "../store/command-version.ts";
 import type { ExpulsionReason } from "./member-messages.ts";
 import { EXPULSION_MESSAGES, parseExpulsionReason } from "./member-messages.ts";
 import { type DigestMessage, type RaftPeerNotice, raftPeerNoticeSchema } from "./peer-messages.ts";
@@ -171,7 +168,7 @@ export class RaftPeers {
     const notice = { kind: "space", isFull } as const;
     this.#onNotice(this.#options.self, notice);
     for (const { id, link } of this.#peers.values()) {
-      if ((this.#versions.get(id) ?? 0) >= DISK_FULL_COMMAND_VERSION) link?.send(encode(notice));
+      if ((this.#versions.get(id) ?? 0) >= FEATURES.diskFull) link?.send(encode(notice));
     }
   }
 

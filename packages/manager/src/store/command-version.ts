@@ -4,6 +4,7 @@
  */
 
 import { BIND_PLACEMENT_LABEL } from "@skein/common/model/bind-label";
+import { FEATURES, type Feature } from "@skein/common/model/features";
 import { findHttpLabel } from "@skein/common/model/http-labels";
 import { isExtendedMount, type Mount } from "@skein/common/model/mount";
 import type { NetworkSpec } from "@skein/common/model/network";
@@ -17,101 +18,29 @@ export const COMMAND_VERSION = 11;
 /** The version that every binary supports. A new cluster starts with it. */
 export const COMMAND_VERSION_FIRST = 1;
 
-/** The command version that added container images, and platforms in a service's placement. */
-export const IMAGES_COMMAND_VERSION = 3;
-
 /**
- * The command version that lets a task outlive a suspicion: its node is down, or its health check
- * fails. Older managers would stop it when its slot gets another task.
- */
-export const FALLBACK_COMMAND_VERSION = 5;
-
-/** The command version that attaches standalone containers to overlay networks. */
-export const ATTACHMENTS_COMMAND_VERSION = 6;
-
-/** The command version that lets managers report their scheduled backups. */
-export const BACKUPS_COMMAND_VERSION = 6;
-
-/** The command version that assigns tasks to reserved nodes. Older managers would skip them. */
-export const RESERVED_NODES_COMMAND_VERSION = 6;
-
-/** The command version that holds a service's change for its dependencies, and added `run`. */
-export const HELD_CHANGES_COMMAND_VERSION = 6;
-
-/** The command version that counts the specs that a service's history drops. */
-export const DROPPED_SPECS_COMMAND_VERSION = 7;
-
-/** The command version that added the table of volumes. */
-export const VOLUMES_COMMAND_VERSION = 9;
-
-/** The command version that added a port's `hostAddress`. Older managers would drop the field. */
-export const PORT_ADDRESS_COMMAND_VERSION = 10;
-
-/** The command version that added mounts of a bundle or a subpath, and more tmpfs options. */
-export const MOUNT_SOURCES_COMMAND_VERSION = 10;
-
-/** The command version that added the table of volume sets. */
-export const VOLUME_SETS_COMMAND_VERSION = 11;
-
-/** The command version that added the labels of http-labels.ts. Older managers refuse them. */
-export const HTTP_LABELS_COMMAND_VERSION = 11;
-
-/**
- * Command kinds added after the first version, with the version that added each. Older managers
+ * Command kinds added after the first version, with the feature that added each. Older managers
  * cannot decode them, so they are neither proposed nor applied under an earlier version.
  */
-const LATER_KINDS: Partial<Record<Command["kind"], number>> = {
-  "change-images": IMAGES_COMMAND_VERSION,
-  "hold-service": HELD_CHANGES_COMMAND_VERSION,
-  "release-service": HELD_CHANGES_COMMAND_VERSION,
-  "reinstate-tasks": FALLBACK_COMMAND_VERSION,
-  "set-attachments": ATTACHMENTS_COMMAND_VERSION,
-  "report-backup": BACKUPS_COMMAND_VERSION,
-  "report-offsite": VOLUME_SETS_COMMAND_VERSION,
-  "report-volumes": VOLUMES_COMMAND_VERSION,
-  "retire-volume": VOLUMES_COMMAND_VERSION,
-  "write-volume-sets": VOLUME_SETS_COMMAND_VERSION,
+const LATER_KINDS: Partial<Record<Command["kind"], Feature>> = {
+  "change-images": "images",
+  "hold-service": "heldChanges",
+  "release-service": "heldChanges",
+  "reinstate-tasks": "fallbacks",
+  "set-attachments": "attachments",
+  "report-backup": "backups",
+  "report-offsite": "volumeSets",
+  "report-volumes": "volumes",
+  "retire-volume": "volumes",
+  "write-volume-sets": "volumeSets",
 };
 
-/** The command version that added IPv6 networks. Older managers would ignore the new fields. */
-const IPV6_COMMAND_VERSION = 2;
-
-/** The command version that added singleton services. An older leader would start a second task. */
-const SINGLETON_COMMAND_VERSION = 3;
-
-/**
- * The command version that added virtual addresses on `ingress`, and a network's address range and
- * reserved addresses. Older managers would allocate other addresses.
- */
-export const ADDRESSES_COMMAND_VERSION = 4;
-
-/** The command version that added `slave` to a bind mount. Older managers would drop the field. */
-const SLAVE_MOUNT_COMMAND_VERSION = 4;
-
-/** The command version that added `forceUpdateHigh`. Older managers would drop the field. */
-const FORCE_UPDATE_COMMAND_VERSION = 5;
-
-/** The command version that added the heartbeat period. Older managers would drop the field. */
-export const HEARTBEAT_COMMAND_VERSION = 5;
-
-/** The command version from which a new service gets `dockerDefaults`. */
-export const DOCKER_DEFAULTS_COMMAND_VERSION = 6;
-
-/** The command version from which a stack's new service gets `composeDefaults`. */
-export const COMPOSE_DEFAULTS_COMMAND_VERSION = 10;
-
-/** The command version that added `publishAddresses`. Older managers would drop the field. */
-const PUBLISH_ADDRESSES_COMMAND_VERSION = 6;
-
-/** The command version that added `subnetBits` and `snapshots`. Older managers would drop them. */
-const TUNING_COMMAND_VERSION = 6;
-
-/** The settings of `set-trust` that later versions added, with the version that added each. */
+/** The settings of `set-trust` that later versions added, with the feature that added each. */
 const LATER_SETTINGS = [
-  ["heartbeatMs", HEARTBEAT_COMMAND_VERSION],
-  ["publishAddresses", PUBLISH_ADDRESSES_COMMAND_VERSION],
-  ["subnetBits", TUNING_COMMAND_VERSION],
-  ["snapshots", TUNING_COMMAND_VERSION],
+  ["heartbeatMs", "heartbeat"],
+  ["publishAddresses", "publishAddresses"],
+  ["subnetBits", "tuning"],
+  ["snapshots", "tuning"],
 ] as const;
 
 export type NewerSettings = Pick<CommandOf<"set-trust">, (typeof LATER_SETTINGS)[number][0]>;
@@ -119,45 +48,21 @@ export type NewerSettings = Pick<CommandOf<"set-trust">, (typeof LATER_SETTINGS)
 /** The minimum cluster version for a change of these settings. */
 export function getSettingsCommandVersion(settings: NewerSettings): number {
   const used = LATER_SETTINGS.filter(([name]) => settings[name] !== undefined);
-  return Math.max(COMMAND_VERSION_FIRST, ...used.map(([, version]) => version));
+  return Math.max(COMMAND_VERSION_FIRST, ...used.map(([, feature]) => FEATURES[feature]));
 }
 
-/** The command version that added a service's `domain`. Older managers would drop the field. */
-export const DOMAIN_COMMAND_VERSION = 6;
+type UsesField = (command: Command) => boolean;
 
-/** The command version that added a domain's `otherTargets`. Older managers would drop it. */
-export const DOMAIN_PORTS_COMMAND_VERSION = 11;
-
-/** The command version that added `hostNetwork`. Older managers would drop the field. */
-export const HOST_NETWORK_COMMAND_VERSION = 6;
-
-/** The command version that added `unconfined` to privileges. Older managers would drop it. */
-export const UNCONFINED_COMMAND_VERSION = 6;
-
-/** The command version that added a volume's `options` and a network's `mtu`. */
-const DRIVER_OPTIONS_COMMAND_VERSION = 6;
-
-/** The command version that added a client's `readOnly`. Older managers would drop the field. */
-const READ_ONLY_CLIENT_COMMAND_VERSION = 6;
-
-interface LaterField {
-  readonly version: number;
-  readonly isUsedBy: (command: Command) => boolean;
+function serviceField(isSet: (spec: ServiceSpec) => boolean): UsesField {
+  return (command) => isServiceWrite(command) && isSet(command.spec);
 }
 
-function serviceField(version: number, isSet: (spec: ServiceSpec) => boolean): LaterField {
-  return { version, isUsedBy: (command) => isServiceWrite(command) && isSet(command.spec) };
+function mountField(isSet: (mount: Mount) => boolean): UsesField {
+  return serviceField(({ task }) => task.process.mounts?.some(isSet) === true);
 }
 
-function mountField(version: number, isSet: (mount: Mount) => boolean): LaterField {
-  return serviceField(version, ({ task }) => task.process.mounts?.some(isSet) === true);
-}
-
-function networkField(version: number, isSet: (spec: NetworkSpec) => boolean): LaterField {
-  return {
-    version,
-    isUsedBy: (command) => command.kind === "create-network" && isSet(command.spec),
-  };
+function networkField(isSet: (spec: NetworkSpec) => boolean): UsesField {
+  return (command) => command.kind === "create-network" && isSet(command.spec);
 }
 
 function isServiceWrite(
@@ -173,75 +78,58 @@ export function listWrittenSpecs(command: Command): readonly ServiceSpec[] {
   return isServiceWrite(command) ? [command.spec] : [];
 }
 
-/** Fields added after the first version, with the version that added each, in any order. */
-const LATER_FIELDS: readonly LaterField[] = [
-  networkField(IPV6_COMMAND_VERSION, ({ ipv6 }) => ipv6 === true),
-  networkField(ADDRESSES_COMMAND_VERSION, ({ range, reserved }) => Boolean(range ?? reserved)),
-  networkField(DRIVER_OPTIONS_COMMAND_VERSION, ({ mtu }) => mtu !== undefined),
-  mountField(SLAVE_MOUNT_COMMAND_VERSION, ({ slave }) => slave === true),
-  mountField(DRIVER_OPTIONS_COMMAND_VERSION, ({ options }) => options !== undefined),
-  {
-    version: MOUNT_SOURCES_COMMAND_VERSION,
-    isUsedBy: (command) =>
+/** Fields added after the first version, with the feature that added each, in any order. */
+const LATER_FIELDS: readonly [Feature, UsesField][] = [
+  ["ipv6", networkField(({ ipv6 }) => ipv6 === true)],
+  ["addresses", networkField(({ range, reserved }) => Boolean(range ?? reserved))],
+  ["driverOptions", networkField(({ mtu }) => mtu !== undefined)],
+  ["slaveMounts", mountField(({ slave }) => slave === true)],
+  ["driverOptions", mountField(({ options }) => options !== undefined)],
+  [
+    "mountSources",
+    (command) =>
       listWrittenSpecs(command).some(({ task }) => task.process.mounts?.some(isExtendedMount)),
-  },
-  serviceField(IMAGES_COMMAND_VERSION, ({ task }) => task.platforms !== undefined),
-  serviceField(FORCE_UPDATE_COMMAND_VERSION, ({ task }) => task.forceUpdateHigh !== undefined),
-  serviceField(DOMAIN_COMMAND_VERSION, ({ domain }) => domain !== undefined),
-  {
-    version: DOMAIN_PORTS_COMMAND_VERSION,
-    isUsedBy: (command) => listWrittenSpecs(command).some(({ domain }) => domain?.otherTargets),
-  },
-  serviceField(PORT_ADDRESS_COMMAND_VERSION, ({ ports }) =>
-    ports.some(({ hostAddress }) => hostAddress !== undefined),
-  ),
-  serviceField(HOST_NETWORK_COMMAND_VERSION, ({ task }) => task.hostNetwork === true),
-  serviceField(UNCONFINED_COMMAND_VERSION, ({ task }) => task.process.rights?.unconfined === true),
-  {
-    version: HELD_CHANGES_COMMAND_VERSION,
-    isUsedBy: (command) => isServiceWrite(command) && command.run !== undefined,
-  },
-  {
-    version: FALLBACK_COMMAND_VERSION,
-    isUsedBy: (command) =>
-      command.kind === "fill-slots" && command.items.some((item) => item.keepsFallback),
-  },
-  {
-    version: READ_ONLY_CLIENT_COMMAND_VERSION,
-    isUsedBy: (command) => command.kind === "add-client" && command.client.readOnly === true,
-  },
+  ],
+  ["images", serviceField(({ task }) => task.platforms !== undefined)],
+  ["forceUpdateHigh", serviceField(({ task }) => task.forceUpdateHigh !== undefined)],
+  ["domain", serviceField(({ domain }) => domain !== undefined)],
+  [
+    "domainPorts",
+    (command) => listWrittenSpecs(command).some(({ domain }) => domain?.otherTargets),
+  ],
+  [
+    "portAddress",
+    serviceField(({ ports }) => ports.some(({ hostAddress }) => hostAddress !== undefined)),
+  ],
+  ["hostNetwork", serviceField(({ task }) => task.hostNetwork === true)],
+  ["unconfined", serviceField(({ task }) => task.process.rights?.unconfined === true)],
+  ["heldChanges", (command) => isServiceWrite(command) && command.run !== undefined],
+  [
+    "fallbacks",
+    (command) => command.kind === "fill-slots" && command.items.some((item) => item.keepsFallback),
+  ],
+  [
+    "readOnlyClients",
+    (command) => command.kind === "add-client" && command.client.readOnly === true,
+  ],
 ];
 
 /** The minimum cluster version that a command needs: the highest of its kind, fields and steps. */
 export function requiredCommandVersion(command: Command): number {
-  let version = LATER_KINDS[command.kind] ?? COMMAND_VERSION_FIRST;
-  for (const field of LATER_FIELDS) {
-    if (field.isUsedBy(command)) version = Math.max(version, field.version);
+  const kind = LATER_KINDS[command.kind];
+  let version: number = kind ? FEATURES[kind] : COMMAND_VERSION_FIRST;
+  for (const [feature, isUsedBy] of LATER_FIELDS) {
+    if (isUsedBy(command)) version = Math.max(version, FEATURES[feature]);
   }
   if (command.kind === "set-trust") return Math.max(version, getSettingsCommandVersion(command));
   if (command.kind !== "write-stack") return version;
   return Math.max(version, ...command.steps.map(requiredCommandVersion));
 }
 
-/** The command version that added `diskFull` to a node's description. */
-export const DISK_FULL_COMMAND_VERSION = 3;
-
-/** The command version that added `failedTask` to the status of an update. */
-const FAILED_TASK_COMMAND_VERSION = 6;
-
-/** The command version that added `diskLow` and `faults` to a node's description. */
-export const MACHINE_FAULTS_COMMAND_VERSION = 6;
-
-/** The command version that added a health check's output to a task's status. */
-const HEALTH_OUTPUT_COMMAND_VERSION = 6;
-
-/** The command version that added the codes of a task's error and warning, and `outOfMemory`. */
-export const MESSAGE_CODES_COMMAND_VERSION = 8;
-
 function stripStatus(reported: TaskStatus, version: number): TaskStatus {
   const { errorCode: _error, outOfMemory: _outOfMemory, ...rest } = reported;
   const { warningCode: _warning, warningPorts: _ports, ...known } = rest;
-  if (version >= HEALTH_OUTPUT_COMMAND_VERSION) return known;
+  if (version >= FEATURES.healthOutput) return known;
   const { output: _output, ...status } = known;
   return status;
 }
@@ -251,28 +139,28 @@ function stripStatus(reported: TaskStatus, version: number): TaskStatus {
  * change.
  */
 export function stripNewerFields(command: Command, version: number): Command {
-  if (command.kind === "report-tasks" && version < MESSAGE_CODES_COMMAND_VERSION) {
+  if (command.kind === "report-tasks" && version < FEATURES.messageCodes) {
     const items = command.items.map(({ taskId, status }) => ({
       taskId,
       status: stripStatus(status, version),
     }));
     return { ...command, items };
   }
-  if (command.kind === "explain-tasks" && version < MESSAGE_CODES_COMMAND_VERSION) {
+  if (command.kind === "explain-tasks" && version < FEATURES.messageCodes) {
     return { ...command, items: command.items.map(({ taskId, error }) => ({ taskId, error })) };
   }
-  if (command.kind === "set-update-status" && version < FAILED_TASK_COMMAND_VERSION) {
+  if (command.kind === "set-update-status" && version < FEATURES.failedTask) {
     const { failedTask: _failedTask, ...status } = command.status;
     return { ...command, status };
   }
-  if (command.kind === "set-node-state" && version < FALLBACK_COMMAND_VERSION) {
+  if (command.kind === "set-node-state" && version < FEATURES.fallbacks) {
     const { cause: _cause, ...known } = command;
     return known;
   }
   if (command.kind !== "join-node" && command.kind !== "describe-node") return command;
-  if (version >= MACHINE_FAULTS_COMMAND_VERSION) return command;
+  if (version >= FEATURES.machineFaults) return command;
   const { diskLow: _diskLow, faults: _faults, ...known } = command.description;
-  if (version >= DISK_FULL_COMMAND_VERSION) return { ...command, description: known };
+  if (version >= FEATURES.diskFull) return { ...command, description: known };
   const { diskFull: _diskFull, ...description } = known;
   return { ...command, description };
 }
@@ -289,8 +177,8 @@ export function versionToPropose(command: Command): number {
   const hasHttpLabel = listWrittenSpecs(command).some(({ labels }) => findHttpLabel(labels));
   return Math.max(
     requiredCommandVersion(command),
-    hasHttpLabel ? HTTP_LABELS_COMMAND_VERSION : COMMAND_VERSION_FIRST,
-    hasBinds ? MOUNT_SOURCES_COMMAND_VERSION : COMMAND_VERSION_FIRST,
-    hasSingleton ? SINGLETON_COMMAND_VERSION : COMMAND_VERSION_FIRST,
+    hasHttpLabel ? FEATURES.httpLabels : COMMAND_VERSION_FIRST,
+    hasBinds ? FEATURES.binds : COMMAND_VERSION_FIRST,
+    hasSingleton ? FEATURES.singleton : COMMAND_VERSION_FIRST,
   );
 }

@@ -1,19 +1,16 @@
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { serviceId } from "@skein/common/ids";
+import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
-import {
-  COMPOSE_DEFAULTS_COMMAND_VERSION,
-  DOCKER_DEFAULTS_COMMAND_VERSION,
-} from "./command-version.ts";
 import { createCluster, createService, port, serviceSpec, updateService } from "./testing.ts";
 
 describe("a service's composeDefaults", () => {
   it("is set only when a stack's service is created under its command version", () => {
     const bench = createCluster();
     const labels = { [STACK_LABEL]: "shop" };
-    bench.run({ kind: "raise-version", version: COMPOSE_DEFAULTS_COMMAND_VERSION - 1 });
+    bench.run({ kind: "raise-version", version: FEATURES.composeDefaults - 1 });
     bench.run(createService("old", serviceSpec("old", { labels })));
-    bench.run({ kind: "raise-version", version: COMPOSE_DEFAULTS_COMMAND_VERSION });
+    bench.run({ kind: "raise-version", version: FEATURES.composeDefaults });
     bench.run(createService("new", serviceSpec("new", { labels })));
     bench.run(createService("plain"));
     const services = bench.store.view.services.list();
@@ -29,10 +26,10 @@ describe("a service's dockerDefaults", () => {
   it("is set at creation under its command version, and no update changes it", () => {
     const bench = createCluster();
     const read = (name: string) => bench.store.view.services.get(serviceId(name));
-    bench.run({ kind: "raise-version", version: DOCKER_DEFAULTS_COMMAND_VERSION - 1 });
+    bench.run({ kind: "raise-version", version: FEATURES.dockerDefaults - 1 });
     bench.run(createService("old"));
     const { taskIndex } = read("old") ?? {};
-    bench.run({ kind: "raise-version", version: DOCKER_DEFAULTS_COMMAND_VERSION });
+    bench.run({ kind: "raise-version", version: FEATURES.dockerDefaults });
     expect(read("old")).to.include({ taskIndex });
     bench.run(createService("new"));
     for (const [at, name] of ["old", "new"].entries()) {

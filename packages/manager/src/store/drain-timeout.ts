@@ -1,5 +1,6 @@
 /** How long a task that must stop may wait for its open HTTP requests before its stop signal. */
 import { readStoredDuration } from "@skein/common/model/duration-label";
+import { hasFeature } from "@skein/common/model/features";
 import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
 import { resolveStopGraceMs } from "./task-version.ts";
@@ -8,15 +9,12 @@ import type { ClusterView } from "./view.ts";
 /** The service label that shortens the wait. With `0s` there is none. */
 export const DRAIN_TIMEOUT_LABEL = "skein.drain-timeout";
 
-/** From this command version on, every manager allows for the wait in a successor's deadline. */
-const DRAIN_TIMEOUT_COMMAND_VERSION = 10;
-
 /**
  * The node waits only as long as its assignment says, and the leader's deadlines add the same time.
  * A singleton never waits: its lease is renewed only for the grace period.
  */
 export function resolveDrainTimeoutMs(view: ClusterView, task: Task): number {
-  if ((view.cluster?.clusterVersion ?? 0) < DRAIN_TIMEOUT_COMMAND_VERSION) return 0;
+  if (!hasFeature(view.cluster, "drainTimeout")) return 0;
   const service = view.services.get(task.serviceId);
   if (service === undefined || service.removed === true || isSingleton(task.spec)) return 0;
   if (!task.ports.some(({ protocol }) => protocol === "tcp")) return 0;

@@ -1,5 +1,6 @@
 /** Encodes and decodes envelopes (a command with its version and times) as log entries. */
 
+import { FEATURES } from "@skein/common/model/features";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count, type Decoded, type DecodeError } from "@skein/common/schema";
 import { decode, encode } from "@skein/common/wire/codec";
@@ -9,9 +10,6 @@ import { type CommandEnvelope, commandEnvelopeSchema } from "./command.ts";
 export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
   return encode(envelope);
 }
-
-/** The command version from which a label may be named `constructor` or `prototype`. */
-const ANY_LABEL_NAME_COMMAND_VERSION = 6;
 
 /** What the leader decoded to check its own entries, until it applies them. */
 const checked = new WeakMap<Uint8Array, CommandEnvelope>();
@@ -23,8 +21,7 @@ export function decodeEnvelope(bytes: Uint8Array): Result<CommandEnvelope, Decod
     return ok(known);
   }
   const decoded = decode(commandEnvelopeSchema, bytes);
-  if (decoded.ok && decoded.value.version < ANY_LABEL_NAME_COMMAND_VERSION)
-    dropObjectKeys(decoded.value);
+  if (decoded.ok && decoded.value.version < FEATURES.anyLabelName) dropObjectKeys(decoded.value);
   return decoded;
 }
 

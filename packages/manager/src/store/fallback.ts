@@ -6,13 +6,7 @@ import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { listPinningData } from "../volumes/binds.ts";
 import { listOwnCopies } from "../volumes/copies.ts";
-import { FALLBACK_COMMAND_VERSION } from "./command-version.ts";
 import type { ClusterView } from "./view.ts";
-
-/** False while a manager of an earlier release is a member. Suspect tasks are then stopped. */
-export function supportsFallbacks({ cluster }: ClusterView): boolean {
-  return (cluster?.clusterVersion ?? 0) >= FALLBACK_COMMAND_VERSION;
-}
 
 /** True for a fallback that has not been asked to stop. It may have ended by itself. */
 export function isFallbackTask({ fallback, desired }: Task): boolean {

@@ -1,11 +1,11 @@
 /** Which services and stacks need an image. Their history counts: a rollback must find it. */
 import type { ImageCatalog } from "@skein/common/image/catalog";
 import { parsePinnedImage } from "@skein/common/image/reference";
+import { hasFeature } from "@skein/common/model/features";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { ok, type Result } from "@skein/common/result";
 import { listServiceSpecs } from "./bundle-uses.ts";
 import type { CommandError } from "./command.ts";
-import { IMAGES_COMMAND_VERSION } from "./command-version.ts";
 import { rejectCommand } from "./errors.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -30,16 +30,14 @@ function imageUsers(view: ClusterView, id: string): readonly string[] {
   ];
 }
 
-export function supportsImages({ cluster }: ClusterView): boolean {
-  return (cluster?.clusterVersion ?? 0) >= IMAGES_COMMAND_VERSION;
-}
-
 /** Earlier command versions accepted any image, and their logs must replay as they did. */
 export function checkImageExists(
   view: ClusterView,
   spec: ServiceSpec,
 ): Result<undefined, CommandError> {
-  const image = supportsImages(view) ? parsePinnedImage(spec.task.process.image) : undefined;
+  const image = hasFeature(view.cluster, "images")
+    ? parsePinnedImage(spec.task.process.image)
+    : undefined;
   if (image === undefined || view.images.get(image.digest) !== undefined) return ok(undefined);
   return rejectCommand(
     "image-not-found",

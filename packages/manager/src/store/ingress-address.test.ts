@@ -1,8 +1,8 @@
 import { serviceId, taskId } from "@skein/common/ids";
+import { FEATURES } from "@skein/common/model/features";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { expect } from "chai";
 import { serviceToEngine } from "../api/engine/service.ts";
-import { ADDRESSES_COMMAND_VERSION } from "./command-version.ts";
 import { findStoreViolations } from "./invariants.ts";
 import { createStore } from "./store.ts";
 import {
@@ -16,7 +16,7 @@ import {
   updateService,
 } from "./testing.ts";
 
-const RAISE = { kind: "raise-version", version: ADDRESSES_COMMAND_VERSION } as const;
+const RAISE = { kind: "raise-version", version: FEATURES.addresses } as const;
 
 function create(bench: Bench, name: string, ports: ServiceSpec["ports"]): void {
   expect(bench.say(createService(name, serviceSpec(name, { ports })))).to.equal("accepted");
@@ -64,7 +64,7 @@ describe("a service's address on ingress", () => {
 
   it("is given to stored services when the version is raised, and replaces no task", () => {
     const old = createCluster();
-    old.run({ kind: "raise-version", version: ADDRESSES_COMMAND_VERSION - 1 });
+    old.run({ kind: "raise-version", version: FEATURES.addresses - 1 });
     create(old, "gone", [port(81)]);
     create(old, "web", [port(80)]);
     old.run(fillSlots(old.store, "web", { 1: "t1" }));

@@ -5,8 +5,8 @@
  * The address comes from the tasks' pool. A service gets it with its first ingress port, and keeps
  * it until its row is deleted.
  */
+import { FEATURES } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
-import { ADDRESSES_COMMAND_VERSION } from "./command-version.ts";
 import type { StoreDraft } from "./draft.ts";
 
 export function hasIngressPort({ ports }: Pick<Service, "ports">): boolean {
@@ -22,7 +22,7 @@ export function withIngressAddress(
   service: Service,
   clusterVersion = draft.view.cluster?.clusterVersion ?? 0,
 ): Service {
-  if (clusterVersion < ADDRESSES_COMMAND_VERSION || service.removed === true) return service;
+  if (clusterVersion < FEATURES.addresses || service.removed === true) return service;
   if (service.ingressAddress !== undefined || !hasIngressPort(service)) return service;
   const ingressAddress = draft.takeAddress();
   return ingressAddress === undefined ? service : { ...service, ingressAddress };

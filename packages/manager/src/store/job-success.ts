@@ -1,10 +1,8 @@
 /** When a job last succeeded. A new run removes the tasks that show it, so its row remembers it. */
+import { FEATURES } from "@skein/common/model/features";
 import type { JobStatus, Service } from "@skein/common/model/service";
 import type { StoreDraft } from "./draft.ts";
 import type { ClusterView } from "./view.ts";
-
-/** The command version that added `succeededAt`. Older managers would not store it. */
-const JOB_SUCCESS_COMMAND_VERSION = 6;
 
 /** The wall time at which the newest run that succeeded was complete. */
 export function findLastJobSuccess(view: ClusterView, service: Service): number | undefined {
@@ -25,7 +23,7 @@ export function recordJobSuccess(
   { ctx, view }: StoreDraft,
   service: Service,
 ): Pick<JobStatus, "succeededAt"> {
-  if (ctx.commandVersion < JOB_SUCCESS_COMMAND_VERSION) return {};
+  if (ctx.commandVersion < FEATURES.jobSuccess) return {};
   const succeededAt = findLastJobSuccess(view, service);
   return succeededAt === undefined ? {} : { succeededAt };
 }

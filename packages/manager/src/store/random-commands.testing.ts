@@ -13,11 +13,12 @@ import {
   type TaskId,
   taskId,
 } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { ServiceMode, ServiceSpec, UpdateConfig } from "@skein/common/model/service";
 import { DESIRED_STATES, TASK_STATES, type TaskState } from "@skein/common/model/task-state";
 import fc from "fast-check";
 import type { Command, CommandEnvelope, CommandOf } from "./command.ts";
-import { MESSAGE_CODES_COMMAND_VERSION, requiredCommandVersion } from "./command-version.ts";
+import { requiredCommandVersion } from "./command-version.ts";
 import { MORE_MAKERS } from "./random-bundles.testing.ts";
 import { DOMAIN_MAKERS } from "./random-domains.testing.ts";
 import { FALLBACK_MAKERS } from "./random-fallbacks.testing.ts";
@@ -402,7 +403,7 @@ function reportTasks(view: ClusterView, { a, items }: Draw): Command {
 const CODES = { errorCode: "e", outOfMemory: true, warningCode: "w", warningPorts: [80] } as const;
 
 function hasCodes({ cluster }: ClusterView, n: number): boolean {
-  return n % 2 === 0 && (cluster?.clusterVersion ?? 0) >= MESSAGE_CODES_COMMAND_VERSION;
+  return n % 2 === 0 && hasFeature(cluster, "messageCodes");
 }
 
 export function toEnvelope(view: ClusterView, draw: Draw): CommandEnvelope {

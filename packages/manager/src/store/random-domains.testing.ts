@@ -1,15 +1,15 @@
 /** For tests only: random services with domains for several ports, and with redirects. */
 import { toServiceDomain } from "@skein/common/model/domain";
+import { FEATURES, hasFeature } from "@skein/common/model/features";
 import { REDIRECT_LABEL } from "@skein/common/model/redirect";
 import type { Command } from "./command.ts";
-import { DOMAIN_PORTS_COMMAND_VERSION } from "./command-version.ts";
 import { createService, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
 
 function writeDomains(view: ClusterView, { a, b }: { a: number; b: number }): Command {
   // Some are sent before the version is raised, and must be rejected.
-  if ((view.cluster?.clusterVersion ?? 0) < DOMAIN_PORTS_COMMAND_VERSION && b % 8 === 0) {
-    return { kind: "raise-version", version: DOMAIN_PORTS_COMMAND_VERSION };
+  if (!hasFeature(view.cluster, "domainPorts") && b % 8 === 0) {
+    return { kind: "raise-version", version: FEATURES.domainPorts };
   }
   const services = view.services.list();
   const found = b % 3 === 0 ? undefined : services[a % Math.max(1, services.length)];

@@ -1,8 +1,8 @@
 /** For tests only: random commands that create fallback tasks and give them their slots back. */
 import { serviceId, taskId } from "@skein/common/ids";
+import { FEATURES, hasFeature } from "@skein/common/model/features";
 import { slotKey, type Task } from "@skein/common/model/task";
 import type { Command } from "./command.ts";
-import { FALLBACK_COMMAND_VERSION } from "./command-version.ts";
 import type { ClusterView } from "./view.ts";
 
 interface Numbers {
@@ -20,8 +20,8 @@ function slotGeneration(view: ClusterView, task: Task | undefined): number {
 
 function replaceOnSuspicion(view: ClusterView, { a, b }: Numbers): Command {
   const task = pickTask(view.tasks.list(), a);
-  if (task === undefined || (view.cluster?.clusterVersion ?? 0) < FALLBACK_COMMAND_VERSION) {
-    return { kind: "raise-version", version: FALLBACK_COMMAND_VERSION };
+  if (task === undefined || !hasFeature(view.cluster, "fallbacks")) {
+    return { kind: "raise-version", version: FEATURES.fallbacks };
   }
   const item = {
     slot: task.slot,

@@ -1,12 +1,7 @@
 /** For tests only: random commands that hold a service's change, release it, or drop old specs. */
+import { FEATURES, hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import type { Command } from "./command.ts";
-import {
-  DROPPED_SPECS_COMMAND_VERSION,
-  HELD_CHANGES_COMMAND_VERSION,
-  MESSAGE_CODES_COMMAND_VERSION,
-} from "./command-version.ts";
-import { supportsHeldChanges } from "./held-changes.ts";
 import type { ClusterView } from "./view.ts";
 
 interface Numbers {
@@ -20,8 +15,8 @@ function pickService(services: readonly Service[], n: number): Service | undefin
 
 function hold(view: ClusterView, { a, b }: Numbers): Command {
   const service = pickService(view.services.list(), a);
-  if (service === undefined || !supportsHeldChanges(view)) {
-    return { kind: "raise-version", version: HELD_CHANGES_COMMAND_VERSION };
+  if (service === undefined || !hasFeature(view.cluster, "heldChanges")) {
+    return { kind: "raise-version", version: FEATURES.heldChanges };
   }
   const target = { serviceId: service.id, version: service.version };
   // Another service's ports make the release fail.
@@ -49,7 +44,7 @@ function dropSpecs(view: ClusterView, { a, b }: Numbers): Command {
   if (service === undefined || b % 8 === 0) {
     return {
       kind: "raise-version",
-      version: b === 0 ? DROPPED_SPECS_COMMAND_VERSION : MESSAGE_CODES_COMMAND_VERSION,
+      version: b === 0 ? FEATURES.droppedSpecs : FEATURES.messageCodes,
     };
   }
   const { id: serviceId, version } = service;

@@ -1,11 +1,7 @@
 /** For tests only: random commands about networks, and what nodes report of themselves. */
 import { type NetworkId, networkId, nodeId, sessionId, taskId } from "@skein/common/ids";
+import { FEATURES, hasFeature } from "@skein/common/model/features";
 import type { Command } from "./command.ts";
-import {
-  ATTACHMENTS_COMMAND_VERSION,
-  BACKUPS_COMMAND_VERSION,
-  VOLUME_SETS_COMMAND_VERSION,
-} from "./command-version.ts";
 import type { Draw } from "./random-commands.testing.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -54,22 +50,22 @@ function forgetNetwork(view: ClusterView, { a }: Draw): Command {
 }
 
 function reportBackup(view: ClusterView, { a, b, flag }: Draw): Command {
-  if ((view.cluster?.clusterVersion ?? 0) < BACKUPS_COMMAND_VERSION) {
-    return { kind: "raise-version", version: BACKUPS_COMMAND_VERSION };
+  if (!hasFeature(view.cluster, "backups")) {
+    return { kind: "raise-version", version: FEATURES.backups };
   }
   const nodes = view.nodes.list();
   const result = flag ? { error: "full" } : { saved: { at: a, file: "/b", bytes: b } };
   const report = { settings: `s${b % 2}`, ...result };
   const id = nodes[a % nodes.length]?.id ?? nodeId("n9");
-  if (b % 3 === 0 && (view.cluster?.clusterVersion ?? 0) >= VOLUME_SETS_COMMAND_VERSION) {
+  if (b % 3 === 0 && hasFeature(view.cluster, "volumeSets")) {
     return { kind: "report-offsite", nodeId: id, offsite: { settings: report.settings } };
   }
   return { kind: "report-backup", nodeId: id, report };
 }
 
 function setAttachments(view: ClusterView, { a, b, items }: Draw): Command {
-  if ((view.cluster?.clusterVersion ?? 0) < ATTACHMENTS_COMMAND_VERSION) {
-    return { kind: "raise-version", version: ATTACHMENTS_COMMAND_VERSION };
+  if (!hasFeature(view.cluster, "attachments")) {
+    return { kind: "raise-version", version: FEATURES.attachments };
   }
   const nodes = view.nodes.list();
   const networks = view.networks.list();

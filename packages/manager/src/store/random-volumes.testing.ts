@@ -2,15 +2,11 @@
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { nodeId, sessionId } from "@skein/common/ids";
 import { BIND_PLACEMENT_LABEL } from "@skein/common/model/bind-label";
+import { FEATURES, hasFeature } from "@skein/common/model/features";
 import { volumeCopyKey } from "@skein/common/model/volume";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { createCopy } from "../volumes/copies.ts";
 import type { Command } from "./command.ts";
-import {
-  MOUNT_SOURCES_COMMAND_VERSION,
-  VOLUME_SETS_COMMAND_VERSION,
-  VOLUMES_COMMAND_VERSION,
-} from "./command-version.ts";
 import { createService, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -29,9 +25,9 @@ function report(view: ClusterView, { a, b }: Numbers): Command {
   const joined = view.nodes.list().filter(({ status }) => status.session !== undefined);
   const node = pick(joined, a);
   // The version is raised late, so that there are labels and tasks to migrate.
-  if (node !== undefined && (view.cluster?.clusterVersion ?? 0) < VOLUMES_COMMAND_VERSION) {
+  if (node !== undefined && !hasFeature(view.cluster, "volumes")) {
     if (b % 2 === 0) return label(view, { a, b });
-    return { kind: "raise-version", version: VOLUMES_COMMAND_VERSION };
+    return { kind: "raise-version", version: FEATURES.volumes };
   }
   const found = VOLUME_NAMES.slice(b % 3).map((name) => ({
     name,
@@ -63,9 +59,9 @@ function label(view: ClusterView, { a, b }: Numbers): Command {
 /** Writes a stack's service with a bind source, a subpath and a loopback port. */
 function bind(view: ClusterView, { a, b }: Numbers): Command {
   const clusterVersion = view.cluster?.clusterVersion ?? 0;
-  if (clusterVersion < VOLUMES_COMMAND_VERSION) return report(view, { a, b });
-  if (clusterVersion < MOUNT_SOURCES_COMMAND_VERSION) {
-    return { kind: "raise-version", version: MOUNT_SOURCES_COMMAND_VERSION };
+  if (clusterVersion < FEATURES.volumes) return report(view, { a, b });
+  if (clusterVersion < FEATURES.mountSources) {
+    return { kind: "raise-version", version: FEATURES.mountSources };
   }
   const found = b % 3 === 0 ? undefined : pick(view.services.list(), a);
   const base = found?.spec ?? serviceSpec(`shop_${a}`);
@@ -95,10 +91,10 @@ function bind(view: ClusterView, { a, b }: Numbers): Command {
 /** Creates, switches or removes a set, sometimes from an outdated version. */
 function writeSet(view: ClusterView, { a, b }: Numbers): Command {
   const clusterVersion = view.cluster?.clusterVersion ?? 0;
-  if (clusterVersion < MOUNT_SOURCES_COMMAND_VERSION) return bind(view, { a, b });
+  if (clusterVersion < FEATURES.mountSources) return bind(view, { a, b });
   const node = pick(view.nodes.list(), b);
-  if (node === undefined || clusterVersion < VOLUME_SETS_COMMAND_VERSION) {
-    return { kind: "raise-version", version: VOLUME_SETS_COMMAND_VERSION };
+  if (node === undefined || clusterVersion < FEATURES.volumeSets) {
+    return { kind: "raise-version", version: FEATURES.volumeSets };
   }
   const id = `set${a % 3}`;
   const before = view.volumeSets.get(id);

@@ -1,5 +1,6 @@
 /** Writes a service's spec, and keeps `specIndex`, `taskIndex`, ports and history consistent. */
 
+import { FEATURES } from "@skein/common/model/features";
 import type { NetworkAddress } from "@skein/common/model/network";
 import type { JobStatus, Service, ServiceSpec, UpdateStatus } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
@@ -9,11 +10,6 @@ import { SERVICE_HISTORY_MAX } from "../limits.ts";
 import { recordAddedBinds } from "../volumes/writes.ts";
 import { checkBundleExists } from "./bundle-uses.ts";
 import type { CommandError } from "./command.ts";
-import {
-  DROPPED_SPECS_COMMAND_VERSION,
-  FALLBACK_COMMAND_VERSION,
-  HELD_CHANGES_COMMAND_VERSION,
-} from "./command-version.ts";
 import { isDeepEqual } from "./compare.ts";
 import type { StoreDraft } from "./draft.ts";
 import { addressesExhausted, noPreviousSpec, objectNotFound } from "./errors.ts";
@@ -83,7 +79,7 @@ export function changeServiceSpec(
  * That task gets its slot back instead of being replaced. `takeBack` does the same for blue-green.
  */
 function keepUnchangedTasks(draft: StoreDraft, before: Service, next: Service): void {
-  if (draft.ctx.commandVersion < FALLBACK_COMMAND_VERSION || next.job !== undefined) return;
+  if (draft.ctx.commandVersion < FEATURES.fallbacks || next.job !== undefined) return;
   if (before.traffic !== undefined || isBlueGreen(next.spec)) return;
   for (const task of draft.view.tasksOfService(before.id)) {
     if (task.desired !== "running" || task.status.state !== "running" || task.fallback) continue;
@@ -123,11 +119,11 @@ function nextHistory(
   if (historyMax === 0) return {};
   const { specIndex, spec } = service;
   // Earlier command versions stored the time of the spec's last write, and their logs must replay.
-  const until = ctx.commandVersion < HELD_CHANGES_COMMAND_VERSION ? service.updatedAt : ctx.wall;
+  const until = ctx.commandVersion < FEATURES.heldChanges ? service.updatedAt : ctx.wall;
   const previous = { specIndex, until, spec };
   const history = [previous, ...(service.history ?? [])];
   const dropped = history.splice(historyMax).length;
-  if (dropped === 0 || ctx.commandVersion < DROPPED_SPECS_COMMAND_VERSION) return { history };
+  if (dropped === 0 || ctx.commandVersion < FEATURES.droppedSpecs) return { history };
   return { history, droppedSpecs: (service.droppedSpecs ?? 0) + dropped };
 }
 

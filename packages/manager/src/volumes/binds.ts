@@ -8,17 +8,13 @@ import {
   LOCAL_FILES_CAPABILITY,
   parseBindLabel,
 } from "@skein/common/model/bind-label";
+import { hasFeature } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { VOLUME_NAME_MAX } from "@skein/common/model/volume";
-import { MOUNT_SOURCES_COMMAND_VERSION } from "../store/command-version.ts";
 import type { ClusterView } from "../store/view.ts";
 import { listTaskVolumes, listVolumeServices, type MountingTask } from "./mounts.ts";
 import { findOwnerSpec, isTaskPinned, VOLUME_PLACEMENT_LABEL } from "./policy.ts";
-
-export function tracksBinds({ cluster }: ClusterView): boolean {
-  return (cluster?.clusterVersion ?? 0) >= MOUNT_SOURCES_COMMAND_VERSION;
-}
 
 /** The label's paths of which `task` mounts the whole, a part, or a parent. */
 export function listServiceBinds(
@@ -46,7 +42,7 @@ function toDirectory(path: string): string {
 
 /** The label is the service's, so it also applies to tasks that were there before it. */
 export function listTaskBinds(view: ClusterView, task: MountingTask): readonly string[] {
-  if (task.spec.process.mounts === undefined || !tracksBinds(view)) return [];
+  if (task.spec.process.mounts === undefined || !hasFeature(view.cluster, "binds")) return [];
   const spec = findOwnerSpec(view, task);
   return spec === undefined ? [] : listServiceBinds(spec, task.spec);
 }

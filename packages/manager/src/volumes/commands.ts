@@ -1,5 +1,6 @@
 /** The commands about volumes: a node reports its directories, and the user gives up a copy. */
 import { isBindName } from "@skein/common/model/bind-label";
+import { hasFeature } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { taskName } from "@skein/common/model/task";
 import type { FoundVolume, VolumeCopy, VolumeReport } from "@skein/common/model/volume";
@@ -10,7 +11,6 @@ import { isDeepEqual } from "../store/compare.ts";
 import type { CommandHandler } from "../store/draft.ts";
 import { objectNotFound, rejectCommand } from "../store/errors.ts";
 import type { ClusterView } from "../store/view.ts";
-import { tracksBinds } from "./binds.ts";
 import { createCopy } from "./copies.ts";
 import {
   addSlots,
@@ -56,7 +56,9 @@ export function planVolumeReport(
   for (const name of new Set([...known, ...found.keys()])) {
     // A node's own reports say nothing about bind sources.
     const isLocated =
-      isBindName(name) && tracksBinds(view) && (found.has(name) || removed.has(name));
+      isBindName(name) &&
+      hasFeature(view.cluster, "binds") &&
+      (found.has(name) || removed.has(name));
     if (!isLocated && validateVolumeName(name) !== undefined) continue;
     const id = volumeCopyKey(name, node.id);
     const before = view.volumes.get(id);

@@ -3,20 +3,20 @@
  * nodes' labels, so no reader has to know the difference.
  */
 import { isBindName } from "@skein/common/model/bind-label";
+import { hasFeature } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import { groupVolumeClaims } from "@skein/common/model/volume-claims";
-import { VOLUMES_COMMAND_VERSION } from "../store/command-version.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
 import { listTaskData } from "./binds.ts";
 import { findOwnerSpec } from "./policy.ts";
 
 export function hasVolumeTable({ cluster }: ClusterView): boolean {
-  return (cluster?.clusterVersion ?? 0) >= VOLUMES_COMMAND_VERSION;
+  return hasFeature(cluster, "volumes");
 }
 
 export function listAllCopies(view: ClusterView): readonly VolumeCopy[] {

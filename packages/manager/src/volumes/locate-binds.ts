@@ -4,17 +4,23 @@
  */
 import { type NodePaths, PATH_CHECK_PATHS_MAX } from "@skein/common/api/path-check";
 import { nodeId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { Command } from "../store/command.ts";
 import { listWrittenSpecs } from "../store/command-version.ts";
 import type { ClusterView } from "../store/view.ts";
-import { hasLocalFiles, listServiceBinds, tracksBinds } from "./binds.ts";
+import { hasLocalFiles, listServiceBinds } from "./binds.ts";
 import { planVolumeReport } from "./commands.ts";
 import { isCopyWanted, listCopies } from "./copies.ts";
 
 /** The command's bind sources that no task has been placed on. */
 export function listUnplacedBinds(view: ClusterView, command: Command): readonly string[] {
   const names = new Set(listWrittenSpecs(command).flatMap((spec) => listServiceBinds(spec)));
-  if (names.size === 0 || !tracksBinds(view) || view.nodes.list().some(hasLocalFiles)) return [];
+  if (
+    names.size === 0 ||
+    !hasFeature(view.cluster, "binds") ||
+    view.nodes.list().some(hasLocalFiles)
+  )
+    return [];
   const unplaced = [...names].filter((name) => !listCopies(view, name).some(isCopyWanted));
   return unplaced.slice(0, PATH_CHECK_PATHS_MAX);
 }

@@ -1,3 +1,4 @@
+import { FEATURES } from "@skein/common/model/features";
 import type { ServiceSpec } from "@skein/common/model/service";
 import {
   parseSnapshotKeep,
@@ -7,7 +8,6 @@ import {
 } from "@skein/common/model/snapshot-labels";
 import { expect } from "chai";
 import { buildServiceCreate, createNameResolvers } from "../api/services.ts";
-import { VOLUME_SETS_COMMAND_VERSION } from "../store/command-version.ts";
 import { VolumeCluster } from "./cluster.test.ts";
 import { listSnapshotWarnings } from "./snapshot-rules.ts";
 import { parseSnapshotSchedule } from "./snapshot-schedule.ts";
@@ -24,7 +24,7 @@ const DEVICE = {
 };
 
 describe("the snapshot labels", () => {
-  const cluster = new VolumeCluster(VOLUME_SETS_COMMAND_VERSION);
+  const cluster = new VolumeCluster(FEATURES.volumeSets);
   const create = (Labels: object, Mounts: object[] = [DATA]) => {
     const ContainerSpec = { Image: "host", Command: ["true"], Mounts };
     const names = createNameResolvers(cluster.view);
@@ -76,7 +76,7 @@ describe("the snapshot labels", () => {
     expect(listSnapshotWarnings(cluster.view, accept(SCHEDULE))).to.deep.equal([]);
     const [partial] = listSnapshotWarnings(cluster.view, accept(SCHEDULE, [DATA, BIND, DEVICE]));
     expect(partial).to.contain("leave out the bind mount /srv and the volume dev");
-    const { view } = new VolumeCluster(VOLUME_SETS_COMMAND_VERSION - 1);
+    const { view } = new VolumeCluster(FEATURES.volumeSets - 1);
     expect(listSnapshotWarnings(view, accept(SCHEDULE))[0]).to.contain("Run: skein upgrade");
   });
 

@@ -1,4 +1,5 @@
 /** Validates a service's snapshot labels, and says what its snapshots will not cover. */
+import { hasFeature } from "@skein/common/model/features";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
 import {
@@ -11,7 +12,6 @@ import {
   SNAPSHOT_SCHEDULE_LABEL,
 } from "@skein/common/model/snapshot-labels";
 import type { Result } from "@skein/common/result";
-import { VOLUME_SETS_COMMAND_VERSION } from "../store/command-version.ts";
 import type { ClusterView } from "../store/view.ts";
 import { listVolumeSources } from "./mounts.ts";
 import { isPinnedToVolumes, VOLUME_PLACEMENT_LABEL } from "./policy.ts";
@@ -71,8 +71,8 @@ export function explainIneffectiveLabels(
   view: ClusterView,
   spec: ServiceSpec,
 ): { readonly cause: string; readonly run: string } | undefined {
-  if ((view.cluster?.clusterVersion ?? 0) < VOLUME_SETS_COMMAND_VERSION) {
-    return { cause: "not all managers run 0.7.0 or later", run: "skein upgrade" };
+  if (!hasFeature(view.cluster, "volumeSets")) {
+    return { cause: "a manager runs an earlier release", run: "skein upgrade" };
   }
   if (isPinnedToVolumes(spec)) return undefined;
   const run = `skein service update --label-add ${VOLUME_PLACEMENT_LABEL}=stay ${spec.name}`;

@@ -1,8 +1,8 @@
 import { nodeId } from "@skein/common/ids";
+import { FEATURES } from "@skein/common/model/features";
 import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
 import { expect } from "chai";
 import { listAssignments } from "../leader/dispatcher/assignments.ts";
-import { VOLUMES_COMMAND_VERSION } from "../store/command-version.ts";
 import { JOB, on, VolumeCluster } from "./cluster.test.ts";
 import { findVolumeProblem, findVolumeRisks } from "./problems.ts";
 
@@ -164,13 +164,13 @@ describe("the table of volumes", () => {
   });
 
   it("is filled from labels and jobs at the upgrade, moves no task and reports a split", () => {
-    cluster = new VolumeCluster(VOLUMES_COMMAND_VERSION - 1);
+    cluster = new VolumeCluster(FEATURES.volumes - 1);
     cluster.runOn("w1", "web", "files");
     cluster.runOn("w2", "worker", "files");
     cluster.runOn("w3", "dump", "dumps", JOB);
     const tasks = cluster.view.tasks.list();
     expect(cluster.view.volumes.size).to.equal(0);
-    cluster.apply({ kind: "raise-version", version: VOLUMES_COMMAND_VERSION });
+    cluster.apply({ kind: "raise-version", version: FEATURES.volumes });
     cluster.converge();
     expect(cluster.view.tasks.list()).to.deep.equal(tasks);
     const rows = cluster.view.volumes.list().map(({ id, slots }) => `${id} ${slots.join()}`);

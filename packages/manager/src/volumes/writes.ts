@@ -10,6 +10,7 @@
  */
 import type { NodeId } from "@skein/common/ids";
 import { isBindName } from "@skein/common/model/bind-label";
+import { hasFeature } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
@@ -24,13 +25,7 @@ import { VOLUME_CLAIMS_MAX } from "../limits.ts";
 import { isDeepEqual } from "../store/compare.ts";
 import type { StoreDraft } from "../store/draft.ts";
 import { nodeName } from "../store/node-name.ts";
-import {
-  hasLocalFiles,
-  listRecordedData,
-  listServiceBinds,
-  listTaskData,
-  tracksBinds,
-} from "./binds.ts";
+import { hasLocalFiles, listRecordedData, listServiceBinds, listTaskData } from "./binds.ts";
 import {
   createCopy,
   getVolumeSlot,
@@ -84,7 +79,11 @@ export function recordPlacement(draft: StoreDraft, task: Task, node: Node): void
 export function recordAddedBinds(draft: StoreDraft, service: Service, spec: ServiceSpec): void {
   const { view } = draft;
   const before = listServiceBinds(service.spec);
-  if (!tracksBinds(view) || listServiceBinds(spec).every((name) => before.includes(name))) return;
+  if (
+    !hasFeature(view.cluster, "binds") ||
+    listServiceBinds(spec).every((name) => before.includes(name))
+  )
+    return;
   const newestFirst = view
     .tasksOfService(service.id)
     .filter((task) => task.status.state !== "rejected")

@@ -1,6 +1,7 @@
 /** Sends requests about a volume's set to the leader, and follows them. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ListedSet, VolumeSetList } from "@skein/common/api/volume-set-responses";
+import { OLD_MANAGER } from "@skein/common/model/features";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { createProgressLine } from "../../output/progress.ts";
@@ -49,7 +50,7 @@ export async function beginSetOperation(
   const op = await beginVolumeOperation(verb, volume, flags);
   const list = await fetchVolumeSets(op.api, op.what);
   if (list.isSupported) return { ...op, list };
-  throw refuseOperation(op, "not all managers run 0.7.0 or later\nRun: skein upgrade");
+  throw refuseOperation(op, OLD_MANAGER);
 }
 
 /** `reference` is the value of `flag`. A set is found even if its volume has been removed. */

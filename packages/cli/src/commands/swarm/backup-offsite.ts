@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
+import { OLD_MANAGER } from "@skein/common/model/features";
 import {
   OFFSITE_REQUEST_LABEL,
   OFFSITE_SCHEDULE_DEFAULT,
@@ -115,7 +116,7 @@ export async function findOffsite(
 async function requireOffsite(api: ApiClient, what: string): Promise<OffsiteResponse> {
   const state = await findOffsite(api, what);
   if (state !== undefined) return state;
-  throw new CommandError(`Cannot ${what}: a manager runs an earlier release\nRun: skein upgrade`);
+  throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
 }
 
 async function requestBackups(

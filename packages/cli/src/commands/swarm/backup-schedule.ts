@@ -8,6 +8,7 @@ import {
   BACKUP_SCHEDULE_OFF,
   type BackupScheduleResponse,
 } from "@skein/common/model/backup-schedule";
+import { OLD_MANAGER } from "@skein/common/model/features";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
@@ -78,7 +79,7 @@ export async function showBackupSchedule(flags: GlobalFlags): Promise<void> {
 }
 
 function earlierReleaseError(what: string): CommandError {
-  return new CommandError(`Cannot ${what}: a manager runs an earlier release\nRun: skein upgrade`);
+  return new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
 }
 
 /** Returns the step that stores the passphrase. A stored one stays unless another is given. */

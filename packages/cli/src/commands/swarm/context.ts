@@ -1,5 +1,6 @@
 /** `skein context create`, `ls` and `rm`: the client certificates of a cluster. */
 import { join } from "node:path";
+import { OLD_MANAGER } from "@skein/common/model/features";
 import { signKeyProof } from "@skein/common/system/tls/ca-client";
 import { generateNodeKey } from "@skein/common/system/tls/certificates";
 import {
@@ -68,7 +69,7 @@ async function create(name: string, flags: CreateFlags): Promise<void> {
   const body = { name, ...proof, ...life, readOnly };
   const response = await tryCallRoute(api, "POST /skein/v1/clients", { body });
   if (readOnly && !response.ok && response.error.message.includes("invalid proof")) {
-    throw new CommandError(`Cannot ${what}: a manager runs an earlier release\nRun: skein upgrade`);
+    throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
   }
   const issued = unwrapResponse(response, what);
   const context = { name, hosts: issued.hosts, directory: join(root, name) };

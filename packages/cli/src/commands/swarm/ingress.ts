@@ -1,4 +1,5 @@
 /** The flags of `skein swarm update` for a CDN or load balancer in front. */
+import { OLD_MANAGER } from "@skein/common/model/features";
 import { INGRESS_SETTING_PREFIX, splitSettingList } from "@skein/common/model/ingress-settings";
 import { InvalidArgumentError } from "commander";
 import type { ApiClient } from "../../api/client.ts";
@@ -59,7 +60,7 @@ export function toIngressLabels(flags: IngressFlags): Readonly<Record<string, st
 export async function requireIngressSettings(api: ApiClient, what: string): Promise<void> {
   const probe = await tryCallRoute(api, "GET /skein/v1/backup/offsite");
   if (probe.ok || probe.error.status !== 404) return;
-  throw new CommandError(`Cannot ${what}: a manager runs an earlier release\nRun: skein upgrade`);
+  throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
 }
 
 export async function warnOfIgnoredSettings(api: ApiClient): Promise<void> {

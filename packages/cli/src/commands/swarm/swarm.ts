@@ -1,6 +1,7 @@
 /** `skein swarm …`, with Docker's commands and flags. A node joins with one pasted line. */
 
 import { CLUSTER_NAME_LABEL, REHEARSAL_LABEL } from "@skein/common/model/cluster";
+import { OLD_MANAGER } from "@skein/common/model/features";
 import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -344,7 +345,7 @@ async function checkPublishAddressesStored(api: ApiClient): Promise<void> {
   const what = "set --publish-addr";
   const swarm = await callRoute(api, "GET /swarm", what);
   if (swarm.Spec.PublishAddresses !== undefined) return;
-  throw new CommandError(`Cannot ${what}: a manager runs an earlier release\nRun: skein upgrade`);
+  throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
 }
 
 function toLabels({ name }: { readonly name?: string }): Readonly<Record<string, string>> {

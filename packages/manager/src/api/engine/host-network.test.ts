@@ -1,10 +1,8 @@
 import type { PlaneName } from "@skein/common/model/cluster";
+import { FEATURES } from "@skein/common/model/features";
 import { ok } from "@skein/common/result";
 import { expect } from "chai";
-import {
-  HOST_NETWORK_COMMAND_VERSION,
-  requiredCommandVersion,
-} from "../../store/command-version.ts";
+import { requiredCommandVersion } from "../../store/command-version.ts";
 import { createBench, initCluster } from "../../store/testing.ts";
 import { buildServiceCreate, createNameResolvers } from "../services.ts";
 
@@ -19,7 +17,7 @@ interface Options {
 }
 
 function create(plane: PlaneName, options: Options = {}) {
-  const { version = HOST_NETWORK_COMMAND_VERSION, image = IMAGE, networks = ["host"] } = options;
+  const { version = FEATURES.hostNetwork, image = IMAGE, networks = ["host"] } = options;
   const bench = createBench();
   const init = initCluster();
   bench.run({ ...init, cluster: { ...init.cluster, plane } });
@@ -62,14 +60,14 @@ describe("a service on the network host", () => {
     for (const port of [{ TargetPort: 80 }, { ...OWN_PORT, PublishedPort: 81 }]) {
       expect(outcome("kernel", { ports: [port] })).to.include("mode=host,published=80,target=80");
     }
-    expect(outcome("kernel", { version: 5 })).to.include("Upgrade all managers");
+    expect(outcome("kernel", { version: 5 })).to.include("Run: skein upgrade");
   });
 
   it("needs its command version, and is inspected as it was sent", () => {
     const created = create("kernel");
     if (!created.ok) throw new Error(created.error.message);
     const { command } = created.value;
-    expect(requiredCommandVersion(command)).to.equal(HOST_NETWORK_COMMAND_VERSION);
+    expect(requiredCommandVersion(command)).to.equal(FEATURES.hostNetwork);
     expect(command.spec.engine).to.include('"Networks":[{"Target":"host"}]');
   });
 });

@@ -1,10 +1,10 @@
 /** Decides how the tasks of a service on the network `host` run. */
-import { type Checked, invalidArgument, unsupported } from "@skein/common/api/api-error";
+import { type Checked, invalidArgument } from "@skein/common/api/api-error";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import type { Cluster } from "@skein/common/model/cluster";
 import type { PortSpec, ServiceSpec } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";
-import { HOST_NETWORK_COMMAND_VERSION } from "../../store/command-version.ts";
+import { requireFeature } from "../require-feature.ts";
 
 /**
  * Sets `hostNetwork`, so that the tasks listen on the node's addresses themselves. On the loopback
@@ -13,12 +13,16 @@ import { HOST_NETWORK_COMMAND_VERSION } from "../../store/command-version.ts";
  */
 export function applyHostNetwork(
   spec: ServiceSpec,
-  { plane, clusterVersion }: Pick<Cluster, "plane" | "clusterVersion">,
+  cluster: Pick<Cluster, "plane" | "clusterVersion">,
 ): Checked<ServiceSpec> {
   const forwarded = spec.ports.find(needsForwarding);
-  const isSupported = clusterVersion >= HOST_NETWORK_COMMAND_VERSION;
+  const supported = requireFeature(
+    cluster,
+    "hostNetwork",
+    `attach service ${spec.name} to network host`,
+  );
   const isImage = parsePinnedImage(spec.task.process.image) !== undefined;
-  if (plane === "loopback" && (forwarded !== undefined || !isImage || !isSupported))
+  if (cluster.plane === "loopback" && (forwarded !== undefined || !isImage || !supported.ok))
     return ok(spec);
   if (forwarded !== undefined) {
     const port = forwarded.targetPort;
@@ -27,11 +31,7 @@ export function applyHostNetwork(
         `the node's own ports\nOmit it, or use mode=host,published=${port},target=${port}.`,
     );
   }
-  if (isSupported) return ok({ ...spec, task: { ...spec.task, hostNetwork: true } });
-  return unsupported(
-    `Cannot attach service ${spec.name} to network host: a manager runs an earlier release\n` +
-      "Upgrade all managers.",
-  );
+  return supported.ok ? ok({ ...spec, task: { ...spec.task, hostNetwork: true } }) : supported;
 }
 
 function needsForwarding({ mode, publishedPort, targetPort, hostAddress }: PortSpec): boolean {

@@ -11,6 +11,7 @@ import {
 } from "@skein/common/api/network-request";
 import { validateFieldSizes } from "@skein/common/api/store-bounds";
 import type { Cluster } from "@skein/common/model/cluster";
+import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
 import type { NetworkSpec } from "@skein/common/model/network";
 import {
   classifyNetworkOption,
@@ -26,9 +27,6 @@ export interface ParsedNetworkSpec {
 }
 
 type ClusterFeatures = Pick<Cluster, "plane" | "clusterVersion">;
-
-/** From this version on, every leader isolates the tasks of internal networks, on every plane. */
-const INTERNAL_NETWORKS_COMMAND_VERSION = 10;
 
 /** Rejects unsupported settings with a reason, instead of ignoring them. */
 export function readNetworkSpec(
@@ -122,20 +120,17 @@ function findUnsupported(sent: EngineNetworkCreate, cluster: ClusterFeatures): s
  */
 function findUnsupportedOnPlane(
   sent: EngineNetworkCreate,
-  { plane, clusterVersion }: ClusterFeatures,
+  cluster: ClusterFeatures,
 ): string | undefined {
-  if (sent.EnableIPv6 === true && plane === "loopback") {
+  if (cluster.plane !== "loopback") return undefined;
+  if (sent.EnableIPv6 === true) {
     return (
       "the loopback plane has no IPv6 (--ipv6), since the loopback interface has only one IPv6 " +
       "address\nUse the kernel or rootless plane."
     );
   }
-  if (sent.Internal !== true || plane !== "loopback") return undefined;
-  if (clusterVersion >= INTERNAL_NETWORKS_COMMAND_VERSION) return undefined;
-  return (
-    "a manager runs an earlier release, which has no internal networks (--internal) on the " +
-    "loopback plane\nUpgrade all managers."
-  );
+  if (sent.Internal !== true || hasFeature(cluster, "internalNetworks")) return undefined;
+  return `--internal is not available on the loopback plane, because ${OLD_MANAGER}`;
 }
 
 function isAbsent(text: string | undefined): boolean {

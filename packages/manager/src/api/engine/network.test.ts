@@ -1,6 +1,6 @@
 import { networkId } from "@skein/common/ids";
+import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
-import { ADDRESSES_COMMAND_VERSION } from "../../store/command-version.ts";
 import {
   type Bench,
   createBench,
@@ -34,7 +34,7 @@ function create(bench: Bench, pools: readonly object[], more: object = { EnableI
 describe("an internal network on the loopback plane", () => {
   it("waits until every leader would isolate its tasks", () => {
     const bench = cluster("loopback");
-    expect(create(bench, [], { Internal: true })).to.include("Upgrade all managers");
+    expect(create(bench, [], { Internal: true })).to.include("Run: skein upgrade");
     bench.run({ kind: "raise-version", version: 10 });
     expect(create(bench, [], { Internal: true })).to.equal("accepted");
   });
@@ -57,15 +57,15 @@ describe("networks with an address range", () => {
   };
 
   it("wait until every manager knows them, and need a subnet", () => {
-    expect(run(cluster(), ADDRESSES_COMMAND_VERSION)).to.match(/^newer-version/);
+    expect(run(cluster(), FEATURES.addresses)).to.match(/^newer-version/);
     expect(run(cluster(), 2)).to.include("does not decode");
     expect(run(cluster(), 2, [{ IPRange: pool.IPRange }])).to.include("require --subnet");
   });
 
   it("give out only the range's free addresses, and show what was requested", () => {
     const bench = cluster();
-    bench.run({ kind: "raise-version", version: ADDRESSES_COMMAND_VERSION });
-    expect(run(bench, ADDRESSES_COMMAND_VERSION)).to.equal("accepted");
+    bench.run({ kind: "raise-version", version: FEATURES.addresses });
+    expect(run(bench, FEATURES.addresses)).to.equal("accepted");
     const spec = serviceSpec("web");
     const networks = [{ networkId: networkId("part"), aliases: [] }];
     bench.run(createService("web", { ...spec, task: { ...spec.task, networks } }));

@@ -83,7 +83,9 @@ describe("domains for several ports", () => {
     const { view, create } = createBench(10);
     const spec = serviceSpec("web", { labels: { "skein.domain": TWO } });
     const result = applyDomainLabel(spec, { verb: "create", cluster: view.cluster });
-    expect(result.ok || result.error.message).to.match(/one port for all.*\nUpgrade all managers/);
+    expect(result.ok || result.error.message).to.match(
+      /with two domain ports: .*\nRun: skein upgrade/,
+    );
     expect(requiredCommandVersion(createService("web", accept(TWO)))).to.equal(11);
     expect(create(accept(TWO))).not.to.equal("accepted");
     const { domain: _domain, ...stripped } = accept(TWO);

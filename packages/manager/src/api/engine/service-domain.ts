@@ -1,5 +1,5 @@
 /** Turns the label `skein.domain` into a service's domains and their published ports. */
-import { badRequest, type Checked, unsupported } from "@skein/common/api/api-error";
+import { badRequest, type Checked } from "@skein/common/api/api-error";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { SERVICE_DOMAINS_MAX } from "@skein/common/limits";
 import type { Cluster } from "@skein/common/model/cluster";
@@ -17,10 +17,7 @@ import {
 import { readRedirects } from "@skein/common/model/redirect";
 import type { PortSpec, ServiceSpec } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";
-import {
-  DOMAIN_COMMAND_VERSION,
-  DOMAIN_PORTS_COMMAND_VERSION,
-} from "../../store/command-version.ts";
+import { requireFeature } from "../require-feature.ts";
 import { findRedirectError } from "./service-redirects.ts";
 
 /** Where a task is expected to listen if nothing says so. A program reads it from `$PORT`. */
@@ -40,11 +37,15 @@ export function applyDomainLabel(
   const domain = buildDomain(spec, label.value);
   const conflict = findConflict(spec, domain.hosts);
   if (conflict !== undefined) return badRequest(`${what}: ${conflict}`);
-  const missing = cluster && findMissingFeature(cluster, domain);
-  if (missing !== undefined) {
-    const reason = `a manager runs an earlier release, which has ${missing}`;
-    return unsupported(`${what}: ${reason}\nUpgrade all managers.`);
-  }
+  const supported =
+    domain.otherTargets === undefined
+      ? requireFeature(cluster, "domain", `${verb} service ${spec.name} with a domain`)
+      : requireFeature(
+          cluster,
+          "domainPorts",
+          `${verb} service ${spec.name} with two domain ports`,
+        );
+  if (cluster !== undefined && !supported.ok) return supported;
   // The domain's ports come first, because a program gets the first target port as `$PORT`.
   const ports = [...listDomainPorts(domain), ...spec.ports.filter((port) => !isDomainPort(port))];
   return ok({ ...spec, ports, domain });
@@ -78,16 +79,6 @@ function listDomainPorts({ targetPort: first, otherTargets = [] }: ServiceDomain
     publish(HTTP_PORT, first),
     ...others.toSorted((a, b) => a - b).map((port) => publish(HTTPS_PORT, port)),
   ];
-}
-
-function findMissingFeature(
-  { clusterVersion }: Cluster,
-  domain: ServiceDomain,
-): string | undefined {
-  if (clusterVersion < DOMAIN_COMMAND_VERSION) return "no domains";
-  const isKnown =
-    domain.otherTargets === undefined || clusterVersion >= DOMAIN_PORTS_COMMAND_VERSION;
-  return isKnown ? undefined : "one port for all domains of a service";
 }
 
 function getDefaultTargetPort({ ports, task }: ServiceSpec): number {

@@ -27,7 +27,7 @@ describe("the labels of command version 11 below skein.http", () => {
   };
 
   it("are refused while a manager is older", () => {
-    expect(check({}, 10)).to.match(/lacks the label skein.http.basic-auth\nUpgrade all managers/);
+    expect(check({}, 10)).to.match(/with skein.http.basic-auth: .*\nRun: skein upgrade/);
     expect(check({})).to.equal("valid");
     const command = createService("web", serviceSpec("web", { labels: AUTH }));
     expect(versionToPropose(command)).to.equal(11);

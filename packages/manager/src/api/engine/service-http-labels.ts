@@ -1,10 +1,10 @@
 /** Checks that the cluster and a service's ports can do what its newer `skein.http` labels ask. */
-import { badRequest, type Checked, unsupported } from "@skein/common/api/api-error";
+import { badRequest, type Checked } from "@skein/common/api/api-error";
 import type { Cluster } from "@skein/common/model/cluster";
 import { BASIC_AUTH_LABEL, findHttpLabel } from "@skein/common/model/http-labels";
 import { REDIRECT_LABEL } from "@skein/common/model/redirect";
 import type { ServiceSpec } from "@skein/common/model/service";
-import { HTTP_LABELS_COMMAND_VERSION } from "../../store/command-version.ts";
+import { requireFeature } from "../require-feature.ts";
 
 export function validateHttpLabels(
   { name, labels, ports, task }: ServiceSpec,
@@ -19,10 +19,8 @@ export function validateHttpLabels(
   }
   const label = findHttpLabel(labels);
   if (label === undefined) return undefined;
-  if (cluster !== undefined && cluster.clusterVersion < HTTP_LABELS_COMMAND_VERSION) {
-    const reason = `a manager runs a release before 0.7.0, which lacks the label ${label}`;
-    return unsupported(`${what}: ${reason}\nUpgrade all managers.`);
-  }
+  const supported = requireFeature(cluster, "httpLabels", `${verb} service ${name} with ${label}`);
+  if (cluster !== undefined && !supported.ok) return supported;
   const { [REDIRECT_LABEL]: _redirect, ...enforced } = labels;
   return validatePorts({ labels: enforced, ports, task }, what);
 }

@@ -1,5 +1,6 @@
 import { networkId } from "@skein/common/ids";
 import type { Cluster } from "@skein/common/model/cluster";
+import { FEATURES } from "@skein/common/model/features";
 import { PORT_ADDRESS_LABEL } from "@skein/common/model/port-address";
 import { serviceRouteSchema } from "@skein/common/model/routes";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
@@ -8,12 +9,11 @@ import { decodeAssignedPorts, encodeAssignedPorts } from "@skein/common/wire/dis
 import { expect } from "chai";
 import * as v from "valibot";
 import { listRoutes } from "../../leader/dispatcher/routes.ts";
-import { PORT_ADDRESS_COMMAND_VERSION } from "../../store/command-version.ts";
 import { createCluster, createService } from "../../store/testing.ts";
 import { validatePortsStayPrivate } from "./service-port-addresses.ts";
 import { readServiceSpec } from "./service-spec.ts";
 
-const version = PORT_ADDRESS_COMMAND_VERSION;
+const version = FEATURES.portAddress;
 const IMAGE = `box@sha256:${"a".repeat(64)}`;
 const DB = { PublishedPort: 5432, TargetPort: 5432 };
 const WEB = { PublishedPort: 8080, TargetPort: 80 };
@@ -107,7 +107,7 @@ describe("a port with a loopback address", () => {
   it("is refused wherever it would not stay private", () => {
     expect(refusal(PRIVATE, [WEB])).to.include("which the service does not publish");
     expect(refusal("10.0.0.1:5432:5432", [DB])).to.include("must be a loopback address");
-    expect(refusal(PRIVATE, [DB], { clusterVersion: version - 1 })).to.include("Upgrade all");
+    expect(refusal(PRIVATE, [DB], { clusterVersion: version - 1 })).to.include("skein upgrade");
     expect(refusal(PRIVATE, [DB], { network: "host" })).to.include("its node's network");
     const labels = { "skein.domain": "shop.example" };
     const http = [{ PublishedPort: 80, TargetPort: 80 }];

@@ -1,5 +1,5 @@
 /** Turns the label `skein.placement.ports` into the addresses of a service's published ports. */
-import { badRequest, type Checked, unsupported } from "@skein/common/api/api-error";
+import { badRequest, type Checked } from "@skein/common/api/api-error";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import type { Cluster } from "@skein/common/model/cluster";
 import { DOMAIN_LABEL, isDomainPort } from "@skein/common/model/domain";
@@ -13,7 +13,7 @@ import {
 import type { PortSpec, Service, ServiceSpec } from "@skein/common/model/service";
 import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
 import { ok } from "@skein/common/result";
-import { PORT_ADDRESS_COMMAND_VERSION } from "../../store/command-version.ts";
+import { requireFeature } from "../require-feature.ts";
 
 export function applyPortAddressLabel(
   spec: ServiceSpec,
@@ -32,10 +32,9 @@ export function applyPortAddressLabel(
         "service does not publish\nChange the label together with the ports.",
     );
   }
-  if (cluster !== undefined && cluster.clusterVersion < PORT_ADDRESS_COMMAND_VERSION) {
-    const reason = "a manager runs an earlier release, whose ports have no address";
-    return unsupported(`${what}: ${reason}\nUpgrade all managers.`);
-  }
+  const action = `${verb} service ${spec.name} with a port address`;
+  const supported = requireFeature(cluster, "portAddress", action);
+  if (cluster !== undefined && !supported.ok) return supported;
   const addresses = new Map(entries.value.map((row) => [getPortNumbersKey(row), row.hostAddress]));
   const ports = spec.ports.map((port): PortSpec => {
     const hostAddress = addresses.get(getPortNumbersKey(port)) ?? PUBLIC_ADDRESS;

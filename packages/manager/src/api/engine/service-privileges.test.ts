@@ -1,5 +1,6 @@
+import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
-import { requiredCommandVersion, UNCONFINED_COMMAND_VERSION } from "../../store/command-version.ts";
+import { requiredCommandVersion } from "../../store/command-version.ts";
 import { createBench, initCluster } from "../../store/testing.ts";
 import { buildServiceCreate, createNameResolvers } from "../services.ts";
 
@@ -18,7 +19,7 @@ describe("the seccomp mode of a service", () => {
   it("needs its command version if it is unconfined, and is inspected as it was sent", () => {
     const command = create("unconfined");
     expect(command.spec.task.process.rights).to.deep.equal({ unconfined: true });
-    expect(requiredCommandVersion(command)).to.equal(UNCONFINED_COMMAND_VERSION);
+    expect(requiredCommandVersion(command)).to.equal(FEATURES.unconfined);
     expect(command.spec.engine).to.include('"Seccomp":{"Mode":"unconfined"}');
   });
 

@@ -6,6 +6,7 @@
  * Invariants:
  *   K4. Returning to a revision that was live holds no update, and runs no job that others need.
  */
+import { hasFeature } from "@skein/common/model/features";
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import {
@@ -19,7 +20,7 @@ import { listBlockingJobTasks } from "../../leader/orchestrator/running-jobs.ts"
 import { explainDependencyWait } from "../../leader/scheduler/dependencies.ts";
 import type { CommandOf } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
-import { hasHeldChanges, supportsHeldChanges, supportsJobHolds } from "../../store/held-changes.ts";
+import { hasHeldChanges } from "../../store/held-changes.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { findStack, type StackRequest, type StackStep } from "./types.ts";
 
@@ -49,7 +50,7 @@ export class ReleasePlanner {
     this.#wanted = new Map(wanted.map((row) => [row.command.spec.name, row]));
     this.#specs = wanted.map(({ command }) => command.spec);
     this.#isRollback = returnsToLiveRevision(view, request);
-    this.#isSupported = supportsHeldChanges(view);
+    this.#isSupported = hasFeature(view.cluster, "heldChanges");
   }
 
   /** No steps mean that the service already is, or waits to be, as the file says (K1). */
@@ -117,7 +118,7 @@ export class ReleasePlanner {
   /** An empty list of services if the change must wait for a running job, or else undefined. */
   #findJobWait(service: Service, isRemoval: boolean): "" | undefined {
     const view = this.#view;
-    if (!supportsJobHolds(view)) return undefined;
+    if (!hasFeature(view.cluster, "jobHolds")) return undefined;
     const tasks = listBlockingJobTasks(view, service, { isRemoval, now: view.time });
     return tasks.length === 0 ? undefined : "";
   }

@@ -16,6 +16,7 @@
  *       state.
  */
 import { compareIds, type NodeId, type TaskId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { AttachedNetwork, NetworkAddress } from "@skein/common/model/network";
 import type { Node } from "@skein/common/model/node";
 import type { TaskSpec } from "@skein/common/model/service";
@@ -33,7 +34,6 @@ import type {
 import { encodeAssignedPorts } from "@skein/common/wire/dispatch-messages";
 import { STOP_GRACE_MS_DEFAULT } from "../../limits.ts";
 import { resolveDrainTimeoutMs } from "../../store/drain-timeout.ts";
-import { supportsFallbacks } from "../../store/fallback.ts";
 import type { SecretDecryptor } from "../../store/open-secret.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -275,7 +275,7 @@ function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignm
     spec,
     ...encodeAssignedPorts(ports),
     desired: getDesiredState(task),
-    ...(supportsFallbacks(view) ? { reportsUnhealthy: true } : {}),
+    ...(hasFeature(view.cluster, "fallbacks") ? { reportsUnhealthy: true } : {}),
     restartable: task.iteration === undefined,
     ...(listTaskSets(view, task).some(mayChangeOwner) && { hasStandby: true }),
     // Without an address, a worker of any release runs the task in the node's network.

@@ -18,12 +18,12 @@ import { unreachable } from "@skein/common/assert";
 import type { Machine, Wake } from "@skein/common/host/machine";
 import { type NodeId, sessionId } from "@skein/common/ids";
 import { getHeartbeatMs } from "@skein/common/model/cluster";
+import { hasFeature } from "@skein/common/model/features";
 import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { Node, NodeDescription } from "@skein/common/model/node";
 import { passThroughValue, type ValueRecorder } from "@skein/common/recording/draws";
 import { earliest, type Instant, later } from "@skein/common/time";
 import { DISPATCH_VERSION, type MessageFromWorker } from "@skein/common/wire/dispatch-messages";
-import { MACHINE_FAULTS_COMMAND_VERSION } from "../../store/command-version.ts";
 import type { SecretDecryptor } from "../../store/open-secret.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { DisconnectedNode } from "./absence.ts";
@@ -272,19 +272,16 @@ export class DispatcherMachine implements Dispatcher {
     if (message !== undefined) ctx.emit({ kind: "send", connection, message });
   }
 
-  private storesFaults(): boolean {
-    return (this.view.cluster?.clusterVersion ?? 0) >= MACHINE_FAULTS_COMMAND_VERSION;
-  }
-
   /** A new or upgraded cluster raises its version only after its workers have connected. */
   private holdFaults(connection: WorkerConnection, description: NodeDescription): void {
     const hasFaults = description.faults !== undefined || description.diskLow === true;
-    if (hasFaults && !this.storesFaults()) connection.unstored = description;
+    if (hasFaults && !hasFeature(this.view.cluster, "machineFaults"))
+      connection.unstored = description;
     else if (connection.unstored !== undefined) connection.unstored = undefined;
   }
 
   private storeHeldFaults(ctx: DispatcherContext, live: LiveConnection): void {
-    if (live.unstored !== undefined && this.storesFaults())
+    if (live.unstored !== undefined && hasFeature(this.view.cluster, "machineFaults"))
       this.described(ctx, live, live.unstored);
   }
 

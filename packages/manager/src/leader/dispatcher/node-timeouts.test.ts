@@ -1,8 +1,8 @@
 import { nodeId } from "@skein/common/ids";
+import { FEATURES } from "@skein/common/model/features";
 import { instant } from "@skein/common/time";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
-import { HEARTBEAT_COMMAND_VERSION } from "../../store/command-version.ts";
 import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
 import { DispatcherHarness, hello } from "./harness.test.ts";
 
@@ -10,7 +10,7 @@ const GOSSIP = { kind: "verdict", nodeId: nodeId("w1"), evidence: "silent" } as 
 
 /** w1 has a session on connection 1. */
 function staged(): DispatcherHarness {
-  const stage = new DispatcherHarness(new SmallCluster(5, HEARTBEAT_COMMAND_VERSION));
+  const stage = new DispatcherHarness(new SmallCluster(5, FEATURES.heartbeat));
   stage.join(1, "w1");
   stage.send(1, { kind: "taken", version: 1 });
   return stage;

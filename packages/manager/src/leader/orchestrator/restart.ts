@@ -14,12 +14,12 @@
  *       fallback (fallback.ts). `SuspicionLimits` bounds how many are replaced at once.
  */
 import { taskId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { isTerminal } from "@skein/common/model/task-state";
 import { addStoreTime, type StoreTime } from "@skein/common/time";
 import { DRAIN_OVERLAP_MS_MAX } from "../../limits.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
-import { supportsFallbacks } from "../../store/fallback.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import { findReplacementHoldDeadline } from "../../store/outage.ts";
 import { findPreOutageTask } from "./fallback.ts";
@@ -88,7 +88,7 @@ function planSuccessor(
     const servesUntil = addStoreTime(now, DRAIN_OVERLAP_MS_MAX);
     return buildFillSlotItem(service, slot, { ...successor, servesUntil });
   }
-  const isKept = suspicion !== undefined && supportsFallbacks(view);
+  const isKept = suspicion !== undefined && hasFeature(view.cluster, "fallbacks");
   const stopping = [isKept ? undefined : task, ...others().filter((other) => !isTaskWanted(other))];
   const { startAt } = retry ?? waitForPredecessors(context, service, stopping);
   return buildFillSlotItem(service, slot, {

@@ -8,8 +8,8 @@
  */
 import type { Constraint } from "@skein/common/model/constraint";
 import { isLabelKey } from "@skein/common/model/constraint";
+import { hasFeature } from "@skein/common/model/features";
 import { isNodeReserved, type Node } from "@skein/common/model/node";
-import { RESERVED_NODES_COMMAND_VERSION } from "../../store/command-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { meetsConstraint, parseCachedConstraint } from "./constraint.ts";
 
@@ -34,7 +34,7 @@ export function isExcludedByReservation(
 
 /** Until every manager supports reservations, a reserved node is only paused. */
 export function isReservationInEffect({ cluster }: ClusterView, { spec }: Node): boolean {
-  return isNodeReserved(spec) && (cluster?.clusterVersion ?? 0) >= RESERVED_NODES_COMMAND_VERSION;
+  return isNodeReserved(spec) && hasFeature(cluster, "reservedNodes");
 }
 
 const IDENTITY_KEYS = ["node.id", "node.hostname", "node.ip"];

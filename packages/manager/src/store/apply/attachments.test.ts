@@ -1,11 +1,13 @@
 import { logIndex, networkId, nodeId, sessionId, taskId } from "@skein/common/ids";
 import { NODE_ATTACHMENTS_MAX } from "@skein/common/limits";
 import type { AttachmentRequest } from "@skein/common/model/attachment";
+import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
-import { ATTACHMENTS_COMMAND_VERSION as version } from "../command-version.ts";
 import { findStoreViolations } from "../invariants.ts";
 import { createStore } from "../store.ts";
 import { type Bench, createCluster, joinNode } from "../testing.ts";
+
+const version = FEATURES.attachments;
 
 const SHARED = networkId("shared");
 

@@ -1,7 +1,8 @@
 import { DANGLING_IMAGE_RETENTION_MS, IMAGES_BYTES_MAX } from "@skein/common/image/limits";
+import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
 import type { Command } from "../command.ts";
-import { IMAGES_COMMAND_VERSION, requiredCommandVersion } from "../command-version.ts";
+import { requiredCommandVersion } from "../command-version.ts";
 import { createStore } from "../store.ts";
 import { type Bench, createCluster, createService, serviceSpec } from "../testing.ts";
 
@@ -32,13 +33,13 @@ function run(n: number, more: { readonly platforms?: readonly string[] } = {}): 
 describe("images in the store", () => {
   let bench: Bench;
   const apply = (command: Command, wall = 0): string => {
-    const response = bench.run(command, { version: IMAGES_COMMAND_VERSION, wall });
+    const response = bench.run(command, { version: FEATURES.images, wall });
     return response.ok ? "accepted" : response.error.code;
   };
   const names = () => bench.store.view.images.list().map((image) => image.names);
   beforeEach(() => {
     bench = createCluster();
-    bench.run({ kind: "raise-version", version: IMAGES_COMMAND_VERSION });
+    bench.run({ kind: "raise-version", version: FEATURES.images });
   });
 
   it("wait for every manager's upgrade, and older logs replay as they did", () => {

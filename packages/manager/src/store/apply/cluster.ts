@@ -2,12 +2,13 @@
 import { SNAPSHOT_SETTINGS_DEFAULT, type SwarmSettings } from "@skein/common/api/swarm-spec";
 import { compareIds, nodeId } from "@skein/common/ids";
 import { type Cluster, getHeartbeatMs } from "@skein/common/model/cluster";
+import { FEATURES } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { CLIENTS_MAX } from "../../limits.ts";
 import { hasVolumeTable } from "../../volumes/copies.ts";
 import { migrateVolumeLabels } from "../../volumes/writes.ts";
 import type { CommandOf } from "../command.ts";
-import { type NewerSettings, VOLUMES_COMMAND_VERSION } from "../command-version.ts";
+import { type NewerSettings } from "../command-version.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
 import {
   clientsExhausted,
@@ -66,8 +67,7 @@ export const applyRaiseCommandVersion: CommandHandler<"raise-version"> = (draft,
       const addressed = withIngressAddress(draft, service, version);
       if (addressed !== service) draft.services.put(addressed);
     }
-    if (version >= VOLUMES_COMMAND_VERSION && !hasVolumeTable(draft.view))
-      migrateVolumeLabels(draft);
+    if (version >= FEATURES.volumes && !hasVolumeTable(draft.view)) migrateVolumeLabels(draft);
   }
   return draft.accept(cluster.id);
 };

@@ -1,15 +1,12 @@
 /** Commands that create, update and remove services, and start runs of jobs. */
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
+import { hasFeature } from "@skein/common/model/features";
 import type { JobStatus, Service, UpdateStatus } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import { slotKey } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { checkBundleExists, listBundleUsers, listServiceBundles } from "../bundle-uses.ts";
 import type { CommandOf } from "../command.ts";
-import {
-  COMPOSE_DEFAULTS_COMMAND_VERSION,
-  DOCKER_DEFAULTS_COMMAND_VERSION,
-} from "../command-version.ts";
 import { isSpecVersionCurrent } from "../compare.ts";
 import type { ApplyContext, CommandHandler, StoreDraft } from "../draft.ts";
 import {
@@ -43,7 +40,6 @@ export const applyCreateService: CommandHandler<"create-service"> = (draft, comm
   if (!ports.ok) return ports;
   const vips = assignVips(draft, spec);
   if (!vips.ok) return vips;
-  const version = view.cluster?.clusterVersion ?? 0;
   const service: Service = {
     id: serviceId,
     ...draft.newRowMeta(),
@@ -53,8 +49,8 @@ export const applyCreateService: CommandHandler<"create-service"> = (draft, comm
     ports: ports.value,
     ...firstRun(command, ctx),
     ...vips.value,
-    ...(version >= DOCKER_DEFAULTS_COMMAND_VERSION && { dockerDefaults: true }),
-    ...(version >= COMPOSE_DEFAULTS_COMMAND_VERSION &&
+    ...(hasFeature(view.cluster, "dockerDefaults") && { dockerDefaults: true }),
+    ...(hasFeature(view.cluster, "composeDefaults") &&
       STACK_LABEL in spec.labels && { composeDefaults: true }),
   };
   draft.services.put(withIngressAddress(draft, service));

@@ -1,8 +1,8 @@
 /** Writes a stack's row, which holds its revisions. sequence.ts runs the command's steps. */
+import { FEATURES } from "@skein/common/model/features";
 import type { Stack, StackRevision } from "@skein/common/model/stack";
 import { STACK_REVISIONS_MAX } from "../../limits.ts";
 import { listBundleUsers } from "../bundle-uses.ts";
-import { MOUNT_SOURCES_COMMAND_VERSION } from "../command-version.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
 import { objectNameTaken, objectNotFound, versionConflict } from "../errors.ts";
 import { hasHeldChanges } from "../held-changes.ts";
@@ -34,7 +34,7 @@ export const applyWriteStack: CommandHandler<"write-stack"> = (draft, command) =
     const revisions = trimRevisions([...earlier, next]);
     draft.stacks.put({ ...found, revisions });
   }
-  if (draft.ctx.commandVersion >= MOUNT_SOURCES_COMMAND_VERSION) releaseBundles(draft, found);
+  if (draft.ctx.commandVersion >= FEATURES.mountSources) releaseBundles(draft, found);
   return draft.accept(stackId);
 };
 

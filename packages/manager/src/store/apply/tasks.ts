@@ -1,12 +1,12 @@
 /** Commands that take a task through its states, from allocation to deletion. */
 
 import type { TaskId } from "@skein/common/ids";
+import { FEATURES } from "@skein/common/model/features";
 import { isNodeReserved } from "@skein/common/model/node";
 import { slotKey, type Task, type TaskStatus } from "@skein/common/model/task";
 import { isTerminal, type TaskState, type TransitionOwner } from "@skein/common/model/task-state";
 import { recordPlacement, recordTaskState, writeVolumeLabels } from "../../volumes/writes.ts";
 import type { CommandOf } from "../command.ts";
-import { RESERVED_NODES_COMMAND_VERSION } from "../command-version.ts";
 import { isDeepEqual } from "../compare.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
 import {
@@ -51,7 +51,7 @@ function assign(draft: StoreDraft, { taskId, nodeId, generic }: AssignItem): str
   if (node.status.state !== "ready") return `node is ${node.status.state}`;
   const { availability } = node.spec;
   const isReserved =
-    isNodeReserved(node.spec) && draft.ctx.commandVersion >= RESERVED_NODES_COMMAND_VERSION;
+    isNodeReserved(node.spec) && draft.ctx.commandVersion >= FEATURES.reservedNodes;
   if (availability !== "active" && !isReserved) return `node is on ${availability}`;
   const given = generic === undefined ? {} : { generic };
   const message = "scheduler assigned task to node";

@@ -25,7 +25,7 @@ describe("a cluster of command version 10", () => {
     expect([cluster.where("db"), cluster.view.volumeSets.size]).to.deep.equal(["w1", 0]);
     expect(planMove(cluster.context, DATA))
       .to.have.nested.property("error.message")
-      .that.contains("every manager");
+      .that.contains("a manager runs an earlier release");
     expect(cluster.try(writeSets(createSet(cluster.context))).ok).to.equal(false);
   });
 });

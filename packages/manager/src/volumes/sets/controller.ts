@@ -4,6 +4,7 @@
  * unchanged.
  */
 import { taskId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
@@ -27,7 +28,7 @@ import {
   isSetHolding,
   isSetLocked,
 } from "./holds.ts";
-import { hasSetTable, listSetServices, listSetTasks, listSlotTasks } from "./members.ts";
+import { listSetServices, listSetTasks, listSlotTasks } from "./members.ts";
 import { isSetWanted, planMembership } from "./membership.ts";
 import { stepOperation } from "./operations.ts";
 import { beginMove } from "./requests.ts";
@@ -67,7 +68,7 @@ interface Decided {
 
 export function reconcileVolumeSets(context: ControllerContext): ControllerDecision {
   const { view, now } = context;
-  if (!hasSetTable(view)) return { commands: [] };
+  if (!hasFeature(view.cluster, "volumeSets")) return { commands: [] };
   const plan = getPlan(view);
   if (view.volumeSets.size === 0 && plan === undefined && !hasAskingService(view))
     return { commands: [] };

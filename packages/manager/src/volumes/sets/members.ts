@@ -17,15 +17,10 @@ import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import type { VolumeDirectory, VolumeJobOf } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { CronSchedule } from "../../leader/orchestrator/cron-schedule.ts";
-import { VOLUME_SETS_COMMAND_VERSION } from "../../store/command-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { getVolumeSlot, listOwnCopies } from "../copies.ts";
 import { listTaskVolumes, listWritableSources, mayMountVolume } from "../mounts.ts";
 import { readSnapshotSchedule } from "../snapshot-schedule.ts";
-
-export function hasSetTable({ cluster }: ClusterView): boolean {
-  return (cluster?.clusterVersion ?? 0) >= VOLUME_SETS_COMMAND_VERSION;
-}
 
 const indexes = new WeakMap<readonly VolumeSet[], ReadonlyMap<string, VolumeSet>>();
 

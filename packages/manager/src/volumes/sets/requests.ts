@@ -1,5 +1,6 @@
 /** Checks a user's request about a set against the view, and returns its command or a refusal. */
 import type { NodeId } from "@skein/common/ids";
+import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
 import { validateVolumeName } from "@skein/common/model/volume-name";
@@ -14,7 +15,6 @@ import { DRAIN_FAILURES_MAX, describeOperation } from "./holds.ts";
 import {
   findSetFault,
   findSetOfCopy,
-  hasSetTable,
   listCopyKeys,
   listSetServices,
   listSnapshotSchedules,
@@ -83,8 +83,7 @@ export function findVolumeSet(
   view: ClusterView,
   { name, nodeId }: SetSelector,
 ): Checked<VolumeSet> {
-  if (!hasSetTable(view))
-    return refuse("this needs Skein 0.7.0 on every manager; upgrade them first");
+  if (!hasFeature(view.cluster, "volumeSets")) return refuse(OLD_MANAGER);
   const all = view.volumeSets
     .list()
     .filter(({ volumes }) => volumes.includes(name))
@@ -198,7 +197,8 @@ function findOrBuildSet(
       all.filter((one) => one.nodeId !== to && one.hasData),
       all.filter((one) => one.nodeId !== to),
     ].find((copies) => copies.length > 0) ?? all;
-  if (copy === undefined || !hasSetTable(view)) return findVolumeSet(view, selector);
+  if (copy === undefined || !hasFeature(view.cluster, "volumeSets"))
+    return findVolumeSet(view, selector);
   if (more.length > 0)
     return refuseChoice(
       name,

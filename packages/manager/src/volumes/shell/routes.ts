@@ -1,4 +1,5 @@
 /** /skein/v1/volumes: the table of volumes. The files are served by their nodes. */
+import { OLD_MANAGER } from "@skein/common/model/features";
 import { ApiException, empty, orThrow, typedJson } from "@skein/common/system/http/reply";
 import { resolveNode } from "../../api/resolve.ts";
 import { proposeWrite, replayOnRetry } from "../../api/shell/handler.ts";
@@ -42,8 +43,7 @@ function readRetirement(view: ClusterView, request: ApiRequest): Command {
     throw invalid("version must be a whole number");
   }
   if (!hasVolumeTable(view)) {
-    const reason = "not all managers support that yet\nUpgrade them, then try again.";
-    throw new ApiException(503, "newer-version", `${cannot}: ${reason}`);
+    throw new ApiException(503, "newer-version", `${cannot}: ${OLD_MANAGER}`);
   }
   const copy = listCopies(view, name).find(({ nodeId }) => nodeId === node);
   if (copy === undefined) {

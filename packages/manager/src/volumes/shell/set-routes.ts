@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { type NodeId, nodeId, requestId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import { getSetRepository, OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import type { RestoreSource, VolumeSet } from "@skein/common/model/volume-set";
@@ -16,7 +17,6 @@ import { skeinHandler } from "../../api/shell/routes/skein.ts";
 import { readOffsitePlan } from "../../backups/offsite-plan.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { describeVolumeSet } from "../set-status/listing.ts";
-import { hasSetTable } from "../sets/members.ts";
 import * as plans from "../sets/requests.ts";
 import type { SetContext } from "../sets/rows.ts";
 
@@ -86,7 +86,7 @@ function describeSet(backend: ApiBackend, set: VolumeSet): ListedSet {
 const listHandler = skeinHandler("list volume sets", [], (backend) =>
   typedJson<"GET /skein/v1/volume-sets">({
     now: backend.wall(),
-    isSupported: hasSetTable(backend.view),
+    isSupported: hasFeature(backend.view.cluster, "volumeSets"),
     hasOffsiteBackups: readOffsitePlan(backend.view) !== undefined,
     sets: backend.view.volumeSets.list().map((set) => describeSet(backend, set)),
   }),

@@ -5,6 +5,7 @@ import {
   type WebhookResponse,
   webhookRequestSchema,
 } from "@skein/common/model/alert";
+import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
 import { decodeWith } from "@skein/common/schema";
 import {
   ApiException,
@@ -25,9 +26,6 @@ import { type ApiHandler, idempotentWrite, proposeWrite } from "../handler.ts";
 import { type ApiRequest, jsonBody } from "../request.ts";
 import { createSecretCipher, getKeyring } from "./secrets.ts";
 import { skeinHandler } from "./skein.ts";
-
-/** A manager of an earlier command version would send no alerts when it leads. */
-const ALERTS_COMMAND_VERSION = 6;
 
 const alertList = skeinHandler("list webhooks", [], ({ view }) =>
   typedJson<"GET /skein/v1/alerts">(listWebhooks(view).map(toResponse)),
@@ -57,9 +55,8 @@ const alertCreate = skeinHandler("add the webhook", [], async (backend, request)
 const CANNOT_ADD = "Cannot add the webhook";
 
 function checkCanAdd({ view }: ApiBackend, name: string): void {
-  if ((view.cluster?.clusterVersion ?? 0) < ALERTS_COMMAND_VERSION) {
-    const reason = "not all managers support alerts yet\nUpgrade them, then try again.";
-    throw new ApiException(503, "newer-version", `${CANNOT_ADD}: ${reason}`);
+  if (!hasFeature(view.cluster, "alerts")) {
+    throw new ApiException(503, "newer-version", `${CANNOT_ADD}: ${OLD_MANAGER}`);
   }
   if (view.secretByName(getWebhookSecretName(name)) !== undefined) {
     const reason = `the name ${name} is in use\nChoose another with --name.`;

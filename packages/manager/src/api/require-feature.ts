@@ -1,0 +1,15 @@
+/** Refuses a request that needs a feature which some manager lacks. */
+import { type Checked, unsupported } from "@skein/common/api/api-error";
+import type { Cluster } from "@skein/common/model/cluster";
+import { type Feature, hasFeature, OLD_MANAGER } from "@skein/common/model/features";
+import { ok } from "@skein/common/result";
+
+/** `action` follows "Cannot", as in "schedule backups". */
+export function requireFeature(
+  cluster: Pick<Cluster, "clusterVersion"> | undefined,
+  feature: Feature,
+  action: string,
+): Checked<void> {
+  if (hasFeature(cluster, feature)) return ok(undefined);
+  return unsupported(`Cannot ${action}: ${OLD_MANAGER}`);
+}
