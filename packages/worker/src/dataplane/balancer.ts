@@ -22,6 +22,7 @@ import {
   DEFAULT_INGRESS,
   type IngressOptions,
 } from "@skein/common/model/ingress-options";
+import { matchRoutingRule, type RequestTarget } from "@skein/common/model/request-rules";
 import {
   type RouteBackend,
   type ServiceRoute,
@@ -34,7 +35,6 @@ import { resolveHostModeOptions } from "./host-mode.ts";
 import { addRedirectRules, listDomainRules } from "./host-rules.ts";
 import { findCookie } from "./http/http-rewrite.ts";
 import { listRoutedPorts } from "./loopback-ports.ts";
-import { matchRoutingRule, type RequestTarget } from "./request-rules.ts";
 
 /** A failed backend is tried last for this long. The time doubles with each further failure. */
 export const EJECT_MIN_MS = 250;

@@ -22,6 +22,7 @@
  * C7. A request of which no byte reached its task (`unsent`) starts again, and that is no retry.
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
+import type { RequestTarget } from "@skein/common/model/request-rules";
 import type { RouteBackend, Transport } from "@skein/common/model/routes";
 import { addDelaySample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
@@ -35,7 +36,6 @@ import {
 import type { Balancer, ClientInfo, PortRoute, RouteKey } from "./balancer.ts";
 import { DeadlineQueue } from "./deadline-queue.ts";
 import { IdMap } from "./id-map.ts";
-import type { RequestTarget } from "./request-rules.ts";
 import { RetryBudget } from "./retry-budget.ts";
 import { type RouteUsage, RouteUsageTable } from "./route-usage.ts";
 import type { ServiceCounter, ServiceCounters } from "./service-counters.ts";

@@ -1,5 +1,5 @@
 /** Chooses a certificate by the server name that the client sends (SNI, RFC 6066). */
-import { getHostName } from "../request-rules.ts";
+import { getHostName } from "@skein/common/model/request-rules";
 
 export interface CertificateHostnames {
   /** "shop.example", "*.example": lower case. */

@@ -1,7 +1,7 @@
 /** The requests for a domain that the ingress answers itself: ACME challenges and redirects. */
 import { ACME_CHALLENGE_PATH, HTTP_PORT, HTTPS_PORT } from "@skein/common/model/domain";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
-import { getHostName, matchRoutingRule } from "../request-rules.ts";
+import { getHostName, matchRoutingRule } from "@skein/common/model/request-rules";
 import type { RequestHead } from "./http-head.ts";
 import type { OwnResponse } from "./http-rewrite.ts";
 import { adviseOnRedirect, type RequestOrigin } from "./real-client.ts";

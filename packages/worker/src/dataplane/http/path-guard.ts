@@ -3,7 +3,11 @@
  * run the same program, so `//admin` must not reach it through the one without authentication.
  */
 import type { IngressOptions } from "@skein/common/model/ingress-options";
-import { getHostName, matchRoutingRule, type RequestTarget } from "../request-rules.ts";
+import {
+  getHostName,
+  matchRoutingRule,
+  type RequestTarget,
+} from "@skein/common/model/request-rules";
 
 interface Rule {
   readonly options: IngressOptions;

@@ -1,5 +1,5 @@
-import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import { expect } from "chai";
+import { DEFAULT_INGRESS } from "./ingress-options.ts";
 import { matchRoutingRule } from "./request-rules.ts";
 
 describe("request rules", () => {

@@ -3,7 +3,7 @@
  * most specific rule wins: an exact host, then a wildcard, then no host. The longest path breaks a
  * tie.
  */
-import type { IngressOptions } from "@skein/common/model/ingress-options";
+import type { IngressOptions } from "./ingress-options.ts";
 
 /** The host and target as sent. They are parsed only for ports that have rules. */
 export interface RequestTarget {
@@ -43,7 +43,7 @@ function stripQuery(target: string): string {
   return query < 0 ? target : target.slice(0, query);
 }
 
-function matchesHost(rule: string | undefined, host: string): boolean {
+export function matchesHost(rule: string | undefined, host: string): boolean {
   if (rule === undefined || rule === host) return true;
   return rule.startsWith("*.") && host.length > rule.length - 1 && host.endsWith(rule.slice(1));
 }

@@ -1,0 +1,132 @@
+/**
+ * Finds the paths that one service protects with a password, and that another serves without one.
+ * Both may run the same program, and the routing rules rank the host above the path.
+ */
+import { HTTPS_PORT, isDomainPort, mapDomainPorts } from "@skein/common/model/domain";
+import { BASIC_AUTH_LABEL } from "@skein/common/model/http-labels";
+import { type IngressOptions, readRouteOptions } from "@skein/common/model/ingress-options";
+import { findPathOutside, PASSWORD_PATHS_LABEL } from "@skein/common/model/password-paths";
+import { matchesHost, matchRoutingRule } from "@skein/common/model/request-rules";
+import type { ServiceSpec } from "@skein/common/model/service";
+
+interface Rule {
+  readonly name: string;
+  readonly port: number;
+  readonly targetPort: number;
+  readonly options: IngressOptions;
+}
+
+export interface OpenPath {
+  /** The protected service, and the open one if there is one. */
+  readonly services: readonly string[];
+  readonly problem: string;
+  readonly remedy: string;
+}
+
+/** The warnings that concern `spec`. `all` has every service as it is after the change. */
+export function listOpenPathWarnings(spec: ServiceSpec, all: readonly ServiceSpec[]): string[] {
+  return findOpenPaths(all)
+    .filter(({ services }) => services.includes(spec.name))
+    .map(({ problem, remedy }) => `${problem}. ${remedy}`);
+}
+
+/** One finding for each prefix and open service. */
+export function findOpenPaths(all: readonly ServiceSpec[]): readonly OpenPath[] {
+  const guarded = all.filter(({ labels }) => labels[BASIC_AUTH_LABEL] !== undefined);
+  const rules = guarded.length === 0 ? [] : all.flatMap(listRules);
+  const found = guarded.flatMap(({ name, labels }) => {
+    const { path = "", http } = readRouteOptions(labels);
+    const own = rules.filter((rule) => rule.name === name);
+    // A service that is protected as a whole may have open neighbors on purpose.
+    const prefixes = (http?.basicAuthPaths ?? [path]).map(toStem).filter((stem) => stem !== "");
+    return [
+      ...(http?.basicAuthPaths ? [] : checkSpelling(name, path)),
+      ...prefixes.flatMap((prefix) => own.flatMap((rule) => findHiding(rule, prefix, rules))),
+    ];
+  });
+  return [...new Map(found.map((one) => [`${one.services} ${one.remedy}`, one])).values()];
+}
+
+function checkSpelling(name: string, path: string): readonly OpenPath[] {
+  if (!/\*|.\/$/.test(path)) return [];
+  const stem = toStem(path) || "/";
+  const cause = path.includes("*") ? "* is not a wildcard there" : "it ends in a slash";
+  const problem = describeGap(name, stem, `skein.http.path is ${path}, and ${cause}`);
+  return [{ services: [name], problem, remedy: advise("the service that serves it", stem) }];
+}
+
+function findHiding(own: Rule, prefix: string, rules: readonly Rule[]): readonly OpenPath[] {
+  const others = rules.filter(({ name, port }) => port === own.port && name !== own.name);
+  const below = others.flatMap(({ options: { path = "" } }) => (isBelow(path, prefix) ? path : []));
+  return [...new Set([prefix, ...below])].flatMap((target) =>
+    listSiteRules(own, target, { others, rules }).flatMap(({ port, options: { host } }) => {
+      const onPort = rules.filter((rule) => rule.port === port);
+      const winner = matchRoutingRule(onPort, { host: host ?? "", target });
+      if (winner === undefined || isProtected(winner, target)) return [];
+      const request = `${target} on port ${port} of ${host ?? "any other host"}`;
+      const cause = `the rule of service ${winner.name} takes these requests`;
+      return {
+        services: [own.name, winner.name],
+        problem: describeGap(own.name, request, cause),
+        remedy: advise(`service ${winner.name}`, target),
+      };
+    }),
+  );
+}
+
+/** The rules of the services that would get `target` without `own`, on all hosts and ports. */
+function listSiteRules(
+  own: Rule,
+  target: string,
+  { others, rules }: Record<"others" | "rules", readonly Rule[]>,
+): readonly Rule[] {
+  // A service with the label for paths is the whole site.
+  if (own.options.http?.basicAuthPaths) return [own];
+  const hosts = [own, ...others].map(({ options }) => options.host ?? "");
+  return [...new Set(hosts)]
+    .filter((host) => matchesHost(own.options.host, host))
+    .flatMap((host) => matchRoutingRule(others, { host, target }) ?? [])
+    .flatMap((site) =>
+      rules.filter(({ name, targetPort }) => name === site.name && targetPort === site.targetPort),
+    );
+}
+
+/** Leaves out the rules that only redirect: to another host, or from port 80 to HTTPS. */
+function listRules({ name, labels, ports, domain }: ServiceSpec): readonly Rule[] {
+  const options = readRouteOptions(labels);
+  const domains = [...(domain ? mapDomainPorts(domain) : [])]
+    .filter(([host]) => !options.redirects?.some(({ from }) => from === host))
+    .map(([host, targetPort]) => ({
+      name,
+      port: HTTPS_PORT,
+      targetPort,
+      options: { ...options, host },
+    }));
+  const published = ports
+    .filter((port) => port.protocol === "tcp" && port.publishedPort !== 0)
+    .filter((port) => !(domain && isDomainPort(port)))
+    .map(({ publishedPort: port, targetPort }) => ({ name, port, targetPort, options }));
+  return [...domains, ...published];
+}
+
+function isProtected({ options: { http } }: Rule, target: string): boolean {
+  const { basicAuth, basicAuthPaths = ["/"] } = http ?? {};
+  return basicAuth !== undefined && basicAuthPaths.some((path) => isBelow(target, toStem(path)));
+}
+
+function isBelow(path: string, prefix: string): boolean {
+  return findPathOutside([path], prefix) === undefined;
+}
+
+/** The path before a star, without a final slash. */
+function toStem(path: string): string {
+  return path.replace(/\/?(\*.*)?$/, "");
+}
+
+function describeGap(service: string, request: string, cause: string): string {
+  return `the password of service ${service} does not cover ${request}: ${cause}`;
+}
+
+function advise(service: string, path: string): string {
+  return `Set ${BASIC_AUTH_LABEL} on ${service}, and add ${path} to its ${PASSWORD_PATHS_LABEL}.`;
+}
