@@ -133,6 +133,11 @@ export const RELEASES: readonly Release[] = [
   },
   { version: "0.8.0", formats: {}, features: [] },
   { version: "0.9.0", formats: {}, features: [] },
+  {
+    version: "0.10.0",
+    formats: { COMMAND_VERSION: 12 },
+    features: ["A password for some of a service's paths"],
+  },
 ];
 
 /** The formats of the last of these releases. */

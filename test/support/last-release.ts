@@ -43,6 +43,7 @@ export const RELEASES: readonly Release[] = [
   LAST_WITHOUT_SNAPSHOTS,
   { commit: "fa01001fac28521212c8529ec830173934d98440", commandVersion: 11, carriesPackets: true },
   { commit: "a4ce477ede3b5debf8977c4ba240016a7b305495", commandVersion: 11, carriesPackets: true },
+  { commit: "abd893ffc304ab86ad83c69e8b4dc4fd6ecb8527", commandVersion: 11, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
