@@ -4,7 +4,12 @@ import { describeCounts, OPERATIONS_MIN, sumCounts, VIRTUAL_MS_MIN, zeros } from
 import { listSeeds, runTwice } from "./seeds.ts";
 import { runSeed } from "./world/run-seed.ts";
 
-const SEEDS = listSeeds({ count: 3, variable: "SKEIN_SIM_SEEDS" });
+const SEEDS = listSeeds({
+  count: 3,
+  variable: "SKEIN_SIM_SEEDS",
+  // A fallback of an older version crashes without a leader.
+  regressions: [954781232],
+});
 
 /** With this many seeds, every kind of fault occurs at least once. */
 const SEEDS_FOR_COUNTS = 12;

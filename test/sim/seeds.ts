@@ -6,13 +6,16 @@ interface Wanted {
   readonly count: number;
   /** The name of the environment variable that overrides `count`. */
   readonly variable: string;
+  /** Seeds that once found a bug. */
+  readonly regressions?: readonly number[];
 }
 
-/** Seeds 1 to n, or only SKEIN_SEED if that is set. */
-export function listSeeds({ count, variable }: Wanted): readonly number[] {
+/** Seeds 1 to n and the regressions, or only SKEIN_SEED if that is set. */
+export function listSeeds({ count, variable, regressions = [] }: Wanted): readonly number[] {
   const alone = process.env["SKEIN_SEED"];
   if (alone !== undefined) return [Number(alone)];
-  return Array.from({ length: Number(process.env[variable] ?? count) }, (_, at) => at + 1);
+  const length = Number(process.env[variable] ?? count);
+  return [...Array.from({ length }, (_, at) => at + 1), ...regressions];
 }
 
 /** The runs to repeat as a check of determinism: the first `few`, or all in the long tier. */

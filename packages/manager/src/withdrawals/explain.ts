@@ -57,16 +57,13 @@ function explainPorts(service: Service, task: Task): string | undefined {
 function explainSlot(view: ClusterView, service: Service, task: Task): string | undefined {
   const slot = view.slots.get(slotKey(task.serviceId, task.slot));
   if (slot === undefined || task.desired === "remove") return "its service was scaled down";
-  const isActive = isActiveTask(task);
-  // During an update, outdated tasks still are the service. A fallback has been given up.
-  const hasTraffic = service.traffic?.taskIndex === task.taskIndex;
-  if (isActive && (task.fallback !== true || hasTraffic)) return undefined;
+  // Only the leader decides when a successor takes over. Until then an outdated task or a fallback
+  // may be all that serves the slot.
+  if (isActiveTask(task)) return undefined;
   if (task.taskIndex !== service.taskIndex) return "its service was updated or rolled back";
-  const isReplacement = ({ nodeId, status }: Task): boolean => {
-    if (isActive) return status.state === "running";
-    // This node may never have heard of a successor that was only assigned to it.
-    return nodeId !== task.nodeId || TASK_STATES[status.state] > TASK_STATES.assigned;
-  };
+  // This node may never have heard of a successor that was only assigned to it.
+  const isReplacement = ({ nodeId, status }: Task): boolean =>
+    nodeId !== task.nodeId || TASK_STATES[status.state] > TASK_STATES.assigned;
   return listPlacedSuccessors(view, service, task).some(isReplacement)
     ? "it was replaced"
     : undefined;

@@ -68,6 +68,8 @@ for (const cause of ["silent", "stopped"] as const) {
       it(`is withdrawn: ${reason}`, () => {
         const { cluster, task } = down();
         change(cluster);
+        // A silent node's task is a fallback. An update ends it only when its successor serves.
+        if (cause === "silent" && reason.startsWith("updated")) cluster.join("w2");
         cluster.converge();
         expect(explain(cluster, task)).to.match(new RegExp(reason));
         if (cause === "stopped") expect(isListed(cluster, task)).to.equal(false);
@@ -75,6 +77,57 @@ for (const cause of ["silent", "stopped"] as const) {
     }
   });
 }
+
+describe("a fallback", () => {
+  const UPDATE = { task: { forceUpdate: 1 } };
+
+  function loseNode(cluster: SmallCluster): void {
+    cluster.down("w1", "", "silent");
+    cluster.converge();
+  }
+
+  function runSuccessor(cluster: SmallCluster, inRotation: boolean): void {
+    cluster.join("w2");
+    cluster.settle();
+    cluster.report(cluster.task("web", 1).id, { state: "running", inRotation });
+  }
+
+  const SITUATIONS: Readonly<Record<string, (cluster: SmallCluster) => void>> = {
+    "an update had not reached it": (cluster) => {
+      cluster.change("web", UPDATE);
+      loseNode(cluster);
+    },
+    "its service is updated, and its successor has no node": (cluster) => {
+      loseNode(cluster);
+      cluster.change("web", UPDATE);
+    },
+    "its node is back, and the new version fits no node": (cluster) => {
+      cluster.change("web", { task: { constraints: ["node.labels.typo==yes"], forceUpdate: 1 } });
+      loseNode(cluster);
+      cluster.join("w1", { session: "s2" });
+    },
+    "its successor runs, but is not in rotation": (cluster) => {
+      loseNode(cluster);
+      runSuccessor(cluster, false);
+    },
+    "its successor's node is down too": (cluster) => {
+      loseNode(cluster);
+      runSuccessor(cluster, true);
+      cluster.down("w2", "", "ended");
+    },
+  };
+
+  for (const [situation, arrange] of Object.entries(SITUATIONS)) {
+    it(`may start while the leader keeps it: ${situation}`, () => {
+      const { cluster, task } = running();
+      arrange(cluster);
+      cluster.settle();
+      expect(cluster.view.tasks.get(task.id)).to.include({ fallback: true, desired: "running" });
+      expect(explain(cluster, task)).to.equal(undefined);
+      expect(isListed(cluster, task)).to.equal(true);
+    });
+  }
+});
 
 describe("a withdrawal", () => {
   it("spares a task that an update has not reached", () => {
