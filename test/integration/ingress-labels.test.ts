@@ -36,6 +36,7 @@ const ALL = {
   "skein.http.response-header.Cache-Control": "max-age=60",
   "skein.http.response-header.Server": "",
 };
+const PATHS = { ...AUTH, "skein.http.basic-auth.paths": "/admin" };
 const ANN = { authorization: `Basic ${btoa("ann:secret")}` };
 const TASK_HEADERS = { server: "task", "x-frame-options": "SAMEORIGIN" };
 const UPGRADE = "GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: echo\r\n";
@@ -227,6 +228,68 @@ describe("ingress with labels for authentication, a prefix and response headers"
     const { headers } = await request("/api/x?y", call);
     expect(headers).to.include({ "grpc-status": "16", "x-frame-options": "DENY" });
     expectAdmitted(await request("/api/x?y", { ...call, ...ANN }));
+  });
+
+  it("asks on the listed paths of one connection, and names no user on the others", async () => {
+    await publish({ ...PATHS, "skein.http.trust-forwarded": "true" });
+    const forged = { "X-Forwarded-User": "root", X_Forwarded_User: "root" };
+    expect((await ask("/", { ...ANN, ...forged })).seen)
+      .to.include({ url: "/" })
+      .and.not.have.any.keys("x-forwarded-user", "x_forwarded_user", "authorization");
+    for (const authorization of ["Bearer token", `Basic ${btoa("own:user")}`]) {
+      expect((await ask("/api", { authorization })).seen).to.include({ authorization });
+    }
+    const { seen, isReused } = await ask("/admin.json", { ...ANN, ...forged });
+    expect(seen).to.include({ "x-forwarded-user": "ann" });
+    expect(isReused).to.equal(true);
+    expect(await ask("/admin")).to.include({ status: 401, isReused: true });
+  });
+
+  it("checks each pipelined request, also behind an upgrade to HTTP/2", async () => {
+    await publish(PATHS);
+    const socket = await dial(node.address, port);
+    const h2c = "Connection: upgrade\r\nUpgrade: h2c\r\n";
+    const heads = [`/ HTTP/1.1\r\n${h2c}`, "/x HTTP/1.1\r\n", "http://a/%61dmin HTTP/1.0\r\n"];
+    socket.write(heads.map((head) => `GET ${head}Host: a\r\n\r\n`).join(""));
+    const statuses = (await text(socket)).match(/(?<=HTTP\/1\.1 )\d+/g);
+    expect(statuses).to.deep.equal(["200", "200", "401"]);
+  });
+
+  it("closes only the upgraded connections whose path becomes protected", async () => {
+    await publish(PATHS);
+    const upgrade = (path: string) => open(`${UPGRADE.replace("/", path)}\r\n`);
+    const [admin, chat, feed] = [
+      await upgrade("/admin/ws"),
+      await upgrade("/chat"),
+      await upgrade("/feed"),
+    ];
+    expect([admin, chat, feed].map(({ reply }) => reply.slice(9, 12)).join()).to.equal(
+      "401,101,101",
+    );
+    const closed = new Promise((done) => chat.socket.once("close", done));
+    await publish({ ...PATHS, "skein.http.basic-auth.paths": "/admin,/chat" });
+    await closed;
+    expect((await ask("/")).status).to.equal(200);
+    expect(feed.socket.readyState).to.equal("open");
+    for (const { socket } of [admin, feed]) socket.destroy();
+  });
+
+  it("asks on the listed paths over HTTP/2 and gRPC", async () => {
+    const labels = { ...PATHS, "skein.tls": "pem", "skein.http.trust-forwarded": "true" };
+    const grpc = { ":method": "POST", "content-type": "application/grpc" };
+    for (const [to, call, refusal] of [
+      [task, {}, { ":status": 401 }],
+      [grpcTask, grpc, { "grpc-status": "16" }],
+    ] as const) {
+      await publish(labels, to);
+      const request = connectHttp2();
+      expect((await request("/x", { ...call, "x-forwarded-user": "root" })).seen)
+        .to.include({ url: "/x" })
+        .and.not.have.property("x-forwarded-user");
+      expect((await request("//Admin;x/y", call)).headers).to.include(refusal);
+      const { seen } = await request("/admin", { ...call, ...ANN });
+      expect(seen).to.include({ "x-forwarded-user": "ann" });
+    }
   });
 
   it("bounds the password checks of one client, and of all", async () => {

@@ -1,4 +1,4 @@
-/** Basic authentication in a cluster whose worker runs the last release that lacks it. */
+/** Basic authentication in a cluster whose workers run releases that lack it, or its paths. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,7 +6,12 @@ import type { ApiTask } from "@skein/common/api/objects";
 import { expect } from "chai";
 import { findFreePort } from "../support/free-port.ts";
 import type { BuiltRelease } from "../support/last-release.ts";
-import { buildRelease, hasRelease, LAST_WITHOUT_SNAPSHOTS } from "../support/last-release.ts";
+import {
+  buildRelease,
+  hasRelease,
+  LAST_WITHOUT_PASSWORD_PATHS,
+  LAST_WITHOUT_SNAPSHOTS,
+} from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { until } from "../support/wait.ts";
 
@@ -22,6 +27,7 @@ describe("basic authentication with a worker of an earlier release", function ()
   let built: BuiltRelease | undefined;
   let manager: Machine;
   let worker: Machine;
+  let later: { readonly built: BuiltRelease; readonly worker: Machine } | undefined;
   let scratch: string;
   let port: number;
 
@@ -45,7 +51,8 @@ describe("basic authentication with a worker of an earlier release", function ()
   });
   after(async () => {
     if (built === undefined) return;
-    await Promise.all([manager.remove(), worker.remove()]);
+    await Promise.all([manager.remove(), worker.remove(), later?.worker.remove()]);
+    later?.built.remove();
     rmSync(scratch, { recursive: true });
     built.remove();
   });
@@ -118,5 +125,32 @@ describe("basic authentication with a worker of an earlier release", function ()
     await waitFor(worker, "/admin", "200 admin", "bob");
     expect(await ask(worker, "/admin")).to.equal("401");
     expect(await skein("status")).to.not.include("status 503");
+  });
+
+  it("covers listed paths, and all paths on a worker that lacks that label", async () => {
+    later = { built: buildRelease(LAST_WITHOUT_PASSWORD_PATHS), worker: new Machine(3) };
+    const old = later.worker;
+    old.root = later.built.root;
+    await old.start();
+    const tokens = await until(DEADLINE_MS, "tokens", () => manager.tokens());
+    expect((await old.join(manager, tokens.Worker)).status).to.equal(200);
+    await waitFor(old, "/private", "200 web");
+    await old.stopWorker();
+    const paths = "skein.http.basic-auth.paths=/private";
+    await skein(`service update --detach --label-add ${LABEL} --label-add ${paths} web`);
+    // The task runs on the worker, so it is remote for the manager.
+    for (const machine of [manager, worker]) {
+      await waitFor(machine, "/private.json", "401");
+      expect(await ask(machine, "/private", "bob")).to.equal("200 web");
+      expect(await ask(machine, "/")).to.equal("200 web");
+    }
+    // The route now comes by gossip, and the secret does not.
+    await manager.stop();
+    await old.start();
+    await waitFor(old, "/", "503");
+    await waitFor(old, "/private", "503", "bob");
+    await manager.start();
+    await waitFor(old, "/private", "200 web", "bob");
+    expect([await ask(old, "/private"), await ask(old, "/")]).to.deep.equal(["401", "401"]);
   });
 });

@@ -30,6 +30,11 @@ export const LAST_WITHOUT_SNAPSHOTS: Release = {
   commandVersion: 10,
   carriesPackets: true,
 };
+export const LAST_WITHOUT_PASSWORD_PATHS: Release = {
+  commit: "abd893ffc304ab86ad83c69e8b4dc4fd6ecb8527",
+  commandVersion: 11,
+  carriesPackets: true,
+};
 /** Oldest first. */
 export const RELEASES: readonly Release[] = [
   FIRST_RELEASE,
@@ -43,7 +48,7 @@ export const RELEASES: readonly Release[] = [
   LAST_WITHOUT_SNAPSHOTS,
   { commit: "fa01001fac28521212c8529ec830173934d98440", commandVersion: 11, carriesPackets: true },
   { commit: "a4ce477ede3b5debf8977c4ba240016a7b305495", commandVersion: 11, carriesPackets: true },
-  { commit: "abd893ffc304ab86ad83c69e8b4dc4fd6ecb8527", commandVersion: 11, carriesPackets: true },
+  LAST_WITHOUT_PASSWORD_PATHS,
 ];
 
 export interface BuiltRelease {

@@ -3,6 +3,8 @@ import { PASSWORD_PATHS_MAX } from "../limits.ts";
 import { fail, ok, type Result } from "../result.ts";
 
 export const PASSWORD_PATHS_LABEL = "skein.http.basic-auth.paths";
+/** In a node's `namespaces`: it applies the label. Others ask for the password on all paths. */
+export const PASSWORD_PATHS_CAPABILITY = "password-paths";
 
 /**
  * Patterns of other proxies, such as `/admin/.*` and `/users/:id`, do not fit. As plain text they

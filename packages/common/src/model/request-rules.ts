@@ -38,7 +38,7 @@ export function getHostName(host: string): string {
   return host.slice(0, host[end - 1] === "." ? end - 1 : end).toLowerCase();
 }
 
-function stripQuery(target: string): string {
+export function stripQuery(target: string): string {
   const query = target.indexOf("?");
   return query < 0 ? target : target.slice(0, query);
 }

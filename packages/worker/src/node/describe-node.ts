@@ -4,6 +4,7 @@ import os from "node:os";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
 import { HTTP_LABELS_CAPABILITY } from "@skein/common/model/http-labels";
+import { PASSWORD_PATHS_CAPABILITY } from "@skein/common/model/password-paths";
 import { INGRESS_SETTINGS_CAPABILITY } from "@skein/common/model/ingress-settings";
 import { EXTENDED_MOUNTS_CAPABILITY } from "@skein/common/model/mount";
 import { LIVE_RESTORE_CAPABILITY, type NodeDescription } from "@skein/common/model/node";
@@ -50,6 +51,7 @@ export function describeNode(
       ...(HAS_PROCFS && !usesSharedLoopback(config) ? [INTERNAL_NETWORKS_CAPABILITY] : []),
       LOOPBACK_PORTS_CAPABILITY,
       HTTP_LABELS_CAPABILITY,
+      PASSWORD_PATHS_CAPABILITY,
       INGRESS_SETTINGS_CAPABILITY,
       VOLUME_OPTIONS_CAPABILITY,
       EXTENDED_MOUNTS_CAPABILITY,

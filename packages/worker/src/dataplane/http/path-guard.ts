@@ -1,74 +1,126 @@
 /**
- * Routing compares a path as it was sent, but servers decode and normalize it. Two services may
- * run the same program, so `//admin` must not reach it through the one without authentication.
+ * Routing compares a path as it was sent, but servers decode and normalize it. So a request needs
+ * a password if any common server could read its path as a protected one. Two services may run the
+ * same program, so `//admin` must not reach it through the one without authentication either.
  */
+import type { HttpOptions } from "@skein/common/model/http-labels";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
 import {
   getHostName,
   matchRoutingRule,
   type RequestTarget,
+  stripQuery,
 } from "@skein/common/model/request-rules";
 
 interface Rule {
   readonly options: IngressOptions;
 }
 
+/** The normalized paths that a target may mean. Undefined if it may mean any path. */
+type Readings = readonly string[] | undefined;
+
 /** The rules of one port, as a lenient server would read them. */
 export class PathGuard {
-  /** Protected rules come first, so that they win a tie. */
+  /** Rules that protect more come first, so that they win a tie. */
   readonly #normalized: readonly Rule[];
   /** The hosts that have a protected prefix. */
   readonly #hosts: readonly Rule[];
 
   constructor(rules: readonly Rule[]) {
-    const guarded = rules.filter(getSecret);
-    this.#normalized = [...guarded, ...rules.filter((rule) => !getSecret(rule))].map(
-      ({ options }) => ({
+    const rank = ({ options: { http } }: Rule): number =>
+      http?.basicAuthPaths ? 1 : http?.basicAuth ? 0 : 2;
+    this.#normalized = rules
+      .toSorted((a, b) => rank(a) - rank(b))
+      .map(({ options }) => ({
         options: { ...options, ...(options.path && { path: normalizePath(options.path) }) },
-      }),
+      }));
+    this.#hosts = rules.flatMap(({ options: { path, ...options } }) =>
+      options.http?.basicAuth && (path ?? options.http.basicAuthPaths) ? { options } : [],
     );
-    this.#hosts = guarded.flatMap(({ options: { path, ...options } }) => (path ? { options } : []));
   }
 
   /** True if a server could read the request as one that needs other credentials than `matched`. */
   isAmbiguous(request: RequestTarget, matched: Rule): boolean {
-    const host = decode(getHostName(request.host)).replace(/\.{1,16}$/, "");
-    const normalized = { host, target: normalizePath(request.target) };
-    const isOther = (rule: Rule): boolean => getSecret(rule) !== getSecret(matched);
-    // Servers resolve dot segments at different steps, so these have no single normal form.
-    if (DOT_SEGMENT.test(normalized.target)) {
-      if (matchRoutingRule(this.#hosts.filter(isOther), normalized) !== undefined) return true;
+    const host = decodeOnce(decodeOnce(getHostName(request.host)))
+      .toLowerCase()
+      .replace(/\.{1,16}$/, "");
+    const readings = listReadings(request.target);
+    const checked = findSecret(matched.options.http, readings);
+    const isOther = (rule: Rule | undefined): boolean =>
+      (findSecret(rule?.options.http, readings) ?? checked) !== checked;
+    if (readings === undefined) {
+      if (matchRoutingRule(this.#hosts.filter(isOther), { host, target: "" })) return true;
     }
-    const rule = matchRoutingRule(this.#normalized, normalized);
-    return rule !== undefined && getSecret(rule) !== undefined && isOther(rule);
+    return (readings ?? [normalizePath(request.target)]).some((target) =>
+      isOther(matchRoutingRule(this.#normalized, { host, target })),
+    );
   }
 }
 
-function getSecret({ options }: Rule): string | undefined {
-  return options.http?.basicAuth;
+export function needsPassword(http: HttpOptions | undefined, target: string): boolean {
+  return findSecret(http, http?.basicAuthPaths && listReadings(target)) !== undefined;
+}
+
+function findSecret(http: HttpOptions | undefined, readings: Readings): string | undefined {
+  if (http?.basicAuthPaths === undefined || readings === undefined) return http?.basicAuth;
+  return http.basicAuthPaths.some((prefix) => covers(prefix, readings))
+    ? http.basicAuth
+    : undefined;
+}
+
+/** `/admin` covers `/admin/x` and `/admin.json`. Only `/admin*` covers `/admins`. */
+function covers(prefix: string, readings: readonly string[]): boolean {
+  const stem = normalizePath(prefix.replace("*", "")).replace(/\/$/, "");
+  const isWhole = (path: string): boolean => !/^[\p{L}\p{N}_-]/u.test(path.slice(stem.length));
+  return readings.some((path) => path.startsWith(stem) && (prefix.endsWith("*") || isWhole(path)));
 }
 
 const DOT_SEGMENT = /\/\.\.?(?:[/?#]|$)/;
+/** A URL parser takes `//x/admin` for the path `/admin` of the host `x`. */
+const AUTHORITY = /^[/\\]{2,}[^/\\?]*/;
+/** A parameter or an authority that ends at a backslash or encoded slash only for some servers. */
+const UNCLEAR_END = /;[^/;]*(?:\\|%2f|%5c)|^[/\\]{2,}[^/\\]+\\/i;
+
+function listReadings(target: string): Readings {
+  const sent = stripQuery(target);
+  const once = decodeOnce(sent);
+  const twice = decodeOnce(once);
+  const path = normalizeDecoded(twice);
+  // Servers resolve these at different steps, so they have no single normal form.
+  const isUnclear = [sent, once, twice].some((text) => UNCLEAR_END.test(text));
+  if (isUnclear || DOT_SEGMENT.test(path)) return undefined;
+  return AUTHORITY.test(sent) ? [path, normalizePath(sent.replace(AUTHORITY, ""))] : [path];
+}
 
 /** True if the path has `.` or `..` as a segment, in any spelling. */
 export function hasDotSegment(target: string): boolean {
   return DOT_SEGMENT.test(normalizePath(target));
 }
 
-/** Decoded and in lower case, without the query, parameters (`;x=1`) and repeated slashes. */
+/** It decodes twice, because a proxy within the task may decode before the program does. */
 function normalizePath(target: string): string {
-  const [path = ""] = target.split("?", 1);
-  return decode(path)
-    .replaceAll(/[;#][^/\\]*/g, "")
-    .replaceAll(/[/\\]+/g, "/");
+  return normalizeDecoded(decodeOnce(decodeOnce(stripQuery(target))));
 }
 
-/** Twice, because a proxy within the task may decode before the program does. */
-function decode(text: string): string {
-  return decodeOnce(decodeOnce(text)).toLowerCase();
+/** Spaces around a segment, and dots after a name. Each run has one start, for linear time. */
+const PADDING = /(?<=\/)\s+|(?:(?<=[^.\s/])[.\s]+|(?<=\.)\s+)(?=\/|$)/g;
+
+/** In lower case, without parameters (`;x=1`), backslashes, padding and repeated slashes. */
+function normalizeDecoded(bytes: string): string {
+  const text = /[\x80-\xff]/.test(bytes) ? Buffer.from(bytes, "latin1").toString() : bytes;
+  // Java also takes the letters İ, ı and ſ for ASCII ones.
+  return text
+    .replaceAll("İ", "i")
+    .toUpperCase()
+    .toLowerCase()
+    .replaceAll("\\", "/")
+    .replaceAll(/[;#][^/]*/g, "")
+    .replaceAll(PADDING, "")
+    .replaceAll(/\/{2,}/g, "/");
 }
 
 function decodeOnce(text: string): string {
+  if (!text.includes("%")) return text;
   return text.replaceAll(/%([0-9a-f]{2})/gi, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
   );

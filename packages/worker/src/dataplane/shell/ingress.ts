@@ -372,5 +372,7 @@ function isNewlyProtected(
   now: IngressOptions["http"],
   before: IngressOptions | undefined,
 ): boolean {
-  return now?.basicAuth !== undefined && before?.http?.basicAuth === undefined;
+  const { basicAuth, basicAuthPaths } = before?.http ?? {};
+  if (now?.basicAuth === undefined) return false;
+  return basicAuth === undefined || basicAuthPaths?.join() !== now.basicAuthPaths?.join();
 }

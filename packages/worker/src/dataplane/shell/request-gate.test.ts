@@ -13,6 +13,14 @@ const RULES: Readonly<Record<string, Partial<IngressOptions>>> = {
   open: { path: "/admin/open" },
   api: { path: "/api", http: { stripPrefix: true } },
   vault: { host: "vault.example", http: { basicAuth: "users" } },
+  shop: { host: "shop.example", http: { basicAuth: "users", basicAuthPaths: ["/admin"] } },
+  cart: { host: "shop.example", path: "/cart" },
+  app: {
+    host: "app.example",
+    path: "/app",
+    http: { basicAuth: "users", basicAuthPaths: ["/app/admin"], stripPrefix: true },
+  },
+  rest: { host: "app.example" },
 };
 
 function createGate() {
@@ -47,7 +55,7 @@ describe("the gate of a port", () => {
     const spellings =
       "//admin /%61dmin /%2561dmin /ADMIN/x /x/../admin /./admin /admin;x/y /\\admin /admin%2fx " +
       "/admin#x /admin%3Bx /admin/open/../x /admin/open/%2e%2E/x /admin/open/..;/x //admin/../x " +
-      "/api/../admin http://a.example//admin";
+      "/api/../admin http://a.example//admin /admin./x /admin%20 //x/admin /;x%2fy/admin";
     for (const target of spellings.split(" ")) expect(await ask(target), target).to.equal("400");
     for (const target of ["/admin", "/admin?x", "/admin/../x", "http://b.example/admin/x"]) {
       expect(await ask(target), target).to.equal("401");
@@ -69,6 +77,31 @@ describe("the gate of a port", () => {
       expect(await ask("/", { host }), host).to.be.oneOf(["400", "401"]);
     }
     expect(await ask("http://vault.example/")).to.equal("401");
+  });
+
+  it("asks for a password only on the listed paths, which alone need the secret", async () => {
+    const { ask, put } = createGate();
+    const askAll = (...targets: string[]) =>
+      Promise.all(targets.map((target) => ask(target, { host: "shop.example" })));
+    const targets = ["/", "/admins", "/admin.json", "//ADMIN", "/x/../admin", "/cart/../admin"];
+    const open = ["shop /", "shop /admins"];
+    expect(await askAll(...targets)).to.deep.equal([...open, "401", "401", "401", "400"]);
+    expect(await ask("http://shop.example/admin")).to.equal("401");
+    put("invalid");
+    expect(await askAll(...targets)).to.deep.equal([...open, "503", "503", "503", "400"]);
+  });
+
+  it("compares the listed paths before it strips a prefix, also for another service", async () => {
+    const { ask } = createGate();
+    for (const [target, result] of Object.entries({
+      "/app/x": "app /x",
+      "/app/admin": "401",
+      "/app/\\admin": "401",
+      "/APP/admin.json": "400",
+      "/APP/x": "rest /APP/x",
+    })) {
+      expect(await ask(target, { host: "app.example" }), target).to.equal(result);
+    }
   });
 
   it("strips a prefix, and keeps the query", async () => {

@@ -1,6 +1,6 @@
 /**
  * Admits the requests of ports on which a service has authentication, a prefix to strip or response
- * headers. Whatever is missing or in doubt, a request for a protected service is refused.
+ * headers. Whatever is missing or in doubt, a request for a protected path is refused.
  */
 import type { Log } from "@skein/common/io/log";
 import { HTPASSWD_REMEDY, parseHtpasswd } from "@skein/common/model/htpasswd";
@@ -10,8 +10,8 @@ import { matchRoutingRule } from "@skein/common/model/request-rules";
 import { readBasicCredentials } from "../http/basic-credentials.ts";
 import type { RequestHead } from "../http/http-head.ts";
 import { buildErrorResponse, describeStatus, type OwnResponse } from "../http/http-rewrite.ts";
-import { replaceCredentials, stripPrefix } from "../http/label-rewrite.ts";
-import { hasDotSegment, PathGuard } from "../http/path-guard.ts";
+import { removeIdentity, replaceCredentials, stripPrefix } from "../http/label-rewrite.ts";
+import { hasDotSegment, needsPassword, PathGuard } from "../http/path-guard.ts";
 import type { PasswordChecker } from "./password-thread.ts";
 import { UserList } from "./user-list.ts";
 
@@ -25,6 +25,8 @@ export interface AdmittedRequest {
   /** The request as the task gets it. */
   readonly head: RequestHead;
   readonly user?: string | undefined;
+  /** The target as sent, if the service asks for a password only on other paths. */
+  readonly openTarget?: string;
   readonly responseHeaders?: HttpOptions["responseHeaders"];
 }
 
@@ -39,9 +41,10 @@ export interface GateRequest {
   readonly client: string;
 }
 
-/** False if the service has gained authentication since the request was admitted. */
+/** False if the request's path has gained authentication since it was admitted. */
 export function mayReachTask({ http }: IngressOptions, admitted: AdmittedRequest | undefined) {
-  return http?.basicAuth === undefined || admitted?.user !== undefined;
+  if (http?.basicAuth === undefined || admitted?.user !== undefined) return true;
+  return admitted?.openTarget !== undefined && !needsPassword(http, admitted.openTarget);
 }
 export const NOT_ADMITTED = "the service has just begun to require authentication";
 
@@ -97,8 +100,13 @@ export class RequestGate {
     if (guard?.isAmbiguous(head, rule) || (http?.stripPrefix && hasDotSegment(head.target))) {
       return done({ service: rule.serviceName, refusal: AMBIGUOUS });
     }
-    if (http?.basicAuth === undefined) done(forward(rule, head, undefined));
-    else this.#authenticate(request, rule, done);
+    if (http?.basicAuth === undefined) return done(forward(rule, head, undefined));
+    if (needsPassword(http, head.target)) return this.#authenticate(request, rule, done);
+    // A browser sends the password to open paths too. Other credentials are the task's own.
+    const credentials = readBasicCredentials(head);
+    const isListed = credentials && this.#users.get(http.basicAuth)?.has(credentials.user);
+    const anonymous = removeIdentity(head, isListed === true);
+    done({ openTarget: head.target, ...forward(rule, anonymous, undefined) });
   }
 
   shut(): void {

@@ -21,6 +21,10 @@ export class UserList {
     this.#checker = checker;
   }
 
+  has(user: string): boolean {
+    return this.#users.has(user);
+  }
+
   /** After a promise has resolved to `match`, the same credentials match at once. */
   verify({ user, password }: BasicCredentials, client: string): "match" | Promise<PasswordResult> {
     const digest = createHmac("sha256", this.#key).update(`${user}:${password}`).digest("base64");
