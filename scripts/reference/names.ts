@@ -16,19 +16,26 @@ function findAll(source: string, ...patterns: readonly RegExp[]): readonly strin
   return patterns.flatMap((pattern) => [...source.matchAll(pattern)].map(([, name = ""]) => name));
 }
 
-/** A socket, a systemd unit, the DNS zone and secrets. */
+/** Files, host names, a systemd unit and secrets. */
 const NOT_LABELS = [
   "skein.sock",
+  "skein.tgz",
+  "skein.example.com",
   "skein.service",
   "skein.internal",
+  "skein.alert",
   "skein.backup-passphrase",
   "skein.backup-destination",
 ];
 /** Names and prefixes of the secrets of ACME. */
-const ACME_SECRETS = ["skein.acme.account", "skein.acme.order.", "skein.cert."];
+const ACME_SECRETS = ["skein.acme.account", "skein.acme.order", "skein.cert"];
 
+/** Also those in messages, and the beginnings of names that are put together. */
 export function findLabels(source: string): ReadonlySet<string> {
-  const names = findAll(source, /"(skein\.[a-z][\w.-]*)"/g);
+  const texts = findAll(source, /("(?:[^"\\\n]|\\.)*"|`[^`\n]*`)/g).join();
+  const names = findAll(texts, /(?<![\w./+-])(skein\.(?:\$\{|[a-z][\w.-]*))/g).map((name) =>
+    name.replace(/\.$/, ""),
+  );
   return new Set(names.filter((name) => ![...NOT_LABELS, ...ACME_SECRETS].includes(name)));
 }
 

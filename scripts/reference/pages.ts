@@ -2,10 +2,12 @@
 import { readFileSync } from "node:fs";
 import { createProgram } from "@skein/cli/program";
 import { renderCliPage } from "./cli-page.ts";
-import { findErrorCodes, findLabels, findMetrics, findVariables, readSource } from "./names.ts";
+import { updateLabelsPage } from "./labels-page.ts";
+import { findErrorCodes, findMetrics, findVariables, readSource } from "./names.ts";
 import { updateReleaseTable } from "./releases-page.ts";
 import { updateRows } from "./table-page.ts";
 
+const LABELS_PAGE = "docs/reference/labels.md";
 const UPGRADE_PAGE = "docs/operations/upgrade.md";
 
 const program = await createProgram();
@@ -20,7 +22,7 @@ export function generatePages(): ReadonlyMap<string, string> {
   return new Map([
     ["docs/reference/cli.md", renderCliPage(program)],
     [UPGRADE_PAGE, updateReleaseTable(readFileSync(UPGRADE_PAGE, "utf8"))],
-    tablePage("labels", findLabels(source)),
+    [LABELS_PAGE, updateLabelsPage(readFileSync(LABELS_PAGE, "utf8"))],
     tablePage("environment", findVariables(source)),
     tablePage("errors", findErrorCodes(source)),
     tablePage("metrics", findMetrics(source)),

@@ -1,8 +1,9 @@
 import { readFileSync } from "node:fs";
 import { flattenCommands, getCommandPath } from "@skein/cli/commands/shared/command";
 import { createProgram } from "@skein/cli/program";
+import { LABEL_ROWS } from "@skein/common/model/labels/read";
 import { expect } from "chai";
-import { findErrorCodes, findLabels, findVariables } from "./names.ts";
+import { findErrorCodes, findLabels, findVariables, readSource } from "./names.ts";
 import { generatePages } from "./pages.ts";
 import { findUndescribed, updateRows } from "./table-page.ts";
 
@@ -49,5 +50,18 @@ describe("the reference pages", () => {
     expect([...variables])
       .to.include.members(["B_B", "SKEIN_C"])
       .and.not.include("SKEIN_A");
+  });
+});
+
+describe("the table of labels", () => {
+  it("has every label that the source names", () => {
+    const known = [...LABEL_ROWS.keys()];
+    const isKnown = (name: string) => known.some((label) => `${label}.`.startsWith(`${name}.`));
+    const found = [...findLabels(readSource())];
+    expect(found.length).to.be.above(60);
+    expect(
+      found.filter((name) => !isKnown(name)),
+      "add it to model/labels/table.ts",
+    ).to.deep.equal([]);
   });
 });

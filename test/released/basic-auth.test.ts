@@ -152,5 +152,6 @@ describe("basic authentication with a worker of an earlier release", function ()
     await manager.start();
     await waitFor(old, "/private", "200 web", "bob");
     expect([await ask(old, "/private"), await ask(old, "/")]).to.deep.equal(["401", "401"]);
+    expect(await skein("status")).to.include(`its open paths are closed on ${old.name}:`);
   });
 });

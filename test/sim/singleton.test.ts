@@ -2,8 +2,6 @@
 import { must } from "@skein/common/assert";
 import { serviceId } from "@skein/common/ids";
 import type { ServiceSpec } from "@skein/common/model/service";
-import { LEASE_LABEL } from "@skein/common/model/singleton";
-import { LEASE_MS_MIN } from "@skein/manager/api/engine/singleton-rules";
 import { validateNoSingletonLease } from "@skein/manager/api/nodes";
 import { LEASE_MS_DEFAULT } from "@skein/manager/leader/dispatcher/limits";
 import { leaseWaitMs } from "@skein/manager/leader/lessor";
@@ -17,7 +15,7 @@ import { World } from "./world/world.ts";
 const SEEDS = Number(process.env["SKEIN_SINGLETON_SEEDS"] ?? 6);
 
 function buildSpec(leaseMs: number | undefined, forceUpdate = 0): ServiceSpec {
-  const labels = leaseMs === undefined ? {} : { [LEASE_LABEL]: `${leaseMs}ms` };
+  const labels = leaseMs === undefined ? {} : { "skein.singleton.lease": `${leaseMs}ms` };
   const process = { image: "host", command: [], args: ["work"], env: [], labels };
   const task = { process, constraints: [], spread: [], forceUpdate };
   const mode = { kind: "replicated", replicas: 1 } as const;
@@ -142,7 +140,7 @@ describe("a singleton in the simulator", function singleton() {
 
   it(`runs at most once through the faults and changes of ${SEEDS} seeds, and once after`, () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const leaseMs = LEASE_MS_MIN * (1 + (seed % 3));
+      const leaseMs = 2000 * (1 + (seed % 3));
       const world = watched(seed, leaseMs);
       for (let at = 3000; at < 30_000; at += 6000)
         world.clock.after(at, () => meddle(world, leaseMs));

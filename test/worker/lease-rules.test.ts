@@ -1,6 +1,5 @@
 /** Lease rules that matter only at exact timings, which random faults rarely hit. */
 import { nodeId, taskId } from "@skein/common/ids";
-import { LEASE_LABEL } from "@skein/common/model/singleton";
 import { fail, ok } from "@skein/common/result";
 import type { LeaseResponse } from "@skein/common/wire/dispatch-messages";
 import { Lessor, leaseWaitMs } from "@skein/manager/leader/lessor";
@@ -18,7 +17,9 @@ import { SimWatchdog } from "../sim/world/sim-watchdog.ts";
 
 const LEASE_MS = 5000;
 const ID = taskId("one");
-const ASSIGNED = assignment(ID, { process: { labels: { [LEASE_LABEL]: `${LEASE_MS}ms` } } });
+const ASSIGNED = assignment(ID, {
+  process: { labels: { "skein.singleton.lease": `${LEASE_MS}ms` } },
+});
 
 /** A new leader whose proposals never commit. */
 function leader(state = "running", desired = "running") {

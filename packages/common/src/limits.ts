@@ -119,3 +119,6 @@ export const NODE_VOLUMES_MAX = 2000;
 export const RESTART_BACKOFF_MS_MAX = 30_000;
 /** A task that ran this long resets the restart backoff. */
 export const RESTART_STABLE_MS = 10_000;
+
+/** Longest time a blue-green update keeps the old tasks, which double the service's resources. */
+export const UPDATE_STANDBY_MS_MAX = 86_400_000;

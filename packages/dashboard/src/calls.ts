@@ -227,4 +227,5 @@ export const FULL_ACCESS_CALLS: readonly (keyof DashboardCalls)[] = [
 export interface EquivalentCommand {
   /** The equivalent command: "skein kill manager-2". */
   readonly command: string;
+  readonly warnings?: readonly string[];
 }

@@ -1,4 +1,5 @@
 /** Limits that several files of this package use. Other limits stand beside their use. */
+import { getLabelDefault } from "@skein/common/model/labels/read";
 
 // Manager shell
 /** A log write or a commit that takes this long is slow. The usual timeouts cover faster ones. */
@@ -80,7 +81,7 @@ export const UPDATE_PENDING_MS_MAX = 60_000;
 /** An update's new task fails if it is still preparing or starting after this time. */
 export const UPDATE_START_MS_MAX = 600_000;
 /** An update's new task fails if its port is not open in this time. Migrations take minutes. */
-export const UPDATE_ROTATION_MS_MAX = 300_000;
+export const UPDATE_ROTATION_MS_MAX = getLabelDefault("skein.update.deadline");
 /**
  * How long a drained node's task keeps serving while its replacement gets no traffic yet. A node
  * must become empty even if no other node has room.
@@ -93,8 +94,6 @@ export const OUTAGE_GAP_MS = 30_000;
  * start. It covers a worker's longest pause between two connection attempts.
  */
 export const NODE_RETURN_WAIT_MS = 10_000;
-/** Longest time a blue-green update keeps the old tasks, which double the service's resources. */
-export const UPDATE_STANDBY_MS_MAX = 86_400_000;
 /** Previous specs kept per service. `skein service rollback --to` can restore any of them. */
 export const SERVICE_HISTORY_MAX = 10;
 

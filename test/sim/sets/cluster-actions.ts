@@ -1,8 +1,7 @@
 /** What the operator does to services and nodes while sets change. */
 import { nodeId, serviceId } from "@skein/common/ids";
 import type { ServiceSpec } from "@skein/common/model/service";
-import { isSingleton, LEASE_LABEL } from "@skein/common/model/singleton";
-import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
+import { isSingleton } from "@skein/common/model/singleton";
 import { withVolumePolicy } from "@skein/manager/volumes/policy";
 import type { Action, Done } from "../volumes/operator.ts";
 import { drawRelease, listSources, SLOT_TEMPLATE, withSources } from "../volumes/specs.ts";
@@ -11,7 +10,7 @@ import { drainOne } from "../world/service-operations.ts";
 import type { Operator } from "./set-actions.ts";
 
 const SERVICES_MAX = 3;
-const SCHEDULE = { [SNAPSHOT_SCHEDULE_LABEL]: "*/5 * * * *" };
+const SCHEDULE = { "skein.snapshot.schedule": "*/5 * * * *" };
 
 export const CLUSTER_ACTIONS: Readonly<Record<string, Action<Operator["sim"]>>> = {
   deploys: { weight: 4, run: deploy },
@@ -63,7 +62,10 @@ function deploy(operator: Operator, done: Done): void {
   const fresh = operator.newName("data") + (random.once(4) ? `-${SLOT_TEMPLATE}` : "");
   const first = (random.once(4) ? operator.choose(known) : undefined) ?? fresh;
   const bare = serviceSpec(operator.newName("db"), 1, 0);
-  const process = { ...bare.task.process, labels: random.once(4) ? { [LEASE_LABEL]: "5s" } : {} };
+  const process = {
+    ...bare.task.process,
+    labels: random.once(4) ? { "skein.singleton.lease": "5s" } : {},
+  };
   const labeled = {
     ...bare,
     labels: random.once(5) ? {} : SCHEDULE,

@@ -1,6 +1,5 @@
 /** After the faults, every operation ends, every task runs, and nothing is left behind. */
 import { assert } from "@skein/common/assert";
-import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
 import type { Task } from "@skein/common/model/task";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { describeTask, listMountedVolumes } from "../volumes/history.ts";
@@ -54,7 +53,7 @@ function findTaskFault(sim: SetWorld): string | undefined {
     for (const task of tasks) {
       if (waitsForUser(sim, task)) continue;
       if (!running.some((one) => one.spec.taskId === task.id)) return describeTask(task);
-      if (spec.labels[SNAPSHOT_SCHEDULE_LABEL] === undefined) continue;
+      if (spec.labels["skein.snapshot.schedule"] === undefined) continue;
       const bare = listMountedVolumes(task).find(
         (name) =>
           !sim.sets.some((set) => set.owner?.nodeId === task.nodeId && holds(sim, set, name)),

@@ -2,7 +2,7 @@
 import { assert, must } from "@skein/common/assert";
 import { secretId } from "@skein/common/ids";
 import { FEATURES } from "@skein/common/model/features";
-import { OFFSITE_SCHEDULE_LABEL, OFFSITE_SECRET } from "@skein/common/model/offsite";
+import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { SeedError, type SeedReport } from "../report.ts";
 import { CarelessOperator } from "../volumes/operator.ts";
 import { managersAgree, SafetyChecks } from "../world/checks.ts";
@@ -55,7 +55,7 @@ function setDestination({ world, history }: SetWorld): void {
   const spec = { name: OFFSITE_SECRET, labels: {}, data };
   world.write({ kind: "create-secret", secretId: secretId("destination"), spec });
   const { specIndex = 0, taskHistoryLimit } = must(history.view.cluster, "the cluster");
-  const labels = { [OFFSITE_SCHEDULE_LABEL]: "0 * * * *" };
+  const labels = { "skein.backup.offsite": "0 * * * *" };
   const keys = { rootKey: data, workerSecret: data, managerSecret: data };
   const trust = {
     rootPem: "root",

@@ -1,7 +1,6 @@
 /** Follows the committed log for services and placements. Rows of volumes go only to the trace. */
 import { must } from "@skein/common/assert";
 import type { ServiceId, TaskId } from "@skein/common/ids";
-import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
 import type { Service, ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import type { Manager } from "@skein/manager/manager";
@@ -97,7 +96,7 @@ export class History {
     const { view } = this;
     const { spec } = must(view.services.get(task.serviceId), "the service");
     const machine = must(task.nodeId && view.nodes.get(task.nodeId), "a node").description.hostname;
-    const original = view.serviceByName(spec.labels[ONE_OFF_LABEL] ?? "");
+    const original = view.serviceByName(spec.labels["skein.one-off"] ?? "");
     const owner = original?.spec ?? spec;
     // A one-off job uses the data of the first replica, and scaling down may have removed slot 1.
     const [first] =

@@ -1,5 +1,4 @@
 /** Draws the specs of services with volumes, and reads them without the product's help. */
-import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
 import type { ServiceSpec, TaskSpec, UpdateConfig } from "@skein/common/model/service";
 import type { SimRandom } from "../sim-random.ts";
 import { serviceSpec } from "../world/operator.ts";
@@ -58,7 +57,7 @@ export function toggleSharing(spec: ServiceSpec): ServiceSpec {
 /** The job of `skein service run`. */
 export function toOneOff(spec: ServiceSpec, name: string): ServiceSpec {
   const task = { ...spec.task, restart: { condition: "none" } } as const;
-  return { ...serviceSpec(name, 1, 0), labels: { [ONE_OFF_LABEL]: spec.name }, task, mode: JOB };
+  return { ...serviceSpec(name, 1, 0), labels: { "skein.one-off": spec.name }, task, mode: JOB };
 }
 
 export function isShared({ labels }: ServiceSpec): boolean {

@@ -132,13 +132,13 @@ const HANDLERS: Handlers = {
   },
   rollbackStack: async ({ stack, revision }, { watch }) => {
     const options = { id: stack, query: { to: String(revision) } };
-    await callRoute(
+    const { Warnings: warnings } = await callRoute(
       watch.api(),
       "POST /skein/v1/stacks/{id}/rollback",
       `roll back stack ${stack}`,
       options,
     );
-    return { command: rollbackStackAction(stack, revision).command };
+    return { command: rollbackStackAction(stack, revision).command, warnings };
   },
   past: ({ time }, { watch }) => fetchPastState(watch.api(), time),
   story: ({ object }, { watch }) => fetchSlotHistory(watch.api(), object),
@@ -220,8 +220,8 @@ async function update(
   options: Update,
 ): Promise<EquivalentCommand> {
   const { command, ...rest } = options;
-  await updateSpec({ api: watch.api(), kind: "services", name, ...rest });
-  return { command };
+  const { warnings } = await updateSpec({ api: watch.api(), kind: "services", name, ...rest });
+  return { command, ...(warnings.length > 0 && { warnings }) };
 }
 
 type NodeVerb = "kill" | "start" | "pause" | "resume";

@@ -3,7 +3,6 @@ import type { ApiImage } from "@skein/common/api/engine-responses";
 import type { ApiServiceSpec } from "@skein/common/api/objects";
 import { isContainerImage } from "@skein/common/image/reference";
 import { CERTIFICATE_SECRET_PREFIX, getCertificateSecretName } from "@skein/common/model/domain";
-import { BASIC_AUTH_LABEL } from "@skein/common/model/http-labels";
 import { listDomainHosts } from "@skein/common/model/redirect";
 import type { ResourceKind, ResourceList, ResourceRow } from "@skein/dashboard/details";
 import { textAt } from "../api/json-path.ts";
@@ -140,7 +139,7 @@ export function listFileNames(spec: ApiServiceSpec, field: "Secret" | "Config"):
 }
 
 function listPortSecrets(spec: ApiServiceSpec): readonly string[] {
-  const users = spec.Labels?.[BASIC_AUTH_LABEL];
+  const users = spec.Labels?.["skein.http.basic-auth"];
   return [...listCertificateSecrets(spec), ...(users === undefined ? [] : [users])];
 }
 

@@ -2,7 +2,7 @@
 import type { ApiNode, ApiService, ApiTask } from "@skein/common/api/objects";
 import type { ApiClient, ApiRequest } from "../api/client.ts";
 import { streamLogs } from "../commands/service/logs.ts";
-import { buildFilterQuery, callApi, updateSpec } from "../commands/shared/requests.ts";
+import { buildFilterQuery, callApi, callRoute, updateSpec } from "../commands/shared/requests.ts";
 import { REQUEST_TIMEOUT_MS } from "../limits.ts";
 import type { OutputLine, SkeinClient } from "./declarations.ts";
 
@@ -15,7 +15,8 @@ export function createTypedClient(api: ApiClient): SkeinClient {
     send<T>(what, { method: "GET", path, query });
   const updateService: SkeinClient["updateService"] = async (name, editSpec) => {
     const edit = (found: unknown): unknown => editSpec((found as ApiService).Spec);
-    await updateSpec({ api, kind: "services", name, what: `update service ${name}`, edit });
+    const what = `update service ${name}`;
+    (await updateSpec({ api, kind: "services", name, what, edit })).warnings.forEach(warn);
   };
   return {
     nodes: () => get<ApiNode[]>("list nodes", "/nodes"),
@@ -26,8 +27,9 @@ export function createTypedClient(api: ApiClient): SkeinClient {
       return get<ApiTask[]>("list tasks", "/tasks", buildFilterQuery(filters, "list tasks"));
     },
     async createService(body) {
-      const request = { method: "POST", path: "/services/create", body } as const;
-      return (await send<Pick<ApiService, "ID">>("create a service", request)).ID;
+      const created = await callRoute(api, "POST /services/create", "create a service", { body });
+      created.Warnings?.forEach(warn);
+      return created.ID;
     },
     updateService,
     scale: (name, Replicas) =>
@@ -38,6 +40,10 @@ export function createTypedClient(api: ApiClient): SkeinClient {
     logs: (service, { tail = LIBRARY_LOG_TAIL } = {}) => lastLines(api, service, tail),
     request: (method, path, body) => send(`${method} ${path}`, { method, path, body }),
   };
+}
+
+function warn(text: string): void {
+  process.emitWarning(text, "SkeinWarning");
 }
 
 function servicePath(name: string): string {

@@ -3,7 +3,6 @@
  * on the workers, so that killing the leader kills none of them.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { RESERVED_NODE_LABEL } from "@skein/common/model/node";
 import { type ApiCallError, ApiClient, simplifyErrorMessage } from "../api/client.ts";
 import { tryCallRoute } from "../api/typed-call.ts";
 import { type ClusterFile, type LocalClusterNode, toSocketPath } from "./cluster-file.ts";
@@ -36,7 +35,7 @@ async function reserveWithRetries(
     const error = await reserve(client, id);
     if (error === undefined) return [];
     if (attempt === ATTEMPTS_MAX) {
-      const flags = `--availability pause --label-add ${RESERVED_NODE_LABEL}=true`;
+      const flags = `--availability pause --label-add skein.reserved=true`;
       const why = simplifyErrorMessage(error);
       return [`${name} stays drained: ${why}\nRun: skein node update ${flags} ${name}`];
     }
@@ -50,7 +49,7 @@ async function reserve(client: ApiClient, id: string): Promise<ApiCallError | un
   const found = await tryCallRoute(client, "GET /nodes/{id}", target);
   if (!found.ok) return found.error;
   const { Spec, Version } = found.value;
-  const Labels = { ...Spec.Labels, [RESERVED_NODE_LABEL]: "true" };
+  const Labels = { ...Spec.Labels, "skein.reserved": "true" };
   const updated = await tryCallRoute(client, "POST /nodes/{id}/update", {
     ...target,
     query: { version: String(Version.Index) },

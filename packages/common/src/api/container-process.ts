@@ -1,5 +1,6 @@
 /** Validates the settings of a process, for services and standalone containers alike. */
-import { readListenEnvLabel } from "../model/listen-env.ts";
+
+import { findValueError } from "../model/labels/read.ts";
 import { normalizeSignal } from "../model/signals.ts";
 import { type EngineUlimit, readUlimit, ULIMITS } from "../model/ulimit.ts";
 
@@ -24,8 +25,8 @@ interface ProcessSettings {
 export function validateProcessSettings(settings: ProcessSettings): string | undefined {
   const { Command = [], Args = [], Env = [], Dir = "", User = "", Hostname = "" } = settings;
   const { Labels = {}, StopSignal = "", Ulimits = [], OomScoreAdj = 0 } = settings;
-  const listenEnv = readListenEnvLabel(Labels);
-  if (!listenEnv.ok) return listenEnv.error;
+  const invalid = findValueError(Labels, "skein.listen-env");
+  if (invalid !== undefined) return invalid;
   if ([...Command, ...Args, ...Env, Dir, User, Hostname].some((text) => text.includes("\0"))) {
     return "command, environment or directory contain a NUL character";
   }

@@ -1,10 +1,10 @@
 /** The swarm's spec, as `swarm init` and `swarm update` send it. */
 
-import { validateAcmeLabels } from "../model/acme-settings.ts";
 import type { SnapshotSettings } from "../model/cluster.ts";
 import { type PublishAddresses, parsePublishAddresses } from "../model/publish-addresses.ts";
 import { ok } from "../result.ts";
 import { badRequest, type Checked, invalidArgument, unsupported } from "./api-error.ts";
+import { mergeClusterLabels } from "./cluster-labels.ts";
 import {
   decodeGoStruct,
   type GoValue,
@@ -61,7 +61,7 @@ export const swarmSpecShape = goStruct("Spec", {
   ],
   TaskDefaults: [goStruct("TaskDefaults", { LogDriver: [goRaw, "nonzero"] }), "nonzero"],
   EncryptionConfig: [
-    goStruct("EncryptionConfig", { AutoLockManagers: [goBool, "nonzero"] }),
+    goStruct("EncryptionConfig", { AutoLockManagers: [goBool, "present"] }),
     "present",
   ],
   // Only Skein has this field. Docker's clients omit it, which leaves the setting as it is.
@@ -101,7 +101,7 @@ export interface SwarmSettings {
   readonly subnetBits?: number;
 }
 
-/** Reads the settings in a spec. Omitted settings keep their value, except labels. */
+/** Reads the settings in a spec. Omitted settings keep their value. */
 export function readSwarmSpec(body: unknown, current: SwarmSettings): Checked<SwarmSettings> {
   const decoded = decodeGoStruct(swarmSpecShape, body);
   if (!decoded.ok) return badRequest(decoded.error);
@@ -140,8 +140,8 @@ export function readSwarmSpec(body: unknown, current: SwarmSettings): Checked<Sw
   }
   const addresses = spec.PublishAddresses && parsePublishAddresses(spec.PublishAddresses);
   if (addresses?.ok === false) return invalidArgument(`invalid --publish-addr: ${addresses.error}`);
-  const acme = validateAcmeLabels(spec.Labels ?? {});
-  if (acme !== undefined) return invalidArgument(acme);
+  const labels = mergeClusterLabels(current.labels, spec.Labels);
+  if (!labels.ok) return labels;
   const publishAddresses = addresses?.value ?? current.publishAddresses;
   const snapshots = readSnapshotSettings(spec.Raft, current.snapshots);
   if (!snapshots.ok) return snapshots;
@@ -149,14 +149,11 @@ export function readSwarmSpec(body: unknown, current: SwarmSettings): Checked<Sw
     ...snapshots.value,
     ...(publishAddresses && { publishAddresses }),
     heartbeatMs,
-    labels: spec.Labels ?? {},
+    labels: labels.value,
     taskHistoryLimit: limit ?? current.taskHistoryLimit,
     certificateLifeMs,
     forceRotate: Math.max(current.forceRotate, ca?.ForceRotate ?? 0),
-    autolock:
-      spec.EncryptionConfig === undefined
-        ? current.autolock
-        : spec.EncryptionConfig.AutoLockManagers === true,
+    autolock: spec.EncryptionConfig?.AutoLockManagers ?? current.autolock,
   });
 }
 

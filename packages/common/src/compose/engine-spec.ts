@@ -3,16 +3,15 @@
  * them.
  */
 
+import { omitUndefined } from "../omit-undefined.ts";
 import type { ServiceFileReference } from "./files.ts";
 import type { SpecFields } from "./findings.ts";
 import { splitPortAddresses } from "./ports.ts";
-import { omitUndefined, type StackService } from "./service.ts";
+import { type StackService } from "./service.ts";
 import { resolveVolumeMount } from "./volumes.ts";
 
 export const STACK_LABEL = "com.docker.stack.namespace";
 export const STACK_IMAGE_LABEL = "com.docker.stack.image";
-/** `db=service_healthy,migrate=service_completed_successfully`: full names of services. */
-export const DEPENDS_ON_LABEL = "skein.depends_on";
 
 /** Maps the names in the file to names in the cluster. */
 export interface StackNameResolver {
@@ -73,7 +72,7 @@ function stackLabels(
   return {
     [STACK_LABEL]: names.stack,
     [STACK_IMAGE_LABEL]: service.image,
-    ...(waits.length === 0 ? {} : { [DEPENDS_ON_LABEL]: waits.sort().join(",") }),
+    ...(waits.length === 0 ? {} : { "skein.depends_on": waits.sort().join(",") }),
   };
 }
 

@@ -1,6 +1,7 @@
 /** Collects the errors in a Compose file, and the keys that are accepted but have no effect. */
 
 import { parseDuration } from "../duration.ts";
+import { countEdits } from "../edit-distance.ts";
 import type { ComposeDiagnostic, YamlMap, YamlTree } from "./tree.ts";
 import {
   describeYamlValue,
@@ -173,16 +174,7 @@ export class ComposeField {
 
 /** True if the words differ by one added, missing or changed letter, or one adjacent swap. */
 function isNear(a: string, b: string): boolean {
-  if (Math.abs(a.length - b.length) > 1) return false;
-  let start = 0;
-  while (start < a.length && start < b.length && a[start] === b[start]) start += 1;
-  let end = 0;
-  const most = Math.min(a.length, b.length) - start;
-  while (end < most && a[a.length - 1 - end] === b[b.length - 1 - end]) end += 1;
-  const restA = a.slice(start, a.length - end);
-  const restB = b.slice(start, b.length - end);
-  if (restA.length <= 1 && restB.length <= 1) return true;
-  return restA.length === 2 && restA === `${restB[1]}${restB[0]}`;
+  return Math.abs(a.length - b.length) <= 1 && countEdits(a, b) <= 1;
 }
 
 /** Part of a spec, in the Engine API's JSON form. */

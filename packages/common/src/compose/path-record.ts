@@ -7,8 +7,6 @@ import { type Decoded, decodeWith } from "../schema.ts";
 import { mapAt, type YamlTree } from "./tree.ts";
 
 export const PATH_RECORD_KEY = "x-skein-paths";
-/** The service label that sets kinds: `./conf=bundle,./db=volume`, or one kind for all paths. */
-export const PATH_KINDS_LABEL = "skein.paths";
 
 export const PATH_KINDS = ["bind", "config", "secret", "bundle", "volume"] as const;
 export type PathKind = (typeof PATH_KINDS)[number];

@@ -1,5 +1,4 @@
 import { expect } from "chai";
-import { PORT_ADDRESS_LABEL } from "../model/port-address.ts";
 import { splitPortAddresses } from "./ports.ts";
 import { readComposeStack } from "./stack.ts";
 import type { YamlTree } from "./tree.ts";
@@ -9,7 +8,7 @@ function read(...ports: readonly YamlTree[]): string | undefined {
   if (!stack.ok) return stack.error.map(({ reason }) => reason).join();
   const split = splitPortAddresses(stack.value.services[0]?.ports ?? []);
   expect(JSON.stringify(split.ports)).to.not.include("HostIP");
-  return split.labels[PORT_ADDRESS_LABEL];
+  return split.labels["skein.placement.ports"];
 }
 
 describe("the host address of a Compose port", () => {

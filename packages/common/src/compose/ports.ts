@@ -2,7 +2,6 @@
 import {
   explainPortAddress,
   formatPortAddressLabel,
-  PORT_ADDRESS_LABEL,
   PUBLIC_ADDRESS,
   parsePortAddress,
   readPortNumbers,
@@ -74,7 +73,7 @@ export function splitPortAddresses(all: readonly ComposePort[]): {
   return {
     ports: all.map(({ HostIP: _address, ...port }) => port),
     labels:
-      addressed.length === 0 ? {} : { [PORT_ADDRESS_LABEL]: formatPortAddressLabel(addressed) },
+      addressed.length === 0 ? {} : { "skein.placement.ports": formatPortAddressLabel(addressed) },
   };
 }
 

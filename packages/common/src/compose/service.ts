@@ -10,6 +10,7 @@
 import { isContainerImage } from "../image/reference.ts";
 import { normalizeSignal } from "../model/signals.ts";
 import { expandSampleTemplate } from "../model/template.ts";
+import { omitUndefined } from "../omit-undefined.ts";
 import { checkAccessKey } from "./access-keys.ts";
 import { readEntrypointAndCommand } from "./command.ts";
 import { readDependsOn, type ServiceDependency } from "./depends-on.ts";
@@ -156,8 +157,4 @@ function readSignal(field: ComposeField): string | undefined {
 function checkTemplate(field: ComposeField, text: string): void {
   const sample = expandSampleTemplate(text);
   if (!sample.ok) field.reject(sample.error);
-}
-
-export function omitUndefined(parts: SpecFields): SpecFields {
-  return Object.fromEntries(Object.entries(parts).filter(([, value]) => value !== undefined));
 }

@@ -1,5 +1,6 @@
 import { expect } from "chai";
-import { readAcmeSettings, validateAcmeLabels } from "./acme-settings.ts";
+import { readAcmeSettings } from "./acme-settings.ts";
+import { findLabelError } from "./labels/check.ts";
 
 describe("the modes of ACME", () => {
   for (const [name, usual, other, field] of [
@@ -9,10 +10,10 @@ describe("the modes of ACME", () => {
     it(`include ${name}`, () => {
       const labels = (value: string) => ({ [`skein.acme.${name}`]: value });
       for (const value of ["", usual, other]) {
-        expect(validateAcmeLabels(labels(value))).to.equal(undefined);
+        if (value !== "") expect(findLabelError(labels(value), "cluster")).to.equal(undefined);
         expect(readAcmeSettings(labels(value), true)[field] === true).to.equal(value === other);
       }
-      expect(validateAcmeLabels(labels("off"))).to.equal(
+      expect(findLabelError(labels("off"), "cluster")).to.equal(
         `invalid --acme-${name}: it must be ${usual} or ${other}`,
       );
     });

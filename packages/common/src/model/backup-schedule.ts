@@ -2,18 +2,11 @@
 import * as v from "valibot";
 import { count, type Decoded, shortText } from "../schema.ts";
 
-/** Labels of the cluster's spec. */
-export const BACKUP_SCHEDULE_LABEL = "skein.backup.schedule";
-export const BACKUP_KEEP_LABEL = "skein.backup.keep";
-export const BACKUP_DIRECTORY_LABEL = "skein.backup.directory";
 /** The value of the schedule label that stops the backups. */
 export const BACKUP_SCHEDULE_OFF = "off";
 
 /** The secret whose value encrypts scheduled backups. */
 export const BACKUP_PASSPHRASE_SECRET = "skein.backup-passphrase";
-
-/** Files that each manager keeps unless the label says otherwise: a week of nightly backups. */
-export const BACKUP_KEEP_DEFAULT = 7;
 
 const savedBackupSchema = v.object({ at: count, file: shortText, bytes: count });
 

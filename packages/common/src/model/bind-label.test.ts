@@ -13,7 +13,7 @@ describe("the label of bind sources", () => {
   });
 
   it("refuses a relative path", () => {
-    const error = 'must list absolute paths, not "./data"';
+    const error = 'it must list absolute paths, not "./data"';
     expect(parseBindLabel("/a,./data")).to.deep.equal({ ok: false, error });
   });
 });

@@ -73,15 +73,6 @@ export const clusterSchema = v.object({
 });
 export type Cluster = Decoded<typeof clusterSchema>;
 
-/** The cluster label that holds the name that users see. */
-export const CLUSTER_NAME_LABEL = "skein.name";
-
-/** The cluster label that is `true` in a rehearsal of a restore. */
-export const REHEARSAL_LABEL = "skein.rehearsal";
-
-/** The cluster label with the IDs of the clusters that this one was restored from, newest first. */
-export const RESTORED_FROM_LABEL = "skein.backup.restored-from";
-
 export function getHeartbeatMs(cluster: Cluster | undefined): number {
   return cluster?.heartbeatMs ?? HEARTBEAT_MS_DEFAULT;
 }

@@ -1,8 +1,9 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { SERVICE_DOMAINS_MAX } from "../limits.ts";
-import { readAcmeSettings, validateAcmeLabels } from "./acme-settings.ts";
+import { readAcmeSettings } from "./acme-settings.ts";
 import { parseDomainLabel } from "./domain.ts";
+import { findLabelError } from "./labels/check.ts";
 
 describe("the label skein.domain", () => {
   it("lists hosts, with one port for all", () => {
@@ -62,14 +63,14 @@ describe("ACME settings", () => {
 
   it("are validated", () => {
     const good = { "skein.acme.directory": "staging", "skein.acme.email": "a@b.example", x: "y" };
-    expect(validateAcmeLabels(good)).to.equal(undefined);
+    expect(findLabelError(good, "cluster")).to.equal(undefined);
     for (const [name, value, error] of [
       ["directory", "http://ca.test/dir", "--acme-directory"],
       ["email", "a@b.example,c@d.example", "--acme-email"],
       ["ca", "no PEM", "--acme-ca"],
       ["mail", "a@b.example", "unknown label"],
     ] as const) {
-      expect(validateAcmeLabels({ [`skein.acme.${name}`]: value })).to.include(error);
+      expect(findLabelError({ [`skein.acme.${name}`]: value }, "cluster")).to.include(error);
     }
   });
 });

@@ -4,7 +4,6 @@ import { SERVICE_DOMAINS_MAX } from "../limits.ts";
 import { fail, ok, type Result } from "../result.ts";
 import { count, type Decoded, shortText, strings } from "../schema.ts";
 
-export const DOMAIN_LABEL = "skein.domain";
 /** ACME validates a host on port 80, so these ports are not settings. */
 export const HTTP_PORT = 80;
 export const HTTPS_PORT = 443;

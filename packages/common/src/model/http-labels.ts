@@ -1,18 +1,18 @@
 /**
- * The labels below `skein.http` that command version 11 added. An older manager refuses them, and
+ * The labels for prefixes, passwords and response headers. An older manager refuses them, and
  * an older node must not serve a service that has one (split-route.ts).
  */
 import * as v from "valibot";
-import { RESPONSE_HEADER_VALUE_BYTES_MAX, SERVICE_RESPONSE_HEADERS_MAX } from "../limits.ts";
+import { SERVICE_RESPONSE_HEADERS_MAX } from "../limits.ts";
+import { omitUndefined } from "../omit-undefined.ts";
+import { fail, ok, type Result } from "../result.ts";
 import { type Decoded, shortText, strings } from "../schema.ts";
-import { PASSWORD_PATHS_LABEL, parsePasswordPaths } from "./password-paths.ts";
-import { REDIRECT_LABEL } from "./redirect.ts";
+import { type Labels, readLabel } from "./labels/read.ts";
+import { findPathOutside } from "./password-paths.ts";
 
 /** In a node's `namespaces`: it applies these labels. */
 export const HTTP_LABELS_CAPABILITY = "http-labels";
 
-export const STRIP_PREFIX_LABEL = "skein.http.strip-prefix";
-export const BASIC_AUTH_LABEL = "skein.http.basic-auth";
 const RESPONSE_HEADER_PREFIX = "skein.http.response-header.";
 
 export const httpOptionsSchema = v.object({
@@ -27,44 +27,6 @@ export const httpOptionsSchema = v.object({
 });
 export type HttpOptions = Decoded<typeof httpOptionsSchema>;
 
-export type HttpOptionsDraft = { -readonly [K in keyof HttpOptions]: HttpOptions[K] };
-/** On invalid input it returns a description of what it expected. */
-type Read = (draft: HttpOptionsDraft, value: string) => string | undefined;
-
-const LABELS: Readonly<Record<string, Read>> = {
-  // `readRouteOptions` reads it. It protects nothing, so older nodes serve the route without it.
-  [REDIRECT_LABEL]: () => undefined,
-  [STRIP_PREFIX_LABEL]: (draft, value) => {
-    if (value === "true") draft.stripPrefix = true;
-    else if (value !== "false") return '"true" or "false": the prefix is that of skein.http.path';
-    return undefined;
-  },
-  [BASIC_AUTH_LABEL]: (draft, value) => {
-    if (!/^[\w.-]{1,64}$/.test(value)) return "the name of a secret with an htpasswd file";
-    draft.basicAuth = value;
-    return undefined;
-  },
-  [PASSWORD_PATHS_LABEL]: (draft, value) => {
-    const paths = parsePasswordPaths(value);
-    if (!paths.ok) return paths.error;
-    draft.basicAuthPaths = paths.value;
-    return undefined;
-  },
-};
-
-/** Undefined if the label is not one of these. */
-export function findHttpLabelReader(label: string): Read | undefined {
-  if (Object.hasOwn(LABELS, label)) return LABELS[label];
-  if (!label.startsWith(RESPONSE_HEADER_PREFIX)) return undefined;
-  const name = label.slice(RESPONSE_HEADER_PREFIX.length);
-  return (draft, value) => addResponseHeader(draft, name, value.trim());
-}
-
-/** The first of a service's labels that is one of these. */
-export function findHttpLabel(labels: Readonly<Record<string, string>>): string | undefined {
-  return Object.keys(labels).find((label) => findHttpLabelReader(label) !== undefined);
-}
-
 /** Fields that frame a message or describe one connection (RFC 9110, 7.6.1; RFC 9113, 8.2.2). */
 const RESERVED_HEADERS: ReadonlySet<string> = new Set([
   "connection",
@@ -78,26 +40,52 @@ const RESERVED_HEADERS: ReadonlySet<string> = new Set([
   "upgrade",
 ]);
 
-function addResponseHeader(
-  draft: HttpOptionsDraft,
-  name: string,
-  value: string,
-): string | undefined {
-  const { responseHeaders: others = [] } = draft;
+/** The values must be valid. This checks how the labels fit together. */
+export function parseHttpOptions(labels: Labels): Result<HttpOptions, string> {
+  const headers = parseResponseHeaders(labels);
+  if (!headers.ok) return headers;
+  const http = omitUndefined({
+    stripPrefix: labels["skein.http.strip-prefix"] === "true" || undefined,
+    basicAuth: labels["skein.http.basic-auth"],
+    responseHeaders: headers.value,
+    basicAuthPaths: readLabel(labels, "skein.http.basic-auth.paths"),
+  } as const);
+  const path = labels["skein.http.path"];
+  if (http.stripPrefix && path === undefined) {
+    return fail("label skein.http.strip-prefix needs the prefix in the label skein.http.path");
+  }
+  if (http.basicAuthPaths && http.basicAuth === undefined) {
+    return fail(
+      "label skein.http.basic-auth.paths needs a secret in the label skein.http.basic-auth",
+    );
+  }
+  const outside = findPathOutside(http.basicAuthPaths ?? [], path);
+  if (outside === undefined) return ok(http);
+  return fail(
+    `label skein.http.basic-auth.paths has ${outside}, which is not below skein.http.path. ` +
+      `Write the path as clients send it, beginning with ${path}`,
+  );
+}
+
+function parseResponseHeaders(labels: Labels): Result<HttpOptions["responseHeaders"], string> {
+  const headers = new Map<string, { name: string; value: string }>();
+  for (const [label, text] of Object.entries(labels)) {
+    if (!label.startsWith(RESPONSE_HEADER_PREFIX)) continue;
+    const name = label.slice(RESPONSE_HEADER_PREFIX.length);
+    const error = findHeaderError(name, headers);
+    if (error !== undefined) return fail(`invalid label ${label}: ${error}`);
+    headers.set(name.toLowerCase(), { name, value: text.trim() });
+  }
+  return ok(headers.size === 0 ? undefined : [...headers.values()]);
+}
+
+function findHeaderError(name: string, others: ReadonlyMap<string, unknown>): string | undefined {
   const lower = name.toLowerCase();
   if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,128}$/.test(name)) {
-    return "allowed: the label must end in the name of a header, such as X-Frame-Options";
+    return "it must end in the name of a header, such as X-Frame-Options";
   }
-  if (RESERVED_HEADERS.has(lower)) return `allowed: ${name} belongs to the connection or framing`;
-  if (others.some((other) => other.name.toLowerCase() === lower)) {
-    return "allowed: another label names the same header";
-  }
-  if (others.length >= SERVICE_RESPONSE_HEADERS_MAX) {
-    return `allowed: a service has at most ${SERVICE_RESPONSE_HEADERS_MAX} response headers`;
-  }
-  if (!/^[\t\x20-\x7e]*$/.test(value) || value.length > RESPONSE_HEADER_VALUE_BYTES_MAX) {
-    return `one line of at most ${RESPONSE_HEADER_VALUE_BYTES_MAX} ASCII characters`;
-  }
-  draft.responseHeaders = [...others, { name, value }];
-  return undefined;
+  if (RESERVED_HEADERS.has(lower)) return `${name} belongs to the connection or framing`;
+  if (others.has(lower)) return "another label names the same header";
+  if (others.size < SERVICE_RESPONSE_HEADERS_MAX) return undefined;
+  return `a service has at most ${SERVICE_RESPONSE_HEADERS_MAX} response headers`;
 }

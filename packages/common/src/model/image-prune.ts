@@ -2,8 +2,6 @@
 import { fail, ok, type Result } from "../result.ts";
 import { readStoredDuration, toStoredDuration } from "./duration-label.ts";
 
-/** A label of the cluster's spec: how long an image may be unused, or `off`. Absent means off. */
-export const IMAGE_PRUNE_LABEL = "skein.images.prune-after";
 /** A new cluster gets this value. An upgraded one has no label, and keeps its images. */
 export const IMAGE_PRUNE_DEFAULT = "24h";
 

@@ -31,22 +31,23 @@ describe("ingress options", () => {
   });
 
   const refused: readonly (readonly [string, string, string])[] = [
-    ["skein.protocol", "ftp", "one of auto, http, tcp"],
-    ["skein.lb.policy", "random", "one of round-robin, least-connections, power-of-two"],
+    ["skein.protocol", "ftp", "auto, http or tcp"],
+    ["skein.lb.policy", "random", "round-robin, least-connections, power-of-two"],
     ["skein.lb.slow-start", "10", "a duration such as"],
-    ["skein.lb.proxy-protocol", "v1", '"v2"'],
-    ["skein.lb.polcy", "x", "a label that Skein knows"],
+    ["skein.lb.proxy-protocol", "v1", "v2"],
+    ["skein.lb.polcy", "x", ""],
     ["skein.http.sticky", "a b", "the name of a cookie"],
     ["skein.http.host", "a_b", "a host name"],
     ["skein.http.path", "cart", "a path that begins with"],
     ["skein.tls", "", "names of secrets"],
-    ["skein.http.constructor", "x", "a label that Skein knows"],
+    ["skein.http.constructor", "x", ""],
   ];
   for (const [label, value, wanted] of refused) {
     it(`refuses ${label}=${value}`, () => {
       const options = parseIngressOptions({ [label]: value });
+      const shown = value === "" ? label : `${label}=${JSON.stringify(value)}`;
       expect(options.ok ? "" : options.error).to.include(
-        `label ${label} is ${JSON.stringify(value)}, not ${wanted}`,
+        wanted === "" ? `unknown label ${label}` : `invalid label ${shown}: it must be ${wanted}`,
       );
     });
   }

@@ -3,28 +3,20 @@
  * the service is created. A node that still meets one uses the defaults.
  */
 import * as v from "valibot";
-import { SERVICE_CERTIFICATES_MAX } from "../limits.ts";
+import { omitUndefined } from "../omit-undefined.ts";
 import { fail, ok, type Result } from "../result.ts";
 import { count, type Decoded, flag, shortText, strings } from "../schema.ts";
-import { INGRESS_DURATION_FORM, readStoredDuration } from "./duration-label.ts";
+import { httpOptionsSchema, parseHttpOptions } from "./http-labels.ts";
 import {
-  BASIC_AUTH_LABEL,
-  findHttpLabelReader,
-  type HttpOptionsDraft,
-  httpOptionsSchema,
-  STRIP_PREFIX_LABEL,
-} from "./http-labels.ts";
-import { findPathOutside, PASSWORD_PATHS_LABEL } from "./password-paths.ts";
+  findLabelRow,
+  findValueError,
+  type Labels,
+  readLabel,
+  readSetLabel,
+} from "./labels/read.ts";
+import { ACCESS_LOG_FORMATS, BALANCING_POLICIES, INGRESS_PROTOCOLS } from "./labels/table.ts";
 import { hostRedirectSchema, readRedirects } from "./redirect.ts";
 
-export const INGRESS_PROTOCOLS = ["auto", "http", "tcp"] as const;
-export const BALANCING_POLICIES = [
-  "round-robin",
-  "least-connections",
-  "power-of-two",
-  "source-hash",
-] as const;
-export const ACCESS_LOG_FORMATS = ["combined", "json", "off"] as const;
 export type BalancingPolicy = (typeof BALANCING_POLICIES)[number];
 
 export const ingressOptionsSchema = v.object({
@@ -55,121 +47,47 @@ export const ingressOptionsSchema = v.object({
 });
 export type IngressOptions = Decoded<typeof ingressOptionsSchema>;
 
-export const DEFAULT_INGRESS: IngressOptions = {
-  protocol: "auto",
-  policy: "round-robin",
-  slowStartMs: 0,
-  proxyProtocol: false,
-  trustForwarded: false,
-  accessLog: "combined",
-  answerWithinMs: 60_000,
-};
+export const DEFAULT_INGRESS: IngressOptions = readOptions({});
 
-export const HALF_CLOSE_TIMEOUT_LABEL = "skein.half-close-timeout";
+/** The labels that `apply` reads. It has never checked the value of a redirect. */
+const INGRESS_LABEL = /^skein\.(protocol$|tls$|lb\.|http\.(?!redirect$))/;
 
-const PREFIX = "skein.";
-type Draft = { -readonly [K in keyof IngressOptions]: IngressOptions[K] };
-type Read = (draft: Draft, value: string) => string | undefined;
-
-/**
- * A parser for each label up to command version 10. On invalid input it returns a description of
- * what it expected. `apply` depends on them, so they are frozen.
- */
-const LABELS: Readonly<Record<string, Read>> = {
-  "skein.protocol": (draft, value) =>
-    pick(INGRESS_PROTOCOLS, value, (found) => (draft.protocol = found)),
-  "skein.lb.policy": (draft, value) =>
-    pick(BALANCING_POLICIES, value, (found) => (draft.policy = found)),
-  "skein.lb.slow-start": (draft, value) => {
-    return duration(value, (found) => (draft.slowStartMs = found));
-  },
-  "skein.lb.proxy-protocol": (draft, value) => {
-    if (value !== "v2") return '"v2"';
-    draft.proxyProtocol = true;
-    return undefined;
-  },
-  "skein.http.sticky": (draft, value) => {
-    if (!/^[\w-]{1,64}$/.test(value)) return "the name of a cookie";
-    draft.stickyCookie = value;
-    return undefined;
-  },
-  "skein.http.trust-forwarded": (draft, value) => {
-    if (value !== "true" && value !== "false") return '"true" or "false"';
-    draft.trustForwarded = value === "true";
-    return undefined;
-  },
-  "skein.http.answer-within": (draft, value) => {
-    return duration(value, (found) => (draft.answerWithinMs = found));
-  },
-  "skein.http.access-log": (draft, value) => {
-    return pick(ACCESS_LOG_FORMATS, value, (found) => (draft.accessLog = found));
-  },
-  "skein.http.host": (draft, value) => {
-    if (!/^(\*\.)?[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/i.test(value)) {
-      return 'a host name, or "*." and a domain';
-    }
-    draft.host = value.toLowerCase();
-    return undefined;
-  },
-  "skein.tls": (draft, value) => {
-    const names = value.split(",").map((name) => name.trim());
-    const good = names.every((name) => /^[\w.-]{1,64}$/.test(name));
-    if (!good || names.length > SERVICE_CERTIFICATES_MAX)
-      return "names of secrets with commas between";
-    draft.certificates = names;
-    return undefined;
-  },
-  "skein.http.path": (draft, value) => {
-    if (!/^\/[\x21-\x7e]{0,255}$/.test(value)) return 'a path that begins with "/"';
-    draft.path = value;
-    return undefined;
-  },
-};
-
-/** The options, or what is wrong: `label skein.protocol is "ftp", not one of auto, http, tcp`. */
-export function parseIngressOptions(
-  labels: Readonly<Record<string, string>>,
-): Result<IngressOptions, string> {
-  const draft: Draft = { ...DEFAULT_INGRESS };
-  const later: HttpOptionsDraft = {};
-  for (const [label, value] of Object.entries(labels)) {
-    if (!isIngressLabel(label)) continue;
-    const read = Object.hasOwn(LABELS, label) ? LABELS[label] : undefined;
-    const readLater = findHttpLabelReader(label) ?? (() => "a label that Skein knows");
-    const expected = read === undefined ? readLater(later, value) : read(draft, value);
-    if (expected !== undefined) {
-      // Other proxies take password hashes in such a label.
-      const shown = label === BASIC_AUTH_LABEL ? "" : ` ${JSON.stringify(value)},`;
-      return fail(`label ${label} is${shown} not ${expected}`);
-    }
+/** `apply` calls this function, so what it accepts and returns is frozen, except for messages. */
+export function parseIngressOptions(labels: Labels): Result<IngressOptions, string> {
+  const names = Object.keys(labels).filter((name) => INGRESS_LABEL.test(name));
+  if (names.length === 0) return ok(DEFAULT_INGRESS);
+  for (const name of names) {
+    const error = findLabelRow(name) ? findValueError(labels, name) : `unknown label ${name}`;
+    if (error !== undefined) return fail(error);
   }
-  const http = draft.host !== undefined || draft.path !== undefined;
-  if (http && draft.protocol === "tcp") {
-    return fail("label skein.protocol is tcp, but skein.http.host and skein.http.path need http");
-  }
-  if (http) draft.protocol = "http";
-  return Object.keys(later).length === 0 ? ok(draft) : addHttpOptions(draft, later);
-}
-
-/** The port then speaks only HTTP: with `auto`, other bytes would pass these options by. */
-function addHttpOptions(draft: Draft, http: HttpOptionsDraft): Result<IngressOptions, string> {
-  if (draft.protocol === "tcp") {
+  const http = parseHttpOptions(labels);
+  if (!http.ok) return http;
+  const options = readOptions(labels);
+  const hasHttpOptions = Object.keys(http.value).length > 0;
+  if (!hasHttpOptions && (options.host ?? options.path) === undefined) return ok(options);
+  if (options.protocol === "tcp") {
     return fail("label skein.protocol is tcp, but the labels below skein.http need http");
   }
-  if (http.stripPrefix && draft.path === undefined) {
-    return fail(`label ${STRIP_PREFIX_LABEL} needs the prefix in the label skein.http.path`);
-  }
-  if (http.basicAuthPaths && http.basicAuth === undefined) {
-    return fail(`label ${PASSWORD_PATHS_LABEL} needs a secret in the label ${BASIC_AUTH_LABEL}`);
-  }
-  const outside = findPathOutside(http.basicAuthPaths ?? [], draft.path);
-  if (outside !== undefined) {
-    return fail(
-      `label ${PASSWORD_PATHS_LABEL} has ${outside}, which is not below skein.http.path. ` +
-        `Write the path as clients send it, beginning with ${draft.path}`,
-    );
-  }
-  return ok({ ...draft, protocol: "http", http });
+  // The port speaks only HTTP: with `auto`, other bytes would pass these options by.
+  return ok({ ...options, protocol: "http", ...(hasHttpOptions && { http: http.value }) });
+}
+
+function readOptions(labels: Labels): IngressOptions {
+  return {
+    protocol: readLabel(labels, "skein.protocol"),
+    policy: readLabel(labels, "skein.lb.policy"),
+    slowStartMs: readLabel(labels, "skein.lb.slow-start"),
+    ...omitUndefined({ stickyCookie: labels["skein.http.sticky"] }),
+    proxyProtocol: "skein.lb.proxy-protocol" in labels,
+    trustForwarded: labels["skein.http.trust-forwarded"] === "true",
+    accessLog: readLabel(labels, "skein.http.access-log"),
+    answerWithinMs: readLabel(labels, "skein.http.answer-within"),
+    ...omitUndefined({
+      host: labels["skein.http.host"]?.toLowerCase(),
+      path: labels["skein.http.path"],
+      certificates: readLabel(labels, "skein.tls"),
+    }),
+  };
 }
 
 /**
@@ -179,7 +97,7 @@ function addHttpOptions(draft: Draft, http: HttpOptionsDraft): Result<IngressOpt
 export function readRouteOptions(labels: Readonly<Record<string, string>>): IngressOptions {
   const options = parseIngressOptions(labels);
   if (!options.ok) return DEFAULT_INGRESS;
-  const halfCloseTimeoutMs = readStoredDuration(labels[HALF_CLOSE_TIMEOUT_LABEL]);
+  const halfCloseTimeoutMs = readSetLabel(labels, "skein.half-close-timeout");
   const redirects = readRedirects(labels);
   // The keys are in the schema's order, because the leader signs the route's JSON text.
   const { http, ...rest } = options.value;
@@ -189,28 +107,4 @@ export function readRouteOptions(labels: Readonly<Record<string, string>>): Ingr
     ...(http && { http }),
     ...(redirects.length > 0 && { redirects }),
   };
-}
-
-/** Labels of users and of other parts of Skein are ignored here. */
-function isIngressLabel(label: string): boolean {
-  if (!label.startsWith(PREFIX)) return false;
-  return /^skein\.(protocol$|tls$|lb\.|http\.)/.test(label);
-}
-
-function pick<T extends string>(
-  known: readonly T[],
-  value: string,
-  take: (found: T) => void,
-): string | undefined {
-  const found = known.find((option) => option === value);
-  if (found === undefined) return `one of ${known.join(", ")}`;
-  take(found);
-  return undefined;
-}
-
-function duration(value: string, take: (found: number) => void): string | undefined {
-  const found = readStoredDuration(value, INGRESS_DURATION_FORM);
-  if (found === undefined) return 'a duration such as "10s"';
-  take(found);
-  return undefined;
 }

@@ -23,11 +23,9 @@ export const nodeSpecSchema = v.object({
 });
 export type NodeSpec = Decoded<typeof nodeSpecSchema>;
 
-export const RESERVED_NODE_LABEL = "skein.reserved";
-
 /** A paused node with this label is reserved for the tasks whose constraints select it. */
 export function isNodeReserved(spec: Pick<NodeSpec, "availability" | "labels">): boolean {
-  return spec.availability === "pause" && spec.labels[RESERVED_NODE_LABEL] === "true";
+  return spec.availability === "pause" && spec.labels["skein.reserved"] === "true";
 }
 
 /** The issuer of a node's certificate and the roots it trusts: digests, as in join tokens. */

@@ -7,11 +7,7 @@ import {
   volumeJobProgressSchema,
 } from "./volume-job.ts";
 
-/** A label of the cluster's spec: a cron schedule, or `off`. */
-export const OFFSITE_SCHEDULE_LABEL = "skein.backup.offsite";
 export const OFFSITE_SCHEDULE_DEFAULT = "0 * * * *";
-/** A label of the cluster's spec. A new value makes every off-site backup due at once. */
-export const OFFSITE_REQUEST_LABEL = "skein.backup.offsite-request";
 
 /** Holds the destination, its credentials and its passphrase, so that they change together. */
 export const OFFSITE_SECRET = "skein.backup-destination";
@@ -62,9 +58,6 @@ export interface OffsiteSnapshot {
   /** Sorted. */
   readonly volumes: readonly string[];
 }
-
-/** With `ignore` on a service, its volumes that are not covered are listed, but are no problem. */
-export const UNCOVERED_LABEL = "skein.backup.uncovered";
 
 /** The body of `POST /skein/v1/backup/offsite`. What is absent stays, if the URL is the same. */
 export const offsiteRequestSchema = v.object({

@@ -2,9 +2,6 @@
 import type { ServiceSpec } from "./service.ts";
 import { isJob } from "./service-mode.ts";
 
-/** On a job: the name of the service whose settings it copies. */
-export const ONE_OFF_LABEL = "skein.one-off";
-
 export function isOneOffJob({ labels, mode }: ServiceSpec): boolean {
-  return isJob(mode) && labels[ONE_OFF_LABEL] !== undefined;
+  return isJob(mode) && labels["skein.one-off"] !== undefined;
 }

@@ -2,7 +2,6 @@
 import { PASSWORD_PATHS_MAX } from "../limits.ts";
 import { fail, ok, type Result } from "../result.ts";
 
-export const PASSWORD_PATHS_LABEL = "skein.http.basic-auth.paths";
 /** In a node's `namespaces`: it applies the label. Others ask for the password on all paths. */
 export const PASSWORD_PATHS_CAPABILITY = "password-paths";
 
@@ -12,14 +11,14 @@ export const PASSWORD_PATHS_CAPABILITY = "password-paths";
  */
 const PREFIX = /^(?=\/.{0,255}$)(?:\/(?:[\w.~@-]|%[\da-f]{2})+(?<!\.))*\/?\*?$/i;
 
-/** The prefixes without a final `/` or `/*`. On invalid input it describes what it expected. */
+/** The prefixes without a final `/` or `/*`. */
 export function parsePasswordPaths(text: string): Result<string[], string> {
   const paths = text.split(",").map((path) => path.trim());
   if (paths.length <= PASSWORD_PATHS_MAX && paths.every((path) => PREFIX.test(path))) {
     return ok(paths.map((path) => path.replace(/\/\*?$/, "") || "/"));
   }
   return fail(
-    `a list of at most ${PASSWORD_PATHS_MAX} path prefixes, such as "/admin,/metrics". ` +
+    `it must list at most ${PASSWORD_PATHS_MAX} path prefixes, such as "/admin,/metrics". ` +
       'A prefix may end in "*". Percent-encode other special characters',
   );
 }

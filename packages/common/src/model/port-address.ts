@@ -6,11 +6,6 @@ import { formatAddress, parseAddress } from "../ipv4.ts";
 import { parseIpv6 } from "../ipv6.ts";
 import { fail, ok, type Result } from "../result.ts";
 
-/**
- * Managers of every earlier release refuse an unknown label below `skein.placement`. They would
- * ignore one of another name, and publish the port on all addresses.
- */
-export const PORT_ADDRESS_LABEL = "skein.placement.ports";
 /** A node with this capability serves ports at loopback addresses. */
 export const LOOPBACK_PORTS_CAPABILITY = "loopback-ports";
 /** Stands for the addresses of `--publish-addr`. */

@@ -3,9 +3,7 @@ import * as v from "valibot";
 import { SERVICE_DOMAINS_MAX } from "../limits.ts";
 import { fail, ok, type Result } from "../result.ts";
 import { type Decoded, shortText } from "../schema.ts";
-import { DOMAIN_LABEL, isDomainName, parseDomainLabel } from "./domain.ts";
-
-export const REDIRECT_LABEL = "skein.http.redirect";
+import { isDomainName, parseDomainLabel } from "./domain.ts";
 
 export const hostRedirectSchema = v.object({ from: shortText, to: shortText });
 export type HostRedirect = Decoded<typeof hostRedirectSchema>;
@@ -41,13 +39,13 @@ export function parseRedirectLabel(text: string): Result<readonly HostRedirect[]
 
 /** The redirects of a stored service. The API has refused an invalid label. */
 export function readRedirects(labels: Labels): readonly HostRedirect[] {
-  const redirects = parseRedirectLabel(labels[REDIRECT_LABEL] ?? "");
+  const redirects = parseRedirectLabel(labels["skein.http.redirect"] ?? "");
   return redirects.ok ? redirects.value : [];
 }
 
 /** A service's domains: those of `skein.domain`, and the hosts that redirect to one of them. */
 export function listDomainHosts(labels: Labels): readonly string[] {
-  const label = parseDomainLabel(labels[DOMAIN_LABEL] ?? "");
+  const label = parseDomainLabel(labels["skein.domain"] ?? "");
   const hosts = label.ok ? label.value.hosts : [];
   const sources = readRedirects(labels).flatMap(({ from, to }) => (hosts.includes(to) ? from : []));
   return [...new Set([...hosts, ...sources])];

@@ -1,39 +1,15 @@
-/**
- * The service labels that control a volume set. The readers are total: a manager before 0.7.0 may
- * have stored any text, and an invalid one counts as absent. `apply` must not read these labels.
- */
-import { parseDuration } from "../duration.ts";
+/** Parses the labels that say when a volume gets a snapshot, and how long snapshots are kept. */
+
+import { type CronSchedule, parseCron } from "../cron.ts";
 import { fail, ok, type Result } from "../result.ts";
 
-/** Cron syntax, which only the manager parses (`volumes/snapshot-schedule.ts`). */
-export const SNAPSHOT_SCHEDULE_LABEL = "skein.snapshot.schedule";
-export const SNAPSHOT_MAX_PAUSE_LABEL = "skein.snapshot.max-pause";
-export const SNAPSHOT_KEEP_LABEL = "skein.snapshot.keep";
-export const DRAIN_LABEL = "skein.placement.drain";
-
-export const SNAPSHOT_PAUSE_MS_DEFAULT = 2000;
-/** Freezing and thawing alone can take tens of milliseconds. */
-const SNAPSHOT_PAUSE_MS_MIN = 100;
-/** Enough to read about 400 GiB. */
-const SNAPSHOT_PAUSE_MS_MAX = 600_000;
 export const SNAPSHOT_KEEP_DEFAULT = "24h,7d,4w";
-
-type Labels = Readonly<Record<string, string>>;
 
 /** How many hours, days and weeks keep their last snapshot, as restic's `--keep-hourly` counts. */
 export interface SnapshotRetention {
   readonly hourly: number;
   readonly daily: number;
   readonly weekly: number;
-}
-
-export type DrainPolicy = "move" | "wait";
-
-/** The errors of the parsers complete "label NAME …". */
-export function parseMaxPause(text: string): Result<number, string> {
-  const ms = parseDuration(text, "ms") ?? 0;
-  if (ms >= SNAPSHOT_PAUSE_MS_MIN && ms <= SNAPSHOT_PAUSE_MS_MAX) return ok(ms);
-  return fail(`must be a duration from 100ms to 10m, such as 2s, not "${text}"`);
 }
 
 /** A unit that is left out keeps none. */
@@ -43,32 +19,35 @@ export function parseSnapshotKeep(text: string): Result<SnapshotRetention, strin
   const [hourly = 0, daily = 0, weekly = 0] = ["h", "d", "w"].map((unit) => counts.get(unit));
   if (counts.has(undefined) || counts.size < parts.length) {
     const form = `hourly, daily and weekly snapshots, as in ${SNAPSHOT_KEEP_DEFAULT}`;
-    return fail(`must count ${form}, not "${text}"`);
+    return fail(`it must count ${form}`);
   }
-  if (hourly + daily + weekly === 0) return fail("must keep at least one snapshot");
+  if (hourly + daily + weekly === 0) return fail("it must keep at least one snapshot");
   return ok({ hourly, daily, weekly });
 }
 
-export function parseDrainPolicy(text: string): Result<DrainPolicy, string> {
-  return text === "move" || text === "wait"
-    ? ok(text)
-    : fail(`must be move or wait, not "${text}"`);
-}
-
-export function readMaxPauseMs(labels: Labels): number {
-  const parsed = parseMaxPause(labels[SNAPSHOT_MAX_PAUSE_LABEL] ?? "");
-  return parsed.ok ? parsed.value : SNAPSHOT_PAUSE_MS_DEFAULT;
-}
-
 /** Returns a text that `parseSnapshotKeep` accepts. */
-export function readSnapshotKeep(labels: Labels): string {
-  const text = labels[SNAPSHOT_KEEP_LABEL] ?? "";
+export function readSnapshotKeep(labels: Readonly<Record<string, string>>): string {
+  const text = labels["skein.snapshot.keep"] ?? "";
   return parseSnapshotKeep(text).ok ? text.replaceAll(/\s/g, "") : SNAPSHOT_KEEP_DEFAULT;
 }
 
-/** Without a standby the default is `wait`, because a reboot should not copy a whole volume. */
-export function readDrainPolicy(labels: Labels, hasStandby: boolean): DrainPolicy {
-  const parsed = parseDrainPolicy(labels[DRAIN_LABEL] ?? "");
-  if (parsed.ok) return parsed.value;
-  return hasStandby ? "move" : "wait";
+/** Every snapshot pauses the tasks, so they must be at least this far apart. */
+const SNAPSHOT_INTERVAL_MINUTES_MIN = 5;
+const DAY_MINUTES = 1440;
+
+export function parseSnapshotSchedule(text: string): Result<CronSchedule, string> {
+  const parsed = parseCron(text);
+  if (!parsed.ok) return fail(`it must be a cron schedule such as "*/5 * * * *": ${parsed.error}`);
+  const gap = findShortestGapMinutes(parsed.value);
+  if (gap >= SNAPSHOT_INTERVAL_MINUTES_MIN) return parsed;
+  const rule = `it must leave ${SNAPSHOT_INTERVAL_MINUTES_MIN} minutes between snapshots`;
+  return fail(`${rule}, as "*/5 * * * *" does, but "${text}" leaves only ${gap}`);
+}
+
+/** Assumes that the schedule matches two days in a row. */
+function findShortestGapMinutes({ hours, minutes }: CronSchedule): number {
+  const times = [...hours].flatMap((hour) => [...minutes].map((minute) => hour * 60 + minute));
+  times.sort((a, b) => a - b);
+  const tomorrow = (times[0] ?? 0) + DAY_MINUTES;
+  return Math.min(...times.map((time, index) => (times[index + 1] ?? tomorrow) - time));
 }

@@ -3,9 +3,6 @@
  * where tasks can share their node's network.
  */
 
-/** The value `own` gives the task its own network namespace. `host` uses the node's network. */
-export const TASK_NETWORK_LABEL = "skein.network";
-
 /** A node with this capability can keep tasks on internal networks, on the loopback plane. */
 export const INTERNAL_NETWORKS_CAPABILITY = "internal-networks";
 /** Why a task is refused that is only on internal networks, but has no network of its own. */
@@ -17,7 +14,7 @@ export function wantsOwnNetwork(
   labels: Readonly<Record<string, string>>,
   isImage: boolean,
 ): boolean {
-  const label = labels[TASK_NETWORK_LABEL];
+  const label = labels["skein.network"];
   if (label === "own" || label === "host") return label === "own";
   return isImage;
 }

@@ -3,7 +3,7 @@
  * is shown beside it.
  */
 
-import type { DashboardCalls, DashboardRequest } from "../calls.ts";
+import type { DashboardCalls, DashboardRequest, EquivalentCommand } from "../calls.ts";
 import type { TestLoadStats } from "../details.ts";
 import type { DashboardNode, DashboardService, DashboardState } from "../protocol.ts";
 import { formatCount, formatDuration, formatNumber } from "./format.ts";
@@ -219,6 +219,9 @@ export function describeActionResult({ request }: UserAction, value: unknown): s
     return answered
       ? "It served the read: it still has a majority."
       : `It did not serve the read: ${message}`;
+  }
+  if (request.do === "rollback" || request.do === "rollbackStack") {
+    return (value as EquivalentCommand).warnings?.join("\n") || undefined;
   }
   if (request.do !== "unload") return undefined;
   const { load } = value as DashboardCalls["unload"]["value"];

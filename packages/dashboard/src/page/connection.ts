@@ -225,7 +225,9 @@ export async function performActions(
       finding = describeActionResult(action, await send(lastId, action.request));
     }
     const commands = actions.map(({ command }) => `$ ${command}`).join("; ");
-    actionNotice.value = { ok: true, text: finding ?? commands };
+    // A rollback's finding is a warning, which stays until it is closed.
+    const isWarning = finding && actions.some(({ request }) => request.do.startsWith("rollback"));
+    actionNotice.value = { ok: !isWarning, text: finding ?? commands };
     return { finding };
   } catch (error) {
     showErrorNotice(error);

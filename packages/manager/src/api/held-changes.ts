@@ -7,6 +7,7 @@ import { listUnmetDependencies } from "../leader/orchestrator/dependencies.ts";
 import { listBlockingJobTasks } from "../leader/orchestrator/running-jobs.ts";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
 import type { ClusterView } from "../store/view.ts";
+import { listEndedProtections } from "./engine/protections.ts";
 import type { ServiceWrite } from "./services.ts";
 import { isReleaseJob } from "./stack/plan-release.ts";
 
@@ -46,6 +47,8 @@ export function adaptDirectUpdate(
   const warnings = [...write.warnings];
   if (service.held !== undefined) {
     warnings.push("a change from skein stack deploy is held, and will replace this one");
+    const ends = listEndedProtections(command.spec, service.held.spec ?? command.spec);
+    warnings.push(...ends.map((end) => `with the held change, ${end}`));
   }
   const specs = () => listActiveServices(view).map(({ spec, held }) => held?.spec ?? spec);
   const isRestored =

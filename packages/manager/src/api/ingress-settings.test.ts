@@ -1,16 +1,19 @@
+import { mergeClusterLabels } from "@skein/common/api/cluster-labels";
 import {
   INGRESS_SETTINGS_CAPABILITY,
   readIngressSettings,
 } from "@skein/common/model/ingress-settings";
 import { expect } from "chai";
 import type { ClusterView } from "../store/view.ts";
-import { findIngressProblems, mergeIngressLabels } from "./ingress-settings.ts";
+import { findIngressProblems } from "./ingress-settings.ts";
+import { requireLabelFeatures } from "./require-feature.ts";
 
 const PROXIES = "skein.ingress.trusted-proxies";
 
 function update(name: string, value: string, labels = {}, clusterVersion = 11) {
   const sent = { [`skein.ingress.${name}`]: value };
-  const merged = mergeIngressLabels({ labels, clusterVersion }, sent);
+  const gate = requireLabelFeatures({ clusterVersion }, sent, "cluster", "set");
+  const merged = gate.ok ? mergeClusterLabels(labels, sent) : gate;
   return merged.ok ? readIngressSettings(merged.value) : JSON.stringify(merged.error);
 }
 

@@ -2,6 +2,8 @@
 import { type Checked, unsupported } from "@skein/common/api/api-error";
 import type { Cluster } from "@skein/common/model/cluster";
 import { type Feature, hasFeature, OLD_MANAGER } from "@skein/common/model/features";
+import { type Labels, listLabelFeatures } from "@skein/common/model/labels/read";
+import type { LabelPlace } from "@skein/common/model/labels/table";
 import { ok } from "@skein/common/result";
 
 /** `action` follows "Cannot", as in "schedule backups". */
@@ -12,4 +14,18 @@ export function requireFeature(
 ): Checked<void> {
   if (hasFeature(cluster, feature)) return ok(undefined);
   return unsupported(`Cannot ${action}: ${OLD_MANAGER}`);
+}
+
+/** `action` is followed by the name of the label that is refused. */
+export function requireLabelFeatures(
+  cluster: Pick<Cluster, "clusterVersion">,
+  labels: Labels,
+  place: LabelPlace,
+  action: string,
+): Checked<void> {
+  for (const { name, feature } of listLabelFeatures(labels, place)) {
+    const supported = requireFeature(cluster, feature, `${action} ${name}`);
+    if (!supported.ok) return supported;
+  }
+  return ok(undefined);
 }

@@ -5,7 +5,6 @@ import {
   type Checked,
   failedPrecondition,
   internalError,
-  invalidArgument,
   unimplemented,
 } from "@skein/common/api/api-error";
 import {
@@ -15,9 +14,8 @@ import {
   validateFilterValues,
 } from "@skein/common/api/filters";
 import type { BundleReference } from "@skein/common/bundle/reference";
-import { bundleId, configId, secretId, serviceId } from "@skein/common/ids";
-import { parseIngressOptions } from "@skein/common/model/ingress-options";
-import type { PortSpec, Service, ServiceSpec } from "@skein/common/model/service";
+import { bundleId, serviceId } from "@skein/common/ids";
+import type { PortSpec, Service } from "@skein/common/model/service";
 import type { TaskState } from "@skein/common/model/task-state";
 import { ok } from "@skein/common/result";
 import { SERVICE_HISTORY_MAX } from "../limits.ts";
@@ -237,25 +235,6 @@ function countDesired(view: ClusterView, { id, spec }: Service, completed: numbe
   if (mode.kind === "replicated-job") return mode.concurrent;
   const nodes = view.slotsOfService(id).length;
   return mode.kind === "global-job" ? Math.max(0, nodes - completed) : nodes;
-}
-
-/**
- * Checks that the secrets and configs of a service exist. Files are referenced by id, as the client
- * looked them up. TLS certificates are referenced by name, in a label.
- */
-export function validateFileReferences(view: ClusterView, spec: ServiceSpec): Checked<undefined> {
-  for (const { kind, id, name } of spec.task.process.files ?? []) {
-    const row = kind === "secret" ? view.secrets.get(secretId(id)) : view.configs.get(configId(id));
-    if (row === undefined) return invalidArgument(`${kind} not found: ${name}`);
-  }
-  const options = parseIngressOptions(spec.labels);
-  for (const name of options.ok ? (options.value.certificates ?? []) : []) {
-    if (view.secretByName(name) !== undefined) continue;
-    const hint =
-      name === "auto" ? "\nFor automatic certificates, use --domain or skein.domain." : "";
-    return invalidArgument(`secret not found: ${name} (label skein.tls)${hint}`);
-  }
-  return ok(undefined);
 }
 
 /** Resolves the network, bundle and image names in a service's spec when the spec is written. */

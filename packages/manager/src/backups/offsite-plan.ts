@@ -1,13 +1,9 @@
 /** What the cluster's settings say about off-site backups (docs/internals/backup.md). */
+
+import { type CronSchedule, parseCron } from "@skein/common/cron";
 import { BACKUP_SCHEDULE_OFF, type OffsiteReport } from "@skein/common/model/backup-schedule";
-import {
-  getSetRepository,
-  OFFSITE_REQUEST_LABEL,
-  OFFSITE_SCHEDULE_LABEL,
-  OFFSITE_SECRET,
-} from "@skein/common/model/offsite";
+import { getSetRepository, OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { crc32 } from "@skein/common/wire/crc32";
-import { type CronSchedule, parseCron } from "../leader/orchestrator/cron-schedule.ts";
 import { isRehearsal } from "../store/rehearsal.ts";
 import type { ClusterView } from "../store/view.ts";
 import { hasScheduleFired } from "./schedule.ts";
@@ -27,7 +23,7 @@ export interface OffsitePlan {
 /** Undefined if off-site backups are off, and in a rehearsal. */
 export function readOffsitePlan(view: ClusterView): OffsitePlan | undefined {
   const { cluster } = view;
-  const cron = cluster?.labels?.[OFFSITE_SCHEDULE_LABEL] ?? BACKUP_SCHEDULE_OFF;
+  const cron = cluster?.labels?.["skein.backup.offsite"] ?? BACKUP_SCHEDULE_OFF;
   if (cluster === undefined || cron === BACKUP_SCHEDULE_OFF || isRehearsal(view)) return undefined;
   const [schedule, secret] = [parseCron(cron), view.secretByName(OFFSITE_SECRET)];
   if (!schedule.ok || secret === undefined) return undefined;
@@ -41,7 +37,7 @@ export function readOffsitePlan(view: ClusterView): OffsitePlan | undefined {
 
 /** Changes each time that the user asks for a backup now. */
 export function readOffsiteRequest({ cluster }: ClusterView): string {
-  return cluster?.labels?.[OFFSITE_REQUEST_LABEL]?.slice(0, 32) ?? "";
+  return cluster?.labels?.["skein.backup.offsite-request"]?.slice(0, 32) ?? "";
 }
 
 export type ClusterUpload = NonNullable<OffsiteReport["saved"]>;

@@ -1,5 +1,4 @@
 import type { OffsiteReport } from "@skein/common/model/backup-schedule";
-import { UNCOVERED_LABEL } from "@skein/common/model/offsite";
 import { expect } from "chai";
 import { findOffsiteProblems } from "../api/status/offsite-problems.ts";
 import { MINUTE, SetCluster, SNAPSHOTS } from "../volumes/sets/cluster.test.ts";
@@ -96,7 +95,7 @@ describe("the problems of off-site backups", () => {
 
   it("name a volume that is not covered, unless its service accepts that", () => {
     const cluster = new BackedUpCluster().start("w1", "db", "data");
-    cluster.start("w2", "cache", "keys", { labels: { [UNCOVERED_LABEL]: "ignore" } }).work();
+    cluster.start("w2", "cache", "keys", { labels: { "skein.backup.uncovered": "ignore" } }).work();
     expect(cluster.volumes()).to.deep.equal(["data uncovered", "keys uncovered"]);
     expect(cluster.problems()).to.deep.equal(["volume-uncovered data"]);
   });

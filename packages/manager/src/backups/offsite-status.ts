@@ -1,4 +1,6 @@
 /** What is off site and what is not. The status, the problems and the metrics read it. */
+
+import { nextCronTime } from "@skein/common/cron";
 import { isBindName } from "@skein/common/model/bind-label";
 import type { Mount } from "@skein/common/model/mount";
 import type { Node } from "@skein/common/model/node";
@@ -8,7 +10,6 @@ import type { Service } from "@skein/common/model/service";
 import type { VolumeCopy } from "@skein/common/model/volume";
 import type { VolumeJobProgress } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
-import { nextCronTime } from "../leader/orchestrator/cron-schedule.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
 import { listVolumeServices, listVolumeSources, listWritableSources } from "../volumes/mounts.ts";

@@ -1,11 +1,12 @@
+import { mergeClusterLabels } from "@skein/common/api/cluster-labels";
 import { must } from "@skein/common/assert";
 import { nodeId, secretId } from "@skein/common/ids";
 import { BACKUP_PASSPHRASE_SECRET, type BackupReport } from "@skein/common/model/backup-schedule";
 import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
 import fc from "fast-check";
+import { requireLabelFeatures } from "../api/require-feature.ts";
 import { findBackupProblems } from "../api/status/backup-problems.ts";
-import { mergeStorageLabels } from "../api/storage-labels.ts";
 import { trust } from "../store/random-trust.testing.ts";
 import { type Bench, createCluster } from "../store/testing.ts";
 import {
@@ -49,17 +50,23 @@ describe("the settings of scheduled backups", () => {
 
   it("need every manager's support, and survive an update that omits them", () => {
     const old = must(createCluster().store.view.cluster, "a cluster");
-    expect(mergeStorageLabels(old, NIGHTLY)).to.have.nested.property("error.status", 501);
+    expect(requireLabelFeatures(old, NIGHTLY, "cluster", "set")).to.have.nested.property(
+      "error.status",
+      501,
+    );
     const cluster = { ...old, clusterVersion: version, labels: { ...NIGHTLY, team: "a" } };
-    expect(mergeStorageLabels(cluster, {})).to.have.deep.property("value", NIGHTLY);
+    expect(mergeClusterLabels(cluster.labels, {})).to.have.deep.property("value", NIGHTLY);
   });
 
   it("of a rehearsal end only when an update says so", () => {
     const labels = { "skein.rehearsal": "true", "skein.backup.restored-from": "c0" };
     const cluster = { ...must(createCluster().store.view.cluster, "a cluster"), labels };
-    expect(mergeStorageLabels(cluster, {})).to.have.deep.property("value", labels);
+    expect(mergeClusterLabels(cluster.labels, {})).to.have.deep.property("value", labels);
     const end = { "skein.rehearsal": "false" };
-    expect(mergeStorageLabels(cluster, end)).to.have.deep.property("value", { ...labels, ...end });
+    expect(mergeClusterLabels(cluster.labels, end)).to.have.deep.property("value", {
+      ...labels,
+      ...end,
+    });
   });
 });
 

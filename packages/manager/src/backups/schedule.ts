@@ -7,30 +7,14 @@
  *   B2. A failed backup never costs an earlier one: the newest `keep` files always stay.
  */
 
-import {
-  BACKUP_DIRECTORY_LABEL,
-  BACKUP_KEEP_DEFAULT,
-  BACKUP_KEEP_LABEL,
-  BACKUP_PASSPHRASE_SECRET,
-  BACKUP_SCHEDULE_LABEL,
-  BACKUP_SCHEDULE_OFF,
-  type BackupReport,
-} from "@skein/common/model/backup-schedule";
+import { type CronSchedule, lastCronTime } from "@skein/common/cron";
+import { BACKUP_PASSPHRASE_SECRET, type BackupReport } from "@skein/common/model/backup-schedule";
 import { hasFeature } from "@skein/common/model/features";
+import { findValueError, readLabel } from "@skein/common/model/labels/read";
 import type { Secret } from "@skein/common/model/secret";
 import { fail, ok, type Result } from "@skein/common/result";
-import {
-  type CronSchedule,
-  lastCronTime,
-  parseCron,
-} from "../leader/orchestrator/cron-schedule.ts";
 import { isRehearsal } from "../store/rehearsal.ts";
 import type { ClusterView } from "../store/view.ts";
-
-/** Files that a manager keeps at most: six weeks of hourly backups. */
-const BACKUP_KEEP_MAX = 1000;
-/** Longest schedule and directory. Both together must fit into a report's `settings`. */
-const SETTING_LENGTH_MAX = 400;
 
 export interface BackupSettings {
   readonly cron: string;
@@ -50,23 +34,16 @@ export interface BackupPlan extends BackupSettings {
 export function parseBackupSettings(
   labels: Readonly<Record<string, string>>,
 ): Result<BackupSettings | undefined, string> {
-  const keepText = labels[BACKUP_KEEP_LABEL] ?? String(BACKUP_KEEP_DEFAULT);
-  const keep = /^\d{1,4}$/.test(keepText) ? Number(keepText) : 0;
-  if (keep < 1 || keep > BACKUP_KEEP_MAX) {
-    return fail(`the number of backups to keep must be from 1 to ${BACKUP_KEEP_MAX}`);
-  }
-  const directory = labels[BACKUP_DIRECTORY_LABEL] || undefined;
-  const cron = labels[BACKUP_SCHEDULE_LABEL] ?? BACKUP_SCHEDULE_OFF;
-  if (Math.max(cron.length, directory?.length ?? 0) > SETTING_LENGTH_MAX) {
-    return fail(`the schedule and the directory may have ${SETTING_LENGTH_MAX} characters each`);
-  }
-  if (directory !== undefined && !/^\/\P{Cc}*$/u.test(directory)) {
-    return fail("the backup directory must be an absolute path");
-  }
-  if (cron === BACKUP_SCHEDULE_OFF) return ok(undefined);
-  const schedule = parseCron(cron);
-  if (!schedule.ok) return fail(`the backup schedule is invalid: ${schedule.error}`);
-  return ok({ cron, schedule: schedule.value, keep, directory });
+  const error =
+    findValueError(labels, "skein.backup.keep") ??
+    findValueError(labels, "skein.backup.directory") ??
+    findValueError(labels, "skein.backup.schedule");
+  if (error !== undefined) return fail(error);
+  const cron = labels["skein.backup.schedule"] ?? "";
+  const schedule = readLabel(labels, "skein.backup.schedule");
+  const keep = readLabel(labels, "skein.backup.keep");
+  const directory = readLabel(labels, "skein.backup.directory");
+  return ok(schedule && { cron, schedule, keep, directory });
 }
 
 /** What the managers are to do, or why they cannot. Undefined if no backups are scheduled. */

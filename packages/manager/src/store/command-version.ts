@@ -3,13 +3,11 @@
  * newer version only when all its managers support it (docs/internals/store.md).
  */
 
-import { BIND_PLACEMENT_LABEL } from "@skein/common/model/bind-label";
 import { FEATURES, type Feature } from "@skein/common/model/features";
-import { findHttpLabel } from "@skein/common/model/http-labels";
+import { listLabelFeatures } from "@skein/common/model/labels/read";
 import { isExtendedMount, type Mount } from "@skein/common/model/mount";
 import type { NetworkSpec } from "@skein/common/model/network";
 import type { ServiceSpec } from "@skein/common/model/service";
-import { isSingleton } from "@skein/common/model/singleton";
 import type { TaskStatus } from "@skein/common/model/task";
 import type { Command, CommandOf } from "./command.ts";
 
@@ -171,14 +169,11 @@ export function stripNewerFields(command: Command, version: number): Command {
  * the same.
  */
 export function versionToPropose(command: Command): number {
-  const steps = command.kind === "write-stack" ? command.steps : [command];
-  const hasSingleton = steps.some((step) => isServiceWrite(step) && isSingleton(step.spec.task));
-  const hasBinds = listWrittenSpecs(command).some(({ labels }) => BIND_PLACEMENT_LABEL in labels);
-  const hasHttpLabel = listWrittenSpecs(command).some(({ labels }) => findHttpLabel(labels));
+  const needed = listWrittenSpecs(command).flatMap(({ labels }) =>
+    listLabelFeatures(labels, "service"),
+  );
   return Math.max(
     requiredCommandVersion(command),
-    hasHttpLabel ? FEATURES.httpLabels : COMMAND_VERSION_FIRST,
-    hasBinds ? FEATURES.binds : COMMAND_VERSION_FIRST,
-    hasSingleton ? FEATURES.singleton : COMMAND_VERSION_FIRST,
+    ...needed.map(({ feature }) => FEATURES[feature]),
   );
 }

@@ -1,10 +1,9 @@
 import { must } from "@skein/common/assert";
 import { nodeId } from "@skein/common/ids";
-import { LEASE_LABEL } from "@skein/common/model/singleton";
 import { expect } from "chai";
 import { listAssignments } from "../leader/dispatcher/assignments.ts";
 import { type ServiceShape, SmallCluster } from "../leader/orchestrator/small-cluster.test.ts";
-import { DRAIN_TIMEOUT_LABEL, resolveDrainTimeoutMs } from "./drain-timeout.ts";
+import { resolveDrainTimeoutMs } from "./drain-timeout.ts";
 import { port, serviceSpec } from "./testing.ts";
 
 const { process: PROCESS } = serviceSpec("web").task;
@@ -34,7 +33,7 @@ describe("the wait for a task's open requests", () => {
   });
 
   it("is shortened by its label, but not lengthened", () => {
-    const withLabel = (text: string) => updating({ labels: { [DRAIN_TIMEOUT_LABEL]: text } }).times;
+    const withLabel = (text: string) => updating({ labels: { "skein.drain-timeout": text } }).times;
     expect(withLabel("0s")).to.deep.equal([undefined, 20_000]);
     expect(withLabel("3s")).to.deep.equal([3000, 23_000]);
     expect(withLabel("1h")).to.deep.equal([10_000, 30_000]);
@@ -47,7 +46,10 @@ describe("the wait for a task's open requests", () => {
 
   it("does not apply to a singleton", () => {
     const { cluster, old } = updating();
-    const spec = { ...old.spec, process: { ...PROCESS, labels: { [LEASE_LABEL]: "10s" } } };
+    const spec = {
+      ...old.spec,
+      process: { ...PROCESS, labels: { "skein.singleton.lease": "10s" } },
+    };
     expect(resolveDrainTimeoutMs(cluster.view, { ...old, spec })).to.equal(0);
   });
 

@@ -6,9 +6,6 @@ import type { Task } from "@skein/common/model/task";
 import { resolveStopGraceMs } from "./task-version.ts";
 import type { ClusterView } from "./view.ts";
 
-/** The service label that shortens the wait. With `0s` there is none. */
-export const DRAIN_TIMEOUT_LABEL = "skein.drain-timeout";
-
 /**
  * The node waits only as long as its assignment says, and the leader's deadlines add the same time.
  * A singleton never waits: its lease is renewed only for the grace period.
@@ -19,5 +16,8 @@ export function resolveDrainTimeoutMs(view: ClusterView, task: Task): number {
   if (service === undefined || service.removed === true || isSingleton(task.spec)) return 0;
   if (!task.ports.some(({ protocol }) => protocol === "tcp")) return 0;
   const graceMs = resolveStopGraceMs(view, task);
-  return Math.min(graceMs, readStoredDuration(service.spec.labels[DRAIN_TIMEOUT_LABEL]) ?? graceMs);
+  return Math.min(
+    graceMs,
+    readStoredDuration(service.spec.labels["skein.drain-timeout"]) ?? graceMs,
+  );
 }

@@ -1,7 +1,7 @@
 /** Reads a service's ingress labels in `apply`, where each command version has a fixed result. */
 import { hasFeature } from "@skein/common/model/features";
-import { findHttpLabel } from "@skein/common/model/http-labels";
 import { type IngressOptions, parseIngressOptions } from "@skein/common/model/ingress-options";
+import { listLabelFeatures } from "@skein/common/model/labels/read";
 import type { ServiceSpec } from "@skein/common/model/service";
 import type { ClusterView } from "./view.ts";
 
@@ -10,7 +10,9 @@ export function readStoredIngressOptions(
   { cluster }: Pick<ClusterView, "cluster">,
   labels: ServiceSpec["labels"],
 ): IngressOptions | undefined {
-  const isUnknown = !hasFeature(cluster, "httpLabels") && findHttpLabel(labels) !== undefined;
+  const isUnknown = listLabelFeatures(labels, "service").some(
+    ({ name, feature }) => /^skein\.(http|lb)\./.test(name) && !hasFeature(cluster, feature),
+  );
   const options = parseIngressOptions(labels);
   return options.ok && !isUnknown ? options.value : undefined;
 }

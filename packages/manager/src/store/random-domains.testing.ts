@@ -1,7 +1,6 @@
 /** For tests only: random services with domains for several ports, and with redirects. */
 import { toServiceDomain } from "@skein/common/model/domain";
 import { FEATURES, hasFeature } from "@skein/common/model/features";
-import { REDIRECT_LABEL } from "@skein/common/model/redirect";
 import type { Command } from "./command.ts";
 import { createService, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
@@ -17,7 +16,8 @@ function writeDomains(view: ClusterView, { a, b }: { a: number; b: number }): Co
   const domain = toServiceDomain(new Map([first, second].map((host, at) => [host, 1 + at])));
   const spec = {
     ...(found?.spec ?? serviceSpec(`site${a}`)),
-    labels: b % 2 === 0 ? {} : { "skein.http.host": first, [REDIRECT_LABEL]: `${second}=${first}` },
+    labels:
+      b % 2 === 0 ? {} : { "skein.http.host": first, "skein.http.redirect": `${second}=${first}` },
     ...(b % 2 === 0
       ? { domain, ports: [port(443, 1), port(80, 1), port(443, 2)] }
       : { ports: [port(80, 1)] }),

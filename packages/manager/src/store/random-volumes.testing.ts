@@ -1,7 +1,6 @@
 /** For tests only: random commands that write the table of volumes. */
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { nodeId, sessionId } from "@skein/common/ids";
-import { BIND_PLACEMENT_LABEL } from "@skein/common/model/bind-label";
 import { FEATURES, hasFeature } from "@skein/common/model/features";
 import { volumeCopyKey } from "@skein/common/model/volume";
 import type { VolumeSet } from "@skein/common/model/volume-set";
@@ -73,7 +72,7 @@ function bind(view: ClusterView, { a, b }: Numbers): Command {
     ...base,
     labels: {
       [STACK_LABEL]: "shop",
-      ...(b % 4 > 0 && { [BIND_PLACEMENT_LABEL]: "/srv/0,/srv/1" }),
+      ...(b % 4 > 0 && { "skein.placement.binds": "/srv/0,/srv/1" }),
     },
     task: { ...base.task, process: { ...base.task.process, mounts: mounts.slice(0, 1 + (b % 2)) } },
     ports: [{ ...port(30_000 + (a % 3), 2), hostAddress: "127.0.0.1" }],

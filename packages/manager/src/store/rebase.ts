@@ -13,7 +13,7 @@
  */
 import { compareIds, type NodeId } from "@skein/common/ids";
 import { formatAddress, formatSubnet, parseAddress, parseSubnet } from "@skein/common/ipv4";
-import { type Cluster, REHEARSAL_LABEL, RESTORED_FROM_LABEL } from "@skein/common/model/cluster";
+import { type Cluster } from "@skein/common/model/cluster";
 import type { NetworkAddress, OverlayNetwork } from "@skein/common/model/network";
 import type { Node } from "@skein/common/model/node";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
@@ -168,11 +168,13 @@ function rebaseCluster(ctx: RebaseContext, { clients: _clients, ...old }: Cluste
 function rebaseLabels(ctx: RebaseContext, old: Cluster["labels"]): Cluster["labels"] {
   const { plan, hasDestination, oldClusterId } = ctx;
   if (!hasDestination && !plan.isRehearsal) return old;
-  const earlier = [oldClusterId, ...(old?.[RESTORED_FROM_LABEL]?.split(",") ?? [])];
+  const earlier = [oldClusterId, ...(old?.["skein.backup.restored-from"]?.split(",") ?? [])];
   return {
     ...old,
-    ...(hasDestination && { [RESTORED_FROM_LABEL]: earlier.slice(0, EARLIER_CLUSTERS_MAX).join() }),
-    ...(plan.isRehearsal && { [REHEARSAL_LABEL]: "true" }),
+    ...(hasDestination && {
+      "skein.backup.restored-from": earlier.slice(0, EARLIER_CLUSTERS_MAX).join(),
+    }),
+    ...(plan.isRehearsal && { "skein.rehearsal": "true" }),
   };
 }
 

@@ -12,7 +12,7 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import { tryParseJson } from "@skein/common/json";
 import { type Cluster, formatNetworkModeError } from "@skein/common/model/cluster";
-import { IMAGE_PRUNE_DEFAULT, IMAGE_PRUNE_LABEL } from "@skein/common/model/image-prune";
+import { IMAGE_PRUNE_DEFAULT } from "@skein/common/model/image-prune";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { ClusterTrust } from "@skein/common/model/trust";
 import { fail, ok, type Result } from "@skein/common/result";
@@ -383,7 +383,7 @@ export class CaServer {
     const command = (value: ClusterTrust): CommandOf<"set-trust"> => ({
       kind: "set-trust",
       specIndex,
-      labels: { [IMAGE_PRUNE_LABEL]: IMAGE_PRUNE_DEFAULT, ...authority.labels },
+      labels: { "skein.images.prune-after": IMAGE_PRUNE_DEFAULT, ...authority.labels },
       taskHistoryLimit: authority.taskHistoryLimit ?? cluster?.taskHistoryLimit ?? 5,
       trust: value,
       ...newer,

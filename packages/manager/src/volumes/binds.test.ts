@@ -1,5 +1,5 @@
 import { sessionId } from "@skein/common/ids";
-import { BIND_PLACEMENT_LABEL, LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
+import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
 import { EXTENDED_MOUNTS_CAPABILITY, type Mount } from "@skein/common/model/mount";
 import { expect } from "chai";
 import fc from "fast-check";
@@ -12,11 +12,10 @@ import { findStoreViolations } from "../store/invariants.ts";
 import { on, VolumeCluster } from "./cluster.test.ts";
 import { buildVolumeList } from "./listing.ts";
 import { listUnplacedBinds, planBindReports } from "./locate-binds.ts";
-import { VOLUME_PLACEMENT_LABEL } from "./policy.ts";
 import { findVolumeProblem } from "./problems.ts";
 
 const DATA = "/srv/app/data";
-const LABELS = { [BIND_PLACEMENT_LABEL]: DATA };
+const LABELS = { "skein.placement.binds": DATA };
 
 function withMount(mount: Partial<Mount> = {}, env: readonly string[] = []): ServiceShape {
   const mounts = [{ kind: "bind", source: DATA, target: "/data", ...mount } as const];
@@ -109,7 +108,7 @@ describe("a service with a labelled bind source", () => {
   });
 
   it("fails over with the label that says so", () => {
-    const labels = { ...LABELS, [VOLUME_PLACEMENT_LABEL]: "failover" };
+    const labels = { ...LABELS, "skein.placement.volumes": "failover" };
     const node = runOnBusyNode({ ...withMount(), labels });
     cluster.down(node);
     expect(cluster.where("app")).to.match(/^w\d$/).and.not.equal(node);

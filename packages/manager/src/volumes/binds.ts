@@ -2,32 +2,28 @@
  * Bind sources that hold data. They are rows of the table of volumes, named by their paths, and
  * place tasks by its rules (docs/internals/volumes.md). `apply` calls this code.
  */
-import {
-  BIND_PLACEMENT_LABEL,
-  isBindName,
-  LOCAL_FILES_CAPABILITY,
-  parseBindLabel,
-} from "@skein/common/model/bind-label";
+import { isBindName, LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
 import { hasFeature } from "@skein/common/model/features";
+import { readLabel } from "@skein/common/model/labels/read";
 import type { Node } from "@skein/common/model/node";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { VOLUME_NAME_MAX } from "@skein/common/model/volume";
 import type { ClusterView } from "../store/view.ts";
 import { listTaskVolumes, listVolumeServices, type MountingTask } from "./mounts.ts";
-import { findOwnerSpec, isTaskPinned, VOLUME_PLACEMENT_LABEL } from "./policy.ts";
+import { findOwnerSpec, isTaskPinned } from "./policy.ts";
 
 /** The label's paths of which `task` mounts the whole, a part, or a parent. */
 export function listServiceBinds(
   { labels, task: current }: ServiceSpec,
   task: TaskSpec = current,
 ): readonly string[] {
-  const label = labels[BIND_PLACEMENT_LABEL];
-  if (label === undefined || labels[VOLUME_PLACEMENT_LABEL] === "failover") return [];
-  const listed = parseBindLabel(label);
+  const listed = readLabel(labels, "skein.placement.binds");
+  if (listed === undefined || labels["skein.placement.volumes"] === "failover") return [];
+
   const sources = (task.process.mounts ?? []).flatMap(({ kind, source }) =>
     kind === "bind" ? toDirectory(source) : [],
   );
-  const names = (listed.ok ? listed.value : [])
+  const names = listed
     .map(toDirectory)
     .filter((path) => sources.some((source) => source.startsWith(path) || path.startsWith(source)))
     // Longer paths with one beginning count as one, which only keeps their tasks together.

@@ -7,11 +7,11 @@ import { SmallCluster, serviceSpec, taskSpec } from "../leader/orchestrator/smal
 import { VOLUME_WAIT_MS_DEFAULT } from "../limits.ts";
 import type { Command } from "../store/command.ts";
 import { requiredCommandVersion } from "../store/command-version.ts";
-import { isPinnedToVolumes, VOLUME_PLACEMENT_LABEL, withVolumePolicy } from "./policy.ts";
+import { isPinnedToVolumes, withVolumePolicy } from "./policy.ts";
 
 function mounting(
   source: string,
-  labels: Record<string, string> = { [VOLUME_PLACEMENT_LABEL]: "stay" },
+  labels: Record<string, string> = { "skein.placement.volumes": "stay" },
 ) {
   const mounts = [{ kind: "volume", source, target: "/data" } as const];
   return { labels, task: { process: { ...taskSpec().process, mounts } } };

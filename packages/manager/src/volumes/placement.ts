@@ -26,7 +26,7 @@ import {
   listTaskData,
 } from "./binds.ts";
 import { createCopy, getCopyNodeName, getVolumeSlot, listCopies } from "./copies.ts";
-import { needsExclusiveVolumes, VOLUME_SHARING_LABEL } from "./policy.ts";
+import { needsExclusiveVolumes } from "./policy.ts";
 import type { CopyChoices, CopyLookup } from "./select-copies.ts";
 import { listCommonNodes, listNodePreferences, selectCopies } from "./select-copies.ts";
 import { addSlots } from "./writes.ts";
@@ -149,7 +149,7 @@ export class VolumePlacer {
     const spec = this.#view.services.get(task.serviceId)?.spec;
     if (task.desired !== "running" || !spec) return undefined;
     const hasBinds = listTaskBinds(this.#view, task).length > 0;
-    const isShared = spec.labels[VOLUME_SHARING_LABEL] === "shared";
+    const isShared = spec.labels["skein.update.volumes"] === "shared";
     if (!needsExclusiveVolumes(spec) && (isShared || !hasBinds)) return undefined;
     const isInUse = this.#view
       .tasksOfNode(nodeId)

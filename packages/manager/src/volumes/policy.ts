@@ -1,18 +1,11 @@
 /** Whether a service stays with its volumes, and whether its tasks may overlap on them. */
 import { readStoredDuration } from "@skein/common/model/duration-label";
-import { isOneOffJob, ONE_OFF_LABEL } from "@skein/common/model/one-off";
+import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec, UpdateConfig } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { VOLUME_WAIT_MS_DEFAULT } from "../limits.ts";
 import type { ClusterView } from "../store/view.ts";
 import { hasNamedVolume, listWritableSources } from "./mounts.ts";
-
-/** The service label that says whether tasks `stay` on their volumes' node or `failover`. */
-export const VOLUME_PLACEMENT_LABEL = "skein.placement.volumes";
-/** The service label that says how long a task on a node that is down keeps its slot. */
-export const NODE_WAIT_LABEL = "skein.placement.wait";
-/** With `shared`, a task and its successor may write to a volume at once. Default: `exclusive`. */
-export const VOLUME_SHARING_LABEL = "skein.update.volumes";
 
 /** True for a replicated service with named volumes. */
 export function isStatefulService({ mode, task }: ServiceSpec): boolean {
@@ -21,7 +14,7 @@ export function isStatefulService({ mode, task }: ServiceSpec): boolean {
 
 /** A stateful service without the label was stored by the first release, which moved its tasks. */
 function failsOver(spec: ServiceSpec): boolean {
-  const placement = spec.labels[VOLUME_PLACEMENT_LABEL];
+  const placement = spec.labels["skein.placement.volumes"];
   return placement === undefined ? isStatefulService(spec) : placement !== "stay";
 }
 
@@ -36,7 +29,7 @@ export function findOwnerSpec(
 ): ServiceSpec | undefined {
   const spec = view.services.get(serviceId)?.spec;
   if (spec === undefined || !isOneOffJob(spec)) return spec;
-  return view.serviceByName(spec.labels[ONE_OFF_LABEL] ?? "")?.spec ?? spec;
+  return view.serviceByName(spec.labels["skein.one-off"] ?? "")?.spec ?? spec;
 }
 
 export function isTaskPinned(view: ClusterView, task: Pick<Task, "serviceId" | "spec">): boolean {
@@ -45,13 +38,13 @@ export function isTaskPinned(view: ClusterView, task: Pick<Task, "serviceId" | "
 }
 
 export function getDownNodeWaitMs(spec: ServiceSpec): number {
-  const configured = readStoredDuration(spec.labels[NODE_WAIT_LABEL]);
+  const configured = readStoredDuration(spec.labels["skein.placement.wait"]);
   return configured ?? (isPinnedToVolumes(spec) ? VOLUME_WAIT_MS_DEFAULT : 0);
 }
 
 /** True if the service writes to a volume, and the user has not allowed its tasks to overlap. */
 export function needsExclusiveVolumes(spec: ServiceSpec): boolean {
-  if (spec.labels[VOLUME_SHARING_LABEL] === "shared") return false;
+  if (spec.labels["skein.update.volumes"] === "shared") return false;
   return listWritableSources(spec.task).length > 0 && !failsOver(spec);
 }
 
@@ -83,7 +76,7 @@ export function withVolumePolicy(sent: ServiceSpec, before?: ServiceSpec): Servi
 
 function withPlacementLabel(spec: ServiceSpec, before: ServiceSpec | undefined): ServiceSpec {
   const lacksLabel = (other: ServiceSpec): boolean =>
-    isStatefulService(other) && !(VOLUME_PLACEMENT_LABEL in other.labels);
+    isStatefulService(other) && !("skein.placement.volumes" in other.labels);
   if (!lacksLabel(spec) || (before !== undefined && lacksLabel(before))) return spec;
-  return { ...spec, labels: { ...spec.labels, [VOLUME_PLACEMENT_LABEL]: "stay" } };
+  return { ...spec, labels: { ...spec.labels, "skein.placement.volumes": "stay" } };
 }

@@ -10,7 +10,7 @@ import { nodeName } from "../store/node-name.ts";
 import { isActiveTask } from "../store/task-writes.ts";
 import type { ClusterView } from "../store/view.ts";
 import { getCopyNodeName, isCopyWanted, listCopies, listOwnCopies } from "./copies.ts";
-import { isPinnedToVolumes, overlapsOnVolumes, VOLUME_SHARING_LABEL } from "./policy.ts";
+import { isPinnedToVolumes, overlapsOnVolumes } from "./policy.ts";
 import { getSlotServices, selectCopies } from "./select-copies.ts";
 import { listSetRecoveries } from "./set-status/recovery.ts";
 import { findSetOfCopy } from "./sets/members.ts";
@@ -129,7 +129,7 @@ export function findVolumeRisks(
     problem: describeOverlap(spec),
     remedy:
       `skein service update --update-order stop-first --rollback-order stop-first ${spec.name}, ` +
-      `or if that is safe for its files, add the label ${VOLUME_SHARING_LABEL}=shared`,
+      `or if that is safe for its files, add the label skein.update.volumes=shared`,
   }));
   const splits = [...groupByVolume(specs)].flatMap(([name, users]) => findSplit(view, name, users));
   return [...splits, ...overlaps];

@@ -1,16 +1,15 @@
 import { FEATURES } from "@skein/common/model/features";
+import { readLabel } from "@skein/common/model/labels/read";
 import type { ServiceSpec } from "@skein/common/model/service";
 import {
   parseSnapshotKeep,
-  readDrainPolicy,
-  readMaxPauseMs,
+  parseSnapshotSchedule,
   readSnapshotKeep,
 } from "@skein/common/model/snapshot-labels";
 import { expect } from "chai";
 import { buildServiceCreate, createNameResolvers } from "../api/services.ts";
 import { VolumeCluster } from "./cluster.test.ts";
 import { listSnapshotWarnings } from "./snapshot-rules.ts";
-import { parseSnapshotSchedule } from "./snapshot-schedule.ts";
 
 const SCHEDULE = { "skein.snapshot.schedule": "*/5 * * * *" };
 const DATA = { Type: "volume", Source: "data", Target: "/data" };
@@ -91,8 +90,12 @@ describe("the snapshot labels", () => {
       expect(parseSnapshotKeep(readSnapshotKeep({ "skein.snapshot.keep": text })).ok).to.equal(
         true,
       );
-      expect(readMaxPauseMs({ "skein.snapshot.max-pause": text })).to.be.within(100, 600_000);
-      expect(readDrainPolicy({ "skein.placement.drain": text }, false)).to.equal("wait");
+      expect(
+        readLabel({ "skein.snapshot.max-pause": text }, "skein.snapshot.max-pause"),
+      ).to.be.within(100, 600_000);
+      expect(readLabel({ "skein.placement.drain": text }, "skein.placement.drain")).to.equal(
+        undefined,
+      );
     }
   });
 });

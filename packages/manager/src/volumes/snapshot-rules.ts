@@ -2,37 +2,12 @@
 import { hasFeature } from "@skein/common/model/features";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
-import {
-  DRAIN_LABEL,
-  parseDrainPolicy,
-  parseMaxPause,
-  parseSnapshotKeep,
-  SNAPSHOT_KEEP_LABEL,
-  SNAPSHOT_MAX_PAUSE_LABEL,
-  SNAPSHOT_SCHEDULE_LABEL,
-} from "@skein/common/model/snapshot-labels";
-import type { Result } from "@skein/common/result";
 import type { ClusterView } from "../store/view.ts";
 import { listVolumeSources } from "./mounts.ts";
-import { isPinnedToVolumes, VOLUME_PLACEMENT_LABEL } from "./policy.ts";
-import { parseSnapshotSchedule } from "./snapshot-schedule.ts";
-
-const PARSERS = new Map<string, (text: string) => Result<unknown, string>>([
-  [SNAPSHOT_SCHEDULE_LABEL, parseSnapshotSchedule],
-  [SNAPSHOT_MAX_PAUSE_LABEL, parseMaxPause],
-  [SNAPSHOT_KEEP_LABEL, parseSnapshotKeep],
-  [DRAIN_LABEL, parseDrainPolicy],
-]);
-
-export const SET_LABELS: readonly string[] = [...PARSERS.keys()];
+import { isPinnedToVolumes } from "./policy.ts";
 
 /** The error completes "Cannot create service NAME: ". */
 export function findSnapshotLabelError(spec: ServiceSpec): string | undefined {
-  for (const [name, parse] of PARSERS) {
-    const text = spec.labels[name];
-    const parsed = text === undefined ? undefined : parse(text);
-    if (parsed?.ok === false) return `label ${name} ${parsed.error}`;
-  }
   const label = findRequestingLabel(spec);
   if (label === undefined) return undefined;
   if (listCapturedSources(spec).length === 0) {
@@ -43,9 +18,9 @@ export function findSnapshotLabelError(spec: ServiceSpec): string | undefined {
       "Keep the data in a volume, as with -v data:/data, or remove the label."
     );
   }
-  if (spec.labels[VOLUME_PLACEMENT_LABEL] !== "failover") return undefined;
+  if (spec.labels["skein.placement.volumes"] !== "failover") return undefined;
   return (
-    `label ${label} cannot be combined with ${VOLUME_PLACEMENT_LABEL}=failover, ` +
+    `label ${label} cannot be combined with skein.placement.volumes=failover, ` +
     "which lets a task start without its data\nRemove one of the two labels."
   );
 }
@@ -58,7 +33,7 @@ export function listSnapshotWarnings(view: ClusterView, spec: ServiceSpec): read
   const known = before && findRequestingLabel(before) === label ? listUncaptured(before) : [];
   const uncaptured = listUncaptured(spec).filter((mount) => !known.includes(mount));
   const obstacle = explainIneffectiveLabels(view, spec);
-  const verb = label === DRAIN_LABEL ? "moves" : "snapshots";
+  const verb = label === "skein.placement.drain" ? "moves" : "snapshots";
   const warnings = [
     obstacle && `label ${label} has no effect yet, because ${obstacle.cause}. Run: ${obstacle.run}`,
     uncaptured.length > 0 &&
@@ -75,18 +50,18 @@ export function explainIneffectiveLabels(
     return { cause: "a manager runs an earlier release", run: "skein upgrade" };
   }
   if (isPinnedToVolumes(spec)) return undefined;
-  const run = `skein service update --label-add ${VOLUME_PLACEMENT_LABEL}=stay ${spec.name}`;
+  const run = `skein service update --label-add skein.placement.volumes=stay ${spec.name}`;
   return { cause: "its tasks do not stay with their volumes", run };
 }
 
 /** The label that asks for copies of the service's volumes, if any. */
 function findRequestingLabel(spec: ServiceSpec): string | undefined {
   if (isOneOffJob(spec)) return undefined;
-  if (SNAPSHOT_SCHEDULE_LABEL in spec.labels) return SNAPSHOT_SCHEDULE_LABEL;
-  return spec.labels[DRAIN_LABEL] === "move" ? DRAIN_LABEL : undefined;
+  if ("skein.snapshot.schedule" in spec.labels) return "skein.snapshot.schedule";
+  return spec.labels["skein.placement.drain"] === "move" ? "skein.placement.drain" : undefined;
 }
 
-function listCapturedSources({ task }: ServiceSpec): readonly string[] {
+export function listCapturedSources({ task }: ServiceSpec): readonly string[] {
   const hasOptions = (name: string) =>
     task.process.mounts?.some(({ source, storage }) => source === name && storage !== undefined);
   return listVolumeSources(task).filter((name) => !hasOptions(name));

@@ -1,6 +1,5 @@
 import { nodeId } from "@skein/common/ids";
 import { FEATURES } from "@skein/common/model/features";
-import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
 import { expect } from "chai";
 import { listAssignments } from "../leader/dispatcher/assignments.ts";
 import { JOB, on, VolumeCluster } from "./cluster.test.ts";
@@ -63,7 +62,7 @@ describe("the table of volumes", () => {
     cluster.converge();
     cluster.change("db", { replicas: 1 });
     const left = cluster.where("db", 2);
-    cluster.add("db-run", "data", { ...JOB, labels: { [ONE_OFF_LABEL]: "db" } });
+    cluster.add("db-run", "data", { ...JOB, labels: { "skein.one-off": "db" } });
     expect(cluster.where("db-run", 0)).to.equal(left);
   });
 
@@ -95,7 +94,7 @@ describe("the table of volumes", () => {
     });
 
     it("runs a one-off command there, which leaves no claim", () => {
-      cluster.add("db-run", "data", { ...JOB, labels: { [ONE_OFF_LABEL]: "db" } });
+      cluster.add("db-run", "data", { ...JOB, labels: { "skein.one-off": "db" } });
       expect(cluster.where("db-run", 0)).to.equal("w2");
       expect(cluster.view.volumes.get("data/w2")?.slots).to.deep.equal(["db.1"]);
     });

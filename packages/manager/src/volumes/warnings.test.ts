@@ -1,13 +1,12 @@
-import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { expect } from "chai";
 import { UPDATE_DEFAULTS } from "../leader/orchestrator/update-config.ts";
 import { JOB, mounting, on, VolumeCluster } from "./cluster.test.ts";
-import { VOLUME_PLACEMENT_LABEL, VOLUME_SHARING_LABEL, withVolumePolicy } from "./policy.ts";
+import { withVolumePolicy } from "./policy.ts";
 import { findVolumeRisks } from "./problems.ts";
 import { listOrderWarnings, listSharingWarnings } from "./warnings.ts";
 
-const SHARED = { labels: { [VOLUME_SHARING_LABEL]: "shared" } };
+const SHARED = { labels: { "skein.update.volumes": "shared" } };
 
 for (const order of ["start-first", "blue-green"] as const) {
   describe(`a ${order} service`, () => {
@@ -33,7 +32,7 @@ for (const order of ["start-first", "blue-green"] as const) {
     });
 
     it("keeps its order if it shares, fails over or only reads", () => {
-      const failover = { labels: { [VOLUME_PLACEMENT_LABEL]: "failover" } };
+      const failover = { labels: { "skein.placement.volumes": "failover" } };
       const specs = [
         { ...sent, ...SHARED },
         { ...sent, ...failover },
@@ -43,7 +42,7 @@ for (const order of ["start-first", "blue-green"] as const) {
     });
 
     it("keeps the order that it was stored with, and warns at each update and in status", () => {
-      const old = { ...sent, labels: { [VOLUME_PLACEMENT_LABEL]: "stay" } };
+      const old = { ...sent, labels: { "skein.placement.volumes": "stay" } };
       const updated = withVolumePolicy(sent, old);
       expect(updated).to.deep.equal(old);
       expect(write(sent, updated)).to.contain(
@@ -88,7 +87,7 @@ describe("a deployment beside a service with a volume", () => {
   it("warns of a second copy of the same program", () => {
     const scaled = mounting("db", "data", { replicas: 2, ...on("w1") });
     expect(warn([scaled]).join()).to.match(/^service db has 2 replicas, .* volume data/);
-    const run = { ...db, ...JOB, name: "a-run", labels: { [ONE_OFF_LABEL]: "db" } };
+    const run = { ...db, ...JOB, name: "a-run", labels: { "skein.one-off": "db" } };
     expect(warn([run]).join()).to.match(/^a-run runs the same program as db, .* volume data/);
   });
 

@@ -6,10 +6,10 @@ import { findUnmetConstraint } from "../leader/scheduler/constraint.ts";
 import { isDeepEqual } from "../store/compare.ts";
 import type { ClusterView } from "../store/view.ts";
 import { listVolumeSources, listWritableSources, withServiceName } from "./mounts.ts";
-import { needsExclusiveVolumes, overlapsOnVolumes, VOLUME_SHARING_LABEL } from "./policy.ts";
+import { needsExclusiveVolumes, overlapsOnVolumes } from "./policy.ts";
 import { listSnapshotWarnings } from "./snapshot-rules.ts";
 
-const ALLOW = `If that is safe for its files, add the service label ${VOLUME_SHARING_LABEL}=shared`;
+const ALLOW = `If that is safe for its files, add the service label skein.update.volumes=shared`;
 
 export function describeOverlap({ update, rollback, task }: ServiceSpec): string {
   const isUpdate = update !== undefined && update.order !== "stop-first";

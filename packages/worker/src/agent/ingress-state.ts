@@ -1,9 +1,10 @@
 /** What the data plane gets with every table, beside the routes, to serve behind a balancer. */
 import type { IngressSettings } from "@skein/common/model/ingress-settings";
+import { getLabelDefault } from "@skein/common/model/labels/read";
 import type { ServedTable } from "../dataplane/protocol.ts";
 
 /** How long a node's health check fails before the node stops, unless the cluster sets a time. */
-const SHUTDOWN_DELAY_MS = 5000;
+const SHUTDOWN_DELAY_MS = getLabelDefault("skein.ingress.shutdown-delay");
 
 type IngressFields = Pick<ServedTable, "ingress" | "isStopping" | "hasAllKeys">;
 

@@ -1,6 +1,5 @@
 import { sessionId, taskId } from "@skein/common/ids";
 import type { TaskSpec } from "@skein/common/model/service";
-import { LEASE_LABEL } from "@skein/common/model/singleton";
 import type { TaskStatus } from "@skein/common/model/task";
 import { instant, wallTime } from "@skein/common/time";
 import { decode, encode } from "@skein/common/wire/codec";
@@ -275,7 +274,7 @@ describe("a task that ends while its node has no leader", () => {
   });
 
   it("waits and says why if it is a singleton, a job's, or from an earlier release", () => {
-    const labels = { [LEASE_LABEL]: "5000ms" };
+    const labels = { "skein.singleton.lease": "5000ms" };
     const singleton = { ...assignment("t1", { process: { labels } }), restartable: true };
     const tasks = [singleton, service(undefined, { restartable: false }), assignment("t1")];
     const reasons = tasks.flatMap((task) => {

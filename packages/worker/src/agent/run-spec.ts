@@ -12,12 +12,8 @@
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import type { PlaneName } from "@skein/common/model/cluster";
-import {
-  type ListenEnvMode,
-  mentionsListenEnv,
-  readListenEnvLabel,
-} from "@skein/common/model/listen-env";
-import { LOCAL_PATH_LABEL } from "@skein/common/model/local-path";
+import { findValueError, readLabel } from "@skein/common/model/labels/read";
+import { mentionsListenEnv } from "@skein/common/model/listen-env";
 import type { Transport } from "@skein/common/model/routes";
 import type { ProcessSpec } from "@skein/common/model/service";
 import type { UidRange } from "@skein/common/model/service-user";
@@ -210,7 +206,7 @@ function buildRunImage(assignment: Assignment, defaults: TaskDefaults): RunImage
 
 /** On the user's own machine, the directories of the user's shell come before the agent's. */
 function withLocalPath(defaults: TaskDefaults, { labels }: ProcessSpec): TaskDefaults {
-  const local = labels[LOCAL_PATH_LABEL] ?? "";
+  const local = labels["skein.local-path"] ?? "";
   if (defaults.isLocal !== true || local === "") return defaults;
   const folders = new Set([...local.split(":"), ...(defaults.env["PATH"]?.split(":") ?? [])]);
   return { ...defaults, env: { ...defaults.env, PATH: [...folders].join(":") } };
@@ -228,9 +224,10 @@ function splitContainerEnv(
   all: RunSpec["env"],
 ): Result<{ readonly env: RunSpec["env"]; readonly image: RunImageSpec }, string> {
   const { labels, env: lines, hostname = "" } = assignment.spec.process;
-  const label = readListenEnvLabel(labels);
-  if (!label.ok) return label;
-  const mode: ListenEnvMode = label.value ?? (assignment.dockerDefaults ? "auto" : "always");
+  const invalid = findValueError(labels, "skein.listen-env");
+  if (invalid !== undefined) return fail(invalid);
+  const label = readLabel(labels, "skein.listen-env");
+  const mode = label ?? (assignment.dockerDefaults ? "auto" : "always");
   const env = new Map(Object.entries(all));
   const defaultEnv: Record<string, string> = {};
   for (const name of ["HOSTNAME", "NODE_OPTIONS", ...(mode === "always" ? [] : LISTEN_ENV)]) {
@@ -241,7 +238,7 @@ function splitContainerEnv(
   }
   const expanded = expandTemplate(hostname, assignment);
   const named = expanded.ok && expanded.value !== "" ? { hostname: expanded.value } : {};
-  const isAutomatic = assignment.composeDefaults === true && label.value === undefined;
+  const isAutomatic = assignment.composeDefaults === true && label === undefined;
   const mayOmit = isAutomatic && !mentionsListenEnv(assignment.spec.process);
   const defaults = mayOmit ? ({ defaultEnv, mayOmitListenEnv: true } as const) : { defaultEnv };
   return ok({ env: Object.fromEntries(env), image: { ...image, ...named, ...defaults } });

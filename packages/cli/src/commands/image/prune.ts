@@ -1,6 +1,6 @@
 /** `skein image prune` removes unused images now, or sets when the cluster does so itself. */
 import { toStoredDuration } from "@skein/common/model/duration-label";
-import { IMAGE_PRUNE_LABEL, parseImagePruneDelay } from "@skein/common/model/image-prune";
+import { parseImagePruneDelay } from "@skein/common/model/image-prune";
 import { Option } from "commander";
 import * as v from "valibot";
 import { formatSize } from "../../output/text.ts";
@@ -54,7 +54,7 @@ async function setPruneDelay(delay: string, flags: GlobalFlags): Promise<void> {
   const what = "set the pruning of images";
   // A manager of an earlier release would store any text.
   const delayMs = orFail(parseImagePruneDelay(delay), what);
-  const labels = { [IMAGE_PRUNE_LABEL]: toStoredDuration(delay) };
+  const labels = { "skein.images.prune-after": toStoredDuration(delay) };
   await updateClusterLabels(await connectApi(flags, what), what, labels);
   if (flags.json === true) return printJson({ delayMs: delayMs ?? null });
   if (delayMs === undefined) return print("Images are no longer pruned automatically.");

@@ -3,7 +3,6 @@
 import type { ApiService, ApiTask } from "@skein/common/api/objects";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { hasMessageCode, type MessageCode } from "@skein/common/model/message-codes";
-import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
 
 /** What is known about a failure besides its text. */
 export interface FailureCause {
@@ -46,7 +45,7 @@ const BIND_CONFLICT =
 /** Whether the tasks use their node's network on the loopback plane. */
 export function sharesNodeNetwork({ TaskTemplate }: FailedService["spec"]): boolean {
   const { Image = "", Labels } = TaskTemplate?.ContainerSpec ?? {};
-  const label = Labels?.[TASK_NETWORK_LABEL];
+  const label = Labels?.["skein.network"];
   return label === "host" || (label !== "own" && parsePinnedImage(Image) === undefined);
 }
 

@@ -5,7 +5,6 @@
  */
 import type { ApiServiceSpec } from "@skein/common/api/objects";
 import { SHARED_LOOPBACK } from "@skein/common/model/shared-loopback";
-import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
 import type { ClusterFile } from "../../local/cluster-file.ts";
 import { chooseLocalNetworkMode } from "../../local/planes.ts";
 import { updateSpec } from "../shared/requests.ts";
@@ -19,9 +18,7 @@ import {
   waitForService,
 } from "./wait.ts";
 
-/** Marks an own network that `skein run` chose, so that the next `run --update` keeps it. */
-const AUTOMATIC_LABEL = "skein.network.automatic";
-const OWN_NETWORK = { [TASK_NETWORK_LABEL]: "own", [AUTOMATIC_LABEL]: "true" };
+const OWN_NETWORK = { "skein.network": "own", "skein.network.automatic": "true" };
 
 const LISTEN_REMEDY =
   "Make the program listen on $HOST and $PORT, " +
@@ -74,14 +71,15 @@ export function canSwitchNetwork({ spec, cause }: FailedService): boolean {
 /** Without a published port, the user could not reach a program in its own network. */
 function isNetworkUndecided({ TaskTemplate: task, EndpointSpec }: ApiServiceSpec): boolean {
   const isChosen =
-    task?.ContainerSpec?.Labels?.[TASK_NETWORK_LABEL] !== undefined ||
+    task?.ContainerSpec?.Labels?.["skein.network"] !== undefined ||
     task?.Networks?.some(({ Target }) => Target === "host") === true;
   return !isChosen && (EndpointSpec?.Ports ?? []).length > 0;
 }
 
 /** Carries an own network that `skein run` chose over to the service's next spec. */
 export function keepAutomaticNetwork(current: ApiServiceSpec, next: SpecJson): void {
-  const isAutomatic = current.TaskTemplate?.ContainerSpec?.Labels?.[AUTOMATIC_LABEL] === "true";
+  const isAutomatic =
+    current.TaskTemplate?.ContainerSpec?.Labels?.["skein.network.automatic"] === "true";
   if (isAutomatic && !sharesNodeNetwork(current) && isNetworkUndecided(next))
     setNetwork(next, true);
 }

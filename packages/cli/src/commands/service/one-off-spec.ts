@@ -1,7 +1,6 @@
 /** Builds the job that `skein service run` creates from a service. */
 import type { ApiService } from "@skein/common/api/objects";
 import { STACK_LABEL } from "@skein/common/compose/engine-spec";
-import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
 import { expandServiceLabels, expandTemplateWith } from "@skein/common/model/template";
 import { fail } from "@skein/common/result";
 import { textAt } from "../../api/json-path.ts";
@@ -23,18 +22,16 @@ export interface OneOffOptions {
 
 /** The longest name of a service. */
 const NAME_LENGTH_MAX = 63;
-/** Says that several tasks may write to the volumes at once, which holds for the job too. */
-const SHARING_LABEL = "skein.update.volumes";
 
 /** The job gets no ports, aliases or routing labels, so no request for the service reaches it. */
 export function buildOneOffSpec(service: ApiService, options: OneOffOptions): SpecJson {
   const name = getServiceName(service);
   const ending = `-run-${options.suffix}`;
   const { LogDriver: _driver, Networks = [], ...template } = service.Spec.TaskTemplate ?? {};
-  const sharing = service.Spec.Labels?.[SHARING_LABEL];
+  const sharing = service.Spec.Labels?.["skein.update.volumes"];
   const spec: SpecJson = {
     Name: `${name.slice(0, NAME_LENGTH_MAX - ending.length)}${ending}`,
-    Labels: { [ONE_OFF_LABEL]: name, ...(sharing && { [SHARING_LABEL]: sharing }) },
+    Labels: { "skein.one-off": name, ...(sharing && { "skein.update.volumes": sharing }) },
     TaskTemplate: {
       ...structuredClone(template),
       Networks: Networks.map(({ Target }) => ({ Target })),

@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import type { ApiService } from "@skein/common/api/objects";
-import { DOMAIN_LABEL, isDomainPort, parseDomainLabel } from "@skein/common/model/domain";
+import { isDomainPort, parseDomainLabel } from "@skein/common/model/domain";
 import { formatPortHost } from "@skein/common/model/port-address";
 import { PUBLISH_ALL, selectListenAddresses } from "@skein/common/model/publish-addresses";
 import { readRedirects } from "@skein/common/model/redirect";
@@ -14,7 +14,7 @@ export function formatServiceUrls(service: ApiService, publicHost: string): stri
   const labels = service.Spec.Labels ?? {};
   const name = labels["skein.http.host"];
   const path = labels["skein.http.path"]?.replaceAll("\\,", ",") ?? "/";
-  const domain = parseDomainLabel(labels[DOMAIN_LABEL] ?? "");
+  const domain = parseDomainLabel(labels["skein.domain"] ?? "");
   const sources = new Set(readRedirects(labels).map(({ from }) => from));
   const ports = service.Endpoint.Ports ?? [];
   return ports

@@ -1,6 +1,5 @@
 /** What to tell a user whose deployment failed while other services wait for it. */
 import type { ApiService } from "@skein/common/api/objects";
-import { DEPENDS_ON_LABEL } from "@skein/common/compose/engine-spec";
 import { compareNames } from "../../output/order.ts";
 import { getServiceName } from "../shared/requests.ts";
 
@@ -12,7 +11,7 @@ export function adviseOnStoppedRelease(
 ): string | undefined {
   const held = services.filter(({ HeldChange }) => HeldChange !== undefined);
   const isNeeded = services.some(({ Spec }) =>
-    Spec.Labels?.[DEPENDS_ON_LABEL]
+    Spec.Labels?.["skein.depends_on"]
       ?.split(",")
       .includes(`${failed}=service_completed_successfully`),
   );

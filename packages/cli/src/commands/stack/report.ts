@@ -8,7 +8,14 @@ import { DETACH_OPTION, TIMEOUT_OPTION } from "../service/finish.ts";
 import { ConvergeError, withInterruptNotice } from "../service/wait.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callRoute } from "../shared/requests.ts";
-import { CommandError, colours, type GlobalFlags, print, printJson } from "../shared/target.ts";
+import {
+  CommandError,
+  colours,
+  type GlobalFlags,
+  print,
+  printJson,
+  printNotice,
+} from "../shared/target.ts";
 import { waitForServices } from "./converge-all.ts";
 import { adviseOnStoppedRelease } from "./release-advice.ts";
 
@@ -26,9 +33,10 @@ export function addWaitFlags(command: SkeinCommand): SkeinCommand {
 export async function reportAndWait(
   api: ApiClient,
   stack: string,
-  response: StackChanges & Pick<DeployedStack, "SpecDigests">,
+  response: StackChanges & Pick<DeployedStack, "SpecDigests" | "Warnings">,
   flags: ReportFlags,
 ): Promise<void> {
+  response.Warnings.forEach(printNotice);
   if (flags.json === true) printJson(response);
   else printChanges(response);
   if (flags.plan === true || flags.detach === true) return;

@@ -55,10 +55,16 @@ type DeployFlags = FileFlags &
   ReportFlags & {
     readonly build?: boolean;
     readonly note?: string;
+    readonly replaceLabels?: boolean;
     readonly resolveImage?: ResolveImageMode;
   };
 
 type Revision = StackResponse["Revisions"][number];
+
+const REPLACE_LABELS_OPTION = [
+  "--replace-labels",
+  "Also remove the protections that were added outside the file",
+] as const;
 
 export function addStackCommands(program: SkeinCommand): void {
   const stack = program.subcommand("stack", "Manage stacks");
@@ -97,6 +103,7 @@ function addDeploy(parent: SkeinCommand): void {
     )
     .option(...REGISTRY_AUTH_OPTION)
     .option("--wait", "Wait for the tasks to run, and show logs on failure (default)")
+    .option(...REPLACE_LABELS_OPTION)
     .option("--note <text>", "Description to store with the revision")
     .examples(`${prefix} deploy -c compose.yml shop`, `${prefix} deploy --plan shop`)
     .run(deploy);
@@ -154,11 +161,15 @@ function addRollbackAndRemove(stack: SkeinCommand): void {
       "Revision from skein stack history (default: the previous one that went live)",
       parseCountFlag,
     )
+    .option(...REPLACE_LABELS_OPTION)
     .examples("skein stack rollback shop", "skein stack rollback --to 3 shop")
     .run(async (name: string, flags: DeployFlags & { readonly to?: number }) => {
       const what = `roll back stack ${name}`;
       const api = await connectApi(flags, what);
-      const query = flags.to === undefined ? {} : { to: String(flags.to) };
+      const query = {
+        ...(flags.to !== undefined && { to: String(flags.to) }),
+        ...(flags.replaceLabels && { "replace-labels": "1" }),
+      };
       const response = await callRoute(api, "POST /skein/v1/stacks/{id}/rollback", what, {
         id: name,
         query,
@@ -227,6 +238,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   };
   const send = async (isDry: boolean): Promise<DeployedStack> => {
     const query = {
+      ...(flags.replaceLabels && { "replace-labels": "1" }),
       ...(isDry && { "dry-run": "1" }),
       ...(prepared !== "unsupported" && { paths: "1" }),
     };
@@ -239,7 +251,6 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   const response = await (paths ? deployWithPaths(session, paths, { send, isPlan }) : send(isPlan));
   const ignored = response.Ignored.map((row) => ({ path: row.Path, reason: row.Reason }));
   for (const line of formatIgnoredKeys(ignored)) printNotice(line);
-  for (const warning of response.Warnings) printNotice(warning);
   await reportAndWait(api, name, response, flags);
 }
 

@@ -1,11 +1,6 @@
 /** The flags of `skein swarm update` that choose the authority for `--domain`. */
-import {
-  ACME_CA_LABEL,
-  ACME_DIRECTORY_LABEL,
-  ACME_EMAIL_LABEL,
-  ACME_RENEWAL_LABEL,
-  ACME_SELF_CHECK_LABEL,
-} from "@skein/common/model/acme-settings";
+
+import { omitUndefined } from "@skein/common/omit-undefined";
 import { InvalidArgumentError } from "commander";
 import { readTextFile } from "../../stack/read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
@@ -37,14 +32,13 @@ export function addAcmeOptions(command: SkeinCommand): SkeinCommand {
 }
 
 export function toAcmeLabels(flags: AcmeFlags): Readonly<Record<string, string>> {
-  const { acmeDirectory, acmeCa, acmeEmail, acmeSelfCheck, acmeRenewal } = flags;
-  return {
-    ...(acmeDirectory !== undefined && { [ACME_DIRECTORY_LABEL]: acmeDirectory }),
-    ...(acmeCa !== undefined && { [ACME_CA_LABEL]: acmeCa }),
-    ...(acmeEmail !== undefined && { [ACME_EMAIL_LABEL]: acmeEmail }),
-    ...(acmeSelfCheck !== undefined && { [ACME_SELF_CHECK_LABEL]: acmeSelfCheck }),
-    ...(acmeRenewal !== undefined && { [ACME_RENEWAL_LABEL]: acmeRenewal }),
-  };
+  return omitUndefined({
+    "skein.acme.directory": flags.acmeDirectory,
+    "skein.acme.ca": flags.acmeCa,
+    "skein.acme.email": flags.acmeEmail,
+    "skein.acme.self-check": flags.acmeSelfCheck,
+    "skein.acme.renewal": flags.acmeRenewal,
+  });
 }
 
 function readCaFile(path: string): string {

@@ -4,9 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
 import { OLD_MANAGER } from "@skein/common/model/features";
 import {
-  OFFSITE_REQUEST_LABEL,
   OFFSITE_SCHEDULE_DEFAULT,
-  OFFSITE_SCHEDULE_LABEL,
   OFFSITE_SECRET,
   type OffsiteItem,
   type OffsiteResponse,
@@ -77,7 +75,7 @@ export async function configureOffsite(to: string, flags: OffsiteFlags): Promise
       `Earlier backups stay at ${before.destination}. Skein no longer reads or expires them.`,
     );
   }
-  await requestBackups(api, flags, { [OFFSITE_SCHEDULE_LABEL]: schedule });
+  await requestBackups(api, flags, { "skein.backup.offsite": schedule });
 }
 
 export async function backUpOffsiteNow(flags: GlobalFlags): Promise<void> {
@@ -94,7 +92,7 @@ async function turnOff(flags: GlobalFlags): Promise<void> {
   const what = "stop the off-site backups";
   const api = await connectApi(flags, what);
   const { destination } = await requireOffsite(api, what);
-  await updateClusterLabels(api, what, { [OFFSITE_SCHEDULE_LABEL]: BACKUP_SCHEDULE_OFF });
+  await updateClusterLabels(api, what, { "skein.backup.offsite": BACKUP_SCHEDULE_OFF });
   if (flags.json === true) return printJson(await requireOffsite(api, what));
   print("Off-site backups are off.");
   if (destination === null) return;
@@ -125,7 +123,7 @@ async function requestBackups(
   labels: Readonly<Record<string, string>>,
 ): Promise<void> {
   const what = "back up off site";
-  await updateClusterLabels(api, what, { ...labels, [OFFSITE_REQUEST_LABEL]: createId() });
+  await updateClusterLabels(api, what, { ...labels, "skein.backup.offsite-request": createId() });
   let state = await requireOffsite(api, what);
   await poll(
     async () => {

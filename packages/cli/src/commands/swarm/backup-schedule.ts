@@ -1,10 +1,8 @@
 /** `skein backup --schedule` and `--status`: backups that every manager writes to its own disk. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { parseCron } from "@skein/common/cron";
 import {
-  BACKUP_DIRECTORY_LABEL,
-  BACKUP_KEEP_LABEL,
   BACKUP_PASSPHRASE_SECRET,
-  BACKUP_SCHEDULE_LABEL,
   BACKUP_SCHEDULE_OFF,
   type BackupScheduleResponse,
 } from "@skein/common/model/backup-schedule";
@@ -17,7 +15,14 @@ import { createProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
 import { updateClusterLabels } from "../shared/cluster-labels.ts";
 import { callApi, callRoute, connectApi, toCommandError } from "../shared/requests.ts";
-import { CommandError, type GlobalFlags, print, printJson, printTable } from "../shared/target.ts";
+import {
+  CommandError,
+  type GlobalFlags,
+  orFail,
+  print,
+  printJson,
+  printTable,
+} from "../shared/target.ts";
 import { findOffsite, printOffsite } from "./backup-offsite.ts";
 import { hasPassphraseSource, readPassphrase } from "./passphrase.ts";
 
@@ -40,17 +45,19 @@ export async function scheduleBackups(flags: BackupScheduleFlags): Promise<void>
   const probe = await tryCallRoute(api, ROUTE);
   if (!probe.ok && probe.error.status === 404) throw earlierReleaseError(what);
   const { Spec } = await callRoute(api, "GET /swarm", what);
-  const cron = flags.schedule ?? Object(Spec["Labels"])[BACKUP_SCHEDULE_LABEL];
+  const cron = flags.schedule ?? Object(Spec["Labels"])["skein.backup.schedule"];
   const isOff = (cron ?? BACKUP_SCHEDULE_OFF) === BACKUP_SCHEDULE_OFF;
   if (isOff && flags.schedule === undefined) {
     throw new CommandError(`Cannot ${what}: there is no schedule\nAdd --schedule '0 3 * * *'.`);
   }
+  // The cluster would take an empty schedule for a removal.
+  if (!isOff) orFail(parseCron(cron), what);
   const savePassphrase = isOff ? undefined : await preparePassphrase(api, flags, what);
   // The labels go first: a command with an invalid setting must not change the passphrase.
   await updateClusterLabels(api, what, {
-    [BACKUP_SCHEDULE_LABEL]: flags.schedule,
-    [BACKUP_KEEP_LABEL]: flags.keep?.toString(),
-    [BACKUP_DIRECTORY_LABEL]: flags.dir,
+    "skein.backup.schedule": flags.schedule,
+    "skein.backup.keep": flags.keep?.toString(),
+    "skein.backup.directory": flags.dir,
   });
   await savePassphrase?.();
   const state = await waitForFirstBackups(api, what);

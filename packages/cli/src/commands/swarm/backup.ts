@@ -1,7 +1,7 @@
 /** `skein backup` saves a cluster to an encrypted file. `skein restore` makes a cluster from it. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { BACKUP_KEEP_DEFAULT } from "@skein/common/model/backup-schedule";
+import { getLabelDefault } from "@skein/common/model/labels/read";
 import type { BackupContents } from "@skein/common/system/backup/backup-file";
 import { readBackup, writeBackup } from "@skein/common/system/backup/backup-file";
 import { createSealedFileKey } from "@skein/common/system/crypto/sealed-file";
@@ -57,7 +57,8 @@ export function addBackupCommands(program: SkeinCommand): void {
     )
     .option(
       "--keep <n>",
-      `Number of scheduled backups that each manager keeps (default: ${BACKUP_KEEP_DEFAULT})`,
+      "Number of scheduled backups that each manager keeps " +
+        `(default: ${getLabelDefault("skein.backup.keep")})`,
       parseCountFlag,
     )
     .option(

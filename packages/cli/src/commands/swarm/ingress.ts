@@ -1,6 +1,7 @@
 /** The flags of `skein swarm update` for a CDN or load balancer in front. */
 import { OLD_MANAGER } from "@skein/common/model/features";
-import { INGRESS_SETTING_PREFIX, splitSettingList } from "@skein/common/model/ingress-settings";
+import { splitSettingList } from "@skein/common/model/labels/cluster-values";
+import { omitUndefined } from "@skein/common/omit-undefined";
 import { InvalidArgumentError } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -41,19 +42,14 @@ export function addIngressOptions(command: SkeinCommand): SkeinCommand {
 }
 
 export function toIngressLabels(flags: IngressFlags): Readonly<Record<string, string>> {
-  const values = Object.entries({
-    "trusted-proxies": flags.trustedProxies,
-    "proxy-protocol": flags.proxyProtocol,
-    "health-path": flags.healthPath,
-    "shutdown-delay": flags.shutdownDelay,
-    "idle-timeout": flags.idleTimeout,
-    "error-pages": flags.errorPages,
+  return omitUndefined({
+    "skein.ingress.trusted-proxies": flags.trustedProxies,
+    "skein.ingress.proxy-protocol": flags.proxyProtocol,
+    "skein.ingress.health-path": flags.healthPath,
+    "skein.ingress.shutdown-delay": flags.shutdownDelay,
+    "skein.ingress.idle-timeout": flags.idleTimeout,
+    "skein.ingress.error-pages": flags.errorPages,
   });
-  return Object.fromEntries(
-    values.flatMap(([name, value]) =>
-      value === undefined ? [] : [[`${INGRESS_SETTING_PREFIX}${name}`, value]],
-    ),
-  );
 }
 
 /** An earlier release would store the labels and ignore them. It lacks this route too. */

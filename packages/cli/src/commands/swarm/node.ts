@@ -132,7 +132,8 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
     const { availability: Availability = Spec.Availability, role: Role = Spec.Role } = flags;
     return { ...Spec, Labels, Availability, Role };
   };
-  const { id } = await updateSpec({ api, kind: "nodes", name, what, edit });
+  const { id, warnings } = await updateSpec({ api, kind: "nodes", name, what, edit });
+  warnings.forEach(printNotice);
   if (flags.json === true) printJson({ id, name });
   else print(name);
   if (flags.availability === "drain") {

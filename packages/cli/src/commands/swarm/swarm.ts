@@ -1,6 +1,5 @@
 /** `skein swarm …`, with Docker's commands and flags. A node joins with one pasted line. */
 
-import { CLUSTER_NAME_LABEL, REHEARSAL_LABEL } from "@skein/common/model/cluster";
 import { OLD_MANAGER } from "@skein/common/model/features";
 import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
@@ -276,7 +275,7 @@ async function update(flags: UpdateFlags): Promise<void> {
       ...toLabels(flags),
       ...toAcmeLabels(flags),
       ...ingress,
-      ...(flags.endRehearsal === true && { [REHEARSAL_LABEL]: "false" }),
+      ...(flags.endRehearsal === true && { "skein.rehearsal": "false" }),
     },
     ca,
     orchestration,
@@ -349,7 +348,7 @@ async function checkPublishAddressesStored(api: ApiClient): Promise<void> {
 }
 
 function toLabels({ name }: { readonly name?: string }): Readonly<Record<string, string>> {
-  return name === undefined ? {} : { [CLUSTER_NAME_LABEL]: name };
+  return name === undefined ? {} : { "skein.name": name };
 }
 
 function collectAddresses(value: string, previous: readonly string[] = []): readonly string[] {

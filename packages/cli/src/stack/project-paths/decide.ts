@@ -10,12 +10,7 @@
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import type { NodePaths } from "@skein/common/api/path-check";
-import {
-  PATH_KINDS_LABEL,
-  type PathKind,
-  type PathRecord,
-  type StoredPath,
-} from "@skein/common/compose/path-record";
+import { type PathKind, type PathRecord, type StoredPath } from "@skein/common/compose/path-record";
 import { fail, ok, type Result } from "@skein/common/result";
 import { guessPathKind } from "./guess.ts";
 import type { PathScanner } from "./scan.ts";
@@ -221,5 +216,5 @@ export function listHolders(source: string, { nodes }: PathFacts): readonly Node
 
 /** Completes a sentence of a remedy. */
 export function suggestKind({ key }: Pick<ProjectPath, "key">, kind: PathKind): string {
-  return `add ${PATH_KINDS_LABEL}=${escapeListItem(key)}=${kind} to the service's deploy.labels`;
+  return `add skein.paths=${escapeListItem(key)}=${kind} to the service's deploy.labels`;
 }

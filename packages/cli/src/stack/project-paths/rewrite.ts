@@ -2,7 +2,7 @@
 import { posix } from "node:path";
 import { PATH_RECORD_KEY, type PathRecord } from "@skein/common/compose/path-record";
 import { isList, isMap, mapAt, type YamlMap, type YamlTree } from "@skein/common/compose/tree";
-import { BIND_PLACEMENT_LABEL, formatBindLabel } from "@skein/common/model/bind-label";
+import { formatBindLabel } from "@skein/common/model/bind-label";
 import { isExecutableFile, isSecretEntry, type PlannedPath } from "./contents.ts";
 import { type DecidedPath, derivePathName, listHolders, type PathFacts } from "./decide.ts";
 import type { PathEntry } from "./scan.ts";
@@ -162,7 +162,7 @@ function withBindPlacement(
   const lacking = [...new Set(binds.flatMap(({ path }) => listLackingNodes(path, facts)))];
   if (sources.length + lacking.length === 0) return service;
   const deploy = mapAt(service, "deploy");
-  const labels = { [BIND_PLACEMENT_LABEL]: formatBindLabel(sources), ...readLabels(deploy) };
+  const labels = { "skein.placement.binds": formatBindLabel(sources), ...readLabels(deploy) };
   const placement = mapAt(deploy, "placement");
   const own = placement["constraints"];
   const ids = lacking.map(({ ID }) => ID).sort();

@@ -1,7 +1,7 @@
 /** Finds the bind mounts of a Compose file whose sources were written as relative paths. */
 import { posix } from "node:path";
 import { pairsToMap } from "@skein/common/compose/merge-rules";
-import { PATH_KINDS, PATH_KINDS_LABEL, type PathKind } from "@skein/common/compose/path-record";
+import { PATH_KINDS, type PathKind } from "@skein/common/compose/path-record";
 import {
   type ComposeDiagnostic,
   isList,
@@ -54,14 +54,14 @@ export function listProjectPaths(
     const labels = readKindsLabel(body, new Set(own.map(({ source }) => keys.get(source))));
     const reject = (reason: string) =>
       errors.push({ path: `services.${service}.deploy.labels`, reason });
-    if (!labels.ok) reject(`${PATH_KINDS_LABEL}: ${labels.error}`);
+    if (!labels.ok) reject(`skein.paths: ${labels.error}`);
     for (const use of own) {
       const { source } = use;
       const key = keys.get(source) ?? source;
       const { uses = [], label: other } = paths.get(source) ?? {};
       const label = labels.ok ? (labels.value.get(key) ?? labels.value.get("")) : undefined;
       if (label !== undefined && other !== undefined && label !== other) {
-        reject(`${PATH_KINDS_LABEL}: ${key} is ${label} here, and ${other} in another service`);
+        reject(`skein.paths: ${key} is ${label} here, and ${other} in another service`);
       }
       paths.set(source, { key, source, uses: [...uses, use], label: label ?? other });
     }
@@ -128,7 +128,7 @@ function readKindsLabel(
   known: ReadonlySet<string | undefined>,
 ): Result<ReadonlyMap<string, PathKind>, string> {
   const [text = ""] = [mapAt(service, "deploy"), service].flatMap(
-    (holder) => scalarText(readLabels(holder)[PATH_KINDS_LABEL]) ?? [],
+    (holder) => scalarText(readLabels(holder)["skein.paths"]) ?? [],
   );
   const kinds = parsePathKinds(text);
   if (!kinds.ok) return kinds;

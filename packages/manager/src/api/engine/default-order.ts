@@ -5,12 +5,12 @@
  */
 import { decodeGoStruct } from "@skein/common/api/go-decode";
 import { formatGoJson } from "@skein/common/api/go-json";
+import { readLabel } from "@skein/common/model/labels/read";
 import type { ServiceSpec, UpdateConfig } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import { isSingleton } from "@skein/common/model/singleton";
 import { UPDATE_DEFAULTS } from "../../leader/orchestrator/update-config.ts";
 import { serviceSpecToEngine } from "./service.ts";
-import { readUpdateOrder } from "./service-labels.ts";
 import {
   type EngineServiceSpec,
   type EngineUpdateConfig,
@@ -68,7 +68,7 @@ function hasDefaultOrder(stored: ServiceSpec): boolean {
 }
 
 function statesUpdateOrder({ UpdateConfig: config, Labels = {} }: EngineServiceSpec): boolean {
-  return hasOrder(config) || readUpdateOrder(Labels) !== undefined;
+  return hasOrder(config) || readLabel(Labels, "skein.update.order") !== undefined;
 }
 
 function hasOrder(config: EngineUpdateConfig | undefined): boolean {

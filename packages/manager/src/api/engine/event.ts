@@ -16,6 +16,7 @@ import { nodeName } from "../../store/node-name.ts";
 import type { RowChange } from "../../store/view.ts";
 import { listSetEvents } from "../../volumes/set-status/events.ts";
 import { taskToContainer } from "../tasks.ts";
+import { listEndedProtections } from "./protections.ts";
 import { changeToTaskEvent, type EventNameLookup } from "./task-event.ts";
 
 /** Returns the events of one change in order: Docker's, and for a task also our own task event. */
@@ -141,8 +142,10 @@ function imageEvents(change: RowChange, now: number): readonly ApiEvent[] {
 }
 
 function describeService(after: Service, before: Service | undefined): Record<string, string> {
+  const warning = listEndedProtections(before?.spec, after.spec).join("; ");
   return {
     name: after.spec.name,
+    ...(warning && { warning }),
     ...difference("replicas", replicas(before), replicas(after)),
     ...difference("updatestate", before?.updateStatus?.state, after.updateStatus?.state),
     ...difference("traffic", before?.traffic?.taskIndex, after.traffic?.taskIndex),

@@ -1,7 +1,8 @@
+import { formatLabelFault } from "@skein/common/model/labels/check";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { expect } from "chai";
 import { port, serviceSpec } from "../../store/testing.ts";
-import { findOpenPaths, listOpenPathWarnings } from "./password-rules.ts";
+import { findOpenPaths } from "./password-rules.ts";
 import { applyDomainLabel } from "./service-domain.ts";
 
 /** `words` are labels, without `skein.http.` or `skein.` before their names. */
@@ -25,6 +26,12 @@ function listProblems(...all: ServiceSpec[]): string {
   return findOpenPaths(all)
     .map(({ problem }) => problem.replace("the password of service admin does not cover ", ""))
     .join("\n");
+}
+
+function listOpenPathWarnings({ name }: ServiceSpec, all: readonly ServiceSpec[]) {
+  return findOpenPaths(all)
+    .filter(({ services }) => services.includes(name))
+    .map(formatLabelFault);
 }
 
 describe("the warnings about a protected path that is open", () => {

@@ -3,9 +3,8 @@
  * Both may run the same program, and the routing rules rank the host above the path.
  */
 import { HTTPS_PORT, isDomainPort, mapDomainPorts } from "@skein/common/model/domain";
-import { BASIC_AUTH_LABEL } from "@skein/common/model/http-labels";
 import { type IngressOptions, readRouteOptions } from "@skein/common/model/ingress-options";
-import { findPathOutside, PASSWORD_PATHS_LABEL } from "@skein/common/model/password-paths";
+import { findPathOutside } from "@skein/common/model/password-paths";
 import { matchesHost, matchRoutingRule } from "@skein/common/model/request-rules";
 import type { ServiceSpec } from "@skein/common/model/service";
 
@@ -23,16 +22,9 @@ export interface OpenPath {
   readonly remedy: string;
 }
 
-/** The warnings that concern `spec`. `all` has every service as it is after the change. */
-export function listOpenPathWarnings(spec: ServiceSpec, all: readonly ServiceSpec[]): string[] {
-  return findOpenPaths(all)
-    .filter(({ services }) => services.includes(spec.name))
-    .map(({ problem, remedy }) => `${problem}. ${remedy}`);
-}
-
 /** One finding for each prefix and open service. */
 export function findOpenPaths(all: readonly ServiceSpec[]): readonly OpenPath[] {
-  const guarded = all.filter(({ labels }) => labels[BASIC_AUTH_LABEL] !== undefined);
+  const guarded = all.filter(({ labels }) => labels["skein.http.basic-auth"] !== undefined);
   const rules = guarded.length === 0 ? [] : all.flatMap(listRules);
   const found = guarded.flatMap(({ name, labels }) => {
     const { path = "", http } = readRouteOptions(labels);
@@ -128,5 +120,8 @@ function describeGap(service: string, request: string, cause: string): string {
 }
 
 function advise(service: string, path: string): string {
-  return `Set ${BASIC_AUTH_LABEL} on ${service}, and add ${path} to its ${PASSWORD_PATHS_LABEL}.`;
+  return (
+    `Set skein.http.basic-auth on ${service}, ` +
+    `and add ${path} to its skein.http.basic-auth.paths.`
+  );
 }

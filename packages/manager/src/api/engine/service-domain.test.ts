@@ -4,8 +4,9 @@ import { listRoutes, routeTable } from "../../leader/dispatcher/routes.ts";
 import { COMMAND_VERSION, requiredCommandVersion } from "../../store/command-version.ts";
 import { findStoreViolations } from "../../store/invariants.ts";
 import { createCluster, createService, port, serviceSpec } from "../../store/testing.ts";
+import { requireLabelFeatures } from "../require-feature.ts";
 import { applyDomainLabel } from "./service-domain.ts";
-import { validateHttpLabels } from "./service-http-labels.ts";
+import { findIngressBypass } from "./service-labels.ts";
 
 function read(domain: string, change: Partial<ServiceSpec> = {}, name = "web") {
   const labels = { ...change.labels, "skein.domain": domain };
@@ -39,11 +40,13 @@ describe("a service's domains", () => {
     expect(error(read("a.example", { endpointMode: "dnsrr" }))).to.include("endpoint mode");
     const ports = [{ ...port(443), mode: "host" } as const];
     expect(error(read("a.example", { ports }))).to.include("host mode");
-    const { cluster } = createCluster().store.view;
-    const spec = serviceSpec("web", { labels: { "skein.domain": "a.example" } });
-    expect(error(applyDomainLabel(spec, { verb: "create", cluster }))).to.include(
-      "earlier release",
+    const gate = requireLabelFeatures(
+      { clusterVersion: 5 },
+      { "skein.domain": "a.example" },
+      "service",
+      "set",
     );
+    expect(JSON.stringify(gate)).to.include("earlier release");
   });
 
   it("share their ports with other domains and rules, and with nothing else", () => {
@@ -143,9 +146,9 @@ describe("a redirect between hosts", () => {
   it("needs all managers, but leaves older nodes and the service's other ports as they are", () => {
     const spec = accept("a.example", { labels: WWW, ports: [{ ...port(22), mode: "host" }] });
     const check = (version: number) =>
-      validateHttpLabels(spec, { verb: "create", cluster: createBench(version).view.cluster });
-    expect(check(10)?.ok).to.equal(false);
-    expect(check(11)).to.equal(undefined);
+      requireLabelFeatures({ clusterVersion: version }, spec.labels, "service", "set").ok;
+    expect([check(10), check(11)]).to.deep.equal([false, true]);
+    expect(findIngressBypass(spec)).to.equal(undefined);
     const { view, create } = createBench();
     expect(create(spec)).to.equal("accepted");
     const [route, ...others] = routeTable.listRows(view);

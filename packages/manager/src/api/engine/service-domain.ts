@@ -4,16 +4,15 @@ import { parsePinnedImage } from "@skein/common/image/reference";
 import { SERVICE_DOMAINS_MAX } from "@skein/common/limits";
 import type { Cluster } from "@skein/common/model/cluster";
 import {
-  DOMAIN_LABEL,
   type DomainLabel,
   HTTP_PORT,
   HTTPS_PORT,
   isDomainPort,
   mapDomainPorts,
-  parseDomainLabel,
   type ServiceDomain,
   toServiceDomain,
 } from "@skein/common/model/domain";
+import { readLabel } from "@skein/common/model/labels/read";
 import { readRedirects } from "@skein/common/model/redirect";
 import type { PortSpec, ServiceSpec } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";
@@ -27,25 +26,18 @@ export function applyDomainLabel(
   spec: ServiceSpec,
   { verb, cluster }: { readonly verb: string; readonly cluster?: Cluster | undefined },
 ): Checked<ServiceSpec> {
-  const text = spec.labels[DOMAIN_LABEL] ?? "";
   const what = `Cannot ${verb} service ${spec.name}`;
-  const label = text === "" ? ok(undefined) : parseDomainLabel(text);
-  if (!label.ok) return badRequest(`${what}: label ${DOMAIN_LABEL}: ${label.error}`);
-  const misdirected = findRedirectError(spec.labels, label.value?.hosts ?? []);
+  const label = readLabel(spec.labels, "skein.domain");
+  const misdirected = findRedirectError(spec.labels, label?.hosts ?? []);
   if (misdirected !== undefined) return badRequest(`${what}: ${misdirected}`);
-  if (label.value === undefined) return ok(spec);
-  const domain = buildDomain(spec, label.value);
+  if (label === undefined) return ok(spec);
+  const domain = buildDomain(spec, label);
   const conflict = findConflict(spec, domain.hosts);
   if (conflict !== undefined) return badRequest(`${what}: ${conflict}`);
+  const action = `${verb} service ${spec.name} with two domain ports`;
   const supported =
-    domain.otherTargets === undefined
-      ? requireFeature(cluster, "domain", `${verb} service ${spec.name} with a domain`)
-      : requireFeature(
-          cluster,
-          "domainPorts",
-          `${verb} service ${spec.name} with two domain ports`,
-        );
-  if (cluster !== undefined && !supported.ok) return supported;
+    cluster && domain.otherTargets && requireFeature(cluster, "domainPorts", action);
+  if (supported?.ok === false) return supported;
   // The domain's ports come first, because a program gets the first target port as `$PORT`.
   const ports = [...listDomainPorts(domain), ...spec.ports.filter((port) => !isDomainPort(port))];
   return ok({ ...spec, ports, domain });

@@ -1,4 +1,5 @@
 import { serviceId } from "@skein/common/ids";
+import { findLabelError } from "@skein/common/model/labels/check";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { joinRoutes } from "@skein/common/model/split-route";
 import { expect } from "chai";
@@ -6,7 +7,8 @@ import { BroadcastTable } from "../../leader/dispatcher/broadcast-table.ts";
 import { listRoutes, routeTable } from "../../leader/dispatcher/routes.ts";
 import { COMMAND_VERSION, versionToPropose } from "../../store/command-version.ts";
 import { createCluster, createService, port, serviceSpec } from "../../store/testing.ts";
-import { validateHttpLabels } from "./service-http-labels.ts";
+import { requireLabelFeatures } from "../require-feature.ts";
+import { findIngressBypass } from "./service-labels.ts";
 
 const AUTH = { "skein.http.basic-auth": "users" };
 
@@ -20,10 +22,17 @@ function createBench(version: number) {
 
 describe("the labels of command version 11 below skein.http", () => {
   const check = (change: Partial<ServiceSpec>, version = COMMAND_VERSION): string => {
-    const { cluster } = createBench(version).view;
     const spec = serviceSpec("web", { labels: AUTH, ...change });
-    const error = validateHttpLabels(spec, { verb: "create", cluster });
-    return error?.ok === false ? error.error.message : "valid";
+    const gate = requireLabelFeatures(
+      { clusterVersion: version },
+      spec.labels,
+      "service",
+      "create with",
+    );
+    if (!gate.ok) return gate.error.message;
+    return (
+      findLabelError(spec.task.process.labels, "container") ?? findIngressBypass(spec) ?? "valid"
+    );
   };
 
   it("are refused while a manager is older", () => {
@@ -54,6 +63,18 @@ describe("the labels of command version 11 below skein.http", () => {
       const { create } = createBench(version);
       expect(create("web", { "skein.http.path": "/" })).to.equal("accepted");
       expect(create("admin", { "skein.http.path": "/admin", ...AUTH })).to.match(result);
+    }
+  });
+
+  it("do so with a list of paths under version 11", () => {
+    for (const [version, result] of [
+      [11, /^port-taken/],
+      [12, /^accepted/],
+    ] as const) {
+      const { create } = createBench(version);
+      expect(create("web", { "skein.http.path": "/" })).to.equal("accepted");
+      const labels = { ...AUTH, "skein.http.path": "/a", "skein.http.basic-auth.paths": "/a/b" };
+      expect(create("admin", labels)).to.match(result);
     }
   });
 

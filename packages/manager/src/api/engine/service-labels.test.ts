@@ -68,13 +68,13 @@ describe("labels for settings that Docker has no flag for", () => {
 
   it("are rejected by name when their value is invalid", () => {
     expect(errorFor({ "skein.update.order": "green" })).to.equal(
-      "Cannot create service web: label skein.update.order must be one of " +
-        "stop-first, start-first, blue-green, not green",
+      'Cannot create service web: invalid label skein.update.order="green": it must be ' +
+        "stop-first, start-first or blue-green",
     );
     expect(errorFor({ "skein.update.standby": "soon" })).to.match(
-      /standby must be a duration such as 30s/,
+      /standby="soon": it must be a duration/,
     );
-    expect(errorFor({ "skein.update.standby": "25h" })).to.match(/must not be longer than 24h/);
+    expect(errorFor({ "skein.update.standby": "25h" })).to.match(/from 0s to 24h/);
   });
 
   it("are rejected with host-mode ports, which two sets of tasks cannot share", () => {

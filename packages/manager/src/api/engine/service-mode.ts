@@ -1,20 +1,11 @@
 /** Docker's service modes <-> ours; and the labels that give a job its schedule. */
 
 import { badRequest, type Checked } from "@skein/common/api/api-error";
+import { readLabel } from "@skein/common/model/labels/read";
 import type { JobSchedule, ServiceMode } from "@skein/common/model/service";
 import { getReplicas } from "@skein/common/model/service-mode";
-import { parseCron } from "../../leader/orchestrator/cron-schedule.ts";
-import { JOB_LABEL_VALUES } from "../../leader/orchestrator/job-policy.ts";
-import { SERVICE_REPLICAS_MAX, SPEC_SHORT_TEXT_MAX } from "../../limits.ts";
-import { parseEnumValue } from "./service-policies.ts";
+import { SERVICE_REPLICAS_MAX } from "../../limits.ts";
 import type { EngineServiceSpec } from "./service-shape.ts";
-
-/** Docker has no cron schedules for jobs. This label lets its unmodified CLI set a schedule. */
-export const SCHEDULE_LABEL = "skein.schedule";
-const MISSED_LABEL = `${SCHEDULE_LABEL}.missed`;
-const OVERLAP_LABEL = `${SCHEDULE_LABEL}.overlap`;
-const MISSED = ["latest", "skip"] as const;
-const OVERLAP = ["skip", "replace"] as const;
 
 type Mode = NonNullable<EngineServiceSpec["Mode"]>;
 
@@ -61,47 +52,22 @@ export function validateServiceMode(
   if (job !== undefined && (spec.UpdateConfig ?? spec.RollbackConfig) !== undefined) {
     return badRequest(`${what}: update and rollback settings do not apply to a job`);
   }
-  for (const [key, allowed] of Object.entries(JOB_LABEL_VALUES)) {
-    const value = spec.Labels?.[key];
-    if (value === undefined || allowed.includes(value)) continue;
-    return badRequest(`${what}: label ${key} must be ${allowed.join(" or ")}, not ${value}`);
-  }
-  return validateSchedule(spec, what);
-}
-
-function validateSchedule(spec: EngineServiceSpec, what: string): Checked<never> | undefined {
-  const labels = spec.Labels ?? {};
-  const keys = Object.keys(labels).filter((key) => key.startsWith(SCHEDULE_LABEL));
-  const [first] = keys;
-  if (first === undefined) return undefined;
-  const job = spec.Mode?.ReplicatedJob ?? spec.Mode?.GlobalJob;
+  const { Labels: labels = {} } = spec;
+  const label = Object.keys(labels).find((name) => name.startsWith("skein.schedule"));
+  if (label === undefined) return undefined;
   if (job === undefined) {
     return badRequest(
-      `${what}: a schedule (label ${SCHEDULE_LABEL}) needs --mode replicated-job or global-job`,
+      `${what}: a schedule (label skein.schedule) needs --mode replicated-job or global-job`,
     );
   }
-  const known = [SCHEDULE_LABEL, MISSED_LABEL, OVERLAP_LABEL];
-  const unknown = keys.find((key) => !known.includes(key));
-  if (unknown !== undefined) return badRequest(`${what}: unknown label ${unknown}`);
-  if ((labels[SCHEDULE_LABEL] ?? "").length > SPEC_SHORT_TEXT_MAX) {
-    return badRequest(`${what}: its schedule is longer than ${SPEC_SHORT_TEXT_MAX} characters`);
-  }
-  const times = parseCron(labels[SCHEDULE_LABEL] ?? "");
-  if (!times.ok) return badRequest(`${what}: invalid schedule: ${times.error}`);
-  for (const [key, allowed] of [
-    [MISSED_LABEL, MISSED] as const,
-    [OVERLAP_LABEL, OVERLAP] as const,
-  ]) {
-    const value = labels[key];
-    if (value === undefined || (allowed as readonly string[]).includes(value)) continue;
-    return badRequest(`${what}: label ${key} must be ${allowed.join(" or ")}, not ${value}`);
-  }
-  return undefined;
+  return "skein.schedule" in labels
+    ? undefined
+    : badRequest(`${what}: label ${label} needs a schedule in the label skein.schedule`);
 }
 
 function readSchedule(labels: Readonly<Record<string, string>>): JobSchedule | undefined {
-  const cron = labels[SCHEDULE_LABEL];
+  const cron = labels["skein.schedule"];
   if (cron === undefined) return undefined;
-  const missed = parseEnumValue(MISSED, labels[MISSED_LABEL]) ?? "latest";
-  return { cron, missed, overlap: parseEnumValue(OVERLAP, labels[OVERLAP_LABEL]) ?? "skip" };
+  const missed = readLabel(labels, "skein.schedule.missed");
+  return { cron, missed, overlap: readLabel(labels, "skein.schedule.overlap") };
 }

@@ -3,7 +3,6 @@ import { badRequest, type Checked } from "@skein/common/api/api-error";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { serviceSpecToEngine } from "./service.ts";
 
-const PATH_LABEL = "skein.http.path";
 /** Any other comma is part of the path. `toStoredLabels` removes the backslash. */
 const SEPARATOR = /(?<!\\),\//;
 
@@ -13,12 +12,12 @@ export function validatePathLabel(
   verb: string,
   before?: ServiceSpec,
 ): Checked<never> | undefined {
-  const stored = spec.labels[PATH_LABEL];
-  if (stored === undefined || stored === before?.labels[PATH_LABEL]) return undefined;
-  const sent = serviceSpecToEngine(spec, false).Labels?.[PATH_LABEL] ?? "";
+  const stored = spec.labels["skein.http.path"];
+  if (stored === undefined || stored === before?.labels["skein.http.path"]) return undefined;
+  const sent = serviceSpecToEngine(spec, false).Labels?.["skein.http.path"] ?? "";
   if (!SEPARATOR.test(sent)) return undefined;
   return badRequest(
-    `Cannot ${verb} service ${spec.name}: label ${PATH_LABEL} takes one prefix, not ${sent}\n` +
+    `Cannot ${verb} service ${spec.name}: label skein.http.path takes one prefix, not ${sent}\n` +
       "Remove the label to get all paths, or use one service for each prefix.\n" +
       'Write a comma that is part of the path as "\\,".',
   );

@@ -4,6 +4,7 @@
  */
 
 import { toMilliseconds } from "@skein/common/api/time";
+import { UPDATE_ORDERS } from "@skein/common/model/labels/table";
 import type { TaskSpec, UpdateConfig } from "@skein/common/model/service";
 import type { EngineRestartPolicy, EngineUpdateConfig } from "./service-shape.ts";
 
@@ -33,7 +34,6 @@ export function readUpdateConfig(config: EngineUpdateConfig): UpdateConfig {
 
 export const RESTART_CONDITIONS = ["none", "on-failure", "any"] as const;
 export const FAILURE_ACTIONS = ["pause", "continue", "rollback"] as const;
-export const UPDATE_ORDERS = ["stop-first", "start-first", "blue-green"] as const;
 export type UpdateOrder = (typeof UPDATE_ORDERS)[number];
 /** Blue-green is not offered here: a service with blue-green updates always rolls back that way. */
 export const ROLLBACK_ORDERS = ["stop-first", "start-first"] as const;

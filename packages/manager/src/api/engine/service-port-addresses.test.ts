@@ -1,7 +1,6 @@
 import { networkId } from "@skein/common/ids";
 import type { Cluster } from "@skein/common/model/cluster";
 import { FEATURES } from "@skein/common/model/features";
-import { PORT_ADDRESS_LABEL } from "@skein/common/model/port-address";
 import { serviceRouteSchema } from "@skein/common/model/routes";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";
@@ -29,7 +28,7 @@ function read(label: string, Ports: readonly object[], options: Options = {}) {
   const { labels, network, clusterVersion = version } = options;
   const body = {
     Name: "db",
-    Labels: { ...(label && { [PORT_ADDRESS_LABEL]: label }), ...labels },
+    Labels: { ...(label && { "skein.placement.ports": label }), ...labels },
     TaskTemplate: {
       ContainerSpec: { Image: network === undefined ? "host" : IMAGE, Args: ["true"] },
       Networks: network && [{ Target: network }],

@@ -1,41 +1,36 @@
 /** Turns the label `skein.placement.ports` into the addresses of a service's published ports. */
 import { badRequest, type Checked } from "@skein/common/api/api-error";
 import { parsePinnedImage } from "@skein/common/image/reference";
-import type { Cluster } from "@skein/common/model/cluster";
-import { DOMAIN_LABEL, isDomainPort } from "@skein/common/model/domain";
+import { isDomainPort } from "@skein/common/model/domain";
+import { readLabel } from "@skein/common/model/labels/read";
 import {
+  type AddressedPort,
   formatAddressedPort,
   getPortNumbersKey,
-  PORT_ADDRESS_LABEL,
+  type PortNumbers,
   PUBLIC_ADDRESS,
-  parsePortAddressLabel,
 } from "@skein/common/model/port-address";
 import type { PortSpec, Service, ServiceSpec } from "@skein/common/model/service";
-import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
 import { ok } from "@skein/common/result";
-import { requireFeature } from "../require-feature.ts";
 
 export function applyPortAddressLabel(
   spec: ServiceSpec,
-  { verb, cluster }: { readonly verb: string; readonly cluster?: Cluster | undefined },
+  { verb }: { readonly verb: string },
 ): Checked<ServiceSpec> {
   const what = `Cannot ${verb} service ${spec.name}`;
-  const entries = parsePortAddressLabel(spec.labels[PORT_ADDRESS_LABEL]);
-  if (!entries.ok) return badRequest(`${what}: label ${PORT_ADDRESS_LABEL}: ${entries.error}`);
-  if (entries.value.length === 0) return ok(spec);
+  const entries = readLabel(spec.labels, "skein.placement.ports") ?? [];
+  if (entries.length === 0) return ok(spec);
   const published = new Set(spec.ports.map(getPortNumbersKey));
   // Ignoring the entry would leave a port public because of a typing error.
-  const stray = entries.value.find((entry) => !published.has(getPortNumbersKey(entry)));
+  const stray = entries.find((entry) => !published.has(getPortNumbersKey(entry)));
   if (stray !== undefined) {
     return badRequest(
-      `${what}: label ${PORT_ADDRESS_LABEL} lists ${formatAddressedPort(stray)}, which the ` +
+      `${what}: label skein.placement.ports lists ${formatAddressedPort(stray)}, which the ` +
         "service does not publish\nChange the label together with the ports.",
     );
   }
-  const action = `${verb} service ${spec.name} with a port address`;
-  const supported = requireFeature(cluster, "portAddress", action);
-  if (cluster !== undefined && !supported.ok) return supported;
-  const addresses = new Map(entries.value.map((row) => [getPortNumbersKey(row), row.hostAddress]));
+
+  const addresses = new Map(entries.map((row) => [getPortNumbersKey(row), row.hostAddress]));
   const ports = spec.ports.map((port): PortSpec => {
     const hostAddress = addresses.get(getPortNumbersKey(port)) ?? PUBLIC_ADDRESS;
     return hostAddress === PUBLIC_ADDRESS ? port : { ...port, hostAddress };
@@ -44,20 +39,22 @@ export function applyPortAddressLabel(
   return conflict === undefined ? ok({ ...spec, ports }) : badRequest(`${what}: ${conflict}`);
 }
 
-function hasAddress(port: PortSpec): port is PortSpec & { readonly hostAddress: string } {
+type Port = PortNumbers & { readonly hostAddress?: string | undefined };
+
+function hasAddress(port: Port): port is AddressedPort {
   return port.hostAddress !== undefined;
 }
 
 function findConflict({ labels, task }: ServiceSpec, own: readonly PortSpec[]): string | undefined {
   if (own.length === 0) return undefined;
-  if (own.some(isDomainPort) && (labels[DOMAIN_LABEL] ?? "") !== "") {
+  if (own.some(isDomainPort) && (labels["skein.domain"] ?? "") !== "") {
     return (
       "a domain makes ports 80 and 443 public, so they cannot have a loopback address\n" +
       "Publish another port there."
     );
   }
   const { image, labels: container } = task.process;
-  if (container[TASK_NETWORK_LABEL] !== "host" || parsePinnedImage(image) === undefined) {
+  if (container["skein.network"] !== "host" || parsePinnedImage(image) === undefined) {
     return undefined;
   }
   return (
@@ -72,29 +69,35 @@ function findConflict({ labels, task }: ServiceSpec, own: readonly PortSpec[]): 
  */
 export function validatePortsStayPrivate(service: Service, next: ServiceSpec): Checked<undefined> {
   const before = [...service.spec.ports, ...(service.held?.spec?.ports ?? [])];
-  const entries = parsePortAddressLabel(next.labels[PORT_ADDRESS_LABEL]);
-  const stated = new Set((entries.ok ? entries.value : []).map(getPortNumbersKey));
-  const kept = new Set(next.ports.filter(hasAddress).map(getPortNumbersKey));
-  const lost = before.filter(hasAddress).filter((port) => !kept.has(getPortNumbersKey(port)));
-  const wasPublic = new Set(before.filter((port) => !hasAddress(port)).map(getPortNumbersKey));
-  const lostKeys = new Set(lost.map(getPortNumbersKey));
-  for (const port of next.ports) {
-    const key = getPortNumbersKey(port);
-    if (stated.has(key) || (wasPublic.has(key) && !lostKeys.has(key))) continue;
-    if (next.domain !== undefined && isDomainPort(port)) continue;
-    const old = lost.find((other) => isSuccessor(other, port));
-    if (old === undefined) continue;
-    const at = (hostAddress: string): string => formatAddressedPort({ ...port, hostAddress });
-    return badRequest(
-      `Cannot update service ${next.name}: port ${formatAddressedPort(old)} would become public\n` +
-        `Keep it private with ${at(old.hostAddress)} in --publish-add or the label ` +
-        `${PORT_ADDRESS_LABEL}. To open it to other machines, write ${at(PUBLIC_ADDRESS)}.`,
-    );
-  }
-  return ok(undefined);
+  const stated = new Set(readLabel(next.labels, "skein.placement.ports")?.map(getPortNumbersKey));
+  const opened = listOpenedPorts(before, next.ports).find(
+    ({ port }) => !stated.has(getPortNumbersKey(port)) && !(next.domain && isDomainPort(port)),
+  );
+  if (opened === undefined) return ok(undefined);
+  const { old, port } = opened;
+  const at = (hostAddress: string): string => formatAddressedPort({ ...port, hostAddress });
+  return badRequest(
+    `Cannot update service ${next.name}: port ${formatAddressedPort(old)} would become public\n` +
+      `Keep it private with ${at(old.hostAddress)} in --publish-add or the label ` +
+      `skein.placement.ports. To open it to other machines, write ${at(PUBLIC_ADDRESS)}.`,
+  );
 }
 
-function isSuccessor(old: PortSpec, port: PortSpec): boolean {
+/** The public ports of `after` that take the place of a loopback port. */
+export function listOpenedPorts(
+  before: readonly Port[],
+  after: readonly Port[],
+): readonly { readonly old: AddressedPort; readonly port: Port }[] {
+  const kept = new Set(after.filter(hasAddress).map(getPortNumbersKey));
+  const lost = before.filter(hasAddress).filter((port) => !kept.has(getPortNumbersKey(port)));
+  const wasPublic = new Set(before.filter((port) => !hasAddress(port)).map(getPortNumbersKey));
+  for (const port of lost) wasPublic.delete(getPortNumbersKey(port));
+  return after
+    .filter((port) => !hasAddress(port) && !wasPublic.has(getPortNumbersKey(port)))
+    .flatMap((port) => lost.filter((old) => isSuccessor(old, port)).map((old) => ({ old, port })));
+}
+
+function isSuccessor(old: Port, port: Port): boolean {
   const hasSameNumber = old.publishedPort !== 0 && old.publishedPort === port.publishedPort;
   return old.protocol === port.protocol && (hasSameNumber || old.targetPort === port.targetPort);
 }

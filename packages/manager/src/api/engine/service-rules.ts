@@ -15,18 +15,18 @@ import { validateProcessSettings } from "@skein/common/api/container-process";
 import { validateFieldSizes } from "@skein/common/api/store-bounds";
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { parseConstraint } from "@skein/common/model/constraint";
+import { UPDATE_ORDERS } from "@skein/common/model/labels/table";
 import type { ProcessSpec, TaskSpec } from "@skein/common/model/service";
 import { readUlimit } from "@skein/common/model/ulimit";
 import { SPEC_SHORT_TEXT_MAX } from "../../limits.ts";
 import { isHostImage, isImageReference } from "./image.ts";
-import { readUpdateOrder, validateIngressLabels, validateServiceLabels } from "./service-labels.ts";
+import { validateServiceLabels } from "./service-labels.ts";
 import { validateServiceMode } from "./service-mode.ts";
 import {
   FAILURE_ACTIONS,
   parseEnumValue,
   RESTART_CONDITIONS,
   ROLLBACK_ORDERS,
-  UPDATE_ORDERS,
 } from "./service-policies.ts";
 import {
   type EngineContainerSpec,
@@ -45,8 +45,8 @@ export function validateServiceSpec(spec: EngineServiceSpec, verb: string): Inva
   const task = spec.TaskTemplate ?? {};
   const what = `Cannot ${verb} service ${spec.Name}`;
   return (
+    validateServiceLabels(spec, what) ??
     validateServiceMode(spec, what) ??
-    validateIngressLabels(spec, what) ??
     validateRuntime(task) ??
     validateRestart(task) ??
     validateUpdate(spec.UpdateConfig, "update") ??
@@ -59,7 +59,6 @@ export function validateServiceSpec(spec: EngineServiceSpec, verb: string): Inva
     validateContainer(task.ContainerSpec ?? {}, what) ??
     validatePids(task) ??
     validateGeneric(task, what) ??
-    validateServiceLabels(spec.Labels ?? {}, what) ??
     validateBlueGreen(spec, what) ??
     validateSingleton(spec, what) ??
     validateHealthcheck(task.ContainerSpec?.Healthcheck) ??
@@ -107,7 +106,7 @@ function validateUpdate(config: EngineUpdateConfig | undefined, kind: string): I
 
 /** Blue-green runs two sets of tasks at once, and they cannot share a host-mode port. */
 function validateBlueGreen(spec: EngineServiceSpec, what: string): Invalid {
-  const order = readUpdateOrder(spec.Labels ?? {}) ?? spec.UpdateConfig?.Order;
+  const order = spec.Labels?.["skein.update.order"] ?? spec.UpdateConfig?.Order;
   const ports = spec.EndpointSpec?.Ports ?? [];
   if (order !== "blue-green" || ports.every((port) => port.PublishMode !== "host")) {
     return undefined;

@@ -34,30 +34,25 @@ import { parsePinnedImage } from "@skein/common/image/reference";
 import type { Cluster } from "@skein/common/model/cluster";
 import { listEngineLabelWarnings } from "@skein/common/model/constraint";
 import { listDockerMountWarnings } from "@skein/common/model/docker-paths";
+import { readLabel, readSetLabel, toStoredLabels } from "@skein/common/model/labels/read";
 import type { NetworkAttachmentSpec } from "@skein/common/model/network";
 import { isNetworkAlias } from "@skein/common/model/network-alias";
 import { findUnsupportedEndpointOption } from "@skein/common/model/network-options";
 import type { PortSpec, ServiceSpec, TaskSpec } from "@skein/common/model/service";
-import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
+import { omitUndefined } from "@skein/common/omit-undefined";
 import { ok } from "@skein/common/result";
 import { UPDATE_DEFAULTS } from "../../leader/orchestrator/update-config.ts";
 import { SERVICE_NETWORKS_MAX } from "../../limits.ts";
 import { findSnapshotLabelError } from "../../volumes/snapshot-rules.ts";
 import type { ImagePin } from "../find-image.ts";
+import { requireLabelFeatures } from "../require-feature.ts";
 import { readForceUpdate } from "./force-update.ts";
 import { applyHostNetwork } from "./host-network.ts";
 import { HOST_IMAGE, isHostImage } from "./image.ts";
 import { readLogDriver } from "./log-driver.ts";
 import { applyDomainLabel } from "./service-domain.ts";
 import { readTaskFiles, validateTaskFiles } from "./service-files.ts";
-import { validateHttpLabels } from "./service-http-labels.ts";
-import {
-  readPlacementStrategyLabel,
-  readUpdateDeadlineLabel,
-  readUpdateOrder,
-  readUpdateStandbyLabel,
-  toStoredLabels,
-} from "./service-labels.ts";
+import { findIngressBypass } from "./service-labels.ts";
 import { normalizeServiceMode, readServiceMode } from "./service-mode.ts";
 import { pinMountedBundles } from "./service-mounts.ts";
 import { readRestartPolicy, readUpdateConfig, type UpdateOrder } from "./service-policies.ts";
@@ -134,11 +129,14 @@ export function readServiceSpec(
   if (!placed.ok) return placed;
   const routed = applyDomainLabel(placed.value, context);
   if (!routed.ok) return routed;
-  const spec =
-    validateHttpLabels(routed.value, context) ?? withPlatforms(routed.value, engine, context);
+  const spec = withPlatforms(routed.value, engine, context);
   if (!spec.ok) return spec;
-  const unfit = findSnapshotLabelError(spec.value);
-  if (unfit) return badRequest(`Cannot ${context.verb} service ${engine.Name}: ${unfit}`);
+  const action = `${context.verb} service ${engine.Name}`;
+  const unfit = findIngressBypass(spec.value) ?? findSnapshotLabelError(spec.value);
+  if (unfit) return badRequest(`Cannot ${action}: ${unfit}`);
+  const supported =
+    cluster && requireLabelFeatures(cluster, plain.labels, "service", `${action} with`);
+  if (supported?.ok === false) return supported;
   warnings.push(...listDockerMountWarnings(spec.value.name, spec.value.task.process.mounts ?? []));
   warnings.push(...listEngineLabelWarnings(spec.value.name, spec.value.task.constraints));
   return ok({ spec: spec.value, warnings });
@@ -199,21 +197,23 @@ function taskImage(image: string): string {
 function toServiceSpec({ engine, attachments, isOnHost }: SpecWithNetworks): ServiceSpec {
   const { UpdateConfig: update, RollbackConfig: rollback } = engine;
   const container = withServiceLabels(engine);
-  const onHost = isOnHost && { Labels: { ...container?.Labels, [TASK_NETWORK_LABEL]: "host" } };
-  const labels = toStoredLabels(engine.Labels);
+  const onHost = isOnHost && { Labels: { ...container?.Labels, "skein.network": "host" } };
+  const labels = toStoredLabels(engine.Labels, "service");
   return {
     name: engine.Name ?? "",
     labels,
     task: {
       ...toTaskSpec({ ...engine.TaskTemplate, ContainerSpec: { ...container, ...onHost } }),
-      ...readPlacementStrategyLabel(labels),
+      ...(labels["skein.placement.strategy"] === "binpack" && { strategy: "binpack" }),
       ...(attachments === undefined ? {} : { networks: attachments }),
     },
     mode: readServiceMode(engine),
-    ...readUpdate(update, readUpdateOrder(labels)),
+    ...readUpdate(update, readLabel(labels, "skein.update.order")),
     ...(rollback === undefined ? {} : { rollback: readUpdateConfig(rollback) }),
-    ...readUpdateDeadlineLabel(labels),
-    ...readUpdateStandbyLabel(labels),
+    ...omitUndefined({
+      updateDeadlineMs: readSetLabel(labels, "skein.update.deadline"),
+      standbyMs: readSetLabel(labels, "skein.update.standby"),
+    }),
     endpointMode: engine.EndpointSpec?.Mode === "dnsrr" ? "dnsrr" : "vip",
     ports: (engine.EndpointSpec?.Ports ?? []).map(toPort),
     engine: formatGoJson(engine),

@@ -7,6 +7,7 @@ import {
   taskSpec,
 } from "../../leader/orchestrator/small-cluster.test.ts";
 import { encodeCommand } from "../../replication/encode-command.ts";
+import { validateServiceLabels } from "./service-labels.ts";
 import type { EngineServiceSpec } from "./service-shape.ts";
 import { singletonLeaseLabels, validateSingleton } from "./singleton-rules.ts";
 
@@ -18,8 +19,8 @@ const task = {
 const INVALID: Readonly<Record<string, EngineServiceSpec>> = {
   "must be true or false": { Labels: { "skein.singleton": "yes" } },
   "unknown label": { Labels: { "skein.singleton.ttl": "3s" } },
-  "from 2s to 3600s": { Labels: { ...Labels, "skein.singleton.lease": "1s" } },
-  "not of its containers": { TaskTemplate: { ContainerSpec: { Labels } } },
+  "from 2s to 1h": { Labels: { ...Labels, "skein.singleton.lease": "1s" } },
+  "has no effect on a container": { TaskTemplate: { ContainerSpec: { Labels } } },
   "0 or 1 replicas": { Labels, Mode: { Global: {} } },
   "Use stop-first": { Labels, RollbackConfig: { Order: "start-first" } },
 };
@@ -27,12 +28,16 @@ const INVALID: Readonly<Record<string, EngineServiceSpec>> = {
 describe("the spec of a singleton", () => {
   for (const [text, spec] of Object.entries(INVALID)) {
     it(`is refused with "${text}"`, () => {
-      expect(JSON.stringify(validateSingleton(spec, "Cannot create"))).to.contain(text);
+      expect(
+        JSON.stringify(
+          validateServiceLabels(spec, "Cannot create") ?? validateSingleton(spec, "Cannot create"),
+        ),
+      ).to.contain(text);
     });
   }
 
   it("is rejected while a manager of an earlier release could become the leader", () => {
-    const spec = serviceSpec("one", { task });
+    const spec = serviceSpec("one", { task, labels: Labels });
     const command = { kind: "create-service", serviceId: serviceId("one"), spec } as const;
     const { view, now } = new SmallCluster(5, 2);
     const sealed = encodeCommand(view, command, {

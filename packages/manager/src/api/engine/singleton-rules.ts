@@ -3,60 +3,35 @@
  * length of its lease on to its tasks as a label.
  */
 import { badRequest, type Checked } from "@skein/common/api/api-error";
-import { parseDuration } from "@skein/common/duration";
 import { toStoredDuration } from "@skein/common/model/duration-label";
-import { LEASE_LABEL, SINGLETON_LABEL } from "@skein/common/model/singleton";
 import { LEASE_MS_DEFAULT } from "../../leader/dispatcher/limits.ts";
-import { readUpdateOrder } from "./service-labels.ts";
 import { readServiceMode } from "./service-mode.ts";
 import type { EngineContainerSpec, EngineServiceSpec } from "./service-shape.ts";
-
-/** Shortest lease of a singleton. A shorter one would not outlast an ordinary election. */
-export const LEASE_MS_MIN = 2000;
-/** Longest lease of a singleton. A replacement task may have to wait this long. */
-const LEASE_MS_MAX = 3_600_000;
 
 export function validateSingleton(
   spec: EngineServiceSpec,
   what: string,
 ): Checked<never> | undefined {
-  const reason = validateLabels(spec) ?? (wantsSingleton(spec) ? wouldOverlap(spec) : undefined);
+  const { Labels: labels = {} } = spec;
+  // The user would rely on a guarantee that is not in force.
+  if ("skein.singleton.lease" in labels && !("skein.singleton" in labels)) {
+    return badRequest(`${what}: with a lease, label skein.singleton must be true or false`);
+  }
+  const reason = wantsSingleton(spec) ? wouldOverlap(spec) : undefined;
   return reason === undefined ? undefined : badRequest(`${what}: ${reason}`);
 }
 
 /** Copies the lease's length into the task's labels, so changing it replaces the task. */
 export function singletonLeaseLabels(spec: EngineServiceSpec): Pick<EngineContainerSpec, "Labels"> {
   if (!wantsSingleton(spec)) return {};
-  const lease = toStoredDuration(spec.Labels?.[LEASE_LABEL] ?? `${LEASE_MS_DEFAULT}ms`);
-  return { Labels: { ...spec.TaskTemplate?.ContainerSpec?.Labels, [LEASE_LABEL]: lease } };
+  const lease = toStoredDuration(spec.Labels?.["skein.singleton.lease"] ?? `${LEASE_MS_DEFAULT}ms`);
+  return {
+    Labels: { ...spec.TaskTemplate?.ContainerSpec?.Labels, "skein.singleton.lease": lease },
+  };
 }
 
 function wantsSingleton({ Labels }: EngineServiceSpec): boolean {
-  return Labels?.[SINGLETON_LABEL] === "true";
-}
-
-/**
- * Rejects wrong or misplaced singleton labels. Otherwise the user would rely on a guarantee (never
- * two tasks at once) that is not in force.
- */
-function validateLabels({ Labels = {}, TaskTemplate }: EngineServiceSpec): string | undefined {
-  const isOurs = (name: string): boolean => name.startsWith(SINGLETON_LABEL);
-  const misplaced = Object.keys(TaskTemplate?.ContainerSpec?.Labels ?? {}).find(isOurs);
-  if (misplaced !== undefined) {
-    return `${misplaced} is a label of the service (--label, deploy.labels), not of its containers`;
-  }
-  const { [SINGLETON_LABEL]: enabled, [LEASE_LABEL]: lease, ...others } = Labels;
-  const unknown = Object.keys(others).find(isOurs);
-  if (unknown !== undefined) {
-    return `unknown label ${unknown}: must be one of ${SINGLETON_LABEL}, ${LEASE_LABEL}`;
-  }
-  if (enabled === undefined && lease === undefined) return undefined;
-  if (enabled !== "true" && enabled !== "false")
-    return `label ${SINGLETON_LABEL} must be true or false`;
-  const leaseMs = lease === undefined ? LEASE_MS_DEFAULT : (parseDuration(lease, "ms") ?? 0);
-  if (leaseMs >= LEASE_MS_MIN && leaseMs <= LEASE_MS_MAX) return undefined;
-  const range = `${LEASE_MS_MIN / 1000}s to ${LEASE_MS_MAX / 1000}s`;
-  return `label ${LEASE_LABEL} must be a duration from ${range}, not ${lease}`;
+  return Labels?.["skein.singleton"] === "true";
 }
 
 function wouldOverlap(spec: EngineServiceSpec): string | undefined {
@@ -65,7 +40,7 @@ function wouldOverlap(spec: EngineServiceSpec): string | undefined {
     return "a singleton runs at most one task\nUse mode replicated with 0 or 1 replicas.";
   }
   const orders = [
-    readUpdateOrder(spec.Labels ?? {}),
+    spec.Labels?.["skein.update.order"],
     spec.UpdateConfig?.Order,
     spec.RollbackConfig?.Order,
   ];

@@ -10,6 +10,7 @@ import {
 } from "@skein/common/api/log-frame";
 import { logIndex, taskId } from "@skein/common/ids";
 import { expect } from "chai";
+import { serviceSpec } from "../../store/testing.ts";
 import type { RowChange } from "../../store/view.ts";
 import { changeToEvent, changeToEvents } from "./event.ts";
 
@@ -143,7 +144,7 @@ describe("event", () => {
   }
 
   const service = (replicas: number, removed?: boolean) => ({
-    spec: { name: "web", mode: { kind: "replicated", replicas } },
+    spec: serviceSpec("web", { mode: { kind: "replicated", replicas } }),
     updatedAt: 5000,
     ...(removed === true ? { removed } : {}),
   });

@@ -7,6 +7,7 @@
 import { type Checked, notFound } from "@skein/common/api/api-error";
 import type { ExplainResponse } from "@skein/common/api/skein-responses";
 import { formatWallTime } from "@skein/common/api/time";
+import { nextCronTime, parseCron } from "@skein/common/cron";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
@@ -22,7 +23,6 @@ import { isTerminal } from "@skein/common/model/task-state";
 import { ok } from "@skein/common/result";
 import type { StoreTime } from "@skein/common/time";
 import { explainDomains } from "../../acme/problems.ts";
-import { nextCronTime, parseCron } from "../../leader/orchestrator/cron-schedule.ts";
 import { getRollout } from "../../leader/orchestrator/rollout.ts";
 import { isServing, listSlotStates, type SlotState } from "../../leader/orchestrator/slot-state.ts";
 import { getUpdatePhase } from "../../leader/orchestrator/update-phase.ts";

@@ -60,7 +60,7 @@ function isNamed({ attributes }: ApiEvent, object: string): boolean {
 }
 
 function toEntry({ type, action, id, attributes, at }: ApiEvent): TimelineEntry {
-  const { name = "", reason, node, ...rest } = attributes;
+  const { name = "", reason, warning, node, ...rest } = attributes;
   const changed = [...new Set(Object.keys(rest).map((key) => key.replace(/\.(old|new)$/, "")))];
   const parts = changed.flatMap((key) => {
     const before = rest[`${key}.old`];
@@ -70,6 +70,6 @@ function toEntry({ type, action, id, attributes, at }: ApiEvent): TimelineEntry 
   });
   const on = node === undefined ? [] : [`on ${node}`];
   const what = [action, ...parts, ...on].join(", ");
-  const text = reason === undefined ? what : `${what}: ${reason}`;
+  const text = [what, reason, warning].filter((part) => part !== undefined).join(": ");
   return { at: formatWallTime(at), object: `${type} ${name}`, id, text };
 }

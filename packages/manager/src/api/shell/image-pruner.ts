@@ -2,7 +2,7 @@
 import { errorMessage } from "@skein/common/error-message";
 import { formatImageTitle } from "@skein/common/image/catalog";
 import { parsePinnedImage } from "@skein/common/image/reference";
-import { IMAGE_PRUNE_LABEL, parseImagePruneDelay } from "@skein/common/model/image-prune";
+import { parseImagePruneDelay } from "@skein/common/model/image-prune";
 import { isTerminal } from "@skein/common/model/task-state";
 import { decodeWith } from "@skein/common/schema";
 import type { ImageStore } from "@skein/common/system/image/image-store";
@@ -43,7 +43,7 @@ export class ImagePruner {
 
   async #poll(): Promise<void> {
     const { view, log } = this.#backend;
-    const delay = parseImagePruneDelay(view.cluster?.labels?.[IMAGE_PRUNE_LABEL]);
+    const delay = parseImagePruneDelay(view.cluster?.labels?.["skein.images.prune-after"]);
     if (!delay.ok || delay.value === undefined) {
       this.#since = new Map();
       return;

@@ -11,8 +11,8 @@ import {
 import { findOffsiteProblems } from "../status/offsite-problems.ts";
 import { findOldNodeProblems } from "../status/old-node-problems.ts";
 import type { ApiBackend } from "./backend.ts";
-import { findBasicAuthProblems } from "./basic-auth-secrets.ts";
 import { listCertificateValidities } from "./certificate-validity.ts";
+import { findSecretProblems } from "./service-secrets.ts";
 
 export function leadsMajority(backend: ApiBackend, { quorum }: RaftSummary): boolean {
   return backend.isLeader() && quorum.contact * 2 > quorum.voters;
@@ -42,7 +42,7 @@ function readStatusInput(backend: ApiBackend): ClusterStatusInput {
     expiry: backend.identity?.report(),
     otherProblems: [
       ...findCertificateProblems(listCertificateValidities(backend), backend.wall()),
-      ...findBasicAuthProblems(backend),
+      ...findSecretProblems(backend),
       ...findOldNodeProblems(view),
       ...findOffsiteProblems(view, backend.wall()),
     ],

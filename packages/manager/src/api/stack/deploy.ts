@@ -6,6 +6,7 @@
  *   K1. Deploying is idempotent: a file deployed twice restarts nothing but a failed migration.
  *   K2. Only objects with the stack's label are changed or removed.
  *   K3. A revision never holds the value of a secret, because revisions are shown to users.
+ *   K5. A protection that was added outside the file stays, unless the request replaces labels.
  */
 
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
@@ -55,8 +56,8 @@ export function planStackDeployment(
   const files = planStackFiles(stack.files, request, context);
   if (!files.ok) return files;
   const names = { network: networks.value.names, file: files.value.names };
-  const wanted = resolveSecretLabels(request.name, stack, names.file);
-  const services = planStackServices(wanted, { request, context, names });
+  const wanted = resolveSecretLabels(context.view, request.name, stack, names.file);
+  const services = planStackServices(wanted.services, { request, context, names });
   if (!services.ok) return services;
   const paths = planStackPaths(request, context.view, services.value);
   if (!paths.ok) return paths;
@@ -74,7 +75,7 @@ export function planStackDeployment(
     ...unused.changes,
   ];
   const { newPorts } = services.value;
-  const warnings = [...services.value.warnings, ...paths.value.warnings];
+  const warnings = [...wanted.warnings, ...services.value.warnings, ...paths.value.warnings];
   const revision = {
     note: request.note,
     compose: JSON.stringify(pinComposeImages(context.view, withoutSecrets(request.compose))),

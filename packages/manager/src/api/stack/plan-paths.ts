@@ -8,7 +8,7 @@
  */
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
 import { type BundleReference, formatBundleReference } from "@skein/common/bundle/reference";
-import { PATH_KINDS_LABEL, readPathRecord } from "@skein/common/compose/path-record";
+import { readPathRecord } from "@skein/common/compose/path-record";
 import type { YamlTree } from "@skein/common/compose/tree";
 import { type NodeId, serviceId, taskId } from "@skein/common/ids";
 import type { Node } from "@skein/common/model/node";
@@ -27,7 +27,6 @@ import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isCopyWanted, listCopies } from "../../volumes/copies.ts";
 import { listVolumeSources } from "../../volumes/mounts.ts";
-import { VOLUME_PLACEMENT_LABEL } from "../../volumes/policy.ts";
 import type { ServiceSpecContext } from "../engine/service-spec.ts";
 import { findStack, type StackPlanPart, type StackRequest } from "./types.ts";
 
@@ -62,7 +61,7 @@ export function planStackPaths(
   if (unbound.length > 0 && paths === undefined && revision === undefined) {
     return badRequest(
       `${what}: ${unbound.join("; ")}\nDeploy with Skein 0.5.0 or later. ` +
-        `There, the label ${PATH_KINDS_LABEL} changes the kind of a path.`,
+        `There, the label skein.paths changes the kind of a path.`,
     );
   }
   const fills = new FillPlanner(view, specs).plan(new Set(paths?.fill));
@@ -279,7 +278,7 @@ function hasRoom(specs: readonly ServiceSpec[], { info }: NodeCandidate): boolea
 
 /** The most nodes on which the service's tasks may start. */
 function countCopies({ mode, labels }: ServiceSpec): number {
-  if (isGlobal(mode) || labels[VOLUME_PLACEMENT_LABEL] === "failover") return Infinity;
+  if (isGlobal(mode) || labels["skein.placement.volumes"] === "failover") return Infinity;
   const atOnce = mode.kind === "replicated-job" ? mode.concurrent || Infinity : Infinity;
   return Math.max(1, Math.min(getReplicas(mode) ?? 1, atOnce));
 }

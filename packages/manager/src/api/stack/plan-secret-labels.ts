@@ -2,38 +2,66 @@
  * Points the labels that name a stack's secret at its current version. New contents get a new name,
  * and the previous secret would still let a removed user in, or serve an expired certificate.
  */
+
 import type { StackService } from "@skein/common/compose/service";
 import type { ComposeStack } from "@skein/common/compose/stack";
-import { BASIC_AUTH_LABEL } from "@skein/common/model/http-labels";
+import { findLabelRow } from "@skein/common/model/labels/read";
+import { splitLabelList } from "@skein/common/model/labels/values";
+import type { ClusterView } from "../../store/view.ts";
 import type { StackFilePlan } from "./plan-files.ts";
-
-const TLS_LABEL = "skein.tls";
+import { belongsToStack, findStack } from "./types.ts";
 
 /**
- * A label has the name that Docker's CLI would give the secret. That of authentication may also
- * have its key in the file. In `skein.tls`, such a key has always named a secret outside the stack.
+ * A label names a secret of the file by its key, or by the name that Docker's CLI would give it.
+ * Any other name is a secret of the cluster.
  */
 export function resolveSecretLabels(
+  view: ClusterView,
   stackName: string,
   { services, files }: Pick<ComposeStack, "services" | "files">,
   names: StackFilePlan["names"],
-): readonly StackService[] {
+): { readonly services: readonly StackService[]; readonly warnings: readonly string[] } {
   const secrets = files.filter(({ kind }) => kind === "secrets");
-  const byKey = (key: string): string | undefined => names.get(`secrets/${key}`)?.name;
-  const byName = (written: string): string => {
-    const secret = secrets.find(({ key, name = `${stackName}_${key}` }) => name === written.trim());
-    const current = secret && byKey(secret.key);
-    return current === undefined || current === written.trim() ? written : current;
+  const deployed = findStack(view, stackName)?.revisions.at(-1)?.files;
+  const warnings: string[] = [];
+  const resolve = (service: string, label: string, written: string): string => {
+    const secret =
+      secrets.find(({ key }) => key === written) ??
+      secrets.find(({ key, name = `${stackName}_${key}` }) => name === written);
+    const current = (secret && names.get(`secrets/${secret.key}`)?.name) ?? written;
+    // Up to 0.9.0, a key in `skein.tls` named the cluster's secret. A service that has it keeps it.
+    const used = splitLabelList(view.serviceByName(service)?.spec.labels[label]);
+    const other = used.includes(written) && view.secretByName(written);
+    const wasKey = deployed?.some(({ key, name }) => key === written && name !== written);
+    if (!other || !wasKey || belongsToStack(stackName, other.spec.labels)) return current;
+    if (secret && current !== written) {
+      const own = secret.name ?? `${stackName}_${secret.key}`;
+      warnings.push(
+        `service ${service}: ${label} keeps the cluster's secret ${written}. ` +
+          `For the file's, write ${own}`,
+      );
+    }
+    return written;
   };
-  return services.map((service) => {
-    const { [BASIC_AUTH_LABEL]: users, [TLS_LABEL]: certificates } = service.deploy.labels;
-    const labels = {
-      ...service.deploy.labels,
-      ...(users !== undefined && { [BASIC_AUTH_LABEL]: byKey(users) ?? byName(users) }),
-      ...(certificates !== undefined && {
-        [TLS_LABEL]: certificates.split(",").map(byName).join(),
-      }),
-    };
-    return { ...service, deploy: { ...service.deploy, labels } };
+  const resolved = services.map((service) => {
+    const entries = Object.entries(service.deploy.labels).map(([label, text]) => [
+      label,
+      mapSecretNames(label, text, (name) => resolve(`${stackName}_${service.key}`, label, name)),
+    ]);
+    return { ...service, deploy: { ...service.deploy, labels: Object.fromEntries(entries) } };
+  });
+  return { services: resolved, warnings };
+}
+
+/** Returns the text of a label that names no secrets unchanged. */
+export function mapSecretNames(
+  label: string,
+  text: string,
+  rename: (name: string) => string,
+): string {
+  if (findLabelRow(label)?.secrets === undefined) return text;
+  return text.replaceAll(/[^,]+/g, (written) => {
+    const name = rename(written.trim());
+    return name === written.trim() ? written : name;
   });
 }

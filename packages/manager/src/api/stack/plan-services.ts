@@ -11,19 +11,33 @@ import { type StackNameResolver, toServiceSpec } from "@skein/common/compose/eng
 import { isComposeJob } from "@skein/common/compose/jobs";
 import type { StackService } from "@skein/common/compose/service";
 import { type NetworkId } from "@skein/common/ids";
+import { type Labels } from "@skein/common/model/labels/read";
 import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import { ok } from "@skein/common/result";
-import { listSharingWarnings } from "../../volumes/warnings.ts";
+import { isDeepEqual } from "../../store/compare.ts";
 import { forceUpdateToEngine } from "../engine/force-update.ts";
+import { serviceSpecToEngine } from "../engine/service.ts";
 import { createNetworkResolver } from "../networks.ts";
-import { buildServiceCreate, buildServiceUpdate, createNameResolvers } from "../services.ts";
+import { listServiceWarnings } from "../service-warnings.ts";
+import {
+  buildServiceCreate,
+  buildServiceUpdate,
+  createNameResolvers,
+  type ServiceWrite,
+} from "../services.ts";
 import type { StackFilePlan } from "./plan-files.ts";
 import type { StackNetworkPlan } from "./plan-networks.ts";
 import { allowPathBundles } from "./plan-paths.ts";
+import {
+  type KeptProtection,
+  listKeptProtections,
+  readSetProtections,
+} from "./plan-protections.ts";
 import { ReleasePlanner, type WantedService } from "./plan-release.ts";
 import {
   belongsToStack,
+  findStack,
   type StackChange,
   type StackContext,
   type StackPlanPart,
@@ -91,9 +105,10 @@ export function planStackServices(
       ...wanted.flatMap(({ warnings }) => warnings),
       ...release.listWarnings(),
       ...writes.flatMap(({ steps, orderWarnings }) => (steps.length > 0 ? orderWarnings : [])),
-      ...listSharingWarnings(
+      ...obsolete.flatMap(warnOfRemoval),
+      ...listServiceWarnings(
         context.view,
-        wanted.map(({ command }) => command.spec),
+        wanted.map(({ found, command }) => ({ before: found?.spec, spec: command.spec })),
         obsolete.map(({ spec }) => spec.name),
       ),
     ],
@@ -112,7 +127,7 @@ interface Failure {
 /** Combines all errors into one, each with its path in the Compose file. */
 function combineFailures(failures: readonly Failure[], { name }: StackRequest): Checked<never> {
   const lines = failures.map(({ key, error }) => {
-    const reason = error.message.replace(/^Cannot (?:create|update) service \S+: /, "");
+    const reason = readReason(error);
     return `\n  services.${key}: ${reason.replaceAll("\n", "\n    ")}`;
   });
   const { status = 400, code = "bad-request" } = failures[0]?.error ?? {};
@@ -163,10 +178,53 @@ function planService(
   if (isJob(found.spec.mode) !== isComposeJob(service)) return modeChanged(found);
   // A file has no key for `ForceUpdate`. Resetting it would replace the tasks (K1).
   const ForceUpdate = forceUpdateToEngine(found.spec.task);
-  const kept = { ...body, TaskTemplate: { ...Object(body["TaskTemplate"]), ForceUpdate } };
-  const update = { body: kept, version: found.version, rollback: undefined, ...defaults };
-  const changed = buildServiceUpdate(found, { ...update, names: specNames });
-  return changed.ok ? ok({ ...changed.value, found }) : changed;
+  const TaskTemplate = { ...Object(body["TaskTemplate"]), ForceUpdate };
+  const update = { version: found.version, rollback: undefined, ...defaults, names: specNames };
+  const { revisions = [] } = findStack(context.view, request.name) ?? {};
+  const kept = request.replacesLabels
+    ? []
+    : listKeptProtections({ found, wanted: service, revisions, files: known.file });
+  const { Labels: current } = serviceSpecToEngine(found.spec, false);
+  return planWithProtections(found, kept, (labels) => {
+    const merged = { ...Object(body["Labels"]), ...labels };
+    // Another order of the same labels would count as a change (K1).
+    const Labels = isDeepEqual(merged, current) ? current : merged;
+    return buildServiceUpdate(found, { ...update, body: { ...body, Labels, TaskTemplate } });
+  });
+}
+
+/** Refuses a file that is valid only without the kept protections (K5). */
+function planWithProtections(
+  found: Service,
+  kept: readonly KeptProtection[],
+  build: (labels: Labels) => Checked<ServiceWrite<"update-service">>,
+): Checked<Planned> {
+  const conflict = (rows: readonly KeptProtection[], cause: string): Checked<never> =>
+    badRequest(
+      `the file conflicts with protections that were added outside it: ${cause}\n` +
+        rows.map(({ line }) => `  ${line}\n`).join("") +
+        "Change the file, or end them with --replace-labels.",
+    );
+  for (const row of kept) if (row.conflict) return conflict([row], row.conflict);
+  const built = build(Object.fromEntries(kept.map(({ label, value }) => [label, value])));
+  if (!built.ok) return build({}).ok ? conflict(kept, readReason(built.error)) : built;
+  const notes = kept.map(
+    ({ label, line }) =>
+      `service ${found.spec.name} keeps ${label}, which was added outside the file. ` +
+      `Add to the file: ${line}`,
+  );
+  return ok({ ...built.value, found, warnings: [...built.value.warnings, ...notes] });
+}
+
+function readReason({ message }: ApiError): string {
+  return message.replace(/^Cannot (?:create|update) service \S+: /, "");
+}
+
+/** A service that the file has renamed starts without the labels of the old one. */
+function warnOfRemoval(service: Service): readonly string[] {
+  return Object.keys(readSetProtections(service)).map(
+    (label) => `service ${service.spec.name}: protection ${label} ends: the service is removed`,
+  );
 }
 
 /** A file can change a service's mode without naming it, through `depends_on`. */

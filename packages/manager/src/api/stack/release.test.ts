@@ -1,7 +1,6 @@
 /** Deployments of a stack with a migration, on the planner, the store and all controllers. */
 import { must } from "@skein/common/assert";
 import type { YamlTree } from "@skein/common/compose/tree";
-import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
 import type { StackRevision } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import { fail } from "@skein/common/result";
@@ -361,7 +360,7 @@ describe("a job", () => {
 
   it("that is one-off is removed some time after its end", () => {
     const stack = new Stack();
-    stack.create("s_once", { mode, labels: { [ONE_OFF_LABEL]: "web" } });
+    stack.create("s_once", { mode, labels: { "skein.one-off": "web" } });
     stack.converge();
     stack.advance(ONE_OFF_KEEP_MS);
     stack.converge();

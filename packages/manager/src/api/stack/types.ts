@@ -39,6 +39,8 @@ export interface StackRequest {
   /** In a rollback, the revision whose files are used. */
   readonly revision?: StackRow["revisions"][number];
   readonly note: string;
+  /** Also removes the protections that were added outside the file. */
+  readonly replacesLabels?: boolean;
   /** Absent if the client does not know what becomes of the paths beside a Compose file. */
   readonly paths?: {
     /** The number of the revision on which the client based their kinds, or 0 for none. */

@@ -1,10 +1,10 @@
 /** The state of scheduled backups, from the report that each manager keeps in the store. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { nextCronTime } from "@skein/common/cron";
 import type { BackupScheduleResponse } from "@skein/common/model/backup-schedule";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import { type BackupPlan, readBackupPlan } from "../../backups/schedule.ts";
-import { nextCronTime } from "../../leader/orchestrator/cron-schedule.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 

@@ -8,7 +8,6 @@ import type {
   StatusNode,
   StatusService,
 } from "@skein/common/api/status-response";
-import { CLUSTER_NAME_LABEL } from "@skein/common/model/cluster";
 import { isNodeReserved, type Node } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { resolvePublishAddresses } from "@skein/common/model/publish-addresses";
@@ -71,7 +70,7 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
   const messages = buildNodeMessages(nodes);
   const { now = view.time } = input;
   const { clusterId: id, plane, local } = config;
-  const name = view.cluster?.labels?.[CLUSTER_NAME_LABEL] || config.clusterName;
+  const name = view.cluster?.labels?.["skein.name"] || config.clusterName;
   const setting = view.cluster?.publishAddresses;
   const publishAddresses = local ? ["127.0.0.1"] : resolvePublishAddresses(setting, config);
   // A new cluster stores its settings together with its certificate authority.

@@ -1,9 +1,9 @@
 /** A job's latest run and its next one, for `status` and `explain`. */
 import type { JobSummary } from "@skein/common/api/job-summary";
 import { formatWallTime } from "@skein/common/api/time";
+import { nextCronTime, parseCron } from "@skein/common/cron";
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
-import { nextCronTime, parseCron } from "../../leader/orchestrator/cron-schedule.ts";
 import { summarizeJobRun } from "../../leader/orchestrator/job-run.ts";
 import type { ClusterView } from "../../store/view.ts";
 

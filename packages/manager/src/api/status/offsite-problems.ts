@@ -1,16 +1,12 @@
 /** The problems and gauges of off-site backups. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { nextCronTime } from "@skein/common/cron";
 import type { Metrics } from "@skein/common/io/metrics";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
-import {
-  OFFSITE_SCHEDULE_LABEL,
-  OFFSITE_SECRET,
-  UNCOVERED_LABEL,
-} from "@skein/common/model/offsite";
+import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import { findLastUpload, type OffsitePlan, readOffsitePlan } from "../../backups/offsite-plan.ts";
 import { explainDeferral, listSetVolumes, listUncovered } from "../../backups/offsite-status.ts";
-import { nextCronTime } from "../../leader/orchestrator/cron-schedule.ts";
 import { nodeName } from "../../store/node-name.ts";
 import { isRehearsal } from "../../store/rehearsal.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -27,7 +23,7 @@ const CLUSTER: Subject = { object: "cluster", name: "cluster" };
 export function findOffsiteProblems(view: ClusterView, wall: number): readonly ClusterProblem[] {
   const plan = readOffsitePlan(view);
   if (plan === undefined) {
-    const cron = view.cluster?.labels?.[OFFSITE_SCHEDULE_LABEL] ?? BACKUP_SCHEDULE_OFF;
+    const cron = view.cluster?.labels?.["skein.backup.offsite"] ?? BACKUP_SCHEDULE_OFF;
     if (cron === BACKUP_SCHEDULE_OFF || isRehearsal(view)) return [];
     const text =
       "no off-site backups are written: their destination or schedule is missing\n" +
@@ -93,11 +89,11 @@ function findUncoveredProblems(view: ClusterView): readonly ClusterProblem[] {
   return listUncovered(view)
     .filter(({ hasData }) => hasData)
     .filter(({ services }) =>
-      services.every(({ spec }) => spec.labels[UNCOVERED_LABEL] !== "ignore"),
+      services.every(({ spec }) => spec.labels["skein.backup.uncovered"] !== "ignore"),
     )
     .map(({ name, node, reason }) => {
       const text = `its copy on ${node} is not backed up off site: ${reason.replace("; ", "\n")}`;
-      const accept = `To accept this, label its service ${UNCOVERED_LABEL}=ignore`;
+      const accept = `To accept this, label its service skein.backup.uncovered=ignore`;
       return toProblem(
         "volume-uncovered",
         { object: `volume ${name}`, name },

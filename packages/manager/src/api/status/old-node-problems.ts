@@ -1,31 +1,60 @@
-/** Finds the nodes that are too old for a service's labels, and so refuse its requests. */
+/** Finds the nodes that are too old for a service's labels, and so refuse requests. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { HTTP_LABELS_CAPABILITY } from "@skein/common/model/http-labels";
+import { PASSWORD_PATHS_CAPABILITY } from "@skein/common/model/password-paths";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
+import type { Service } from "@skein/common/model/service";
 import { toPortsRowId } from "@skein/common/model/split-route";
 import { routeTable } from "../../leader/dispatcher/routes.ts";
+import { listActiveServices } from "../../leader/orchestrator/slot-state.ts";
 import type { ClusterView } from "../../store/view.ts";
 
 /** Names in one message. */
 const NAMED_NODES_MAX = 10;
 
 export function findOldNodeProblems(view: ClusterView): readonly ClusterProblem[] {
+  return [
+    ...findLacking(
+      view,
+      HTTP_LABELS_CAPABILITY,
+      ({ id }, nodes) =>
+        routeTable.findRow(view, toPortsRowId(id)) &&
+        `its requests get status 503 on ${nodes}: its labels need Skein 0.7.0 or later`,
+    ),
+    ...findLacking(
+      view,
+      PASSWORD_PATHS_CAPABILITY,
+      ({ spec }, nodes) =>
+        spec.labels["skein.http.basic-auth.paths"] &&
+        `its open paths are closed on ${nodes}: its labels need Skein 0.10.0 or later`,
+    ),
+  ];
+}
+
+function findLacking(
+  view: ClusterView,
+  capability: string,
+  describe: (service: Service, nodes: string) => string | undefined,
+): readonly ClusterProblem[] {
   const old = view.nodes
     .list()
     .filter(({ description }) => description.engineVersion !== "")
-    .filter(({ description }) => description.namespaces?.includes(HTTP_LABELS_CAPABILITY) !== true)
+    .filter(({ description }) => description.namespaces?.includes(capability) !== true)
     .map(({ description }) => description.hostname)
     .toSorted();
   if (old.length === 0) return [];
   const more = old.length > NAMED_NODES_MAX ? ` and ${old.length - NAMED_NODES_MAX} more` : "";
   const nodes = `${old.slice(0, NAMED_NODES_MAX).join(", ")}${more}`;
-  return view.services
-    .list()
-    .filter(({ id }) => routeTable.findRow(view, toPortsRowId(id)) !== undefined)
-    .map(({ spec: { name } }) => ({
+  return listActiveServices(view).flatMap((service) => {
+    const problem = describe(service, nodes);
+    if (!problem) return [];
+    const { name } = service.spec;
+    const remedy = `upgrade ${old.length === 1 ? "that node" : "those nodes"}`;
+    return {
       ...classifyProblem("route-not-served", name),
       object: `service ${name}`,
-      problem: `its requests get status 503 on ${nodes}: its labels need Skein 0.7.0 or later`,
-      remedy: `upgrade ${old.length === 1 ? "that node" : "those nodes"}`,
-    }));
+      problem,
+      remedy,
+    };
+  });
 }

@@ -19,6 +19,7 @@ import { formatShortDuration } from "../explain/traffic.ts";
 import { findIngressProblems } from "../ingress-settings.ts";
 import { findBackupProblems } from "./backup-problems.ts";
 import type { RaftSummary } from "./cluster-status.ts";
+import { findLabelProblems } from "./label-problems.ts";
 import { findLimitProblems } from "./limit-problems.ts";
 import { findPastFailures } from "./past-failures.ts";
 import { findRehearsalProblems } from "./rehearsal-problems.ts";
@@ -69,6 +70,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...findLimitProblems(view, services),
     ...(input.otherProblems ?? []),
     ...findWebhookProblems(view),
+    ...findLabelProblems(view, services),
   ].sort(compareProblems);
 }
 

@@ -6,7 +6,6 @@ import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { OffsiteReport } from "@skein/common/model/backup-schedule";
-import { RESTORED_FROM_LABEL } from "@skein/common/model/cluster";
 import {
   CLUSTER_REPOSITORY,
   type Destination,
@@ -126,7 +125,7 @@ export class OffsiteBackups {
     return withRestic(access, { scratch: this.#scratch, signal }, async (restic) => {
       const { head, sets, cwd } = await this.#stage(restic, plan, destination.password);
       const { at, index, cluster, missingBundles: [missing] = [] } = head;
-      const earlier = view.cluster?.labels?.[RESTORED_FROM_LABEL]?.match(/\w+/g) ?? [];
+      const earlier = view.cluster?.labels?.["skein.backup.restored-from"]?.match(/\w+/g) ?? [];
       const name = `name=${cluster.name.replaceAll(",", " ")}`;
       const tags = [`cluster=${cluster.id}`, name, ...earlier.map((id) => `from=${id}`)];
       const paths = Object.values(CLUSTER_FILES);

@@ -8,7 +8,6 @@
 
 import { getCertificateSecretName } from "@skein/common/model/domain";
 import { readHtpasswdDeliveryName, toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
-import { BASIC_AUTH_LABEL } from "@skein/common/model/http-labels";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
 import type { Service } from "@skein/common/model/service";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
@@ -75,7 +74,8 @@ export class CertificateTable {
 }
 
 function listDeliveredNames(service: Service | undefined): readonly string[] {
-  const users = service?.removed === true ? undefined : service?.spec.labels[BASIC_AUTH_LABEL];
+  const users =
+    service?.removed === true ? undefined : service?.spec.labels["skein.http.basic-auth"];
   const certificates = listCertificateNames(service);
   return users === undefined ? certificates : [...certificates, toHtpasswdDeliveryName(users)];
 }

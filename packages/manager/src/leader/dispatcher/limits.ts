@@ -1,4 +1,5 @@
 /** Shared limits of the dispatcher. */
+import { getLabelDefault } from "@skein/common/model/labels/read";
 
 /** Most worker connections to the leader; further ones are closed. Each node has one. */
 export const DISPATCH_CONNECTIONS_MAX = 10_000;
@@ -23,4 +24,4 @@ export const DISPATCH_BATCH_BYTES = 1024 * 1024;
  * Default lease of a singleton, a service that never runs two tasks at once. It outlasts the search
  * for a new leader when the old one freezes.
  */
-export const LEASE_MS_DEFAULT = 15_000;
+export const LEASE_MS_DEFAULT = getLabelDefault("skein.singleton.lease");

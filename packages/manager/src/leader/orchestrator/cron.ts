@@ -9,13 +9,13 @@
  *       time older than `CRON_LATE_MS_MAX` runs only under `missed: latest`.
  */
 
+import { type CronSchedule, lastCronTime, nextCronTime, parseCron } from "@skein/common/cron";
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import { addStoreTime, type StoreTime } from "@skein/common/time";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { isRehearsal, REHEARSAL_REASON } from "../../store/rehearsal.ts";
-import { type CronSchedule, lastCronTime, nextCronTime, parseCron } from "./cron-schedule.ts";
 import { isJobSlotActive } from "./job.ts";
 import { earlierDeadline, listActiveServices, listSlotStates } from "./slot-state.ts";
 

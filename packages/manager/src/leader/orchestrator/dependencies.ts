@@ -9,7 +9,6 @@
  *       and not a service whose own change is still held.
  *   D2. A dependency that is rolled back while a change waits for it does not release the change.
  */
-import { DEPENDS_ON_LABEL } from "@skein/common/compose/engine-spec";
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import type { Command } from "../../store/command.ts";
@@ -46,7 +45,7 @@ export function parseDependencies(label = ""): readonly Dependency[] {
 
 /** The dependencies that hold back every deployment. `service_started` only orders the first. */
 export function listReleaseConditions({ labels }: ServiceSpec): readonly Dependency[] {
-  const all = parseDependencies(labels[DEPENDS_ON_LABEL]);
+  const all = parseDependencies(labels["skein.depends_on"]);
   return all.filter(({ condition }) => condition !== "service_started");
 }
 

@@ -14,23 +14,12 @@ import { isTerminal } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import { JOB_NODE_WAIT_MS_DEFAULT, SCHEDULED_RETRIES_DEFAULT } from "../../limits.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { NODE_WAIT_LABEL } from "../../volumes/policy.ts";
 import { isUnhealthy, listSlotStates } from "./slot-state.ts";
-
-/** With `replace`, a change to a job stops its running tasks, as in Swarm. */
-const ON_CHANGE_LABEL = "skein.job.on-change";
-/** Docker's CLI sends `MaxAttempts: 0` by itself, so that value cannot ask for no limit. */
-const RETRIES_LABEL = "skein.job.retries";
-
-/** The first value of each is the default. */
-export const JOB_LABEL_VALUES: Readonly<Record<string, readonly string[]>> = {
-  [ON_CHANGE_LABEL]: ["wait", "replace"],
-  [RETRIES_LABEL]: ["limited", "unlimited"],
-};
 
 /** The limit for a spec that sets none. Undefined means no limit. */
 export function getDefaultRetries({ mode, labels }: ServiceSpec): number | undefined {
-  const isLimited = getJobSchedule(mode) !== undefined && labels[RETRIES_LABEL] !== "unlimited";
+  const isLimited =
+    getJobSchedule(mode) !== undefined && labels["skein.job.retries"] !== "unlimited";
   return isLimited ? SCHEDULED_RETRIES_DEFAULT : undefined;
 }
 
@@ -49,14 +38,14 @@ function hasStarted(view: ClusterView, { iteration, nodeId, desired, status }: T
 export function getJobNodeDeadline(view: ClusterView, task: Task): StoreTime | undefined {
   const status = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId)?.status;
   if (status?.state !== "down" || !hasStarted(view, task)) return undefined;
-  const label = view.services.get(task.serviceId)?.spec.labels[NODE_WAIT_LABEL];
+  const label = view.services.get(task.serviceId)?.spec.labels["skein.placement.wait"];
   return storeTime((status.since ?? 0) + (readStoredDuration(label) ?? JOB_NODE_WAIT_MS_DEFAULT));
 }
 
 /** True for a task that changes wait for, until `getJobNodeDeadline` at the latest (J4). */
 export function isLeftToFinish(view: ClusterView, { spec, job }: Service, task: Task): boolean {
   if (!hasStarted(view, task) || isUnhealthy(task)) return false;
-  if (spec.labels[ON_CHANGE_LABEL] === "replace") return false;
+  if (spec.labels["skein.job.on-change"] === "replace") return false;
   if (task.iteration === job?.iteration) return true;
   const isForced =
     task.spec.forceUpdate !== spec.task.forceUpdate ||

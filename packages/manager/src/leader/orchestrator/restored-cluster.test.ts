@@ -1,8 +1,6 @@
 import { clusterId, logIndex, nodeId, secretId, sessionId } from "@skein/common/ids";
 import { BACKUP_PASSPHRASE_SECRET } from "@skein/common/model/backup-schedule";
-import { REHEARSAL_LABEL, RESTORED_FROM_LABEL } from "@skein/common/model/cluster";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
-import { ONE_OFF_LABEL } from "@skein/common/model/one-off";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { RestorePlan } from "@skein/common/wire/backup";
 import { expect } from "chai";
@@ -159,7 +157,9 @@ describe("the sets of a restored cluster", () => {
     const set = sim.view.volumeSets.get("set");
     expect(set).not.to.have.any.keys("standby", "operation", "offsite");
     expect(set?.earlierRepositories).to.deep.equal(["volumes/of-a2/set", repository]);
-    expect(sim.view.cluster?.labels).to.deep.equal({ [RESTORED_FROM_LABEL]: "of-a2,cluster" });
+    expect(sim.view.cluster?.labels).to.deep.equal({
+      "skein.backup.restored-from": "of-a2,cluster",
+    });
   });
 
   it("are in the backup's header before their first upload", () => {
@@ -213,7 +213,7 @@ describe("a rehearsal", () => {
     sim.converge();
     return sim;
   }
-  const end = (sim: SmallCluster) => setLabels(sim, { [REHEARSAL_LABEL]: "false" });
+  const end = (sim: SmallCluster) => setLabels(sim, { "skein.rehearsal": "false" });
 
   it("holds a job that was running until it ends, and says so", () => {
     const sim = rehearse((old) => {
@@ -241,7 +241,7 @@ describe("a rehearsal", () => {
 
   it("runs its own one-off commands, and none of the original's", () => {
     const task = { restart: { condition: "none" } } as const;
-    const oneOff = { mode: JOB, labels: { [ONE_OFF_LABEL]: "db" }, task };
+    const oneOff = { mode: JOB, labels: { "skein.one-off": "db" }, task };
     const sim = rehearse((old) => {
       old.create("theirs", oneOff);
       old.settleWithout("scheduler");

@@ -9,7 +9,6 @@
  *   R3. `progressing` has a deadline, unless a job's task runs.
  */
 import type { Rollout, SpecRollout } from "@skein/common/api/rollout";
-import { DEPENDS_ON_LABEL } from "@skein/common/compose/engine-spec";
 import { findFailedTask, type HeldChange, type Service } from "@skein/common/model/service";
 import { taskName } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
@@ -49,7 +48,7 @@ function decideCurrent(context: Context, service: Service): SpecRollout {
   if (rollout.cause === "no-node" && service.held === undefined) {
     const reason = explainDependencyWait(view, service);
     if (reason !== undefined) {
-      const dependsOn = service.spec.labels[DEPENDS_ON_LABEL] ?? "";
+      const dependsOn = service.spec.labels["skein.depends_on"] ?? "";
       const unmet = listUnmetDependencies(view, { dependsOn, index: service.specIndex });
       return { ...rollout, state: followDependencies(context, unmet), cause: "dependency", reason };
     }

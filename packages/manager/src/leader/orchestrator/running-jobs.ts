@@ -2,7 +2,6 @@
  * The running jobs that a stack's change to a service waits for: the service itself if it is to be
  * removed, and each unscheduled job that depends on it, as a migration does on its database.
  */
-import { DEPENDS_ON_LABEL } from "@skein/common/compose/engine-spec";
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
@@ -21,6 +20,6 @@ export function listBlockingJobTasks(
   if (!view.tasksOfService(service.id).some(isServing)) return [];
   return listActiveServices(view)
     .filter(({ job, spec }) => job !== undefined && getJobSchedule(spec.mode) === undefined)
-    .filter(({ spec }) => `,${spec.labels[DEPENDS_ON_LABEL]}`.includes(`,${service.spec.name}=`))
+    .filter(({ spec }) => `,${spec.labels["skein.depends_on"]}`.includes(`,${service.spec.name}=`))
     .flatMap((job) => listFinishingTasks(view, job, now));
 }

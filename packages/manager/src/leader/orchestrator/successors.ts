@@ -4,7 +4,6 @@
  * has all secrets anyway, so it inherits them. For a worker, `skein status` has the command.
  * That also applies to a cluster without off-site backups, whose restore may be scripted.
  */
-import { RESTORED_FROM_LABEL } from "@skein/common/model/cluster";
 import type { Node } from "@skein/common/model/node";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { Command } from "../../store/command.ts";
@@ -12,7 +11,7 @@ import type { ControllerContext, ControllerDecision } from "../../store/decision
 import { nodeName } from "../../store/node-name.ts";
 
 export function replaceRestoredNodes({ view }: ControllerContext): ControllerDecision {
-  if (view.cluster?.labels?.[RESTORED_FROM_LABEL] === undefined) return { commands: [] };
+  if (view.cluster?.labels?.["skein.backup.restored-from"] === undefined) return { commands: [] };
   const nodes = view.nodes.list();
   const commands = nodes.filter(isLeftByRestore).flatMap((old): Command | readonly Command[] => {
     const successor = nodes.find(

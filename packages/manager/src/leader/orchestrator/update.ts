@@ -22,6 +22,7 @@
  */
 
 import { type TaskId, taskId } from "@skein/common/ids";
+import { getLabelDefault } from "@skein/common/model/labels/read";
 import type { Service, UpdateStatus } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import { type StoreTime, storeTime } from "@skein/common/time";
@@ -37,7 +38,7 @@ import { getUpdateConfig, isRollback } from "./update-config.ts";
 import { getUpdatePhase, type SlotUpdatePhase } from "./update-phase.ts";
 
 /** How long a blue-green update keeps the old tasks on standby, unless the service sets it. */
-const UPDATE_STANDBY_MS_DEFAULT = 600_000;
+const UPDATE_STANDBY_MS_DEFAULT = getLabelDefault("skein.update.standby");
 
 interface SlotProgress {
   readonly state: SlotState;

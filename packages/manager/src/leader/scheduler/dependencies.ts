@@ -3,7 +3,6 @@
  * the services they wait for. Once a task of the service has run, its tasks are replaced even while
  * a dependency is down. Later deployments wait in orchestrator/dependencies.ts.
  */
-import { DEPENDS_ON_LABEL } from "@skein/common/compose/engine-spec";
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import type { ClusterView } from "../../store/view.ts";
@@ -19,7 +18,7 @@ export function explainDependencyWait(
   view: ClusterView,
   service: Service | undefined,
 ): string | undefined {
-  const label = service?.spec.labels[DEPENDS_ON_LABEL];
+  const label = service?.spec.labels["skein.depends_on"];
   if (service === undefined || label === undefined || hasStarted(view, service)) return undefined;
   if (service.held !== undefined) return "waiting for the service's held update";
   const reasons = parseDependencies(label)

@@ -17,7 +17,6 @@ import type { Task } from "@skein/common/model/task";
 import {
   INTERNAL_NETWORKS_CAPABILITY,
   NOT_ISOLATED_TEXT,
-  TASK_NETWORK_LABEL,
   wantsOwnNetwork,
 } from "@skein/common/model/task-network";
 import {
@@ -129,7 +128,7 @@ const namespacesFilter: NodeFilter = {
 
 /** A container has a network of its own, unless it asks for its node's. */
 function listImageChecks({ task: { spec } }: TaskRequirements): readonly MachineCheck[] {
-  const isShared = spec.hostNetwork === true || spec.process.labels[TASK_NETWORK_LABEL] === "host";
+  const isShared = spec.hostNetwork === true || spec.process.labels["skein.network"] === "host";
   return isShared ? IMAGE_CHECKS : [...IMAGE_CHECKS, "nftables"];
 }
 

@@ -1,16 +1,16 @@
 /** The problems of sets, except those of off-site backups. No remedy loses data unasked. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { lastCronTime } from "@skein/common/cron";
+import { readLabel } from "@skein/common/model/labels/read";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import type { Service } from "@skein/common/model/service";
-import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
+import { parseSnapshotSchedule } from "@skein/common/model/snapshot-labels";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
 import { formatShortDuration } from "../../api/explain/traffic.ts";
 import { readOffsitePlan } from "../../backups/offsite-plan.ts";
-import { lastCronTime } from "../../leader/orchestrator/cron-schedule.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { listSetServices } from "../sets/members.ts";
 import { explainIneffectiveLabels } from "../snapshot-rules.ts";
-import { parseSnapshotSchedule, readSnapshotSchedule } from "../snapshot-schedule.ts";
 import { describePlace } from "./place.ts";
 import { explainUnavailableSet, referToSet } from "./recovery.ts";
 
@@ -65,14 +65,14 @@ function toProblems(issue: Issue, noun: string, name: string): readonly ClusterP
 
 /** An earlier release stored the label without checking it. */
 function findLabelIssue(view: ClusterView, { spec }: Service): Issue {
-  const text = spec.labels[SNAPSHOT_SCHEDULE_LABEL];
+  const text = spec.labels["skein.snapshot.schedule"];
   if (text === undefined) return undefined;
   const parsed = parseSnapshotSchedule(text);
-  const label = `'${SNAPSHOT_SCHEDULE_LABEL}=*/5 * * * *'`;
+  const label = `'skein.snapshot.schedule=*/5 * * * *'`;
   const found = parsed.ok
     ? explainIneffectiveLabels(view, spec)
     : {
-        cause: `the label ${SNAPSHOT_SCHEDULE_LABEL} ${parsed.error}`,
+        cause: `the label skein.snapshot.schedule is invalid: ${parsed.error}`,
         run: `skein service update --label-add ${label} ${spec.name}`,
       };
   return found && ["snapshot-failed", `it gets no snapshots, because ${found.cause}`, found.run];
@@ -95,7 +95,7 @@ function findSnapshotIssue({ view, wall, set }: Context): Issue {
   }
   const graceMs = set.captures?.jobId ? RUNNING_SNAPSHOT_GRACE_MS : SNAPSHOT_GRACE_MS;
   const isOverdue = listSetServices(view, set).some(({ spec, updatedAt }) => {
-    const schedule = readSnapshotSchedule(spec.labels);
+    const schedule = readLabel(spec.labels, "skein.snapshot.schedule");
     if (schedule === undefined) return false;
     if (takenAt === undefined) return wall - graceMs > Math.max(set.createdAt, updatedAt);
     return takenAt < (lastCronTime(schedule, wall - graceMs) ?? 0) - CLOCK_SKEW_MS;

@@ -1,8 +1,9 @@
 /** Starts a set's captures and off-site backups when they are due, and records how they end. */
+
+import { type CronSchedule, nextCronTime } from "@skein/common/cron";
 import { isJob } from "@skein/common/model/service-mode";
 import type { Attempts, VolumeSet } from "@skein/common/model/volume-set";
 import { type OffsitePlan, readOffsiteRequest } from "../../backups/offsite-plan.ts";
-import { type CronSchedule, nextCronTime } from "../../leader/orchestrator/cron-schedule.ts";
 import { findLastJobSuccess } from "../../store/job-success.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { listWritableSources } from "../mounts.ts";

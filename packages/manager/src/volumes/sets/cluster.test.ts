@@ -1,9 +1,8 @@
 /** A test fixture: a small cluster whose nodes have directories and run volume jobs. */
 import { must } from "@skein/common/assert";
 import { nodeId, secretId } from "@skein/common/ids";
-import { OFFSITE_SCHEDULE_LABEL, OFFSITE_SECRET } from "@skein/common/model/offsite";
+import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { LEASES_CAPABILITY } from "@skein/common/model/singleton";
-import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
 import {
   VOLUME_JOBS_CAPABILITY,
   type VolumeJob,
@@ -24,7 +23,7 @@ import { planJobResult } from "./results.ts";
 
 export const MINUTE = 60_000;
 export const DATA = { name: "data" };
-export const SNAPSHOTS = { labels: { [SNAPSHOT_SCHEDULE_LABEL]: "*/5 * * * *" } };
+export const SNAPSHOTS = { labels: { "skein.snapshot.schedule": "*/5 * * * *" } };
 
 export class SetCluster extends VolumeCluster {
   /** The identity of each directory, by node and name. */
@@ -83,7 +82,7 @@ export class SetCluster extends VolumeCluster {
   }
 
   backUp(): void {
-    const labels = { [OFFSITE_SCHEDULE_LABEL]: "0 * * * *" };
+    const labels = { "skein.backup.offsite": "0 * * * *" };
     this.apply({ kind: "set-trust", specIndex: 0, labels, taskHistoryLimit: 1, trust: trust(1) });
     const spec = { name: OFFSITE_SECRET, labels: {}, data: { key: "k1", box: new Uint8Array(1) } };
     this.apply({ kind: "create-secret", secretId: secretId("offsite"), spec });

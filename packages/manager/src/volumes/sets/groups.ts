@@ -6,7 +6,6 @@
  */
 import { compareIds } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
-import { DRAIN_LABEL, SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import type { VolumeDirectory } from "@skein/common/model/volume-job";
@@ -172,7 +171,7 @@ export function toDirectories(copies: readonly VolumeCopy[]): VolumeDirectory[] 
 
 /** True if the service's labels ask for a set. */
 export function asksForSet({ spec: { labels } }: Service): boolean {
-  return SNAPSHOT_SCHEDULE_LABEL in labels || labels[DRAIN_LABEL] === "move";
+  return "skein.snapshot.schedule" in labels || labels["skein.placement.drain"] === "move";
 }
 
 /** The service that keeps these services' volumes from being sent off site. */
@@ -192,7 +191,7 @@ export function explainNoCoverage(view: ClusterView, copy: VolumeCopy): string |
   if (group === undefined) return "it has no data yet";
   const writer = findUncoveredWriter(group.services)?.spec.name;
   if (writer === undefined) return set && findSetFault(view, set);
-  const label = `'${SNAPSHOT_SCHEDULE_LABEL}=0 * * * *'`;
+  const label = `'skein.snapshot.schedule=0 * * * *'`;
   const remedy = `skein service update --label-add ${label} ${writer}`;
   return `service ${writer} writes to its volumes; run: ${remedy}`;
 }

@@ -3,7 +3,6 @@
  * ones a drain leaves running.
  */
 import type { Service } from "@skein/common/model/service";
-import { DRAIN_LABEL, readDrainPolicy } from "@skein/common/model/snapshot-labels";
 import type { Task } from "@skein/common/model/task";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView } from "../../store/view.ts";
@@ -83,8 +82,9 @@ export function mayChangeOwner({ standby, operation }: VolumeSet): boolean {
 export function isMovedByDrain(view: ClusterView, set: VolumeSet): boolean {
   const labels = listSetServices(view, set).map(({ spec }) => spec.labels);
   if ((set.drainFailures ?? 0) >= DRAIN_FAILURES_MAX) return false;
-  if (labels.some((one) => one[DRAIN_LABEL] === "wait")) return false;
-  return labels.some((one) => readDrainPolicy(one, set.standby !== undefined) === "move");
+  if (labels.some((one) => one["skein.placement.drain"] === "wait")) return false;
+  // Without a standby the default is `wait`, because a reboot should not copy a whole volume.
+  return labels.some((one) => set.standby !== undefined || one["skein.placement.drain"] === "move");
 }
 
 /** The set whose move, and not the drain itself, stops this task. */

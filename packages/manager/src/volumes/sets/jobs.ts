@@ -2,13 +2,10 @@
  * Derives each node's jobs from the table. Their IDs are stored, so a new leader lists the same.
  */
 import type { NodeId } from "@skein/common/ids";
+import { readLabel } from "@skein/common/model/labels/read";
 import { getSetRepository } from "@skein/common/model/offsite";
 import type { Service } from "@skein/common/model/service";
-import {
-  readMaxPauseMs,
-  SNAPSHOT_KEEP_DEFAULT,
-  SNAPSHOT_MAX_PAUSE_LABEL,
-} from "@skein/common/model/snapshot-labels";
+import { SNAPSHOT_KEEP_DEFAULT } from "@skein/common/model/snapshot-labels";
 import type { VolumeJob, VolumeJobOf } from "@skein/common/model/volume-job";
 import type { Standby, VolumeOperation, VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView, RowChange } from "../../store/view.ts";
@@ -100,8 +97,9 @@ function listCapture(
     nodeId: node.id,
     controlAddress: node.description.controlAddress,
   };
-  const maxPauseMs = readMaxPauseMs(
-    findLabels(listSetServices(view, set), SNAPSHOT_MAX_PAUSE_LABEL),
+  const maxPauseMs = readLabel(
+    findLabels(listSetServices(view, set), "skein.snapshot.max-pause"),
+    "skein.snapshot.max-pause",
   );
   return [
     [

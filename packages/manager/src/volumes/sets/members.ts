@@ -1,26 +1,22 @@
 /** What belongs to a set: its copies, and the services and tasks that use them. */
 import { listProcessBundles } from "@skein/common/bundle/reference";
+import type { CronSchedule } from "@skein/common/cron";
 import type { NodeId } from "@skein/common/ids";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { isBindName } from "@skein/common/model/bind-label";
+import { readLabel } from "@skein/common/model/labels/read";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
-import {
-  readSnapshotKeep,
-  SNAPSHOT_KEEP_LABEL,
-  SNAPSHOT_SCHEDULE_LABEL,
-} from "@skein/common/model/snapshot-labels";
+import { readSnapshotKeep } from "@skein/common/model/snapshot-labels";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import type { VolumeDirectory, VolumeJobOf } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
-import type { CronSchedule } from "../../leader/orchestrator/cron-schedule.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { getVolumeSlot, listOwnCopies } from "../copies.ts";
 import { listTaskVolumes, listWritableSources, mayMountVolume } from "../mounts.ts";
-import { readSnapshotSchedule } from "../snapshot-schedule.ts";
 
 const indexes = new WeakMap<readonly VolumeSet[], ReadonlyMap<string, VolumeSet>>();
 
@@ -113,8 +109,8 @@ const schedules = new WeakMap<object, CronSchedule | undefined>();
 
 export function listSnapshotSchedules(services: readonly Service[]): readonly CronSchedule[] {
   return services.flatMap(({ spec: { labels } }) => {
-    if (!(SNAPSHOT_SCHEDULE_LABEL in labels)) return [];
-    if (!schedules.has(labels)) schedules.set(labels, readSnapshotSchedule(labels));
+    if (!("skein.snapshot.schedule" in labels)) return [];
+    if (!schedules.has(labels)) schedules.set(labels, readLabel(labels, "skein.snapshot.schedule"));
     return schedules.get(labels) ?? [];
   });
 }
@@ -128,7 +124,9 @@ export function hasAllServices(view: ClusterView, set: VolumeSet): boolean {
 
 /** Undefined for the default. Removing a service must not expire the history that it kept. */
 export function findSnapshotKeep(view: ClusterView, set: VolumeSet): string | undefined {
-  const asking = listSetServices(view, set).find(({ spec }) => SNAPSHOT_KEEP_LABEL in spec.labels);
+  const asking = listSetServices(view, set).find(
+    ({ spec }) => "skein.snapshot.keep" in spec.labels,
+  );
   if (asking !== undefined) return readSnapshotKeep(asking.spec.labels);
   return set.keep === undefined || hasAllServices(view, set) ? undefined : set.keep;
 }

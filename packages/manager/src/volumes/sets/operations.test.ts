@@ -1,5 +1,4 @@
 import { nodeId } from "@skein/common/ids";
-import { LEASE_LABEL } from "@skein/common/model/singleton";
 import type { VolumeOperation } from "@skein/common/model/volume-set";
 import { expect } from "chai";
 import { listAssignments } from "../../leader/dispatcher/assignments.ts";
@@ -250,7 +249,7 @@ describe("a promotion", () => {
 
   it("waits for a singleton's lease", () => {
     const { process } = mounting("db", "data").task;
-    const task = { process: { ...process, labels: { [LEASE_LABEL]: "5000ms" } } };
+    const task = { process: { ...process, labels: { "skein.singleton.lease": "5000ms" } } };
     const cluster = withStandby({ task });
     const taskId = cluster.task("db", 1).id;
     promoting(cluster).apply({

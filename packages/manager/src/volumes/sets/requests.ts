@@ -2,7 +2,6 @@
 import type { NodeId } from "@skein/common/ids";
 import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
-import { SNAPSHOT_SCHEDULE_LABEL } from "@skein/common/model/snapshot-labels";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import type { RestoreSource, Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { fail, ok, type Result } from "@skein/common/result";
@@ -103,7 +102,7 @@ export function findVolumeSet(
   if (set !== undefined) return ok(set);
   if (view.copiesOfVolume(name).length === 0) return refuse(`volume ${name} not found`, 404);
   return refuse(
-    `volume ${name} has no snapshots; give its service the label ${SNAPSHOT_SCHEDULE_LABEL}`,
+    `volume ${name} has no snapshots; give its service the label skein.snapshot.schedule`,
     404,
   );
 }
@@ -134,7 +133,7 @@ export function planSnapshot({ view, wall }: SetContext, selector: SetSelector):
   const set = found.value;
   if (listSnapshotSchedules(listSetServices(view, set)).length === 0) {
     return refuse(
-      `volume ${selector.name} has no service with the label ${SNAPSHOT_SCHEDULE_LABEL}; add it`,
+      `volume ${selector.name} has no service with the label skein.snapshot.schedule; add it`,
     );
   }
   const fault = findCaptureFault(view, set);
@@ -446,9 +445,7 @@ export function planDiscard(
   }
   const isStandby = copyId === found.standby?.id;
   if (isStandby && listSnapshotSchedules(listSetServices(view, found)).length > 0) {
-    return refuse(
-      `copy ${copyId} is the standby; remove the label ${SNAPSHOT_SCHEDULE_LABEL} first`,
-    );
+    return refuse(`copy ${copyId} is the standby; remove the label skein.snapshot.schedule first`);
   }
   const set = isStandby ? retireStandbys(found, wall, "keep") : found;
   const copy = set.retired.find(({ id }) => id === copyId);

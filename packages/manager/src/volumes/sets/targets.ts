@@ -14,7 +14,7 @@ import { PlacementTracker } from "../../leader/scheduler/placement-tracker.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isCopyInUse } from "../copies.ts";
-import { isPinnedToVolumes, VOLUME_PLACEMENT_LABEL } from "../policy.ts";
+import { isPinnedToVolumes } from "../policy.ts";
 import { doSetsOverlap } from "./apply.ts";
 import { findSetOfCopy, isGlobalService, listSetServices, listSlotTasks } from "./members.ts";
 import { findNodeFault, patchRow, type SetContext, toPlace } from "./rows.ts";
@@ -25,7 +25,7 @@ export function explainImmovable(services: readonly Service[]): string | undefin
   if (global) return `service ${global.spec.name} is global, so each node keeps its own volume`;
   const name = services.find(({ spec }) => !isPinnedToVolumes(spec))?.spec.name;
   if (name === undefined) return undefined;
-  const remedy = `skein service update --label-add ${VOLUME_PLACEMENT_LABEL}=stay ${name}`;
+  const remedy = `skein service update --label-add skein.placement.volumes=stay ${name}`;
   return `service ${name} does not stay with its volumes\nRun: ${remedy}`;
 }
 

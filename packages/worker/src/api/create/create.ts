@@ -8,6 +8,7 @@ import { containerId } from "@skein/common/api/container";
 import { errorMessage } from "@skein/common/error-message";
 import { listImageVolumeWarnings } from "@skein/common/image/hidden-volumes";
 import { classifyDockerPath } from "@skein/common/model/docker-paths";
+import { formatLabelFault, listLabelFaults } from "@skein/common/model/labels/check";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
 import { ok } from "@skein/common/result";
 import type { Reply } from "@skein/common/system/http/reply";
@@ -58,7 +59,11 @@ export async function createContainer(deps: ContainerDeps, request: RouteRequest
   // The user may be recreating a container that only seems to be gone.
   const faults = deps.standalone.faults().map(formatMachineFault);
   const hidden = image ? listImageVolumeWarnings(image.config, spec.task.process.mounts ?? []) : [];
-  return json({ Id: containerId(taskId), Warnings: [...Warnings, ...faults, ...hidden] }, 201);
+  const ignored = listLabelFaults(original.Labels, "container").map(formatLabelFault);
+  return json(
+    { Id: containerId(taskId), Warnings: [...Warnings, ...ignored, ...faults, ...hidden] },
+    201,
+  );
 }
 
 /** As in Docker, a node without this tuning value warns and runs the container. */

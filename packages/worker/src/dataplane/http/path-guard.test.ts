@@ -82,7 +82,6 @@ describe("the paths that need a password", () => {
   });
 
   it("include each target that a server reads as a protected path", function () {
-    this.timeout(60_000);
     const open = { options: DEFAULT_INGRESS };
     const http = { basicAuth: "users" };
     let reached = 0;

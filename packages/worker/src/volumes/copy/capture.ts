@@ -8,7 +8,6 @@
  */
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { SNAPSHOT_MAX_PAUSE_LABEL } from "@skein/common/model/snapshot-labels";
 import { fail, ok, type Result } from "@skein/common/result";
 import { isDiskFullError } from "@skein/common/system/fs/no-space";
 import { describeIndex, readIndex, writeIndex } from "./file-index.ts";
@@ -211,7 +210,7 @@ class RunningCapture {
     return (
       `the files that are being written could not be read within the pause of ` +
       `${this.#parts.order.maxPauseMs} ms (it read ${Math.floor(readBytes / 2 ** 20)} MiB); ` +
-      `raise the service's label ${SNAPSHOT_MAX_PAUSE_LABEL}${why}`
+      `raise the service's label skein.snapshot.max-pause${why}`
     );
   }
 }

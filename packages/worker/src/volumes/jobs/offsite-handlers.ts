@@ -84,7 +84,7 @@ async function runJob<Kind extends "backup" | "restore">(
 async function backUp(run: Run<"backup">): Promise<VolumeJobResult> {
   const { job, restic, standbys } = run;
   const keep = parseSnapshotKeep(job.keep);
-  if (!keep.ok) throw new Error(`the retention ${keep.error}`);
+  if (!keep.ok) throw new Error(`invalid retention ${job.keep}: ${keep.error}`);
   const names = job.volumes.map(({ name }) => checkName(name)).sort();
   const find = (snapshots: readonly OffsiteSnapshot[], at: number): OffsiteSnapshot | undefined =>
     snapshots.find(

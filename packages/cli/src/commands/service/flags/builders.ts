@@ -3,7 +3,6 @@
 import { parseRawEnvFile } from "@skein/common/compose/env-file";
 import {
   formatPortAddressLabel,
-  PORT_ADDRESS_LABEL,
   parsePortAddressLabel,
   readPortNumbers,
 } from "@skein/common/model/port-address";
@@ -285,15 +284,15 @@ export function replacePorts(
   const added = given.flatMap((port) =>
     port.HostIP === undefined ? [] : [{ hostAddress: port.HostIP, ...readPortNumbers(port) }],
   );
-  const text: unknown = Reflect.get(spec["Labels"] ?? {}, PORT_ADDRESS_LABEL);
+  const text: unknown = Reflect.get(spec["Labels"] ?? {}, "skein.placement.ports");
   if (text === undefined && added.length === 0) return;
   const listed = parsePortAddressLabel(String(text ?? ""));
   // The manager refuses a label that does not parse.
   if (!listed.ok) return;
   const kept = listed.value.filter((port) => !targets.includes(port.targetPort));
   const labels = ensureObjectAt(spec, "Labels");
-  if (kept.length + added.length === 0) Reflect.deleteProperty(labels, PORT_ADDRESS_LABEL);
-  else labels[PORT_ADDRESS_LABEL] = formatPortAddressLabel([...kept, ...added]);
+  if (kept.length + added.length === 0) Reflect.deleteProperty(labels, "skein.placement.ports");
+  else labels["skein.placement.ports"] = formatPortAddressLabel([...kept, ...added]);
 }
 
 function getPublishedPorts(endpoint: SpecJson): readonly PublishedPortSpec[] {

@@ -2,7 +2,6 @@
  * The table of flags for a task's environment and privileges: name servers, hosts, groups,
  * capabilities, kernel settings and logging.
  */
-import { TASK_NETWORK_LABEL } from "@skein/common/model/task-network";
 import { splitKeyValue } from "../../shared/flag-parsers.ts";
 import { ensureObjectAt, type SpecJson, stringsAt } from "../spec.ts";
 import {
@@ -79,7 +78,7 @@ export const CONTAINER_FLAGS: readonly SpecFlag[] = [
   ]),
   ...booleanFlags("--own-network", "Give each task its own network namespace", [
     ...LABELS,
-    TASK_NETWORK_LABEL,
+    "skein.network",
   ]).map(asNetworkLabel),
   // --log-driver comes first because it resets the options that --log-opt sets.
   valueFlag(

@@ -3,8 +3,6 @@
  * how it writes into the Engine API's spec. Flags that are not given leave the spec unchanged.
  */
 
-import { DOMAIN_LABEL } from "@skein/common/model/domain";
-import { SINGLETON_LABEL } from "@skein/common/model/singleton";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import {
   parseCountFlag,
@@ -96,8 +94,8 @@ const DOMAIN = repeatableFlag(
   (spec, args) => {
     const labels = ensureObjectAt(spec, "Labels");
     const text = args.filter((arg) => arg !== "").join(",");
-    if (text === "") delete labels[DOMAIN_LABEL];
-    else labels[DOMAIN_LABEL] = text;
+    if (text === "") delete labels["skein.domain"];
+    else labels["skein.domain"] = text;
   },
 );
 
@@ -247,7 +245,7 @@ function resourceFlags(prefix: string, key: string, help: string): readonly Spec
 }
 
 function writeSingleton(spec: SpecJson, isOn: unknown): void {
-  ensureObjectAt(spec, "Labels")[SINGLETON_LABEL] = String(isOn);
+  ensureObjectAt(spec, "Labels")["skein.singleton"] = String(isOn);
 }
 
 const SINGLETON: readonly SpecFlag[] = [

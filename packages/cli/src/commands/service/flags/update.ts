@@ -1,20 +1,25 @@
 /** The flags that configure how a service is updated and rolled back. */
 
+import type { LabelName } from "@skein/common/model/labels/table";
 import { parseDurationFlag, parseRatioFlag } from "../../shared/flag-parsers.ts";
 import { ensureObjectAt } from "../spec.ts";
 import { choiceFlag, durationFlag, numberFlag, type SpecFlag, valueFlag } from "./builders.ts";
 
 /** Settings that Docker's spec has no field for. They are stored in the service's labels. */
 const BY_LABEL: readonly SpecFlag[] = [
-  durationLabelFlag("--update-standby", "Time to keep the old tasks after a blue-green update"),
+  durationLabelFlag(
+    "--update-standby",
+    "skein.update.standby",
+    "Time to keep the old tasks after a blue-green update",
+  ),
   durationLabelFlag(
     "--update-deadline",
+    "skein.update.deadline",
     "Time limit for a new task to accept connections (default: 5m)",
   ),
 ];
 
-function durationLabelFlag(flag: string, help: string): SpecFlag {
-  const label = `skein${flag.replaceAll(/-+/g, ".")}`;
+function durationLabelFlag(flag: string, label: LabelName, help: string): SpecFlag {
   return valueFlag(
     { use: "both", flags: `${flag} <duration>`, help },
     parseDurationFlag,

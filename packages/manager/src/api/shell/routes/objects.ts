@@ -2,6 +2,7 @@
 
 import { badRequest } from "@skein/common/api/api-error";
 import { isTruthyParameter, parseObjectVersion } from "@skein/common/api/query";
+import { formatLabelFault, listLabelFaults } from "@skein/common/model/labels/check";
 import { empty, json, jsonList, orThrow, typedJson } from "@skein/common/system/http/reply";
 import { nodeName } from "../../../store/node-name.ts";
 import { listRootCertificates } from "../../../trust/root-certificates.ts";
@@ -49,7 +50,9 @@ const nodeUpdate = idempotentWrite(
     const command = orThrow(buildNodeUpdate(node, body, version, getManagers(backend)));
     const operation = `update of node ${nodeName(node)}`;
     const written = await proposeWrite(backend, request, { command, operation });
-    return written.ok ? empty() : written.error;
+    if (!written.ok) return written.error;
+    const Warnings = listLabelFaults(command.spec.labels, "node").map(formatLabelFault);
+    return Warnings.length === 0 ? empty() : json({ Warnings });
   },
 );
 

@@ -1,5 +1,6 @@
 /** /skein/v1/backup/offsite: the destination of off-site backups. No response has a credential. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { parseCron } from "@skein/common/cron";
 import { secretId } from "@skein/common/ids";
 import {
   type Destination,
@@ -13,7 +14,7 @@ import { decodeWith } from "@skein/common/schema";
 import { errorReply, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
 import { describeOffsite } from "../../../backups/offsite-status.ts";
 import { isRehearsal } from "../../../store/rehearsal.ts";
-import { checkOffsiteSchedule } from "../../storage-labels.ts";
+import { requireFeature } from "../../require-feature.ts";
 import type { ApiBackend } from "../backend.ts";
 import { proposeWrite } from "../handler.ts";
 import { type ApiRequest, jsonBody } from "../request.ts";
@@ -66,7 +67,9 @@ const configure = skeinHandler("use the destination", [], async (backend, reques
   if (view.cluster === undefined || offsite === undefined) {
     return errorReply(503, "not-ready", `${CANNOT}: the cluster is still initializing\nTry again.`);
   }
-  orThrow(checkOffsiteSchedule(view.cluster, schedule));
+  orThrow(requireFeature(view.cluster, "volumeSets", "schedule off-site backups"));
+  const times = parseCron(schedule);
+  if (!times.ok) return reject(`the schedule is invalid: ${times.error}`);
   const creation = (await offsite.load()).create(id, destination.value);
   const checked = await Promise.race([creation, sleep(CHECK_WAIT_MS, undefined)]);
   if (checked === undefined) {

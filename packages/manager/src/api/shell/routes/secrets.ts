@@ -12,9 +12,9 @@ import { readSecretSpec, secretToEngine, validateNewSecret } from "../../engine/
 import { resolveSecret } from "../../resolve.ts";
 import type { SecretCipher } from "../../stack/types.ts";
 import type { ApiBackend } from "../backend.ts";
-import { validateBasicAuthValue } from "../basic-auth-secrets.ts";
 import { type ApiHandler, idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { getParameter, jsonBody, readFilters } from "../request.ts";
+import { validateSecretValue } from "../service-secrets.ts";
 
 const secretList = linearizable((backend, request) => {
   const filters = orThrow(readFilters(request, SECRET_FILTERS));
@@ -59,7 +59,7 @@ const secretUpdate = idempotentWrite(
         data: read.data ?? Buffer.from("kept"),
       }),
     );
-    if (read.data !== undefined) orThrow(validateBasicAuthValue(backend, name, read.data));
+    if (read.data !== undefined) orThrow(validateSecretValue(backend, name, read.data));
     const data = nextData(createSecretCipher(getKeyring(backend)), secret, read.data);
     if (!data.ok) return { kind: "error", error: encryptionError(data.error) };
     const { id } = secret;

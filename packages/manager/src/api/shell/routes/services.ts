@@ -8,12 +8,12 @@ import type { Reply } from "@skein/common/system/http/reply";
 import { empty, json, jsonList, orThrow, typedJson } from "@skein/common/system/http/reply";
 import type { CommandResult } from "../../../store/command.ts";
 import { readImageVolumeWarnings } from "../../../volumes/shell/image-warnings.ts";
-import { listSharingWarnings } from "../../../volumes/warnings.ts";
 import { type ServiceRenderOptions, serviceToEngine } from "../../engine/service.ts";
 import { validatePortsStayPrivate } from "../../engine/service-port-addresses.ts";
 import type { ServiceSpecContext } from "../../engine/service-spec.ts";
 import { adaptDirectUpdate } from "../../held-changes.ts";
 import { resolveService } from "../../resolve.ts";
+import { listServiceWarnings } from "../../service-warnings.ts";
 import {
   buildServiceCreate,
   buildServiceUpdate,
@@ -21,13 +21,19 @@ import {
   createNameResolvers,
   listServices,
   SERVICE_FILTERS,
-  validateFileReferences,
+  type ServiceWrite,
 } from "../../services.ts";
 import type { ApiBackend } from "../backend.ts";
-import { validateBasicAuthSecrets } from "../basic-auth-secrets.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { withAdmittedPorts } from "../port-admission.ts";
-import { getParameter, jsonBody, readFilters, restoreExactSpec } from "../request.ts";
+import {
+  type ApiRequest,
+  getParameter,
+  jsonBody,
+  readFilters,
+  restoreExactSpec,
+} from "../request.ts";
+import { validateServiceSecrets } from "../service-secrets.ts";
 
 const serviceList = linearizable((backend, request) => {
   const status = orThrow(parseBoolParameter("status", getParameter(request, "status")));
@@ -63,19 +69,11 @@ const serviceCreate = idempotentWrite(createdReply, async (backend, request) => 
       names: createNameResolvers(backend.view),
     }),
   );
-  const { command, warnings, newPorts } = created;
-  orThrow(validateFileReferences(backend.view, command.spec));
-  countUnknown(backend, warnings);
-  const notes = [...created.orderWarnings, ...listSharingWarnings(backend.view, [command.spec])];
-  const what = `Cannot create service ${command.spec.name}`;
-  orThrow(validateBasicAuthSecrets(backend, what, command));
-  return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
-    const operation = `creation of service ${command.spec.name}`;
-    const written = await proposeWrite(backend, request, { command, operation });
-    if (!written.ok) return written.error;
-    const id = written.value.id ?? command.serviceId;
-    notes.push(...(await readImageVolumeWarnings(backend.images, [command.spec])));
-    return createdReply({ ...written.value, id }, [...warnings, ...notes]);
+  countUnknown(backend, created.warnings);
+  return writeService(backend, request, created, {
+    verb: "create",
+    noun: "creation",
+    reply: createdReply,
   });
 });
 
@@ -94,20 +92,45 @@ const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => 
     }),
   );
   if (!update.command.rollback) orThrow(validatePortsStayPrivate(service, update.command.spec));
-  const { command, warnings, newPorts } = adaptDirectUpdate(backend.view, service, update);
-  orThrow(validateFileReferences(backend.view, command.spec));
   countUnknown(backend, update.warnings);
-  const notes = [...update.orderWarnings, ...listSharingWarnings(backend.view, [command.spec])];
-  const what = `Cannot ${command.rollback ? "roll back" : "update"} service ${service.spec.name}`;
-  orThrow(validateBasicAuthSecrets(backend, what, command));
+  const write = adaptDirectUpdate(backend.view, service, update);
+  const verb = update.command.rollback ? "roll back" : "update";
+  return writeService(backend, request, write, { verb, noun: "update", reply: updatedReply });
+});
+
+function writeService(
+  backend: ApiBackend,
+  request: ApiRequest,
+  write: ServiceWrite<"create-service"> | ServiceWrite<"update-service">,
+  {
+    verb,
+    noun,
+    reply,
+  }: { readonly verb: string; readonly noun: string; readonly reply: typeof createdReply },
+): Promise<Reply> {
+  const { command, newPorts } = write;
+  const { spec, serviceId } = command;
+  const what = `Cannot ${verb} service ${spec.name}`;
+  const service = backend.view.services.get(serviceId);
+  // The first attempt of a retried request may have made the change already.
+  const isDone = service && backend.findResult(request.requestId)?.ok;
+  const change = isDone
+    ? { before: service.previousSpec, spec: service.spec }
+    : { before: service?.spec, spec };
+  const warnings = [
+    ...write.warnings,
+    ...write.orderWarnings,
+    ...orThrow(validateServiceSecrets(backend, what, command)),
+    ...listServiceWarnings(backend.view, [change]),
+  ];
   return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
-    const operation = `update of service ${service.spec.name}`;
+    const operation = `${noun} of service ${spec.name}`;
     const written = await proposeWrite(backend, request, { command, operation });
     if (!written.ok) return written.error;
-    notes.push(...(await readImageVolumeWarnings(backend.images, [command.spec])));
-    return updatedReply(written.value, [...warnings, ...notes]);
+    warnings.push(...(await readImageVolumeWarnings(backend.images, [spec])));
+    return reply({ id: serviceId, ...written.value }, warnings);
   });
-});
+}
 
 /**
  * Replies with the service id from the store's result. A retry generates a new id, but the service

@@ -5,11 +5,11 @@ import { parseBoolParameter } from "@skein/common/api/query";
 import type { DeployedStack } from "@skein/common/api/skein-responses";
 import { isMap, type YamlTree } from "@skein/common/compose/tree";
 import { requestId } from "@skein/common/ids";
-import type { ServiceSpec } from "@skein/common/model/service";
 import { ok, type Result } from "@skein/common/result";
 import { json, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
 import { encode } from "@skein/common/wire/codec";
 import type { CommandOf } from "../../../store/command.ts";
+import { listWrittenSpecs } from "../../../store/command-version.ts";
 import { readImageVolumeWarnings } from "../../../volumes/shell/image-warnings.ts";
 import { listPortWrites, validatePortLimit } from "../../port-limit.ts";
 import { listDeployedDigests } from "../../spec-digests.ts";
@@ -23,10 +23,10 @@ import {
   type StackRequest,
 } from "../../stack/types.ts";
 import type { ApiBackend } from "../backend.ts";
-import { validateBasicAuthSecrets } from "../basic-auth-secrets.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { withAdmittedPorts } from "../port-admission.ts";
 import { type ApiRequest, getParameter, jsonBody } from "../request.ts";
+import { validateServiceSecrets } from "../service-secrets.ts";
 import { createSecretCipher, getKeyring } from "./secrets.ts";
 import { getServiceDefaults } from "./services.ts";
 
@@ -108,23 +108,35 @@ interface DeployOptions {
 async function deploy(
   backend: ApiBackend,
   request: ApiRequest,
-  { stackRequest, dry }: DeployOptions,
+  { stackRequest: sent, dry }: DeployOptions,
 ): Promise<Reply> {
+  const replacesLabels = orThrow(
+    parseBoolParameter("replace-labels", getParameter(request, "replace-labels")),
+  );
+  const stackRequest = { ...sent, replacesLabels };
   const deployment = planStackDeployment(stackRequest, buildContext(backend));
   if (!deployment.ok) return { kind: "error", error: deployment.error };
   if (!dry) orThrow(requireFilledVolumes(stackRequest.name, deployment.value.fills));
   const { command, newPorts } = deployment.value;
+  const verb = stackRequest.revision === undefined ? "deploy" : "roll back";
+  const what = `Cannot ${verb} stack ${stackRequest.name}`;
+  const unusable = command ? orThrow(validateServiceSecrets(backend, what, command)) : [];
   // Taken with the plan: after the write, the store may show another client's change already.
   let SpecDigests = listDeployedDigests(backend.view, deployment.value);
   const done = async (): Promise<Reply> => {
     const deployed = deploymentToJson(backend, stackRequest, deployment.value);
-    const more = await readImageVolumeWarnings(backend.images, listWrittenSpecs(command));
-    return json({ ...deployed, Warnings: [...deployed.Warnings, ...more], SpecDigests });
+    const more = await readImageVolumeWarnings(
+      backend.images,
+      command ? listWrittenSpecs(command) : [],
+    );
+    return json({
+      ...deployed,
+      Warnings: [...deployed.Warnings, ...unusable, ...more],
+      SpecDigests,
+    });
   };
   if (command === undefined) return done();
-  const verb = stackRequest.revision === undefined ? "deploy" : "roll back";
-  const what = `Cannot ${verb} stack ${stackRequest.name}`;
-  orThrow(validateBasicAuthSecrets(backend, what, command));
+
   if (dry) {
     orThrow(validatePortLimit(backend.view, { what, writes: listPortWrites(command) }));
     return done();
@@ -164,13 +176,6 @@ async function writeFilesAhead(
     if (!written.ok) return written;
   }
   return ok(files.length > 0);
-}
-
-function listWrittenSpecs(command: StackCommand | undefined): readonly ServiceSpec[] {
-  return (command?.steps ?? []).flatMap((step) => {
-    if (step.kind === "hold-service") return step.change?.spec ?? [];
-    return step.kind === "create-service" || step.kind === "update-service" ? step.spec : [];
-  });
 }
 
 function deploymentToJson(

@@ -1,6 +1,7 @@
 /** /swarm: the cluster's trust settings and join tokens. Also `/skein/v1/ca`, for managers. */
 
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
+import { pickChangedLabels } from "@skein/common/api/cluster-labels";
 import { isTruthyParameter, parseObjectVersion } from "@skein/common/api/query";
 import { readSwarmSpec, type SwarmSettings } from "@skein/common/api/swarm-spec";
 import type { Cluster } from "@skein/common/model/cluster";
@@ -18,10 +19,8 @@ import type { ClusterView } from "../../../store/view.ts";
 import type { CaServer } from "../../../trust/ca-server.ts";
 import { formatJoinTokens } from "../../../trust/keyring.ts";
 import { buildSwarmTlsInfo } from "../../../trust/root-certificates.ts";
-import { checkAcmeLabels } from "../../acme-labels.ts";
 import { clusterToEngine } from "../../engine/swarm.ts";
-import { mergeIngressLabels } from "../../ingress-settings.ts";
-import { mergeStorageLabels } from "../../storage-labels.ts";
+import { requireLabelFeatures } from "../../require-feature.ts";
 import { getSwarmSettings, validateSwarmVersion } from "../../update-swarm.ts";
 import type { ApiBackend } from "../backend.ts";
 import { type ApiHandler, idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
@@ -66,10 +65,9 @@ const swarmUpdate = idempotentWrite(
     orThrow(validateSwarmVersion(cluster, version));
     const settings = orThrow(readSwarmSpec(body, getSwarmSettings(cluster)));
     const trust = orThrow(await nextTrust(known, settings, request));
-    const { taskHistoryLimit } = settings;
-    orThrow(checkAcmeLabels(cluster, settings.labels));
-    const sent = orThrow(mergeIngressLabels(cluster, settings.labels));
-    const labels = orThrow(mergeStorageLabels(cluster, sent));
+    const { taskHistoryLimit, labels } = settings;
+    const sent = pickChangedLabels(cluster.labels ?? {}, labels);
+    orThrow(requireLabelFeatures(cluster, sent, "cluster", "set"));
     const changed = { labels, taskHistoryLimit, ...diffNewerSettings(cluster, settings) };
     if (backend.config.local && changed.publishAddresses !== undefined) {
       const reason = "it does not apply to a local cluster\nUse skein up --listen ADDRESS.";

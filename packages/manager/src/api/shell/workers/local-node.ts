@@ -27,11 +27,8 @@ import { openNodeRequest, requestNode } from "./request.ts";
 /** Connecting a container may wait for the leader twice, and then for the node's network. */
 const CONNECT_TIMEOUT_MS = 60_000;
 
-/** With "local", a manager lists only its own node's containers, and only their events. */
-const CONTAINERS_LABEL = "skein.containers";
-
 export function listsOwnContainers({ view }: ApiBackend, node: string): boolean {
-  return view.nodes.get(nodeId(node))?.spec.labels[CONTAINERS_LABEL] === "local";
+  return view.nodes.get(nodeId(node))?.spec.labels["skein.containers"] === "local";
 }
 
 /** Tells the leader which node the client is connected to. */

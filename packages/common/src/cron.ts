@@ -4,7 +4,7 @@
  * names of months and days, and shortcuts such as `@hourly` are supported. As in cron, if both day
  * fields are restricted, a day matches when either field does.
  */
-import { fail, ok, type Result } from "@skein/common/result";
+import { fail, ok, type Result } from "./result.ts";
 
 /** Days searched for a schedule's next run: 29 February comes within eight years. */
 const CRON_SEARCH_DAYS_MAX = 3000;

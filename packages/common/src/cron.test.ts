@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { type CronSchedule, lastCronTime, nextCronTime, parseCron } from "./cron-schedule.ts";
+import { type CronSchedule, lastCronTime, nextCronTime, parseCron } from "./cron.ts";
 
 function schedule(text: string): CronSchedule {
   const parsed = parseCron(text);

@@ -1,0 +1,90 @@
+/** Finds the `skein.*` labels that are unknown, misplaced or invalid. */
+import { countEdits } from "../../edit-distance.ts";
+import { findLabelRow, findValueError, LABEL_ROWS, type Labels } from "./read.ts";
+import type { LabelPlace, LabelRow } from "./table.ts";
+
+/** Warnings about one set of labels. Each compares a name with the whole table. */
+const LABEL_WARNINGS_MAX = 10;
+/** Characters of a name that are compared and shown. */
+const NAME_LENGTH_MAX = 64;
+
+/**
+ * A wrong name of these forms is an error, and any other a warning. They must not grow, because a
+ * spec that a release has accepted must still update.
+ */
+const REFUSED_NAMES: Partial<Record<LabelPlace, RegExp>> = {
+  service: /^skein\.((update|placement|snapshot)\b|schedule|singleton|lb\.|http\.)/,
+  container: /^skein\.(singleton|http\.((basic-auth|redirect|strip-prefix)$|response-header\.))/,
+  cluster: /^skein\.(acme|ingress)\./,
+};
+
+/** The places where users set labels, and how. */
+const PLACES: Partial<Record<LabelPlace, string>> = {
+  service: "the service (--label, deploy.labels)",
+  container: "the containers (--container-label, labels)",
+  node: "a node (skein node update --label-add)",
+  cluster: "the cluster",
+};
+
+export interface LabelFault {
+  readonly problem: string;
+  readonly remedy: string;
+}
+
+/** Why these labels cannot be stored, if they cannot. They have the stored form. */
+export function findLabelError(labels: Labels, place: LabelPlace): string | undefined {
+  for (const name of Object.keys(labels)) {
+    const row = findRowAt(name, place);
+    const isRefused = row ? !row.isLenient : REFUSED_NAMES[place]?.test(name);
+    if (!isRefused) continue;
+    const error = row ? findValueError(labels, name) : formatLabelFault(explainName(name, place));
+    if (error !== undefined) return error;
+  }
+  return undefined;
+}
+
+/** The labels that have no effect. */
+export function listLabelFaults(
+  labels: Labels | undefined,
+  place: LabelPlace,
+): readonly LabelFault[] {
+  const faults: LabelFault[] = [];
+  for (const [name, text] of Object.entries(labels ?? {})) {
+    // An empty setting of the cluster is unset.
+    if (!/^\s*skein\./i.test(name) || (place === "cluster" && text === "")) continue;
+    const problem = findValueError({ [name]: text }, name);
+    if (findRowAt(name, place) === undefined) faults.push(explainName(name, place));
+    else if (problem !== undefined) faults.push({ problem, remedy: "Correct it or remove it." });
+    if (faults.length === LABEL_WARNINGS_MAX) break;
+  }
+  return faults;
+}
+
+export function formatLabelFault({ problem, remedy }: LabelFault): string {
+  return `${problem}. ${remedy}`;
+}
+
+function findRowAt(name: string, place: LabelPlace): LabelRow | undefined {
+  const row = findLabelRow(name);
+  return row?.on === place || row?.alsoOn === place ? row : undefined;
+}
+
+function explainName(name: string, place: LabelPlace): LabelFault {
+  const shown = name.slice(0, NAME_LENGTH_MAX).replaceAll(/[^\x21-\x7e]/g, "?");
+  const row = findLabelRow(name);
+  const home = row && PLACES[row.on];
+  if (home)
+    return { problem: `label ${shown} has no effect on a ${place}`, remedy: `Set it on ${home}.` };
+  const nearest = [...LABEL_ROWS]
+    .filter(([, { on }]) => on in PLACES)
+    .map(([known, { on }]) => {
+      const start = known.endsWith(".") && on === place ? shown.slice(0, known.length) : shown;
+      return { known, on, edits: countEdits(start.toLowerCase(), known) };
+    })
+    .reduce((best, next) => (next.edits < best.edits ? next : best));
+  const where = nearest.on === place ? "" : `, on ${PLACES[nearest.on]}`;
+  return {
+    problem: `unknown label ${shown} has no effect`,
+    remedy: `The nearest name is ${nearest.known.replace(/\.$/, ".NAME")}${where}.`,
+  };
+}

@@ -1,0 +1,358 @@
+/**
+ * Every `skein.*` label. Validation, warnings, merging, the version gate and the reference page
+ * come from this table. That page (docs/reference/labels.md) says what each label means.
+ */
+
+import { parseCron } from "../../cron.ts";
+import { UPDATE_STANDBY_MS_MAX } from "../../limits.ts";
+import { SHORT_TEXT_MAX } from "../../schema.ts";
+import { parseBindLabel } from "../bind-label.ts";
+import { parseDomainLabel } from "../domain.ts";
+import { toStoredDuration } from "../duration-label.ts";
+import type { Feature } from "../features.ts";
+import { parseImagePruneDelay } from "../image-prune.ts";
+import { parsePasswordPaths } from "../password-paths.ts";
+import { parsePortAddressLabel } from "../port-address.ts";
+import { parseRedirectLabel } from "../redirect.ts";
+import {
+  parseSnapshotKeep,
+  parseSnapshotSchedule,
+  SNAPSHOT_KEEP_DEFAULT,
+} from "../snapshot-labels.ts";
+import {
+  parseAcmeCa,
+  parseAcmeDirectory,
+  parseBackupCount,
+  parseHealthPath,
+  parseProxyProtocolPorts,
+  parseTrustedProxies,
+} from "./cluster-values.ts";
+import {
+  choice,
+  cronUpTo,
+  durationBetween,
+  INGRESS_DURATION,
+  type LabelParser,
+  matching,
+  oneOf,
+  parseCertificateNames,
+  parseHeaderValue,
+  SECRET_NAME_IN_LABEL,
+  STORED_DURATION,
+  SWITCH,
+} from "./values.ts";
+
+export type LabelPlace =
+  | "service"
+  | "container"
+  | "node"
+  | "cluster"
+  | "volume"
+  | "network"
+  | "secret"
+  | "config"
+  | "log line";
+
+export interface LabelRow {
+  readonly on: LabelPlace;
+  readonly alsoOn?: LabelPlace;
+  /** It gets the stored form. Without it any text is valid. */
+  readonly parse?: LabelParser<unknown>;
+  /** Converts what a client sent to the form that nodes of every release read. */
+  readonly store?: (text: string) => string;
+  /** Absent if there is none, or if it depends on other settings. */
+  readonly default?: string;
+  /** The value that turns the setting off. It needs no feature, and protects nothing. */
+  readonly off?: string;
+  /** The label is refused until every manager has this feature. */
+  readonly needs?: Feature;
+  /** The label is accepted earlier, but has no effect until every manager has this feature. */
+  readonly awaits?: Feature;
+  /** An invalid value gets a warning instead of an error, because releases have accepted it. */
+  readonly isLenient?: true;
+  /** The flag of `skein swarm update` that errors name. */
+  readonly flag?: string;
+  /** The value names secrets with these contents, separated by commas. */
+  readonly secrets?: "certificate" | "passwords";
+  /** A protection never ends without a warning, and a stack deployment keeps it. */
+  readonly protects?:
+    | "password"
+    | "TLS"
+    | "loopback ports"
+    | "singleton"
+    | "snapshots"
+    | "placement";
+  /** The protection that this label only adjusts. */
+  readonly partOf?: string;
+  /** Each entry between commas is a protection of its own. */
+  readonly isList?: true;
+}
+
+export const INGRESS_PROTOCOLS = ["auto", "http", "tcp"] as const;
+export const BALANCING_POLICIES = [
+  "round-robin",
+  "least-connections",
+  "power-of-two",
+  "source-hash",
+] as const;
+export const ACCESS_LOG_FORMATS = ["combined", "json", "off"] as const;
+export const UPDATE_ORDERS = ["stop-first", "start-first", "blue-green"] as const;
+
+/** A name that ends in a dot is a prefix. */
+export const LABELS = {
+  // `apply` reads these through ingress-options.ts, so what a released row accepts is frozen. A new
+  // label below `skein.http` or `skein.lb` needs a feature.
+  "skein.protocol": { on: "service", parse: oneOf(...INGRESS_PROTOCOLS), default: "auto" },
+  "skein.tls": {
+    on: "service",
+    parse: parseCertificateNames,
+    secrets: "certificate",
+    protects: "TLS",
+  },
+  "skein.lb.policy": { on: "service", parse: oneOf(...BALANCING_POLICIES), default: "round-robin" },
+  "skein.lb.slow-start": { on: "service", ...INGRESS_DURATION, default: "0s" },
+  "skein.lb.proxy-protocol": { on: "service", parse: oneOf("v2") },
+  "skein.http.host": {
+    on: "service",
+    parse: matching(
+      /^(\*\.)?[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/i,
+      'a host name, or "*." and a domain',
+    ),
+  },
+  "skein.http.path": {
+    on: "service",
+    parse: matching(/^\/[\x21-\x7e]{0,255}$/, 'a path that begins with "/"'),
+    store: (text) => text.replaceAll("\\,", ","),
+  },
+  "skein.http.sticky": { on: "service", parse: matching(/^[\w-]{1,64}$/, "the name of a cookie") },
+  "skein.http.trust-forwarded": { on: "service", ...SWITCH },
+  "skein.http.answer-within": { on: "service", ...INGRESS_DURATION, default: "60s" },
+  "skein.http.access-log": {
+    on: "service",
+    parse: oneOf(...ACCESS_LOG_FORMATS),
+    default: "combined",
+  },
+  "skein.http.strip-prefix": {
+    on: "service",
+    parse: matching(/^(true|false)$/, "true or false: the prefix is that of skein.http.path"),
+    default: "false",
+    needs: "httpLabels",
+  },
+  "skein.http.response-header.": { on: "service", parse: parseHeaderValue, needs: "httpLabels" },
+  "skein.http.basic-auth": {
+    on: "service",
+    parse: matching(SECRET_NAME_IN_LABEL, "the name of a secret with an htpasswd file"),
+    needs: "httpLabels",
+    secrets: "passwords",
+    protects: "password",
+  },
+  "skein.http.basic-auth.paths": {
+    on: "service",
+    parse: parsePasswordPaths,
+    needs: "basicAuthPaths",
+    protects: "password",
+    partOf: "skein.http.basic-auth",
+    isList: true,
+  },
+
+  "skein.http.redirect": { on: "service", parse: parseRedirectLabel, needs: "httpLabels" },
+  "skein.domain": {
+    on: "service",
+    parse: parseDomainLabel,
+    off: "",
+    needs: "domain",
+    protects: "TLS",
+    isList: true,
+  },
+  // Every release refuses an unknown label below `skein.placement`. An older manager would ignore
+  // one of another name, and publish the port on all addresses.
+  "skein.placement.ports": {
+    on: "service",
+    parse: parsePortAddressLabel,
+    off: "",
+    needs: "portAddress",
+    protects: "loopback ports",
+    isList: true,
+  },
+  "skein.half-close-timeout": { on: "service", ...STORED_DURATION, default: "2s" },
+  "skein.drain-timeout": { on: "service", ...STORED_DURATION, awaits: "drainTimeout" },
+
+  "skein.update.order": { on: "service", parse: oneOf(...UPDATE_ORDERS) },
+  "skein.update.standby": {
+    on: "service",
+    parse: durationBetween("0s", `${UPDATE_STANDBY_MS_MAX / 3_600_000}h`),
+    store: toStoredDuration,
+    default: "10m",
+  },
+  "skein.update.deadline": { on: "service", ...STORED_DURATION, default: "5m" },
+  "skein.update.volumes": { on: "service", ...choice("exclusive", "shared") },
+
+  "skein.schedule": { on: "service", parse: cronUpTo(SHORT_TEXT_MAX) },
+  "skein.schedule.missed": { on: "service", ...choice("latest", "skip") },
+  "skein.schedule.overlap": { on: "service", ...choice("skip", "replace") },
+  "skein.job.on-change": { on: "service", ...choice("wait", "replace") },
+  // Docker's CLI sends `MaxAttempts: 0` by itself, so that value cannot ask for no limit.
+  "skein.job.retries": { on: "service", ...choice("limited", "unlimited") },
+  "skein.one-off": { on: "service" },
+  "skein.depends_on": { on: "service" },
+  // The command line reads it from the Compose file.
+  "skein.paths": { on: "service", alsoOn: "container" },
+
+  "skein.placement.strategy": { on: "service", ...choice("spread", "binpack") },
+  "skein.placement.volumes": {
+    on: "service",
+    ...choice("stay", "failover"),
+    off: "failover",
+    protects: "placement",
+  },
+  "skein.placement.binds": {
+    on: "service",
+    parse: parseBindLabel,
+    needs: "binds",
+    protects: "placement",
+    isList: true,
+  },
+  "skein.placement.wait": { on: "service", ...STORED_DURATION },
+  "skein.placement.drain": { on: "service", parse: oneOf("move", "wait"), awaits: "volumeSets" },
+  "skein.singleton": {
+    on: "service",
+    ...SWITCH,
+    off: "false",
+    needs: "singleton",
+    protects: "singleton",
+  },
+  // A shorter lease would not outlast an election. A replacement may have to wait for all of it.
+  "skein.singleton.lease": {
+    on: "service",
+    parse: durationBetween("2s", "1h"),
+    default: "15s",
+    protects: "singleton",
+    partOf: "skein.singleton",
+  },
+
+  // `apply` must not read these: a manager before 0.7.0 may have stored any text.
+  "skein.snapshot.schedule": {
+    on: "service",
+    parse: parseSnapshotSchedule,
+    awaits: "volumeSets",
+    protects: "snapshots",
+  },
+  // Freezing and thawing alone can take tens of milliseconds. Ten minutes read about 400 GiB.
+  "skein.snapshot.max-pause": {
+    on: "service",
+    parse: durationBetween("100ms", "10m"),
+    default: "2s",
+    awaits: "volumeSets",
+    protects: "snapshots",
+    partOf: "skein.snapshot.schedule",
+  },
+  "skein.snapshot.keep": {
+    on: "service",
+    parse: parseSnapshotKeep,
+    default: SNAPSHOT_KEEP_DEFAULT,
+    awaits: "volumeSets",
+    protects: "snapshots",
+    partOf: "skein.snapshot.schedule",
+  },
+  "skein.backup.uncovered": { on: "service", parse: oneOf("ignore"), isLenient: true },
+
+  "skein.network": { on: "container", parse: oneOf("own", "host"), isLenient: true },
+  "skein.network.automatic": { on: "container" },
+  // Only a local cluster's nodes read it: elsewhere the same directories hold other programs.
+  "skein.local-path": { on: "container" },
+  "skein.listen-env": { on: "container", parse: oneOf("auto", "always", "never") },
+
+  "skein.generic.": { on: "node" },
+  "skein.containers": { on: "node", parse: oneOf("local"), isLenient: true },
+  "skein.reserved": { on: "node", ...SWITCH, isLenient: true, awaits: "reservedNodes" },
+  "skein.volume.": { on: "node" },
+
+  "skein.name": { on: "cluster" },
+  "skein.rehearsal": { on: "cluster", ...SWITCH, isLenient: true },
+  "skein.images.prune-after": {
+    on: "cluster",
+    parse: parseImagePruneDelay,
+    store: toStoredDuration,
+    default: "off",
+  },
+  "skein.acme.directory": { on: "cluster", parse: parseAcmeDirectory, flag: "--acme-directory" },
+  "skein.acme.ca": { on: "cluster", parse: parseAcmeCa, flag: "--acme-ca" },
+  "skein.acme.email": {
+    on: "cluster",
+    parse: matching(/^[\w.+'-]{1,64}@[a-z0-9.-]{1,253}$/i, "one address, such as ops@shop.example"),
+    flag: "--acme-email",
+  },
+  "skein.acme.self-check": {
+    on: "cluster",
+    ...choice("advise", "require"),
+    needs: "acmeModes",
+    flag: "--acme-self-check",
+  },
+  "skein.acme.renewal": {
+    on: "cluster",
+    ...choice("auto", "fixed"),
+    needs: "acmeModes",
+    flag: "--acme-renewal",
+  },
+  "skein.ingress.trusted-proxies": {
+    on: "cluster",
+    parse: parseTrustedProxies,
+    needs: "ingressSettings",
+    flag: "--trusted-proxies",
+  },
+  "skein.ingress.proxy-protocol": {
+    on: "cluster",
+    parse: parseProxyProtocolPorts,
+    needs: "ingressSettings",
+    flag: "--proxy-protocol",
+  },
+  "skein.ingress.health-path": {
+    on: "cluster",
+    parse: parseHealthPath,
+    needs: "ingressSettings",
+    flag: "--health-path",
+  },
+  // `swarm leave` waits 30 s for this and for the tasks to stop.
+  "skein.ingress.shutdown-delay": {
+    on: "cluster",
+    parse: durationBetween("0s", "20s"),
+    default: "5s",
+    needs: "ingressSettings",
+    flag: "--shutdown-delay",
+  },
+  "skein.ingress.idle-timeout": {
+    on: "cluster",
+    parse: durationBetween("1s", "24h"),
+    default: "60s",
+    needs: "ingressSettings",
+    flag: "--idle-timeout",
+  },
+  "skein.ingress.error-pages": {
+    on: "cluster",
+    ...choice("plain", "detailed"),
+    needs: "ingressSettings",
+    flag: "--error-pages",
+  },
+  // The schedule and the directory together must fit into the `settings` of a backup's report.
+  "skein.backup.schedule": { on: "cluster", parse: cronUpTo(400), off: "off", needs: "backups" },
+  "skein.backup.directory": {
+    on: "cluster",
+    parse: matching(/^\/\P{Cc}{0,399}$/u, "an absolute path of at most 400 characters"),
+    off: "",
+    needs: "backups",
+  },
+  "skein.backup.keep": { on: "cluster", parse: parseBackupCount, default: "7", needs: "backups" },
+  "skein.backup.offsite": { on: "cluster", parse: parseCron, off: "off", needs: "volumeSets" },
+  "skein.backup.offsite-request": { on: "cluster" },
+  "skein.backup.restored-from": { on: "cluster" },
+
+  "skein.acme.": { on: "secret" },
+  "skein.plane": { on: "network" },
+  "skein.task": { on: "log line" },
+} as const satisfies Record<string, LabelRow>;
+
+export type LabelName = keyof typeof LABELS;
+
+export type ProtectionLabel = {
+  [Name in LabelName]: (typeof LABELS)[Name] extends { protects: string } ? Name : never;
+}[LabelName];

@@ -1,0 +1,99 @@
+/**
+ * Says which protections a change of a service's spec ends. It compares only the two specs, so the
+ * result is the same for every client, and for the changes that the cluster makes by itself.
+ */
+
+import { findLabelRow, isLabelOn, readLabel } from "@skein/common/model/labels/read";
+import type { ProtectionLabel } from "@skein/common/model/labels/table";
+import { formatAddressedPort } from "@skein/common/model/port-address";
+import type { ServiceSpec } from "@skein/common/model/service";
+import { isSingleton } from "@skein/common/model/singleton";
+import { readSnapshotKeep } from "@skein/common/model/snapshot-labels";
+import { listServiceBinds } from "../../volumes/binds.ts";
+import { hasNamedVolume } from "../../volumes/mounts.ts";
+import { isPinnedToVolumes } from "../../volumes/policy.ts";
+import { listCapturedSources } from "../../volumes/snapshot-rules.ts";
+import { listOpenedPorts } from "./service-port-addresses.ts";
+
+/** Returns what no longer holds, if anything. */
+type FindEnd = (before: ServiceSpec, after: ServiceSpec) => string | false | undefined;
+
+/** `partOf` labels are checked only while their protection stays. */
+const ENDS: Readonly<Record<ProtectionLabel, FindEnd>> = {
+  "skein.http.basic-auth": onRemoval("skein.http.basic-auth", "requests need no password"),
+  "skein.http.basic-auth.paths": findOpenedPaths,
+  "skein.tls": onRemoval("skein.tls", "its certificates are not used, and only domains have TLS"),
+  "skein.domain": onLoss(({ domain }) => domain?.hosts ?? [], "it serves no HTTPS for"),
+  "skein.placement.ports": (before, after) => {
+    const opened = listOpenedPorts(before.ports, after.ports);
+    return describeLoss(
+      "other machines can reach what was only at",
+      opened.map(({ old }) => formatAddressedPort(old)),
+    );
+  },
+  "skein.singleton": (before, after) =>
+    isSingleton(before.task) && !isSingleton(after.task) && "two tasks can run at once",
+  "skein.singleton.lease": onRemoval("skein.singleton.lease", "the default lease applies"),
+  "skein.snapshot.schedule": onLoss(
+    (spec) => (readLabel(spec.labels, "skein.snapshot.schedule") ? listCapturedSources(spec) : []),
+    "a standby is kept as unused, and the service asks for no snapshots or backups of volume",
+  ),
+  "skein.snapshot.max-pause": onRemoval("skein.snapshot.max-pause", "the default limit applies"),
+  "skein.snapshot.keep": (before, after) => {
+    const old = readLabel(before.labels, "skein.snapshot.keep");
+    const { hourly, daily, weekly } = readLabel(after.labels, "skein.snapshot.keep");
+    const isShorter = hourly < old.hourly || daily < old.daily || weekly < old.weekly;
+    return isShorter && `off-site snapshots beyond ${readSnapshotKeep(after.labels)} are deleted`;
+  },
+  "skein.placement.volumes": (before, after) =>
+    isPinnedToVolumes(before) &&
+    hasNamedVolume(after.task) &&
+    !isPinnedToVolumes(after) &&
+    "a task can start on a node without the data of its volumes",
+  "skein.placement.binds": (before, after) =>
+    onLoss(
+      (spec) => listServiceBinds(spec, after.task),
+      "a task can start on a node without the data in",
+    )(before, after),
+};
+
+export function listEndedProtections(
+  before: ServiceSpec | undefined,
+  after: ServiceSpec,
+): readonly string[] {
+  if (before === undefined || before === after) return [];
+  return Object.entries(ENDS).flatMap(([label, findEnd]) => {
+    const { partOf } = findLabelRow(label) ?? {};
+    if (partOf && !(isLabelOn(before.labels, partOf) && isLabelOn(after.labels, partOf))) return [];
+    const end = findEnd(before, after);
+    return end ? `protection ${label} ends: ${end}` : [];
+  });
+}
+
+function onRemoval(label: ProtectionLabel, effect: string): FindEnd {
+  return (before, after) => label in before.labels && !(label in after.labels) && effect;
+}
+
+function onLoss(listCovered: (spec: ServiceSpec) => readonly string[], effect: string): FindEnd {
+  return (before, after) => {
+    const covered = listCovered(after);
+    return describeLoss(
+      effect,
+      listCovered(before).filter((item) => !covered.includes(item)),
+    );
+  };
+}
+
+function describeLoss(effect: string, lost: readonly string[]): string | undefined {
+  return lost.length === 0 ? undefined : `${effect} ${[...new Set(lost)].join(", ")}`;
+}
+
+function findOpenedPaths(before: ServiceSpec, after: ServiceSpec): string | false {
+  const [old = ["/"], paths = ["/"]] = [before, after].map(({ labels }) =>
+    readLabel(labels, "skein.http.basic-auth.paths"),
+  );
+  // `/admin*` covers `/admin`, but `/admin` does not cover `/admin*`.
+  const stems = paths.map((path) => (/[*/]$/.test(path) ? path.replace("*", "") : `${path}/`));
+  const isOpened = old.some((path) => !stems.some((stem) => `${path}/`.startsWith(stem)));
+  return isOpened && `a password is needed only for ${paths.join()}, instead of ${old.join()}`;
+}
