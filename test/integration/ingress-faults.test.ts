@@ -54,6 +54,9 @@ const CHUNK_FRAMING_BYTES_MAX = 2 * "fffff\r\n\r\n".length + "0\r\n\r\n".length;
 const BYTES = createHash("shake256", { outputLength: 2 ** 21 })
   .update("bodies")
   .digest();
+/** More than the kernel and two nodes buffer. Only what fits is sent. */
+const BACKLOG = Buffer.alloc(2 ** 27);
+const DEFAULT_WINDOW_BYTES = 65_535;
 const FIRST_PORT = BASE_PORT + 3300;
 const TASK_PORT = BASE_PORT + 985;
 /** The nodes that tasks run on. Clients connect to the first, and the last is cut off. */
@@ -107,11 +110,18 @@ function listCases(random: Random): readonly Case[] {
       return { ...kind, actor: "task" as const, node };
     }),
   ]);
-  const cases = placed.map((kind, at) => ({
+  // Each moves megabytes. With unread bytes, a close is a reset too.
+  const backlogs = PROTOCOLS.flatMap((protocol) =>
+    [LOCAL, REMOTE].map((node) => {
+      return { protocol, behaviour: "reset", phase: "backlog", actor: "client", node } as const;
+    }),
+  );
+  const cases = [...placed, ...backlogs].map((kind, at) => ({
     ...kind,
     id: `i${String(at).padStart(4, "0")}`,
     upload: body(),
-    download: body(),
+    download: kind.phase === "backlog" ? BACKLOG : body(),
+    windowBytes: kind.phase === "backlog" ? BACKLOG.length : DEFAULT_WINDOW_BYTES,
     hasUploadLength: random.below(2) === 0,
     framing: (["length", "chunked", "until-close"] as const)[random.below(3)] ?? "length",
     isKeepAlive: random.below(2) === 0,
@@ -256,10 +266,12 @@ describe(`ingress with faulty clients and tasks (seed ${SEED})`, function () {
   it("delivers every body whole or shows the failure, and leaves nothing open", async () => {
     const routes = await publish();
     const cases = listCases(seededRandom(SEED));
+    // These run first: on a busy machine, a slow write would pass for a blocked one.
+    const backlogs = await start(cases.filter((it) => it.phase === "backlog"));
     const lost = await start(cases.filter((it) => it.node === LOST));
     node(0).cut([node(LOST).address]);
-    const others = await start(cases.filter((it) => it.node !== LOST));
-    const wrong = (await Promise.all([...lost, ...others])).flat();
+    const others = await start(cases.filter((it) => it.node !== LOST && it.phase !== "backlog"));
+    const wrong = (await Promise.all([...backlogs, ...lost, ...others])).flat();
     expect(wrong.length, `\n${wrong.sort().join("\n")}\n`).to.equal(0);
     await eventually(5000, "the access log is complete", expectLogged);
     // This empties the pools, and leaves clients' connections alone.

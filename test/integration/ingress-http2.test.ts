@@ -13,6 +13,13 @@ import { BASE_PORT, routeTo, TestTask, useNodes } from "./support/dataplane.ts";
 
 const GRPC = { ":method": "POST", "content-type": "application/grpc", te: "trailers" };
 const LARGE = "x".repeat(3 * 1024 * 1024);
+/** In hex: length, type, flags, stream and payload (RFC 9113, section 4.1). */
+const FRAMES = {
+  settings: "000000040000000000",
+  get: "000006010500000001828784010161",
+  emptyPing: "000000060000000000",
+  goawayAfterLength: "07000000000000000001",
+};
 
 interface Outcome {
   headers: http2.IncomingHttpHeaders;
@@ -174,6 +181,27 @@ describe("ingress with HTTP/2", function () {
     stream.destroy(new Error("cancelled"));
     await until(30_000, "the request ends", () => state !== "begun");
     expect(state).to.equal("truncated");
+  });
+
+  it("ends the request of a client that sends an invalid frame, and then closes", async () => {
+    let openRequests = 0;
+    await publish([
+      httpTask((_request, response) => {
+        openRequests += 1;
+        response.once("close", () => (openRequests -= 1));
+      }),
+    ]);
+    const options = { rejectUnauthorized: false, ALPNProtocols: ["h2"] };
+    const socket = connect(port, node(0).address, options).on("error", () => undefined);
+    let received = "";
+    socket.setEncoding("hex").on("data", (hex: string) => (received += hex));
+    socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+    socket.write(FRAMES.settings + FRAMES.get, "hex");
+    await until(10_000, "the request is at the task", () => openRequests === 1);
+    socket.write(FRAMES.emptyPing, "hex");
+    await until(10_000, "GOAWAY", () => received.includes(FRAMES.goawayAfterLength));
+    socket.destroy();
+    await until(10_000, "the request has ended at the task", () => openRequests === 0);
   });
 
   it("streams a gRPC call both ways, with its trailers", async () => {

@@ -19,6 +19,8 @@ export interface Exchange {
   readonly hasUploadLength: boolean;
   readonly framing: "length" | "chunked" | "until-close";
   readonly isKeepAlive: boolean;
+  /** The client's HTTP/2 windows. Only large ones, as in curl and browsers, let the socket fill. */
+  readonly windowBytes: number;
 }
 
 /** `short` ended without an error before its last byte. `broken` ended with a visible one. */
@@ -139,7 +141,13 @@ async function requestHttp1(exchange: Exchange, stream: Duplex, body: Body): Pro
 
 async function requestHttp2(exchange: Exchange, stream: Duplex, body: Body): Promise<Writable> {
   const isGrpc = exchange.protocol === "gRPC";
-  const session = http2.connect("https://shop.example", { createConnection: () => stream });
+  const session = http2.connect("https://shop.example", {
+    createConnection: () => stream,
+    settings: { initialWindowSize: exchange.windowBytes },
+  });
+  session.once("remoteSettings", () => {
+    if (!session.destroyed) session.setLocalWindowSize(exchange.windowBytes);
+  });
   session.on("error", body.fail);
   stream.once("end", () => stream.destroy());
   const headers = isGrpc ? { "content-type": "application/grpc" } : lengthOf(exchange);

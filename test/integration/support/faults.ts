@@ -18,12 +18,17 @@ export const BEHAVIOURS = [
  * task has written everything, and the client has not read the end.
  */
 export const PHASES = ["head", "upload", "wait", "download", "tail"] as const;
-type Phase = (typeof PHASES)[number];
+/** `backlog`: the client has stopped reading, and every buffer between it and the task is full. */
+type Phase = (typeof PHASES)[number] | "backlog";
 
 /** Longer than the shortest timeout of the ingress, and its tick. */
 const STALL_MS = 3500;
 /** Fits into every window and buffer, so that a task can write it while its client is frozen. */
 const TAIL_BYTES = 8 * 1024;
+/** Small, so that the ingress has more pieces queued behind the write that blocks. */
+const BACKLOG_PIECE_BYTES = 12 * 1024;
+/** A write that takes this long counts as blocked. */
+const BLOCKED_MS = 300;
 
 export interface Fault extends Exchange {
   readonly actor: "client" | "task";
@@ -106,6 +111,7 @@ export class FaultRun {
     if (!this.#reach("wait", wire)) return;
     this.step = "the response's first part";
     const response = task.respond(actor === "task");
+    if (phase === "backlog") return this.#fillBuffers(client, response);
     const part = phase === "tail" ? download.length - TAIL_BYTES : download.length >> 1;
     response.write(download.subarray(0, part));
     await client.response.begun;
@@ -118,6 +124,17 @@ export class FaultRun {
     await finish(response, download.subarray(part));
     this.#reach("tail", wire);
     thaw.resolve(undefined);
+  }
+
+  async #fillBuffers(client: ClientEnd, response: Writable): Promise<void> {
+    const { download } = this.fault;
+    void client.response.begun.then(() => client.wire.freeze(new Promise(() => undefined)));
+    this.step = "a write of the task that blocks";
+    for (let at = 0; at < download.length; at += BACKLOG_PIECE_BYTES) {
+      const piece = download.subarray(at, at + BACKLOG_PIECE_BYTES);
+      if (await isWriteBlocked(response, piece)) return void this.#reach("backlog", client.wire);
+    }
+    throw new Error("the buffers took the whole response");
   }
 
   /** The side that stayed must come to an end without any help. */
@@ -175,6 +192,16 @@ export class FaultRun {
         return this.#deps.vanished(wire);
     }
   }
+}
+
+function isWriteBlocked(response: Writable, bytes: Buffer): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, BLOCKED_MS, true);
+    response.write(bytes, () => {
+      clearTimeout(timer);
+      setTimeout(resolve, 1, false);
+    });
+  });
 }
 
 function finish(response: Writable, bytes: Buffer): Promise<unknown> {

@@ -29,6 +29,11 @@ const HTTP2_QUEUE_SHARED_BYTES = 1024 * 1024;
 /** Megabytes that one connection may buffer before it refuses new requests. */
 const HTTP2_SESSION_MEGABYTES_MAX = 32;
 
+interface SecureHandle extends TcpHandle {
+  /** The TCP handle below it. */
+  readonly _parent: { readonly bytesWritten: number; readonly writeQueueSize: number };
+}
+
 export class Http2Connection implements IngressClient {
   readonly #context: IngressContext;
   readonly #socket: TLSSocket;
@@ -40,6 +45,8 @@ export class Http2Connection implements IngressClient {
   #activeAt: number;
   /** When the session ended our half of the connection. */
   #endedAt: number | undefined;
+  /** What the TCP handle had been given at the last tick. */
+  #writtenBytes = 0;
 
   constructor(context: IngressContext, socket: TLSSocket, server: ServerAddress) {
     this.#context = context;
@@ -80,6 +87,7 @@ export class Http2Connection implements IngressClient {
 
   /** `close` sends GOAWAY: open requests finish, and the client reconnects for new ones. */
   tick(now: number): void {
+    this.#readIfQuiet();
     this.#open = this.#open.filter(isOpen);
     if (this.#open.length > 0) this.#activeAt = now;
     const overdueMs = now - this.#activeAt - this.#context.policy.idleTimeoutMs;
@@ -101,11 +109,29 @@ export class Http2Connection implements IngressClient {
     this.#socket.destroy();
   }
 
+  /**
+   * Only a read tells that the client has left, and the session can stop reading for good without
+   * an event. It does so after an invalid frame. It also ignores a failed write, and waits for the
+   * next, which TLS never completes. While writes go on, the pause is backpressure and must stay.
+   */
+  #readIfQuiet(): void {
+    const handle = this.#getHandle();
+    if (handle === null) return;
+    const { bytesWritten, writeQueueSize } = handle._parent;
+    if (writeQueueSize === 0 && bytesWritten === this.#writtenBytes) handle.readStart();
+    this.#writtenBytes = bytesWritten;
+  }
+
+  /** Null once the socket is destroyed. */
+  #getHandle(): SecureHandle | null {
+    return Reflect.get(this.#socket, "_handle");
+  }
+
   /** Waits for the client's end, and discards what comes before it. */
   #linger(): void {
     this.#endedAt = this.#context.now();
-    // The session has stopped the handle, and the socket does not know. The cast: it has no type.
-    (Reflect.get(this.#socket, "_handle") as TcpHandle | null)?.readStart();
+    // The session has stopped the handle, and the socket does not know.
+    this.#getHandle()?.readStart();
     this.#socket.resume();
   }
 
