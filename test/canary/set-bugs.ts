@@ -42,6 +42,18 @@ export const SET_BUGS: readonly PlantedBug[] = [
     hunt,
   },
   {
+    name: "a standby is deleted with its label",
+    edits: [
+      {
+        file: `${SETS}/standbys.ts`,
+        from: "if (set.standby && !set.standby.snapshot)",
+        to: "if (set.standby)",
+      },
+    ],
+    why: "a rollback deletes the only other copy of a volume",
+    hunt,
+  },
+  {
     name: "a switch deletes the old copy",
     edits: [
       {

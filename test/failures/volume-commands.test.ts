@@ -45,6 +45,27 @@ describe("a running service whose volume has a standby", function commands() {
     expect((await attempt("ls")).out).not.to.contain("retired");
   });
 
+  it("keeps a standby that loses its label, until the listed command deletes it", async () => {
+    await awaitStandby();
+    const { id } = (await findSet()).standby;
+    const update = (...args: string[]) => cluster().skein("service", "update", "-d", ...args, "db");
+    await update("--label-rm", "skein.snapshot.schedule");
+    expect((await attempt("ls")).out)
+      .to.contain("unused standby")
+      .and.not.contain("SNAPSHOT");
+    expect((await attempt("promote", "data")).err).to.match(/ as of .* ago\)/);
+    await update("--rollback");
+    await cluster().skein("volume", "snapshot", "data");
+    expect((await findSet()).standby.id).to.equal(id);
+
+    await update("--rollback");
+    const { code, err } = await runPrinted((await attempt("ls")).err, /skein volume (discard .*)/);
+    expect(code, err).to.equal(0);
+    expect((await attempt("ls")).out).not.to.contain("standby");
+    expect(await inside("cat /data/log")).to.match(/^one/);
+    await update("--rollback");
+  });
+
   it("is promoted only with consent, by the command that the status names", async () => {
     await awaitStandby();
     await cluster().skein("volume", "snapshot", "data");

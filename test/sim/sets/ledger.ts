@@ -76,6 +76,7 @@ export class Ledger {
       assert(operation.kind === "move", `a ${operation.kind} of ${subject} began by itself`);
     }
     if (before === undefined) return;
+    this.#checkStandby(before, after);
     const last = before.operation;
     const isSwitch = operation?.phase === "installing" && last?.phase !== "installing";
     const isUndone = last?.phase === "installing" && listNew(after, before).length > 0;
@@ -108,6 +109,17 @@ export class Ledger {
 
   isReplaced({ identity = "" }: { readonly identity?: string }): boolean {
     return this.#replaced.has(identity);
+  }
+
+  /** S5: the leader gives a snapshot up only for a newer one. */
+  #checkStandby({ standby, captures }: VolumeSet, after: VolumeSet): void {
+    if (standby?.snapshot === undefined) return;
+    const isGivenUp = after.retired.find(({ id }) => id === standby.id)?.discard === "automatic";
+    const hasSnapshot = after.standby?.snapshot !== undefined;
+    assert(!isGivenUp || hasSnapshot, `standby ${standby.id} is deleted unasked`);
+    if (after.standby?.id !== standby.id) return;
+    if (captures && !after.captures) this.#sim.count("standbys that become unused");
+    if (!captures && after.captures) this.#sim.count("standbys that are used again");
   }
 
   #switch(before: VolumeSet, after: VolumeSet, operation: VolumeOperation): void {

@@ -34,6 +34,11 @@ export const SET_ACTIONS: Readonly<Record<string, Action<SetWorld>>> = {
   "promotions of an owner that is cut off": onSet(2, mayPromote, promoteInPartition),
   restores: { weight: 3, run: restore },
   discards: onSet(2, ({ retired }) => retired.length > 0, discard),
+  "discards of an unused standby": onSet(
+    1,
+    (set) => hasStandby(set) && !set.captures,
+    discardStandby,
+  ),
 };
 
 function isOutdated({ sim }: Operator, { directories }: VolumeSet): boolean {
@@ -200,6 +205,12 @@ function restore(operator: Operator, done: Done): void {
   const plan: Plan = (context, selector) =>
     planRestore(context, selector, { source, ...(to && { to }) });
   ask(operator, { what: `restore as "${suffix}" to ${to}`, set, plan, consent }, done);
+}
+
+function discardStandby(operator: Operator, set: VolumeSet, done: Done): void {
+  const id = set.standby?.id ?? "";
+  const plan: Plan = (context, selector) => planDiscard(context, selector, id);
+  ask(operator, { what: `discard the standby ${id} of`, set, plan }, done);
 }
 
 function discard(operator: Operator, set: VolumeSet, done: Done): void {

@@ -37,6 +37,8 @@ const SITUATIONS = [
   "backups",
   "directories deleted",
   "standbys deleted",
+  "standbys that become unused",
+  "standbys that are used again",
   "reboots of an owner without a leader",
   "retired copies at the end",
 ] as const;

@@ -44,6 +44,8 @@ const listedSetSchema = v.object({
       retiredAt: v.number(),
       /** It was a standby, which no task has written to. */
       isStandby: v.boolean(),
+      /** It is the standby again once a service asks for snapshots. Absent before 0.10.0. */
+      isUnused: v.exactOptional(v.boolean()),
       isDiscarding: v.boolean(),
       /** Why the latest attempt to discard it failed. */
       error: optionalText,

@@ -18,6 +18,7 @@ import { listSlotServices } from "./volume-labels.ts";
 import {
   type CopyInSet,
   describeOperations,
+  describeUnusedStandbys,
   joinVolumeSets,
   listSetColumns,
 } from "./volume-set-columns.ts";
@@ -46,7 +47,8 @@ export async function listVolumes(flags: GlobalFlags & { readonly all?: boolean 
     ["VOLUME", "USED BY", "NODE", "STATE", "SIZE", ...columns.map(([name]) => name)],
     rows,
   );
-  for (const line of describeOperations(list)) printNotice(line);
+  for (const line of [...describeOperations(list), ...describeUnusedStandbys(list)])
+    printNotice(line);
 }
 
 export async function inspectVolumes(names: readonly string[], flags: GlobalFlags): Promise<void> {

@@ -7,7 +7,13 @@ import { CommandError, print, printJson, printNotice } from "../shared/target.ts
 import { isCopyLost } from "./volume-choice.ts";
 import { moveUnusedVolume } from "./volume-copy.ts";
 import { finishOperation } from "./volume-recover.ts";
-import { findOwningSet, listNewlyRetired, listRecoveries, nameVolumes } from "./volume-set-text.ts";
+import {
+  findOwningSet,
+  findStandby,
+  listNewlyRetired,
+  listRecoveries,
+  nameVolumes,
+} from "./volume-set-text.ts";
 import {
   beginSetOperation,
   discardRetiredCopy,
@@ -77,7 +83,7 @@ function planUnusedMove(
   op: SetOperation,
   parameters: Parameters<typeof requestSet>[2],
 ): Promise<ListedSet | undefined> {
-  if (op.set?.standby === undefined) return Promise.resolve(undefined);
+  if (findStandby(op.set) === undefined) return Promise.resolve(undefined);
   return requestSet(op, "move", { ...parameters, "dry-run": true }).catch((error: unknown) => {
     if ([400, 404, 409].includes(Object(error).status)) return undefined;
     throw error;

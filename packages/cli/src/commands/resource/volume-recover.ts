@@ -5,6 +5,7 @@ import { listCurrentCopies, matchCopies } from "./volume-choice.ts";
 import {
   describeRetiredCopy,
   describeSnapshotTime,
+  findStandby,
   formatCopyId,
   formatSnapshotTime,
   listNewlyRetired,
@@ -71,7 +72,7 @@ export async function restoreVolumeAt(volume: string, flags: RestoreAtFlags): Pr
   const lines = [`The snapshot is of ${describeSnapshotTime(snapshot.takenAt, now)}.`];
   const others = planned.volumes.filter((name) => name !== volume);
   if (others.length > 0) lines.push(`It also takes back ${nameVolumes(others)}, of the same set.`);
-  const newer = set.standby?.snapshot?.takenAt ?? 0;
+  const newer = findStandby(set)?.snapshot?.takenAt ?? 0;
   if (newer > snapshot.takenAt + 1000 && newer <= flags.at) {
     const time = describeSnapshotTime(newer, now);
     lines.push(`The standby has a newer one, of ${time}, which skein volume promote would use.`);

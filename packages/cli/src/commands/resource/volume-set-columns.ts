@@ -36,7 +36,8 @@ export function joinVolumeSets(
     copy.volumes
       .filter((name) => !listed.some(({ volume, copyId }) => volume === name && copyId === copy.id))
       .map((name): CopyInSet => {
-        const copyState = copy.isStandby ? "retired standby" : "retired";
+        const state = copy.isUnused ? "unused" : "retired";
+        const copyState = copy.isStandby ? `${state} standby` : state;
         return { ...toUnlistedCopy(name, copy), copyState, usedBy: [], copyId: copy.id };
       }),
   );
@@ -53,6 +54,7 @@ function listLeftovers(set: ListedSet, listed: readonly CopyInSet[]): readonly C
       return { ...toUnlistedCopy(name, place), copyState, usedBy: [], copyId };
     };
     return [
+      // A leader before 0.10.0 does not list it among the retired copies.
       ...(standby && services.length === 0 ? [toRow(standby, "unused standby", standby.id)] : []),
       ...(isGone && offsite ? [{ ...toRow(owner, "off site only", set.id), set }] : []),
     ];
@@ -76,6 +78,18 @@ export function listSetColumns(copies: readonly CopyInSet[], now: number): reado
 
 function describeStandby({ node, nodeState }: NonNullable<ListedSet["standby"]>): string {
   return nodeState === "ready" ? node : `${node} (${nodeState})`;
+}
+
+export function describeUnusedStandbys({ sets, now }: VolumeSetList): readonly string[] {
+  return sets.flatMap(({ volumes, retired }) => {
+    const copy = retired.find(({ isUnused }) => isUnused);
+    if (copy?.snapshot === undefined) return [];
+    const age = formatAge(now - copy.snapshot.takenAt);
+    return [
+      `The unused standby of ${nameVolumes(volumes)} is ${age} old, and gets no snapshots.`,
+      `To delete it: skein volume discard ${volumes[0]} --copy ${formatCopyId(copy)}`,
+    ];
+  });
 }
 
 export function describeOperations({ sets }: VolumeSetList): readonly string[] {

@@ -68,6 +68,11 @@ export function describeRetiredCopy(volume: string, copy: ListedRetiredCopy): st
   return `The old ${old} kept as the retired copy ${id}.\nTo delete it: ${discard}`;
 }
 
+/** What `skein volume promote` would use. */
+export function findStandby(set: ListedSet | undefined): ListedSet["standby"] {
+  return set?.standby ?? set?.retired.find(({ isUnused }) => isUnused);
+}
+
 /** One line for each way to get the data of a lost copy back. */
 export function listRecoveries(set: ListedSet | undefined): readonly string[] {
   return (set?.recovery ?? []).map(({ command, source }) => `To use ${source}: ${command}`);

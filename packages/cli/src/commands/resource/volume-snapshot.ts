@@ -4,7 +4,12 @@ import { formatAge } from "../../output/age.ts";
 import { formatSize } from "../../output/text.ts";
 import { callRoute } from "../shared/requests.ts";
 import { print, printJson, printNotice, printTable } from "../shared/target.ts";
-import { describeSnapshotTime, formatSnapshotTime, nameVolumes } from "./volume-set-text.ts";
+import {
+  describeSnapshotTime,
+  findStandby,
+  formatSnapshotTime,
+  nameVolumes,
+} from "./volume-set-text.ts";
 import {
   beginSetOperation,
   refuseOperation,
@@ -79,7 +84,7 @@ export async function showVolumeHistory(volume: string, flags: SetFlags): Promis
     id.slice(0, 8),
   ]);
   printTable(["TIME", "AGE", "SIZE", "VOLUMES", "RESTIC ID"], rows);
-  const { standby } = set;
+  const standby = findStandby(set);
   if (standby?.snapshot && standby.snapshot.takenAt > (snapshots[0]?.takenAt ?? 0) + 1000) {
     const time = describeSnapshotTime(standby.snapshot.takenAt, now);
     printNotice(`The standby on ${standby.node} has a snapshot of ${time} that is not off site.`);

@@ -136,7 +136,7 @@ function addSnapshotCommands(volume: SkeinCommand): void {
     .examples("skein volume promote --node-is-off pgdata")
     .run(promoteVolume);
   volume
-    .subcommand("discard <volume>", "Delete a retired copy of a volume")
+    .subcommand("discard <volume>", "Delete a retired copy or an unused standby")
     .requiredOption("--copy <id>", "ID of the copy, from skein volume ls")
     .option(...YES)
     .examples("skein volume discard pgdata --copy k3v9x0c2m7qa")

@@ -4,6 +4,7 @@ import type { Attempts, RetiredCopy, Standby, VolumeSet } from "@skein/common/mo
 import type { ClusterView } from "../../store/view.ts";
 import { isMovedByDrain } from "../sets/holds.ts";
 import { listSetServices } from "../sets/members.ts";
+import { toReportedSet } from "../sets/standbys.ts";
 import { describePlace } from "./place.ts";
 import { explainUnavailableSet, listSetRecoveries, needsNodeOff } from "./recovery.ts";
 
@@ -13,7 +14,7 @@ export function describeVolumeSet(
   { wall, progress }: { readonly wall: number; readonly progress: ListedSet["progress"] },
 ): ListedSet {
   const { id, volumes, slots, owner, offsite, lastOperation } = set;
-  const standby = set.standby ?? set.nextStandby;
+  const { nextStandby, standby = nextStandby, retired } = toReportedSet(view, set);
   const fault = explainUnavailableSet(view, set);
   return {
     id,
@@ -27,7 +28,7 @@ export function describeVolumeSet(
     ...(offsite && { offsite: { takenAt: offsite.takenAt, savedAt: offsite.savedAt } }),
     snapshots: describeAttempts(set.captures, set.snapshotFailure?.error),
     backups: describeAttempts(set.backups, set.offsiteFailure?.error),
-    retired: set.retired.map((copy) => describeRetired(view, set, copy)),
+    retired: retired.map((copy) => describeRetired(view, set, copy)),
     ...describeOperation(view, set),
     ...(lastOperation && { lastOperation }),
     progress,
@@ -60,6 +61,7 @@ function describeRetired(
     identities: volumes.map(({ identity }) => identity),
     retiredAt,
     isStandby: standby !== undefined,
+    isUnused: id === set.standby?.id,
     isDiscarding: discard !== undefined,
     ...(discardFailure && { error: discardFailure.error }),
   };

@@ -1,10 +1,12 @@
 /** The gauges of sets. Each volume of a set has its own series. */
 import type { Metrics } from "@skein/common/io/metrics";
 import type { ClusterView } from "../../store/view.ts";
+import { toReportedSet } from "../sets/standbys.ts";
 import { describePlace } from "./place.ts";
 
-export function reportSetMetrics(metrics: Metrics, view: ClusterView): void {
-  for (const { volumes, owner, standby, retired, operation } of view.volumeSets.list()) {
+export function reportSetMetrics(metrics: Pick<Metrics, "gauge">, view: ClusterView): void {
+  for (const set of view.volumeSets.list()) {
+    const { volumes, owner, standby, retired, operation } = toReportedSet(view, set);
     const node = owner === undefined ? "" : describePlace(view, owner).node;
     for (const volume of volumes) {
       const labels = { volume, node };

@@ -9,7 +9,9 @@ import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
 import { formatShortDuration } from "../../api/explain/traffic.ts";
 import { readOffsitePlan } from "../../backups/offsite-plan.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { adviseSchedule } from "../sets/groups.ts";
 import { listSetServices } from "../sets/members.ts";
+import { toReportedSet } from "../sets/standbys.ts";
 import { explainIneffectiveLabels } from "../snapshot-rules.ts";
 import { describePlace } from "./place.ts";
 import { explainUnavailableSet, referToSet } from "./recovery.ts";
@@ -40,7 +42,8 @@ export function findSetProblems(
   services: readonly Service[],
   wall: number,
 ): readonly ClusterProblem[] {
-  const ofSets = view.volumeSets.list().flatMap((set) => {
+  const ofSets = view.volumeSets.list().flatMap((stored) => {
+    const set = toReportedSet(view, stored);
     const context = { view, wall, set };
     const issues = [
       findOperationIssue(context),
@@ -68,12 +71,11 @@ function findLabelIssue(view: ClusterView, { spec }: Service): Issue {
   const text = spec.labels["skein.snapshot.schedule"];
   if (text === undefined) return undefined;
   const parsed = parseSnapshotSchedule(text);
-  const label = `'skein.snapshot.schedule=*/5 * * * *'`;
   const found = parsed.ok
     ? explainIneffectiveLabels(view, spec)
     : {
         cause: `the label skein.snapshot.schedule is invalid: ${parsed.error}`,
-        run: `skein service update --label-add ${label} ${spec.name}`,
+        run: adviseSchedule(spec, "*/5 * * * *"),
       };
   return found && ["snapshot-failed", `it gets no snapshots, because ${found.cause}`, found.run];
 }
@@ -98,7 +100,9 @@ function findSnapshotIssue({ view, wall, set }: Context): Issue {
     const schedule = readLabel(spec.labels, "skein.snapshot.schedule");
     if (schedule === undefined) return false;
     if (takenAt === undefined) return wall - graceMs > Math.max(set.createdAt, updatedAt);
-    return takenAt < (lastCronTime(schedule, wall - graceMs) ?? 0) - CLOCK_SKEW_MS;
+    // `verifiedAt` is reset when a schedule returns. Nothing was due while there was none.
+    const since = Math.max(takenAt, set.captures?.verifiedAt ?? wall);
+    return since < (lastCronTime(schedule, wall - graceMs) ?? 0) - CLOCK_SKEW_MS;
   });
   if (!isOverdue || set.operation !== undefined) return undefined;
   return ["snapshot-overdue", `${last}, although one is due by its schedule`, retry];

@@ -6,7 +6,7 @@ import type { VolumeSet } from "@skein/common/model/volume-set";
 import { formatShortDuration } from "../../api/explain/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isCopyWanted, listCopies, listOwnCopies } from "../copies.ts";
-import { findSetFault, findSetOfCopy, listSetServices } from "../sets/members.ts";
+import { findSetFault, findSetOfCopy, isSetScheduled, listSetServices } from "../sets/members.ts";
 import { describePlace } from "./place.ts";
 
 export function explainUnavailableSet(view: ClusterView, set: VolumeSet): string | undefined {
@@ -50,16 +50,19 @@ export function listSetRecoveries(
     : ["", ""];
   const subject = `${flag}${referToSet(view, set, "--from")}`;
   const place = standby && describePlace(view, standby);
+  const isUnused = !isSetScheduled(view, set);
+  const noun = isUnused ? "unused standby" : "standby";
   const promotion = standby?.snapshot &&
     place?.nodeState === "ready" && {
       command: `skein volume promote ${subject}`,
-      source: `the standby on ${place.node}${age(standby.snapshot)}${condition}`,
+      source: `the ${noun} on ${place.node}${age(standby.snapshot)}${condition}`,
     };
   const restore = offsite && {
     command: `skein volume restore --at now ${subject}`,
     source: `the off-site snapshot${age(offsite)}${condition}`,
   };
-  return [promotion, restore].flatMap((way) => way || []);
+  const isOutdated = isUnused && (offsite?.takenAt ?? 0) > (standby?.snapshot?.takenAt ?? 0);
+  return (isOutdated ? [restore, promotion] : [promotion, restore]).flatMap((way) => way || []);
 }
 
 /** The lines of `skein explain` for tasks whose data is unavailable. */

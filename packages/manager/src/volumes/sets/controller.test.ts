@@ -77,14 +77,6 @@ describe("the members of a set", () => {
     expect(cluster.set().standby?.snapshot?.takenAt).to.equal(cluster.context.wall);
   });
 
-  it("lose their standby, and then their row, when the label is removed", () => {
-    const cluster = withStandby();
-    cluster.change("db", { labels: { "skein.placement.volumes": "stay" } });
-    cluster.settle();
-    expect(cluster.jobs()).to.deep.equal(["w2 discard"]);
-    expect(listSets(cluster.work())).to.deep.equal([]);
-  });
-
   it("follow a disk that joins again as another node", () => {
     const cluster = withStandby();
     const { directories, standby } = cluster.set();
@@ -299,6 +291,13 @@ describe("off-site backups of sets", () => {
       .flatMap((copy) => explainNoCoverage(cluster.view, copy) ?? []);
     expect(reasons).to.have.length(1);
     expect(reasons[0]).to.contain("service db writes to its volumes; run: skein service update");
+  });
+
+  it("advise the Compose file for a service of a stack", () => {
+    const labels = { "com.docker.stack.namespace": "shop" };
+    const { view } = new SetCluster().start("w1", "db", "data", { labels });
+    const [reason] = view.volumes.list().map((copy) => explainNoCoverage(view, copy));
+    expect(reason).to.contain("deploy.labels").and.not.contain("--label-add");
   });
 
   it("keep their retention when the service is removed, but not when its label is", () => {

@@ -4,6 +4,7 @@
  * Invariant S4: a set follows its directories. If the user replaces or removes one, the set gets a
  * new epoch and its standby is retired, so no capture overwrites the last snapshot of that data.
  */
+import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { compareIds } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
@@ -189,9 +190,15 @@ export function explainNoCoverage(view: ClusterView, copy: VolumeCopy): string |
   const set = findSetOfCopy(view, copy.name, copy.nodeId);
   const group = findCopyGroup(view, copy);
   if (group === undefined) return "it has no data yet";
-  const writer = findUncoveredWriter(group.services)?.spec.name;
+  const writer = findUncoveredWriter(group.services)?.spec;
   if (writer === undefined) return set && findSetFault(view, set);
-  const label = `'skein.snapshot.schedule=0 * * * *'`;
-  const remedy = `skein service update --label-add ${label} ${writer}`;
-  return `service ${writer} writes to its volumes; run: ${remedy}`;
+  return `service ${writer.name} writes to its volumes; ${adviseSchedule(writer, "0 * * * *")}`;
+}
+
+/** How to give the service this schedule. A stack's settings belong in its file. */
+export function adviseSchedule({ name, labels }: Service["spec"], schedule: string): string {
+  return STACK_LABEL in labels
+    ? `set skein.snapshot.schedule: "${schedule}" in the service's deploy.labels ` +
+        "in the Compose file, and deploy again"
+    : `run: skein service update --label-add 'skein.snapshot.schedule=${schedule}' ${name}`;
 }

@@ -115,8 +115,13 @@ export function listSnapshotSchedules(services: readonly Service[]): readonly Cr
   });
 }
 
+/** False if no service asks for snapshots. A standby that the set still has is then unused. */
+export function isSetScheduled(view: ClusterView, set: VolumeSet): boolean {
+  return listSnapshotSchedules(listSetServices(view, set)).length > 0;
+}
+
 /** False if a service of the set was removed. It may have been the one with a label. */
-export function hasAllServices(view: ClusterView, set: VolumeSet): boolean {
+function hasAllServices(view: ClusterView, set: VolumeSet): boolean {
   return (
     listSetServices(view, set).length > 0 && set.slots.every((slot) => getSlotService(view, slot))
   );

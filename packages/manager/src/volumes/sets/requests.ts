@@ -14,9 +14,9 @@ import { DRAIN_FAILURES_MAX, describeOperation } from "./holds.ts";
 import {
   findSetFault,
   findSetOfCopy,
+  isSetScheduled,
   listCopyKeys,
   listSetServices,
-  listSnapshotSchedules,
 } from "./members.ts";
 import { buildSet } from "./membership.ts";
 import {
@@ -31,7 +31,7 @@ import {
   toPlace,
   writeSets,
 } from "./rows.ts";
-import { isRetiredCopyInUse, isSetSound } from "./standbys.ts";
+import { isRetiredCopyInUse, isSetSound, toReportedSet } from "./standbys.ts";
 import {
   abortOperation,
   beginOperation,
@@ -131,7 +131,7 @@ export function planSnapshot({ view, wall }: SetContext, selector: SetSelector):
   const found = findIdleSet(view, selector);
   if (!found.ok) return found;
   const set = found.value;
-  if (listSnapshotSchedules(listSetServices(view, set)).length === 0) {
+  if (!isSetScheduled(view, set)) {
     return refuse(
       `volume ${selector.name} has no service with the label skein.snapshot.schedule; add it`,
     );
@@ -222,8 +222,9 @@ function findTarget(
 ): Checked<Node> {
   const { to, replaces = false } = options;
   if (to === undefined) {
+    const { standby } = toReportedSet(context.view, set);
     const first =
-      allowsOwner && set.owner && !findNodeFault(context.view, set.owner) ? set.owner : set.standby;
+      allowsOwner && set.owner && !findNodeFault(context.view, set.owner) ? set.owner : standby;
     const prefers = ({ id }: Node): boolean => id === first?.nodeId;
     const chosen = chooseTarget(context, set, { prefers, allowsOwner, replaces });
     return chosen.ok ? chosen : refuse(chosen.error);
@@ -250,8 +251,9 @@ export function beginMove(
   if (immovable !== undefined) return refuse(immovable);
   const node = checkRetired(set) ?? findTarget(context, set, options, false);
   if (!node.ok) return node;
-  const target =
-    standby?.nodeId === node.value.id ? standby : { id: newId(), ...toPlace(node.value) };
+  // A move uses its target up, and only the user removes an unused standby.
+  const isReused = standby?.nodeId === node.value.id && isSetScheduled(view, set);
+  const target = isReused ? standby : { id: newId(), ...toPlace(node.value) };
   const marks = {
     ...(options.replaces && { replaces: true as const }),
     ...(options.isDrain && { isDrain: true as const }),
@@ -444,7 +446,7 @@ export function planDiscard(
       : toPlan(found, removeSet(found));
   }
   const isStandby = copyId === found.standby?.id;
-  if (isStandby && listSnapshotSchedules(listSetServices(view, found)).length > 0) {
+  if (isStandby && isSetScheduled(view, found)) {
     return refuse(`copy ${copyId} is the standby; remove the label skein.snapshot.schedule first`);
   }
   const set = isStandby ? retireStandbys(found, wall, "keep") : found;

@@ -1,8 +1,8 @@
 /**
  * Gives a set its standby, and replaces one that is badly placed.
  *
- * Invariant S5: a standby with a snapshot is deleted only while the owner is ready and has the
- * set's directories, and only after a newer snapshot exists or the user has turned snapshots off.
+ * Invariant S5: a standby with a snapshot is deleted only on request, or after a newer snapshot
+ * exists and while the owner is ready and has the set's directories.
  */
 import type { Node } from "@skein/common/model/node";
 import { volumeCopyKey } from "@skein/common/model/volume";
@@ -10,7 +10,7 @@ import type { RetiredCopy, Standby, VolumeSet } from "@skein/common/model/volume
 import type { ControllerContext } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isCopyWanted } from "../copies.ts";
-import { findSetFault, hasAllServices, listSetServices, listSnapshotSchedules } from "./members.ts";
+import { findSetFault, isSetScheduled, listSetServices } from "./members.ts";
 import {
   interruptJobs,
   isPlaceReady,
@@ -38,11 +38,21 @@ export function stepStandbys(context: ControllerContext, before: VolumeSet): Set
   const { view, wall } = context;
   const set = dropLostCopies(view, before);
   if (!isSetSound(view, set)) return { set };
-  const services = listSetServices(view, set);
-  if (listSnapshotSchedules(services).length > 0) return placeStandby(context, set);
-  const kept =
-    set.standby && hasAllServices(view, set) ? retireStandbys(set, wall, "discard") : set;
-  return { set: kept };
+  if (isSetScheduled(view, set)) return placeStandby(context, set);
+  if (set.standby && !set.standby.snapshot) return { set: retireStandbys(set, wall, "discard") };
+  // S5. It stays in its field, so that a schedule that returns sends only the changes.
+  return { set: replaceNextStandby(set, wall) };
+}
+
+/** The set as users see it: an unused standby counts as a retired copy. Never store the result. */
+export function toReportedSet(view: ClusterView, set: VolumeSet): VolumeSet {
+  if (isSetScheduled(view, set)) return set;
+  return retireStandbys(set, set.standby?.snapshot?.takenAt ?? set.updatedAt, "keep");
+}
+
+function replaceNextStandby(set: VolumeSet, wall: number, nextStandby?: Standby): VolumeSet {
+  const retired = [...set.retired, ...retireStandby(set.nextStandby, wall, "discard")];
+  return patchRow(set, { nextStandby, retired });
 }
 
 /** True if a task has used the retired directories again, so they are an ordinary copy. */
@@ -100,6 +110,5 @@ function placeStandby(context: ControllerContext, set: VolumeSet): SetStep {
     return { set: { ...retireStandbys(base, wall, "discard"), standby: added } };
   }
   // The old standby stays until its successor has a snapshot (S5, results.ts).
-  const retired = [...set.retired, ...retireStandby(set.nextStandby, wall, "discard")];
-  return { set: patchRow(base, { nextStandby: added, retired }) };
+  return { set: replaceNextStandby(base, wall, added) };
 }
