@@ -322,6 +322,26 @@ describe("a restore", () => {
     ).to.deep.equal([[standby?.id, undefined]]);
   });
 
+  it("is aborted if the removed owner's disk joins again (S8)", () => {
+    const cluster = withStandby();
+    const { id, directories } = cluster.set();
+    cluster.removeNode("w1");
+    cluster.ask(planRestore(cluster.context, DATA, { source: source() }));
+    cluster.put("w3", "data", directories[0]?.identity);
+    expect(cluster.work().view.volumeSets.size).to.equal(1);
+    expect(cluster.set()).to.deep.include({ id, directories });
+    expect(cluster.set().lastOperation?.error).to.contain("joined again");
+  });
+
+  it("does not wait for tasks to start on a node that was removed", () => {
+    const cluster = withStandby();
+    cluster.ask(planRestore(cluster.context, DATA, { source: source() }));
+    cluster.work(() => cluster.phase() === "installing").finish("install");
+    expect(cluster.phase()).to.equal("starting");
+    cluster.removeNode("w1");
+    expect(cluster.pass(0).set().lastOperation?.error).to.contain("w1 was removed");
+  });
+
   it("under another name makes a new set, which tasks wait for", () => {
     const cluster = withStandby();
     cluster.ask(planRestore(cluster.context, DATA, { source: source("check"), to: nodeId("w3") }));

@@ -84,7 +84,8 @@ export function stepOperation(
   const limitMs = rebuild && phase === "copying" ? undefined : PHASE_MS_MAX[phase];
   if (limitMs !== undefined && deadline === undefined) return enter(state, phase);
   const leftMs = (deadline ?? Number.POSITIVE_INFINITY) - context.now;
-  if (phase === "starting") return stepStarting(state, leftMs);
+  // Only a set without an operation follows a disk that joins again.
+  if (phase === "starting") return stepStarting(state, isOwnerRemoved(state) ? 0 : leftMs);
   if (phase === "installing") return stepInstalling(state);
   const step =
     leftMs > 0 ? stepBeforeSwitch(state) : fail(state, `the phase ${phase} took too long`);
@@ -156,15 +157,21 @@ function awaitJob(state: State, failuresMax: number): SetStep | undefined {
   return update(state, { round: nextRound(state) });
 }
 
+function isOwnerRemoved({ context: { view }, set: { owner } }: State): boolean {
+  return owner !== undefined && view.nodes.get(owner.nodeId) === undefined;
+}
+
 function stepBeforeSwitch(state: State): OperationStep {
   const { context, set, operation } = state;
   const { view } = context;
   const { kind, phase, target, rebuild } = operation;
   const hasOriginals =
-    rebuild &&
+    (rebuild || isOwnerRemoved(state)) &&
     set.directories.length > 0 &&
     set.directories.every((one) => findDirectory(view, one));
   if (hasOriginals) {
+    // S8: the removal was the fence, and tasks may now run on that disk again.
+    if (!rebuild) return fail(state, `the disk of ${set.owner?.nodeName} has joined again`);
     return {
       set: {
         ...endOperation(releaseTarget(set, context.wall), context.wall),
