@@ -1,5 +1,7 @@
 /** Crosses every protection in the table of labels with every way to change a service. */
 
+import { once } from "node:events";
+import { connect } from "@skein/cli/library";
 import { LABEL_ROWS, type Labels } from "@skein/common/model/labels/read";
 import type { ProtectionLabel } from "@skein/common/model/labels/table";
 import { expect } from "chai";
@@ -36,7 +38,7 @@ let pem = "";
 const rollBackStack = (query = {}) =>
   cluster.send("POST /skein/v1/stacks/app/rollback", undefined, query);
 
-/** Each begins with the labels `off` deployed, and ends there. Undefined: no client asked for it. */
+/** Each begins with `off` deployed, and ends there. Undefined: there is no response. */
 const WAYS: Readonly<Record<string, (on: Labels, off: Labels) => Promise<Response | undefined>>> = {
   "an update": async (on, off) => {
     await accepted(cluster.update(on));
@@ -185,6 +187,14 @@ describe("protections", () => {
       );
     });
   }
+
+  it("are ended with a process warning by the library", async () => {
+    await accepted(cluster.deploy(PASSWORD));
+    const client = await connect({ host: `unix://${cluster.fake.managers[0]?.socket}` });
+    const warned = once(process, "warning");
+    await client.updateService("app_web", (spec) => ({ ...spec, Labels: {} }));
+    expect(String(await warned)).to.match(/^SkeinWarning: service app_web: protection .* ends/);
+  });
 
   it("are merged by entry where they are lists", async () => {
     const paths = (text: string) => ({ ...PASSWORD, "skein.http.basic-auth.paths": text });

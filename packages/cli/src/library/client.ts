@@ -43,7 +43,7 @@ export function createTypedClient(api: ApiClient): SkeinClient {
 }
 
 function warn(text: string): void {
-  process.emitWarning(text, "SkeinWarning");
+  process.emitWarning(text.replace(/^warning: /, ""), "SkeinWarning");
 }
 
 function servicePath(name: string): string {

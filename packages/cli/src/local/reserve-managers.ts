@@ -35,7 +35,7 @@ async function reserveWithRetries(
     const error = await reserve(client, id);
     if (error === undefined) return [];
     if (attempt === ATTEMPTS_MAX) {
-      const flags = `--availability pause --label-add skein.reserved=true`;
+      const flags = "--availability pause --label-add skein.reserved=true";
       const why = simplifyErrorMessage(error);
       return [`${name} stays drained: ${why}\nRun: skein node update ${flags} ${name}`];
     }

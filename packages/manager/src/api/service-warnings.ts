@@ -30,7 +30,7 @@ export function listServiceWarnings(
   const others = (isRouted ? listActiveServices(view) : []).flatMap(({ spec }) =>
     names.has(spec.name) ? [] : spec,
   );
-  return [
+  const risks = [
     ...writes.flatMap(({ before, spec }) =>
       [
         ...listServiceLabelFaults(spec).map(formatLabelFault),
@@ -40,8 +40,9 @@ export function listServiceWarnings(
     ...findOpenPaths([...others, ...specs])
       .filter(({ services }) => services.some((name) => names.has(name)))
       .map(formatLabelFault),
-    ...listSharingWarnings(view, specs, removed),
   ];
+  // Clients print these lines as they are, among their progress.
+  return [...risks.map((text) => `warning: ${text}`), ...listSharingWarnings(view, specs, removed)];
 }
 
 export function listServiceLabelFaults({ labels, task }: ServiceSpec): readonly LabelFault[] {

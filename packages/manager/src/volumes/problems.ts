@@ -129,7 +129,7 @@ export function findVolumeRisks(
     problem: describeOverlap(spec),
     remedy:
       `skein service update --update-order stop-first --rollback-order stop-first ${spec.name}, ` +
-      `or if that is safe for its files, add the label skein.update.volumes=shared`,
+      "or if that is safe for its files, add the label skein.update.volumes=shared",
   }));
   const splits = [...groupByVolume(specs)].flatMap(([name, users]) => findSplit(view, name, users));
   return [...splits, ...overlaps];

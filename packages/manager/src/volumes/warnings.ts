@@ -9,7 +9,7 @@ import { listVolumeSources, listWritableSources, withServiceName } from "./mount
 import { needsExclusiveVolumes, overlapsOnVolumes } from "./policy.ts";
 import { listSnapshotWarnings } from "./snapshot-rules.ts";
 
-const ALLOW = `If that is safe for its files, add the service label skein.update.volumes=shared`;
+const ALLOW = "If that is safe for its files, add the service label skein.update.volumes=shared";
 
 export function describeOverlap({ update, rollback, task }: ServiceSpec): string {
   const isUpdate = update !== undefined && update.order !== "stop-first";

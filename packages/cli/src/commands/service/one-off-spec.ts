@@ -28,6 +28,7 @@ export function buildOneOffSpec(service: ApiService, options: OneOffOptions): Sp
   const name = getServiceName(service);
   const ending = `-run-${options.suffix}`;
   const { LogDriver: _driver, Networks = [], ...template } = service.Spec.TaskTemplate ?? {};
+  // If several tasks may write to the volumes at once, so may the job.
   const sharing = service.Spec.Labels?.["skein.update.volumes"];
   const spec: SpecJson = {
     Name: `${name.slice(0, NAME_LENGTH_MAX - ending.length)}${ending}`,

@@ -205,6 +205,7 @@ export const LABELS = {
     off: "failover",
     protects: "placement",
   },
+  // `apply` reads this one too.
   "skein.placement.binds": {
     on: "service",
     parse: parseBindLabel,

@@ -14,7 +14,7 @@ interface DurationValue {
 }
 
 export const SECRET_NAME_IN_LABEL = /^[\w.-]{1,64}$/;
-export const SWITCH = choice("false", "true");
+export const SWITCH = { parse: oneOf("true", "false"), default: "false" };
 export const STORED_DURATION = storedDuration();
 export const INGRESS_DURATION = storedDuration(INGRESS_DURATION_FORM);
 

@@ -36,7 +36,7 @@ const ENDS: Readonly<Record<ProtectionLabel, FindEnd>> = {
   "skein.singleton.lease": onRemoval("skein.singleton.lease", "the default lease applies"),
   "skein.snapshot.schedule": onLoss(
     (spec) => (readLabel(spec.labels, "skein.snapshot.schedule") ? listCapturedSources(spec) : []),
-    "a standby is kept as unused, and the service asks for no snapshots or backups of volume",
+    "it asks for no more snapshots or off-site backups of volume",
   ),
   "skein.snapshot.max-pause": onRemoval("skein.snapshot.max-pause", "the default limit applies"),
   "skein.snapshot.keep": (before, after) => {

@@ -20,7 +20,7 @@ export function findRedirectError(
       host === from || (host !== undefined && domains.length === 0)
         ? `Set the label skein.http.host to ${to}.`
         : `Add ${to} to --domain or skein.domain` +
-          (domains.length === 0 ? `, or set the label skein.http.host to it.` : ".");
+          (domains.length === 0 ? ", or set the label skein.http.host to it." : ".");
     const cause = `${from} redirects to ${to}, which the service does not serve on the same ports`;
     return `label skein.http.redirect: ${cause}\n${remedy}`;
   }

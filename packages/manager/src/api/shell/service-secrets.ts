@@ -82,7 +82,7 @@ export function validateServiceSecrets(
       if (secret || !stored.some(({ label, name }) => label === use.label && name === use.name)) {
         return use.contents.refuse(`${what}: ${fault.problem}\n${fault.remedy}`);
       }
-      warnings.push(`service ${spec.name}: ${formatLabelFault(fault)}`);
+      warnings.push(`warning: service ${spec.name}: ${formatLabelFault(fault)}`);
     }
   }
   return ok(warnings);

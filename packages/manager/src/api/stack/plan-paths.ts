@@ -61,7 +61,7 @@ export function planStackPaths(
   if (unbound.length > 0 && paths === undefined && revision === undefined) {
     return badRequest(
       `${what}: ${unbound.join("; ")}\nDeploy with Skein 0.5.0 or later. ` +
-        `There, the label skein.paths changes the kind of a path.`,
+        "There, the label skein.paths changes the kind of a path.",
     );
   }
   const fills = new FillPlanner(view, specs).plan(new Set(paths?.fill));

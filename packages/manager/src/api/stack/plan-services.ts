@@ -223,7 +223,8 @@ function readReason({ message }: ApiError): string {
 /** A service that the file has renamed starts without the labels of the old one. */
 function warnOfRemoval(service: Service): readonly string[] {
   return Object.keys(readSetProtections(service)).map(
-    (label) => `service ${service.spec.name}: protection ${label} ends: the service is removed`,
+    (label) =>
+      `warning: service ${service.spec.name}: protection ${label} ends: the service is removed`,
   );
 }
 

@@ -93,7 +93,7 @@ function findUncoveredProblems(view: ClusterView): readonly ClusterProblem[] {
     )
     .map(({ name, node, reason }) => {
       const text = `its copy on ${node} is not backed up off site: ${reason.replace("; ", "\n")}`;
-      const accept = `To accept this, label its service skein.backup.uncovered=ignore`;
+      const accept = "To accept this, label its service skein.backup.uncovered=ignore";
       return toProblem(
         "volume-uncovered",
         { object: `volume ${name}`, name },

@@ -1,10 +1,11 @@
 /** Limits of the ingress that the manual lists. */
+import { getLabelDefault } from "@skein/common/model/labels/read";
 
 /** Size of a request's headers. Node.js cannot decode a single field that is larger than this. */
 export const HTTP2_HEAD_BYTES_MAX = 64 * 1024;
 
 /** By default, a client's connection without a request is closed after this long. */
-export const HTTP_IDLE_MS = 60_000;
+export const HTTP_IDLE_MS = getLabelDefault("skein.ingress.idle-timeout");
 /** Size of a PROXY header from a trusted proxy, with its extensions. */
 export const PROXY_HEADER_BYTES_MAX = 4096;
 /** Time for a trusted proxy to send its PROXY header. It covers a retransmission. */

@@ -1,5 +1,6 @@
 /** One client of a published port that speaks HTTP: its requests, one after the other. */
 
+import { getLabelDefault } from "@skein/common/model/labels/read";
 import { HTTP_HEAD_FREE_BYTES } from "../../limits.ts";
 import { parseRequestHead, parseRequestHeadText, type RequestHead } from "../http/http-head.ts";
 import {
@@ -24,7 +25,7 @@ const HTTP_HEAD_WITHIN_MS = 10_000;
  * A client that has ended its half has left, unless a write shows otherwise. So its request is
  * cancelled once there was nothing to send to it for this long, unless its service sets a time.
  */
-const HTTP_HALF_CLOSED_MS = 2000;
+const HTTP_HALF_CLOSED_MS = getLabelDefault("skein.half-close-timeout");
 const EMPTY = Buffer.alloc(0);
 
 export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents {

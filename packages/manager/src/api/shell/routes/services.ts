@@ -98,15 +98,17 @@ const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => 
   return writeService(backend, request, write, { verb, noun: "update", reply: updatedReply });
 });
 
+interface WriteWording {
+  readonly verb: string;
+  readonly noun: string;
+  readonly reply: typeof createdReply;
+}
+
 function writeService(
   backend: ApiBackend,
   request: ApiRequest,
   write: ServiceWrite<"create-service"> | ServiceWrite<"update-service">,
-  {
-    verb,
-    noun,
-    reply,
-  }: { readonly verb: string; readonly noun: string; readonly reply: typeof createdReply },
+  { verb, noun, reply }: WriteWording,
 ): Promise<Reply> {
   const { command, newPorts } = write;
   const { spec, serviceId } = command;
