@@ -1,7 +1,7 @@
 /** Finds the `skein.*` labels that are unknown, misplaced or invalid. */
 import { countEdits } from "../../edit-distance.ts";
-import { findLabelRow, findValueError, LABEL_ROWS, type Labels } from "./read.ts";
-import type { LabelPlace, LabelRow } from "./table.ts";
+import { findLabelRow, findLabelRowAt, findValueError, LABEL_ROWS, type Labels } from "./read.ts";
+import type { LabelPlace } from "./table.ts";
 
 /** Warnings about one set of labels. Each compares a name with the whole table. */
 const LABEL_WARNINGS_MAX = 10;
@@ -34,7 +34,7 @@ export interface LabelFault {
 /** Why these labels cannot be stored, if they cannot. They have the stored form. */
 export function findLabelError(labels: Labels, place: LabelPlace): string | undefined {
   for (const name of Object.keys(labels)) {
-    const row = findRowAt(name, place);
+    const row = findLabelRowAt(name, place);
     const isRefused = row ? !row.isLenient : REFUSED_NAMES[place]?.test(name);
     if (!isRefused) continue;
     const error = row ? findValueError(labels, name) : formatLabelFault(explainName(name, place));
@@ -52,8 +52,9 @@ export function listLabelFaults(
   for (const [name, text] of Object.entries(labels ?? {})) {
     // An empty setting of the cluster is unset.
     if (!/^\s*skein\./i.test(name) || (place === "cluster" && text === "")) continue;
-    const problem = findValueError({ [name]: text }, name);
-    if (findRowAt(name, place) === undefined) faults.push(explainName(name, place));
+    const row = findLabelRowAt(name, place);
+    const problem = row?.parse && findValueError({ [name]: text }, name);
+    if (row === undefined) faults.push(explainName(name, place));
     else if (problem !== undefined) faults.push({ problem, remedy: "Correct it or remove it." });
     if (faults.length === LABEL_WARNINGS_MAX) break;
   }
@@ -62,11 +63,6 @@ export function listLabelFaults(
 
 export function formatLabelFault({ problem, remedy }: LabelFault): string {
   return `${problem}. ${remedy}`;
-}
-
-function findRowAt(name: string, place: LabelPlace): LabelRow | undefined {
-  const row = findLabelRow(name);
-  return row?.on === place || row?.alsoOn === place ? row : undefined;
 }
 
 function explainName(name: string, place: LabelPlace): LabelFault {

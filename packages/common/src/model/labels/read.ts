@@ -19,6 +19,13 @@ export function findLabelRow(name: string): LabelRow | undefined {
   return LABEL_ROWS.get(name) ?? LABEL_ROWS.get(PREFIXES.find((it) => name.startsWith(it)) ?? "");
 }
 
+/** Undefined if the name means nothing there. A prefix may hold a name of another place. */
+export function findLabelRowAt(name: string, place: LabelPlace): LabelRow | undefined {
+  return [name, ...PREFIXES.filter((prefix) => name.startsWith(prefix))]
+    .map((key) => LABEL_ROWS.get(key))
+    .find((row) => row?.on === place || row?.alsoOn === place);
+}
+
 /** The value, or else the default. */
 export function readLabel<Name extends LabelName>(
   labels: Labels,

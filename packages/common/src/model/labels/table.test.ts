@@ -51,6 +51,16 @@ describe("the table of labels", () => {
     expect(edits).to.deep.equal([0, 1, 1, 1, 5, 2]);
   });
 
+  it("accepts the fields of ACME's secrets that are named like settings of the cluster", () => {
+    const labels = {
+      "skein.acme.directory": "x",
+      "skein.acme.email": "",
+      "skein.acme.managed": "true",
+    };
+    expect(listLabelFaults(labels, "secret")).to.deep.equal([]);
+    expect(listLabelFaults(labels, "service")).to.have.length(3);
+  });
+
   it("bounds its warnings, and prints no control characters", () => {
     const names = Array.from({ length: 1000 }, (_, at) => [`skein.\n${at}${"x".repeat(1000)}`, ""]);
     const warnings = listLabelFaults(Object.fromEntries(names), "service").map(formatLabelFault);
