@@ -96,7 +96,7 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "io model wire host recording gossip relay bundle image api trust compose dockerfile preflight system",
   ),
   manager: words(
-    "raft store recording wal log-copies replication trust acme leader manager.ts bundles images api main.ts",
+    "raft store recording wal log-copies replication trust acme leader withdrawals manager.ts bundles images backups api main.ts",
   ),
   worker: words(
     "upgrade dns logs engine dataplane discovery agent images builder bundles standalone api planes node main.ts",

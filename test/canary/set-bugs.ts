@@ -1,7 +1,7 @@
 /** Bugs planted in moves, promotions and restores. */
 import type { PlantedBug } from "./planted-bug.ts";
 
-const SETS = "packages/manager/src/volumes/sets";
+const SETS = "packages/manager/src/leader/volumes/sets";
 const hunt = { kind: "set simulator", seeds: 30 } as const;
 
 export const SET_BUGS: readonly PlantedBug[] = [

@@ -1,7 +1,8 @@
 /** Bugs planted in the handling of volumes. Most are how Skein behaved before 0.4.0. */
 import type { PlantedBug } from "./planted-bug.ts";
 
-const MANAGER = "packages/manager/src/volumes";
+const STORE = "packages/manager/src/store/volumes";
+const LEADER = "packages/manager/src/leader/volumes";
 const hunt = { kind: "volume simulator", seeds: 60 } as const;
 
 export const VOLUME_BUGS: readonly PlantedBug[] = [
@@ -19,7 +20,7 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a scheduler run does not see the copies that it has placed",
-    edits: [{ file: `${MANAGER}/placement.ts`, from: "this.#planned.get(name) ?? ", to: "" }],
+    edits: [{ file: `${LEADER}/placement.ts`, from: "this.#planned.get(name) ?? ", to: "" }],
     why: "two services of one stack get different directories",
     hunt,
   },
@@ -27,7 +28,7 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
     name: "a task follows only the copies of its own slot",
     edits: [
       {
-        file: `${MANAGER}/select-copies.ts`,
+        file: `${LEADER}/select-copies.ts`,
         from: "if (task.pinnedTo !== undefined) return choices;",
         to: "return choices;",
       },
@@ -39,7 +40,7 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
     name: "removing a node drops the record of its volumes",
     edits: [
       {
-        file: `${MANAGER}/writes.ts`,
+        file: `${STORE}/writes.ts`,
         from: "else draft.volumes.put({ ...copy, nodeName: nodeName(node) });",
         to: "else draft.volumes.remove(copy.id);",
       },
@@ -51,7 +52,7 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
     name: "a missing directory is created again",
     edits: [
       {
-        file: `${MANAGER}/assignment.ts`,
+        file: `${LEADER}/assignment.ts`,
         from: "...(requiredVolumes.length > 0 && { requiredVolumes }),",
         to: "",
       },
@@ -63,7 +64,7 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
     name: "a service that writes to a volume is updated start-first",
     edits: [
       {
-        file: `${MANAGER}/policy.ts`,
+        file: `${STORE}/policy.ts`,
         from: "if (!overlapsOnVolumes(spec)) return spec;",
         to: "return spec;",
       },
@@ -87,7 +88,7 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
     name: "a successor starts at the leader's deadline",
     edits: [
       {
-        file: `${MANAGER}/assignment.ts`,
+        file: `${LEADER}/assignment.ts`,
         from: "...(isExclusive && { exclusiveVolumes: true }),",
         to: "",
       },
@@ -99,7 +100,7 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
     name: "prune ignores services",
     edits: [
       {
-        file: `${MANAGER}/server.ts`,
+        file: `${LEADER}/server.ts`,
         from: "if (listVolumeServices(view, name).length > 0) return true;",
         to: "",
       },
@@ -111,7 +112,7 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
     name: "prune ignores that a copy is retired",
     edits: [
       {
-        file: `${MANAGER}/server.ts`,
+        file: `${LEADER}/server.ts`,
         from: "?.isRetired) return true;",
         to: "?.isRetired) void 0;",
       },
@@ -123,7 +124,7 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
     name: "the volumes that a node already has stay unknown",
     edits: [
       {
-        file: `${MANAGER}/commands.ts`,
+        file: `${STORE}/commands.ts`,
         from: "const volume = found.get(name);",
         to: "const volume = before && found.get(name);",
       },
@@ -135,7 +136,7 @@ export const VOLUME_BUGS: readonly PlantedBug[] = [
     name: "jobs are not tied to their volumes",
     edits: [
       {
-        file: `${MANAGER}/policy.ts`,
+        file: `${STORE}/policy.ts`,
         from: "return spec !== undefined && !failsOver(spec);",
         to: 'return spec !== undefined && spec.mode.kind !== "replicated-job" && !failsOver(spec);',
       },

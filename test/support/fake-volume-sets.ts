@@ -7,8 +7,8 @@ import {
   type VolumeJobResult,
 } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
-import { listNodeJobs } from "@skein/manager/volumes/sets/jobs";
-import { planJobResult } from "@skein/manager/volumes/sets/results";
+import { listNodeJobs } from "@skein/manager/leader/volumes/sets/jobs";
+import { planJobResult } from "@skein/manager/leader/volumes/sets/results";
 import { expect } from "chai";
 import { requestApi } from "./api-client.ts";
 import type { FakeCluster } from "./fake-cluster.ts";

@@ -2,7 +2,7 @@
 import { nodeId, serviceId } from "@skein/common/ids";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
-import { withVolumePolicy } from "@skein/manager/volumes/policy";
+import { withVolumePolicy } from "@skein/manager/store/volumes/policy";
 import type { Action, Done } from "../volumes/operator.ts";
 import { drawRelease, listSources, SLOT_TEMPLATE, withSources } from "../volumes/specs.ts";
 import { serviceSpec } from "../world/operator.ts";

@@ -8,7 +8,7 @@ import {
   planPromote,
   planRestore,
   planSnapshot,
-} from "@skein/manager/volumes/sets/requests";
+} from "@skein/manager/leader/volumes/sets/requests";
 import type { Action, CarelessOperator, Done } from "../volumes/operator.ts";
 import type { Consent } from "./ledger.ts";
 import type { SetWorld } from "./set-world.ts";

@@ -6,7 +6,7 @@ import type { Snapshot, Standby, VolumeSet } from "@skein/common/model/volume-se
 import { fail, ok } from "@skein/common/result";
 import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
 import type { Manager } from "@skein/manager/manager";
-import type { AccessResolver } from "@skein/manager/volumes/job-server";
+import type { AccessResolver } from "@skein/manager/replication/dependencies";
 import type { RunSpec } from "@skein/worker/engine/engine";
 import type { SimProcessClock } from "../sim-clock.ts";
 import type { SimRandom } from "../sim-random.ts";

@@ -3,7 +3,7 @@ import { serviceId, stackId } from "@skein/common/ids";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import type { CommandOf } from "@skein/manager/store/command";
-import { withVolumePolicy } from "@skein/manager/volumes/policy";
+import { withVolumePolicy } from "@skein/manager/store/volumes/policy";
 import type { Action, CarelessOperator, Done } from "./operator.ts";
 import {
   drawRelease,

@@ -25,8 +25,8 @@ import { DRAIN_OVERLAP_MS_MAX } from "../limits.ts";
 import type { CommandOf } from "../store/command.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
-import { isTiedByBind } from "../volumes/copies.ts";
-import { isPinnedToVolumes } from "../volumes/policy.ts";
+import { isTiedByBind } from "../store/volumes/copies.ts";
+import { isPinnedToVolumes } from "../store/volumes/policy.ts";
 
 type Move = RebalanceResponse["moves"][number];
 

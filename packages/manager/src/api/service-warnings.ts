@@ -8,9 +8,9 @@ import {
 import type { ServiceSpec } from "@skein/common/model/service";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
 import type { ClusterView } from "../store/view.ts";
-import { listSharingWarnings } from "../volumes/warnings.ts";
 import { findOpenPaths } from "./engine/password-rules.ts";
 import { listEndedProtections } from "./engine/protections.ts";
+import { listSharingWarnings } from "./volumes/warnings.ts";
 
 export interface SpecReplacement {
   /** Undefined for a new service. */

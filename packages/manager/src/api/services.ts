@@ -23,8 +23,7 @@ import type { CommandOf } from "../store/command.ts";
 import { bundleNotFound, bundleVersionNotFound } from "../store/errors.ts";
 import { cacheByService } from "../store/service-cache.ts";
 import type { ClusterView } from "../store/view.ts";
-import { withVolumePolicy } from "../volumes/policy.ts";
-import { listOrderWarnings } from "../volumes/warnings.ts";
+import { withVolumePolicy } from "../store/volumes/policy.ts";
 import { listDefaultOrderWarnings, withDefaultOrder } from "./engine/default-order.ts";
 import type { ServiceTaskCounts } from "./engine/service.ts";
 import { validatePathLabel } from "./engine/service-path.ts";
@@ -35,6 +34,7 @@ import {
 } from "./engine/service-spec.ts";
 import { pinImage } from "./find-image.ts";
 import { createNetworkResolver } from "./networks.ts";
+import { listOrderWarnings } from "./volumes/warnings.ts";
 
 export interface ServiceWrite<Kind extends "create-service" | "update-service"> {
   readonly command: CommandOf<Kind>;

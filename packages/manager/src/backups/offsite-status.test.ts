@@ -1,8 +1,13 @@
 import type { OffsiteReport } from "@skein/common/model/backup-schedule";
 import { expect } from "chai";
 import { findOffsiteProblems } from "../api/status/offsite-problems.ts";
-import { MINUTE, SetCluster, SNAPSHOTS } from "../volumes/sets/cluster.test.ts";
-import { findLastUpload, hashSets, isUploadDue, readOffsitePlan } from "./offsite-plan.ts";
+import { MINUTE, SetCluster, SNAPSHOTS } from "../leader/volumes/sets/cluster.test.ts";
+import {
+  findLastUpload,
+  hashSets,
+  isUploadDue,
+  readOffsitePlan,
+} from "../store/backups/offsite-plan.ts";
 import { describeOffsite } from "./offsite-status.ts";
 
 const HOUR = 60 * MINUTE;

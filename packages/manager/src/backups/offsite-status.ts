@@ -10,14 +10,23 @@ import type { Service } from "@skein/common/model/service";
 import type { VolumeCopy } from "@skein/common/model/volume";
 import type { VolumeJobProgress } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
+import { findBackupSource } from "../leader/volumes/sets/attempts.ts";
+import { explainNoCoverage } from "../leader/volumes/sets/groups.ts";
+import { findSetOfCopy, listSetTasks } from "../leader/volumes/sets/members.ts";
+import {
+  findLastUpload,
+  isUploadDue,
+  type OffsitePlan,
+  readOffsitePlan,
+} from "../store/backups/offsite-plan.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
-import { listVolumeServices, listVolumeSources, listWritableSources } from "../volumes/mounts.ts";
-import { describePlace } from "../volumes/set-status/place.ts";
-import { findBackupSource } from "../volumes/sets/attempts.ts";
-import { explainNoCoverage } from "../volumes/sets/groups.ts";
-import { findSetOfCopy, listSetTasks } from "../volumes/sets/members.ts";
-import { findLastUpload, isUploadDue, type OffsitePlan, readOffsitePlan } from "./offsite-plan.ts";
+import {
+  listVolumeServices,
+  listVolumeSources,
+  listWritableSources,
+} from "../store/volumes/mounts.ts";
+import { describePlace } from "../store/volumes/place.ts";
 
 export interface OffsiteStatusInput {
   readonly wall: number;

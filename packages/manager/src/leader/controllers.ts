@@ -7,8 +7,6 @@
 import type { ControllerFunction } from "../store/decision.ts";
 import { isSessionChange } from "../store/session-change.ts";
 import type { RowChange } from "../store/view.ts";
-import { claimVolumes } from "../volumes/claim-volumes.ts";
-import { reconcileVolumeSets } from "../volumes/sets/controller.ts";
 import { allocateAddresses } from "./orchestrator/allocator.ts";
 import { runScheduledJobs } from "./orchestrator/cron.ts";
 import { releaseHeldChanges } from "./orchestrator/dependencies.ts";
@@ -26,6 +24,8 @@ import { finishRootRotation } from "./orchestrator/rotate-root.ts";
 import { replaceRestoredNodes } from "./orchestrator/successors.ts";
 import { superviseUpdates } from "./orchestrator/update.ts";
 import { scheduleTasks } from "./scheduler/schedule.ts";
+import { claimVolumes } from "./volumes/claim-volumes.ts";
+import { reconcileVolumeSets } from "./volumes/sets/controller.ts";
 
 export interface Controller {
   readonly name: string;

@@ -23,20 +23,21 @@ import {
   type MessageToWorker,
 } from "@skein/common/wire/dispatch-messages";
 import type { JobList } from "@skein/common/wire/volume-messages";
+import type { AccessResolver } from "../replication/dependencies.ts";
 import type { ProposalCallback } from "../replication/proposals.ts";
 import type { ReadCallback } from "../replication/reads.ts";
 import type { StoreClock } from "../replication/store-clock.ts";
 import type { Command } from "../store/command.ts";
 import type { SecretDecryptor } from "../store/open-secret.ts";
 import type { ClusterView, RowChange } from "../store/view.ts";
-import { type AccessResolver, JobServer } from "../volumes/job-server.ts";
-import { VolumeServer } from "../volumes/server.ts";
 import { AttachmentServer } from "./attachment-server.ts";
 import { ControllerRunner } from "./controller-runner.ts";
 import { affectsControllers, controllers } from "./controllers.ts";
 import { affectsDispatcher } from "./dispatcher/affected-by-change.ts";
-import type { RecordedDispatcher } from "./dispatcher/dispatcher-recording.ts";
-import { createRecordedDispatcher } from "./dispatcher/dispatcher-recording.ts";
+import {
+  createRecordedDispatcher,
+  type RecordedDispatcher,
+} from "./dispatcher/dispatcher-recording.ts";
 import type { DispatcherEffect, DispatcherInput } from "./dispatcher/protocol.ts";
 import { Lessor } from "./lessor.ts";
 import { LinkFaultReporter } from "./link-faults.ts";
@@ -44,6 +45,8 @@ import { NodeProber } from "./node-prober.ts";
 import { describeColdStart } from "./scheduler/awaited-nodes.ts";
 import { WorkerSendQueue } from "./send-queue.ts";
 import { TableEncoder, type TableEncoderDeps, type TableFormats } from "./table-encoder.ts";
+import { JobServer } from "./volumes/job-server.ts";
+import { VolumeServer } from "./volumes/server.ts";
 
 /** Hundreds of responses a second name the successor, so it is looked up only this often. */
 const SUCCESSOR_CACHE_MS = 1000;

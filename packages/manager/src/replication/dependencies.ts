@@ -6,16 +6,25 @@ import type { Metrics } from "@skein/common/io/metrics";
 import type { LinkAcceptor, LinkPath, Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-job";
 import type { Recorder } from "@skein/common/recording/recorder";
+import type { Result } from "@skein/common/result";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import type { RecoveredRaftState } from "../raft/protocol.ts";
 import type { CreateRaftOptions, Raft } from "../raft/raft.ts";
 import type { RaftStatus } from "../raft/status.ts";
 import type { StoreRecorder } from "../recording/store-recorder.ts";
 import type { SecretDecryptor } from "../store/open-secret.ts";
-import type { AccessResolver } from "../volumes/job-server.ts";
 import type { RaftStorage } from "../wal/raft-storage.ts";
 import type { ExpulsionReason } from "./member-messages.ts";
+
+export type OffsiteJob = VolumeJobOf<"backup" | "restore">;
+
+/** Prepares a job's repository. An error must not contain a credential. */
+export type AccessResolver = (
+  job: OffsiteJob,
+  done: (access: Result<RepositoryAccess, string>) => void,
+) => void;
 
 export interface ManagerDeps {
   readonly config: NodeConfig;

@@ -4,9 +4,9 @@
  */
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
-import { listPinningData } from "../volumes/binds.ts";
-import { listOwnCopies } from "../volumes/copies.ts";
 import type { ClusterView } from "./view.ts";
+import { listPinningData } from "./volumes/binds.ts";
+import { listOwnCopies } from "./volumes/copies.ts";
 
 /** True for a fallback that has not been asked to stop. It may have ended by itself. */
 export function isFallbackTask({ fallback, desired }: Task): boolean {

@@ -7,7 +7,6 @@ import { isBindName } from "@skein/common/model/bind-label";
 import type { Service } from "@skein/common/model/service";
 import { slotKey, type Task } from "@skein/common/model/task";
 import { groupVolumeClaims } from "@skein/common/model/volume-claims";
-import { hasVolumeTable } from "../volumes/copies.ts";
 import { parseAddressPool } from "./addresses.ts";
 import { checkBundleExists } from "./bundle-uses.ts";
 import { findNetworkViolations } from "./network-audit.ts";
@@ -15,6 +14,7 @@ import { isFurtherTarget, listRoutingRules, portKey } from "./ports.ts";
 import { getTaskAddressRange } from "./subnets.ts";
 import { isActiveTask } from "./task-writes.ts";
 import type { ClusterView } from "./view.ts";
+import { hasVolumeTable } from "./volumes/copies.ts";
 
 /** One sentence for each broken invariant; none when all hold. */
 export function findStoreViolations(view: ClusterView): readonly string[] {

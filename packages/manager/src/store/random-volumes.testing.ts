@@ -4,10 +4,10 @@ import { nodeId, sessionId } from "@skein/common/ids";
 import { FEATURES, hasFeature } from "@skein/common/model/features";
 import { volumeCopyKey } from "@skein/common/model/volume";
 import type { VolumeSet } from "@skein/common/model/volume-set";
-import { createCopy } from "../volumes/copies.ts";
 import type { Command } from "./command.ts";
 import { createService, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
+import { createCopy } from "./volumes/copies.ts";
 
 interface Numbers {
   readonly a: number;

@@ -7,7 +7,6 @@ import { getJobSchedule } from "@skein/common/model/service-mode";
 import { slotKey } from "@skein/common/model/task";
 import { ok, type Result } from "@skein/common/result";
 import { SERVICE_HISTORY_MAX } from "../limits.ts";
-import { recordAddedBinds } from "../volumes/writes.ts";
 import { checkBundleExists } from "./bundle-uses.ts";
 import type { CommandError } from "./command.ts";
 import { isDeepEqual } from "./compare.ts";
@@ -20,6 +19,7 @@ import { assignPorts } from "./ports.ts";
 import { isTaskUpToDate, withoutPlacement } from "./task-version.ts";
 import { advanceDesiredState, makeCurrentTask } from "./task-writes.ts";
 import { isBlueGreen, reinstateStandbyTasks, trafficAfterUpdate } from "./traffic.ts";
+import { recordAddedBinds } from "./volumes/writes.ts";
 
 export interface ServiceSpecChange {
   readonly spec: ServiceSpec;

@@ -12,8 +12,8 @@ import { findUnmetConstraint } from "../leader/scheduler/constraint.ts";
 import { getPlacementSpec } from "../leader/scheduler/pipeline.ts";
 import { isActiveTask } from "../store/task-writes.ts";
 import type { ClusterView } from "../store/view.ts";
-import { describeData, listPinningData } from "../volumes/binds.ts";
-import { listOwnCopies } from "../volumes/copies.ts";
+import { describeData, listPinningData } from "../store/volumes/binds.ts";
+import { listOwnCopies } from "../store/volumes/copies.ts";
 
 /** Returns undefined if the task may start. No reason names another node or its tasks. */
 export function explainWithdrawal(view: ClusterView, task: Task): string | undefined {

@@ -8,7 +8,7 @@ import {
   SmallCluster,
   taskSpec,
 } from "../leader/orchestrator/small-cluster.test.ts";
-import { on, VolumeCluster } from "../volumes/cluster.test.ts";
+import { on, VolumeCluster } from "../leader/volumes/cluster.test.ts";
 import { explainWithdrawal } from "./explain.ts";
 import { listResponses } from "./responder.ts";
 

@@ -14,8 +14,8 @@ import { getReplicas } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
 import { nodeName } from "../../store/node-name.ts";
 import type { RowChange } from "../../store/view.ts";
-import { listSetEvents } from "../../volumes/set-status/events.ts";
 import { taskToContainer } from "../tasks.ts";
+import { listSetEvents } from "../volumes/set-status/events.ts";
 import { listEndedProtections } from "./protections.ts";
 import { changeToTaskEvent, type EventNameLookup } from "./task-event.ts";
 

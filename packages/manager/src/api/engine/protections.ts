@@ -9,10 +9,10 @@ import { formatAddressedPort } from "@skein/common/model/port-address";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
 import { readSnapshotKeep } from "@skein/common/model/snapshot-labels";
-import { listServiceBinds } from "../../volumes/binds.ts";
-import { hasNamedVolume } from "../../volumes/mounts.ts";
-import { isPinnedToVolumes } from "../../volumes/policy.ts";
-import { listCapturedSources } from "../../volumes/snapshot-rules.ts";
+import { listServiceBinds } from "../../store/volumes/binds.ts";
+import { hasNamedVolume } from "../../store/volumes/mounts.ts";
+import { isPinnedToVolumes } from "../../store/volumes/policy.ts";
+import { listCapturedSources } from "../volumes/snapshot-rules.ts";
 import { listOpenedPorts } from "./service-port-addresses.ts";
 
 /** Returns what no longer holds, if anything. */

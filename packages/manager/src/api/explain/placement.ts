@@ -5,10 +5,10 @@ import type { StoreTime } from "@skein/common/time";
 import { explainNodeRejection } from "../../leader/scheduler/explain-node.ts";
 import { buildPipeline } from "../../leader/scheduler/pipeline.ts";
 import { PlacementTracker } from "../../leader/scheduler/placement-tracker.ts";
+import { selectCopies } from "../../leader/volumes/select-copies.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { describeData } from "../../volumes/binds.ts";
-import { selectCopies } from "../../volumes/select-copies.ts";
+import { describeData } from "../../store/volumes/binds.ts";
 
 /** Sorted by node name. */
 export function explainNodeEligibility(

@@ -10,6 +10,7 @@ import type { ProcessRecording } from "@skein/common/system/telemetry/node-recor
 import type { StoreTime } from "@skein/common/time";
 import type { OffsiteLoader } from "../../backups/shell/offsite-loader.ts";
 import type { BundleBackend } from "../../bundles/bundle-store.ts";
+import type { RunningJob } from "../../leader/volumes/job-server.ts";
 import type { LogCopyStore } from "../../log-copies/log-copies.ts";
 import type { StoreRecorder } from "../../recording/store-recorder.ts";
 import type { ReplicationError } from "../../replication/errors.ts";
@@ -19,7 +20,6 @@ import type { CommandError, CommandResult } from "../../store/command.ts";
 import type { RowChange } from "../../store/view.ts";
 import type { CaServer } from "../../trust/ca-server.ts";
 import type { OwnIdentity } from "../../trust/own-identity.ts";
-import type { RunningJob } from "../../volumes/job-server.ts";
 import type { Webhook } from "../alerts/webhooks.ts";
 import type { RaftObserver } from "../live/raft-watch.ts";
 

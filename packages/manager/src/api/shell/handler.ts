@@ -3,8 +3,8 @@
 import { ok, type Result } from "@skein/common/result";
 import { catchApiErrors, type Reply } from "@skein/common/system/http/reply";
 import type { Command, CommandResult } from "../../store/command.ts";
-import { listUnplacedBinds } from "../../volumes/locate-binds.ts";
-import { locateBinds } from "../../volumes/shell/ask-paths.ts";
+import { listUnplacedBinds } from "../volumes/locate-binds.ts";
+import { locateBinds } from "../volumes/shell/ask-paths.ts";
 import { admitRequest } from "./admission.ts";
 import type { ApiBackend } from "./backend.ts";
 import { requestFailureReply } from "./reply.ts";

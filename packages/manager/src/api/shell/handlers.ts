@@ -8,7 +8,7 @@ import type {
   TaskRouteName,
   UploadRouteName,
 } from "@skein/common/api/routes";
-import { VOLUME_HANDLERS } from "../../volumes/shell/routes.ts";
+import { VOLUME_HANDLERS } from "../volumes/shell/routes.ts";
 import type { ApiHandler } from "./handler.ts";
 import { LOG_HANDLERS } from "./logs/handlers.ts";
 import { ALERT_HANDLERS } from "./routes/alerts.ts";

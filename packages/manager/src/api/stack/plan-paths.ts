@@ -25,8 +25,8 @@ import { buildNodeInfo, isTaskActive, reserveResources } from "../../leader/sche
 import { buildPipeline, explainFilters, passesFilters } from "../../leader/scheduler/pipeline.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { isCopyWanted, listCopies } from "../../volumes/copies.ts";
-import { listVolumeSources } from "../../volumes/mounts.ts";
+import { isCopyWanted, listCopies } from "../../store/volumes/copies.ts";
+import { listVolumeSources } from "../../store/volumes/mounts.ts";
 import type { ServiceSpecContext } from "../engine/service-spec.ts";
 import { findStack, type StackPlanPart, type StackRequest } from "./types.ts";
 

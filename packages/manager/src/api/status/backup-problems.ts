@@ -4,7 +4,7 @@ import { nextCronTime } from "@skein/common/cron";
 import type { BackupScheduleResponse } from "@skein/common/model/backup-schedule";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
-import { type BackupPlan, readBackupPlan } from "../../backups/schedule.ts";
+import { type BackupPlan, readBackupPlan } from "../../store/backups/schedule.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 

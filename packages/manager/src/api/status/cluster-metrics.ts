@@ -3,8 +3,8 @@ import type { ClusterProblem } from "@skein/common/api/status-response";
 import type { Metrics } from "@skein/common/io/metrics";
 import { findLastJobSuccess } from "../../store/job-success.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { reportSetMetrics } from "../../volumes/set-status/metrics.ts";
 import { countServiceTasks } from "../services.ts";
+import { reportSetMetrics } from "../volumes/set-status/metrics.ts";
 import type { CertificateValidity } from "./certificate-problems.ts";
 import { reportOffsiteMetrics } from "./offsite-problems.ts";
 

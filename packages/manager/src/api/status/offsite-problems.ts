@@ -5,8 +5,12 @@ import type { Metrics } from "@skein/common/io/metrics";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
-import { findLastUpload, type OffsitePlan, readOffsitePlan } from "../../backups/offsite-plan.ts";
 import { explainDeferral, listSetVolumes, listUncovered } from "../../backups/offsite-status.ts";
+import {
+  findLastUpload,
+  type OffsitePlan,
+  readOffsitePlan,
+} from "../../store/backups/offsite-plan.ts";
 import { nodeName } from "../../store/node-name.ts";
 import { isRehearsal } from "../../store/rehearsal.ts";
 import type { ClusterView } from "../../store/view.ts";

@@ -32,9 +32,9 @@ import { getRestartCondition } from "../../leader/orchestrator/restart-policy.ts
 import { listensOnWrongAddress } from "../../leader/orchestrator/update-phase.ts";
 import { getDisplayError } from "../../store/display-text.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { findVolumeProblem } from "../../volumes/problems.ts";
 import { formatFailureCount } from "../explain/task-problem.ts";
 import { describeHeldChange } from "../held-changes.ts";
+import { findVolumeProblem } from "../volumes/problems.ts";
 import { listNotableTasks } from "./notable-tasks.ts";
 import { explainUnavailableNodes } from "./unavailable-nodes.ts";
 

@@ -28,9 +28,9 @@ import { type Restic, withRestic } from "@skein/common/system/restic/restic";
 import { ignoreResticError, isResticError } from "@skein/common/system/restic/restic-error";
 import { listSetSnapshots } from "@skein/common/system/restic/set-history";
 import * as v from "valibot";
+import { readOffsitePlan } from "../../store/backups/offsite-plan.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { CaServer } from "../../trust/ca-server.ts";
-import { readOffsitePlan } from "../offsite-plan.ts";
 
 export interface OffsiteAccessDeps {
   readonly view: ClusterView;

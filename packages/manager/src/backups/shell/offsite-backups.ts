@@ -18,7 +18,6 @@ import { createSealedFileKey } from "@skein/common/system/crypto/sealed-file";
 import { CLUSTER_FILES, listClusterSnapshots } from "@skein/common/system/restic/cluster-history";
 import { maintainRepository, saveSnapshot } from "@skein/common/system/restic/repository";
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
-import { isDeepEqual } from "../../store/compare.ts";
 import {
   type ClusterUpload,
   findLastUpload,
@@ -26,8 +25,9 @@ import {
   isUploadDue,
   type OffsitePlan,
   readOffsitePlan,
-} from "../offsite-plan.ts";
-import { getBackupRetryMs } from "../schedule.ts";
+} from "../../store/backups/offsite-plan.ts";
+import { getBackupRetryMs } from "../../store/backups/schedule.ts";
+import { isDeepEqual } from "../../store/compare.ts";
 import { openClusterBackup } from "./contents.ts";
 import { OffsiteAccess } from "./offsite-access.ts";
 import { type ScheduledBackupDeps, sendBackupReport } from "./scheduled-backups.ts";

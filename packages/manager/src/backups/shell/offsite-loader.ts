@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import { fail } from "@skein/common/result";
+import type { AccessResolver } from "../../replication/dependencies.ts";
+import { readOffsitePlan } from "../../store/backups/offsite-plan.ts";
 import type { RowChange } from "../../store/view.ts";
-import type { AccessResolver } from "../../volumes/job-server.ts";
-import { readOffsitePlan } from "../offsite-plan.ts";
 import type { OffsiteAccess } from "./offsite-access.ts";
 import type { OffsiteBackupDeps, OffsiteBackups } from "./offsite-backups.ts";
 

@@ -13,8 +13,6 @@ import { BUNDLE_DISK_RESERVE_BYTES } from "@skein/common/system/bundle/blob-stor
 import { createSealedFileKey } from "@skein/common/system/crypto/sealed-file";
 import { requestLocalManager } from "@skein/common/system/image/manager-request";
 import type { BundleStore } from "../../bundles/bundle-store.ts";
-import { isDeepEqual } from "../../store/compare.ts";
-import type { CaServer } from "../../trust/ca-server.ts";
 import {
   type BackupPlan,
   formatBackupName,
@@ -22,7 +20,9 @@ import {
   isBackupDue,
   listExpiredBackups,
   readBackupPlan,
-} from "../schedule.ts";
+} from "../../store/backups/schedule.ts";
+import { isDeepEqual } from "../../store/compare.ts";
+import type { CaServer } from "../../trust/ca-server.ts";
 import { type BackupSourceDeps, openClusterBackup } from "./contents.ts";
 
 /** How often a manager reads the settings and compares the time with the schedule. */

@@ -9,7 +9,7 @@ import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { ACCOUNT_SECRET_NAME } from "../../acme/records.ts";
 import type { ClusterView, RowChange, TableName } from "../../store/view.ts";
-import { mayChangeOwner } from "../../volumes/sets/holds.ts";
+import { mayChangeOwner } from "../volumes/sets/holds.ts";
 import { listAttachmentRouteIds } from "./attachment-routes.ts";
 import { getTaskRoutingRole } from "./routes.ts";
 import { mayBootWithoutLeader, mayHaveStoppedTasks } from "./stopped-tasks.ts";

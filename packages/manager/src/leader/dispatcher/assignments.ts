@@ -37,8 +37,8 @@ import { resolveDrainTimeoutMs } from "../../store/drain-timeout.ts";
 import type { SecretDecryptor } from "../../store/open-secret.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { buildVolumeRules } from "../../volumes/assignment.ts";
-import { listTaskSets, mayChangeOwner } from "../../volumes/sets/holds.ts";
+import { buildVolumeRules } from "../volumes/assignment.ts";
+import { listTaskSets, mayChangeOwner } from "../volumes/sets/holds.ts";
 import { DISPATCH_BATCH_BYTES, DISPATCH_UNACKED_MAX } from "./limits.ts";
 import { TaskFileQueue } from "./task-files.ts";
 

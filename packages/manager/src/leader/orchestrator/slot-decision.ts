@@ -9,9 +9,9 @@ import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
-import { isTiedByBind, listOwnCopies } from "../../volumes/copies.ts";
-import { getDownNodeWaitMs, isPinnedToVolumes } from "../../volumes/policy.ts";
-import { findMovingSet } from "../../volumes/sets/holds.ts";
+import { isTiedByBind, listOwnCopies } from "../../store/volumes/copies.ts";
+import { getDownNodeWaitMs, isPinnedToVolumes } from "../../store/volumes/policy.ts";
+import { findMovingSet } from "../volumes/sets/holds.ts";
 import { getDefaultRetries, getJobNodeDeadline } from "./job-policy.ts";
 import {
   getRestartCondition,

@@ -22,7 +22,7 @@ import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { isSameButForSession } from "../../store/session-change.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { getHoldsRevision } from "../../volumes/sets/holds.ts";
+import { getHoldsRevision } from "../volumes/sets/holds.ts";
 import { earlierDeadline } from "./slot-state.ts";
 
 /** Tasks that a controller handles per run (but at least one service): a few milliseconds. */

@@ -14,7 +14,7 @@ import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
 import { isFallbackTask } from "../../store/fallback.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { hasNamedVolume } from "../../volumes/mounts.ts";
+import { hasNamedVolume } from "../../store/volumes/mounts.ts";
 import { isTaskLive, isTaskWanted, type SlotState } from "./slot-state.ts";
 
 /**

@@ -30,7 +30,7 @@ import type { Command, CommandOf } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
-import { isServiceHeldBySet } from "../../volumes/sets/holds.ts";
+import { isServiceHeldBySet } from "../volumes/sets/holds.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
 import { earlierDeadline, isServing, listSlotStates, type SlotState } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";

@@ -5,8 +5,6 @@ import { type Cluster, getHeartbeatMs } from "@skein/common/model/cluster";
 import { FEATURES } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { CLIENTS_MAX } from "../../limits.ts";
-import { hasVolumeTable } from "../../volumes/copies.ts";
-import { migrateVolumeLabels } from "../../volumes/writes.ts";
 import type { CommandOf } from "../command.ts";
 import { type NewerSettings } from "../command-version.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
@@ -20,6 +18,8 @@ import {
 } from "../errors.ts";
 import { withIngressAddress } from "../ingress-address.ts";
 import { listNodesWithOtherIssuer } from "../root-rotation.ts";
+import { hasVolumeTable } from "../volumes/copies.ts";
+import { migrateVolumeLabels } from "../volumes/writes.ts";
 import { createNodeRow } from "./nodes.ts";
 
 /**

@@ -14,8 +14,6 @@
  * are not caught, because such a replica must stop.
  */
 
-import { applyReportVolumes, applyRetireVolume } from "../../volumes/commands.ts";
-import { applyWriteVolumeSets } from "../../volumes/sets/apply.ts";
 import type { Command } from "../command.ts";
 import {
   type ApplyContext,
@@ -25,6 +23,8 @@ import {
 } from "../draft.ts";
 import { internalApplyError, noClusterError } from "../errors.ts";
 import type { StoreView } from "../tables.ts";
+import { applyReportVolumes, applyRetireVolume } from "../volumes/commands.ts";
+import { applyWriteVolumeSets } from "../volumes/set-commands.ts";
 import { applySetAttachments } from "./attachments.ts";
 import { applyReportBackup, applyReportOffsite } from "./backups.ts";
 import { applyPutBundle, applyRemoveBundle } from "./bundles.ts";

@@ -9,7 +9,6 @@ import type {
   NodeState,
 } from "@skein/common/model/node";
 import type { ClusterTrust, RemovedNode } from "@skein/common/model/trust";
-import { recordLabelChange, recordNodeRemoval } from "../../volumes/writes.ts";
 import type { CommandOf } from "../command.ts";
 import { isDeepEqual, isSpecVersionCurrent } from "../compare.ts";
 import type { ApplyContext, CommandHandler, StoreDraft } from "../draft.ts";
@@ -25,6 +24,7 @@ import {
 } from "../errors.ts";
 import { transitionTask } from "../task-writes.ts";
 import type { ClusterView } from "../view.ts";
+import { recordLabelChange, recordNodeRemoval } from "../volumes/writes.ts";
 
 /** How long a removed node is remembered after its certificate expires, for clock skew. */
 const REMOVED_NODE_MARGIN_MS = 7 * 24 * 60 * 60 * 1000;

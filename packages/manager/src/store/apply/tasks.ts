@@ -5,7 +5,6 @@ import { FEATURES } from "@skein/common/model/features";
 import { isNodeReserved } from "@skein/common/model/node";
 import { slotKey, type Task, type TaskStatus } from "@skein/common/model/task";
 import { isTerminal, type TaskState, type TransitionOwner } from "@skein/common/model/task-state";
-import { recordPlacement, recordTaskState, writeVolumeLabels } from "../../volumes/writes.ts";
 import type { CommandOf } from "../command.ts";
 import { isDeepEqual } from "../compare.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
@@ -16,6 +15,7 @@ import {
   isActiveTask,
   transitionTask,
 } from "../task-writes.ts";
+import { recordPlacement, recordTaskState, writeVolumeLabels } from "../volumes/writes.ts";
 
 /** Allocates addresses to tasks that were waiting for a network address. */
 export const applyAllocateTasks: CommandHandler<"allocate-tasks"> = (draft, command) => {

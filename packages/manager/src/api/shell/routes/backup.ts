@@ -12,8 +12,8 @@ import { checkSealedFileHeader, type SealedFileKey } from "@skein/common/system/
 import { empty, errorReply, orThrow, typedJson } from "@skein/common/system/http/reply";
 import { backupRequestSchema } from "@skein/common/wire/backup";
 import * as v from "valibot";
-import { readBackupPlan } from "../../../backups/schedule.ts";
 import { openClusterBackup } from "../../../backups/shell/contents.ts";
+import { readBackupPlan } from "../../../store/backups/schedule.ts";
 import { describeBackupSchedule } from "../../status/backup-problems.ts";
 import { proposeWrite } from "../handler.ts";
 import { type ApiRequest, jsonBody } from "../request.ts";

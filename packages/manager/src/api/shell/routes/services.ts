@@ -7,7 +7,6 @@ import { FILE_MODE_EXECUTE, isWorldAccessible } from "@skein/common/system/fs/fi
 import type { Reply } from "@skein/common/system/http/reply";
 import { empty, json, jsonList, orThrow, typedJson } from "@skein/common/system/http/reply";
 import type { CommandResult } from "../../../store/command.ts";
-import { readImageVolumeWarnings } from "../../../volumes/shell/image-warnings.ts";
 import { type ServiceRenderOptions, serviceToEngine } from "../../engine/service.ts";
 import { validatePortsStayPrivate } from "../../engine/service-port-addresses.ts";
 import type { ServiceSpecContext } from "../../engine/service-spec.ts";
@@ -23,6 +22,7 @@ import {
   SERVICE_FILTERS,
   type ServiceWrite,
 } from "../../services.ts";
+import { readImageVolumeWarnings } from "../../volumes/shell/image-warnings.ts";
 import type { ApiBackend } from "../backend.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { withAdmittedPorts } from "../port-admission.ts";

@@ -11,8 +11,8 @@ import {
   type Reply,
   typedJson,
 } from "@skein/common/system/http/reply";
+import { withVolumePolicy } from "../../../store/volumes/policy.ts";
 import { getPackageTarball } from "../../../trust/served-package.ts";
-import { withVolumePolicy } from "../../../volumes/policy.ts";
 import { withDefaultOrder } from "../../engine/default-order.ts";
 import { nodeToEngine } from "../../engine/node.ts";
 import { serviceToEngine } from "../../engine/service.ts";

@@ -10,7 +10,6 @@ import { json, orThrow, type Reply, typedJson } from "@skein/common/system/http/
 import { encode } from "@skein/common/wire/codec";
 import type { CommandOf } from "../../../store/command.ts";
 import { listWrittenSpecs } from "../../../store/command-version.ts";
-import { readImageVolumeWarnings } from "../../../volumes/shell/image-warnings.ts";
 import { listPortWrites, validatePortLimit } from "../../port-limit.ts";
 import { listDeployedDigests } from "../../spec-digests.ts";
 import { planStackDeployment, planStackRemoval, type StackDeployment } from "../../stack/deploy.ts";
@@ -22,6 +21,7 @@ import {
   type StackContext,
   type StackRequest,
 } from "../../stack/types.ts";
+import { readImageVolumeWarnings } from "../../volumes/shell/image-warnings.ts";
 import type { ApiBackend } from "../backend.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { withAdmittedPorts } from "../port-admission.ts";

@@ -1,0 +1,461 @@
+/** Checks a user's request about a set against the view, and returns its command or a refusal. */
+import type { NodeId } from "@skein/common/ids";
+import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
+import type { Node } from "@skein/common/model/node";
+import { validateVolumeName } from "@skein/common/model/volume-name";
+import type { RestoreSource, Standby, VolumeSet } from "@skein/common/model/volume-set";
+import { fail, ok, type Result } from "@skein/common/result";
+import { readOffsitePlan } from "../../../store/backups/offsite-plan.ts";
+import type { ClusterView } from "../../../store/view.ts";
+import { getCopyNodeName } from "../../../store/volumes/copies.ts";
+import { findBackupSource, findCaptureFault } from "./attempts.ts";
+import { explainNoCoverage, findCopyGroup } from "./groups.ts";
+import { DRAIN_FAILURES_MAX, describeOperation } from "./holds.ts";
+import {
+  findSetFault,
+  findSetOfCopy,
+  isSetScheduled,
+  listCopyKeys,
+  listSetServices,
+} from "./members.ts";
+import { buildSet } from "./membership.ts";
+import {
+  createAttempts,
+  createSet,
+  findNodeFault,
+  patchRow,
+  removeSet,
+  retireStandbys,
+  type SetCommand,
+  type SetContext,
+  toPlace,
+  writeSets,
+} from "./rows.ts";
+import { isRetiredCopyInUse, isSetSound, toReportedSet } from "./standbys.ts";
+import {
+  abortOperation,
+  beginOperation,
+  CANCELLED,
+  listTargetVolumes,
+  planSwitchBack,
+} from "./switch.ts";
+import { chooseTarget, createTargetCheck, explainImmovable } from "./targets.ts";
+
+/** Retired copies of one set. Each is a full copy on some disk, and a part of the row. */
+const RETIRED_COPIES_MAX = 50;
+
+export interface SetSelector {
+  readonly name: string;
+  /** The owner. It is needed if several nodes have a copy. */
+  readonly nodeId?: NodeId | undefined;
+}
+
+export interface SetRefusal {
+  readonly status: 400 | 404 | 409;
+  readonly message: string;
+}
+
+export interface SetPlan {
+  readonly command: SetCommand;
+  readonly setId: string;
+  readonly operationId?: string;
+}
+
+type Checked<Value> = Result<Value, SetRefusal>;
+
+function refuse(message: string, status: SetRefusal["status"] = 409) {
+  return fail<SetRefusal>({ status, message });
+}
+
+function toPlan(set: VolumeSet, command = writeSets(set)): Checked<SetPlan> {
+  return ok({ command, setId: set.id, ...(set.operation && { operationId: set.operation.id }) });
+}
+
+function refuseChoice(name: string, nodes: readonly string[]) {
+  return refuse(`volume ${name} is on ${nodes.toSorted().join(", ")}; choose one with --node NAME`);
+}
+
+/**
+ * Prefers a set that has its copy, or whose services wait for it, to what is left of older ones.
+ */
+export function findVolumeSet(
+  view: ClusterView,
+  { name, nodeId }: SetSelector,
+): Checked<VolumeSet> {
+  if (!hasFeature(view.cluster, "volumeSets")) return refuse(OLD_MANAGER);
+  const all = view.volumeSets
+    .list()
+    .filter(({ volumes }) => volumes.includes(name))
+    .filter(
+      ({ owner, operation }) =>
+        !nodeId || [owner, operation?.previous].some((one) => one?.nodeId === nodeId),
+    );
+  const live = all.filter(
+    (set) => set.operation || listCopyKeys(set).some((key) => view.volumes.get(key)),
+  );
+  const [set, ...more] = live.length > 0 ? live : all;
+  if (more.length > 0)
+    return refuseChoice(
+      name,
+      [set, ...more].flatMap((one) => one?.owner?.nodeName ?? []),
+    );
+  if (set !== undefined) return ok(set);
+  if (view.copiesOfVolume(name).length === 0) return refuse(`volume ${name} not found`, 404);
+  return refuse(
+    `volume ${name} has no snapshots; give its service the label skein.snapshot.schedule`,
+    404,
+  );
+}
+
+/** An operation that only waits for the tasks to start gives way to the next. */
+function findIdleSet(view: ClusterView, selector: SetSelector): Checked<VolumeSet> {
+  const found = findVolumeSet(view, selector);
+  return found.ok ? (checkIdle(found.value) ?? found) : found;
+}
+
+function checkIdle(set: VolumeSet): Checked<never> | undefined {
+  if (set.operation === undefined || set.operation.phase === "starting") return undefined;
+  return refuse(
+    `${describeOperation(set)}; wait, or run: skein volume move ${set.volumes[0]} --cancel`,
+  );
+}
+
+function checkRetired({ retired, volumes: [name] }: VolumeSet): Checked<never> | undefined {
+  if (retired.length < RETIRED_COPIES_MAX) return undefined;
+  return refuse(
+    `volume ${name} has too many retired copies\nRun: skein volume discard ${name} --copy ID`,
+  );
+}
+
+export function planSnapshot({ view, wall }: SetContext, selector: SetSelector): Checked<SetPlan> {
+  const found = findIdleSet(view, selector);
+  if (!found.ok) return found;
+  const set = found.value;
+  if (!isSetScheduled(view, set)) {
+    return refuse(
+      `volume ${selector.name} has no service with the label skein.snapshot.schedule; add it`,
+    );
+  }
+  const fault = findCaptureFault(view, set);
+  if (fault !== undefined) return refuse(`cannot take a snapshot: ${fault}`);
+  return toPlan({
+    ...set,
+    captures: { ...(set.captures ?? createAttempts(wall)), isRequested: true },
+  });
+}
+
+export function planBackup({ view, wall }: SetContext, selector: SetSelector): Checked<SetPlan> {
+  if (!readOffsitePlan(view))
+    return refuse("off-site backups are off\nRun: skein backup --to DESTINATION");
+  const found = findIdleSet(view, selector);
+  if (!found.ok) return found;
+  const set = found.value;
+  if (findBackupSource(view, set) === undefined) {
+    const copy = view.volumes.get(listCopyKeys(set)[0] ?? "");
+    const why = (copy && explainNoCoverage(view, copy)) ?? findSetFault(view, set);
+    return refuse(`volume ${selector.name} is not backed up: ${why}`);
+  }
+  return toPlan({
+    ...set,
+    backups: { ...(set.backups ?? createAttempts(wall)), isRequested: true },
+  });
+}
+
+export interface MoveOptions {
+  readonly to?: NodeId | undefined;
+  /** Retires the copies that the target has. */
+  readonly replaces?: boolean | undefined;
+  readonly isDrain?: true;
+}
+
+export function planMove(
+  context: SetContext,
+  selector: SetSelector,
+  options: MoveOptions = {},
+): Checked<SetPlan> {
+  const found = findOrBuildSet(context, selector, options.to);
+  const moving = found.ok
+    ? (checkIdle(found.value) ?? beginMove(context, found.value, options))
+    : found;
+  return moving.ok ? toPlan(moving.value) : moving;
+}
+
+/** The set of the copy that is to move. A copy that is in none gets one. */
+function findOrBuildSet(
+  context: SetContext,
+  selector: SetSelector,
+  to: NodeId | undefined,
+): Checked<VolumeSet> {
+  const { view } = context;
+  const { name, nodeId } = selector;
+  const all = view
+    .copiesOfVolume(name)
+    .filter((copy) => !copy.isRetired && copy.nodeId === (nodeId ?? copy.nodeId));
+  const [copy, ...more] =
+    [
+      all.filter((one) => one.nodeId !== to && one.hasData),
+      all.filter((one) => one.nodeId !== to),
+    ].find((copies) => copies.length > 0) ?? all;
+  if (copy === undefined || !hasFeature(view.cluster, "volumeSets"))
+    return findVolumeSet(view, selector);
+  if (more.length > 0)
+    return refuseChoice(
+      name,
+      [copy, ...more].map((one) => getCopyNodeName(view, one)),
+    );
+  const set = findSetOfCopy(view, name, copy.nodeId);
+  const group = findCopyGroup(view, copy);
+  if (set !== undefined) return ok(set);
+  if (group === undefined)
+    return refuse(`volume ${name} cannot move: ${explainNoCoverage(view, copy)}`);
+  if (group.sets.length + group.donors.length === 0) return ok(buildSet(context, group));
+  return refuse(
+    `volume ${name} is mounted with a volume that is being changed or is missing; try again later`,
+  );
+}
+
+function findTarget(
+  context: SetContext,
+  set: VolumeSet,
+  options: MoveOptions,
+  allowsOwner: boolean,
+): Checked<Node> {
+  const { to, replaces = false } = options;
+  if (to === undefined) {
+    const { standby } = toReportedSet(context.view, set);
+    const first =
+      allowsOwner && set.owner && !findNodeFault(context.view, set.owner) ? set.owner : standby;
+    const prefers = ({ id }: Node): boolean => id === first?.nodeId;
+    const chosen = chooseTarget(context, set, { prefers, allowsOwner, replaces });
+    return chosen.ok ? chosen : refuse(chosen.error);
+  }
+  const node = context.view.nodes.get(to);
+  if (node === undefined) return refuse(`node ${to} not found`, 404);
+  const unfit = createTargetCheck(context, set, replaces)(node);
+  return unfit === undefined ? ok(node) : refuse(unfit);
+}
+
+export function beginMove(
+  context: SetContext,
+  set: VolumeSet,
+  options: MoveOptions,
+): Checked<VolumeSet> {
+  const { view, newId } = context;
+  const { owner, standby, volumes } = set;
+  const fault = findSetFault(view, set) ?? (owner && findNodeFault(view, owner));
+  const remedy = standby?.snapshot ? `\nRun: skein volume promote ${volumes[0]}` : "";
+  if (fault !== undefined) return refuse(`volume ${volumes[0]} cannot move: ${fault}${remedy}`);
+  if (options.to === owner?.nodeId)
+    return refuse(`volume ${volumes[0]} is already on ${owner?.nodeName}`);
+  const immovable = explainImmovable(listSetServices(view, set));
+  if (immovable !== undefined) return refuse(immovable);
+  const node = checkRetired(set) ?? findTarget(context, set, options, false);
+  if (!node.ok) return node;
+  // A move uses its target up, and only the user removes an unused standby.
+  const isReused = standby?.nodeId === node.value.id && isSetScheduled(view, set);
+  const target = isReused ? standby : { id: newId(), ...toPlace(node.value) };
+  const marks = {
+    ...(options.replaces && { replaces: true as const }),
+    ...(options.isDrain && { isDrain: true as const }),
+  };
+  return ok(beginOperation(context, set, { kind: "move", phase: "copying", target, ...marks }));
+}
+
+export function planCancel(context: SetContext, selector: SetSelector): Checked<SetPlan> {
+  const found = findVolumeSet(context.view, selector);
+  if (!found.ok) return found;
+  const set = found.value;
+  const { operation } = set;
+  if (operation === undefined)
+    return refuse(`volume ${selector.name} is not being moved, promoted or restored`);
+  if (operation.phase === "starting") {
+    return refuse(
+      `volume ${selector.name} is already in use on ${set.owner?.nodeName}; move it back instead`,
+    );
+  }
+  // Ending this install would leave the old directories out of place, and the tasks waiting.
+  if (operation.isCancelled && set.owner && !findNodeFault(context.view, set.owner)) {
+    return refuse(`it is already cancelled, and volume ${selector.name} is being put back`);
+  }
+  if (operation.phase === "installing") return toPlan(set, planSwitchBack(context, set));
+  const aborted = abortOperation(set, context.wall, CANCELLED);
+  return toPlan(
+    set,
+    writeSets(operation.isDrain ? { ...aborted, drainFailures: DRAIN_FAILURES_MAX } : aborted),
+  );
+}
+
+/** Adds the user's word that the owner is off to an operation of this kind that waits for it. */
+function planOwnerOff(
+  set: VolumeSet,
+  kind: "promote" | "restore",
+  isOwnerOff: boolean | undefined,
+) {
+  const { operation } = set;
+  if (!isOwnerOff || operation?.kind !== kind || operation.phase !== "fencing") return undefined;
+  return toPlan({ ...set, operation: { ...operation, isOwnerOff } });
+}
+
+export interface PromoteOptions {
+  readonly isOwnerOff?: boolean | undefined;
+  /** A retired standby, in place of the current one. */
+  readonly copyId?: string | undefined;
+}
+
+function findSnapshotHolder(set: VolumeSet, copyId: string | undefined): Checked<Standby> {
+  const [name] = set.volumes;
+  const retired = set.retired.flatMap(({ id, nodeId, nodeName, standby, discard }) =>
+    standby?.snapshot && discard !== "requested" ? [{ id, nodeId, nodeName, ...standby }] : [],
+  );
+  const wanted = copyId ?? set.standby?.id;
+  const holder = [set.standby, ...retired].find((one) => one?.snapshot && one.id === wanted);
+  if (holder !== undefined) return ok(holder);
+  const older = retired.at(-1)?.id;
+  const remedy = older ? `promote ${name} --copy ${older}` : `restore ${name} --at now`;
+  const what = copyId === undefined ? "no standby" : `no standby ${copyId}`;
+  return refuse(`volume ${name} has ${what} with a snapshot\nRun: skein volume ${remedy}`);
+}
+
+export function planPromote(
+  context: SetContext,
+  selector: SetSelector,
+  options: PromoteOptions = {},
+): Checked<SetPlan> {
+  const found = findVolumeSet(context.view, selector);
+  if (!found.ok) return found;
+  const set = found.value;
+  const early = planOwnerOff(set, "promote", options.isOwnerOff) ?? checkIdle(set);
+  if (early !== undefined) return early;
+  const holder = findSnapshotHolder(set, options.copyId);
+  if (!holder.ok) return holder;
+  const target = holder.value;
+  const node = findTarget(context, set, { to: target.nodeId }, true);
+  const refusal = checkRetired(set) ?? (node.ok ? checkTakeover(context.view, set, target) : node);
+  if (refusal !== undefined) return refusal;
+  const retired = set.retired.map((copy) =>
+    copy.id === target.id ? patchRow(copy, { discard: undefined }) : copy,
+  );
+  const start = {
+    kind: "promote",
+    phase: "fencing",
+    target,
+    ...(options.isOwnerOff && { isOwnerOff: true as const }),
+  } as const;
+  return toPlan(beginOperation(context, { ...set, retired }, start));
+}
+
+/** On another node, the target must not separate the tasks from volumes that are still good. */
+function checkTakeover(
+  view: ClusterView,
+  set: VolumeSet,
+  target: Standby,
+): Checked<never> | undefined {
+  const names = listTargetVolumes(set, target);
+  const lacking = set.volumes.filter((name) => !names.includes(name)).join(", ");
+  if (names.length === 0) return refuse(`the snapshot does not have volume ${lacking}`);
+  if (target.nodeId === set.owner?.nodeId) return undefined;
+  if (lacking !== "" && isSetSound(view, set)) {
+    return refuse(`the snapshot lacks volume ${lacking}, which would stay behind; use a newer one`);
+  }
+  const immovable = explainImmovable(listSetServices(view, set));
+  return immovable === undefined ? undefined : refuse(immovable);
+}
+
+export interface RestoreOptions {
+  readonly source: RestoreSource;
+  readonly to?: NodeId | undefined;
+  readonly isOwnerOff?: boolean | undefined;
+}
+
+export function planRestore(
+  context: SetContext,
+  selector: SetSelector,
+  options: RestoreOptions,
+): Checked<SetPlan> {
+  const { view, newId } = context;
+  const found = findVolumeSet(view, selector);
+  if (!found.ok) return found;
+  const isInPlace = options.source.volumes.every(({ from, to }) => from === to);
+  const early = isInPlace
+    ? (planOwnerOff(found.value, "restore", options.isOwnerOff) ?? checkIdle(found.value))
+    : undefined;
+  const made = early ?? (isInPlace ? found : buildNamedSet(context, options.source));
+  if (!made.ok) return made;
+  if ("command" in made.value) return ok(made.value);
+  const set = made.value;
+  const volumes = options.source.volumes.filter(({ to }) => set.volumes.includes(to));
+  const node = checkRetired(set) ?? findTarget(context, set, options, true);
+  if (!node.ok) return node;
+  const target = { id: newId(), ...toPlace(node.value), volumes: volumes.map(({ to }) => to) };
+  const source = { ...options.source, volumes };
+  const start = {
+    kind: "restore",
+    phase: "copying",
+    target,
+    source,
+    ...(options.isOwnerOff && { isOwnerOff: true as const }),
+  } as const;
+  return checkTakeover(view, set, target) ?? toPlan(beginOperation(context, set, start));
+}
+
+/** The set for a restore under other names. It has no owner until the switch. */
+function buildNamedSet(context: SetContext, source: RestoreSource): Checked<VolumeSet> {
+  const { view } = context;
+  const volumes = source.volumes.map(({ to }) => to).sort();
+  for (const [at, name] of volumes.entries()) {
+    const invalid = validateVolumeName(name);
+    if (invalid !== undefined) return refuse(invalid, 400);
+    if (name === volumes[at + 1]) return refuse(`two volumes cannot both be named ${name}`, 400);
+    if (view.copiesOfVolume(name).length > 0)
+      return refuse(`volume ${name} already exists; choose another name`);
+  }
+  // An earlier attempt has left its row.
+  const left = view.volumeSets
+    .list()
+    .find((set) => !set.owner && set.volumes.some((name) => volumes.includes(name)));
+  return (
+    (left && checkIdle(left)) ??
+    ok({ ...(left ?? createSet(context)), volumes, directories: [], slots: [] })
+  );
+}
+
+/**
+ * `copyId` names a retired copy, a standby that gets no snapshots, or a set that has no copy left.
+ */
+export function planDiscard(
+  { view, wall }: SetContext,
+  selector: SetSelector,
+  copyId: string,
+): Checked<SetPlan> {
+  const { name } = selector;
+  const found = view.volumeSets
+    .list()
+    .filter(({ volumes }) => volumes.includes(name))
+    .find((set) => [set, set.standby, ...set.retired].some((one) => one?.id === copyId));
+  if (found === undefined)
+    return refuse(`volume ${name} has no retired copy ${copyId}\nRun: skein volume ls`, 404);
+  const busy = checkIdle(found);
+  if (busy !== undefined) return busy;
+  if (copyId === found.id) {
+    const hasCopy =
+      found.standby ||
+      found.retired.length > 0 ||
+      listCopyKeys(found).some((key) => view.volumes.get(key));
+    return hasCopy
+      ? refuse(`volume ${name} still has copies; remove them first`)
+      : toPlan(found, removeSet(found));
+  }
+  const isStandby = copyId === found.standby?.id;
+  if (isStandby && isSetScheduled(view, found)) {
+    return refuse(`copy ${copyId} is the standby; remove the label skein.snapshot.schedule first`);
+  }
+  const set = isStandby ? retireStandbys(found, wall, "keep") : found;
+  const copy = set.retired.find(({ id }) => id === copyId);
+  const fault =
+    copy && (isRetiredCopyInUse(view, copy) ? "it is in use again" : findNodeFault(view, copy));
+  if (fault !== undefined) return refuse(`copy ${copyId} cannot be deleted: ${fault}`);
+  return toPlan({
+    ...set,
+    retired: set.retired.map((one) => (one === copy ? { ...one, discard: "requested" } : one)),
+  });
+}

@@ -1,0 +1,97 @@
+import { nodeId } from "@skein/common/ids";
+import { expect } from "chai";
+import { describeVolumeSet } from "../../../api/volumes/set-status/listing.ts";
+import { reportSetMetrics } from "../../../api/volumes/set-status/metrics.ts";
+import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
+import { mounting } from "../cluster.test.ts";
+import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.test.ts";
+import { planDiscard, planMove, planPromote } from "./requests.ts";
+
+const DAY = 24 * 60 * MINUTE;
+const STAY = { "skein.placement.volumes": "stay" };
+
+const list = (cluster: SetCluster) =>
+  describeVolumeSet(cluster.view, cluster.set(), { wall: cluster.context.wall, progress: [] });
+const listProblems = ({ view, context }: SetCluster) =>
+  findSetProblems(view, view.services.list(), context.wall).map(({ kind }) => kind);
+
+function relabel(cluster: SetCluster, labels = {}): SetCluster {
+  cluster.change("db", { labels: { ...STAY, ...labels } });
+  return cluster.pass(0);
+}
+
+describe("an unused standby (S5)", () => {
+  const causes: Record<string, (cluster: SetCluster) => void> = {
+    "the label is removed": relabel,
+    "the mount is removed": (cluster) => cluster.change("db", { task: mounting("db", "new").task }),
+    "the service is removed": (cluster) => cluster.drop("db"),
+    "only a service without the label is left": (cluster) =>
+      cluster.start("w1", "web", "data").work().drop("db"),
+  };
+  for (const [name, cause] of Object.entries(causes)) {
+    it(`stays until it is discarded, and counts as no protection, if ${name}`, () => {
+      const cluster = withStandby();
+      const id = cluster.set().standby?.id ?? "";
+      cause(cluster);
+      expect(cluster.work().pass(DAY).jobs()).to.deep.equal([]);
+      const { standby, retired, movesOnDrain } = list(cluster);
+      expect([standby, retired.length, movesOnDrain]).to.deep.equal([undefined, 1, false]);
+      expect(retired[0]).to.include({ id, isUnused: true, isDiscarding: false });
+      cluster.down("w2");
+      expect(listProblems(cluster.pass(DAY))).to.deep.equal([]);
+      cluster.up("w2");
+      expect(listProblems(cluster.pass(6 * DAY))).to.deep.equal(["retired-copy"]);
+      expect(cluster.ask(planDiscard(cluster.context, DATA, id))).to.equal(undefined);
+      expect(cluster.job("discard")).to.deep.include({ standbyId: id, volumes: [] });
+      expect(cluster.work().view.volumeSets.size).to.equal(0);
+    });
+  }
+
+  it("has no gauge that would show it as stale", () => {
+    const gauges: string[] = [];
+    const gauge = (name: string, value: number) => gauges.push(`${name} ${value}`);
+    reportSetMetrics({ gauge }, relabel(withStandby()).view);
+    expect(gauges).to.deep.equal(["skein_volume_retired_copies 1"]);
+  });
+
+  it("is deleted if it has no snapshot, as is an unfinished successor", () => {
+    const fresh = new SetCluster().start("w1", "db", "data", SNAPSHOTS).pass(0);
+    expect(relabel(fresh).jobs()).to.deep.equal(["w2 discard"]);
+    const cluster = withStandby();
+    cluster.change("db", { task: { constraints: ["node.hostname!=w2"] } });
+    expect(relabel(cluster.pass(0)).jobs()).to.deep.equal(["w3 discard"]);
+    expect(cluster.work().set().standby?.nodeId).to.equal("w2");
+  });
+
+  it("is used again when the label returns, and is overdue only from then on", () => {
+    const cluster = relabel(withStandby()).pass(DAY);
+    const id = cluster.set().standby?.id;
+    expect(listProblems(relabel(cluster, SNAPSHOTS.labels))).to.deep.equal([]);
+    expect(listProblems(cluster.pass(DAY))).to.deep.equal(["snapshot-overdue"]);
+    const { standby, retired } = list(cluster.work());
+    expect([standby?.id, retired]).to.deep.equal([id, []]);
+    expect(standby?.snapshot?.takenAt).to.equal(cluster.context.wall);
+  });
+
+  for (const to of ["w2", "w3"]) {
+    it(`is unchanged by a move to ${to}`, () => {
+      const cluster = relabel(withStandby()).pass(DAY);
+      const { standby } = cluster.set();
+      cluster.ask(planMove(cluster.context, DATA, { to: nodeId(to) }));
+      expect([cluster.work().where("db"), cluster.set().standby]).to.deep.equal([to, standby]);
+      expect(listProblems(cluster)).to.deep.equal([]);
+    });
+  }
+
+  it("is offered with its age, after a newer off-site snapshot, and can be promoted", () => {
+    const cluster = relabel(withStandby()).pass(30 * MINUTE);
+    cluster.change("db", { replicas: 0 });
+    cluster.backUp();
+    cluster.work().down("w1");
+    const [first, second] = list(cluster).recovery;
+    expect(first?.source).to.contain("off-site");
+    expect(second?.source).to.contain("the unused standby on w2 (30 min old)");
+    cluster.ask(planPromote(cluster.context, DATA, { isOwnerOff: true }));
+    expect(cluster.work().set().owner?.nodeId).to.equal("w2");
+  });
+});

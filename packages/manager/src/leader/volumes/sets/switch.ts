@@ -1,0 +1,238 @@
+/**
+ * How an operation begins and ends, and its switch.
+ *
+ * Invariants:
+ *   S6. The switch and an abort each raise the epoch, in the entry that ends the tasks' hold.
+ *   S7. The switch deletes nothing. Every directory that it takes out of use is listed as retired.
+ */
+import { compareIds } from "@skein/common/ids";
+import type { Node } from "@skein/common/model/node";
+import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
+import type {
+  RetiredCopy,
+  Standby,
+  VolumeOperation,
+  VolumeSet,
+} from "@skein/common/model/volume-set";
+import { isDeepEqual } from "../../../store/compare.ts";
+import type { ClusterView } from "../../../store/view.ts";
+import { createCopy } from "../../../store/volumes/copies.ts";
+import { toDirectories } from "./groups.ts";
+import { doesServiceMount, findSetOfCopy, getSlotService } from "./members.ts";
+import {
+  interruptJobs,
+  type Place,
+  patchRow,
+  requestCapture,
+  retireStandby,
+  retireStandbys,
+  type SetCommand,
+  type SetContext,
+  toPlace,
+  toShortText,
+  writeSets,
+} from "./rows.ts";
+import { isSetSound } from "./standbys.ts";
+
+export const CANCELLED = "it was cancelled";
+
+type Start = Omit<VolumeOperation, "id" | "startedAt">;
+
+export function beginOperation(
+  { wall, newId }: SetContext,
+  set: VolumeSet,
+  start: Start,
+): VolumeSet {
+  return {
+    ...interruptJobs(endOperation(set, wall)),
+    operation: { id: newId(), startedAt: wall, ...start },
+  };
+}
+
+export function endOperation(set: VolumeSet, endedAt: number, error?: string): VolumeSet {
+  if (set.operation === undefined) return set;
+  const { id, kind, warning } = set.operation;
+  const lastOperation = {
+    id,
+    kind,
+    endedAt,
+    ...(error !== undefined && { error: toShortText(error) }),
+    ...(warning !== undefined && { warning }),
+    ...(error === CANCELLED && { isCancelled: true as const }),
+  };
+  return patchRow(set, { operation: undefined, lastOperation });
+}
+
+/** Gives up the target, unless the set had it before the operation. */
+export function releaseTarget(set: VolumeSet, wall: number): VolumeSet {
+  const { target, kind } = set.operation ?? {};
+  if (target === undefined || [set.standby, ...set.retired].some((one) => one?.id === target.id))
+    return set;
+  // What a restore has fetched is still off site.
+  const held = kind === "restore" ? patchRow(target, { snapshot: undefined }) : target;
+  return { ...set, retired: [...set.retired, ...retireStandby(held, wall, "discard")] };
+}
+
+/** Only before the switch. */
+export function abortOperation(set: VolumeSet, wall: number, error: string): VolumeSet {
+  const drainFailures = set.operation?.isDrain ? (set.drainFailures ?? 0) + 1 : set.drainFailures;
+  const ended = endOperation(releaseTarget(set, wall), wall, error);
+  return patchRow(ended, { epoch: set.epoch + 1, drainFailures }); // S6
+}
+
+/** The volumes that the target becomes. */
+export function listTargetVolumes(set: VolumeSet, target: Standby | undefined): readonly string[] {
+  return set.volumes.filter((name) => target?.volumes?.includes(name) ?? true);
+}
+
+/** A node accepts only 24 hexadecimal digits as an identity. */
+function toIdentity(id: string): string {
+  const value = [...id].reduce((sum, char) => sum * 131n + BigInt(char.charCodeAt(0)), 0n);
+  return BigInt.asUintN(96, value).toString(16).padStart(24, "0");
+}
+
+type CopyWrite = SetCommand["copies"][number];
+
+function putCopy(view: ClusterView, row: VolumeCopy): CopyWrite {
+  return { id: row.id, version: view.volumes.get(row.id)?.version ?? 0, row };
+}
+
+/** As `retireCopy` (writes.ts): the row stays as long as there may be files. */
+function retireRow(view: ClusterView, copy: VolumeCopy): CopyWrite {
+  if (copy.isMissing || !view.nodes.get(copy.nodeId)) return { id: copy.id, version: copy.version };
+  return putCopy(view, { ...copy, slots: [], isRetired: true });
+}
+
+function listRows(
+  view: ClusterView,
+  names: readonly string[],
+  place: Place | undefined,
+): VolumeCopy[] {
+  return names.flatMap(
+    (name) => (place && view.volumes.get(volumeCopyKey(name, place.nodeId))) ?? [],
+  );
+}
+
+/** S7. Leaves out what is listed already, as after a move back to an earlier owner. */
+function listAsRetired(
+  { view, wall, newId }: SetContext,
+  set: VolumeSet,
+  rows: readonly VolumeCopy[],
+): readonly RetiredCopy[] {
+  const node = rows[0] && view.nodes.get(rows[0].nodeId);
+  const listed = set.retired.flatMap(({ volumes }) => volumes.map(({ identity }) => identity));
+  const volumes = toDirectories(rows.filter(({ isMissing }) => !isMissing)).filter(
+    ({ identity }) => !listed.includes(identity),
+  );
+  return node && volumes.length > 0
+    ? [{ id: newId(), ...toPlace(node), retiredAt: wall, volumes }]
+    : [];
+}
+
+/** Makes `node` the owner. The new rows have identities that only `install` gives a directory. */
+export function planSwitch(
+  context: SetContext,
+  before: VolumeSet,
+  operation: VolumeOperation,
+  node: Node,
+): SetCommand {
+  const { view, wall, newId } = context;
+  const { owner } = before;
+  const names = listTargetVolumes(before, operation.target);
+  const isInPlace = owner?.nodeId === node.id;
+  const left = isInPlace ? [] : listRows(view, names, owner);
+  const displaced = listRows(view, names, toPlace(node));
+  const rows = names.map((name): VolumeCopy => {
+    const [old] = listRows(view, [name], owner);
+    const mounts = (slot: string): boolean => {
+      const service = getSlotService(view, slot);
+      return service === undefined || doesServiceMount(service, name);
+    };
+    const slots = old?.slots.length ? old.slots : before.slots.filter(mounts);
+    return { ...createCopy(name, node, wall), identity: toIdentity(newId()), slots, hasData: true };
+  });
+  const untouched = isInPlace ? before.directories.filter(({ name }) => !names.includes(name)) : [];
+  const directories = [...untouched, ...toDirectories(rows)].sort((a, b) =>
+    compareIds(a.name, b.name),
+  );
+  let set = takeTarget(before, operation.target?.id);
+  // The standby has what the new copy lacks, and the old copy may never be seen again.
+  if (operation.kind !== "move" && !isSetSound(view, before))
+    set = retireStandbys(set, wall, "keep");
+  const row = patchRow(requestCapture(set), {
+    owner: toPlace(node),
+    epoch: before.epoch + 1,
+    volumes: directories.map(({ name }) => name),
+    directories,
+    retired: [
+      set.retired,
+      listAsRetired(context, set, left),
+      listAsRetired(context, set, displaced),
+    ].flat(),
+    drainFailures: undefined,
+    operation: patchRow(operation, {
+      previous: owner && { ...owner, directories: before.directories },
+    }),
+  });
+  const holders = new Set(names.flatMap((name) => findSetOfCopy(view, name, node.id) ?? []));
+  const replaced = [...holders]
+    .filter(({ id }) => id !== set.id)
+    .map((other) => patchRow(retireStandbys(other, wall, "keep"), { owner: undefined }));
+  const copies = [
+    ...left.map((copy) => retireRow(view, copy)),
+    ...rows.map((copy) => putCopy(view, copy)),
+  ];
+  return { ...writeSets(row, ...replaced), copies };
+}
+
+/** The target is no longer a standby, nor a retired copy. */
+function takeTarget(set: VolumeSet, id: string | undefined): VolumeSet {
+  const retired = set.retired.filter((copy) => copy.id !== id);
+  if (set.standby?.id !== id) return { ...set, retired };
+  return patchRow(set, { standby: set.nextStandby, nextStandby: undefined, retired });
+}
+
+/**
+ * The user cancels an install that does not end. No task has used the new copy, so the old one
+ * takes over again. If there is none, the tasks wait for the new one.
+ */
+export function planSwitchBack(context: SetContext, set: VolumeSet): SetCommand {
+  const { view, wall, newId } = context;
+  const { operation } = set;
+  const { previous, target } = operation ?? {};
+  const names = listTargetVolumes(set, target);
+  const retired = [...set.retired, ...retireStandby(target, wall, "keep")];
+  const ended = { ...endOperation(set, wall, CANCELLED), epoch: set.epoch + 1, retired };
+  const node = previous && view.nodes.get(previous.nodeId);
+  const old = (previous?.directories ?? []).filter(({ name }) => names.includes(name));
+  const listed = set.retired.flatMap(({ volumes }) => volumes.map(({ identity }) => identity));
+  const isKept =
+    old.length === names.length && old.every(({ identity }) => listed.includes(identity));
+  if (!operation || !previous || !node || !isKept || operation.isCancelled) return writeSets(ended);
+  const fresh = listRows(view, names, set.owner);
+  const rows = old.map(({ name, identity }): VolumeCopy => {
+    const slots = fresh.find((copy) => copy.name === name)?.slots ?? [];
+    return { ...createCopy(name, node, wall), identity, slots, hasData: true };
+  });
+  const isInPlace = node.id === set.owner?.nodeId;
+  // Something else may have taken the old directories' place since.
+  const there = isInPlace ? old : toDirectories(listRows(view, names, previous));
+  if (!isDeepEqual(there, old)) return writeSets(ended);
+  const volumes = toDirectories(fresh);
+  const unused = set.owner ? [{ id: newId(), ...set.owner, retiredAt: wall, volumes }] : [];
+  // On the same node, the install may have moved them aside. Another one puts them back.
+  const round = { number: (operation.round?.number ?? 0) + 1, startedAt: wall };
+  const undo = { isCancelled: true, round, failure: undefined } as const;
+  const row = patchRow(ended, {
+    owner: toPlace(node),
+    directories: previous.directories,
+    volumes: previous.directories.map(({ name }) => name),
+    retired: [...retired, ...unused],
+    operation: isInPlace
+      ? patchRow(operation, { ...undo, target: { id: newId(), ...toPlace(node), volumes: names } })
+      : undefined,
+    lastOperation: isInPlace ? set.lastOperation : ended.lastOperation,
+  });
+  const given = isInPlace ? [] : fresh.map((copy) => retireRow(view, copy));
+  return { ...writeSets(row), copies: [...given, ...rows.map((copy) => putCopy(view, copy))] };
+}
