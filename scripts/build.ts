@@ -16,8 +16,8 @@ const ROOT = resolve(fileURLToPath(new URL("..", import.meta.url)));
 const PROGRAMS = {
   "worker/dist/dataplane-process": "packages/worker/src/planes/data-plane-process-main.ts",
   "worker/dist/skein-plane": "packages/worker/src/planes/main.ts",
-  "worker/dist/spawner": "packages/worker/src/engine/spawner-main.ts",
-  "worker/dist/guard": "packages/worker/src/engine/guard-main.ts",
+  "worker/dist/spawner": "packages/worker/src/engine/process/spawner-main.ts",
+  "worker/dist/guard": "packages/worker/src/engine/guard/guard-main.ts",
   "worker/dist/door": "packages/worker/src/planes/rootless/socket-broker-main.ts",
   "worker/dist/password-thread": "packages/worker/src/dataplane/shell/password-thread-main.ts",
   "worker/dist/upgrade": "packages/worker/src/upgrade/upgrade-main.ts",
@@ -54,11 +54,11 @@ const results = await Promise.allSettled([
   bundleCommonJsLibrary(),
   // This one is copied into the directory of a task.
   bundle({
-    entryPoints: { "worker/dist/api-proxy": "packages/worker/src/engine/api-proxy-main.ts" },
+    entryPoints: { "worker/dist/api-proxy": "packages/worker/src/engine/mounts/api-proxy-main.ts" },
   }),
   // This one is the only file of Skein in its sandbox.
   bundle({
-    entryPoints: { "worker/dist/volume-copy": "packages/worker/src/volumes/copy/copy-main.ts" },
+    entryPoints: { "worker/dist/volume-copy": "packages/worker/src/volume-jobs/copy/copy-main.ts" },
   }),
   buildDashboard(),
 ]);

@@ -3,7 +3,7 @@
  * each plane. The tasks have their own networks, as containers do. Needs root and iperf3.
  */
 import { type PlaneName, planeSchema } from "@skein/common/model/cluster";
-import { findHostTool } from "../../packages/worker/src/engine/tool.ts";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { BridgedHosts } from "../../test/hosts/network.ts";
 import { NOBODY, whyNotRootless } from "../../test/kernel/rootless.ts";
 import { Machine } from "../../test/support/machine.ts";

@@ -7,7 +7,7 @@
 import { accessSync, constants, mkdtempSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { readCommandLine } from "@skein/worker/engine/stat";
+import { readCommandLine } from "@skein/worker/engine/process/stat";
 
 const MOUNT = "/sys/fs/cgroup/cpuacct";
 /** Helpers such as esbuild's service end a moment after the process that started them. */

@@ -49,7 +49,7 @@ const rows: readonly Row[] = [
   },
   {
     name: "Date in a pure file of such a folder",
-    path: "packages/worker/src/engine/dns-files.ts",
+    path: "packages/worker/src/engine/mounts/dns-files.ts",
     text: "/** A file. */\nexport const a = Date.now();",
     rules: ["pure-core"],
   },

@@ -1,7 +1,7 @@
 /** Skein gives the probe image the answers that dockerd gave, except for the known differences. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { findHostTool } from "@skein/worker/engine/tool";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { expect } from "chai";
 import { needContainerNetworks } from "../images/busybox.ts";
 import { grantIds } from "../images/support/grant-ids.ts";

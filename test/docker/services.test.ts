@@ -1,7 +1,7 @@
 /** Creates every kind of service with the unmodified docker CLI, against real processes. */
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { TaskNamespaces } from "@skein/worker/engine/namespaces";
+import { TaskNamespaces } from "@skein/worker/engine/mounts/namespaces";
 import { expect } from "chai";
 import { DockerCli } from "../support/docker-cli.ts";
 import { LocalCluster } from "../support/local-cluster.ts";

@@ -1,7 +1,7 @@
 /** A static busybox gives test containers a web server and its clients. */
 import { spawnSync } from "node:child_process";
 import { networkInterfaces } from "node:os";
-import { findHostTool } from "@skein/worker/engine/tool";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 
 export const BUSYBOX = findHostTool("busybox");
 

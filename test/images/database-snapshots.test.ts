@@ -13,7 +13,7 @@ import { volumeSetListSchema } from "@skein/common/api/volume-set-responses";
 import { must } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
 import { taskId } from "@skein/common/ids";
-import { standbyStateSchema } from "@skein/worker/volumes/standby/rules";
+import { standbyStateSchema } from "@skein/worker/volume-jobs/standby/rules";
 import { expect } from "chai";
 import * as v from "valibot";
 import { recordMeasurement, useCluster } from "../failures/support/suite.ts";

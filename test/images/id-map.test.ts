@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { findHostTool } from "@skein/worker/engine/tool";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { expect } from "chai";
 import { buildSync } from "esbuild";
 import { NOBODY } from "../kernel/rootless.ts";

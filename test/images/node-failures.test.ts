@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { join } from "node:path";
-import { readCommandLine, readProcessTree } from "@skein/worker/engine/stat";
+import { readCommandLine, readProcessTree } from "@skein/worker/engine/process/stat";
 import { expect } from "chai";
 import { fill } from "../failures/support/small-disk.ts";
 import { until } from "../support/wait.ts";

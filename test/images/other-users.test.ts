@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { standaloneNodeId } from "@skein/common/api/standalone-id";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
-import { findHostTool } from "@skein/worker/engine/tool";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { expect } from "chai";
 import { BoxMachine } from "./support/box-machine.ts";
 

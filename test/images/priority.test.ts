@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { getPriority } from "node:os";
 import { join } from "node:path";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
-import { defaultOomScore } from "@skein/worker/engine/priority";
+import { defaultOomScore } from "@skein/worker/engine/limits/priority";
 import { expect } from "chai";
 import { NOBODY } from "../kernel/rootless.ts";
 import { DockerCli } from "../support/docker-cli.ts";

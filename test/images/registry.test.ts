@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { nodeId } from "@skein/common/ids";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
-import { findHostTool } from "@skein/worker/engine/tool";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { layerPath } from "@skein/worker/images/image-layers";
 import { expect } from "chai";
 import { DockerCli } from "../support/docker-cli.ts";

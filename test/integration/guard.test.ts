@@ -11,11 +11,15 @@ import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import { removeEmptyCgroups } from "@skein/common/system/process/cgroups";
 import { killProcess } from "@skein/common/system/process/kill";
-import { Cgroups } from "@skein/worker/engine/cgroup";
 import type { RunSpec } from "@skein/worker/engine/engine";
-import { GuardProcessWatchdog } from "@skein/worker/engine/guards";
-import { readProcessIdentity } from "@skein/worker/engine/lease-file";
-import { isProcessAlive, type ProcessIdentity, readProcessStat } from "@skein/worker/engine/stat";
+import { GuardProcessWatchdog } from "@skein/worker/engine/guard/guards";
+import { readProcessIdentity } from "@skein/worker/engine/guard/lease-file";
+import { Cgroups } from "@skein/worker/engine/limits/cgroup";
+import {
+  isProcessAlive,
+  type ProcessIdentity,
+  readProcessStat,
+} from "@skein/worker/engine/process/stat";
 import { expect } from "chai";
 import { pause, until } from "../support/wait.ts";
 

@@ -7,8 +7,8 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync 
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { RunSpec, TaskMount } from "@skein/worker/engine/engine";
-import { buildSpawnCommand, findExecutableInNamespaces } from "@skein/worker/engine/launch";
-import { TaskNamespaces } from "@skein/worker/engine/namespaces";
+import { TaskNamespaces } from "@skein/worker/engine/mounts/namespaces";
+import { buildSpawnCommand, findExecutableInNamespaces } from "@skein/worker/engine/process/launch";
 import { expect } from "chai";
 import { EngineBench, listProcesses, RUN, shell } from "./support/engine-bench.ts";
 

@@ -17,7 +17,7 @@ import { killProcess } from "@skein/common/system/process/kill";
 import { listResticSnapshots, maybeCreateRepository } from "@skein/common/system/restic/repository";
 import { withRestic } from "@skein/common/system/restic/restic";
 import { listSetSnapshots } from "@skein/common/system/restic/set-history";
-import { createOffsiteHandlers } from "@skein/worker/volumes/jobs/offsite-handlers";
+import { createOffsiteHandlers } from "@skein/worker/volume-jobs/offsite-handlers";
 import { expect } from "chai";
 import { startSftpServer } from "../support/sftp-server.ts";
 import { IS_LONG } from "../support/tier.ts";

@@ -2,9 +2,9 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import { join } from "node:path";
-import type { Entry } from "@skein/worker/volumes/copy/entry";
-import { encodeEdit, PATCH_FIRST_LINE, PATCH_RECORD } from "@skein/worker/volumes/copy/patch";
-import { RecordWriter } from "@skein/worker/volumes/copy/record-file";
+import type { Entry } from "@skein/worker/volume-jobs/copy/entry";
+import { encodeEdit, PATCH_FIRST_LINE, PATCH_RECORD } from "@skein/worker/volume-jobs/copy/patch";
+import { RecordWriter } from "@skein/worker/volume-jobs/copy/record-file";
 import { expect } from "chai";
 import { grantIds } from "../images/support/grant-ids.ts";
 import { NOBODY } from "../kernel/rootless.ts";

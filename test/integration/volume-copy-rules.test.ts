@@ -1,7 +1,7 @@
 /** Each rule of a capture has a write that is copied with the rule, and missed without it. */
 import * as fs from "node:fs";
 import { join } from "node:path";
-import type { CaptureRequest } from "@skein/worker/volumes/copy/interfaces";
+import type { CaptureRequest } from "@skein/worker/volume-jobs/copy/interfaces";
 import { expect } from "chai";
 import { pause } from "../support/wait.ts";
 import {

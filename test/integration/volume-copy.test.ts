@@ -5,7 +5,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { PassThrough, Writable } from "node:stream";
 import { fail, ok } from "@skein/common/result";
-import type { CaptureRequest } from "@skein/worker/volumes/copy/interfaces";
+import type { CaptureRequest } from "@skein/worker/volume-jobs/copy/interfaces";
 import { expect } from "chai";
 import { IS_LONG, selectRows } from "../support/tier.ts";
 import { pause, until } from "../support/wait.ts";

@@ -14,13 +14,17 @@ import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { killProcess, killProcessGroup } from "@skein/common/system/process/kill";
 import { systemClock } from "@skein/common/system/system-clock";
 import { PortProbes } from "@skein/worker/dataplane/shell/port-probes";
-import { isFreezeRequested, listFreezerGroups, thawGroup } from "@skein/worker/engine/freezer";
-import { ProcessTrees } from "@skein/worker/engine/process-tree";
-import { findTaskCgroup, killTaskQuickly } from "@skein/worker/engine/quick-kill";
-import { readCommandLine, readProcessTree } from "@skein/worker/engine/stat";
-import { GroupPause } from "@skein/worker/volumes/writers/pause";
-import { PAUSE_GUARD_NAME } from "@skein/worker/volumes/writers/pause-guard";
-import { gatherTaskProcesses } from "@skein/worker/volumes/writers/task-group";
+import {
+  isFreezeRequested,
+  listFreezerGroups,
+  thawGroup,
+} from "@skein/worker/engine/limits/freezer";
+import { ProcessTrees } from "@skein/worker/engine/process/process-tree";
+import { findTaskCgroup, killTaskQuickly } from "@skein/worker/engine/process/quick-kill";
+import { readCommandLine, readProcessTree } from "@skein/worker/engine/process/stat";
+import { GroupPause } from "@skein/worker/volume-jobs/writers/pause";
+import { PAUSE_GUARD_NAME } from "@skein/worker/volume-jobs/writers/pause-guard";
+import { gatherTaskProcesses } from "@skein/worker/volume-jobs/writers/task-group";
 import { expect } from "chai";
 import { eventually, pause, until, within } from "../support/wait.ts";
 import { WriterNode } from "./support/writer-node.ts";

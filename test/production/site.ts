@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { must } from "@skein/common/assert";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
-import { findHostTool } from "@skein/worker/engine/tool";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";

@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { basename, join } from "node:path";
-import { findHostTool } from "@skein/worker/engine/tool";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { BUSYBOX } from "../images/busybox.ts";
 import { CACHE, downloadPackages, listLibraries } from "./image.ts";
 

@@ -3,8 +3,8 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { taskId } from "@skein/common/ids";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
-import { Cgroups } from "@skein/worker/engine/cgroup";
 import type { RunSpec } from "@skein/worker/engine/engine";
+import { Cgroups } from "@skein/worker/engine/limits/cgroup";
 
 const limits = { limitNanoCpus: 5e8, limitMemoryBytes: 2 ** 25, limitPids: 9 };
 const spec = { taskId: taskId(`t${process.pid}`), ...limits } as RunSpec;

@@ -14,10 +14,10 @@ import { ok } from "@skein/common/result";
 import { createTlsNetwork } from "@skein/common/system/link/tls-network";
 import { systemClock } from "@skein/common/system/system-clock";
 import type { NodeIdentity } from "@skein/common/system/tls/identity";
-import { createVolumeCopier } from "@skein/worker/volumes/copy/copier";
-import { createStandbyHandlers } from "@skein/worker/volumes/standby/handlers";
-import { NodeStandbys } from "@skein/worker/volumes/standby/standbys";
-import { VolumeStore } from "@skein/worker/volumes/store";
+import { VolumeStore } from "@skein/worker/engine/volumes/store";
+import { createVolumeCopier } from "@skein/worker/volume-jobs/copy/copier";
+import { createStandbyHandlers } from "@skein/worker/volume-jobs/standby/handlers";
+import { NodeStandbys } from "@skein/worker/volume-jobs/standby/standbys";
 
 export interface NodeSettings {
   readonly identity: NodeIdentity;

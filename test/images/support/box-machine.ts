@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { findHostTool } from "@skein/worker/engine/tool";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { DockerCli } from "../../support/docker-cli.ts";
 import { Machine } from "../../support/machine.ts";
 import { BUSYBOX, needContainerNetworks } from "../busybox.ts";

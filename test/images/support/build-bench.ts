@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { findHostTool } from "@skein/worker/engine/tool";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { expect } from "chai";
 import { LocalCluster } from "../../support/local-cluster.ts";
 

@@ -10,7 +10,7 @@ import { once } from "node:events";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { findHostTool } from "@skein/worker/engine/tool";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { POSTGRES_BIN, writeFiles, writePostgresFiles } from "../../production/materials.ts";
 import { computeDigest } from "../../support/image.ts";
 import { until } from "../../support/wait.ts";

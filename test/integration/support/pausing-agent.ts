@@ -1,7 +1,7 @@
 /** An agent that freezes groups, and thaws them when its input ends. It prints both results. */
 import { text } from "node:stream/consumers";
 import { systemClock } from "@skein/common/system/system-clock";
-import { GroupPause } from "@skein/worker/volumes/writers/pause";
+import { GroupPause } from "@skein/worker/volume-jobs/writers/pause";
 
 const [root = "", groups = "", limitMs] = process.argv.slice(2);
 const pause = new GroupPause(root, systemClock());

@@ -9,8 +9,8 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { ok, type Result } from "@skein/common/result";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
-import { createVolumeCopier } from "@skein/worker/volumes/copy/copier";
-import type { CaptureRequest, VolumeCopier } from "@skein/worker/volumes/copy/interfaces";
+import { createVolumeCopier } from "@skein/worker/volume-jobs/copy/copier";
+import type { CaptureRequest, VolumeCopier } from "@skein/worker/volume-jobs/copy/interfaces";
 import { expect } from "chai";
 
 export const IS_ROOT = process.getuid?.() === 0;

@@ -2,12 +2,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
-import type { VolumeCopier } from "@skein/worker/volumes/copy/interfaces";
+import type { VolumeCopier } from "@skein/worker/volume-jobs/copy/interfaces";
 import { expect } from "chai";
 import { build, type Plugin } from "esbuild";
 import { createCopier } from "./fixture.ts";
 
-const SOURCE = join(findPackageRoot(), "packages/worker/src/volumes/copy");
+const SOURCE = join(findPackageRoot(), "packages/worker/src/volume-jobs/copy");
 
 export async function bundle(entry: string, outfile: string, plugins: Plugin[] = []) {
   const format = { bundle: true, platform: "node", format: "esm", target: "node20" } as const;

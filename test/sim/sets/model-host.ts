@@ -6,7 +6,7 @@
 import { assert, must } from "@skein/common/assert";
 import type { VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
 import type { Snapshot } from "@skein/common/model/volume-set";
-import type { JobHost, JobListener, RunnableJob } from "@skein/worker/volumes/jobs/runner";
+import type { JobHost, JobListener, RunnableJob } from "@skein/worker/agent/volumes/job-runner";
 import {
   EMPTY_STANDBY,
   getNextSequence,
@@ -15,7 +15,7 @@ import {
   recordApplied,
   recordTransfer,
   sealStandby,
-} from "@skein/worker/volumes/standby/rules";
+} from "@skein/worker/volume-jobs/standby/rules";
 import type { SimProcessClock } from "../sim-clock.ts";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimNode } from "../world/sim-node.ts";

@@ -1,9 +1,10 @@
 /** The volumes, standbys and locks of one simulated machine. Every change is durable at once. */
+
 import type { FoundVolume } from "@skein/common/model/volume";
 import type { VolumeDirectory } from "@skein/common/model/volume-job";
-import { findVolumeLock } from "@skein/worker/volumes/locks";
-import type { VolumeDisk } from "@skein/worker/volumes/reporter";
-import type { StandbyState } from "@skein/worker/volumes/standby/rules";
+import type { VolumeDisk } from "@skein/worker/engine/volumes/disk";
+import { findVolumeLock } from "@skein/worker/engine/volumes/locks";
+import type { StandbyState } from "@skein/worker/volume-jobs/standby/rules";
 import type { SimProcessClock } from "../sim-clock.ts";
 
 /** The writes in each volume, by its name. Writes are numbered across the cluster. */

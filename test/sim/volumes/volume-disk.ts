@@ -1,7 +1,8 @@
 /** The named volumes of one simulated machine. They survive every crash, as synced files do. */
+
 import type { NodeId } from "@skein/common/ids";
 import type { FoundVolume } from "@skein/common/model/volume";
-import type { VolumeDisk } from "@skein/worker/volumes/reporter";
+import type { VolumeDisk } from "@skein/worker/engine/volumes/disk";
 import type { SimProcessClock } from "../sim-clock.ts";
 import type { World } from "../world/world.ts";
 

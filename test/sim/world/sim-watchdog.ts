@@ -1,7 +1,7 @@
 /** Kills tasks whose lease has expired. It keeps running while the agent is paused or dead. */
 import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
-import type { TaskWatchdog } from "@skein/worker/engine/watchdog";
+import type { TaskWatchdog } from "@skein/worker/engine/guard/watchdog";
 
 export class SimWatchdog implements TaskWatchdog {
   readonly #clock: Clock;

@@ -3,7 +3,7 @@ import { recordBuildStep } from "@skein/common/dockerfile/stage-state";
 import type { ProcessSpec } from "@skein/common/model/service";
 import { decodeImageConfig } from "@skein/common/system/image/documents";
 import { expect } from "chai";
-import { getSecretFileOwner } from "../engine/secrets.ts";
+import { getSecretFileOwner } from "../engine/mounts/secrets.ts";
 import { buildContainerEnv } from "../images/container-env.ts";
 import { assignment } from "./fixtures.ts";
 import { buildRunSpec, type TaskDefaults } from "./run-spec.ts";

@@ -20,11 +20,11 @@ import {
 } from "@skein/common/wire/dispatch-messages";
 import { RouteHistory } from "@skein/common/wire/route-history";
 import type { JobMessage, VolumeCall } from "@skein/common/wire/volume-messages";
-import type { JobRunner } from "../volumes/jobs/runner.ts";
-import type { VolumeReporter } from "../volumes/reporter.ts";
 import type { LeasedEngine } from "./leased-engine.ts";
 import type { AgentInput } from "./protocol.ts";
 import { TableAssembler } from "./table-assembler.ts";
+import type { JobRunner } from "./volumes/job-runner.ts";
+import type { VolumeReporter } from "./volumes/reporter.ts";
 
 /** A session with the leader, for the calls about standalone containers on overlay networks. */
 export interface AttachmentSession {

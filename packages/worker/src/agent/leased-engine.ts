@@ -18,7 +18,7 @@ import type {
   RunSpec,
   TaskEngine,
 } from "../engine/engine.ts";
-import type { TaskWatchdog } from "../engine/watchdog.ts";
+import type { TaskWatchdog } from "../engine/guard/watchdog.ts";
 import type { Agent } from "./agent.ts";
 
 /** A node renews its singletons' leases this often, so several tries fit in the shortest lease. */

@@ -2,6 +2,7 @@
  * Connects the agent to its database, its links, the engine, the data plane and task logs. It uses
  * no Node.js API, so the simulator runs it unchanged.
  */
+
 import { containerState } from "@skein/common/api/container";
 import type { LeaderlessTask } from "@skein/common/api/machine-info";
 import { must, unreachable } from "@skein/common/assert";
@@ -31,13 +32,11 @@ import type {
 } from "../dataplane/protocol.ts";
 import { GossipHost, type GossipHostDeps } from "../discovery/gossip-host.ts";
 import type { AdoptedTask, EngineEvent, TaskEngine } from "../engine/engine.ts";
-import type { TaskWatchdog } from "../engine/watchdog.ts";
+import type { TaskWatchdog } from "../engine/guard/watchdog.ts";
+import type { VolumeDisk } from "../engine/volumes/disk.ts";
 import { LogServer } from "../logs/log-server.ts";
 import { type LogReader, LogSession } from "../logs/log-session.ts";
 import { LogTailer } from "../logs/log-tailer.ts";
-import { type JobHost, JobRunner } from "../volumes/jobs/runner.ts";
-import { type VolumeDisk, VolumeReporter } from "../volumes/reporter.ts";
-import { VolumeStartGuard } from "../volumes/start-guard.ts";
 import type { Agent } from "./agent.ts";
 import { createRecordedAgent } from "./agent-recording.ts";
 import { IngressState } from "./ingress-state.ts";
@@ -51,6 +50,9 @@ import type { TaskDefaults } from "./run-spec.ts";
 import type { AgentTask } from "./task.ts";
 import { openTaskDatabase, type TaskDatabase } from "./task-database.ts";
 import type { TaskDatabaseEntry } from "./task-record.ts";
+import { type JobHost, JobRunner } from "./volumes/job-runner.ts";
+import { VolumeReporter } from "./volumes/reporter.ts";
+import { VolumeStartGuard } from "./volumes/start-guard.ts";
 
 /** The task database's journal is never compacted while it is smaller than this. */
 const JOURNAL_REWRITE_BYTES = 1024 * 1024;

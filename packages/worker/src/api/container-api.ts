@@ -20,7 +20,6 @@ import { createRouter } from "@skein/common/system/http/router";
 import { metricsReply } from "@skein/common/system/http/system-routes";
 import { parseRecordingWindow } from "@skein/common/system/telemetry/node-recording";
 import { acceptBuildSession } from "../builder/builder.ts";
-import * as volumes from "../volumes/routes.ts";
 import { AttachedClients, attachContainer } from "./containers/attach.ts";
 import {
   serveContainerInspect,
@@ -41,6 +40,7 @@ import { ExecRegistry, execToEngine } from "./exec/registry.ts";
 import { inspectMachine, upgradeMachine } from "./machine.ts";
 import * as networks from "./networks.ts";
 import { checkPaths } from "./path-check.ts";
+import * as volumes from "./volumes.ts";
 
 /** Lines of the audit trail that a node returns by default. */
 const NODE_AUDIT_LINES = 100;

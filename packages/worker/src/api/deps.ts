@@ -14,9 +14,9 @@ import type { TaskDefaults } from "../agent/run-spec.ts";
 import type { AgentTask } from "../agent/task.ts";
 import type { Worker } from "../agent/worker.ts";
 import type { ImageBuilder } from "../builder/builder.ts";
+import type { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
-import type { VolumeStore } from "../volumes/store.ts";
 
 export interface ContainerDeps {
   readonly config: Pick<NodeConfig, "name" | "nodeId"> & Partial<Pick<NodeConfig, "local">>;

@@ -8,11 +8,11 @@ import type { MachineInfo, MachinePart } from "@skein/common/api/machine-info";
 import { ApiException } from "@skein/common/system/http/reply";
 import * as v from "valibot";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
-import { listVolumeHolders } from "../volumes/routes.ts";
 import { readAvailableMemoryBytes } from "./available-memory.ts";
 import { isRunning, listLocalContainers } from "./containers/lookup.ts";
 import { sampleContainer } from "./containers/stats.ts";
 import type { ContainerDeps } from "./deps.ts";
+import { listVolumeHolders } from "./volumes.ts";
 
 /** No further directory is measured after this time, because each is read in full. */
 const MEASURE_MS_MAX = 10_000;

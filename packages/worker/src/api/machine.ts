@@ -18,7 +18,7 @@ import {
 } from "@skein/common/system/http/reply";
 import type { RouteRequest } from "@skein/common/system/http/router";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
-import type { Cgroups } from "../engine/cgroup.ts";
+import type { Cgroups } from "../engine/limits/cgroup.ts";
 import { beginUpgrade, findOwnInstallation, readLastUpgrade } from "../upgrade/begin-upgrade.ts";
 import type { ContainerDeps } from "./deps.ts";
 import { MACHINE_PART_READERS } from "./machine-usage.ts";

@@ -13,7 +13,7 @@ import {
   TAR_BLOCK_BYTES,
   type TarHeader,
 } from "@skein/common/system/fs/tar-entry";
-import { findHostTool } from "../engine/tool.ts";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 
 type Bytes = AsyncIterable<Uint8Array>;
 

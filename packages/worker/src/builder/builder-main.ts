@@ -10,7 +10,7 @@ import { type Dockerfile, parseDockerfile } from "@skein/common/dockerfile/docke
 import { parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import { UPLOADED_DOCKERFILE_NAME } from "@skein/common/dockerfile/request";
 import type { Result } from "@skein/common/result";
-import { defaultOomScore, lowerCpuPriority, OOM_SCORE_FILE } from "../engine/priority.ts";
+import { defaultOomScore, lowerCpuPriority, OOM_SCORE_FILE } from "../engine/limits/priority.ts";
 import { removeDeviceNodesOnce } from "../images/device-nodes.ts";
 import { extractTar, saveWithSizeLimit } from "./archives.ts";
 import { readContainerLayer } from "./container-layer.ts";

@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { fail, ok } from "@skein/common/result";
 import { pickProxyVariables } from "@skein/common/system/outbound/proxy";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { buildUnshareCommand } from "@skein/common/system/process/id-map";
-import { findHostTool } from "../engine/tool.ts";
 import type { BuilderJob, BuilderWorkerApi, MessageFromBuilder } from "./protocol.ts";
 
 export interface BuilderClient extends Partial<BuilderWorkerApi> {

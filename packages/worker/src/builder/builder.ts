@@ -16,7 +16,7 @@ import { errorReply, json, SENT_REPLY, writeProgress } from "@skein/common/syste
 import { hijackConnection, type RouteRequest } from "@skein/common/system/http/router";
 import { probeNamespaces, probeOverlay } from "@skein/common/system/preflight/probes";
 import { canMapMultipleUids } from "@skein/common/system/process/id-map";
-import type { Cgroups } from "../engine/cgroup.ts";
+import type { Cgroups } from "../engine/limits/cgroup.ts";
 import type { NodeImage, NodeImageService } from "../images/node-images.ts";
 import { BuildQueue } from "./build-queue.ts";
 import { type BuildRequest, parseBuildPruneRequest, parseBuildRequest } from "./build-request.ts";

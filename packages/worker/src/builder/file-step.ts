@@ -1,6 +1,6 @@
 /** What the steps that change files have in common. */
 import { BuildError } from "@skein/common/dockerfile/build-error";
-import { type ContainerUser, findContainerUser } from "../engine/passwd.ts";
+import { type ContainerUser, findContainerUser } from "../engine/container/passwd.ts";
 import type { BuildOptions } from "./protocol.ts";
 import { readUserFilesInRoot } from "./rootfs.ts";
 import type { BuildCache } from "./step-cache.ts";

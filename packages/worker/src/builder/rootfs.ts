@@ -10,7 +10,7 @@ import { BuildError } from "@skein/common/dockerfile/build-error";
 import { DOCKERFILE_BYTES_MAX } from "@skein/common/dockerfile/limits";
 import { createNameMatcher, hasWildcard, splitPath } from "@skein/common/dockerfile/wildcard";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
-import type { PasswdFiles } from "../engine/passwd.ts";
+import type { PasswdFiles } from "../engine/container/passwd.ts";
 
 /** Symbolic links followed in one path of COPY or ADD: the kernel's own bound. */
 const BUILD_LINKS_MAX = 40;

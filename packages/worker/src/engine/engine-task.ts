@@ -2,16 +2,16 @@
 import type { TaskId } from "@skein/common/ids";
 import type { Timer } from "@skein/common/io/clock";
 import { normalizeSignal, type SignalName } from "@skein/common/model/signals";
-import type { VolumeUser } from "../volumes/access.ts";
-import { hasContainerStarted, measureErrorOutput } from "./container-start.ts";
+import { hasContainerStarted, measureErrorOutput } from "./container/container-start.ts";
 import type { RunSpec } from "./engine.ts";
+import { buildUlimitCommands } from "./limits/ulimits.ts";
 import type { PreparedTask, PrepareTaskDeps } from "./prepare.ts";
-import type { TaskProcessTree } from "./process-tree.ts";
-import type { SpawnRequest } from "./spawner.ts";
-import type { ProcessIdentity } from "./stat.ts";
+import type { TaskProcessTree } from "./process/process-tree.ts";
+import type { SpawnRequest } from "./process/spawner.ts";
+import type { ProcessIdentity } from "./process/stat.ts";
+import { buildUserEnv } from "./process/user.ts";
 import type { ProcessRecord } from "./task-files.ts";
-import { buildUlimitCommands } from "./ulimits.ts";
-import { buildUserEnv } from "./user.ts";
+import type { VolumeUser } from "./volumes/access.ts";
 
 /** The wrapper exists and its record is being written. */
 export interface StartingEngineTask {

@@ -11,7 +11,7 @@ import type { AttachedNetwork } from "@skein/common/model/network";
 import type { TaskPrivileges } from "@skein/common/model/privileges";
 import type { ContainerOptions, HealthCheck } from "@skein/common/model/service";
 import type { RequiredVolume } from "@skein/common/model/volume";
-import type { ContainerResources } from "./resources.ts";
+import type { ContainerResources } from "./limits/resources.ts";
 
 /** A task with templates expanded and everything resolved that does not touch the system. */
 export interface RunSpec {
@@ -182,7 +182,7 @@ export type EngineEvent =
       readonly kind: "prepared";
       readonly taskId: TaskId;
       readonly startsMax?: number;
-      /** The copies of its named volumes. volumes/start-guard.ts adds them. */
+      /** The copies of its named volumes. agent/volumes/start-guard.ts adds them. */
       readonly volumes?: RequiredVolume[];
     }
   /** The task cannot start. `error` is the system's message. */

@@ -4,14 +4,14 @@ import { constants } from "node:os";
 import type { Clock } from "@skein/common/io/clock";
 import { ok, type Result } from "@skein/common/result";
 import { killProcessGroup } from "@skein/common/system/process/kill";
-import { CONTAINER_NOT_RUNNING, resolveContainerCommand } from "./container-command.ts";
+import { CONTAINER_NOT_RUNNING, resolveContainerCommand } from "./container/container-command.ts";
 import type { HealthCheckResult, HealthCheckSpec } from "./engine.ts";
-import { buildSpawnCommand, type LaunchSpec, type NsenterCommand } from "./launch.ts";
 import { HELPER_FAILED_LINE, isNodeError } from "./node-failure.ts";
-import { buildSetprivCommand } from "./privileges.ts";
-import { describeSystemError } from "./resolve.ts";
-import { readProcessTree, signalProcess } from "./stat.ts";
-import { buildUserEnv, resolveHostUser } from "./user.ts";
+import { buildSpawnCommand, type LaunchSpec, type NsenterCommand } from "./process/launch.ts";
+import { buildSetprivCommand } from "./process/privileges.ts";
+import { describeSystemError } from "./process/resolve.ts";
+import { readProcessTree, signalProcess } from "./process/stat.ts";
+import { buildUserEnv, resolveHostUser } from "./process/user.ts";
 
 /** Bytes kept of a check's output: enough for a line of `service ps`. */
 const HEALTH_OUTPUT_BYTES_MAX = 512;

@@ -11,7 +11,7 @@ import type { MachineFault } from "@skein/common/model/machine-fault";
 import { explainUnchecked } from "@skein/common/preflight/findings";
 import { runContainerProbes, runQuickProbes } from "@skein/common/system/preflight/check-machine";
 import { readHostSysctls } from "@skein/common/system/preflight/read-host";
-import { findHostTool } from "./tool.ts";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 
 /** How often a node with a fault looks for changed programs and settings. */
 const WATCH_MS = 2000;

@@ -7,26 +7,30 @@ import {
   FILE_MODE_EXECUTE,
   FILE_MODE_READ,
 } from "@skein/common/system/fs/file-access";
-import type { VolumeStore } from "../volumes/store.ts";
-import type { Cgroups } from "./cgroup.ts";
 import type { RunImageSpec, RunSpec, TaskMount } from "./engine.ts";
-import { buildSpawnCommand } from "./launch.ts";
+import type { Cgroups } from "./limits/cgroup.ts";
+import { containsPath } from "./mounts/mount-plan.ts";
+import { needsNamespaces, type OpenNamespaces, type TaskNamespaces } from "./mounts/namespaces.ts";
+import type { FileOwner, SecretFiles } from "./mounts/secrets.ts";
+import { checkTmpfsOwners, planTaskMounts } from "./mounts/task-mounts.ts";
+import { buildSpawnCommand } from "./process/launch.ts";
 import {
   findMissingBindSource,
   findMissingBundlePath,
   findMissingProgramOrDir,
   findScriptArgument,
   type Rejection,
-} from "./missing.ts";
-import { containsPath } from "./mount-plan.ts";
-import { needsNamespaces, type OpenNamespaces, type TaskNamespaces } from "./namespaces.ts";
-import { buildSetprivCommand } from "./privileges.ts";
-import { type ResolvedProgram, resolveProgram, withAccessiblePathFirst } from "./resolve.ts";
-import type { FileOwner, SecretFiles } from "./secrets.ts";
+} from "./process/missing.ts";
+import { buildSetprivCommand } from "./process/privileges.ts";
+import {
+  type ResolvedProgram,
+  resolveProgram,
+  withAccessiblePathFirst,
+} from "./process/resolve.ts";
+import { checkTerminalSupport, createStdinPipe, wrapInTerminal } from "./process/terminal.ts";
+import { resolveHostUser, type TaskUser } from "./process/user.ts";
 import type { TaskFiles } from "./task-files.ts";
-import { checkTmpfsOwners, planTaskMounts } from "./task-mounts.ts";
-import { checkTerminalSupport, createStdinPipe, wrapInTerminal } from "./terminal.ts";
-import { resolveHostUser, type TaskUser } from "./user.ts";
+import type { VolumeStore } from "./volumes/store.ts";
 
 export interface PreparedTask {
   readonly kind: "prepared";

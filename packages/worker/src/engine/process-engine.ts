@@ -22,10 +22,10 @@ import type { SignalName } from "@skein/common/model/signals";
 import { fail, ok, type Result } from "@skein/common/result";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import { StallReporter } from "../watchdog/stall-reports.ts";
-import { restrictAdoptedMounts } from "./adopted-mounts.ts";
-import { isContainerTask } from "./container.ts";
-import { CONTAINER_NOT_RUNNING } from "./container-command.ts";
-import { hasContainerStarted, readStartError } from "./container-start.ts";
+import { isContainerTask } from "./container/container.ts";
+import { CONTAINER_NOT_RUNNING } from "./container/container-command.ts";
+import { hasContainerStarted, readStartError } from "./container/container-start.ts";
+import { logKillReason, watchEntrypoint } from "./container/entrypoint-watch.ts";
 import type {
   AdoptedTask,
   EngineEvent,
@@ -43,18 +43,18 @@ import {
   toProcessInfo,
   toVolumeUser,
 } from "./engine-task.ts";
-import { logKillReason, watchEntrypoint } from "./entrypoint-watch.ts";
 import { skipHealthCheck } from "./health-check.ts";
-import { buildContainerNsenter, type NsenterCommand } from "./launch.ts";
-import type { Rejection } from "./missing.ts";
+import { defaultOomScore } from "./limits/priority.ts";
+import { restrictAdoptedMounts } from "./mounts/adopted-mounts.ts";
 import { withFullDiskCause } from "./node-failure.ts";
 import { type PreparedTask, type PrepareTaskDeps, prepareTask } from "./prepare.ts";
 import { TaskPrepareQueue } from "./prepare-queue.ts";
-import { defaultOomScore } from "./priority.ts";
-import { ProcessTrees, type TaskProcessTree } from "./process-tree.ts";
-import { describeSystemError } from "./resolve.ts";
-import { type SpawnedProcess, SpawnerClient } from "./spawner.ts";
-import { hasProcessEnded, type ScannedProcess } from "./stat.ts";
+import { buildContainerNsenter, type NsenterCommand } from "./process/launch.ts";
+import type { Rejection } from "./process/missing.ts";
+import { ProcessTrees, type TaskProcessTree } from "./process/process-tree.ts";
+import { describeSystemError } from "./process/resolve.ts";
+import { type SpawnedProcess, SpawnerClient } from "./process/spawner.ts";
+import { hasProcessEnded, type ScannedProcess } from "./process/stat.ts";
 import { type ProcessRecord, TaskFiles } from "./task-files.ts";
 
 /** How often the engine checks that an adopted process, which is not its child, still runs. */

@@ -1,7 +1,7 @@
 /** Merges the environment of a container's first process. */
 import { exposesPort, type ImageConfig, isBuiltBySkein } from "@skein/common/image/config";
 import type { RunImageSpec, RunSpec } from "../engine/engine.ts";
-import { DEFAULT_SEARCH_PATH } from "../engine/resolve.ts";
+import { DEFAULT_SEARCH_PATH } from "../engine/process/resolve.ts";
 
 type Variables = Readonly<Record<string, string>>;
 

@@ -1,7 +1,7 @@
 /** Users and privileges of containers. */
 import { expect } from "chai";
 import fc from "fast-check";
-import { findContainerUser } from "../engine/passwd.ts";
+import { findContainerUser } from "../engine/container/passwd.ts";
 import { resolveCapabilities } from "./runtime-config.ts";
 import { buildSeccompExclusionMasks, buildSeccompProfile } from "./seccomp.ts";
 

@@ -14,21 +14,29 @@ import {
 import { capabilityName } from "@skein/common/model/privileges";
 import { fail, ok, type Result } from "@skein/common/result";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { buildUnshareCommand, hasSubordinateIds } from "@skein/common/system/process/id-map";
-import { buildCrunRunArgs, CONTAINER_PID_FILE, PROGRAM_PID_FILE } from "../engine/container.ts";
-import { getContainerHostname } from "../engine/dns-files.ts";
+import {
+  buildCrunRunArgs,
+  CONTAINER_PID_FILE,
+  PROGRAM_PID_FILE,
+} from "../engine/container/container.ts";
+import { type ContainerUser, findContainerUser } from "../engine/container/passwd.ts";
 import type { RunSpec, TaskMount } from "../engine/engine.ts";
-import type { PlannedMount } from "../engine/mount-plan.ts";
-import { type ContainerUser, findContainerUser } from "../engine/passwd.ts";
+import { getContainerHostname } from "../engine/mounts/dns-files.ts";
+import type { PlannedMount } from "../engine/mounts/mount-plan.ts";
+import {
+  getSecretFileOwner,
+  getSecretFilePath,
+  type WrittenSecrets,
+} from "../engine/mounts/secrets.ts";
+import { checkTmpfsOwners, planTaskMounts } from "../engine/mounts/task-mounts.ts";
 import type { ContainerRunSpec, PreparedTask, PrepareTaskDeps } from "../engine/prepare.ts";
 import { createTaskStdin } from "../engine/prepare.ts";
-import { readCapabilityBoundingSet } from "../engine/privileges.ts";
-import { DEFAULT_SEARCH_PATH } from "../engine/resolve.ts";
-import { getSecretFileOwner, getSecretFilePath, type WrittenSecrets } from "../engine/secrets.ts";
+import { readCapabilityBoundingSet } from "../engine/process/privileges.ts";
+import { DEFAULT_SEARCH_PATH } from "../engine/process/resolve.ts";
+import { wrapInTerminal } from "../engine/process/terminal.ts";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
-import { checkTmpfsOwners, planTaskMounts } from "../engine/task-mounts.ts";
-import { wrapInTerminal } from "../engine/terminal.ts";
-import { findHostTool } from "../engine/tool.ts";
 import { buildContainerEnv } from "./container-env.ts";
 import { removeDeviceNodes } from "./device-nodes.ts";
 import { checkImageStopSignal, inheritFromImage } from "./image-defaults.ts";

@@ -3,8 +3,8 @@
  * files and hostname, and uses its task's network.
  */
 import type { TaskPrivileges } from "@skein/common/model/privileges";
-import { containsPath, listTmpfsOptions, type PlannedMount } from "../engine/mount-plan.ts";
-import type { ContainerUser } from "../engine/passwd.ts";
+import type { ContainerUser } from "../engine/container/passwd.ts";
+import { containsPath, listTmpfsOptions, type PlannedMount } from "../engine/mounts/mount-plan.ts";
 import { buildSeccompProfile } from "./seccomp.ts";
 
 export interface ContainerPlan {

@@ -6,9 +6,9 @@
 import { promises as fs } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { removeTree } from "@skein/common/system/bundle/unpack";
-import { containsPath, type PlannedMount } from "../engine/mount-plan.ts";
+import { containsPath, type PlannedMount } from "../engine/mounts/mount-plan.ts";
+import { buildSubpathCommand, SUBPATH_FUNCTION } from "../engine/mounts/subpath-script.ts";
 import { shellQuote } from "../engine/shell-quote.ts";
-import { buildSubpathCommand, SUBPATH_FUNCTION } from "../engine/subpath-script.ts";
 import { OVERLAY_MOUNT } from "./lower-layers.ts";
 
 /** In the container's directory. Outside the container's namespace, its sources are empty. */

@@ -3,8 +3,9 @@
  * container's root user, in its own mount namespace. Its arguments are the container's directory
  * and the command.
  */
+
+import { buildTerminalGuardScript } from "../engine/container/terminal-guard.ts";
 import { shellQuote } from "../engine/shell-quote.ts";
-import { buildTerminalGuardScript } from "../engine/terminal-guard.ts";
 import { OVERLAY_MOUNT } from "./lower-layers.ts";
 
 export interface ContainerStartPlan {

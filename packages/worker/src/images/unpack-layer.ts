@@ -16,7 +16,7 @@ import {
   detectCompression,
   ZSTD_MISSING_MESSAGE,
 } from "@skein/common/system/image/check-layer";
-import { findHostTool } from "../engine/tool.ts";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { removeDeviceNodes } from "./device-nodes.ts";
 import { LAYER_NOTES_MAX, type LayerNotes } from "./layer-patch.ts";
 import {

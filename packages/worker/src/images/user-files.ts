@@ -1,7 +1,7 @@
 /** Reads an image's /etc/passwd and /etc/group from its layers. No symlink leads out of them. */
 import { promises as fs, type Stats } from "node:fs";
 import { join } from "node:path";
-import { PASSWD_FILE_BYTES_MAX, type PasswdFiles } from "../engine/passwd.ts";
+import { PASSWD_FILE_BYTES_MAX, type PasswdFiles } from "../engine/container/passwd.ts";
 import { resolveMountTargets } from "./mount-targets.ts";
 import { isAnyDirectoryOpaque } from "./unpack-layer.ts";
 

@@ -26,13 +26,14 @@ import { ImageBuilder } from "../builder/builder.ts";
 import { BundleCache } from "../bundles/bundle-cache.ts";
 import { findOwnAddress } from "../dataplane/shell/listen-addresses.ts";
 import { chooseDnsPort } from "../dns/shell/port.ts";
-import { Cgroups } from "../engine/cgroup.ts";
-import { createDockerPathResolver } from "../engine/docker-paths.ts";
-import { GuardProcessWatchdog } from "../engine/guards.ts";
-import { TaskNamespaces } from "../engine/namespaces.ts";
+import { GuardProcessWatchdog } from "../engine/guard/guards.ts";
+import { Cgroups } from "../engine/limits/cgroup.ts";
+import { createDockerPathResolver } from "../engine/mounts/docker-paths.ts";
+import { TaskNamespaces } from "../engine/mounts/namespaces.ts";
+import { SecretFiles } from "../engine/mounts/secrets.ts";
 import type { MountResolver } from "../engine/prepare.ts";
 import { createProcessEngine, type ProcessEngine } from "../engine/process-engine.ts";
-import { SecretFiles } from "../engine/secrets.ts";
+import { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import { prepareContainer } from "../images/prepare-container.ts";
@@ -41,7 +42,6 @@ import { BRIDGES_DIRECTORY } from "../planes/bridge/bridges.ts";
 import { type DataPlaneRunner, startDataPlane } from "../planes/data-plane-runner.ts";
 import { openNetworkPlane } from "../planes/open-plane.ts";
 import type { NetworkPlane } from "../planes/plane.ts";
-import { VolumeStore } from "../volumes/store.ts";
 import { StallReporter } from "../watchdog/stall-reports.ts";
 import { readNetworkOptions } from "./command-line.ts";
 import { KeptFileStore } from "./kept-files.ts";
@@ -63,7 +63,7 @@ export interface WorkerAdapters {
   readonly recording: ProcessRecording | undefined;
   readonly network: TlsNetwork;
   readonly engine: ProcessEngine;
-  /** The program that starts the tasks of an engine (engine/spawner-main.ts). */
+  /** The program that starts the tasks of an engine (engine/process/spawner-main.ts). */
   readonly spawner: URL;
   readonly watchdog: GuardProcessWatchdog;
   /** How many programs may start at once: when the worker started, and now. */

@@ -20,8 +20,8 @@ import {
 import { readHostKey } from "@skein/common/system/config/own-machine";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
 import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
+import { checkVolumeMountSupport } from "../engine/volumes/mounts.ts";
 import { findOwnInstallation } from "../upgrade/begin-upgrade.ts";
-import { checkVolumeMountSupport } from "../volumes/mounts.ts";
 
 const NANO_CPUS = 1_000_000_000;
 

@@ -15,7 +15,7 @@ import { maybeCreateSecretRoot } from "@skein/common/system/fs/secret-directorie
 import { crc32 } from "@skein/common/wire/crc32";
 import type { TaskFileValue } from "../agent/file-values.ts";
 import type { KeptFiles } from "../agent/restart-gate.ts";
-import { KEPT_FILE_PREFIX } from "../engine/secrets.ts";
+import { KEPT_FILE_PREFIX } from "../engine/mounts/secrets.ts";
 
 const CHECKSUM_BYTES = 4;
 

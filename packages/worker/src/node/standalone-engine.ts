@@ -16,13 +16,13 @@ import { exportNodeRecording } from "@skein/common/system/telemetry/node-recordi
 import { ContainerApi } from "../api/container-api.ts";
 import type { ContainerDeps } from "../api/deps.ts";
 import { ImageBuilder } from "../builder/builder.ts";
-import { createDockerPathResolver } from "../engine/docker-paths.ts";
-import { TaskNamespaces } from "../engine/namespaces.ts";
-import { SecretFiles } from "../engine/secrets.ts";
+import { createDockerPathResolver } from "../engine/mounts/docker-paths.ts";
+import { TaskNamespaces } from "../engine/mounts/namespaces.ts";
+import { SecretFiles } from "../engine/mounts/secrets.ts";
+import { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
-import { VolumeStore } from "../volumes/store.ts";
 import { buildBaseTaskDefaults, type WorkerAdapters } from "./adapters.ts";
 import type { WorkerProcessOptions } from "./membership.ts";
 import { openStandaloneRuntime } from "./open-standalone.ts";

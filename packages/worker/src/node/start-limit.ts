@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
-import { computeConcurrentStartsMax } from "../engine/cpu-capacity.ts";
+import { computeConcurrentStartsMax } from "../engine/limits/cpu-capacity.ts";
 
 /** The workers of a local cluster share a machine. Its managers run tasks only if it has none. */
 export function createTaskStartLimit(stateDir: string, isLocal: boolean): () => number {

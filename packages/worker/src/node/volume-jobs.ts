@@ -6,9 +6,9 @@ import {
   type VolumeJobOf,
 } from "@skein/common/model/volume-job";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
-import { createJobHost } from "../volumes/jobs/job-host.ts";
-import type { JobParts } from "../volumes/jobs/parts.ts";
-import type { JobHost } from "../volumes/jobs/runner.ts";
+import type { JobHost } from "../agent/volumes/job-runner.ts";
+import { createJobHost } from "../volume-jobs/job-host.ts";
+import type { JobParts } from "../volume-jobs/parts.ts";
 import type { WorkerAdapters } from "./adapters.ts";
 import type { RunningNode } from "./running-node.ts";
 
@@ -33,7 +33,7 @@ export function connectVolumeJobs(
 ): NodeVolumeJobs {
   let parts: JobParts | undefined;
   const load = async (): Promise<JobParts> => {
-    const { createJobParts } = await import("../volumes/jobs/parts.ts");
+    const { createJobParts } = await import("../volume-jobs/parts.ts");
     const node = getNode();
     if (node?.adapters !== adapters || node.isEnding) throw new Error("the node is stopping");
     const { worker, standalone, reach } = node;

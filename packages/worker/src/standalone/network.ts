@@ -9,7 +9,7 @@ import type { AttachedNetwork } from "@skein/common/model/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import type { DnsClientConfig } from "../dns/clients.ts";
 import type { RunSpec } from "../engine/engine.ts";
-import { describeSystemError } from "../engine/resolve.ts";
+import { describeSystemError } from "../engine/process/resolve.ts";
 import { parseLink } from "./links.ts";
 import type { BridgeNetworkStore } from "./network-store.ts";
 import type { OverlayAttachments, OverlayWish } from "./overlays.ts";

@@ -11,7 +11,7 @@ import { taskStatusSchema } from "@skein/common/model/task";
 import { count, type Decoded, decodeWith, flag, id, shortText } from "@skein/common/schema";
 import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
-import { containerResourcesSchema } from "../engine/resources.ts";
+import { containerResourcesSchema } from "../engine/limits/resources.ts";
 import { readRecordFile } from "./record-file.ts";
 
 const jsonObject = v.custom<object>((value) => typeof value === "object" && value !== null);

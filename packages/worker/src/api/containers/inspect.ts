@@ -11,7 +11,7 @@ import { ok } from "@skein/common/result";
 import { json, orThrow, type Reply } from "@skein/common/system/http/reply";
 import { hasQueryFlag, type RouteRequest } from "@skein/common/system/http/router";
 import { withTaskImages } from "@skein/common/system/image/task-images";
-import { isInsideContainer } from "../../engine/stat.ts";
+import { isInsideContainer } from "../../engine/process/stat.ts";
 import { HOST_TOOL_TIMEOUT_MS } from "../../limits.ts";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
 import type { ExecRegistry } from "../exec/registry.ts";

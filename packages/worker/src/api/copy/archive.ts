@@ -16,7 +16,7 @@ import { empty, errorReply, orThrow, streamReply } from "@skein/common/system/ht
 import { hasQueryFlag, type RouteRequest } from "@skein/common/system/http/router";
 import { resolveWorkingDirectory } from "../../agent/run-spec.ts";
 import { listVolumeMounts } from "../../agent/task-conflict.ts";
-import { buildSpawnCommand } from "../../engine/launch.ts";
+import { buildSpawnCommand } from "../../engine/process/launch.ts";
 import { requireContainer } from "../containers/lookup.ts";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
 import { type ExecProgram, resolveHostTool } from "../exec/spec.ts";

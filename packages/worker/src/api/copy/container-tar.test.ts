@@ -5,7 +5,7 @@ import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type Pack, tar } from "@skein/common/system/fs/tar";
 import { expect } from "chai";
-import { ContainerFiles } from "../../engine/container-files.ts";
+import { ContainerFiles } from "../../engine/container/container-files.ts";
 import { extractContainerFiles, packContainerFiles } from "./container-tar.ts";
 
 describe("copying a container's files", () => {

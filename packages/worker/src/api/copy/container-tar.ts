@@ -5,7 +5,10 @@ import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 import { type Pack, tar } from "@skein/common/system/fs/tar";
-import { type ContainerFiles, OPEN_DIRECTORY_FLAGS } from "../../engine/container-files.ts";
+import {
+  type ContainerFiles,
+  OPEN_DIRECTORY_FLAGS,
+} from "../../engine/container/container-files.ts";
 
 type Header = Parameters<Pack["entry"]>[0];
 

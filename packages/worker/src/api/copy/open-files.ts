@@ -11,17 +11,17 @@ import { listVolumeRestrictions } from "@skein/common/model/volume-options";
 import { ok } from "@skein/common/result";
 import { decodeJson } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { buildUnshareCommand } from "@skein/common/system/process/id-map";
 import * as v from "valibot";
-import { CONTAINER_PID_FILE } from "../../engine/container.ts";
+import { CONTAINER_PID_FILE } from "../../engine/container/container.ts";
 import {
   ContainerFiles,
   type FileMount,
   OPEN_DIRECTORY_FLAGS,
-} from "../../engine/container-files.ts";
-import { containsPath } from "../../engine/mount-plan.ts";
+} from "../../engine/container/container-files.ts";
+import { containsPath } from "../../engine/mounts/mount-plan.ts";
 import { CONTAINER_DIRECTORY } from "../../engine/task-files.ts";
-import { findHostTool } from "../../engine/tool.ts";
 import { OVERLAY_MOUNT, orderOverlayLayers } from "../../images/lower-layers.ts";
 import { getMountOrigin } from "../../images/staged-mounts.ts";
 import { HOST_TOOL_TIMEOUT_MS } from "../../limits.ts";

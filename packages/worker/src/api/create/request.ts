@@ -28,7 +28,10 @@ import type { TaskSpec } from "@skein/common/model/service";
 import { readUlimit } from "@skein/common/model/ulimit";
 import { fail, ok, type Result } from "@skein/common/result";
 import { runsOnHost } from "../../agent/run-spec.ts";
-import { pickContainerResources, validateContainerResources } from "../../engine/resources.ts";
+import {
+  pickContainerResources,
+  validateContainerResources,
+} from "../../engine/limits/resources.ts";
 import type { ContainerRecord, NewContainerRecord } from "../../standalone/store.ts";
 import { decodeGoBody } from "../request-shapes.ts";
 import { toCommandArgs } from "./image-defaults.ts";

@@ -23,9 +23,9 @@ import {
 } from "@skein/common/system/http/reply";
 import { hijackConnection, type RouteRequest, requireBody } from "@skein/common/system/http/router";
 import { killProcessGroup } from "@skein/common/system/process/kill";
-import { buildSpawnCommand } from "../../engine/launch.ts";
-import { describeSystemError } from "../../engine/resolve.ts";
-import { checkTerminalSupport } from "../../engine/terminal.ts";
+import { buildSpawnCommand } from "../../engine/process/launch.ts";
+import { describeSystemError } from "../../engine/process/resolve.ts";
+import { checkTerminalSupport } from "../../engine/process/terminal.ts";
 import { HIJACK_PAUSE_MS } from "../../limits.ts";
 import {
   getContainer,

@@ -2,15 +2,15 @@
 
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
 import { fail, ok, type Result } from "@skein/common/result";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { hasResourceLimit } from "../../agent/check-spec.ts";
 import { buildRunSpec } from "../../agent/run-spec.ts";
-import { resolveContainerCommand } from "../../engine/container-command.ts";
-import type { LaunchSpec, NsenterCommand } from "../../engine/launch.ts";
-import { findExecutableInNamespaces } from "../../engine/launch.ts";
-import { buildSetprivCommand } from "../../engine/privileges.ts";
-import { resolveProgram } from "../../engine/resolve.ts";
-import { findHostTool } from "../../engine/tool.ts";
-import { buildUserEnv, resolveHostUser } from "../../engine/user.ts";
+import { resolveContainerCommand } from "../../engine/container/container-command.ts";
+import type { LaunchSpec, NsenterCommand } from "../../engine/process/launch.ts";
+import { findExecutableInNamespaces } from "../../engine/process/launch.ts";
+import { buildSetprivCommand } from "../../engine/process/privileges.ts";
+import { resolveProgram } from "../../engine/process/resolve.ts";
+import { buildUserEnv, resolveHostUser } from "../../engine/process/user.ts";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
 import { decodeGoBody, execCreateShape } from "../request-shapes.ts";
 

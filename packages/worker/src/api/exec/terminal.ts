@@ -7,10 +7,10 @@ import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { readlinkSync } from "node:fs";
 import { fail, ok, type Result } from "@skein/common/result";
 import { HAS_PROCFS, readPsTerminal } from "@skein/common/system/process/ps";
-import { buildSpawnCommand } from "../../engine/launch.ts";
-import { preserveEnvThroughShell } from "../../engine/preserve-env.ts";
+import { buildSpawnCommand } from "../../engine/process/launch.ts";
+import { preserveEnvThroughShell } from "../../engine/process/preserve-env.ts";
+import { buildTerminalCommand } from "../../engine/process/terminal.ts";
 import { shellQuote } from "../../engine/shell-quote.ts";
-import { buildTerminalCommand } from "../../engine/terminal.ts";
 import type { ExecProgram, TerminalSize } from "./spec.ts";
 
 /** Bytes read of a terminal's name, which is far shorter ("/dev/pts/5"). */

@@ -6,7 +6,7 @@
 
 import { readdir, readFile, readlink } from "node:fs/promises";
 import type { TaskId } from "@skein/common/ids";
-import { isFreezeRequested, listFreezerGroups } from "../../engine/freezer.ts";
+import { isFreezeRequested, listFreezerGroups } from "../../engine/limits/freezer.ts";
 import {
   type ListenSocket,
   type ListenSocketScan,

@@ -4,7 +4,7 @@
  */
 import { statSync } from "node:fs";
 import type { TaskId } from "@skein/common/ids";
-import { findHostTool } from "../../engine/tool.ts";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import type { OverlayBackend, OverlayLink } from "../../standalone/overlays.ts";
 import { NetTools } from "../kernel/shell/net-tools.ts";
 import type { NetworkPlane, TaskNamespaces } from "../plane.ts";

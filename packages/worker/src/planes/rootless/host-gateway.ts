@@ -3,7 +3,7 @@
  * to programs that listen on all addresses of the machine, and not to those on 127.0.0.1.
  */
 import { networkInterfaces } from "node:os";
-import { INNER_HOST_GATEWAY } from "../../engine/dns-files.ts";
+import { INNER_HOST_GATEWAY } from "../../engine/mounts/dns-files.ts";
 import { MACHINE_ADDRESS_TTL_MS } from "../machine-addresses.ts";
 
 export interface OutsideAddress {

@@ -10,12 +10,12 @@ import { join } from "node:path";
 import type { NodeId } from "@skein/common/ids";
 import { decodeWith, text } from "@skein/common/schema";
 import { readBootId } from "@skein/common/system/process/boot-id";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { buildUnshareCommand } from "@skein/common/system/process/id-map";
 import { killProcess } from "@skein/common/system/process/kill";
 import * as v from "valibot";
-import type { ProcessIdentity } from "../../engine/stat.ts";
-import { isProcessAlive, readProcessStat } from "../../engine/stat.ts";
-import { findHostTool } from "../../engine/tool.ts";
+import type { ProcessIdentity } from "../../engine/process/stat.ts";
+import { isProcessAlive, readProcessStat } from "../../engine/process/stat.ts";
 import type { NamespaceAccess } from "../kernel/shell/net-tools.ts";
 
 const FILE = "network.json";

@@ -12,8 +12,8 @@ import {
   probeNetwork,
   probeNetworkTools,
 } from "@skein/common/system/preflight/probes";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { loadTcpBinding } from "../../dataplane/shell/raw-tcp.ts";
-import { findHostTool } from "../../engine/tool.ts";
 import { NetTools } from "../kernel/shell/net-tools.ts";
 import { checkNftRules, PROBE_RULES_INPUT } from "../kernel/shell/probe.ts";
 import { createInnerNamespaces, type InnerNamespaces } from "./inner-namespaces.ts";

@@ -1,0 +1,131 @@
+/**
+ * Keeps the leader informed of this node's volumes, and asks it which ones may be pruned.
+ *
+ * Invariant R1: the disk remembers a removal until the leader has stored it. Without that record,
+ * the leader takes the volume for missing, and its tasks wait.
+ */
+
+import type { SessionId } from "@skein/common/ids";
+import type { Clock, Timer } from "@skein/common/io/clock";
+import { NODE_VOLUMES_MAX } from "@skein/common/limits";
+import type { VolumeCall, VolumeResponse } from "@skein/common/wire/volume-messages";
+import type { VolumeDisk } from "../../engine/volumes/disk.ts";
+
+/** How often the volumes are listed, to notice what happens outside Skein, such as an unmount. */
+const VOLUME_POLL_MS = 5000;
+/** The pause after a report that was not stored. */
+const VOLUME_RETRY_MS = 1000;
+/** A call fails if the leader has not responded within this time. */
+const VOLUME_CALL_TIMEOUT_MS = 10_000;
+
+export interface VolumeSession {
+  readonly id: SessionId;
+  send(call: VolumeCall): void;
+}
+
+type Responded = (response?: VolumeResponse) => void;
+
+export class VolumeReporter {
+  readonly #disk: VolumeDisk;
+  readonly #clock: Clock;
+  readonly #calls = new Map<number, Responded>();
+  #session: VolumeSession | undefined;
+  #sequence = 0;
+  /** The last report that the leader stored, as JSON. */
+  #stored: string | undefined;
+  #timer: Timer | undefined;
+  #isBusy = false;
+  /** Set if a report is due: the callbacks that wait for it. */
+  #due: (() => void)[] | undefined;
+
+  constructor(disk: VolumeDisk, clock: Clock) {
+    this.#disk = disk;
+    this.#clock = clock;
+    disk.onChange(() => this.report());
+  }
+
+  sessionBegan(session: VolumeSession): void {
+    this.#session = session;
+    this.report();
+  }
+
+  sessionEnded(): void {
+    this.#session = undefined;
+    this.#timer?.cancel();
+    for (const responded of this.#calls.values()) responded();
+  }
+
+  received(response: VolumeResponse): void {
+    this.#calls.get(response.sequence)?.(response);
+  }
+
+  /** Reports now, even if nothing has changed. `done` is called after the attempt. */
+  report(done?: () => void): void {
+    this.#due ??= [];
+    if (done !== undefined) this.#due.push(done);
+    this.#run();
+  }
+
+  /** Selects the volumes that the cluster does not need. Undefined if no leader has said so. */
+  findUnused(names: readonly string[], done: (unused?: readonly string[]) => void): void {
+    if (names.length === 0) return done([]);
+    const first = names.slice(0, NODE_VOLUMES_MAX);
+    this.#call(
+      (sequence) => ({ kind: "find-unused-volumes", sequence, names: first }),
+      (response) => {
+        const unused = response?.unused;
+        if (unused === undefined) return done();
+        this.findUnused(names.slice(first.length), (more) => done(more && [...unused, ...more]));
+      },
+    );
+  }
+
+  #run(): void {
+    if (this.#isBusy) return;
+    const due = this.#due;
+    if (due !== undefined) this.#stored = undefined;
+    this.#due = undefined;
+    this.#isBusy = true;
+    this.#timer?.cancel();
+    this.#attempt((isStored) => {
+      this.#isBusy = false;
+      if (this.#due !== undefined) this.#run();
+      else if (this.#session !== undefined) {
+        const pauseMs = isStored ? VOLUME_POLL_MS : VOLUME_RETRY_MS;
+        this.#timer = this.#clock.after(pauseMs, () => this.#run());
+      }
+      for (const done of due ?? []) done();
+    });
+  }
+
+  #attempt(done: (isStored: boolean) => void): void {
+    if (this.#session === undefined) return done(false);
+    this.#disk.scan((report) => {
+      const text = JSON.stringify(report);
+      if (report === undefined || text === this.#stored) return done(report !== undefined);
+      this.#stored = undefined;
+      this.#call(
+        (sequence, session) => ({ kind: "report-volumes", sequence, session, report }),
+        (response) => {
+          if (response?.ok !== true) return done(false);
+          this.#stored = text;
+          this.#disk.confirmRemovals(report.removed); // R1
+          done(true);
+        },
+      );
+    });
+  }
+
+  #call(build: (sequence: number, session: SessionId) => VolumeCall, done: Responded): void {
+    if (this.#session === undefined) return done();
+    this.#sequence += 1;
+    const sequence = this.#sequence;
+    const timer = this.#clock.after(VOLUME_CALL_TIMEOUT_MS, () => this.#calls.get(sequence)?.());
+    this.#calls.set(sequence, (response) => {
+      timer.cancel();
+      this.#calls.delete(sequence);
+      done(response);
+    });
+    this.#session.send(build(sequence, this.#session.id));
+  }
+}

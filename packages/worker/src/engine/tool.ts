@@ -1,1 +1,0 @@
-export { findHostTool } from "@skein/common/system/process/host-tool";

@@ -1,0 +1,157 @@
+/**
+ * What the cluster knows of this node's volumes comes from these files:
+ *
+ *   volumes/<name>/_data         what tasks see
+ *   volumes/<name>/volume.json   when it was made, its labels and its options
+ *   volumes/<name>/identity      a random id of this copy. Archives leave it out
+ *   volumes/.removed/<name>      the user removed or replaced it, and the leader may not know yet
+ */
+
+import { randomBytes } from "node:crypto";
+import fs from "node:fs";
+import { join } from "node:path";
+import { setImmediate as yieldToLoop } from "node:timers/promises";
+import { NODE_VOLUMES_MAX } from "@skein/common/limits";
+import type { FoundVolume, VolumeReport } from "@skein/common/model/volume";
+import { validateVolumeName } from "@skein/common/model/volume-name";
+import { getVolumeStorage } from "@skein/common/model/volume-options";
+import { count, type Decoded, decodeJson, stringMap } from "@skein/common/schema";
+import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
+import * as v from "valibot";
+import type { VolumeDisk } from "./disk.ts";
+import { VolumeLockFile } from "./lock-file.ts";
+
+/** Docker's label for an anonymous volume. */
+export const ANONYMOUS_VOLUME_LABEL = "com.docker.volume.anonymous";
+
+export const volumeFileSchema = v.object({
+  createdAt: count,
+  labels: stringMap,
+  options: v.exactOptional(stringMap),
+});
+export type VolumeFile = Decoded<typeof volumeFileSchema>;
+
+export const IDENTITY = /^[0-9a-f]{24}$/;
+
+export class VolumeInventory implements VolumeDisk {
+  readonly locks: VolumeLockFile;
+  readonly #root: string;
+  readonly #removals: string;
+  readonly #removedSinceScan = new Set<string>();
+  #listener: (() => void) | undefined;
+
+  constructor(root: string) {
+    this.#root = root;
+    this.#removals = join(root, ".removed");
+    this.locks = new VolumeLockFile(root);
+  }
+
+  onChange(listener: () => void): void {
+    this.#listener = listener;
+  }
+
+  changed(): void {
+    this.#listener?.();
+  }
+
+  scan(done: (report: VolumeReport | undefined) => void): void {
+    this.#scan().then(done, () => done(undefined));
+  }
+
+  /** Gives the volume its identity, if it has none yet. */
+  inspect(name: string): FoundVolume | undefined {
+    const directory = join(this.#root, name);
+    if (validateVolumeName(name) !== undefined) return undefined;
+    if (!fs.existsSync(join(directory, "_data"))) return undefined;
+    const text = attempt(() => fs.readFileSync(join(directory, "volume.json"), "utf8"));
+    if (text === undefined) return undefined;
+    const { options } = decodeJson(volumeFileSchema, text) ?? {};
+    const hasData = options
+      ? ["bind", "disk"].includes(getVolumeStorage(options))
+      : hasFiles(join(directory, "_data"));
+    const identity = attempt(() => this.#identify(join(directory, "identity")));
+    return { name, ...(identity && { identity }), ...(hasData && { hasData }) };
+  }
+
+  findLock(name: string): string | undefined {
+    return this.locks.find(name, (locked) => this.inspect(locked));
+  }
+
+  /** True if someone has deleted `_data`, and only our own files are left. */
+  hasOnlyMetadata(name: string): boolean {
+    const entries = attempt(() => fs.readdirSync(join(this.#root, name)));
+    return entries?.every((entry) => entry === "volume.json" || entry === "identity") === true;
+  }
+
+  /** Returns false if the disk has no room for the record. */
+  recordRemoval(name: string): boolean {
+    this.#removedSinceScan.add(name);
+    const isRecorded = attempt(() => {
+      fs.mkdirSync(this.#removals, { recursive: true, mode: 0o700 });
+      fs.writeFileSync(join(this.#removals, name), "");
+      for (const directory of [this.#removals, this.#root]) syncDirectory(directory);
+      return true;
+    });
+    this.changed();
+    return isRecorded === true;
+  }
+
+  confirmRemovals(names: readonly string[]): void {
+    const stored = names.filter((name) => !this.#removedSinceScan.has(name));
+    if (stored.length === 0) return;
+    attempt(() => {
+      for (const name of stored) fs.rmSync(join(this.#removals, name), { force: true });
+      syncDirectory(this.#removals);
+    });
+  }
+
+  async #scan(): Promise<VolumeReport> {
+    this.#removedSinceScan.clear();
+    const removed = (await listNames(this.#removals)).slice(0, NODE_VOLUMES_MAX);
+    const found: FoundVolume[] = [];
+    // A replaced volume comes first: if it were left out, it would count as removed.
+    for (const name of new Set([...removed, ...(await listNames(this.#root))])) {
+      const volume = this.isUnusedAnonymous(name) ? undefined : this.inspect(name);
+      if (volume && found.length === NODE_VOLUMES_MAX) return { found, removed, isPartial: true };
+      if (volume) found.push(volume);
+      await yieldToLoop();
+    }
+    return { found, removed };
+  }
+
+  /** An anonymous volume gets an identity only if a service mounts it by its name. */
+  isUnusedAnonymous(name: string): boolean {
+    if (!/^[0-9a-f]{64}$/.test(name)) return false;
+    return !fs.existsSync(join(this.#root, name, "identity"));
+  }
+
+  #identify(path: string): string {
+    const stored = fs.existsSync(path) ? fs.readFileSync(path, "utf8").trim() : "";
+    if (IDENTITY.test(stored)) return stored;
+    const identity = randomBytes(12).toString("hex");
+    replaceFile(path, `${identity}\n`);
+    syncDirectory(this.#root);
+    return identity;
+  }
+}
+
+async function listNames(directory: string): Promise<readonly string[]> {
+  const names = fs.existsSync(directory) ? await fs.promises.readdir(directory) : [];
+  return names.filter((name) => validateVolumeName(name) === undefined).sort();
+}
+
+/** A directory that a container has closed to this user counts as filled. */
+function hasFiles(path: string): boolean {
+  const directory = attempt(() => fs.opendirSync(path, { bufferSize: 1 }));
+  const first = attempt(() => directory?.readSync());
+  directory?.closeSync();
+  return first !== null;
+}
+
+function attempt<Value>(action: () => Value): Value | undefined {
+  try {
+    return action();
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,214 @@
+/**
+ * The owner's side of a transfer: the `capture` job.
+ *
+ *   volumes/.indexes/<standby>/<sequence>.<epoch>.<boot>   what that standby has acknowledged
+ *
+ * An index only saves work. Without one that fits, the standby sends its own.
+ */
+import { promises as fs } from "node:fs";
+import { join } from "node:path";
+import { PassThrough } from "node:stream";
+import { finished } from "node:stream/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import { errorMessage } from "@skein/common/error-message";
+import type { NodeId } from "@skein/common/ids";
+import type { Network } from "@skein/common/io/network";
+import type { VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
+import { dialLinkStream } from "@skein/common/system/link/link-duplex";
+import { INDEXES, sweepIndexes, type VolumeStore } from "../../engine/volumes/store.ts";
+import { NODE_FREE_BYTES_MIN } from "../../limits.ts";
+import type { JobContext, VolumeWriters } from "../interfaces.ts";
+import { TransferChannel } from "./channel.ts";
+import {
+  joinId,
+  requireRoom,
+  type StandbyDeps,
+  saveFile,
+  unwrap,
+  withTemporaryPath,
+} from "./files.ts";
+import { type NodeStandbys, UNLISTED_SENDER } from "./standbys.ts";
+
+/** The standby's node may learn of a transfer later than the owner, or be restarting. */
+export const STANDBY_DIAL_MS = 15_000;
+/** The longest pause between two attempts. */
+const STANDBY_REDIAL_MS_MAX = 500;
+
+type Job = VolumeJobOf<"capture">;
+
+export interface SendDeps extends StandbyDeps {
+  readonly nodeId: NodeId;
+  readonly network: Network;
+  readonly dialMs: number;
+  readonly volumes: Pick<VolumeStore, "find" | "inventory">;
+  readonly writers: Pick<VolumeWriters, "freeze" | "watch">;
+  readonly standbys: Pick<NodeStandbys, "receive">;
+}
+
+interface Session {
+  readonly deps: SendDeps;
+  readonly job: Job;
+  readonly channel: TransferChannel;
+  readonly onProgress: JobContext["onProgress"];
+  /** A move must also work from a disk that is nearly full. */
+  readonly reserveBytes: number;
+  /** A directory for this capture alone. */
+  readonly scratch: string;
+}
+
+export async function sendPatch(
+  deps: SendDeps,
+  job: Job,
+  { signal, onProgress }: JobContext,
+): Promise<VolumeJobResult> {
+  const reserveBytes = job.mode === "snapshot" ? deps.reserveBytes : NODE_FREE_BYTES_MIN;
+  await requireSources(deps, job);
+  await requireRoom(deps.root, 0, reserveBytes);
+  const channel = await connect(deps, job, signal);
+  const cancel = (): void => channel.close(signal.reason);
+  signal.addEventListener("abort", cancel);
+  try {
+    signal.throwIfAborted();
+    return await withTemporaryPath(deps.root, async (scratch) => {
+      await fs.mkdir(scratch, { mode: 0o700 });
+      return transfer({ deps, job, channel, onProgress, reserveBytes, scratch });
+    });
+  } catch (error) {
+    throw channel.signal.reason ?? error;
+  } finally {
+    signal.removeEventListener("abort", cancel);
+    channel.close();
+  }
+}
+
+async function transfer(session: Session): Promise<VolumeJobResult> {
+  const { deps, job, channel, scratch } = session;
+  const directory = joinId(join(deps.root, INDEXES), job.to.standbyId);
+  const suffix = `.${job.epoch}.${deps.bootId}`;
+  const own = await findIndex(session, directory, suffix);
+  const offer = { mode: job.mode, verifies: job.verifies === true, ...(own && { next: own.next }) };
+  await channel.send({ kind: "offer", ...offer });
+  const { plan, sequence } = await channel.read("ready");
+  if (plan === "skip") return {};
+  let index = plan === "continue" ? own?.path : undefined;
+  if (plan === "compare") {
+    index = join(scratch, "base");
+    await saveFile(channel.readFile(), index, session.reserveBytes);
+    await channel.read("end");
+  }
+  // Read at once: an error from the standby closes the channel, which ends the capture.
+  const stored = channel.read("stored");
+  stored.catch(() => undefined);
+  const nextIndex = job.mode === "final" ? undefined : join(scratch, "next");
+  const { digest, takenAt, pauseMs, bytes } = await capture(session, index, nextIndex);
+  const result = job.mode === "prepare" ? {} : { snapshot: { takenAt, pauseMs, bytes } };
+  await channel.send({ kind: "commit", sequence, digest, ...result });
+  const { warning } = await stored;
+  await fs.rm(directory, { recursive: true, force: true });
+  await sweepIndexes(deps.root);
+  if (nextIndex !== undefined) {
+    // No sync is needed: an index is not used after a reboot.
+    await fs.mkdir(directory, { recursive: true, mode: 0o700 });
+    await fs.rename(nextIndex, join(directory, `${sequence}${suffix}`));
+  }
+  return { ...result, ...(warning && { warning }) };
+}
+
+async function findIndex({ deps, channel }: Session, directory: string, suffix: string) {
+  const name = (await fs.readdir(directory).catch(() => [])).find((one) => one.endsWith(suffix));
+  if (name === undefined) return undefined;
+  const path = join(directory, name);
+  const now = new Date();
+  await fs.utimes(directory, now, now); // Keeps it from `sweepIndexes`.
+  const found = await deps.copier.verifyIndex(path, { signal: channel.signal });
+  if (!found.ok) return undefined;
+  return {
+    path,
+    next: { sequence: Number.parseInt(name, 10) + 1, baseDigest: found.value.digest },
+  };
+}
+
+async function capture(session: Session, index?: string, nextIndex?: string) {
+  const { deps, job, channel, reserveBytes } = session;
+  const volumes = job.volumes.map(({ name }) => name);
+  const output = channel.createFileStream();
+  const watch = job.mode === "final" ? deps.writers.watch(volumes) : undefined;
+  const freeze = (limitMs: number) => {
+    // The wait for another set's pause is not a stall.
+    const pulse = setInterval(channel.showProgress, deps.stallMs / 4);
+    return deps.writers.freeze(volumes, limitMs).finally(() => clearInterval(pulse));
+  };
+  let writer: string | undefined;
+  const captured = await deps.copier
+    .capture({
+      ...{ root: deps.root, volumes, index, nextIndex, output, reserveBytes, freeze },
+      ...{ mode: job.mode, maxPauseMs: job.maxPauseMs, readsAll: job.verifies === true },
+      workDirectory: join(session.scratch, "work"),
+      signal: channel.signal,
+      onProgress: (bytes) => {
+        channel.showProgress();
+        session.onProgress({ bytes });
+      },
+    })
+    .finally(() => {
+      writer = watch?.end();
+    });
+  await requireSources(deps, job);
+  const summary = unwrap(captured);
+  if (writer !== undefined) throw new Error(`${writer} used the volume during the last copy`);
+  await finished(output.end());
+  return summary;
+}
+
+/** A wrong or missing directory would otherwise replace the standby's files. */
+async function requireSources({ volumes, nodeName }: SendDeps, job: Job): Promise<void> {
+  if (job.volumes.length === 0) throw new Error("the job names no volume");
+  for (const { name, identity } of job.volumes) {
+    const [found, volume] = [volumes.inventory.inspect(name), await volumes.find(name)];
+    const subject = `volume ${name} on ${nodeName}`;
+    if (found?.identity !== identity || volume === undefined) {
+      const cause = found === undefined ? "is missing" : "is not the directory that has its data";
+      throw new Error(`${subject} ${cause}; put it back, or run skein volume promote ${name}`);
+    }
+    if (volume.options !== undefined) {
+      throw new Error(`${subject} has driver options, so its files are elsewhere`);
+    }
+    if (job.mode === "final" && volumes.inventory.findLock(name) === undefined) {
+      throw new Error(`${subject} is not locked, so a task could write after the last copy`);
+    }
+  }
+}
+
+async function connect(deps: SendDeps, job: Job, signal: AbortSignal): Promise<TransferChannel> {
+  const deadline = performance.now() + deps.dialMs;
+  for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, STANDBY_REDIAL_MS_MAX)) {
+    try {
+      return await dial(deps, job);
+    } catch (error) {
+      const cause = `cannot reach the standby at ${job.to.controlAddress}: ${errorMessage(error)}`;
+      if (performance.now() > deadline) throw new Error(cause, { cause: error });
+    }
+    await sleep(pauseMs, undefined, { signal });
+  }
+}
+
+async function dial(deps: SendDeps, { to, epoch }: Job): Promise<TransferChannel> {
+  const { network, nodeId, stallMs } = deps;
+  if (to.nodeId === nodeId) {
+    const [input, output] = [new PassThrough(), new PassThrough()];
+    const isAccepted = deps.standbys.receive({ ...to, epoch }, output, input);
+    if (isAccepted) return new TransferChannel(input, output, stallMs);
+    throw new Error(UNLISTED_SENDER);
+  }
+  const query = new URLSearchParams({ id: to.standbyId, epoch: `${epoch}` }).toString();
+  const target = {
+    address: to.controlAddress,
+    path: "/standby",
+    query,
+    expect: to.nodeId,
+  } as const;
+  return new Promise((resolve, reject) => {
+    const opened = (): void => resolve(new TransferChannel(stream, stream, stallMs));
+    const stream = dialLinkStream(network, target, opened).on("error", reject);
+  });
+}
