@@ -2,6 +2,7 @@
  * Copies task output from a node's files to a manager's disk, and reads the copies as a manager
  * does when the node is lost.
  */
+
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,8 +16,8 @@ import { readCopiedLines } from "@skein/manager/log-copies/copied-lines";
 import { LOG_COPY_TASK_BYTES_MAX } from "@skein/manager/log-copies/limits";
 import { LogCopyStore } from "@skein/manager/log-copies/log-copies";
 import { createStore } from "@skein/manager/store/store";
+import type { LogShipperTask } from "@skein/worker/logs/shell/log-replica";
 import { LOG_COPY_PAUSE_MS } from "@skein/worker/logs/shell/log-replica";
-import type { LogShipperTask } from "@skein/worker/logs/shell/log-shipper";
 import { LOG_COPY_ROUND_BYTES, LogShipper } from "@skein/worker/logs/shell/log-shipper";
 import { expect } from "chai";
 import { FakeLink } from "../support/fake-link.ts";

@@ -1,7 +1,9 @@
 /** Builds one run of a task's health check, with the task's environment, directory and user. */
+
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import type { HealthCheckSpec } from "../engine/engine.ts";
-import { buildRunSpec, type TaskDefaults } from "./run-spec.ts";
+import { buildRunSpec } from "./run-spec.ts";
+import type { TaskDefaults } from "./task-defaults.ts";
 
 export function hasResourceLimit(spec: Assignment["spec"]): boolean {
   return (spec.limitNanoCpus ?? spec.limitMemoryBytes ?? spec.limitPids) !== undefined;

@@ -1,4 +1,5 @@
 /** What a container gets from its assignment and its image together. */
+
 import { recordBuildStep } from "@skein/common/dockerfile/stage-state";
 import type { ProcessSpec } from "@skein/common/model/service";
 import { decodeImageConfig } from "@skein/common/system/image/documents";
@@ -6,7 +7,8 @@ import { expect } from "chai";
 import { getSecretFileOwner } from "../engine/mounts/secrets.ts";
 import { buildContainerEnv } from "../images/container-env.ts";
 import { assignment } from "./fixtures.ts";
-import { buildRunSpec, type TaskDefaults } from "./run-spec.ts";
+import { buildRunSpec } from "./run-spec.ts";
+import type { TaskDefaults } from "./task-defaults.ts";
 
 const DEFAULTS: TaskDefaults = {
   env: { PATH: "/node/bin", USER: "agent" },

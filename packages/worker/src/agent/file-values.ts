@@ -2,7 +2,6 @@
  * Holds the values of secrets and configs from their arrival until their task is prepared. They are
  * kept in memory only. The leader sends them again with the next assignment.
  */
-import type { AgentTask } from "./task.ts";
 
 export interface TaskFileValue {
   readonly data: Uint8Array;
@@ -22,7 +21,7 @@ export class TaskFileCache {
   }
 
   /** Drops the values that no task is waiting for. */
-  forget(tasks: Iterable<AgentTask>): void {
+  forget(tasks: Iterable<{ awaitedFiles(): readonly string[] }>): void {
     if (this.byId.size === 0) return;
     const waiting = new Set([...tasks].flatMap((task) => task.awaitedFiles()));
     for (const id of [...this.byId.keys()]) if (!waiting.has(id)) this.byId.delete(id);

@@ -1,6 +1,7 @@
 /**
  * Inputs and effects of the agent. The agent numbers its links and ignores inputs from old ones.
  */
+
 import type { FailureEvidence } from "@skein/common/gossip/protocol";
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { LogLevel } from "@skein/common/io/log";
@@ -17,7 +18,7 @@ import type {
 } from "@skein/common/wire/dispatch-messages";
 import type { MessageFromDataPlane, MessageToDataPlane } from "../dataplane/protocol.ts";
 import type { AdoptedTask, EngineEvent, HealthCheckSpec, RunSpec } from "../engine/engine.ts";
-import type { TaskDefaults } from "./run-spec.ts";
+import type { TaskDefaults } from "./task-defaults.ts";
 import type { RestartCause, TaskDatabaseEntry, TaskRecord } from "./task-record.ts";
 
 /** A task that the agent wants to start without a leader. */

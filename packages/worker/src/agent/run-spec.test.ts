@@ -2,7 +2,8 @@ import type { ProcessSpec } from "@skein/common/model/service";
 import { expect } from "chai";
 import { toLoopbackAddress } from "./address.ts";
 import { type AssignmentOptions, assignment } from "./fixtures.ts";
-import { buildRunSpec, runsOnHost, type TaskDefaults } from "./run-spec.ts";
+import { buildRunSpec, runsOnHost } from "./run-spec.ts";
+import type { TaskDefaults } from "./task-defaults.ts";
 
 const DEFAULTS = {
   env: { PATH: "/bin", HOME: "/home/a", USER: "a" },

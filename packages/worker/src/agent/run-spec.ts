@@ -11,12 +11,10 @@
 
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { parsePinnedImage } from "@skein/common/image/reference";
-import type { PlaneName } from "@skein/common/model/cluster";
 import { findValueError, readLabel } from "@skein/common/model/labels/read";
 import { mentionsListenEnv } from "@skein/common/model/listen-env";
 import type { Transport } from "@skein/common/model/routes";
 import type { ProcessSpec } from "@skein/common/model/service";
-import type { UidRange } from "@skein/common/model/service-user";
 import { getTaskPort, SHARED_LOOPBACK } from "@skein/common/model/shared-loopback";
 import { normalizeSignal } from "@skein/common/model/signals";
 import { taskName } from "@skein/common/model/task";
@@ -30,36 +28,9 @@ import { toHostAddress } from "./address.ts";
 import { expandFileTemplate, type FileTemplateContext } from "./file-template.ts";
 import type { TaskFileValue } from "./file-values.ts";
 import { toRunMount } from "./run-mounts.ts";
+import type { TaskDefaults } from "./task-defaults.ts";
 import { resolveTaskDefaults } from "./task-network.ts";
 import { hasOwnNetwork, resolveTaskIdentity, type TaskUserSettings } from "./task-user.ts";
-
-/** What this node gives every task. */
-export interface TaskDefaults {
-  /** The agent's own PATH, HOME, USER and LANG, where they are set, and PYTHONUNBUFFERED. */
-  readonly env: Readonly<Record<string, string>>;
-  /** The machine's hostname, which a container in its network shares. */
-  readonly hostname?: string;
-  /** Where a task without a working directory starts. */
-  readonly directory?: string;
-  /** The directory that holds the bundles, by digest. Absent if this node cannot hold bundles. */
-  readonly bundles?: string;
-  /** Absolute path of the script that Node.js tasks preload to listen on their own address. */
-  readonly preload?: string;
-  /** Where this node serves DNS: "127.0.1.4:53". */
-  readonly dns?: string;
-  /** The node's address in a task's own network. Absent: it follows from `dns`. */
-  readonly gateway?: string;
-  /** How this node networks its tasks. Defaults to "loopback": they share the host's network. */
-  readonly plane?: PlaneName;
-  /** The node belongs to a local cluster, so it runs on the machine of the user's shell. */
-  readonly isLocal?: boolean;
-  /** All nodes and tasks share 127.0.0.1. */
-  readonly hasOneAddress?: boolean;
-  /** The ids for tasks that name no user. If absent, such tasks run as the agent's user. */
-  readonly users?: UidRange;
-  /** The parent of the home directories of tasks that run as their service's own user. */
-  readonly homes?: string;
-}
 
 /** The task's ports that ingress may send to, sorted and without duplicates. */
 export function listTargetPorts(

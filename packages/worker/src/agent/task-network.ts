@@ -1,9 +1,10 @@
 /** Which tasks get a network namespace of their own, and what follows for their addresses. */
+
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { wantsOwnNetwork } from "@skein/common/model/task-network";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import { getGatewayAddress } from "./address.ts";
-import type { TaskDefaults } from "./run-spec.ts";
+import type { TaskDefaults } from "./task-defaults.ts";
 
 /**
  * The node's defaults as they apply to one task. On the loopback plane, tasks normally share the

@@ -4,7 +4,7 @@ import type { TaskPrivileges } from "@skein/common/model/privileges";
 import { deriveServiceUid, deriveVolumeGid } from "@skein/common/model/service-user";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import type { RunSpec } from "../engine/engine.ts";
-import type { TaskDefaults } from "./run-spec.ts";
+import type { TaskDefaults } from "./task-defaults.ts";
 
 const LOW_PORT = "CAP_NET_BIND_SERVICE";
 /** The lowest port that an unprivileged user may listen on. */

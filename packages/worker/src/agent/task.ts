@@ -36,8 +36,9 @@ import type { TaskFileValue } from "./file-values.ts";
 import { HealthMonitor } from "./health.ts";
 import { getShutdownDrainMs, waitsForBoot } from "./machine-stop.ts";
 import type { AgentContext } from "./protocol.ts";
-import { buildRunSpec, listTargetPorts, type TaskDefaults } from "./run-spec.ts";
+import { buildRunSpec, listTargetPorts } from "./run-spec.ts";
 import type { TaskStartLimiter } from "./start-limiter.ts";
+import type { TaskDefaults } from "./task-defaults.ts";
 import { resolveTaskDefaults } from "./task-network.ts";
 import {
   buildFinalStatus,

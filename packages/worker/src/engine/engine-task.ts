@@ -1,11 +1,13 @@
 /** What the process engine keeps about a task: in memory, and on disk for the next agent. */
+
 import type { TaskId } from "@skein/common/ids";
 import type { Timer } from "@skein/common/io/clock";
 import { normalizeSignal, type SignalName } from "@skein/common/model/signals";
 import { hasContainerStarted, measureErrorOutput } from "./container/container-start.ts";
 import type { RunSpec } from "./engine.ts";
 import { buildUlimitCommands } from "./limits/ulimits.ts";
-import type { PreparedTask, PrepareTaskDeps } from "./prepare.ts";
+import type { PrepareTaskDeps } from "./prepare.ts";
+import type { PreparedTask } from "./prepared-task.ts";
 import type { TaskProcessTree } from "./process/process-tree.ts";
 import type { SpawnRequest } from "./process/spawner.ts";
 import type { ProcessIdentity } from "./process/stat.ts";

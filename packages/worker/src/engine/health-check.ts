@@ -1,4 +1,5 @@
 /** Runs one health check in its own process group, which is killed on timeout. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
 import type { Clock } from "@skein/common/io/clock";
@@ -7,7 +8,8 @@ import { killProcessGroup } from "@skein/common/system/process/kill";
 import { CONTAINER_NOT_RUNNING, resolveContainerCommand } from "./container/container-command.ts";
 import type { HealthCheckResult, HealthCheckSpec } from "./engine.ts";
 import { HELPER_FAILED_LINE, isNodeError } from "./node-failure.ts";
-import { buildSpawnCommand, type LaunchSpec, type NsenterCommand } from "./process/launch.ts";
+import { buildSpawnCommand } from "./process/launch.ts";
+import type { LaunchSpec, NsenterCommand } from "./process/launch-spec.ts";
 import { buildSetprivCommand } from "./process/privileges.ts";
 import { describeSystemError } from "./process/resolve.ts";
 import { readProcessTree, signalProcess } from "./process/stat.ts";

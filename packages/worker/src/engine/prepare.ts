@@ -1,4 +1,5 @@
 /** Finds or creates everything a task needs before it starts, or rejects the task with a reason. */
+
 import { execFile } from "node:child_process";
 import { resolve } from "node:path";
 import { fail, ok, type Result } from "@skein/common/result";
@@ -13,6 +14,7 @@ import { containsPath } from "./mounts/mount-plan.ts";
 import { needsNamespaces, type OpenNamespaces, type TaskNamespaces } from "./mounts/namespaces.ts";
 import type { FileOwner, SecretFiles } from "./mounts/secrets.ts";
 import { checkTmpfsOwners, planTaskMounts } from "./mounts/task-mounts.ts";
+import type { PreparedTask } from "./prepared-task.ts";
 import { buildSpawnCommand } from "./process/launch.ts";
 import {
   findMissingBindSource,
@@ -22,29 +24,11 @@ import {
   type Rejection,
 } from "./process/missing.ts";
 import { buildSetprivCommand } from "./process/privileges.ts";
-import {
-  type ResolvedProgram,
-  resolveProgram,
-  withAccessiblePathFirst,
-} from "./process/resolve.ts";
+import { resolveProgram, withAccessiblePathFirst } from "./process/resolve.ts";
 import { checkTerminalSupport, createStdinPipe, wrapInTerminal } from "./process/terminal.ts";
 import { resolveHostUser, type TaskUser } from "./process/user.ts";
 import type { TaskFiles } from "./task-files.ts";
 import type { VolumeStore } from "./volumes/store.ts";
-
-export interface PreparedTask {
-  readonly kind: "prepared";
-  /** The spec without its secrets and configs, which have been written by now. */
-  readonly spec: Omit<RunSpec, "files">;
-  readonly program: ResolvedProgram;
-  readonly user: TaskUser | undefined;
-  /** A command prefix that sets the task's groups and capabilities. */
-  readonly rights: readonly string[] | undefined;
-  /** Undefined if the task runs in the agent's namespaces. */
-  readonly namespaces: OpenNamespaces | undefined;
-  /** A container that starts as root and has no other user id to switch to. */
-  readonly isStuckAsRoot?: boolean;
-}
 
 /** Like `prepareTask`, for a task with an image. The wrapper then starts `crun`. */
 export type ContainerPreparer = (

@@ -3,6 +3,7 @@
  * command that starts it. The engine runs that command like any other program
  * (docs/internals/images.md).
  */
+
 import { promises as fs, readFileSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -31,8 +32,9 @@ import {
   type WrittenSecrets,
 } from "../engine/mounts/secrets.ts";
 import { checkTmpfsOwners, planTaskMounts } from "../engine/mounts/task-mounts.ts";
-import type { ContainerRunSpec, PreparedTask, PrepareTaskDeps } from "../engine/prepare.ts";
+import type { ContainerRunSpec, PrepareTaskDeps } from "../engine/prepare.ts";
 import { createTaskStdin } from "../engine/prepare.ts";
+import type { PreparedTask } from "../engine/prepared-task.ts";
 import { readCapabilityBoundingSet } from "../engine/process/privileges.ts";
 import { DEFAULT_SEARCH_PATH } from "../engine/process/resolve.ts";
 import { wrapInTerminal } from "../engine/process/terminal.ts";

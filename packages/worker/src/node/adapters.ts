@@ -21,7 +21,7 @@ import { openRecording } from "@skein/common/system/telemetry/node-recording";
 import { addProcessMetrics } from "@skein/common/system/telemetry/process-metrics";
 import { type NodeIdentity, readNodeIdentity } from "@skein/common/system/tls/identity";
 import { getGatewayAddress } from "../agent/address.ts";
-import type { TaskDefaults } from "../agent/run-spec.ts";
+import type { TaskDefaults } from "../agent/task-defaults.ts";
 import { ImageBuilder } from "../builder/builder.ts";
 import { BundleCache } from "../bundles/bundle-cache.ts";
 import { findOwnAddress } from "../dataplane/shell/listen-addresses.ts";

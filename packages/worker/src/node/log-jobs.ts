@@ -2,6 +2,7 @@
  * Starts the log jobs: trims and forwards each task's output as its service specifies, and copies
  * the newest output to managers. Returns a function that stops them.
  */
+
 import { join } from "node:path";
 import type { TaskId } from "@skein/common/ids";
 import type { Network } from "@skein/common/io/network";
@@ -9,7 +10,8 @@ import { getLogRetentionBytes } from "@skein/common/model/log-options";
 import { toDialAddress } from "@skein/common/relay/own-address";
 import type { Worker } from "../agent/worker.ts";
 import { type OutputStreamName, TASKS_DIRECTORY } from "../logs/log-files.ts";
-import { LogShipper, type LogShipperTask } from "../logs/shell/log-shipper.ts";
+import type { LogShipperTask } from "../logs/shell/log-replica.ts";
+import { LogShipper } from "../logs/shell/log-shipper.ts";
 import { LogTrimmer, type LogTrimmerTask } from "../logs/shell/log-trimmer.ts";
 import { SyslogForwarder } from "../logs/shell/syslog-forwarder.ts";
 import type { WorkerAdapters } from "./adapters.ts";

@@ -5,7 +5,7 @@ import type { Metrics } from "@skein/common/io/metrics";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { formatStandaloneOwnerId } from "@skein/common/system/fs/secret-directories";
 import { getGatewayAddress } from "../agent/address.ts";
-import type { TaskDefaults } from "../agent/run-spec.ts";
+import type { TaskDefaults } from "../agent/task-defaults.ts";
 import { Cgroups } from "../engine/limits/cgroup.ts";
 import { SecretFiles } from "../engine/mounts/secrets.ts";
 import { createProcessEngine } from "../engine/process-engine.ts";

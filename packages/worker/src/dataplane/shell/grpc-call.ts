@@ -3,6 +3,7 @@
  * its trailers kept. A call has no timeout here, because clients set their own deadlines. It goes
  * to another task only if the first has certainly not processed it.
  */
+
 import { type ClientHttp2Stream, constants, type ServerHttp2Stream } from "node:http2";
 import { HTTP_REPLAY_BYTES_MAX } from "../../limits.ts";
 import type { RequestHead } from "../http/http-head.ts";
@@ -14,7 +15,7 @@ import type { ConnectionEnds } from "../ingress-policy.ts";
 import { encodeProxyHeader } from "../proxy-header.ts";
 import { IGNORE_EVENTS } from "./conn.ts";
 import { isSentInFull } from "./http2-stream-conn.ts";
-import type { IngressContext } from "./ingress.ts";
+import type { IngressContext } from "./ingress-context.ts";
 import {
   type Admission,
   type AdmittedRequest,

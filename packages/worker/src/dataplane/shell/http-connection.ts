@@ -15,7 +15,7 @@ import { getLingerMs } from "../http/linger.ts";
 import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import type { Conn, ConnEvents } from "./conn.ts";
 import { type ExchangeOwner, HttpExchange } from "./http-exchange.ts";
-import type { IngressClient, IngressContext } from "./ingress.ts";
+import type { IngressClient, IngressContext } from "./ingress-context.ts";
 import { mayReachTask } from "./request-gate.ts";
 import { splice } from "./splice.ts";
 

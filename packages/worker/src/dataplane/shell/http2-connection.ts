@@ -1,4 +1,5 @@
 /** One client of a TLS port that chose HTTP/2. Each of its streams is a request of its own. */
+
 import {
   performServerHandshake,
   type ServerHttp2Session,
@@ -14,7 +15,7 @@ import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import { GrpcCall } from "./grpc-call.ts";
 import { HttpConnection } from "./http-connection.ts";
 import { Http2StreamConn } from "./http2-stream-conn.ts";
-import type { IngressClient, IngressContext } from "./ingress.ts";
+import type { IngressClient, IngressContext } from "./ingress-context.ts";
 import type { TcpHandle } from "./raw-tcp.ts";
 
 /** Requests in progress on one connection. */

@@ -1,9 +1,10 @@
 /** A connection from a trusted proxy, until its PROXY header is complete. */
+
 import { PROXY_HEADER_WITHIN_MS } from "../http/limits.ts";
 import type { ProxyHeader } from "../proxy-header.ts";
 import { parseProxyHeader } from "../proxy-header-parser.ts";
 import type { Conn, ConnEvents } from "./conn.ts";
-import type { IngressClient, IngressContext } from "./ingress.ts";
+import type { IngressClient, IngressContext } from "./ingress-context.ts";
 
 const REMEDY =
   "Enable the PROXY protocol at the proxy, or see: skein swarm update --proxy-protocol";

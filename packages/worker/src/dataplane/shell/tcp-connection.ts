@@ -10,7 +10,7 @@ import { looksLikeHttp } from "../http/http-head.ts";
 import { encodeProxyHeader, type ProxyAddress, type ServerAddress } from "../proxy-header.ts";
 import { type Conn, IGNORE_EVENTS } from "./conn.ts";
 import { HttpConnection } from "./http-connection.ts";
-import type { IngressClient, IngressContext } from "./ingress.ts";
+import type { IngressClient, IngressContext } from "./ingress-context.ts";
 import { mayReachTask } from "./request-gate.ts";
 import { splice } from "./splice.ts";
 import {

@@ -2,11 +2,12 @@
  * Sockets of published UDP ports, and the clients that send to them. Each address has its own
  * socket, so a reply leaves from the address that the client sent to.
  */
+
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { UDP_CLIENTS_MAX } from "../../limits.ts";
 import { type Conn, IGNORE_EVENTS } from "./conn.ts";
-import type { IngressClient, IngressContext } from "./ingress.ts";
+import type { IngressClient, IngressContext } from "./ingress-context.ts";
 import {
   type BackendRequester,
   ConnectAttempts,

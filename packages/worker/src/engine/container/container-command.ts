@@ -3,10 +3,11 @@
  * container's current /etc/passwd and /etc/group, and Docker's error if the program cannot run.
  * Links are followed only within the container (container-files.ts).
  */
+
 import { closeSync, constants, fstatSync, openSync, readFileSync, readSync } from "node:fs";
 import { dirname, posix } from "node:path";
 import { fail, ok, type Result } from "@skein/common/result";
-import type { LaunchSpec, NsenterCommand } from "../process/launch.ts";
+import type { LaunchSpec, NsenterCommand } from "../process/launch-spec.ts";
 import { readContainerPid } from "./container.ts";
 import { readContainerProcess } from "./container-exec.ts";
 import { ContainerFiles } from "./container-files.ts";

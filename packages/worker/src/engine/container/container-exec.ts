@@ -1,4 +1,5 @@
 /** Runs a command in a running container with `crun exec`, for `docker exec` and health checks. */
+
 import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +9,7 @@ import * as v from "valibot";
 import { buildOomScoreCommands } from "../limits/priority.ts";
 import { buildCgroupJoinCommands, buildExecUlimitCommands } from "../limits/ulimits.ts";
 import { HELPER_FAILED_TRAP } from "../node-failure.ts";
-import type { LaunchSpec, NsenterCommand, SpawnCommand } from "../process/launch.ts";
+import type { LaunchSpec, NsenterCommand, SpawnCommand } from "../process/launch-spec.ts";
 import { CRUN_CONTAINER_ID, CRUN_GLOBAL_ARGS, CRUN_STATE_DIRECTORY } from "./container.ts";
 import { buildTerminalGuardScript } from "./terminal-guard.ts";
 

@@ -7,6 +7,7 @@
  *   N2. A namespace lives only as long as a process in it or a descriptor of the agent, so no crash
  *       leaves anything to clean up.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import {
@@ -20,7 +21,8 @@ import { findHostTool } from "@skein/common/system/process/host-tool";
 import type { RunSpec } from "../engine.ts";
 import { NodeChecks } from "../node-checks.ts";
 import { buildFindExecutableScript } from "../process/find-program.ts";
-import { buildNsenterOptions, type NsenterCommand } from "../process/launch.ts";
+import { buildNsenterOptions } from "../process/launch.ts";
+import type { NsenterCommand } from "../process/launch-spec.ts";
 import { describeSystemError, getSearchPath } from "../process/resolve.ts";
 import { shellQuote } from "../shell-quote.ts";
 import { buildMountScript, type MountPlan } from "./mount-plan.ts";

@@ -7,6 +7,7 @@
  *       task could have written. Variables that point the loader or the C library at files are set
  *       after them.
  */
+
 import { execFile } from "node:child_process";
 import { readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -21,55 +22,9 @@ import { HELPER_FAILED_TRAP } from "../node-failure.ts";
 import { shellQuote } from "../shell-quote.ts";
 import { CONTAINER_DIRECTORY } from "../task-files.ts";
 import { buildFindExecutableScript } from "./find-program.ts";
+import type { LaunchSpec, NsenterCommand, SpawnCommand } from "./launch-spec.ts";
 import { preserveEnvThroughShell } from "./preserve-env.ts";
 import { describeSystemError, getSearchPath, type ResolvedProgram } from "./resolve.ts";
-
-export interface LaunchSpec {
-  /** Absolute. */
-  readonly program: string;
-  readonly args: readonly string[];
-  readonly directory: string;
-  readonly env: Readonly<Record<string, string>>;
-  /** `groups` applies only in a container. */
-  readonly user?:
-    | { readonly uid: number; readonly gid: number; readonly groups?: readonly number[] }
-    | undefined;
-  /** A command prefix that switches to the user and sets its privileges (privileges.ts). */
-  readonly rights?: readonly string[] | undefined;
-  /** Standard input is a terminal. A program in a container gets a terminal of its own. */
-  readonly terminal?: true;
-  /** Set before the program starts. Undefined: it inherits the agent's. */
-  readonly oomScoreAdj?: number | undefined;
-  /** For a further program of a running task: the task's limits, and its cgroups' directories. */
-  readonly ulimits?: RunSpec["ulimits"] | undefined;
-  readonly cgroups?: readonly string[] | undefined;
-}
-
-/** Describes how to enter namespaces other than this process's. */
-export interface NsenterCommand {
-  /** Absolute path of `nsenter`, and the options that name the namespaces. */
-  readonly command: readonly string[];
-  /** A prefix that turns root of a user namespace back into the worker's ordinary user. */
-  readonly become: readonly string[];
-  /** For a container: the directory of its files. `crun` is then used to enter it. */
-  readonly container?: string;
-  /** Absent for a container that an earlier release started. */
-  readonly containerUser?: RunSpec["containerUser"] | undefined;
-  /** The node's directory in memory (secrets.ts), for use while the disk takes no file. */
-  readonly secretRoot?: string | undefined;
-}
-
-/** Arguments for `spawn`. */
-export interface SpawnCommand {
-  readonly file: string;
-  readonly args: readonly string[];
-  readonly options: {
-    readonly cwd: string;
-    readonly env: Readonly<Record<string, string>>;
-    readonly uid?: number;
-    readonly gid?: number;
-  };
-}
 
 export function buildSpawnCommand(
   launch: LaunchSpec,

@@ -2,6 +2,7 @@
  * The agent's client for its spawner (spawner-main.ts). The spawner is forked on first use, and
  * again after it has died or stalled.
  */
+
 import { type ChildProcess, fork } from "node:child_process";
 import type { TaskId } from "@skein/common/ids";
 import { fail, ok, type Result } from "@skein/common/result";
@@ -10,7 +11,7 @@ import { sampleThread } from "../../watchdog/shell/thread-sample.ts";
 import type { StallReporter } from "../../watchdog/stall-reports.ts";
 import type { HealthCheckResult, HealthCheckSpec } from "../engine.ts";
 import type { TaskStdioSpec } from "../task-files.ts";
-import type { NsenterCommand } from "./launch.ts";
+import type { NsenterCommand } from "./launch-spec.ts";
 import { describeSystemError } from "./resolve.ts";
 import type { WrapperShellOptions } from "./wrapper.ts";
 

@@ -4,13 +4,14 @@
  * `script` must not get the signals meant for the program (process-tree.ts), or it would stop
  * the program itself.
  */
+
 import { execFile, spawnSync } from "node:child_process";
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import { fail, ok, type Result } from "@skein/common/result";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import type { FileOwner } from "../mounts/secrets.ts";
-import type { PreparedTask } from "../prepare.ts";
+import type { PreparedTask } from "../prepared-task.ts";
 import { shellQuote } from "../shell-quote.ts";
 import { preserveEnvThroughShell } from "./preserve-env.ts";
 

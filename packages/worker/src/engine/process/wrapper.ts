@@ -10,10 +10,12 @@
  * 5. Writes the exit code to descriptor 4 in one write. That needs no rename, no PATH and no access
  *    to the directory, which matters when the task runs as another user.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { TASK_MARKER_FD, TASK_WRAPPER_NAME } from "@skein/common/system/process/task-marks";
 import type { TaskFileDescriptors } from "../task-files.ts";
-import { buildSpawnCommand, type LaunchSpec, type NsenterCommand } from "./launch.ts";
+import { buildSpawnCommand } from "./launch.ts";
+import type { LaunchSpec, NsenterCommand } from "./launch-spec.ts";
 import { preserveEnvThroughShell } from "./preserve-env.ts";
 
 /** The wrapper survives these signals, so they can be sent to its whole process group. */

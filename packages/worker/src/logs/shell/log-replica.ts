@@ -4,9 +4,22 @@ import type { Clock } from "@skein/common/io/clock";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, Network } from "@skein/common/io/network";
 import { decode, encode } from "@skein/common/wire/codec";
-import { logCopyResponseSchema, type TaskLogChunk } from "@skein/common/wire/log-copy-messages";
+import type { TaskLogChunk } from "@skein/common/wire/log-copy-messages";
+import { logCopyResponseSchema } from "@skein/common/wire/log-copy-messages";
 import { logStreamKey, OUTPUT_STREAMS, type OutputStreamName } from "../log-files.ts";
-import type { LogShipperTask, TaskOutputStream } from "./log-shipper.ts";
+
+export interface LogShipperTask {
+  readonly taskId: TaskId;
+  readonly isOver: boolean;
+  /** Bytes kept of each stream. If absent, only the round's limit applies. */
+  readonly keepBytes?: number;
+}
+
+/** One output stream of a task, with its current size. */
+export interface TaskOutputStream extends LogShipperTask {
+  readonly stream: OutputStreamName;
+  readonly size: number;
+}
 
 /** The pause between two rounds of log copies, until the manager sets its own. */
 export const LOG_COPY_PAUSE_MS = 2000;

@@ -8,6 +8,7 @@
  *   N2. At most one round, of bounded size, is in flight to each manager. A slow manager only
  *       delays the next round.
  */
+
 import { promises as fs, statSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -18,6 +19,7 @@ import type { Network } from "@skein/common/io/network";
 import type { TaskLogChunk } from "@skein/common/wire/log-copy-messages";
 import { OUTPUT_STREAMS, type OutputStreamName } from "../log-files.ts";
 import { LOG_TIME_MARK_BYTES, LogTimeIndex } from "../log-time-index.ts";
+import type { LogShipperTask, TaskOutputStream } from "./log-replica.ts";
 import { ManagerLogReplica } from "./log-replica.ts";
 import { type Poller, startPoller } from "./poller.ts";
 
@@ -31,13 +33,6 @@ export const LOG_COPY_ROUND_BYTES = 256 * 1024;
 const LOG_COPY_STREAM_BYTES_MIN = 2048;
 /** Output streams in one copy round. The rest follow in the next round. */
 const LOG_COPY_STREAMS_MAX = 512;
-
-export interface LogShipperTask {
-  readonly taskId: TaskId;
-  readonly isOver: boolean;
-  /** Bytes kept of each stream. If absent, only the round's limit applies. */
-  readonly keepBytes?: number;
-}
 
 export interface LogShipperOptions {
   /** The absolute path that holds the tasks' directories. */
@@ -54,12 +49,6 @@ export interface LogShipperOptions {
 
 /** File sizes are read synchronously, which is cheaper, so yield after this many tasks. */
 const TASKS_PER_BATCH = 128;
-
-/** One output stream of a task, with its current size. */
-export interface TaskOutputStream extends LogShipperTask {
-  readonly stream: OutputStreamName;
-  readonly size: number;
-}
 
 export class LogShipper {
   readonly #options: LogShipperOptions;

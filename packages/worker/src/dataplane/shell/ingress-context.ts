@@ -1,0 +1,91 @@
+/** The interfaces between the ingress and the connections of its clients. */
+import type { Clock } from "@skein/common/io/clock";
+import type { Log } from "@skein/common/io/log";
+import type { Metrics } from "@skein/common/io/metrics";
+import type { IngressOptions } from "@skein/common/model/ingress-options";
+import type { Transport } from "@skein/common/model/routes";
+import type { ArraySetMember } from "../array-set.ts";
+import type { DataPlaneInput } from "../dataplane.ts";
+import type { AccessLogRecord } from "../http/access-log.ts";
+import { answerDomainRequest } from "../http/domain-response.ts";
+import type { RequestHead } from "../http/http-head.ts";
+import { LargeHeadBudget } from "../http/large-heads.ts";
+import type { RequestOrigin } from "../http/real-client.ts";
+import { IngressPolicy } from "../ingress-policy.ts";
+import type { AccessLogs } from "./access-logs.ts";
+import type { TcpBackend } from "./conn.ts";
+import type { PasswordChecker } from "./password-thread.ts";
+import { RequestGate } from "./request-gate.ts";
+import type { StreamDialer } from "./stream-dialer.ts";
+import type { TaskSession } from "./task-session.ts";
+import { type BackendRequester, HttpConnectionPool } from "./upstream.ts";
+
+export interface IngressDeps {
+  /** The node's own address. It stands for the sockets that the launcher hands over. */
+  readonly address: string;
+  readonly tcp: TcpBackend;
+  /** Opens a UDP connection to a task of this node. */
+  readonly connectUdp: TcpBackend["connect"];
+  readonly dialer: StreamDialer;
+  readonly passwords: PasswordChecker;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly clock: Clock;
+  readonly accessLogs: AccessLogs;
+  /**
+   * Path prefix of the `SharedRoundRobinCounter` files. Absent if this is the host's only node.
+   */
+  readonly roundRobinPath?: string;
+  /** Returns a new id, from a counter that the stream server shares. */
+  readonly nextId: () => number;
+  readonly submit: (input: DataPlaneInput) => void;
+}
+
+/** One client's connection. */
+export interface IngressClient extends ArraySetMember {
+  /** Reports the bytes forwarded since the last call, for metrics. */
+  reportBytes(): void;
+  /** Called once a second to enforce timeouts. */
+  tick(now: number): void;
+  /** True while bytes wait for the client, or a response with a known end is on its way. */
+  isSending?(): boolean;
+  /** True if its bytes pass unread to a service that now requires authentication. */
+  isUnchecked?(): boolean;
+  shut(): void;
+}
+
+type SharedDeps = "tcp" | "connectUdp" | "dialer";
+
+/** What a client needs of the ingress. */
+export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
+  readonly submit: (input: DataPlaneInput) => void;
+  /** Assigns an id. `requester` receives the state machine's effects for it until `forget`. */
+  register(requester: BackendRequester): number;
+  forget(id: number): void;
+  add(client: IngressClient): void;
+  remove(client: IngressClient): void;
+  options(service: string): IngressOptions;
+  readonly policy: IngressPolicy;
+  /** The ingress's own response to a request. Undefined if a task should get it. */
+  answer(
+    port: number,
+    head: RequestHead,
+    origin: RequestOrigin,
+  ): ReturnType<typeof answerDomainRequest>;
+  /** True if the port passes bytes untouched, under the client's address. */
+  isTransparent(transport: Transport, port: number): boolean;
+  /** True if any service uses source-hash. Otherwise the peer lookup, a system call, is skipped. */
+  choosesBySource(): boolean;
+  /** True once another process owns the ports. Connections close after their next response. */
+  isRetired(): boolean;
+  readonly gate: RequestGate;
+  readonly pool: HttpConnectionPool;
+  /** Idle HTTP/2 connections to tasks, for gRPC. */
+  readonly sessions: HttpConnectionPool<TaskSession>;
+  readonly largeHeads: LargeHeadBudget;
+  readonly now: () => number;
+  /** A request is complete. */
+  finished(record: AccessLogRecord): void;
+  /** Counts a request that was malformed or timed out before it could be forwarded. */
+  countBadRequest(status: number): void;
+}
