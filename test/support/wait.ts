@@ -6,8 +6,12 @@ import { AssertionError } from "chai";
 
 const POLL_MS_MIN = 10;
 const POLL_MS_MAX = 100;
-/** A wait ends later than its condition by at most this share of its length. */
+/** The pause after a quick check is this share of the wait so far. */
 const POLL_SHARE = 0.05;
+/** The pause after a slow check is at most this share of the wait so far, and this long. */
+const SLOW_POLL_SHARE = 0.25;
+const SLOW_POLL_MS_MAX = 1000;
+const SLOW_CHECK_MS = 100;
 
 /** A wait ran out of time, and no wrong result was seen. */
 export class WaitTimeoutError extends Error {
@@ -31,6 +35,7 @@ export async function until<T>(
   const since = performance.now();
   let last = "";
   for (;;) {
+    const polledAt = performance.now();
     try {
       const found = await check();
       if (found !== undefined && found !== false) return found;
@@ -41,7 +46,7 @@ export async function until<T>(
     if (performance.now() - since > limitMs) {
       throw new WaitTimeoutError(`not within ${limitMs} ms: ${what}${last}`);
     }
-    await pauseBetweenPolls(since);
+    await pauseBetweenPolls(since, polledAt, limitMs);
   }
 }
 
@@ -67,6 +72,7 @@ export async function eventually<T>(
 ): Promise<T> {
   const since = performance.now();
   for (;;) {
+    const polledAt = performance.now();
     try {
       return await check();
     } catch (cause) {
@@ -75,7 +81,7 @@ export async function eventually<T>(
         throw new AssertionError(`still wrong after ${limitMs} ms: ${what}: ${reason}`);
       }
     }
-    await pauseBetweenPolls(since);
+    await pauseBetweenPolls(since, polledAt, limitMs);
   }
 }
 
@@ -93,10 +99,18 @@ export async function within<T>(limitMs: number, what: string, work: Promise<T>)
   }
 }
 
-/** Long waits poll less often: a request to a manager every 10 ms takes a third of a core. */
-function pauseBetweenPolls(since: number): Promise<void> {
-  const pauseMs = (performance.now() - since) * POLL_SHARE;
-  return pause(Math.min(Math.max(pauseMs, POLL_MS_MIN), POLL_MS_MAX));
+/**
+ * Long waits poll less often: a request to a manager every 10 ms takes a third of a core. A check
+ * that starts a process would take a whole core, so its pause grows to twice its own length.
+ */
+function pauseBetweenPolls(since: number, polledAt: number, limitMs: number): Promise<void> {
+  const waitedMs = performance.now() - since;
+  const checkMs = performance.now() - polledAt;
+  const pauseMs =
+    checkMs < SLOW_CHECK_MS
+      ? Math.min(waitedMs * POLL_SHARE, POLL_MS_MAX)
+      : Math.min(waitedMs * SLOW_POLL_SHARE, 2 * checkMs, SLOW_POLL_MS_MAX, limitMs - waitedMs);
+  return pause(Math.max(pauseMs, POLL_MS_MIN));
 }
 
 /** Chai and `node:assert` have different classes of the same name. */
