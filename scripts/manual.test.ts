@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { createProgram } from "@skein/cli/program";
 import { expect } from "chai";
+import { require as requireSource } from "tsx/cjs/api";
 import { findCommandLines, findUsageError } from "./manual/command-lines.ts";
 import { findFiles } from "./test/find-files.ts";
 
@@ -71,10 +72,10 @@ describe("the manual", () => {
     expect(pages.filter((page) => !index.includes(`](${page})`))).to.deep.equal(["README.md"]);
   });
 
-  it("gives the limits that the code has", async () => {
+  it("gives the limits that the code has", () => {
     const files = findFiles("packages/**/*limits.ts");
-    const modules: Record<string, unknown>[] = await Promise.all(
-      files.map((path) => import(resolve(path))),
+    const modules: Record<string, unknown>[] = files.map((path) =>
+      requireSource(resolve(path), import.meta.url),
     );
     const rows = read("docs/reference/limits.md").match(/^\| (?!Limit \|).*/gm) ?? [];
     expect(rows).not.to.deep.equal([]);

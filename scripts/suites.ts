@@ -20,8 +20,6 @@ export interface Suite {
   readonly env?: Readonly<Record<string, string>>;
   /** Its files share one process, because they are small or share a cluster. */
   readonly oneProcess?: true;
-  /** Pure computation: bundled first, since it runs twice as fast then. */
-  readonly bundled?: true;
   /** Uses no network. Outside the quick tier it runs at a low priority. */
   readonly background?: true;
   /** Needs most of a small machine's CPU. Only one background job runs beside it. */
@@ -40,7 +38,7 @@ export const PROPERTY_SEED = process.env["SEED"] || String(randomInt(2 ** 31));
 const SMALL = { oneProcess: true } as const;
 const PURE = { oneProcess: true, background: true } as const;
 const REAL = { realProcesses: true } as const;
-const SIMULATED = { bundled: true, background: true } as const;
+const SIMULATED = { background: true } as const;
 
 const QUICK: readonly Definition[] = [
   { name: "format", background: true, command: ["npx", "biome", "check", "."] },

@@ -10,6 +10,7 @@
 import { availableParallelism } from "node:os";
 import { PROPERTY_SEED, SUITES } from "./suites.ts";
 import { parseTestArguments } from "./test/arguments.ts";
+import { bundleJobs } from "./test/bundles.ts";
 import { describeCapabilities, probeCapabilities } from "./test/capabilities.ts";
 import { listJobs } from "./test/jobs.ts";
 import { printFailures, printReport } from "./test/report.ts";
@@ -36,9 +37,10 @@ console.log(`capabilities: ${describeCapabilities(capabilities)}; ${cores} cores
 // A file of real processes waits for part of its time, so the full tier has one lane more.
 const lanes = Math.min(tier === "full" ? cores + 1 : cores, LANES_MAX);
 const networkLanes = capabilities.get("namespaces") === undefined ? lanes : 1;
+const bundles = await bundleJobs(jobs);
 const outcomes: JobOutcome[] = [];
 await runInLanes(jobs, { lanes, networkLanes }, async (job) => {
-  const outcome = await runJob(job, { capabilities, isAlone: jobs.length === 1 });
+  const outcome = await runJob(job, { capabilities, bundles, isAlone: jobs.length === 1 });
   outcomes.push(outcome);
   printFailures(outcome);
 });

@@ -1,8 +1,8 @@
 /** Runs one job: in its own session and, as root, in its own network namespace. */
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
-import { join, relative, resolve } from "node:path";
-import { bundle } from "../../test/support/bundle.ts";
+import { join, resolve } from "node:path";
 import type { MochaOutcome } from "../test-reporter.ts";
+import { type Bundles, listHooks, REPORTER } from "./bundles.ts";
 import type { Capabilities } from "./capabilities.ts";
 import { CpuMeter } from "./cpu-meter.ts";
 import { findFiles } from "./find-files.ts";
@@ -22,6 +22,7 @@ export interface JobOutcome extends SuiteResult {
 
 export interface JobOptions {
   readonly capabilities: Capabilities;
+  readonly bundles: Bundles;
   /** The only job of a run prints as it goes. Others print when they have ended. */
   readonly isAlone: boolean;
 }
@@ -83,27 +84,22 @@ async function runFiles(context: JobContext): Promise<JobResult> {
 }
 
 async function runMocha(files: readonly string[], context: JobContext): Promise<JobResult> {
-  const { directory, job } = context;
+  const { directory, job, bundles } = context;
   const { suite } = job;
   const outcomeFile = resolve(directory, "outcome.json");
   rmSync(outcomeFile, { force: true });
-  const sources = ["scripts/test-reporter.ts", "test/support/property-seed.ts", ...files];
-  const isBundled = suite.bundled === true;
-  const [reporter = "", seed = "", ...tests] = isBundled
-    ? await bundle({ root: process.cwd(), sources, directory })
-    : sources.map((source) => resolve(source));
-  const node = isBundled ? ["--enable-source-maps"] : ["--import", "tsx"];
-  const command = [process.execPath, ...node, "node_modules/mocha/bin/mocha.js"];
+  const reporter = bundles.findBundle(REPORTER);
+  const tests = files.map(bundles.findBundle);
+  const command = [process.execPath, "--enable-source-maps", "node_modules/mocha/bin/mocha.js"];
   // At a low priority a computation may take many times as long.
   const timeout = suite.background === true ? "900000" : "120000";
-  const options = ["--no-config", "--reporter", reporter, "--timeout", timeout, "--require", seed];
+  const options = ["--no-config", "--reporter", reporter, "--timeout", timeout];
   options.push("--exit", "--forbid-only", "--fail-zero");
-  const hasClusters = suite.realProcesses === true || suite.name === "chaos";
-  if (hasClusters) options.push("--require", "./test/support/offer-incidents.ts");
+  for (const hook of listHooks(job)) options.push("--require", bundles.findBundle(hook));
   const env = { SKEIN_TEST_OUTCOME: outcomeFile };
   const code = await execute([...command, ...options, ...tests], env, context);
   try {
-    const outcome = readOutcome(outcomeFile, isBundled ? directory : ".");
+    const outcome = readOutcome(outcomeFile, bundles);
     if (code === 0 || outcome.failures.length > 0) return outcome;
     const count = outcome.passes.length + outcome.pending.length;
     return failedRun(job.name, count === 0 ? "it has no test" : `exit code ${code}`);
@@ -113,12 +109,11 @@ async function runMocha(files: readonly string[], context: JobContext): Promise<
   }
 }
 
-/** `root` is the directory of the tests that ran. Each has the path of its source below it. */
-function readOutcome(file: string, root: string): JobResult {
+function readOutcome(file: string, bundles: Bundles): JobResult {
   const outcome = JSON.parse(readFileSync(file, "utf8")) as MochaOutcome;
   const local = <Item extends Pick<TestId, "file">>(item: Item): Item => ({
     ...item,
-    file: relative(root, item.file || root).replace(/\.mjs$/, ".ts"),
+    file: bundles.findSource(item.file),
   });
   if (process.env["SKEIN_TEST_SLOWEST"] !== undefined) {
     for (const { title, ms } of outcome.slowest) console.log(`  slow: ${ms} ms: ${title}`);

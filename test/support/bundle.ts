@@ -1,10 +1,12 @@
 /**
- * Bundles sources into plain JavaScript for CPU-heavy tests. tsx names every closure at run time
- * and compiles every file in every process, which takes half of a simulation's time.
+ * Bundles tests into plain JavaScript. tsx takes seconds to load a test's imports in every process,
+ * and names every closure at run time, which takes half of a simulation's time.
  */
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
-import { build } from "esbuild";
+import { pathToFileURL } from "node:url";
+import { build, type Plugin } from "esbuild";
 
 export interface BundleOptions {
   /** The checkout that holds the sources. */
@@ -15,11 +17,33 @@ export interface BundleOptions {
   readonly directory: string;
   /** True by default. */
   readonly hasSourceMaps?: boolean;
+  /** The bundles share their modules in chunks, so that one process can load several. */
+  readonly sharesModules?: boolean;
 }
+
+/** Lets bundled code find the files and dependencies that its source would find. */
+const KEEP_LOCATIONS: Plugin = {
+  name: "keep-locations",
+  setup(bundler) {
+    bundler.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+      const source = readFileSync(path, "utf8");
+      if (!source.includes("import.meta.url")) return { contents: source, loader: "ts" };
+      const define = { "import.meta.url": JSON.stringify(pathToFileURL(path).href) };
+      const options = { define, loader: "ts", sourcefile: path, sourcemap: "inline" } as const;
+      return { contents: (await bundler.esbuild.transform(source, options)).code };
+    });
+    // npm installs a dependency inside a package if the root has another version of it.
+    bundler.onResolve({ filter: /^[\w-]+$/ }, ({ path, importer }) => {
+      const owner = /^.*\/packages\/[^/]+/.exec(importer)?.[0];
+      if (owner === undefined || !existsSync(join(owner, "node_modules", path))) return undefined;
+      return { path: pathToFileURL(createRequire(importer).resolve(path)).href, external: true };
+    });
+  },
+};
 
 /** Returns one bundle path per source, in order. Workspace packages are inlined. */
 export async function bundle(options: BundleOptions): Promise<readonly string[]> {
-  const { root, sources, directory, hasSourceMaps = true } = options;
+  const { root, sources, directory, hasSourceMaps = true, sharesModules = false } = options;
   const packages = readdirSync(join(root, "packages"));
   await build({
     absWorkingDir: root,
@@ -33,7 +57,10 @@ export async function bundle(options: BundleOptions): Promise<readonly string[]>
     target: "node20",
     packages: "external",
     alias: Object.fromEntries(packages.map((name) => [`@skein/${name}`, `./packages/${name}/src`])),
+    splitting: sharesModules,
+    plugins: [KEEP_LOCATIONS],
     sourcemap: hasSourceMaps && "inline",
+    sourcesContent: false,
     logLevel: "silent",
   });
   return sources.map((source) => resolve(root, directory, source.replace(/\.ts$/, ".mjs")));
