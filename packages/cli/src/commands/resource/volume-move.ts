@@ -1,4 +1,4 @@
-/** `skein volume move`. The leader runs it, except as `planUnusedMove` says. */
+/** `skein volume move`. `decideMoveMethod` says who copies the files. */
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { errorMessage } from "@skein/common/error-message";
@@ -56,18 +56,50 @@ export async function moveVolume(
     await requireUnusedName(op, target);
   }
   const parameters = { to: target?.nodeId, replace: flags.replace };
-  if (target && !operation && flags.detach !== true && !(await isInUse(op, source))) {
-    const planned = await planUnusedMove(op, parameters);
-    // Up to 0.6.0 this moved one volume and deleted its original, and scripts rely on both.
-    if (planned?.volumes.length === 1) return moveAndDelete(op, source, target, flags);
-    if (planned === undefined) return moveUnusedVolume(op, source, target, flags.replace === true);
-  }
-  if (list.isSupported) return finishMove(op, await requestSet(op, "move", parameters), flags);
-  const remedy = "Name a node, scale its services to 0 first, and leave out --detach.";
-  const cause = "while a manager is older than 0.7.0, only this command can copy it";
-  if (target === undefined || flags.detach === true)
+  const isDirect = target !== undefined && flags.detach !== true;
+  const isIdle = isDirect && !operation && !(await isInUse(op, source));
+  const planned = isIdle ? await planUnusedMove(op, parameters) : undefined;
+  const method = decideMoveMethod({
+    isDirect,
+    isIdle,
+    plannedVolumes: planned?.volumes.length,
+    canLeaderMove: list.isSupported,
+  });
+  if (method === "leader") return finishMove(op, await requestSet(op, "move", parameters), flags);
+  if (method === undefined || target === undefined) {
+    const cause = "while a manager is older than 0.7.0, only this command can copy it";
+    const remedy = "Name a node, scale its services to 0 first, and leave out --detach.";
     throw refuseOperation(op, `${cause}\n${remedy}`);
+  }
+  if (method === "leader-and-delete") return moveAndDelete(op, source, target, flags);
   await moveUnusedVolume(op, source, target, flags.replace === true);
+}
+
+interface MoveFacts {
+  /** The command names a node and has no `--detach`, so it could do the work itself. */
+  readonly isDirect: boolean;
+  /** No container or operation uses the volume. Only a direct move asks. */
+  readonly isIdle: boolean;
+  /** How many volumes the leader would move, if `planUnusedMove` has a plan. */
+  readonly plannedVolumes: number | undefined;
+  /** Every manager runs 0.7.0 or later. */
+  readonly canLeaderMove: boolean;
+}
+
+/**
+ * "tar" copies through this command. Only "leader" keeps the original. Undefined if no method
+ * works.
+ */
+export function decideMoveMethod(
+  facts: MoveFacts,
+): "tar" | "leader-and-delete" | "leader" | undefined {
+  if (facts.isDirect && facts.isIdle) {
+    // Up to 0.6.0 this moved one volume and deleted its original, and scripts rely on both.
+    if (facts.plannedVolumes === 1) return "leader-and-delete";
+    if (facts.plannedVolumes === undefined) return "tar";
+  }
+  if (facts.canLeaderMove) return "leader";
+  return facts.isDirect ? "tar" : undefined;
 }
 
 async function isInUse(op: SetOperation, source: ListedCopy): Promise<boolean> {
