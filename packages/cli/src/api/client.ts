@@ -6,12 +6,12 @@ import { request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 import { ERROR_CODE_HEADER } from "@skein/common/api/api-error";
 import { withExactForceUpdate } from "@skein/common/api/force-update";
 import { formatGoJson } from "@skein/common/api/go-json";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { fail, ok, type Result } from "@skein/common/result";
+import { pollUntil } from "@skein/common/system/poll";
 import { REQUEST_RETRY_PAUSE_MS, REQUEST_TIMEOUT_MS, RESPONSE_BYTES_MAX } from "../limits.ts";
 import type { TcpEndpoint } from "./contexts.ts";
 import { REQUEST_RETRY_MS } from "./limits.ts";
@@ -101,19 +101,13 @@ export class ApiClient {
     return retryWhileOverloaded(() => this.#sendWithRetry(request, key), { withinMs, signal });
   }
 
-  async #sendWithRetry(
-    request: ApiRequest,
-    key: string,
-  ): Promise<Result<IncomingMessage, ApiCallError>> {
-    const deadline =
-      performance.now() + Math.min(request.timeoutMs || REQUEST_TIMEOUT_MS, REQUEST_RETRY_MS);
-    for (;;) {
-      const result = await this.#sendHedged(request, key);
-      if (result.ok) return result;
-      const isRetryable = result.error.refused || result.error.broken;
-      if (!isRetryable || request.once === true || performance.now() > deadline) return result;
-      await sleep(REQUEST_RETRY_PAUSE_MS);
-    }
+  #sendWithRetry(request: ApiRequest, key: string): Promise<Result<IncomingMessage, ApiCallError>> {
+    return pollUntil(() => this.#sendHedged(request, key), {
+      timeoutMs: Math.min(request.timeoutMs || REQUEST_TIMEOUT_MS, REQUEST_RETRY_MS),
+      intervalMs: REQUEST_RETRY_PAUSE_MS,
+      isDone: (sent) =>
+        sent.ok || request.once === true || !(sent.error.refused || sent.error.broken),
+    });
   }
 
   /**

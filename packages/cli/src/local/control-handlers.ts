@@ -1,7 +1,7 @@
 /** Handles the requests that arrive on the launcher's socket. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { isNonManagerStatus } from "@skein/common/api/status-response";
+import { pollUntil } from "@skein/common/system/poll";
 import type { InjectedDelays } from "@skein/common/wire/local-messages";
 import { ApiClient } from "../api/client.ts";
 import { tryCallRoute } from "../api/typed-call.ts";
@@ -109,19 +109,21 @@ async function start(launcher: Launcher, node: LocalClusterNode): Promise<Launch
 /** Waits until the managers report the node as ready, if they are able to. */
 async function waitUntilRegistered(file: ClusterFile, id: string): Promise<void> {
   const client = new ApiClient([toSocketPath(file.api)]);
-  const deadline = performance.now() + START_REGISTERED_MS;
-  while (performance.now() < deadline) {
+  const isSettled = async () => {
     const response = await tryCallRoute(client, "GET /skein/v1/status", {
       timeoutMs: 1000,
       once: true,
     });
-    if (!response.ok) return;
-    if (!isNonManagerStatus(response.value)) {
-      const { leader, nodes } = response.value;
-      if (leader === null || nodes.some((node) => node.id === id && node.state === "ready")) return;
-    }
-    await sleep(READY_POLL_MS);
-  }
+    if (!response.ok) return true;
+    if (isNonManagerStatus(response.value)) return false;
+    const { leader, nodes } = response.value;
+    return leader === null || nodes.some((node) => node.id === id && node.state === "ready");
+  };
+  await pollUntil(isSettled, {
+    timeoutMs: START_REGISTERED_MS,
+    intervalMs: READY_POLL_MS,
+    skipLateAttempt: true,
+  });
 }
 
 function cut(

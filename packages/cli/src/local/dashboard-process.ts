@@ -3,10 +3,10 @@
 import { spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count, type Decoded, decodeWith, text } from "@skein/common/schema";
 import { lockDirectory } from "@skein/common/system/fs/lock-file";
+import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import * as v from "valibot";
 import { READY_POLL_MS } from "../limits.ts";
@@ -54,14 +54,12 @@ async function withDashboardLock<T>(
   } catch (error) {
     return fail(formatSystemError(error));
   }
-  const deadline = performance.now() + 3 * DASHBOARD_START_MS;
-  for (;;) {
-    const lock = lockDirectory(directory);
-    if (lock.ok) return start().finally(() => lock.value.release());
-    if (lock.error.code !== "locked" || performance.now() > deadline)
-      return fail(lock.error.message);
-    await sleep(READY_POLL_MS);
-  }
+  const lock = await pollUntil(() => lockDirectory(directory), {
+    timeoutMs: 3 * DASHBOARD_START_MS,
+    intervalMs: READY_POLL_MS,
+    isDone: (tried) => tried.ok || tried.error.code !== "locked",
+  });
+  return lock.ok ? start().finally(() => lock.value.release()) : fail(lock.error.message);
 }
 
 /** Returns the links of the running dashboard, and starts one first if there is none. */

@@ -4,6 +4,7 @@ import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fail, ok, type Result } from "@skein/common/result";
 import { type DirectoryLock, lockDirectory } from "@skein/common/system/fs/lock-file";
+import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import { CLUSTER_STOP_GRACE_MS, CLUSTER_STOP_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
 import type { ClusterFile } from "./cluster-file.ts";
@@ -92,9 +93,10 @@ async function requestStopOrLock(stateDir: string, sockets: string): Promise<Sto
 
 /** The launcher replies before it exits. Wait, so that no process is left when `down` returns. */
 async function waitForLauncherExit(pid: number | undefined): Promise<void> {
-  const deadline = performance.now() + LAUNCHER_EXIT_MS;
-  while (pid !== undefined && isPidAlive(pid) && performance.now() < deadline)
-    await sleep(READY_POLL_MS);
+  await pollUntil(() => pid === undefined || !isPidAlive(pid), {
+    timeoutMs: LAUNCHER_EXIT_MS,
+    intervalMs: READY_POLL_MS,
+  });
 }
 
 /** Stops the nodes and tasks without a launcher. Returns how many processes there were. */
@@ -105,8 +107,10 @@ async function stopWithoutLauncher(stateDir: string, file: ClusterFile): Promise
   for (const pid of alive()) killProcess(pid, "SIGCONT");
   for (const name of ["SIGTERM", "SIGKILL"] as const) {
     for (const pid of alive()) killProcess(pid, name);
-    const deadline = performance.now() + CLUSTER_STOP_GRACE_MS;
-    while (alive().length > 0 && performance.now() < deadline) await sleep(READY_POLL_MS);
+    await pollUntil(() => alive().length === 0, {
+      timeoutMs: CLUSTER_STOP_GRACE_MS,
+      intervalMs: READY_POLL_MS,
+    });
   }
   const tasks = await cleanUpTasks(stateDir, file.nodes);
   cleanUpNodeNetworking(stateDir, file);

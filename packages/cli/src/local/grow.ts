@@ -1,12 +1,12 @@
 /** Adds nodes to a running local cluster. Each gets its certificate with a join token. */
 
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { toMappedAddress } from "@skein/common/model/port-map";
 import { fail, ok, type Result } from "@skein/common/result";
 import { storeKeyFromJson } from "@skein/common/system/crypto/store-key";
 import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
+import { pollUntil } from "@skein/common/system/poll";
 import type { IssuedIdentity } from "@skein/common/system/tls/ca-client";
 import { writeNodeIdentity } from "@skein/common/system/tls/identity";
 import { ApiClient, simplifyErrorMessage } from "../api/client.ts";
@@ -106,13 +106,13 @@ async function requestCertificate(
   const remotes = nodes.value.flatMap(({ ManagerStatus }) => ManagerStatus?.Addr ?? []);
   const token = swarm.value.JoinTokens[role === "manager" ? "Manager" : "Worker"];
   const request = { token, name, availability, addresses: [address], key: generateNodeKey() };
-  const deadline = performance.now() + CLUSTER_READY_TIMEOUT_MS;
-  for (let attempt = 0; ; attempt += 1) {
-    const remote = remotes[attempt % remotes.length] ?? "";
-    const certified = await requestJoinCertificate({ ...request, remote });
-    if (certified.ok) return certified;
-    const { code, message } = certified.error;
-    if (code !== "unreachable" || performance.now() > deadline) return fail(message);
-    await sleep(READY_POLL_MS);
-  }
+  let attempt = 0;
+  const askNext = () =>
+    requestJoinCertificate({ ...request, remote: remotes[attempt++ % remotes.length] ?? "" });
+  const certified = await pollUntil(askNext, {
+    timeoutMs: CLUSTER_READY_TIMEOUT_MS,
+    intervalMs: READY_POLL_MS,
+    isDone: (reply) => reply.ok || reply.error.code !== "unreachable",
+  });
+  return certified.ok ? certified : fail(certified.error.message);
 }

@@ -1,9 +1,9 @@
 /** Kills, pauses, resumes and starts the nodes of a local cluster. */
 
 import type { ChildProcess } from "node:child_process";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fail, ok, type Result } from "@skein/common/result";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
+import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import { readProcStatFields } from "@skein/common/system/process/process-stat";
 import { CLUSTER_READY_TIMEOUT_MS, CLUSTER_STOP_TIMEOUT_MS } from "../limits.ts";
@@ -55,8 +55,10 @@ export async function pauseNode(target: TargetNode): Promise<Result<string, stri
   const pids = listLiveNodePids(target.stateDir, target.node);
   const result = signalNode(target, "SIGSTOP", "paused");
   const isRunning = (pid: number): boolean => /^[RSD]/.test(readProcStatFields(pid)?.[0] ?? "");
-  const deadline = performance.now() + PAUSE_WAIT_MS;
-  while (pids.some(isRunning) && performance.now() < deadline) await sleep(PAUSE_POLL_MS);
+  await pollUntil(() => !pids.some(isRunning), {
+    timeoutMs: PAUSE_WAIT_MS,
+    intervalMs: PAUSE_POLL_MS,
+  });
   return result;
 }
 

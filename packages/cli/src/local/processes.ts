@@ -6,10 +6,10 @@
 
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { standaloneNodeId } from "@skein/common/api/standalone-id";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
+import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import { readProcessStartTime, scanProcesses } from "@skein/common/system/process/process-stat";
 import { HAS_PROCFS, type PsRow, readPsRow } from "@skein/common/system/process/ps";
@@ -75,8 +75,10 @@ export function isPidAlive(pid: number): boolean {
 
 /** Waits for killed processes to exit. Only then are their ports and locks free. */
 export async function waitForProcessExit(pids: readonly number[]): Promise<void> {
-  const deadline = performance.now() + KILLED_EXIT_MS;
-  while (pids.some(isPidAlive) && performance.now() < deadline) await sleep(KILLED_POLL_MS);
+  await pollUntil(() => !pids.some(isPidAlive), {
+    timeoutMs: KILLED_EXIT_MS,
+    intervalMs: KILLED_POLL_MS,
+  });
 }
 
 function toListedProcess({ pid, fields }: Pick<PsRow, "pid" | "fields">): ListedProcess {

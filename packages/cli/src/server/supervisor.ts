@@ -3,10 +3,10 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { SHUTDOWN_SIGNAL, SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
+import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import { isClusterProcess, isPidAlive, waitForProcessExit } from "../local/processes.ts";
 import { shellQuote } from "../output/text.ts";
@@ -94,9 +94,9 @@ export async function endInstalledWorker(installation: Installation): Promise<vo
   const pid = installation.worker();
   if (pid === undefined) return;
   killProcess(pid, "SIGTERM");
-  const deadline = performance.now() + WORKER_STOP_MS;
-  while (isPidAlive(pid)) {
-    if (performance.now() > deadline) throw new Error(`the node (pid ${pid}) does not exit`);
-    await sleep(MACHINE_POLL_MS);
-  }
+  const hasExited = await pollUntil(() => !isPidAlive(pid), {
+    timeoutMs: WORKER_STOP_MS,
+    intervalMs: MACHINE_POLL_MS,
+  });
+  if (!hasExited) throw new Error(`the node (pid ${pid}) does not exit`);
 }

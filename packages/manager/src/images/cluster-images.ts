@@ -2,7 +2,6 @@
  * The cluster's image store, available on every manager. Blobs are stored and replicated like
  * bundle archives: a majority has a blob before the log refers to it (docs/internals/images.md).
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { NO_LEADER_MESSAGE } from "@skein/common/api/api-version";
 import { formatPlatform } from "@skein/common/image/manifest";
 import { hasFeature } from "@skein/common/model/features";
@@ -13,6 +12,7 @@ import { ImageError } from "@skein/common/system/image/image-error";
 import type { ImageStore, StoredImages } from "@skein/common/system/image/image-store";
 import { requestLocalManager } from "@skein/common/system/image/manager-request";
 import { mapLayersConcurrently } from "@skein/common/system/image/transfer";
+import { pollUntil } from "@skein/common/system/poll";
 import type { BundleStore } from "../bundles/bundle-store.ts";
 import { LEADER_POLL_MS, LEADER_WAIT_MS } from "../limits.ts";
 import type { Manager } from "../manager.ts";
@@ -75,11 +75,6 @@ export class ClusterImageStore implements ImageStore {
 }
 
 /** Polls `isDone` for as long as any request waits for an election. Returns false on timeout. */
-async function waitUntil(isDone: () => Promise<boolean>): Promise<boolean> {
-  const deadline = performance.now() + LEADER_WAIT_MS;
-  while (!(await isDone())) {
-    if (performance.now() > deadline) return false;
-    await sleep(LEADER_POLL_MS);
-  }
-  return true;
+function waitUntil(isDone: () => Promise<boolean>): Promise<boolean> {
+  return pollUntil(isDone, { timeoutMs: LEADER_WAIT_MS, intervalMs: LEADER_POLL_MS });
 }

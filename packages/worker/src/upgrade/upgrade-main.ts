@@ -13,6 +13,7 @@ import { must } from "@skein/common/assert";
 import { findLockHolder, lockDirectory } from "@skein/common/system/fs/lock-file";
 import { sendHttpRequest } from "@skein/common/system/http/client";
 import { Installation } from "@skein/common/system/install/installation";
+import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import * as v from "valibot";
 import { UPGRADE_STEP_MS } from "./begin-upgrade.ts";
@@ -66,25 +67,26 @@ async function restart(): Promise<void> {
 async function stopProcess(pid: number | undefined, find: () => number | undefined): Promise<void> {
   if (pid === undefined || find() !== pid) return;
   killProcess(pid, "SIGTERM");
-  const deadline = performance.now() + UPGRADE_STEP_MS;
-  while (find() === pid) {
-    if (performance.now() > deadline) return void killProcess(pid, "SIGKILL");
-    await sleep(UPGRADE_POLL_MS);
-  }
+  const hasExited = await pollUntil(() => find() !== pid, {
+    timeoutMs: UPGRADE_STEP_MS,
+    intervalMs: UPGRADE_POLL_MS,
+  });
+  if (!hasExited) killProcess(pid, "SIGKILL");
 }
 
-async function awaitSteady(): Promise<string | undefined> {
-  const deadline = performance.now() + Number(withinMs);
-  for (;;) {
+function awaitSteady(): Promise<string | undefined> {
+  const check = async () => {
     const pid = installation.readyWorker();
-    let reason = pid === undefined ? "its worker had not started" : await checkReady();
-    if (reason === undefined) {
-      await sleep(UPGRADE_STEADY_MS);
-      reason = installation.readyWorker() === pid ? await checkReady() : "its worker kept exiting";
-    }
-    if (reason === undefined || performance.now() > deadline) return reason;
-    await sleep(UPGRADE_POLL_MS);
-  }
+    const reason = pid === undefined ? "its worker had not started" : await checkReady();
+    if (reason !== undefined) return reason;
+    await sleep(UPGRADE_STEADY_MS);
+    return installation.readyWorker() === pid ? checkReady() : "its worker kept exiting";
+  };
+  return pollUntil(check, {
+    timeoutMs: Number(withinMs),
+    intervalMs: UPGRADE_POLL_MS,
+    isDone: (reason) => reason === undefined,
+  });
 }
 
 /** On a manager node the request passes through the manager process, so it tests that too. */

@@ -5,10 +5,10 @@
 
 import { existsSync, readdirSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
 import { isNonManagerStatus } from "@skein/common/api/status-response";
 import { hasMessageCode } from "@skein/common/model/message-codes";
+import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -146,24 +146,26 @@ async function forceNewCluster(name: string | undefined, flags: GlobalFlags): Pr
 
 /** Retries, because the launcher starts nothing until it has seen the killed process end. */
 async function startWithMarker(marker: string, target: TargetNode, what: string): Promise<void> {
-  const deadline = performance.now() + 10 * DOCTOR_TIMEOUT_MS;
-  do {
+  const start = async () => {
     orFail(await startNode(target), what);
-    if (!existsSync(marker)) return;
-    await sleep(READY_POLL_MS);
-  } while (performance.now() < deadline);
+    return !existsSync(marker);
+  };
+  const timeoutMs = 10 * DOCTOR_TIMEOUT_MS;
+  if (await pollUntil(start, { timeoutMs, intervalMs: READY_POLL_MS, skipLateAttempt: true }))
+    return;
   throw new CommandError(
     `Cannot ${what}: ${target.node.name} did not apply the change\nCheck its log.`,
   );
 }
 
 async function waitForExit(local: Local, node: LocalClusterNode): Promise<void> {
-  const deadline = performance.now() + DOCTOR_TIMEOUT_MS;
   const { manager } = node.pids;
-  while (performance.now() < deadline) {
-    if (manager === undefined || !listLiveNodePids(local.stateDir, node).includes(manager)) return;
-    await sleep(20);
-  }
+  if (manager === undefined) return;
+  await pollUntil(() => !listLiveNodePids(local.stateDir, node).includes(manager), {
+    timeoutMs: DOCTOR_TIMEOUT_MS,
+    intervalMs: 20,
+    skipLateAttempt: true,
+  });
 }
 
 function findLocal(flags: GlobalFlags): Local | undefined {

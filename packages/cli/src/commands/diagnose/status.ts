@@ -1,6 +1,5 @@
 /** `skein status`: a summary of the cluster and its problems. Works without a quorum. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import {
   isNonManagerStatus,
   type ManagerStatusResponse,
@@ -9,6 +8,7 @@ import {
   type StatusService,
 } from "@skein/common/api/status-response";
 import { formatHostPrefix } from "@skein/common/model/port-address";
+import { pollUntil } from "@skein/common/system/poll";
 import { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { READY_POLL_MS } from "../../limits.ts";
@@ -75,12 +75,11 @@ async function status(flags: StatusFlags): Promise<void> {
   const local = findLocalCluster(flags);
   try {
     const api = await connectApi(flags, what);
-    const until = flags.json || flags.watch ? 0 : performance.now() + ELECTION_WAIT_MS;
-    let response = await fetchBestStatus(api, local, what);
-    while (isElecting(response, local) && performance.now() < until) {
-      await sleep(READY_POLL_MS);
-      response = await fetchBestStatus(api, local, what);
-    }
+    const response = await pollUntil(() => fetchBestStatus(api, local, what), {
+      timeoutMs: flags.json || flags.watch ? 0 : ELECTION_WAIT_MS,
+      intervalMs: READY_POLL_MS,
+      isDone: (best) => !isElecting(best, local),
+    });
     const notices = local === undefined ? [] : await fetchLauncherNotices(local);
     const dashboard = local && findRunningDashboard(local.stateDir)?.url;
     const withoutLeader = local ? undefined : await fetchLeaderlessTasks(api, response);

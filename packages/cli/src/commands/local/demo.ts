@@ -8,6 +8,7 @@ import { text as readText } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { ApiTask } from "@skein/common/api/objects";
+import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -223,14 +224,10 @@ async function fetchFirstLine(url: URL): Promise<string> {
 }
 
 async function waitUntil(what: string, done: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + DEMO_STEP_MS;
-  while (!(await done())) {
-    if (performance.now() > deadline) {
-      const seconds = DEMO_STEP_MS / 1000;
-      throw new CommandError(
-        `Cannot ${WHAT}: timed out after ${seconds} s waiting for ${what}\nRun: skein status`,
-      );
-    }
-    await sleep(REQUEST_RETRY_PAUSE_MS / 5);
-  }
+  const intervalMs = REQUEST_RETRY_PAUSE_MS / 5;
+  if (await pollUntil(done, { timeoutMs: DEMO_STEP_MS, intervalMs })) return;
+  const seconds = DEMO_STEP_MS / 1000;
+  throw new CommandError(
+    `Cannot ${WHAT}: timed out after ${seconds} s waiting for ${what}\nRun: skein status`,
+  );
 }

@@ -3,8 +3,8 @@
  * published ports. Watches until recovery is complete or a timeout passes.
  */
 import { closeSync, openSync, readSync, statSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { EndpointResponse, TypedEndpoint } from "@skein/common/api/responses";
+import { pollUntil } from "@skein/common/system/poll";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import type { ClusterFile, LocalClusterNode } from "../../local/cluster-file.ts";
@@ -69,14 +69,18 @@ export async function watchKillRecovery(
     killed: new Set(killed.map((node) => node.name)),
   };
   await kill();
-  const until = performance.now() + RECOVERY_MS_MAX;
   const progress = new RecoveryProgress(watched, before, living, loss);
-  for (;;) {
+  const check = async () => {
     const lines = logs.flatMap(({ node, from }) => readNodeLog(node.name, readLogFrom(node, from)));
     await progress.check(lines);
-    if (progress.allMet() || performance.now() > until) return progress.report(lines);
-    await sleep(RECOVERY_POLL_MS);
-  }
+    return lines;
+  };
+  const lines = await pollUntil(check, {
+    timeoutMs: RECOVERY_MS_MAX,
+    intervalMs: RECOVERY_POLL_MS,
+    isDone: () => progress.allMet(),
+  });
+  return progress.report(lines);
 }
 
 class RecoveryProgress {

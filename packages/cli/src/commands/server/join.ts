@@ -1,11 +1,11 @@
 /** `skein join` makes this machine a node in one step, and `skein leave` undoes that. */
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { SELF_NODE_ID } from "@skein/common/api/machine-info";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
+import { pollUntil } from "@skein/common/system/poll";
 import { isValidAt } from "@skein/common/trust/expiry";
 import { parseJoinToken } from "@skein/common/trust/join-token";
 import { ApiClient } from "../../api/client.ts";
@@ -156,12 +156,16 @@ async function prepareReturn(
 }
 
 async function waitForLeader(api: ApiClient, skein: string): Promise<void> {
-  const deadline = performance.now() + CLUSTER_READY_TIMEOUT_MS;
-  while (performance.now() < deadline) {
+  const isConnected = async () => {
     const report = await fetchMachineReport(api, SELF_NODE_ID);
-    if (report.ok && report.value.connected) return;
-    await sleep(MACHINE_POLL_MS);
-  }
+    return report.ok && report.value.connected;
+  };
+  const options = {
+    timeoutMs: CLUSTER_READY_TIMEOUT_MS,
+    intervalMs: MACHINE_POLL_MS,
+    skipLateAttempt: true,
+  };
+  if (await pollUntil(isConnected, options)) return;
   throw new Error(
     "the node runs, but has no contact with the leader\n" +
       "Check that no firewall blocks the managers' ports. " +

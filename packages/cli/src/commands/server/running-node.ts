@@ -1,9 +1,9 @@
 /** Starts the installed node, and tells the user how it runs. */
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { UPGRADE_READY_MS } from "@skein/common/limits";
 import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
+import { pollUntil } from "@skein/common/system/poll";
 import { hasSystemd } from "@skein/common/system/process/systemd";
 import { getLogoutWarning } from "../../local/logout.ts";
 import { shellQuote } from "../../output/text.ts";
@@ -26,14 +26,11 @@ export async function startInstalledNode(
 ): Promise<void> {
   if (settings.unit !== undefined) resumeSystemdUnit();
   else if (!isSupervised) startSupervisor(installation, settings);
-  const deadline = performance.now() + UPGRADE_READY_MS;
-  while (installation.readyWorker() === undefined) {
-    if (performance.now() > deadline) {
-      if (!isSupervised) await stopSupervisor(installation);
-      throw new Error(`the node did not start\nRun: ${formatLogCommand(settings)}`);
-    }
-    await sleep(MACHINE_POLL_MS);
-  }
+  const isReady = () => installation.readyWorker() !== undefined;
+  if (await pollUntil(isReady, { timeoutMs: UPGRADE_READY_MS, intervalMs: MACHINE_POLL_MS }))
+    return;
+  if (!isSupervised) await stopSupervisor(installation);
+  throw new Error(`the node did not start\nRun: ${formatLogCommand(settings)}`);
 }
 
 export function explainRunningNode(installation: Installation, settings: InstallSettings): void {

@@ -14,6 +14,7 @@ import {
   readPackageDirectory,
   type SkeinPackage,
 } from "@skein/common/system/install/program-package";
+import { pollUntil } from "@skein/common/system/poll";
 import * as v from "valibot";
 import type { ApiClient } from "../../api/client.ts";
 import { escapeLine } from "../../output/terminal.ts";
@@ -108,16 +109,17 @@ async function readProgram(path: string): Promise<SkeinPackage> {
 }
 
 async function waitUntilSafe({ api }: Rollout, machine: ListedMachine): Promise<void> {
-  const deadline = performance.now() + UPGRADE_READY_MS;
-  for (;;) {
+  const findBlocker = async () => {
     const machines = await listMachines(api);
-    const reason = machines.ok ? findRestartBlocker(machine, machines.value) : machines.error;
-    if (reason === undefined) return;
-    if (performance.now() > deadline) {
-      throw new CommandError(`Cannot upgrade ${machine.name}: ${reason}\nRun: skein status`);
-    }
-    await sleep(MACHINE_POLL_MS);
-  }
+    return machines.ok ? findRestartBlocker(machine, machines.value) : machines.error;
+  };
+  const reason = await pollUntil(findBlocker, {
+    timeoutMs: UPGRADE_READY_MS,
+    intervalMs: MACHINE_POLL_MS,
+    isDone: (blocker) => blocker === undefined,
+  });
+  if (reason === undefined) return;
+  throw new CommandError(`Cannot upgrade ${machine.name}: ${reason}\nRun: skein status`);
 }
 
 async function upgradeMachine(

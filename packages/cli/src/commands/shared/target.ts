@@ -1,10 +1,10 @@
 /** Shared by all commands: printing, and choosing the target cluster. */
 
 import { existsSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import { escapeJsonText } from "@skein/common/json";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { InstallSettings } from "@skein/common/system/install/installation";
+import { pollUntil } from "@skein/common/system/poll";
 import { ApiClient } from "../../api/client.ts";
 import { findClientContext, readCurrentContextName } from "../../api/contexts.ts";
 import { findHomeDirectory } from "../../api/home.ts";
@@ -264,14 +264,10 @@ async function connectTarget(
 /** A node that is restarting gets a moment to come back. */
 async function connectInstalled({ socket }: InstallSettings): Promise<Result<ApiClient, string>> {
   const installation = findInstallation();
-  const deadline = performance.now() + RESTART_WAIT_MS;
-  while (installation.worker() === undefined && (await isSocketStale(socket))) {
-    if (performance.now() > deadline) {
-      return fail(`the node on this machine is not running\n${suggestNodeStart(installation)}`);
-    }
-    await sleep(READY_POLL_MS);
-  }
-  return ok(new ApiClient([socket]));
+  const isUp = async () => installation.worker() !== undefined || !(await isSocketStale(socket));
+  return (await pollUntil(isUp, { timeoutMs: RESTART_WAIT_MS, intervalMs: READY_POLL_MS }))
+    ? ok(new ApiClient([socket]))
+    : fail(`the node on this machine is not running\n${suggestNodeStart(installation)}`);
 }
 
 async function connectLocal(stateDir: string): Promise<Result<ApiClient, string>> {

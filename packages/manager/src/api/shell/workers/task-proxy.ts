@@ -11,7 +11,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import http from "node:http";
 import type { Duplex } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
 import { apiError, type Checked } from "@skein/common/api/api-error";
 import type { ContainerInfo } from "@skein/common/api/container";
 import { findByExecId, findContainer } from "@skein/common/api/find-container";
@@ -22,6 +21,7 @@ import { taskName } from "@skein/common/model/task";
 import { ok } from "@skein/common/result";
 import { sendReply } from "@skein/common/system/http/reply";
 import { createResponseOn } from "@skein/common/system/http/router";
+import { pollUntil } from "@skein/common/system/poll";
 import { LEADER_POLL_MS } from "../../../limits.ts";
 import { NodeHttpAgent } from "../../../replication/shell/stream-agent.ts";
 import { resolveNode } from "../../resolve.ts";
@@ -111,12 +111,11 @@ export class TaskProxy {
     if (match.route.name.startsWith("machine-")) return this.#findMachine(match.subject);
     const until = performance.now() + REPLICA_LAG_MS;
     const standalone = await this.#findOutsideStore(match);
-    for (;;) {
-      const found = standalone ?? this.#findTask(match);
-      const isLate = this.#backend.isLeader() || performance.now() >= until;
-      if (found.ok || found.error.status !== 404 || isLate) return found;
-      await sleep(LEADER_POLL_MS);
-    }
+    return pollUntil(() => standalone ?? this.#findTask(match), {
+      timeoutMs: until - performance.now(),
+      intervalMs: LEADER_POLL_MS,
+      isDone: (found) => found.ok || found.error.status !== 404 || this.#backend.isLeader(),
+    });
   }
 
   #findMachine(subject: string): Checked<Target> {
