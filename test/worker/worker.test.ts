@@ -11,7 +11,7 @@ import { type LogMessage, logMessageSchema } from "@skein/common/wire/log-messag
 import type { StoredTasks } from "@skein/common/wire/withdrawal-messages";
 import { describeTaskStatus } from "@skein/worker/agent/describe";
 import { assignment, DESCRIPTION } from "@skein/worker/agent/fixtures";
-import { createWorker, type Worker } from "@skein/worker/agent/worker";
+import { Worker } from "@skein/worker/agent/worker";
 import type { MessageFromDataPlane, MessageToDataPlane } from "@skein/worker/dataplane/protocol";
 import type { AdoptedTask, EngineEvent, TaskEngine } from "@skein/worker/engine/engine";
 import { expect } from "chai";
@@ -153,7 +153,7 @@ class World {
       observeMs: () => undefined,
     };
     const { kept } = this;
-    const worker = createWorker({
+    const worker = new Worker({
       keptFiles: {
         has: (id) => kept.has(id),
         read: (id) => kept.get(id),

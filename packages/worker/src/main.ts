@@ -23,7 +23,6 @@ import { lockDirectory } from "@skein/common/system/fs/lock-file";
 import { linkDockerSocket } from "@skein/common/system/install/docker-socket";
 import { hasSystemd, isSystemdShuttingDown } from "@skein/common/system/process/systemd";
 import { createJsonLog } from "@skein/common/system/telemetry/json-log";
-import { createWorkerAdapters, WorkerStartError } from "./node/adapters.ts";
 import { openSocketDirectory } from "./node/api-group.ts";
 import { assembleNode } from "./node/assemble-node.ts";
 import {
@@ -32,6 +31,7 @@ import {
   readWorkerOptions,
   requiredOption,
 } from "./node/command-line.ts";
+import { openNodeContext, WorkerStartError } from "./node/context.ts";
 import { handleAddressChange } from "./node/follow-address.ts";
 import {
   announceReady,
@@ -135,18 +135,21 @@ function standaloneOptions(): WaitForClusterOptions {
 
 /** Resolves when the node has left its cluster (with the pending answer) or has moved. */
 async function runNode(pending: PendingSwarmRequest | undefined): Promise<PendingResponse> {
-  const entry = import.meta.url;
-  const node = (): RunningNode | undefined => running;
-  const managers = (): readonly string[] => running?.worker.info().managers ?? [];
-  const adapters = createWorkerAdapters({ directory: stateDir, entry, managers, stop });
-  log = adapters.log;
+  const context = openNodeContext(stateDir, import.meta.url);
+  log = context.log;
   const whenLeft = new Promise<PendingResponse>((resolve) => {
     onLeft = resolve;
   });
   // A peer may refuse the node while it is still starting.
   const refuse = (usedAt: string): void => void started.then(() => refuseNode(usedAt), reportBug);
-  const actions = { leave: leaveCluster, move: moveNode, refuse, bug: reportBug, stop };
-  running = await assembleNode({ stateDir, entry, socketHolder, node, ...actions }, adapters);
+  running = await assembleNode(context, {
+    socketHolder,
+    leave: leaveCluster,
+    move: moveNode,
+    refuse,
+    bug: reportBug,
+    fatal: (reason) => stop(`Cannot continue: ${reason}`),
+  });
   applyInjectedDelays(running);
   const started: Promise<void> = startNode(running, pending);
   await started;
@@ -157,7 +160,7 @@ async function runNode(pending: PendingSwarmRequest | undefined): Promise<Pendin
 /** Resolves when this machine has left its cluster and its socket reports that. */
 async function leaveCluster(): Promise<void> {
   const node = running;
-  if (node === undefined || node.isEnding) return;
+  if (node === undefined || node.context.status.isEnding) return;
   await stopNode(node, { reason: "leaving the swarm", keep: false });
   running = undefined;
   removeClusterState(readWorkerOptions(stateDir));
@@ -170,14 +173,14 @@ async function leaveCluster(): Promise<void> {
 /** Every socket is bound to the old address, so the node starts again within this process. */
 async function moveNode(): Promise<void> {
   const node = running;
-  if (node === undefined || node.isEnding) return;
+  if (node === undefined || node.context.status.isEnding) return;
   // A copy of a running machine's memory is noticed here.
   const [usedAt] = await Promise.all([
-    claimIdentity({ stateDir, log, formerAddress: node.adapters.config.address }),
-    stopAddressBoundTasks(node.adapters, node.worker),
+    claimIdentity({ stateDir, log, formerAddress: node.context.config.address }),
+    stopAddressBoundTasks(node.context.config, node.runtime.engine, node.worker),
   ]);
   if (usedAt !== undefined) return refuseNode(usedAt);
-  if (node.isEnding) return;
+  if (node.context.status.isEnding) return;
   await stopNode(node, { reason: "its address changed", keep: true });
   await node.api.close();
   running = undefined;
@@ -187,10 +190,10 @@ async function moveNode(): Promise<void> {
 /** Another machine runs this node. The cluster must not take this stop for that machine's. */
 async function refuseNode(usedAt: string): Promise<void> {
   const node = running;
-  if (node === undefined || node.isEnding) return;
+  if (node === undefined || node.context.status.isEnding) return;
   const reason = "another machine has this node's identity";
-  node.isEnding = true;
-  node.adapters.network.close(reason);
+  node.context.status.isEnding = true;
+  node.peers.network.close(reason);
   try {
     await node.manager.stop();
     await stopNode(node, { reason, keep: false });
@@ -215,7 +218,7 @@ function shutDown(reason: string, keep: boolean, machineStops = false): void {
     );
   }
   deferredShutdown = () => shutDown(reason, keep, machineStops);
-  if (node.isEnding) return;
+  if (node.context.status.isEnding) return;
   void stopNode(node, { reason, keep, machineStops }).then(async () => {
     await Promise.allSettled([node.api.close()]);
     if (!keep) forgetUnlockKey(identityDirectory);
@@ -250,7 +253,7 @@ function containBugs(): void {
 }
 
 function reportBug(error: unknown): void {
-  running?.adapters.metrics.count("skein_bugs_total");
+  running?.context.metrics.count("skein_bugs_total");
   log?.write("error", "bug", { stack: error instanceof Error ? error.stack : String(error) });
 }
 

@@ -16,7 +16,7 @@ import { ImageBuilder } from "@skein/worker/builder/builder";
 import { TaskNamespaces } from "@skein/worker/engine/mounts/namespaces";
 import { VolumeStore } from "@skein/worker/engine/volumes/store";
 import { openNodeImageService } from "@skein/worker/images/open-images";
-import { openStandaloneRuntime } from "@skein/worker/node/open-standalone";
+import { createStandaloneRuntime } from "@skein/worker/node/open-standalone";
 import type { StandaloneRuntime } from "@skein/worker/standalone/runtime";
 import { NodeVolumeWriters } from "@skein/worker/volume-jobs/writers/writers";
 import { expect } from "chai";
@@ -43,16 +43,18 @@ export class WriterNode {
     ];
     const volumes = new VolumeStore(this.root, Date.now);
     const images = openNodeImageService({ stateDir, cacheDirectory: stateDir, clock, log });
-    const adapters = {
-      ...{ clock, log, volumes, images, metrics: noMetrics, spawner: SPAWNER },
-      config: { nodeId: this.id, name: "node", clusterId: "cluster" },
+    const config = { nodeId: this.id, name: "node", clusterId: "cluster" };
+    const node = { config, images, metrics: noMetrics };
+    const base = {
+      ...{ clock, log, volumes, spawner: SPAWNER },
       namespaces: new TaskNamespaces(),
       hidden: () => [],
       resolveMounts: async <Spec>(spec: Spec) => ({ spec, warnings: [] }),
-      startLimit: () => 4,
+      startsMax: () => 4,
     };
     const defaults = { env: { PATH: "/usr/bin:/bin" }, directory: "/" };
-    const standalone = await openStandaloneRuntime(adapters, stateDir, defaults);
+    const standalone = createStandaloneRuntime({ ...node, stateDir, base }, defaults);
+    await standalone.open();
     const { engine, cgroups } = standalone;
     const none = { cancel: () => undefined, close: () => undefined };
     const worker = {
@@ -60,7 +62,7 @@ export class WriterNode {
       ...{ watchTasks: () => none, readLogs: () => none },
     };
     const api = new ContainerApi({
-      ...{ ...adapters, worker, engine, standalone, defaults },
+      ...{ ...node, log, volumes, worker, engine, standalone, defaults },
       builder: new ImageBuilder({ images, cgroups, stateDir, entry: SPAWNER.href, log }),
       gossip: () => ({}),
       recorded: async () => ({ wall: 0, segments: [] }),

@@ -10,7 +10,7 @@ import { LEASES_CAPABILITY } from "@skein/common/model/singleton";
 import { Manager } from "@skein/manager/manager";
 import type { ManagerDeps } from "@skein/manager/replication/dependencies";
 import { openRaftStorage } from "@skein/manager/wal/raft-storage";
-import { createWorker, type Worker, type WorkerDeps } from "@skein/worker/agent/worker";
+import { Worker, type WorkerDeps } from "@skein/worker/agent/worker";
 import type { SimClock, SimProcessClock, SimProcessOptions } from "../sim-clock.ts";
 import type { SimEndpoint, SimNetwork } from "../sim-network.ts";
 import type { SimRandom } from "../sim-random.ts";
@@ -220,7 +220,7 @@ export class SimNode {
     this.#workerDisk.attach(process.clock);
     const random = this.#options.random.fork(`worker-${this.#lives}`);
     this.#dataPlane = new SimDataPlane(process.clock);
-    this.#worker = createWorker({
+    this.#worker = new Worker({
       config: this.config,
       clock: process.clock,
       random,
@@ -403,7 +403,7 @@ function buildConfiguration(members: NonNullable<NodeConfig["bootstrap"]>) {
 function describe(
   config: NodeConfig,
   { workload }: SimMachine,
-): ReturnType<Parameters<typeof createWorker>[0]["describe"]> {
+): ReturnType<WorkerDeps["describe"]> {
   return {
     hostname: config.name,
     architecture: "x86_64",

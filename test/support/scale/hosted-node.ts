@@ -21,7 +21,7 @@ import { generateNodeKey } from "@skein/common/system/tls/certificates";
 import { type NodeIdentity, parseNodeIdentity } from "@skein/common/system/tls/identity";
 import { describeNodeTls } from "@skein/common/system/tls/node-tls";
 import { later } from "@skein/common/time";
-import { createWorker, type Worker } from "@skein/worker/agent/worker";
+import { Worker } from "@skein/worker/agent/worker";
 import { describeNode } from "@skein/worker/node/describe-node";
 import { SimDisk } from "../../sim/sim-disk.ts";
 import { SimWatchdog } from "../../sim/world/sim-watchdog.ts";
@@ -48,7 +48,7 @@ export async function startHostedNode(
     tls: describeNodeTls(identity),
   };
   const engine = createNoOpEngine(counts);
-  const worker = createWorker({
+  const worker = new Worker({
     ...common,
     config,
     random,

@@ -1,34 +1,88 @@
-/** What the data plane gets with every table, beside the routes, to serve behind a balancer. */
+/** Gives the data plane each table with the cluster's settings, and tracks the ports it serves. */
+
+import type { Log } from "@skein/common/io/log";
 import type { IngressSettings } from "@skein/common/model/ingress-settings";
 import { getLabelDefault } from "@skein/common/model/labels/read";
-import type { ServedTable } from "../dataplane/protocol.ts";
+import type { NodeConfig } from "@skein/common/model/node-config";
+import type { PublishAddresses } from "@skein/common/model/publish-addresses";
+import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
+import type {
+  MessageFromDataPlane,
+  MessageToDataPlane,
+  ServedTable,
+} from "../dataplane/protocol.ts";
 
 /** How long a node's health check fails before the node stops, unless the cluster sets a time. */
 const SHUTDOWN_DELAY_MS = getLabelDefault("skein.ingress.shutdown-delay");
 
-type IngressFields = Pick<ServedTable, "ingress" | "isStopping" | "hasAllKeys">;
+export interface IngressStateDeps {
+  readonly config: NodeConfig;
+  readonly log: Log;
+  readonly dataPlane: { post(message: MessageToDataPlane): void };
+  /** The cluster's settings as last received. */
+  readonly ingress?: IngressSettings | undefined;
+  /** The published ports this node serves have changed. */
+  readonly published: (ports: readonly number[]) => void;
+}
+
+type PortReport = Extract<
+  MessageFromDataPlane,
+  { kind: "listening" | "unlistened" | "listen-failed" }
+>;
 
 export class IngressState {
+  readonly #deps: IngressStateDeps;
+  readonly #published = new Set<number>();
+  #table: ServedTable | undefined;
+  #publishAddresses: PublishAddresses | undefined;
   #settings: IngressSettings | undefined;
   #isStopping = false;
   #hasAllKeys = false;
-  readonly #changed: () => void;
 
-  constructor(saved: IngressSettings | undefined, changed: () => void) {
-    this.#settings = saved;
-    this.#changed = changed;
+  constructor(deps: IngressStateDeps) {
+    this.#deps = deps;
+    this.#settings = deps.ingress;
+    this.#publishAddresses = deps.config.publishAddresses;
   }
 
-  fields(): IngressFields {
+  /** The settings go with every table, so no port opens under earlier ones. */
+  serve(table: ServedTable): void {
+    this.#table = table;
+    const publishAddresses = this.#publishAddresses;
     const ingress = this.#settings;
-    if (ingress === undefined) return {};
-    return { ingress, isStopping: this.#isStopping, hasAllKeys: this.#hasAllKeys };
+    this.#deps.dataPlane.post({
+      kind: "routes",
+      ...table,
+      ...(publishAddresses && { publishAddresses }),
+      ...(ingress && { ingress, isStopping: this.#isStopping, hasAllKeys: this.#hasAllKeys }),
+    });
   }
 
-  setSettings(settings: IngressSettings | undefined): void {
-    const isChanged = JSON.stringify(settings) !== JSON.stringify(this.#settings);
-    this.#settings = settings;
-    if (isChanged) this.#changed();
+  onTrustNotice({ publishAddresses, ingress }: CaUpdate): void {
+    // A local cluster stays on loopback, even if it was restored from a backup of servers.
+    const addresses = this.#deps.config.local ? undefined : publishAddresses;
+    if (addresses?.join() !== this.#publishAddresses?.join()) {
+      this.#publishAddresses = addresses;
+      this.#changed();
+    }
+    if (JSON.stringify(ingress) !== JSON.stringify(this.#settings)) {
+      this.#settings = ingress;
+      this.#changed();
+    }
+  }
+
+  onPortReport(report: PortReport): void {
+    const { log, published } = this.#deps;
+    const { publishedPort: port, transport = "tcp" } = report;
+    if (report.kind === "listen-failed") {
+      const { error } = report;
+      return log.write("warn", "cannot serve a published port", { port, transport, error });
+    }
+    // The launcher of a local cluster forwards only TCP ports on 127.0.0.1, so skip UDP.
+    if (transport === "udp") return;
+    if (report.kind === "listening") this.#published.add(port);
+    else this.#published.delete(port);
+    published([...this.#published].toSorted((a, b) => a - b));
   }
 
   /** The leader sends its certificates ahead of its tables. */
@@ -44,5 +98,9 @@ export class IngressState {
     this.#isStopping = true;
     this.#changed();
     return this.#settings.shutdownDelayMs ?? SHUTDOWN_DELAY_MS;
+  }
+
+  #changed(): void {
+    if (this.#table !== undefined) this.serve(this.#table);
   }
 }

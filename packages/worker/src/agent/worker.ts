@@ -16,11 +16,9 @@ import type {
   LinkReceiver,
   Listener,
 } from "@skein/common/io/network";
-import type { IngressSettings } from "@skein/common/model/ingress-settings";
 import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost } from "@skein/common/model/node-config";
-import type { PublishAddresses } from "@skein/common/model/publish-addresses";
-import { isTerminal, TASK_STATES, type TaskState } from "@skein/common/model/task-state";
+import { isTerminal } from "@skein/common/model/task-state";
 import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
 import type { LogRequest } from "@skein/common/wire/log-messages";
 import type {
@@ -28,7 +26,6 @@ import type {
   LimitReport,
   MessageFromDataPlane,
   MessageToDataPlane,
-  ServedTable,
 } from "../dataplane/protocol.ts";
 import { GossipHost, type GossipHostDeps } from "../discovery/gossip-host.ts";
 import type { AdoptedTask, EngineEvent, TaskEngine } from "../engine/engine.ts";
@@ -38,13 +35,14 @@ import { LogServer } from "../logs/log-server.ts";
 import { type LogReader, LogSession } from "../logs/log-session.ts";
 import { LogTailer } from "../logs/log-tailer.ts";
 import type { Agent } from "./agent.ts";
+import { reportAgentMetrics } from "./agent-metrics.ts";
 import { createRecordedAgent } from "./agent-recording.ts";
-import { IngressState } from "./ingress-state.ts";
+import { IngressState, type IngressStateDeps } from "./ingress-state.ts";
 import { LeaderLinks, type LeaderLinksDeps } from "./leader-links.ts";
 import { listLeaderlessTasks } from "./leaderless-tasks.ts";
 import { LeasedEngine } from "./leased-engine.ts";
 import { type ManagerTable, PeerGate } from "./peer-gate.ts";
-import type { AgentEffect, AgentInput, AgentOptions, WaitingTask } from "./protocol.ts";
+import type { AgentEffect, AgentInput, AgentOptions } from "./protocol.ts";
 import { type KeptFiles, type RestartGate, RestartHost } from "./restart-gate.ts";
 import type { AgentTask } from "./task.ts";
 import { openTaskDatabase, type TaskDatabase } from "./task-database.ts";
@@ -63,7 +61,7 @@ export interface DataPlaneChannel {
   onFramed?(listener: (report: FramedReport) => void): void;
 }
 
-export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps {
+export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps, IngressStateDeps {
   /** The node's state directory; the engine keeps its tasks in `tasks/` below it. */
   readonly disk: Disk;
   readonly engine: TaskEngine;
@@ -87,16 +85,10 @@ export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps {
   readonly fatal: (reason: string) => void;
   /** Receives the leader's notices about this node's role, root certificates and removed nodes. */
   readonly trusted?: (notice: CaUpdate) => void;
-  /** The cluster's settings as last received. */
-  readonly ingress?: IngressSettings | undefined;
-  /** The published ports this node serves have changed. */
-  readonly published: (ports: readonly number[]) => void;
   readonly limitReported?: (report: LimitReport) => void;
-  /** Absent in a simulation. */
-  readonly images?: { readonly sendLayer: LinkAcceptor };
-  /** Paths that only the real process serves, such as `/node`. */
-  readonly extraPaths?: Partial<Record<LinkPath, LinkAcceptor>>;
 }
+
+type LinkAcceptors = Partial<Record<LinkPath, LinkAcceptor>>;
 
 export interface WorkerLeaveOptions {
   /** True: tasks run on, and the agent is back within `backWithinMs`. */
@@ -115,52 +107,7 @@ export interface WorkerInfo {
 }
 
 /** Call `start` once. The worker then serves until `leave` completes or `close` is called. */
-export interface Worker {
-  readonly tailer: Pick<LogTailer, "marks">;
-  readonly volumeReporter: Pick<VolumeReporter, "report" | "findUnused"> | undefined;
-  start(done: (error: string | undefined) => void): void;
-  /** Begins a planned shutdown and calls `left` when it is complete (shutdown.ts). */
-  leave(options: WorkerLeaveOptions, left: () => void): void;
-  /** Makes the health path answer 503. Returns how long to wait before `leave`. */
-  failHealthCheck(): number;
-  info(): WorkerInfo;
-  /** True while the task database waits for disk space. */
-  cannotWrite(): boolean;
-  /** All tasks that the agent holds, running or ended, in order of id. */
-  tasks(): readonly AgentTask[];
-  task(taskId: TaskId): AgentTask | undefined;
-  /** The tasks that would run if the node had a leader, and why each waits. */
-  waitingTasks(): readonly WaitingTask[];
-  /** The node's last assignments. Undefined while it has a leader. */
-  leaderlessTasks(): readonly LeaderlessTask[] | undefined;
-  /** Stops a task for good, because a peer knows that it is no longer wanted. */
-  withdraw(taskId: TaskId, reason: string): void;
-  /** This agent starts no more tasks by itself. The next one does. */
-  suspendRestarts(reason: string): void;
-  /** Calls `listener` after a task may have changed. */
-  watchTasks(listener: (taskId: TaskId) => void): { cancel(): void };
-  /** The output of this node's tasks, until it is complete or closed. */
-  readLogs(request: LogRequest, reader: LogReader): { close(): void };
-  /** Sends a message to the data plane as the agent does, so that gossip sees it too. */
-  postToDataPlane(message: MessageToDataPlane): void;
-  /** What this node's gossip member knows: `GET /skein/v1/gossip`. */
-  gossip(): object;
-  /**
-   * A new certificate (`isNewCertificate`) starts a new session. New roots are reported to the
-   * leader.
-   */
-  identityChanged(isNewCertificate: boolean): void;
-  /** Sets gauges: called before metrics are read. */
-  report(): void;
-  /** Releases all resources at once. Tasks keep running. */
-  close(): void;
-}
-
-export function createWorker(deps: WorkerDeps): Worker {
-  return new WorkerHost(deps);
-}
-
-class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
+export class Worker implements EffectHost<AgentEffect, AgentInput> {
   readonly #deps: WorkerDeps;
   readonly #agent: Agent;
   readonly #driver: StateMachineDriver<AgentInput, AgentEffect>;
@@ -174,23 +121,21 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
   readonly #gossip: GossipHost;
   readonly tailer: LogTailer;
   readonly #logs: LogServer;
-  readonly #published = new Set<number>();
   readonly #watchers = new Set<(taskId: TaskId) => void>();
   readonly #ingress: IngressState;
-  #table: ServedTable | undefined;
-  #publishAddresses: PublishAddresses | undefined;
   #database: TaskDatabase | undefined;
   #listener: Listener | undefined;
   #left: (() => void) | undefined;
   #hasLeft = false;
+  /** True while the task database waits for disk space. */
   readonly cannotWrite = () => this.#database?.isBehind() === true;
+  /** Makes the health path answer 503. Returns how long to wait before `leave`. */
   readonly failHealthCheck = () => this.#ingress.failHealthCheck();
 
   constructor(deps: WorkerDeps) {
     this.#deps = deps;
     const { config, clock, disk, log, metrics } = deps;
-    this.#publishAddresses = config.publishAddresses;
-    this.#ingress = new IngressState(deps.ingress, () => this.#table && this.#serve(this.#table));
+    this.#ingress = new IngressState(deps);
     const options: AgentOptions = {
       nodeId: config.nodeId,
       name: config.name,
@@ -221,7 +166,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     this.#gate = new PeerGate(deps, {
       session: () => agent.info(),
       table: () => this.#gossip.newestRoutes(),
-      withdraw: (taskId, reason) => this.withdraw(taskId, reason),
+      withdraw: (taskId, reason) => this.#driver.submit({ kind: "withdrawn", taskId, reason }),
       learnt: (message) => this.#learnFromManager(message),
     });
     this.#restarts = new RestartHost({
@@ -237,7 +182,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     this.#gossip = new GossipHost(deps, {
       declaredDead: (nodeId, evidence) =>
         this.#driver.submit({ kind: "verdict", nodeId, evidence }),
-      routes: (table) => this.#serve(table),
+      routes: (table) => this.#ingress.serve(table),
       hosts: (hosts) => deps.dataPlane.post({ kind: "hosts", hosts }),
       isConnected: () => this.#agent.info().connected,
     });
@@ -246,7 +191,8 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     this.#logs = new LogServer({ disk, clock, log, metrics, wall, tailer: this.tailer });
   }
 
-  start(done: (error: string | undefined) => void): void {
+  /** `extraPaths` are those that only the real process serves, such as `/node`. */
+  start(done: (error: string | undefined) => void, extraPaths: LinkAcceptors = {}): void {
     const { dataPlane } = this.#deps;
     dataPlane.onMessage((message) => this.#fromDataPlane(message));
     dataPlane.onFramed?.((report) => this.#gossip.onFramed(report));
@@ -255,10 +201,14 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     openTaskDatabase(deps, (error, database) => {
       if (database === undefined) return done(error);
       this.#database = database;
-      this.#engine.adopt((found) => this.#restore(database, found, done));
+      this.#engine.adopt((found) => {
+        this.#restore(database, found);
+        this.#listen(extraPaths, done);
+      });
     });
   }
 
+  /** Begins a planned shutdown and calls `left` when it is complete (shutdown.ts). */
   leave(options: WorkerLeaveOptions, left: () => void): void {
     if (!options.keepTasks) this.#gossip.leave();
     if (this.#hasLeft) return left();
@@ -283,6 +233,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     };
   }
 
+  /** All tasks that the agent holds, running or ended, in order of id. */
   tasks(): readonly AgentTask[] {
     return this.#agent.tasks();
   }
@@ -291,27 +242,23 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     return this.#agent.task(taskId);
   }
 
-  waitingTasks(): readonly WaitingTask[] {
-    return this.#agent.waitingTasks();
-  }
-
+  /** The node's last assignments. Undefined while it has a leader. */
   leaderlessTasks(): readonly LeaderlessTask[] | undefined {
     return listLeaderlessTasks(this.#agent, this.#gate.withdrawn);
   }
 
+  /** This agent starts no more tasks by itself. The next one does. */
   suspendRestarts(reason: string): void {
     this.#restarts.suspend(reason);
   }
 
-  withdraw(taskId: TaskId, reason: string): void {
-    this.#driver.submit({ kind: "withdrawn", taskId, reason });
-  }
-
+  /** Calls `listener` after a task may have changed. */
   watchTasks(listener: (taskId: TaskId) => void): { cancel(): void } {
     this.#watchers.add(listener);
     return { cancel: () => this.#watchers.delete(listener) };
   }
 
+  /** The output of this node's tasks, until it is complete or closed. */
   readLogs(request: LogRequest, reader: LogReader): { close(): void } {
     const { disk, clock } = this.#deps;
     const deps = { disk, clock, wall: () => clock.wall(), tailer: this.tailer };
@@ -320,32 +267,30 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     return session;
   }
 
+  /** Sends a message to the data plane as the agent does, so that gossip sees it too. */
   postToDataPlane(message: MessageToDataPlane): void {
     if (!this.#gossip.onAgentMessage(message)) this.#deps.dataPlane.post(message);
   }
 
+  /** What this node's gossip member knows: `GET /skein/v1/gossip`. */
   gossip(): object {
     return this.#gossip.status();
   }
 
-  identityChanged(isNewCertificate: boolean): void {
-    this.#driver.submit({ kind: isNewCertificate ? "reconnect" : "described" });
+  /** Starts a new session, as a new certificate requires. */
+  reconnect(): void {
+    this.#driver.submit({ kind: "reconnect" });
   }
 
+  /** Tells the leader what `describe` returns now. */
+  descriptionChanged(): void {
+    this.#driver.submit({ kind: "described" });
+  }
+
+  /** Sets gauges: called before metrics are read. */
   report(): void {
     const { metrics } = this.#deps;
-    const counts = new Map<TaskState, number>();
-    for (const task of this.#agent.tasks()) {
-      const { state } = task.status();
-      counts.set(state, (counts.get(state) ?? 0) + 1);
-    }
-    for (const state of AGENT_STATES) {
-      metrics.gauge("skein_worker_tasks", counts.get(state) ?? 0, { state });
-    }
-    const info = this.#agent.info();
-    metrics.gauge("skein_worker_connected", info.connected ? 1 : 0);
-    metrics.gauge("skein_worker_waiting_tasks", this.#agent.waitingTasks().length);
-    metrics.gauge("skein_worker_unreported_statuses", info.unreported);
+    reportAgentMetrics(this.#agent, metrics);
     this.#gossip.report();
     metrics.gauge("skein_worker_log_requests", this.#logs.count());
     const { inputs, held, unsaved } = this.#driver.depths();
@@ -353,6 +298,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     metrics.gauge("skein_task_database_bytes", this.#database?.sizes().journal ?? 0);
   }
 
+  /** Releases all resources at once. Tasks keep running. */
   close(): void {
     this.#driver.close();
     this.#engine.close();
@@ -445,7 +391,8 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
       case "count":
         return metrics.count(effect.name);
       case "trust":
-        return this.#onTrustNotice(effect.notice);
+        this.#ingress.onTrustNotice(effect.notice);
+        return this.#deps.trusted?.(effect.notice);
       case "left":
         this.#hasLeft = true;
         // A node that leaves unasked was removed. Its process lives on, but starts nothing.
@@ -475,11 +422,7 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     this.#deps.metrics.count("skein_agent_local_restarts_total");
   }
 
-  #restore(
-    database: TaskDatabase,
-    found: readonly AdoptedTask[],
-    done: (error: string | undefined) => void,
-  ): void {
+  #restore(database: TaskDatabase, found: readonly AdoptedTask[]): void {
     for (const task of found) {
       this.tailer.track(task.taskId, true);
       if (task.state === "exited") this.tailer.finish(task.taskId);
@@ -495,40 +438,23 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
     );
     this.#driver.submit({ kind: "restore", ...contents, found: withVolumes });
     this.#restarts.prune();
+    this.#gossip.start();
+    const running = new Set(found.flatMap((one) => (one.state === "running" ? one.taskId : [])));
+    this.#gate.start(contents.records.filter(({ assignment }) => running.has(assignment.taskId)));
+  }
+
+  #listen(extraPaths: LinkAcceptors, done: (error: string | undefined) => void): void {
     const { config, network } = this.#deps;
     const address = `${getListenHost(config)}:${config.controlPort}`;
-    const { extraPaths, images } = this.#deps;
     const accept = {
       "/logs": this.#logs.accept,
       "/ping": () => new EchoReceiver(),
       "/gossip": this.#gossip.accept,
-      ...(images === undefined ? {} : { "/bundles": images.sendLayer }),
       ...extraPaths,
     };
-    this.#gossip.start();
-    const running = new Set(found.flatMap((one) => (one.state === "running" ? one.taskId : [])));
-    this.#gate.start(contents.records.filter(({ assignment }) => running.has(assignment.taskId)));
     this.#listener = network.listen(address, accept, (error) =>
       done(error === undefined ? undefined : `Cannot listen on ${address}: ${error}`),
     );
-  }
-
-  /** The setting goes with every table, so no port opens under an earlier one. */
-  #serve(table: ServedTable): void {
-    this.#table = table;
-    const publishAddresses = this.#publishAddresses;
-    const setting = publishAddresses && { publishAddresses };
-    this.#deps.dataPlane.post({ kind: "routes", ...table, ...setting, ...this.#ingress.fields() });
-  }
-
-  #onTrustNotice(notice: CaUpdate): void {
-    // A local cluster stays on loopback, even if it was restored from a backup of servers.
-    const setting = this.#deps.config.local ? undefined : notice.publishAddresses;
-    const isChanged = setting?.join() !== this.#publishAddresses?.join();
-    this.#publishAddresses = setting;
-    if (isChanged && this.#table !== undefined) this.#serve(this.#table);
-    this.#ingress.setSettings(notice.ingress);
-    this.#deps.trusted?.(notice);
   }
 
   #fromEngine(event: EngineEvent): void {
@@ -549,34 +475,19 @@ class WorkerHost implements Worker, EffectHost<AgentEffect, AgentInput> {
   }
 
   #fromDataPlane(message: MessageFromDataPlane): void {
-    const { log, published } = this.#deps;
     this.#gossip.onDataPlaneReport(message);
     switch (message.kind) {
       case "listening":
       case "unlistened":
-        // The launcher of a local cluster forwards only TCP ports on 127.0.0.1, so skip UDP.
-        if (message.transport === "udp") return undefined;
-        if (message.kind === "listening") this.#published.add(message.publishedPort);
-        else this.#published.delete(message.publishedPort);
-        return published([...this.#published].toSorted((a, b) => a - b));
+      case "listen-failed":
+        return this.#ingress.onPortReport(message);
       case "limit":
         return this.#deps.limitReported?.(message);
-      case "listen-failed":
-        return log.write("warn", "cannot serve a published port", {
-          port: message.publishedPort,
-          transport: message.transport ?? "tcp",
-          error: message.error,
-        });
       default:
         return this.#driver.submit({ kind: "data-plane", message });
     }
   }
 }
-
-const AGENT_STATES = (Object.keys(TASK_STATES) as TaskState[]).filter(
-  // `Object.keys` loses the key type. States outside this range never occur on a worker.
-  (state) => TASK_STATES[state] >= TASK_STATES.assigned && TASK_STATES[state] < TASK_STATES.remove,
-);
 
 /** Echoes every message, so a peer can check that this process is alive. */
 class EchoReceiver implements LinkReceiver {

@@ -27,7 +27,8 @@ import { MACHINE_PART_READERS } from "./machine-usage.ts";
 const UPGRADE_READY_MS_MAX = 3_600_000;
 
 export function readMachineInfo(
-  { config, cgroups }: { readonly config: NodeConfig; readonly cgroups: Cgroups },
+  config: NodeConfig,
+  cgroups: Cgroups,
   stateDir: string,
   connected: boolean,
 ): MachineInfo {

@@ -1,300 +1,298 @@
-/** Makes the parts of a node and connects them. Nothing starts here: see running-node.ts. */
+/**
+ * Makes the parts of a node, each after those that it uses. A part reaches later ones through the
+ * events and the status of context.ts. running-node.ts starts and stops them.
+ */
 
-import { join } from "node:path";
-import type { LinkAcceptor } from "@skein/common/io/network";
 import { MACHINE_FAULTS_MAX } from "@skein/common/model/machine-fault";
-import { toMappedAddress } from "@skein/common/model/port-map";
-import { toDialAddress } from "@skein/common/relay/own-address";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
 import { inflateMessage } from "@skein/common/system/link/deflate";
+import { createTlsNetwork } from "@skein/common/system/link/tls-network";
 import { findBootId } from "@skein/common/system/process/boot-id";
 import { systemRandom } from "@skein/common/system/system-random";
 import { mergeMetricsTexts } from "@skein/common/system/telemetry/metrics";
-import { exportNodeRecording } from "@skein/common/system/telemetry/node-recording";
-import { createWorker, type Worker, type WorkerDeps } from "../agent/worker.ts";
+import { exportNodeRecording, openRecording } from "@skein/common/system/telemetry/node-recording";
+import type { TaskDefaults } from "../agent/task-defaults.ts";
+import type { WorkerDeps } from "../agent/worker.ts";
+import { Worker } from "../agent/worker.ts";
 import { ContainerApi } from "../api/container-api.ts";
 import { readMachineInfo } from "../api/machine.ts";
 import { createApiTunnel } from "../api/tunnel.ts";
 import { withBundleFetching } from "../bundles/fetching-engine.ts";
-import { WorkerRelay } from "../discovery/worker-relay.ts";
 import { connectToNetworkPlane } from "../planes/networked-engine.ts";
 import type { OverlayAttachments } from "../standalone/overlays.ts";
-import { buildTaskDefaults, type WorkerAdapters } from "./adapters.ts";
-import { CertificateRenewer } from "./certificate-renewer.ts";
+import { StallReporter } from "../watchdog/stall-reports.ts";
 import { NodeDiagnosis } from "./check-node.ts";
 import { readWorkerOptions } from "./command-line.ts";
+import type { NodeContext } from "./context.ts";
 import { describeNode } from "./describe-node.ts";
 import { NodeRoleReconciler } from "./follow-role.ts";
 import { HostWatcher } from "./host-watcher.ts";
-import { IdentityWatch } from "./identity-watch.ts";
 import { readIngressFile, writeIngressFile } from "./ingress-file.ts";
 import { announcePorts } from "./launcher-channel.ts";
 import { LimitFaults } from "./limit-faults.ts";
+import { connectPeers, openPlanes } from "./networking.ts";
 import { WorkerApiListener } from "./node-api.ts";
-import { createOverlayAttachments, openStandaloneRuntime } from "./open-standalone.ts";
-import { PeerAccess } from "./peer-access.ts";
+import { createOverlayAttachments, createStandaloneRuntime } from "./open-standalone.ts";
 import type { RunningNode } from "./running-node.ts";
 import type { SocketHolder } from "./socket-holder.ts";
-import { connectVolumeJobs, listVolumeCapabilities, type NodeVolumeJobs } from "./volume-jobs.ts";
+import { buildTaskDefaults, openContent, openTaskRuntime } from "./task-runtime.ts";
+import { listVolumeCapabilities, NodeVolumeJobs } from "./volume-jobs.ts";
 
 /** What a node needs from the process that runs it. */
 export interface WorkerProcess {
-  readonly stateDir: string;
-  /** The program's URL. Helper programs lie beside it. */
-  readonly entry: string;
   readonly socketHolder: SocketHolder;
-  /** Undefined until the node is assembled, and after it has left its cluster. */
-  readonly node: () => RunningNode | undefined;
   readonly leave: () => Promise<void>;
   /** Restarts the node at its new address. */
   readonly move: () => Promise<void>;
   /** Stops the node, because the machine at that address runs it. */
   readonly refuse: (usedAt: string) => void;
   readonly bug: (error: unknown) => void;
-  readonly stop: (reason: string) => never;
+  readonly fatal: (reason: string) => never;
 }
 
-/** The adapters, and the parts that exist before the worker. */
-interface WorkerParts extends WorkerAdapters {
-  readonly reach: WorkerRelay;
-  readonly copies: IdentityWatch;
-  readonly machine: HostWatcher;
-  readonly diagnosis: NodeDiagnosis;
+interface AllParts extends RunningNode {
   readonly overlays: OverlayAttachments | undefined;
-  readonly jobs: NodeVolumeJobs;
+  readonly defaults: TaskDefaults;
+  readonly diagnosis: NodeDiagnosis;
+  readonly description: Pick<WorkerDeps, "describe" | "limitReported" | "restartsLocally">;
 }
+
+type Parts<Name extends keyof AllParts> = Pick<AllParts, Name>;
 
 export async function assembleNode(
+  context: NodeContext,
   host: WorkerProcess,
-  adapters: WorkerAdapters,
 ): Promise<RunningNode> {
-  const { stateDir } = host;
-  const renewer = createRenewer(host, adapters);
-  const { reach, copies } = createReach(host, adapters);
-  const tunnel = createApiTunnel();
-  const machine = watchHost(host, adapters);
-  // Without a leader, no manager may be there to dial this node.
-  const isReachable = async () =>
-    !worker.info().connected || new Promise<boolean>((done) => reach.check(done));
-  const recordFaults = () => host.node()?.standalone.faults() ?? [];
-  const diagnosis = new NodeDiagnosis(
-    { ...adapters, recordFaults, reach, gossip: () => worker.gossip() },
-    isReachable,
-  );
-  const overlays = createOverlayAttachments(adapters, stateDir, (message) =>
-    worker.postToDataPlane(message),
-  );
-  const jobs = connectVolumeJobs(adapters, host.entry, host.node);
-  const worker: Worker = buildWorker(
-    host,
-    { ...adapters, reach, copies, machine, overlays, diagnosis, jobs },
-    renewer,
-    tunnel.accept,
-  );
-  const defaults = buildTaskDefaults(adapters, host.entry);
-  const standalone = await openStandaloneRuntime({ ...adapters, overlays }, stateDir, defaults);
-  const containers = new ContainerApi({
-    ...adapters,
-    worker,
-    standalone,
-    volumeReporter: worker.volumeReporter,
-    gossip: () => worker.gossip(),
-    machine: () => readMachineInfo(adapters, stateDir, worker.info().connected),
-    checkMachine: () => diagnosis.check(),
-    recorded: (lastMs) => exportNodeRecording(stateDir, adapters.recording, lastMs),
-    audit: (lines) => readAuditLog(stateDir, lines),
-    metricsText: () => metricsText(adapters, worker),
-    defaults,
-    bug: host.bug,
-  });
-  tunnel.serve(containers);
-  const manager = followRole(host, adapters);
-  const api = new WorkerApiListener({
-    adapters,
-    containers,
-    audit: new AuditTrail({ stateDir, log: adapters.log }),
-    config: adapters.config,
-    info: () => worker.info(),
-    metricsText: () => metricsText(adapters, worker),
-    leave: adapters.config.local ? undefined : host.leave,
-    bug: host.bug,
-  });
-  const parts = { adapters, worker, standalone, renewer, reach, machine, manager, api };
-  const closers = [() => copies.close(), () => machine.close(), watchChecks(host, adapters)];
-  return { stateDir, ...parts, closers: [...closers, jobs.close], isEnding: false };
-}
+  const { stateDir, config, identity, clock, log, metrics, events } = context;
+  const changed = () => events.emit("described");
 
-/** A server probes in the background at once. A local cluster waits for its first image. */
-function watchChecks(host: WorkerProcess, adapters: WorkerAdapters): () => void {
-  const { config, namespaces, stalls } = adapters;
-  const changed = (): void => host.node()?.worker.identityChanged(false);
+  const stalls = new StallReporter({ clock, log, metrics });
   stalls.onChange(changed);
-  const close = namespaces.checks.watch(changed);
-  if (!config.local) void namespaces.checks.checkContainers();
-  return close;
+  const runtime = openTaskRuntime(context, stalls);
+  const network = createTlsNetwork({ identity, host: config.address, config, clock, log, metrics });
+  const content = openContent(context, network, runtime.cgroups);
+  const recording = openRecording(stateDir, "worker", log);
+  const planes = openPlanes(context, stalls, host.fatal);
+  const peers = connectPeers(context, network, planes.dataPlane, host.refuse);
+  const machine = new HostWatcher({ stateDir, config, log, metrics, changed, moved: host.move });
+  const overlays = createOverlayAttachments(context, planes.plane);
+  const defaults = buildTaskDefaults(context, content.bundles.directory);
+  const standalone = createStandaloneRuntime(
+    { stateDir, config, metrics, base: runtime.base, images: content.images, overlays },
+    defaults,
+  );
+  const diagnosis = new NodeDiagnosis({
+    config,
+    status: context.status,
+    cgroups: runtime.cgroups,
+    namespaces: runtime.base.namespaces,
+    dataPlane: planes.dataPlane,
+    network,
+    reach: peers.reach,
+    stalls,
+    standalone,
+  });
+  const jobs = new NodeVolumeJobs(runtime.base.volumes, context.status);
+  const description = createDescription(context, { runtime, peers, machine }, diagnosis);
+
+  const worker = createWorker(
+    context,
+    { runtime, content, planes, peers, machine, overlays, jobs, recording, defaults, description },
+    host.fatal,
+  );
+  await standalone.open();
+  const { api, tunnel } = createApi(
+    context,
+    { runtime, content, planes, worker, standalone, diagnosis, recording, defaults },
+    host,
+  );
+  const manager = followRole(context, api, host);
+
+  subscribe(context, { peers, machine, worker, api, manager });
+
+  const running = { runtime, content, planes, peers, machine, standalone, jobs, worker, api };
+  return { context, ...running, tunnel, manager, recording, closers: [] };
 }
 
-function followRole(host: WorkerProcess, adapters: WorkerAdapters): NodeRoleReconciler {
-  return new NodeRoleReconciler({
-    stateDir: host.stateDir,
-    log: adapters.log,
-    ...host.socketHolder.managerCallbacks(readWorkerOptions(host.stateDir).apiSocket, host.leave),
-    serve: (isWorker) => serveApi(host, isWorker),
-    releaseTcpPort: () => host.node()?.api.closeTcp() ?? Promise.resolve(),
+function subscribe(
+  { stateDir, log, events, status }: NodeContext,
+  parts: Parts<"peers" | "machine" | "worker" | "api" | "manager">,
+): void {
+  const { peers, machine, worker, api, manager } = parts;
+  status.session = () => worker.info();
+  events.on("described", () => worker.descriptionChanged());
+  events.on("attachment", (message) => worker.postToDataPlane(message));
+  events.on("identity", (identity, isNewCertificate) => {
+    api.setIdentity(identity);
+    if (isNewCertificate) worker.reconnect();
+    else worker.descriptionChanged();
+    manager.follow(identity.role);
+  });
+  events.on("trusted", (notice) => {
+    machine.setPublishAddresses(notice.publishAddresses);
+    writeIngressFile(stateDir, notice.ingress, log);
+    peers.access.setRemoved(notice.removed);
+    api.onTrustNotice(notice);
+    peers.renewer.onTrustNotice(notice);
   });
 }
 
-function watchHost(host: WorkerProcess, adapters: WorkerAdapters): HostWatcher {
-  const changed = (): void => host.node()?.worker.identityChanged(false);
-  const cannotWrite = (): boolean => host.node()?.worker.cannotWrite() === true;
-  const { stateDir } = host;
-  return new HostWatcher({ ...adapters, stateDir, changed, cannotWrite, moved: host.move });
-}
-
-function knownManagers(host: WorkerProcess, { config }: WorkerAdapters): readonly string[] {
-  const known = host.node()?.worker.info().managers ?? [];
-  return known.length === 0 ? config.managers : known;
-}
-
-function createReach(host: WorkerProcess, adapters: WorkerAdapters) {
-  const changed = (): void => host.node()?.worker.identityChanged(false);
-  const copies: IdentityWatch = new IdentityWatch({
-    ...{ ...adapters, stateDir: host.stateDir, changed, refused: host.refuse },
-    dial: (target, receiver) => reach.network.dial(target, receiver),
-    info: () => host.node()?.worker.info(),
+/** Collects what the parts know of the node, for the leader. */
+function createDescription(
+  { config, events }: NodeContext,
+  { runtime, peers, machine }: Parts<"runtime" | "peers" | "machine">,
+  diagnosis: NodeDiagnosis,
+): AllParts["description"] {
+  const { base, cgroups, keptFiles } = runtime;
+  const { reach, renewer, copies } = peers;
+  const restartsLocally = keptFiles !== undefined;
+  const limits = new LimitFaults();
+  const faults = () => [...copies.faults(), ...diagnosis.faults(), ...limits.list()];
+  const capabilities = () => ({
+    limits: cgroups.kinds(),
+    namespaces: [...base.namespaces.kinds(), ...listVolumeCapabilities(cgroups)],
+    faults: faults().slice(0, MACHINE_FAULTS_MAX),
   });
-  const reach: WorkerRelay = new WorkerRelay({
-    ...adapters,
-    network: copies.network,
-    demoted: adapters.network.demoted,
-    random: systemRandom(),
-    managers: () => knownManagers(host, adapters),
-    changed,
-  });
-  return { reach, copies };
-}
-
-/** Renews the certificate and passes it to the parts that use it. */
-function createRenewer(host: WorkerProcess, adapters: WorkerAdapters): CertificateRenewer {
-  const { config, network, dataPlane } = adapters;
-  const portMap = config.local ? undefined : config.portMap;
-  return new CertificateRenewer({
-    ...adapters,
-    directory: join(host.stateDir, "identity"),
-    address: config.address,
-    random: systemRandom(),
-    managers: () =>
-      knownManagers(host, adapters).map(
-        (at) => toMappedAddress(portMap, at) ?? toDialAddress(adapters.own, at),
-      ),
-    changed: (identity, isNewCertificate) => {
-      network.setIdentity(identity);
-      dataPlane.post({ kind: "identity" });
-      host.node()?.api.setIdentity(identity);
-      host.node()?.worker.identityChanged(isNewCertificate);
-      host.node()?.manager.follow(identity.role);
-    },
-  });
-}
-
-/** The worker's callbacks that decide whom this node trusts. */
-function connectTrust(
-  host: WorkerProcess,
-  adapters: WorkerParts,
-  renewer: CertificateRenewer,
-): Pick<WorkerDeps, "isSigned" | "membersListed" | "trusted"> {
-  const { network, reach, machine } = adapters;
-  const peers = new PeerAccess({ ...adapters, directory: join(host.stateDir, "identity") });
-  adapters.copies.addressOf = peers.addressOf;
-  network.setDirectory({ network: reach.network, addressOf: peers.addressOf });
-  // Without a session, a signer that is listed as a worker may have been promoted since.
-  const isDenied = (node: string): boolean =>
-    peers.isRemoved(node) ||
-    (network.demoted.has(node) && host.node()?.worker.info().connected === true);
   return {
-    isSigned: (table) => renewer.isSigned(table, isDenied),
-    membersListed: (members, isCached) => peers.setMembers(members, isCached),
-    trusted: (notice) => {
-      machine.setPublishAddresses(notice.publishAddresses);
-      writeIngressFile(host.stateDir, notice.ingress, adapters.log);
-      peers.setRemoved(notice.removed);
-      host.node()?.api.onTrustNotice(notice);
-      renewer.onTrustNotice(notice);
+    restartsLocally,
+    describe: () =>
+      reach.describe({
+        ...describeNode(config, capabilities(), restartsLocally),
+        ...machine.describe(),
+        tls: renewer.tls(),
+      }),
+    limitReported: (report) => {
+      if (limits.record(report)) events.emit("described");
     },
   };
 }
 
-function buildWorker(
-  host: WorkerProcess,
-  adapters: WorkerParts,
-  renewer: CertificateRenewer,
-  tunnel: LinkAcceptor,
+function createWorker(
+  context: NodeContext,
+  parts: Parts<
+    | "runtime"
+    | "content"
+    | "planes"
+    | "peers"
+    | "machine"
+    | "overlays"
+    | "jobs"
+    | "recording"
+    | "defaults"
+    | "description"
+  >,
+  fatal: WorkerProcess["fatal"],
 ): Worker {
-  const { config, reach, machine, overlays, cgroups, namespaces, diagnosis, copies } = adapters;
-  const limits = new LimitFaults();
-  const capabilities = () => ({
-    limits: cgroups.kinds(),
-    namespaces: [...namespaces.kinds(), ...listVolumeCapabilities(adapters)],
-    faults: [...copies.faults(), ...diagnosis.faults(), ...limits.list()].slice(
-      0,
-      MACHINE_FAULTS_MAX,
-    ),
-  });
-  const fatal = (reason: string): never => host.stop(`Cannot continue: ${reason}`);
-  return createWorker({
-    ...adapters,
-    bootId: findBootId(),
-    network: reach.network,
-    ...(overlays && { attachments: overlays.client }),
-    ...connectToNetworkPlane(
-      {
-        ...adapters,
-        attachments: overlays,
-        engine: withBundleFetching(
-          adapters.engine,
-          adapters.bundles,
-          adapters.images,
-          host.stateDir,
-        ),
-      },
-      fatal,
-    ),
+  const { stateDir, config, clock, log, metrics, events, status } = context;
+  const { runtime, content, planes, peers, machine, overlays, jobs, recording } = parts;
+  const { base, watchdog, keptFiles } = runtime;
+  const { network, reach, renewer, access } = peers;
+  const engine = withBundleFetching(runtime.engine, content.bundles, content.images, stateDir);
+  // Without a session, a signer that is listed as a worker may have been promoted since.
+  const isDenied = (node: string): boolean =>
+    access.isRemoved(node) || (network.demoted.has(node) && status.session().connected);
+  return new Worker({
+    config,
+    clock,
+    log,
+    metrics,
+    recording,
     random: systemRandom(),
-    disk: createFileDisk(host.stateDir),
-    volumeDisk: adapters.volumes.inventory,
-    volumeJobs: adapters.jobs.host,
-    describe: () =>
-      reach.describe({
-        ...describeNode(config, capabilities(), adapters.restartsLocally),
-        ...machine.describe(),
-        tls: renewer.tls(),
-      }),
-    taskDefaults: buildTaskDefaults(adapters, host.entry),
-    extraPaths: { "/node": tunnel, "/identity": copies.accept, "/standby": adapters.jobs.accept },
-    fatal,
-    managersListed: (addresses) => machine.setManagers(addresses),
+    bootId: findBootId(),
+    disk: createFileDisk(stateDir),
+    network: reach.network,
     inflate: inflateMessage,
-    ...connectTrust(host, adapters, renewer),
-    limitReported: (report) => {
-      if (limits.record(report)) host.node()?.worker.identityChanged(false);
-    },
-    ingress: readIngressFile(host.stateDir),
-    published: announcePorts(adapters),
+    ...connectToNetworkPlane({ ...planes, engine, attachments: overlays }, fatal),
+    ...(overlays && { attachments: overlays.client }),
+    ...(keptFiles && { keptFiles }),
+    watchdog,
+    startsMax: base.startsMax(),
+    taskDefaults: parts.defaults,
+    volumeDisk: base.volumes.inventory,
+    volumeJobs: jobs.host,
+    ingress: readIngressFile(stateDir),
+    ...parts.description,
+    isSigned: (table) => renewer.isSigned(table, isDenied),
+    membersListed: (members, isCached) => access.setMembers(members, isCached),
+    managersListed: (addresses) => machine.setManagers(addresses),
+    trusted: (notice) => events.emit("trusted", notice),
+    published: announcePorts(planes.dataPlane),
+    fatal,
   });
 }
 
-async function metricsText(
-  { metrics, dataPlane }: WorkerAdapters,
-  worker: Worker,
-): Promise<string> {
-  worker.report();
-  return mergeMetricsTexts([metrics.text(), await dataPlane.metrics()]);
+function createApi(
+  context: NodeContext,
+  parts: Parts<
+    | "runtime"
+    | "content"
+    | "planes"
+    | "worker"
+    | "standalone"
+    | "diagnosis"
+    | "recording"
+    | "defaults"
+  >,
+  { leave, bug }: WorkerProcess,
+) {
+  const { stateDir, config, identity, clock, log, metrics } = context;
+  const { runtime, content, planes, worker, standalone, diagnosis, recording, defaults } = parts;
+  const { images, builder } = content;
+  const gossip = () => worker.gossip();
+  const metricsText = async (): Promise<string> => {
+    worker.report();
+    return mergeMetricsTexts([metrics.text(), await planes.dataPlane.metrics()]);
+  };
+  const containers = new ContainerApi({
+    config,
+    log,
+    metrics,
+    images,
+    builder,
+    worker,
+    standalone,
+    defaults,
+    engine: runtime.engine,
+    volumes: runtime.base.volumes,
+    volumeReporter: worker.volumeReporter,
+    machine: () => readMachineInfo(config, runtime.cgroups, stateDir, worker.info().connected),
+    checkMachine: () => diagnosis.check(gossip),
+    recorded: (lastMs) => exportNodeRecording(stateDir, recording, lastMs),
+    audit: (lines) => readAuditLog(stateDir, lines),
+    gossip,
+    metricsText,
+    bug,
+  });
+  const api = new WorkerApiListener({
+    config,
+    identity,
+    clock,
+    log,
+    metrics,
+    images,
+    containers,
+    audit: new AuditTrail({ stateDir, log }),
+    info: () => worker.info(),
+    leave: config.local ? undefined : leave,
+    metricsText,
+    bug,
+  });
+  return { api, tunnel: createApiTunnel(containers) };
 }
 
-/** This process serves the API socket only on a worker. Otherwise the manager process does. */
-async function serveApi(host: WorkerProcess, isWorker: boolean): Promise<void> {
-  const node = host.node();
-  if (node === undefined || node.isEnding) return;
-  return isWorker ? node.api.serve() : node.api.close();
+function followRole(
+  { stateDir, log, status }: NodeContext,
+  api: WorkerApiListener,
+  { socketHolder, leave }: WorkerProcess,
+): NodeRoleReconciler {
+  return new NodeRoleReconciler({
+    stateDir,
+    log,
+    ...socketHolder.managerCallbacks(readWorkerOptions(stateDir).apiSocket, leave),
+    serve: async (isWorker) => {
+      if (!status.isEnding) await (isWorker ? api.serve() : api.close());
+    },
+    releaseTcpPort: () => api.closeTcp(),
+  });
 }

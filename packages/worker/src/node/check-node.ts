@@ -4,27 +4,32 @@ import type { MachineFault } from "@skein/common/model/machine-fault";
 import { checkSurroundings } from "@skein/common/system/preflight/check-machine";
 import { probeCgroups } from "@skein/common/system/preflight/probes";
 import type { WorkerRelay } from "../discovery/worker-relay.ts";
+import type { Cgroups } from "../engine/limits/cgroup.ts";
+import type { TaskNamespaces } from "../engine/mounts/namespaces.ts";
+import type { DataPlaneRunner } from "../planes/data-plane-runner.ts";
+import type { StallReporter } from "../watchdog/stall-reports.ts";
 import { describeSilentHelper } from "../watchdog/stall-reports.ts";
-import type { WorkerAdapters } from "./adapters.ts";
 import { checkPaths, describeRelayed, type PathCheckDeps } from "./check-paths.ts";
+import type { NodeStatus } from "./context.ts";
 
-type Deps = Pick<WorkerAdapters, "cgroups" | "namespaces" | "dataPlane" | "stalls"> &
-  PathCheckDeps & {
-    readonly reach: WorkerRelay;
-    readonly recordFaults: () => readonly MachineFault[];
-  };
+interface Deps extends Omit<PathCheckDeps, "gossip"> {
+  readonly status: NodeStatus;
+  readonly cgroups: Cgroups;
+  readonly namespaces: TaskNamespaces;
+  readonly dataPlane: DataPlaneRunner;
+  readonly reach: WorkerRelay;
+  readonly stalls: StallReporter;
+  readonly standalone: { faults(): readonly MachineFault[] };
+}
 
 export class NodeDiagnosis {
   readonly #deps: Deps;
-  readonly #isReachable: () => Promise<boolean>;
   /** A node opens its cgroups once, at its start. */
   readonly #cgroups: readonly MachineFault[];
   #report: Promise<MachineCheckReport> | undefined;
 
-  /** `isReachable` has a manager dial this node. */
-  constructor(deps: Deps, isReachable: () => Promise<boolean>) {
+  constructor(deps: Deps) {
     this.#deps = deps;
-    this.#isReachable = isReachable;
     const fault =
       process.platform === "linux" ? probeCgroups(deps.cgroups.unsupported()) : undefined;
     this.#cgroups = fault === undefined ? [] : [fault];
@@ -34,27 +39,34 @@ export class NodeDiagnosis {
     return [
       ...this.#deps.namespaces.checks.faults(),
       ...this.#cgroups,
-      ...this.#deps.recordFaults(),
+      ...this.#deps.standalone.faults(),
       ...this.#deps.stalls.faults(),
     ];
   }
 
   /** Runs every probe. Requests that arrive meanwhile share the run. */
-  check(): Promise<MachineCheckReport> {
-    this.#report ??= this.#check().finally(() => {
+  check(gossip: () => object): Promise<MachineCheckReport> {
+    this.#report ??= this.#check(gossip).finally(() => {
       this.#report = undefined;
     });
     return this.#report;
   }
 
-  async #check(): Promise<MachineCheckReport> {
-    const { config, namespaces, dataPlane, reach } = this.#deps;
+  /** Has a manager dial this node. Without a leader, there may be none to do it. */
+  async #isReachable(): Promise<boolean> {
+    const { status, reach } = this.#deps;
+    return !status.session().connected || new Promise((done) => reach.check(done));
+  }
+
+  async #check(gossip: () => object): Promise<MachineCheckReport> {
+    const { config, network, namespaces, dataPlane, reach } = this.#deps;
+    const pathDeps = { config, network, gossip };
     const answer = dataPlane.check();
     const [pong, isReachable, paths] = await Promise.all([
       answer,
       // A manager's dial to a silent data plane would fail, and turn on the relay.
       answer.then((given) => given === undefined || this.#isReachable()),
-      checkPaths(this.#deps),
+      checkPaths(pathDeps),
       namespaces.checks.recheck(),
     ]);
     // A black hole also fails the manager's dial, without any firewall.
@@ -74,7 +86,7 @@ export class NodeDiagnosis {
         ...describeFreezer(this.#deps.cgroups.checkFreezer()),
         ...namespaces.checks.unchecked(),
         ...paths.notes,
-        ...describeRelayed(this.#deps, relayed),
+        ...describeRelayed(pathDeps, relayed),
       ],
     };
   }

@@ -6,24 +6,17 @@ import { serveRejoin } from "@skein/common/system/tls/rejoin";
 import { findOwnExpiryProblems } from "@skein/common/trust/expiry";
 import type { Worker } from "../agent/worker.ts";
 import type { WorkerApiDeps } from "../api/server.ts";
-import type { WorkerAdapters } from "./adapters.ts";
 import type { CertificateRenewer } from "./certificate-renewer.ts";
+import type { NodeContext } from "./context.ts";
 import type { HostWatcher } from "./host-watcher.ts";
 import { waitUntilConnected } from "./membership.ts";
 
-export interface ExpiryParts {
-  readonly stateDir: string;
-  readonly adapters: WorkerAdapters;
-  readonly renewer: CertificateRenewer;
-  readonly worker: Worker;
-  readonly machine: HostWatcher;
-}
-
 export function watchExpiry(
-  parts: ExpiryParts,
+  { stateDir, config, clock, log }: NodeContext,
+  renewer: CertificateRenewer,
+  worker: Worker,
+  machine: HostWatcher,
 ): NonNullable<WorkerApiDeps["expiry"]> & { readonly close: () => void } {
-  const { stateDir, renewer, worker, machine } = parts;
-  const { config, clock, log } = parts.adapters;
   const directory = join(stateDir, "identity");
   const wall = () => clock.wall();
   const watcher = new IdentityWatcher({ directory, changed: (next) => renewer.adopt(next) });

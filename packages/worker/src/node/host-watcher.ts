@@ -27,8 +27,6 @@ export interface HostWatcherOptions {
   readonly config: NodeConfig;
   readonly log: Log;
   readonly metrics: Metrics;
-  /** Whether a write failed for lack of space. The free block count does not reflect quotas. */
-  readonly cannotWrite: () => boolean;
   /** The node's description has changed. */
   readonly changed: () => void;
   /** `node.json` has a new address, and the node must start again to use it. */
@@ -72,12 +70,13 @@ export class HostWatcher {
     };
   }
 
-  start(): void {
+  /** `cannotWrite`: a write failed for lack of space. The free block count ignores quotas. */
+  start(cannotWrite: () => boolean): void {
     if (this.#isClosed) return;
     this.#timer = setTimeout(() => {
-      this.#poll()
+      this.#poll(cannotWrite())
         .catch((error: unknown) => this.#failed(error))
-        .finally(() => this.start());
+        .finally(() => this.start(cannotWrite));
     }, msUntilNextTick(HOST_POLL_MS)).unref();
   }
 
@@ -107,9 +106,9 @@ export class HostWatcher {
     this.#save();
   }
 
-  async #poll(): Promise<void> {
+  async #poll(cannotWrite: boolean): Promise<void> {
     const { stateDir, config, log, moved } = this.#options;
-    this.#followSpace();
+    this.#followSpace(cannotWrite);
     if (config.local) return;
     this.#followHostname();
     this.#save();
@@ -120,10 +119,10 @@ export class HostWatcher {
     if (hasMoved && !this.#isClosed) moved();
   }
 
-  #followSpace(): void {
-    const { log, cannotWrite, changed } = this.#options;
+  #followSpace(cannotWrite: boolean): void {
+    const { log, changed } = this.#options;
     const measured = this.#checkDisk();
-    const level = cannotWrite() ? "full" : measured;
+    const level = cannotWrite ? "full" : measured;
     if (level === this.#disk) return;
     this.#disk = level;
     if (level === "full") log.write("error", "the disk is full: this node takes no new tasks");

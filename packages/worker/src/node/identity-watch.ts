@@ -11,8 +11,7 @@ import { withOwnAddress } from "@skein/common/relay/own-address";
 import { followOwnMachine } from "@skein/common/system/config/own-machine";
 import { guardNetwork } from "@skein/common/trust/guarded-network";
 import { MachineGuard } from "@skein/common/trust/machine-guard";
-import type { WorkerInfo } from "../agent/worker.ts";
-import type { WorkerAdapters } from "./adapters.ts";
+import type { NodeContext } from "./context.ts";
 import { findOtherMachine } from "./own-identity.ts";
 import { COPY_REPORT_MS } from "./refused-copy.ts";
 
@@ -20,12 +19,12 @@ import { COPY_REPORT_MS } from "./refused-copy.ts";
 const COPY_FORGOTTEN_MS = 3 * COPY_REPORT_MS + 1000;
 
 export interface IdentityWatchDeps
-  extends Pick<WorkerAdapters, "config" | "own" | "clock" | "log"> {
-  readonly stateDir: string;
+  extends Pick<NodeContext, "stateDir" | "status" | "config" | "own" | "clock" | "log"> {
   readonly network: Network;
   /** Reaches relayed nodes too. */
   readonly dial: Network["dial"];
-  readonly info: () => WorkerInfo | undefined;
+  /** A node's control address in the members table. */
+  readonly addressOf: (nodeId: NodeId) => string | undefined;
   /** The node's faults have changed. */
   readonly changed: () => void;
   /** This machine is a copy, and must stop. */
@@ -36,8 +35,6 @@ export class IdentityWatch {
   readonly #deps: IdentityWatchDeps;
   readonly network: Network;
   readonly accept: LinkAcceptor;
-  /** A node's control address in the members table, which is loaded later. */
-  addressOf: (nodeId: NodeId) => string | undefined = () => undefined;
   #copy: { readonly host: string; readonly timer: Timer } | undefined;
   #isChecking = false;
   #isClosed = false;
@@ -50,7 +47,7 @@ export class IdentityWatch {
       clock,
       network: { dial },
       self: followOwnMachine(stateDir, config),
-      recorded: (nodeId) => ({ hostKey: "", address: this.addressOf(nodeId) ?? "" }),
+      recorded: (nodeId) => ({ hostKey: "", address: deps.addressOf(nodeId) ?? "" }),
       claimed: ({ address }) => this.#claimed(parseNodeHost(address)),
     });
     const network = withOwnAddress(deps.network, deps.own);
@@ -101,8 +98,8 @@ export class IdentityWatch {
 
   /** A session shows that a majority accepts this machine, unless it is the only manager. */
   #isConfirmed(): boolean {
-    const { own, info } = this.#deps;
-    const { connected = false, managers = [] } = info() ?? {};
+    const { own, status } = this.#deps;
+    const { connected, managers } = status.session();
     return connected && (managers.length > 1 || !own.isManager());
   }
 }

@@ -1,19 +1,23 @@
 /** The IPC messages between a worker process and its launcher. */
 
 import { rmSync, writeFileSync } from "node:fs";
+import type { Log } from "@skein/common/io/log";
 import { decodeWith } from "@skein/common/schema";
 import { isDiskFullError } from "@skein/common/system/fs/no-space";
 import { setFsyncDelay } from "@skein/common/system/fs/slow-disk";
 import type { InjectedDelays, MessageToLauncher } from "@skein/common/wire/local-messages";
 import { fromLauncherSchema } from "@skein/common/wire/local-messages";
-import type { RawSocketHandle } from "../planes/data-plane-runner.ts";
-import type { WorkerAdapters } from "./adapters.ts";
+import type { DataPlaneRunner, RawSocketHandle } from "../planes/data-plane-runner.ts";
 import { optionOrDefault } from "./command-line.ts";
+import type { NodeContext } from "./context.ts";
 import type { NodeRoleReconciler } from "./follow-role.ts";
 import { HOST_POLL_MS } from "./host-watcher.ts";
+import type { Peers, Planes } from "./networking.ts";
 
 interface NodeParts {
-  readonly adapters: WorkerAdapters;
+  readonly context: Pick<NodeContext, "log" | "metrics">;
+  readonly peers: Pick<Peers, "network">;
+  readonly planes: Planes;
   readonly manager: NodeRoleReconciler;
 }
 
@@ -42,38 +46,37 @@ export function onLauncherMessages(listener: LauncherCallbacks): void {
     if (message.ok && message.value.kind === "slow") return setDelays(message.value);
     const node = listener.node();
     if (node === undefined) return;
-    const { adapters, manager } = node;
-    if (!message.ok)
-      return adapters.metrics.count("skein_frames_refused_total", 1, { path: "ipc" });
+    const { context, peers, planes, manager } = node;
+    if (!message.ok) return context.metrics.count("skein_frames_refused_total", 1, { path: "ipc" });
     switch (message.value.kind) {
       case "port":
-        return takePort(adapters, message.value.publishedPort, handle);
+        return takePort(planes.dataPlane, context.log, message.value.publishedPort, handle);
       case "port-failed":
-        return adapters.log.write("warn", "127.0.0.1 not served", message.value);
+        return context.log.write("warn", "127.0.0.1 not served", message.value);
       case "port-map":
-        adapters.network.setPortMap(message.value.portMap);
+        peers.network.setPortMap(message.value.portMap);
         manager.relay(message.value);
-        return adapters.dataPlane.post(message.value);
+        return planes.dataPlane.post(message.value);
       case "cut":
-        adapters.network.setCut(message.value.addresses, message.value.deafTo);
+        peers.network.setCut(message.value.addresses, message.value.deafTo);
         manager.relay(message.value);
-        return adapters.dataPlane.post(message.value);
+        return planes.dataPlane.post(message.value);
     }
   });
 }
 
 /** Call before a node starts, so that a slowed node is slow from its first connection. */
-export function applyInjectedDelays({ adapters, manager }: NodeParts): void {
+export function applyInjectedDelays({ peers, planes, manager }: NodeParts): void {
   if (delays === undefined) return;
   const { diskMs, linkMs } = delays;
   setFsyncDelay(diskMs);
-  adapters.network.setDelay(linkMs);
-  adapters.dataPlane.post({ kind: "slow", linkMs });
+  peers.network.setDelay(linkMs);
+  planes.dataPlane.post({ kind: "slow", linkMs });
   manager.relay({ kind: "slow", diskMs, linkMs });
 }
 
 /** Takes a port of 127.0.0.1 from the launcher: a bare handle, for which Node has no type. */
-function takePort({ dataPlane, log }: WorkerAdapters, port: number, handle: unknown): void {
+function takePort(dataPlane: DataPlaneRunner, log: Log, port: number, handle: unknown): void {
   const { fd = -1 } = (handle as Partial<RawSocketHandle> | undefined) ?? {};
   if (fd >= 0) dataPlane.handOverSocket(port, handle as RawSocketHandle);
   else log.write("warn", "port handover arrived without a socket", { port });
@@ -83,7 +86,7 @@ function takePort({ dataPlane, log }: WorkerAdapters, port: number, handle: unkn
  * Returns the function that tells the launcher this node's ports. The sockets that it hands over
  * end with the data plane, so they are requested again for a new one.
  */
-export function announcePorts({ dataPlane }: WorkerAdapters): (ports: Iterable<number>) => void {
+export function announcePorts(dataPlane: DataPlaneRunner): (ports: Iterable<number>) => void {
   let known: number[] = [];
   let hasStarted = false;
   dataPlane.onMessage(({ kind }) => {

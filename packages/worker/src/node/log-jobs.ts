@@ -8,24 +8,24 @@ import type { TaskId } from "@skein/common/ids";
 import type { Network } from "@skein/common/io/network";
 import { getLogRetentionBytes } from "@skein/common/model/log-options";
 import { toDialAddress } from "@skein/common/relay/own-address";
+import type { AgentTask } from "../agent/task.ts";
 import type { Worker } from "../agent/worker.ts";
 import { type OutputStreamName, TASKS_DIRECTORY } from "../logs/log-files.ts";
 import type { LogShipperTask } from "../logs/shell/log-replica.ts";
 import { LogShipper } from "../logs/shell/log-shipper.ts";
 import { LogTrimmer, type LogTrimmerTask } from "../logs/shell/log-trimmer.ts";
 import { SyslogForwarder } from "../logs/shell/syslog-forwarder.ts";
-import type { WorkerAdapters } from "./adapters.ts";
+import type { NodeContext } from "./context.ts";
 
 export function startLogMaintenance(
-  adapters: Pick<WorkerAdapters, "config" | "own" | "clock" | "log" | "metrics"> & {
-    readonly stateDir: string;
-    readonly network: Pick<Network, "dial">;
-  },
+  { stateDir, config, own, clock, log, metrics }: NodeContext,
+  network: Pick<Network, "dial">,
   worker: Worker,
 ): () => void {
   const deps = {
-    ...adapters,
-    directory: join(adapters.stateDir, TASKS_DIRECTORY),
+    log,
+    metrics,
+    directory: join(stateDir, TASKS_DIRECTORY),
     knownSize: (task: string, stream: OutputStreamName) =>
       worker.tailer.marks(task as TaskId, stream)?.end(),
   };
@@ -40,8 +40,8 @@ export function startLogMaintenance(
   trimmer.start();
   const forwarder = new SyslogForwarder({
     directory: deps.directory,
-    host: deps.config.name,
-    log: deps.log,
+    host: config.name,
+    log,
     tasks: () => worker.tasks().flatMap((task) => task.assignment() ?? []),
     hasEnded: (id) => worker.task(id)?.isTerminal() === true,
     readLogs: (request, reader) => worker.readLogs(request, reader),
@@ -50,8 +50,10 @@ export function startLogMaintenance(
   worker.watchTasks(() => forwarder.reconcile());
   const handover = new LogShipper({
     ...deps,
+    network,
+    clock,
     tasks: () => worker.tasks().flatMap((task) => toLogCopy(task)),
-    managers: () => worker.info().managers.map((at) => toDialAddress(adapters.own, at)),
+    managers: () => worker.info().managers.map((at) => toDialAddress(own, at)),
   });
   handover.start();
   worker.watchTasks((id) => handover.changed(worker.task(id)?.isTerminal() === true));
@@ -63,12 +65,12 @@ export function startLogMaintenance(
 }
 
 /** With the log driver "none", no output is copied to managers. */
-function toLogCopy(task: ReturnType<Worker["tasks"]>[number]): readonly LogShipperTask[] {
+function toLogCopy(task: AgentTask): readonly LogShipperTask[] {
   const isCopied = task.assignment() !== undefined && task.assignment()?.spec.log?.name !== "none";
   return isCopied ? [{ ...toRetention(task), taskId: task.taskId, isOver: task.isTerminal() }] : [];
 }
 
-function toRetention(task: ReturnType<Worker["tasks"]>[number]): LogTrimmerTask {
+function toRetention(task: AgentTask): LogTrimmerTask {
   const { taskId } = task;
   const keepBytes = getLogRetentionBytes(task.assignment()?.spec.log?.options ?? {});
   return keepBytes === undefined ? { taskId } : { taskId, keepBytes };

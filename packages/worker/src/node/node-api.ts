@@ -11,11 +11,12 @@ import { serveApiOverTls, type TlsApiListener } from "@skein/common/system/tls/c
 import type { NodeIdentity } from "@skein/common/system/tls/identity";
 import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
 import { createWorkerApi, type WorkerApiDeps } from "../api/server.ts";
-import { type WorkerAdapters, WorkerStartError } from "./adapters.ts";
+import { type NodeContext, WorkerStartError } from "./context.ts";
 
-export interface WorkerApiListenerOptions extends Omit<WorkerApiDeps, "images" | "expiry"> {
+export interface WorkerApiListenerOptions
+  extends Omit<WorkerApiDeps, "expiry">,
+    Pick<NodeContext, "identity" | "clock" | "log" | "metrics"> {
   readonly audit: AuditTrail;
-  readonly adapters: WorkerAdapters;
 }
 
 export class WorkerApiListener {
@@ -29,13 +30,12 @@ export class WorkerApiListener {
 
   constructor(options: WorkerApiListenerOptions) {
     this.#options = options;
-    this.#identity = options.adapters.identity;
+    this.#identity = options.identity;
   }
 
   async serve(): Promise<void> {
-    const { adapters, containers, audit } = this.#options;
-    const { config, clock } = adapters;
-    const deps = { ...this.#options, images: adapters.images, expiry: this.#expiry };
+    const { config, clock, log, metrics, containers, audit } = this.#options;
+    const deps = { ...this.#options, expiry: this.#expiry };
     const server = await serveUnixSocket({
       path: config.apiSocket,
       group: getApiGroupId(),
@@ -48,7 +48,8 @@ export class WorkerApiListener {
     if (!server.ok) throw new WorkerStartError(`Cannot start worker: ${server.error.reason}`);
     this.#server = server.value;
     this.#listener = await serveApiOverTls(config, {
-      ...adapters,
+      log,
+      metrics,
       identity: this.#identity,
       clients: () => this.#clients,
       wall: () => clock.wall(),

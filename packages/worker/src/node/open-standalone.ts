@@ -9,29 +9,24 @@ import type { TaskDefaults } from "../agent/task-defaults.ts";
 import { Cgroups } from "../engine/limits/cgroup.ts";
 import { SecretFiles } from "../engine/mounts/secrets.ts";
 import { createProcessEngine } from "../engine/process-engine.ts";
+import type { NodeImageService } from "../images/node-images.ts";
 import { prepareContainer } from "../images/prepare-container.ts";
 import { TASKS_DIRECTORY } from "../logs/log-files.ts";
 import { BRIDGES_DIRECTORY, BridgeNetworks } from "../planes/bridge/bridges.ts";
 import { OverlayPlane } from "../planes/bridge/overlay-plane.ts";
+import type { NetworkPlane } from "../planes/plane.ts";
 import { StandaloneNetwork } from "../standalone/network.ts";
 import { BridgeNetworkStore } from "../standalone/network-store.ts";
-import { OverlayAttachments, type OverlayOptions } from "../standalone/overlays.ts";
+import { OverlayAttachments } from "../standalone/overlays.ts";
 import { StandaloneRuntime } from "../standalone/runtime.ts";
-import type { WorkerAdapters } from "./adapters.ts";
 import { readNetworkOptions } from "./command-line.ts";
+import type { NodeContext } from "./context.ts";
+import type { EngineBase } from "./task-runtime.ts";
 
-type Deps = Pick<
-  WorkerAdapters,
-  | "clock"
-  | "log"
-  | "namespaces"
-  | "volumes"
-  | "hidden"
-  | "resolveMounts"
-  | "spawner"
-  | "images"
-  | "startLimit"
-> & {
+interface Deps {
+  readonly stateDir: string;
+  readonly base: EngineBase;
+  readonly images: NodeImageService;
   readonly config: {
     readonly nodeId: NodeId;
     readonly name: string;
@@ -39,18 +34,23 @@ type Deps = Pick<
   } & Partial<Pick<NodeConfig, "plane" | "taskPool">>;
   readonly metrics: Metrics;
   readonly overlays?: OverlayAttachments | undefined;
-};
+}
 
 /** Undefined if the node has no plane to attach containers to. */
 export function createOverlayAttachments(
-  { plane, config, clock, log }: WorkerAdapters,
-  stateDir: string,
-  announce: OverlayOptions["announce"],
+  { stateDir, config, clock, log, events }: NodeContext,
+  plane: NetworkPlane | undefined,
 ): OverlayAttachments | undefined {
   if (plane === undefined) return undefined;
   const backend = new OverlayPlane(plane, getGatewayAddress(config.address));
   const path = join(stateDir, "attachments.json");
-  return new OverlayAttachments({ path, backend, clock, log, announce });
+  return new OverlayAttachments({
+    path,
+    backend,
+    clock,
+    log,
+    announce: (message) => events.emit("attachment", message),
+  });
 }
 
 /**
@@ -58,28 +58,20 @@ export function createOverlayAttachments(
  * the leader does not know. Their cgroups and secrets have their own names too, since an engine
  * removes leftover ones at startup.
  */
-export async function openStandaloneRuntime(
-  deps: Deps,
-  stateDir: string,
+export function createStandaloneRuntime(
+  { stateDir, config, metrics, base, images, overlays }: Deps,
   { plane: _ofTasks, preload: _unused, ...defaults }: TaskDefaults,
-): Promise<StandaloneRuntime> {
-  const { config, clock, log, metrics, namespaces, volumes, hidden, spawner } = deps;
+): StandaloneRuntime {
+  const { clock, log, volumes, spawner } = base;
   const directory = join(stateDir, "containers");
   const name = formatStandaloneOwnerId(config.nodeId);
   const cgroups = new Cgroups(`skein-${name}`);
   const engine = createProcessEngine({
+    ...base,
     directory: join(directory, TASKS_DIRECTORY),
-    clock,
-    log,
     cgroups,
     prepareContainer,
-    namespaces,
-    volumes,
-    hidden,
-    resolveMounts: deps.resolveMounts,
     secrets: new SecretFiles({ node: name, disk: undefined }),
-    spawner,
-    startsMax: deps.startLimit,
   });
   const networks = new BridgeNetworkStore(join(stateDir, "networks.json"), config.clusterId);
   const { bypassesFirewall, skipsOutboundTimeout } = readNetworkOptions();
@@ -95,17 +87,19 @@ export async function openStandaloneRuntime(
     log,
     metrics,
   });
-  const standalone = new StandaloneRuntime({
-    ...deps,
+  return new StandaloneRuntime({
+    clock,
+    log,
+    metrics,
+    volumes,
+    images,
     directory,
     engine,
     cgroups,
     networks,
     defaults,
-    wiring: new StandaloneNetwork(bridges, networks, deps.overlays),
+    wiring: new StandaloneNetwork(bridges, networks, overlays),
     nodeId: config.nodeId,
     nodeName: config.name,
   });
-  await standalone.open();
-  return standalone;
 }

@@ -1,23 +1,27 @@
 /** The parts of a running node, and the order in which they start and end. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { LinkAcceptor } from "@skein/common/io/network";
 import { SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
+import type { ProcessRecording } from "@skein/common/system/telemetry/node-recording";
 import type { Worker } from "../agent/worker.ts";
 import { startBundleSweeper } from "../bundles/sweep-bundles.ts";
-import type { WorkerRelay } from "../discovery/worker-relay.ts";
+import type { TaskNamespaces } from "../engine/mounts/namespaces.ts";
 import { copyLocalImagesToCluster } from "../images/open-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
-import { type WorkerAdapters, WorkerStartError } from "./adapters.ts";
-import type { CertificateRenewer } from "./certificate-renewer.ts";
+import { type NodeContext, WorkerStartError } from "./context.ts";
 import { watchExpiry } from "./expired-node.ts";
 import type { NodeRoleReconciler } from "./follow-role.ts";
 import type { HostWatcher } from "./host-watcher.ts";
 import { announceReady } from "./launcher-channel.ts";
 import { startLogMaintenance } from "./log-jobs.ts";
 import { waitUntilConnected } from "./membership.ts";
+import type { Peers, Planes } from "./networking.ts";
 import type { WorkerApiListener } from "./node-api.ts";
 import { removeStandaloneFiles } from "./standalone-engine.ts";
+import type { Content, TaskRuntime } from "./task-runtime.ts";
+import type { NodeVolumeJobs } from "./volume-jobs.ts";
 import type { PendingSwarmRequest } from "./wait-for-cluster.ts";
 
 /**
@@ -40,18 +44,21 @@ export interface StopNodeOptions {
 }
 
 export interface RunningNode {
-  readonly stateDir: string;
-  readonly adapters: WorkerAdapters;
-  readonly worker: Worker;
+  readonly context: NodeContext;
+  readonly runtime: TaskRuntime;
+  readonly content: Content;
+  readonly recording: ProcessRecording | undefined;
+  readonly planes: Planes;
+  readonly peers: Peers;
   readonly standalone: StandaloneRuntime;
-  readonly renewer: CertificateRenewer;
-  readonly reach: WorkerRelay;
+  readonly jobs: NodeVolumeJobs;
+  readonly worker: Worker;
+  readonly tunnel: LinkAcceptor;
   readonly machine: HostWatcher;
   readonly manager: NodeRoleReconciler;
   readonly api: WorkerApiListener;
   /** Each stops a background job of the node. */
   readonly closers: (() => void)[];
-  isEnding: boolean;
 }
 
 /** `pending` is the request that made this machine a node. It is answered once the node runs. */
@@ -59,39 +66,42 @@ export async function startNode(
   node: RunningNode,
   pending: PendingSwarmRequest | undefined,
 ): Promise<void> {
-  const { stateDir, adapters, worker, reach, machine, manager, api, closers } = node;
-  const managing = manager.start(adapters.config);
-  await startServing(worker, adapters);
+  const { context, runtime, content, peers, worker, machine, manager, api, closers } = node;
+  const { stateDir, config, log } = context;
+  closers.push(watchChecks(context, runtime.base.namespaces), startVolumeJobs(node));
+  const managing = manager.start(config);
+  await startServing(node);
   const failed = await managing;
   if (failed !== undefined) throw new WorkerStartError(failed);
-  const expiry = watchExpiry(node);
+  const expiry = watchExpiry(context, peers.renewer, worker, machine);
   api.setExpiry(expiry);
   closers.push(expiry.close);
-  if (adapters.config.role === "worker") await api.serve();
-  closers.push(startLogMaintenance({ ...adapters, network: reach.network, stateDir }, worker));
-  closers.push(startBundleSweeper(adapters.bundles, adapters.images, worker));
+  if (config.role === "worker") await api.serve();
+  closers.push(startLogMaintenance(context, peers.reach.network, worker));
+  closers.push(startBundleSweeper(content.bundles, content.images, worker));
   if (pending !== undefined) {
     await waitUntilConnected(worker, stateDir);
-    if (pending.isNew) await copyLocalImagesToCluster(stateDir, adapters.config, adapters.log);
+    if (pending.isNew) await copyLocalImagesToCluster(stateDir, config, log);
     pending.respond(undefined);
   }
-  adapters.log.write("info", "ready", { address: adapters.config.address });
+  log.write("info", "ready", { address: config.address });
   announceReady();
-  reach.start();
-  machine.start();
+  peers.reach.start();
+  machine.start(worker.cannotWrite);
 }
 
 export async function stopNode(
   node: RunningNode,
   { reason, keep, machineStops = false }: StopNodeOptions,
 ): Promise<void> {
-  const { stateDir, adapters, worker, standalone, renewer, reach, manager } = node;
+  const { runtime, content, planes, peers, machine, worker, standalone, manager } = node;
+  const { stateDir, config, log, status } = node.context;
   // A node that is ending already is a refused copy, which must not serve any longer.
-  const delayMs = keep || node.isEnding ? 0 : worker.failHealthCheck();
-  node.isEnding = true;
-  adapters.log.write("info", "stopping", { reason, keepTasks: keep });
+  const delayMs = keep || status.isEnding ? 0 : worker.failHealthCheck();
+  status.isEnding = true;
+  log.write("info", "stopping", { reason, keepTasks: keep });
   if (delayMs > 0) await sleep(delayMs);
-  renewer.close();
+  peers.renewer.close();
   if (machineStops) await stopTasksForShutdown(node);
   else {
     if (!keep) await standalone.stopAll();
@@ -99,22 +109,24 @@ export async function stopNode(
       worker.leave({ keepTasks: keep, backWithinMs: keep ? RETURN_WITHIN_MS : 0 }, resolve),
     );
   }
-  if (!keep) removeTaskSecrets(adapters.config.nodeId, { isEnd: true });
+  if (!keep) removeTaskSecrets(config.nodeId, { isEnd: true });
   if (!keep && !machineStops) {
-    await adapters.bundles.clear();
+    await content.bundles.clear();
     await removeStandaloneFiles(stateDir);
   }
   // The manager stops after the tasks: it may be the leader, which must hear how they ended.
   await manager.stop();
+  peers.copies.close();
+  machine.close();
   for (const close of node.closers) close();
-  reach.close();
+  peers.reach.close();
   worker.close();
-  await adapters.recording?.close();
+  await node.recording?.close();
   await standalone.close();
-  await adapters.plane?.close(keep);
-  adapters.engine.close();
-  adapters.network.close("this worker is stopping");
-  await Promise.allSettled([adapters.dataPlane.close(keep)]);
+  await planes.plane?.close(keep);
+  runtime.engine.close();
+  peers.network.close("this worker is stopping");
+  await Promise.allSettled([planes.dataPlane.close(keep)]);
 }
 
 /** Stops tasks and standalone containers at the same time, because the init system is waiting. */
@@ -128,10 +140,43 @@ async function stopTasksForShutdown({ worker, standalone, manager }: RunningNode
   await Promise.race([stopped, timeout]);
 }
 
+/** A server probes in the background at once. A local cluster waits for its first image. */
+function watchChecks({ config, events }: NodeContext, { checks }: TaskNamespaces): () => void {
+  const close = checks.watch(() => events.emit("described"));
+  if (!config.local) void checks.checkContainers();
+  return close;
+}
+
+function startVolumeJobs(node: RunningNode): () => void {
+  const { context, runtime, content, peers, worker, standalone, jobs } = node;
+  const { entry, config, clock, log } = context;
+  jobs.start({
+    entry,
+    config,
+    clock,
+    log,
+    worker,
+    standalone,
+    engine: runtime.engine,
+    cgroups: runtime.cgroups,
+    volumes: runtime.base.volumes,
+    images: content.images,
+    bundles: content.bundles,
+    network: peers.reach.network,
+  });
+  return () => jobs.close();
+}
+
 /** Starts the agent, and waits until it and the data plane listen. */
-async function startServing(worker: Worker, { dataPlane }: WorkerAdapters): Promise<void> {
-  const served = new Promise<string | undefined>((resolve) => worker.start(resolve));
-  for (const error of await Promise.all([served, dataPlane.ready])) {
+async function startServing({ worker, planes, content, peers, jobs, tunnel }: RunningNode) {
+  const paths = {
+    "/bundles": content.images.sendLayer,
+    "/node": tunnel,
+    "/identity": peers.copies.accept,
+    "/standby": jobs.accept,
+  };
+  const served = new Promise<string | undefined>((resolve) => worker.start(resolve, paths));
+  for (const error of await Promise.all([served, planes.dataPlane.ready])) {
     if (error !== undefined) throw new WorkerStartError(`Cannot start worker: ${error}`);
   }
 }

@@ -23,10 +23,10 @@ import { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
-import { buildBaseTaskDefaults, type WorkerAdapters } from "./adapters.ts";
 import type { WorkerProcessOptions } from "./membership.ts";
-import { openStandaloneRuntime } from "./open-standalone.ts";
+import { createStandaloneRuntime } from "./open-standalone.ts";
 import { createTaskStartLimit } from "./start-limit.ts";
+import { buildBaseTaskDefaults, type EngineBase } from "./task-runtime.ts";
 
 export const NOT_IN_SWARM_ERROR: ApiError = {
   status: 503,
@@ -43,7 +43,7 @@ const NO_TASKS: ContainerDeps["worker"] = {
   readLogs: () => ({ close: () => undefined }),
 };
 
-interface Options extends Pick<WorkerAdapters, "log">, Pick<ContainerDeps, "bug"> {
+interface Options extends Pick<ContainerDeps, "log" | "bug"> {
   readonly home: WorkerProcessOptions;
   /** The URL of the worker's program. */
   readonly entry: string;
@@ -103,30 +103,29 @@ async function openParts({ home, entry, log, bug }: Options): Promise<Parts> {
   const clock = systemClock();
   const bundleDir = resolveBundleDirectory(stateDir, nodeId);
   const secrets = new SecretFiles({ node: nodeId, disk: undefined });
-  const adapters = {
-    config: { nodeId, name, clusterId: nodeId },
+  const config = { nodeId, name, clusterId: nodeId };
+  const metrics = noMetrics;
+  const base: EngineBase = {
     clock,
     log,
-    metrics: noMetrics,
     namespaces: new TaskNamespaces(stateDir),
     volumes: new VolumeStore(join(stateDir, "volumes"), () => clock.wall()),
     hidden: () => [stateDir, apiSocket, ...secrets.listAllRoots()],
     resolveMounts: createDockerPathResolver({ apiSocket, stateDir, entry }),
     spawner: new URL("./spawner.mjs", entry),
-    startLimit: createTaskStartLimit(stateDir, false),
-    images: openNodeImageService({ stateDir, cacheDirectory: bundleDir, clock, log }),
+    startsMax: createTaskStartLimit(stateDir, false),
   };
+  const images = openNodeImageService({ stateDir, cacheDirectory: bundleDir, clock, log });
   const defaults = buildBaseTaskDefaults(bundleDir, home.defaultDirectory);
-  const standalone = await openStandaloneRuntime(adapters, stateDir, defaults);
+  const standalone = createStandaloneRuntime({ stateDir, config, metrics, base, images }, defaults);
+  await standalone.open();
   const containers = new ContainerApi({
-    ...adapters,
-    builder: new ImageBuilder({
-      images: adapters.images,
-      cgroups: standalone.cgroups,
-      stateDir,
-      entry,
-      log,
-    }),
+    config,
+    log,
+    metrics,
+    images,
+    volumes: base.volumes,
+    builder: new ImageBuilder({ images, cgroups: standalone.cgroups, stateDir, entry, log }),
     worker: NO_TASKS,
     engine: standalone.engine,
     standalone,
@@ -138,5 +137,5 @@ async function openParts({ home, entry, log, bug }: Options): Promise<Parts> {
     defaults,
     bug,
   });
-  return { standalone, containers, images: adapters.images };
+  return { standalone, containers, images };
 }

@@ -13,7 +13,7 @@ import { serveUnixSocket } from "@skein/common/system/http/http-server";
 import type { Router } from "@skein/common/system/http/router";
 import type { JsonLog } from "@skein/common/system/telemetry/json-log";
 import { hasStoredContainers } from "../standalone/store.ts";
-import { WorkerStartError } from "./adapters.ts";
+import { WorkerStartError } from "./context.ts";
 import { createLockedApi } from "./locked-api.ts";
 import { isRefusedCopy } from "./machine-record.ts";
 import { removeClusterState, type WorkerProcessOptions } from "./membership.ts";
