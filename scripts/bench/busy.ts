@@ -1,5 +1,6 @@
 /** Tells whether anything else uses the machine's CPUs, before and during a benchmark. */
-import { readProcStatFields } from "@skein/common/system/process/process-stat";
+
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import { listProcessIds, readProc } from "./usage.ts";
 
 /** Other work may use this much of one core. A quiet server's daemons stay well below it. */
@@ -36,9 +37,8 @@ export function readCpuSnapshot(): CpuSnapshot {
   const toMs = (ticks: readonly (string | undefined)[]): number =>
     ticks.reduce((sum, count) => sum + Number(count) * TICK_MS, 0);
   const processes = listProcessIds().flatMap((pid) => {
-    const fields = readProcStatFields(pid);
-    if (fields === undefined || (Number(fields[6]) & PF_KTHREAD) !== 0) return [];
-    return { pid, parent: Number(fields[1]), cpuMs: toMs(fields.slice(11, 15)) };
+    const stat = readProcessStat(pid);
+    return stat === undefined || (stat.flags & PF_KTHREAD) !== 0 ? [] : stat;
   });
   const [, user, nice, system, , , irq, softirq, steal] = readProc("stat").split(/\s+/);
   const busyMs = toMs([user, nice, system, irq, softirq]);

@@ -8,7 +8,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { readProcStatFields } from "@skein/common/system/process/process-stat";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import { bundle } from "../support/bundle.ts";
 import { orderSeeds } from "./first-seeds.ts";
 import { applyEdit, type Catch, type Hunt, type PlantedBug } from "./planted-bug.ts";
@@ -20,7 +20,6 @@ const LEFT_OUT = ["node_modules", "dist"];
 const POLL_MS = 1000;
 /** A check counts as hung once its wall time is this many times its CPU time limit. */
 const IDLE_TIMES_MAX = 10;
-const TICK_MS = 10;
 
 export class Lane {
   readonly #directory: string;
@@ -122,8 +121,7 @@ export class Lane {
 
 /** The CPU time that the process has used so far. */
 function cpuMs(pid: number | undefined): number {
-  const fields = pid === undefined ? undefined : readProcStatFields(pid);
-  return (Number(fields?.[11] ?? 0) + Number(fields?.[12] ?? 0)) * TICK_MS;
+  return pid === undefined ? 0 : (readProcessStat(pid)?.ownCpuMs ?? 0);
 }
 
 function lastLine(output: string): Catch | undefined {

@@ -6,8 +6,9 @@ import { join } from "node:path";
 import { taskId } from "@skein/common/ids";
 import { readUlimit } from "@skein/common/model/ulimit";
 import { killProcess, killProcessGroup } from "@skein/common/system/process/kill";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import type { RunSpec } from "@skein/worker/engine/engine";
-import { readProcessStat, START_CPU_MS_MAX } from "@skein/worker/engine/process/stat";
+import { START_CPU_MS_MAX } from "@skein/worker/engine/process/stat";
 import { expect } from "chai";
 import { within } from "../support/wait.ts";
 import {

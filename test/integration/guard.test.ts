@@ -11,15 +11,12 @@ import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import { removeEmptyCgroups } from "@skein/common/system/process/cgroups";
 import { killProcess } from "@skein/common/system/process/kill";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import type { RunSpec } from "@skein/worker/engine/engine";
 import { GuardProcessWatchdog } from "@skein/worker/engine/guard/guards";
 import { readProcessIdentity } from "@skein/worker/engine/guard/lease-file";
 import { Cgroups } from "@skein/worker/engine/limits/cgroup";
-import {
-  isProcessAlive,
-  type ProcessIdentity,
-  readProcessStat,
-} from "@skein/worker/engine/process/stat";
+import { isProcessAlive, type ProcessIdentity } from "@skein/worker/engine/process/stat";
 import { expect } from "chai";
 import { pause, until } from "../support/wait.ts";
 

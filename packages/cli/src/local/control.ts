@@ -7,7 +7,7 @@ import { tryParseJson } from "@skein/common/json";
 import { count, type Decoded, decodeWith, strings, text } from "@skein/common/schema";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { killProcess } from "@skein/common/system/process/kill";
-import { readProcStatFields } from "@skein/common/system/process/process-stat";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import * as v from "valibot";
 import { findStateDirectory } from "./paths.ts";
 
@@ -109,7 +109,7 @@ export function sendLauncherRequest(
 ): Promise<LauncherResponse | undefined> {
   // After Ctrl-Z, the launcher would not respond, and would act on the request much later.
   const pid = findLockHolder(findStateDirectory(path));
-  if (pid !== undefined && readProcStatFields(pid)?.[0] === "T") {
+  if (pid !== undefined && readProcessStat(pid)?.state === "T") {
     const isUpOrDown = request.do === "wait" || request.do === "down";
     const message = `the launcher (pid ${pid}) is suspended\nRun: skein up`;
     if (!isUpOrDown) return Promise.resolve({ ok: false, message });

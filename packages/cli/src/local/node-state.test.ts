@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { readProcStatFields } from "@skein/common/system/process/process-stat";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import { expect } from "chai";
 import { buildPartitionBlocklists } from "./control-handlers.ts";
 import { getLocalNodeStates } from "./node-state.ts";
@@ -19,7 +19,7 @@ describe("what was done to local nodes", () => {
         c: "cut",
       });
       child.kill("SIGSTOP");
-      while (readProcStatFields(pid)?.[0] !== "T") await sleep(5);
+      while (readProcessStat(pid)?.state !== "T") await sleep(5);
       expect(getLocalNodeStates({ nodes }, new Map())).to.include({ a: "frozen", c: "running" });
     } finally {
       child.kill("SIGKILL");

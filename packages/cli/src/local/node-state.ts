@@ -1,5 +1,6 @@
 /** The state of each local node: running, killed, frozen, or cut off from the cluster. */
-import { readProcStatFields } from "@skein/common/system/process/process-stat";
+
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import type { ClusterFile, LocalClusterNode } from "./cluster-file.ts";
 import type { NodeNetworkPartition } from "./launcher.ts";
 
@@ -24,7 +25,7 @@ export function getLocalNodeStates(
   const getState = (node: LocalClusterNode): LocalNodeState => {
     const pid = node.pids[node.role];
     if (pid === undefined) return "killed";
-    if (readProcStatFields(pid)?.[0] === "T") return "frozen";
+    if (readProcessStat(pid)?.state === "T") return "frozen";
     const isCut = hasQuorum ? !reachesQuorum(node) : blockedAt(node).length * 2 >= nodes.length;
     return isCut ? "cut" : "running";
   };

@@ -5,7 +5,7 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
-import { readProcStatFields } from "@skein/common/system/process/process-stat";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import { CLUSTER_READY_TIMEOUT_MS, CLUSTER_STOP_TIMEOUT_MS } from "../limits.ts";
 import { type LocalClusterNode, readClusterFile, writeClusterFile } from "./cluster-file.ts";
 import { sendLauncherRequest } from "./control.ts";
@@ -54,7 +54,7 @@ export function formatProcesses(count: number): string {
 export async function pauseNode(target: TargetNode): Promise<Result<string, string>> {
   const pids = listLiveNodePids(target.stateDir, target.node);
   const result = signalNode(target, "SIGSTOP", "paused");
-  const isRunning = (pid: number): boolean => /^[RSD]/.test(readProcStatFields(pid)?.[0] ?? "");
+  const isRunning = (pid: number): boolean => /^[RSD]/.test(readProcessStat(pid)?.state ?? "");
   await pollUntil(() => !pids.some(isRunning), {
     timeoutMs: PAUSE_WAIT_MS,
     intervalMs: PAUSE_POLL_MS,

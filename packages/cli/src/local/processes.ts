@@ -4,17 +4,20 @@
  * (task-marks.ts) add the processes that left both, where the system lets us read marks.
  */
 
-import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { standaloneNodeId } from "@skein/common/api/standalone-id";
+import type { ProcessStat } from "@skein/common/proc-stat";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
-import { readProcessStartTime, scanProcesses } from "@skein/common/system/process/process-stat";
-import { HAS_PROCFS, type PsRow, readPsRow } from "@skein/common/system/process/ps";
 import {
-  type ProcessLineage,
+  readProcessArguments,
+  readProcessStartTime,
+  scanProcesses,
+} from "@skein/common/system/process/process-stat";
+import { HAS_PROCFS, readPsRow } from "@skein/common/system/process/ps";
+import {
   scanTaskProcesses,
   TASK_WRAPPER_NAME,
   withDescendantProcesses,
@@ -32,10 +35,6 @@ const SIGNAL_ROUNDS_MAX = 10;
 
 type FaultSignal = "SIGKILL" | "SIGSTOP" | "SIGCONT";
 type NamedNode = Pick<LocalClusterNode, "id" | "name">;
-
-export interface ListedProcess extends ProcessLineage {
-  readonly startTime: number;
-}
 
 /** Finds a node's manager process by its lock, whoever started it. */
 export function findManagerPid(stateDir: string, name: string): number | undefined {
@@ -62,11 +61,7 @@ export function listLiveClusterPids(
 export function isClusterProcess(pid: number, mark: string): boolean {
   if (!isPidAlive(pid)) return false;
   if (!HAS_PROCFS) return `${readPsRow(pid)?.command} `.includes(` ${mark} `);
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").includes(mark);
-  } catch {
-    return false;
-  }
+  return readProcessArguments(pid).includes(mark);
 }
 
 export function isPidAlive(pid: number): boolean {
@@ -81,30 +76,25 @@ export async function waitForProcessExit(pids: readonly number[]): Promise<void>
   });
 }
 
-function toListedProcess({ pid, fields }: Pick<PsRow, "pid" | "fields">): ListedProcess {
-  const [, parent, , session] = fields;
-  return { pid, parent: Number(parent), session: Number(session), startTime: Number(fields[19]) };
-}
-
 /**
  * Returns these processes and all that they started. Health checks and `exec` commands have no
  * record, so they must be listed while their agent lives.
  */
-export function listProcessTrees(pids: readonly number[]): readonly ListedProcess[] {
-  const all = Array.from(scanProcesses(), toListedProcess);
+export function listProcessTrees(pids: readonly number[]): readonly ProcessStat[] {
+  const all = [...scanProcesses()];
   const roots = all.filter(({ pid }) => pids.includes(pid));
   return withDescendantProcesses(roots, all);
 }
 
 /** Kills those that still live, and what they have started since they were listed. */
-export async function killProcessTrees(listed: readonly ListedProcess[]): Promise<void> {
+export async function killProcessTrees(listed: readonly ProcessStat[]): Promise<void> {
   await killSelected(() => ({ tasks: [], marks: [], processes: listed }));
 }
 
 interface ProcessSelection {
   readonly tasks: readonly RecordedTask[];
   readonly marks: readonly string[];
-  readonly processes?: readonly ListedProcess[];
+  readonly processes?: readonly ProcessStat[];
 }
 
 function selectTasks(stateDir: string, nodes: readonly NamedNode[]): ProcessSelection {
@@ -119,9 +109,9 @@ function listSelected(
   { tasks, marks, processes = [] }: ProcessSelection,
   sessions: ReadonlySet<number> = new Set(),
 ): readonly number[] {
-  const all = Array.from(scanTaskProcesses(), (row) => ({ ...row, ...toListedProcess(row) }));
+  const all = [...scanTaskProcesses()];
   const startTimes = new Map(all.map(({ pid, startTime }) => [pid, startTime]));
-  const isAlive = ({ pid, startTime }: ListedProcess | RecordedTask): boolean =>
+  const isAlive = ({ pid, startTime }: ProcessStat | RecordedTask): boolean =>
     startTimes.get(pid) === startTime;
   const living = [...tasks.filter(isAlive).filter(isWrapper), ...processes.filter(isAlive)];
   const pids = new Set(living.map(({ pid }) => pid));

@@ -18,6 +18,7 @@
  */
 import { compareIds, type TaskId } from "@skein/common/ids";
 import type { WarningCode } from "@skein/common/model/message-codes";
+import { isListeningOn } from "@skein/common/proc-net";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
 import {
   formatClosedPorts,
@@ -26,7 +27,6 @@ import {
   formatPortConflict,
   formatStalledPort,
   formatWrongAddress,
-  isListeningOn,
   type ListenSocketScan,
 } from "./listeners.ts";
 import type { LocalTask, MessageFromDataPlane } from "./protocol.ts";

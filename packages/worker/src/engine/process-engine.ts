@@ -21,6 +21,7 @@ import { noMetrics } from "@skein/common/io/metrics";
 import type { SignalName } from "@skein/common/model/signals";
 import { fail, ok, type Result } from "@skein/common/result";
 import { readBootId } from "@skein/common/system/process/boot-id";
+import type { ScannedProcess } from "@skein/common/system/process/task-marks";
 import { StallReporter } from "../watchdog/stall-reports.ts";
 import { isContainerTask } from "./container/container.ts";
 import { CONTAINER_NOT_RUNNING } from "./container/container-command.ts";
@@ -56,7 +57,7 @@ import type { Rejection } from "./process/missing.ts";
 import { ProcessTrees, type TaskProcessTree } from "./process/process-tree.ts";
 import { describeSystemError } from "./process/resolve.ts";
 import { type SpawnedProcess, SpawnerClient } from "./process/spawner.ts";
-import { hasProcessEnded, type ScannedProcess } from "./process/stat.ts";
+import { hasProcessEnded } from "./process/stat.ts";
 import { type ProcessRecord, TaskFiles } from "./task-files.ts";
 
 /** How often the engine checks that an adopted process, which is not its child, still runs. */

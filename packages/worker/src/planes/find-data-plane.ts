@@ -1,7 +1,6 @@
 /** Finds a data plane process that a previous agent started, without its help. */
 import { readlinkSync } from "node:fs";
-import { readProcFileShared } from "@skein/common/system/process/proc-file";
-import { scanProcesses } from "@skein/common/system/process/process-stat";
+import { readProcessArguments, scanProcesses } from "@skein/common/system/process/process-stat";
 import type { DataPlaneArgument } from "../dataplane/shell/process-socket.ts";
 
 export const DATA_PLANE_PROGRAM = "dataplane-process.mjs";
@@ -9,13 +8,13 @@ export const DATA_PLANE_PROGRAM = "dataplane-process.mjs";
 /** Returns the newest one, of any version. Older ones have handed over and finish connections. */
 export function findDataPlanePid(argument: DataPlaneArgument): number | undefined {
   return [...scanProcesses()]
-    .toSorted((a, b) => Number(b.fields[19]) - Number(a.fields[19]))
+    .toSorted((a, b) => b.startTime - a.startTime)
     .find(({ pid }) => isDataPlane(pid, argument))?.pid;
 }
 
 function isDataPlane(pid: number, { config, identityDirectory }: DataPlaneArgument): boolean {
   try {
-    const args = readProcFileShared(`/proc/${pid}/cmdline`).toString().split("\0");
+    const args = readProcessArguments(pid);
     const at = args.findIndex((arg) => arg.endsWith(`/${DATA_PLANE_PROGRAM}`));
     if (at === -1) return false;
     const given: DataPlaneArgument = JSON.parse(args[at + 1] ?? "");

@@ -10,10 +10,11 @@
  * they are.
  */
 import { spawn } from "node:child_process";
-import { closeSync, existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { closeSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { getCertificateSecretName } from "@skein/common/model/domain";
 import { toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
-import { parseListenSockets, parseSocketInode } from "../dataplane/listeners.ts";
+import { parseSocketInode, parseTcpTable } from "@skein/common/proc-net";
+import { readProcLink } from "@skein/common/system/process/proc-file";
 import type { MessageToDataPlaneHost } from "../dataplane/protocol.ts";
 import type { ListenAddress } from "../dataplane/shell/conn.ts";
 
@@ -77,16 +78,12 @@ function ownListeners(): ReadonlyMap<string, number> {
   // A kernel without IPv6 has no second table.
   const listening = ["/proc/self/net/tcp", "/proc/self/net/tcp6"]
     .filter((path) => existsSync(path))
-    .flatMap((path) => parseListenSockets(readFileSync(path, "latin1")));
+    .flatMap((path) => parseTcpTable(readFileSync(path, "latin1"), "listening"));
   const names = new Map(listening.map(({ inode, address, port }) => [inode, `${address}:${port}`]));
   const sockets = new Map<string, number>();
   for (const fd of readdirSync("/proc/self/fd")) {
-    try {
-      const name = names.get(parseSocketInode(readlinkSync(`/proc/self/fd/${fd}`)) ?? -1);
-      if (name !== undefined) sockets.set(name, Number(fd));
-    } catch {
-      // The descriptor that listed this directory is closed by now.
-    }
+    const name = names.get(parseSocketInode(readProcLink(`/proc/self/fd/${fd}`)) ?? -1);
+    if (name !== undefined) sockets.set(name, Number(fd));
   }
   return sockets;
 }

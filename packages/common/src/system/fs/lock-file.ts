@@ -22,6 +22,7 @@ import * as v from "valibot";
 import { errorMessage } from "../../error-message.ts";
 import { fail, ok, type Result } from "../../result.ts";
 import { count, decodeWith, shortText } from "../../schema.ts";
+import { readProcOrEmpty } from "../process/proc-file.ts";
 import { readProcessStartTime } from "../process/process-stat.ts";
 import { isDiskFullError } from "./no-space.ts";
 
@@ -138,11 +139,7 @@ function readHolder(path: string): Holder | undefined {
  * differs between boots.
  */
 function bootId(): string {
-  try {
-    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-  } catch {
-    return "";
-  }
+  return readProcOrEmpty("/proc/sys/kernel/random/boot_id").trim();
 }
 
 function isCode(error: unknown, code: string): boolean {

@@ -29,6 +29,7 @@ import { basename, join } from "node:path";
 import * as v from "valibot";
 import { type UpgradeState, upgradeStateSchema } from "../../api/machine-info.ts";
 import { replaceFile, syncDirectory } from "../fs/replace-file.ts";
+import { readProcessArguments } from "../process/process-stat.ts";
 import { type SkeinPackage, writePackage } from "./program-package.ts";
 
 /** `run` passes the installation's directory to the worker in this variable. */
@@ -84,7 +85,7 @@ export class Installation {
   worker(): number | undefined {
     try {
       const pid = Number(readFileSync(this.pidFile, "utf8"));
-      const args = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");
+      const args = readProcessArguments(pid);
       return args.includes(this.readyFile) || args.includes(this.runFile) ? pid : undefined;
     } catch {
       return undefined;

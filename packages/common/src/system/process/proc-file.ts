@@ -3,7 +3,7 @@
  * least 16 KiB outside the heap for each. One scan of all processes would take tens of megabytes,
  * which the allocator does not give back to the system.
  */
-import { closeSync, openSync, readSync } from "node:fs";
+import { closeSync, openSync, readlinkSync, readSync } from "node:fs";
 
 const shared = Buffer.allocUnsafeSlow(64 * 1024);
 
@@ -26,4 +26,22 @@ export function readProcFileShared(path: string): Buffer {
 
 export function readProcText(path: string): string {
   return readProcFileShared(path).toString("latin1");
+}
+
+/** Returns "" on any error, as when the process has exited or belongs to another user. */
+export function readProcOrEmpty(path: string, encoding: BufferEncoding = "latin1"): string {
+  try {
+    return readProcFileShared(path).toString(encoding);
+  } catch {
+    return "";
+  }
+}
+
+/** Returns "" on any error. */
+export function readProcLink(path: string): string {
+  try {
+    return readlinkSync(path);
+  } catch {
+    return "";
+  }
 }

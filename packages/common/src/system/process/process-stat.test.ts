@@ -1,8 +1,14 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
+import { Worker } from "node:worker_threads";
 import { expect } from "chai";
-import { hasProcessExited, readProcessStartTime, readProcStatFields } from "./process-stat.ts";
+import {
+  listChildPids,
+  listThreadChildren,
+  readProcessStartTime,
+  readProcessStat,
+} from "./process-stat.ts";
 
 /** A program that listens and has a thread whose memory takes a moment to free. */
 const PROGRAM = `
@@ -17,7 +23,22 @@ describe("a process's kernel status", () => {
   it("has a start time while it lives", () => {
     expect(readProcessStartTime(process.pid)).to.be.above(0);
     expect(readProcessStartTime(2 ** 30)).to.equal(undefined);
-    expect(hasProcessExited(readProcStatFields(process.pid) ?? [])).to.equal(false);
+    expect(readProcessStat(process.pid)?.isOver).to.equal(false);
+  });
+
+  it("lists a child that another thread has started", async function () {
+    if (listThreadChildren(process.pid) === undefined) this.skip();
+    const start = `const { pid } = require("child_process").spawn("sleep", ["60"]);
+      require("worker_threads").parentPort.postMessage(pid);`;
+    const thread = new Worker(start, { eval: true, execArgv: [] });
+    const [pid] = await once(thread, "message");
+    try {
+      expect(listChildPids(process.pid)).to.include(pid);
+      expect(listThreadChildren(process.pid)).not.to.include(pid);
+    } finally {
+      process.kill(pid);
+      await once(thread, "exit");
+    }
   });
 
   it("has ended when its ports are free, not when its first thread is gone", async () => {

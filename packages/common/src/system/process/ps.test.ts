@@ -8,7 +8,14 @@ describe("a line of ps", () => {
     const holds = fc.property(fc.nat(), gaps, fc.string(), (pid, gap, command) => {
       const row = parsePsRow(["", pid, "Ss+", 7, 9, "Fri Jan  2 00:00:01 1970", command].join(gap));
       expect(row).to.include({ pid, command: command.trimStart() });
-      expect([row?.fields.slice(0, 4), row?.fields[19]].join()).to.equal("S,7,9,9,86401");
+      expect(row).to.include({
+        state: "S",
+        parent: 7,
+        group: 9,
+        session: 9,
+        startTime: 86_401,
+        isOver: false,
+      });
     });
     fc.assert(holds);
   });

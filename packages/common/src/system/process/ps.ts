@@ -1,13 +1,12 @@
 /** Processes as `ps` lists them, for systems without /proc. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
+import { type ProcessStat, parseProcessStat } from "../../proc-stat.ts";
 
 export const HAS_PROCFS = existsSync("/proc/self/stat");
 
-export interface PsRow {
-  readonly pid: number;
-  /** In the order of `readProcStatFields`. Fields that `ps` does not report are 0. */
-  readonly fields: readonly string[];
+/** It has no name, CPU times or addresses, and its start time is in seconds since 1970. */
+export interface PsRow extends ProcessStat {
   /** The arguments, joined by spaces. In `readAllPsRows` the environment follows. */
   readonly command: string;
 }
@@ -40,12 +39,13 @@ function runPs(selection: readonly string[]): readonly PsRow[] {
 }
 
 export function parsePsRow(line: string): PsRow | undefined {
-  const [, pid, state = "", parent = "", group = "", started, command = ""] = ROW.exec(line) ?? [];
+  const [, pid, state, parent, group, started, command = ""] = ROW.exec(line) ?? [];
   const startSeconds = Date.parse(`${started} UTC`) / 1000;
-  if (pid === undefined || Number.isNaN(startSeconds)) return undefined;
   // macOS reports no session. A task's first process leads both its session and its group.
   const session = group;
-  const unknown = Array.from({ length: FIELDS_BEFORE_START }, () => "0");
-  const fields = [state, parent, group, session, ...unknown, String(startSeconds)];
-  return { pid: Number(pid), fields, command };
+  const unknown = "0 ".repeat(FIELDS_BEFORE_START);
+  const stat = parseProcessStat(
+    `${pid} () ${state} ${parent} ${group} ${session} ${unknown}${startSeconds}`,
+  );
+  return stat && { command, ...stat };
 }

@@ -1,6 +1,7 @@
 /** Picks the range of user ids for tasks that specify no user. */
 import { readFileSync } from "node:fs";
 import type { UidRange } from "../../model/service-user.ts";
+import { readOwnCapabilities } from "./process-stat.ts";
 import { HAS_PROCFS } from "./ps.ts";
 
 /**
@@ -17,9 +18,7 @@ const NEEDED = (1n << 0n) | (1n << 6n) | (1n << 7n);
 /** Returns undefined if the worker cannot switch users. Tasks then run as the worker's user. */
 export function findServiceUidRange(): UidRange | undefined {
   if (process.getuid?.() !== 0 || !HAS_PROCFS) return undefined;
-  const status = readFileSync("/proc/self/status", "utf8");
-  const capabilities = BigInt(`0x${/^CapEff:\s*([0-9a-f]+)$/m.exec(status)?.[1] ?? "0"}`);
-  if ((capabilities & NEEDED) !== NEEDED) return undefined;
+  if ((readOwnCapabilities("CapEff") & NEEDED) !== NEEDED) return undefined;
   const maps = ["uid_map", "gid_map"].map((name) => readFileSync(`/proc/self/${name}`, "utf8"));
   return RANGES.find((range) => maps.every((map) => mapsRange(map, range)));
 }

@@ -4,9 +4,12 @@
  * of the event loop, so a manager does not stall. Without /proc it asks `lsof`.
  */
 import { execFile } from "node:child_process";
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { isListeningOn, parseSocketInode, parseTcpTable } from "../../proc-net.ts";
 import { findHostTool } from "./host-tool.ts";
+import { readProcLink, readProcOrEmpty } from "./proc-file.ts";
+import { listPids, readProcessArguments } from "./process-stat.ts";
 import { HAS_PROCFS, readPsRow } from "./ps.ts";
 
 /** `lsof` can hang on a network file system. The owner is then unknown. */
@@ -28,8 +31,9 @@ export async function findPortListeners(
   port: number,
 ): Promise<readonly SocketOwner[]> {
   if (!HAS_PROCFS) return parseLsofListeners(await runLsof(port), host);
-  const sockets = [...readListeners("/proc/net/tcp"), ...readListeners("/proc/net/tcp6")].filter(
-    (row) => row.port === port && covers(row.address, host),
+  const tables = readProcOrEmpty("/proc/net/tcp") + readProcOrEmpty("/proc/net/tcp6");
+  const sockets = parseTcpTable(tables, "listening").filter((row) =>
+    isListeningOn(row, host, port),
   );
   const holders = await findSocketHolders(new Set(sockets.map((row) => row.inode)));
   return sockets.flatMap((row): SocketOwner[] => {
@@ -70,86 +74,33 @@ function parseLsofListeners(output: string, host: string): readonly SocketOwner[
   });
 }
 
-interface SocketRow {
-  readonly address: string;
-  readonly port: number;
-  readonly uid: number;
-  readonly inode: string;
-}
-
-/** Columns: 1 local address, 3 state (0A: listening), 7 user, 9 inode. */
-function readListeners(file: string): SocketRow[] {
-  return read(file)
-    .split("\n")
-    .map((line) => line.trim().split(/\s+/))
-    .filter((columns) => columns[3] === "0A")
-    .map((columns) => {
-      const [hex = "", port = "0"] = (columns[1] ?? "").split(":");
-      const uid = Number(columns[7]);
-      const inode = columns[9] ?? "";
-      return { address: parseAddress(hex), port: Number.parseInt(port, 16), uid, inode };
-    });
-}
-
-/** Decodes 4-byte words in host byte order. An IPv4-mapped IPv6 address is returned as IPv4. */
-function parseAddress(hex: string): string {
-  const words = (hex.match(/.{8}/g) ?? []).map((word) => (word.match(/../g) ?? []).reverse());
-  const last = (words.at(-1) ?? []).map((byte) => Number.parseInt(byte, 16)).join(".");
-  if (words.length === 1) return last;
-  const rest = words.slice(0, 3).flat().join("");
-  if (rest === "00000000000000000000ffff" || /^0+$/.test(rest)) return last;
-  return `[${rest}]`;
-}
-
-function covers(listening: string, host: string): boolean {
-  return listening === "0.0.0.0" || listening === host;
-}
-
 async function findSocketHolders(
-  inodes: ReadonlySet<string>,
-): Promise<ReadonlyMap<string, readonly number[]>> {
-  const holders = new Map<string, number[]>();
+  inodes: ReadonlySet<number>,
+): Promise<ReadonlyMap<number, readonly number[]>> {
+  const holders = new Map<number, number[]>();
   if (inodes.size === 0) return holders;
-  for (const entry of readdirSync("/proc")) {
-    if (!/^\d+$/.test(entry)) continue;
+  for (const pid of listPids()) {
     await nextTurn();
-    for (const inode of new Set(listSocketInodes(entry))) {
+    for (const inode of new Set(listSocketInodes(pid))) {
       if (!inodes.has(inode)) continue;
-      holders.set(inode, [...(holders.get(inode) ?? []), Number(entry)]);
+      holders.set(inode, [...(holders.get(inode) ?? []), pid]);
     }
   }
   return holders;
 }
 
-function listSocketInodes(pid: string): string[] {
+function listSocketInodes(pid: number): number[] {
   try {
-    return readdirSync(`/proc/${pid}/fd`).flatMap((fd) => {
-      const inode = /^socket:\[(\d+)\]$/.exec(link(`/proc/${pid}/fd/${fd}`))?.[1];
-      return inode === undefined ? [] : [inode];
-    });
+    return readdirSync(`/proc/${pid}/fd`).flatMap(
+      (fd) => parseSocketInode(readProcLink(`/proc/${pid}/fd/${fd}`)) ?? [],
+    );
   } catch {
     // The process has exited or belongs to another user.
     return [];
   }
 }
 
-function link(path: string): string {
-  try {
-    return readlinkSync(path);
-  } catch {
-    return "";
-  }
-}
-
 function describe(pid: number): NonNullable<SocketOwner["process"]> {
-  const command = read(`/proc/${pid}/cmdline`).split("\0").slice(0, -1);
-  return { pid, name: read(`/proc/${pid}/comm`).trim(), command };
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
+  const command = readProcessArguments(pid).slice(0, -1);
+  return { pid, name: readProcOrEmpty(`/proc/${pid}/comm`, "utf8").trim(), command };
 }

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
-import { readProcStatFields } from "./process-stat.ts";
+import { readProcessStat } from "./process-stat.ts";
 import {
   LONG_ENVIRONMENT_BYTES,
   type ProcessEnvironmentCache,
@@ -14,9 +14,6 @@ import {
   TASK_MARKER_FD,
   withDescendantProcesses,
 } from "./task-marks.ts";
-
-/** Field 51 of proc_pid_stat(5), counted as `readProcStatFields` does. */
-const ENVIRONMENT_END = 48;
 
 describe("marks of a task's process", () => {
   let directory: string;
@@ -38,7 +35,7 @@ describe("marks of a task's process", () => {
     child = spawn("/bin/sleep", ["60"], { env, stdio: [...stdio, output] });
     const pid = child.pid ?? 0;
     // `spawn` returns in the middle of the exec, before the kernel shows the new environment.
-    while (Number(readProcStatFields(pid)?.[ENVIRONMENT_END]) === 0) await sleep(1);
+    while (readProcessStat(pid)?.environmentEnd === 0) await sleep(1);
     return readTaskMarkers(pid);
   }
 

@@ -3,9 +3,10 @@
  * session. Child processes inherit each mark. Several are needed because some programs (redis,
  * PostgreSQL, nginx) overwrite their environment with a new title.
  */
-import { readlinkSync } from "node:fs";
-import { readProcFileShared, readProcText } from "./proc-file.ts";
-import { hasProcessExited, scanProcesses } from "./process-stat.ts";
+
+import type { ProcessStat } from "../../proc-stat.ts";
+import { readProcFileShared, readProcLink, readProcOrEmpty } from "./proc-file.ts";
+import { scanProcesses } from "./process-stat.ts";
 import { HAS_PROCFS, readAllPsRows } from "./ps.ts";
 
 /**
@@ -26,11 +27,7 @@ export const TASK_WRAPPER_NAME = "skein-task";
 const PREFIX = "SKEIN_";
 
 /** A process's parent and session. */
-export interface ProcessLineage {
-  readonly pid: number;
-  readonly parent: number;
-  readonly session: number;
-}
+type ProcessLineage = Pick<ProcessStat, "pid" | "parent" | "session">;
 
 /**
  * Returns the strings that can tie a process to a task: Skein's environment variables, plus the
@@ -43,9 +40,9 @@ export function readTaskMarkers(pid: number): ReadonlySet<string> {
 
 function collectMarks(pid: number, variables: readonly string[] | undefined): ReadonlySet<string> {
   const paths = [
-    readOr(() => readProcText(`/proc/${pid}/cgroup`)),
-    ...[1, 2, TASK_MARKER_FD].map((fd) => readOr(() => readlinkSync(`/proc/${pid}/fd/${fd}`))),
-    variables !== undefined ? "" : readOr(() => findHostsFile(pid)),
+    readProcOrEmpty(`/proc/${pid}/cgroup`),
+    ...[1, 2, TASK_MARKER_FD].map((fd) => readProcLink(`/proc/${pid}/fd/${fd}`)),
+    variables !== undefined ? "" : findHostsFile(pid),
   ];
   return new Set([...(variables ?? []), ...paths.flatMap((path) => path.split(/[/\n]/))]);
 }
@@ -73,28 +70,26 @@ export type ProcessEnvironmentCache = Map<string, readonly string[] | undefined>
 
 /**
  * Returns the cache key of a long environment: the process and the environment's address, which an
- * exec changes (fields 22, 50 and 51 of proc_pid_stat(5)). Undefined for a short environment.
+ * exec changes. Undefined for a short environment.
  */
-function longEnvironmentKey(pid: number, fields: readonly string[]): string | undefined {
-  const [start, end] = [Number(fields[47]), Number(fields[48])];
+function longEnvironmentKey(stat: ProcessStat): string | undefined {
+  const { pid, startTime, environmentStart: start, environmentEnd: end } = stat;
   const isLong = end - start >= LONG_ENVIRONMENT_BYTES;
-  return isLong ? `${pid} ${fields[19]} ${start} ${end}` : undefined;
+  return isLong ? `${pid} ${startTime} ${start} ${end}` : undefined;
 }
 
 /**
  * Returns the source of a container process's /etc/hosts mount, which is in its task's directory.
  * This identifies a process under a subordinate uid, whose variables and descriptors cannot be
- * read. Throws for another user's process.
+ * read. Empty for another user's process.
  */
 function findHostsFile(pid: number): string {
-  if (readlinkSync(`/proc/${pid}/ns/user`) === readlinkSync("/proc/self/ns/user")) return "";
-  return /(\S+) \/etc\/hosts /.exec(readProcText(`/proc/${pid}/mountinfo`))?.[1] ?? "";
+  const namespace = readProcLink(`/proc/${pid}/ns/user`);
+  if (namespace === "" || namespace === readProcLink("/proc/self/ns/user")) return "";
+  return /(\S+) \/etc\/hosts /.exec(readProcOrEmpty(`/proc/${pid}/mountinfo`))?.[1] ?? "";
 }
 
-export interface TaskMarkedProcess {
-  readonly pid: number;
-  /** As `readProcStatFields` gives them. */
-  readonly fields: readonly string[];
+export interface ScannedProcess extends ProcessStat {
   readonly marks: ReadonlySet<string>;
 }
 
@@ -105,21 +100,21 @@ export interface TaskMarkedProcess {
  */
 export function* scanTaskProcesses(
   known: ProcessEnvironmentCache = new Map(),
-): Generator<TaskMarkedProcess> {
+): Generator<ScannedProcess> {
   if (!HAS_PROCFS) {
-    for (const { pid, fields, command } of readAllPsRows()) {
+    for (const { command, ...stat } of readAllPsRows()) {
       const marks = new Set(command.match(/(?<= )SKEIN_\S+/g));
-      if (pid !== process.pid && !hasProcessExited(fields)) yield { pid, fields, marks };
+      if (stat.pid !== process.pid && !stat.isOver) yield { marks, ...stat };
     }
     return;
   }
   const before = new Map(known);
   known.clear();
-  for (const { pid, fields } of scanProcesses()) {
-    const key = longEnvironmentKey(pid, fields);
-    const variables = before.get(key ?? "") ?? readSkeinVariables(pid);
+  for (const stat of scanProcesses()) {
+    const key = longEnvironmentKey(stat);
+    const variables = before.get(key ?? "") ?? readSkeinVariables(stat.pid);
     if (key !== undefined) known.set(key, variables);
-    yield { pid, fields, marks: collectMarks(pid, variables) };
+    yield Object.assign(stat, { marks: collectMarks(stat.pid, variables) });
   }
 }
 
@@ -135,12 +130,4 @@ export function withDescendantProcesses<Process extends ProcessLineage>(
       if (pids.has(child.parent) || pids.has(child.session)) pids.add(child.pid);
   }
   return all.filter(({ pid }) => pids.has(pid));
-}
-
-function readOr(read: () => string): string {
-  try {
-    return read();
-  } catch {
-    return ""; // The process has exited or belongs to another user.
-  }
 }

@@ -1,10 +1,11 @@
 /** What Skein does with any restic repository: open it, list its snapshots, and wait for locks. */
-import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 import { errorMessage } from "../../error-message.ts";
+import { parseProcessStat } from "../../proc-stat.ts";
 import { decodeJson } from "../../schema.ts";
+import { readProcOrEmpty } from "../process/proc-file.ts";
 import type { Restic, RunOptions } from "./restic.ts";
 import { ignoreResticError, isResticError, ResticError } from "./restic-error.ts";
 
@@ -112,20 +113,13 @@ async function maybeUnlock(restic: Restic): Promise<boolean> {
     // A lock that has just been released or renewed cannot be read.
     if (lock === undefined) return false;
     if (Date.now() - Date.parse(lock.time) > LOCK_STALE_MS) continue;
-    const stat = readStat(lock.pid);
-    if (lock.hostname !== hostname() || /^\d+ \(restic.*\) [^Z]/.test(stat)) return false;
-    isPidReused ||= stat !== "";
+    const stat = parseProcessStat(readProcOrEmpty(`/proc/${lock.pid}/stat`));
+    const isHeld = stat?.name.startsWith("restic") && stat.state !== "Z";
+    if (lock.hostname !== hostname() || isHeld) return false;
+    isPidReused ||= stat !== undefined;
   }
   await restic.run(isPidReused ? ["unlock", "--remove-all"] : ["unlock"]);
   return true;
-}
-
-function readStat(pid: number): string {
-  try {
-    return readFileSync(`/proc/${pid}/stat`, "utf8");
-  } catch {
-    return "";
-  }
 }
 
 interface SnapshotRequest {

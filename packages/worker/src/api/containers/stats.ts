@@ -3,7 +3,7 @@
  * time of an exited process moves to its parent's child times, so the total does not fall.
  */
 
-import { readFileSync, readlinkSync } from "node:fs";
+import { readlinkSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import os from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,15 +12,15 @@ import { containerId, containerName } from "@skein/common/api/container";
 import { isTruthyParameter } from "@skein/common/api/query";
 import { GO_ZERO_TIME } from "@skein/common/api/time";
 import type { TaskId } from "@skein/common/ids";
+import { PROC_TICK_MS, parseProcessStat } from "@skein/common/proc-stat";
 import { json, type Reply, streamReply } from "@skein/common/system/http/reply";
 import { hasQueryFlag, type RouteRequest } from "@skein/common/system/http/router";
+import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
 import { getContainer, isRunning, requireContainer } from "./lookup.ts";
 
 /** Sampling interval of `stats`, as in Docker. */
 const STATS_PERIOD_MS = 1000;
-/** /proc counts in hundredths of a second on every architecture Node.js runs on. */
-const NANOSECONDS_PER_TICK = 10_000_000;
 
 interface Sample {
   readonly at: string;
@@ -78,16 +78,17 @@ export async function sampleContainer(
   const members = await deps.engine.members(container.taskId);
   const sum = { user: 0, kernel: 0, memoryBytes: 0, readBytes: 0, writtenBytes: 0 };
   for (const { pid } of members) {
-    const { user, kernel } = cpuTicks(pid);
-    sum.user += user * NANOSECONDS_PER_TICK;
-    sum.kernel += kernel * NANOSECONDS_PER_TICK;
+    const { cpuMs = 0, kernelMs = 0 } =
+      parseProcessStat(readProcOrEmpty(`/proc/${pid}/stat`)) ?? {};
+    sum.user += (cpuMs - kernelMs) * 1e6;
+    sum.kernel += kernelMs * 1e6;
     sum.memoryBytes += numberIn(`/proc/${pid}/status`, /^VmRSS:\s+(\d+)/m) * 1024;
     sum.readBytes += numberIn(`/proc/${pid}/io`, /^read_bytes: (\d+)/m);
     sum.writtenBytes += numberIn(`/proc/${pid}/io`, /^write_bytes: (\d+)/m);
   }
   const at = new Date().toISOString();
   const inside = members.find(({ pid }) => hasOwnNetwork(pid));
-  const networks = inside && parseNetworkStats(readProc(`/proc/${inside.pid}/net/dev`));
+  const networks = inside && parseNetworkStats(readProcOrEmpty(`/proc/${inside.pid}/net/dev`));
   return { at, ...sum, system: systemNanoseconds(), processes: members.length, networks };
 }
 
@@ -99,31 +100,15 @@ function hasOwnNetwork(pid: number): boolean {
   }
 }
 
-function cpuTicks(pid: number): { readonly user: number; readonly kernel: number } {
-  const text = readProc(`/proc/${pid}/stat`);
-  const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
-  const ticks = (at: number): number => Number(fields[at] ?? 0) || 0;
-  return { user: ticks(11) + ticks(13), kernel: ticks(12) + ticks(14) };
-}
-
 function systemNanoseconds(): number {
-  const [, line = ""] = /^cpu +([\d ]+)/m.exec(readProc("/proc/stat")) ?? [];
+  const [, line = ""] = /^cpu +([\d ]+)/m.exec(readProcOrEmpty("/proc/stat")) ?? [];
   // Docker leaves out the eighth column, stolen time.
   const ticks = line.split(" ").slice(0, 7).map(Number);
-  return ticks.reduce((sum, tick) => sum + tick, 0) * NANOSECONDS_PER_TICK;
+  return ticks.reduce((sum, tick) => sum + tick, 0) * PROC_TICK_MS * 1e6;
 }
 
 function numberIn(path: string, pattern: RegExp): number {
-  return Number(pattern.exec(readProc(path))?.[1] ?? 0);
-}
-
-/** Returns "" if the process has ended meanwhile. */
-function readProc(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    return "";
-  }
+  return Number(pattern.exec(readProcOrEmpty(path))?.[1] ?? 0);
 }
 
 function toEngine(

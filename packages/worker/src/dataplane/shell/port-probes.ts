@@ -6,15 +6,10 @@
 
 import { readdir, readFile, readlink } from "node:fs/promises";
 import type { TaskId } from "@skein/common/ids";
+import { parseSocketInode } from "@skein/common/proc-net";
+import { type ProcessStat, parsePids, parseProcessStat, selectPids } from "@skein/common/proc-stat";
 import { isFreezeRequested, listFreezerGroups } from "../../engine/limits/freezer.ts";
-import {
-  type ListenSocket,
-  type ListenSocketScan,
-  listGroupProcesses,
-  type ProcessRow,
-  parseProcessRow,
-  parseSocketInode,
-} from "../listeners.ts";
+import { type ListenSocket, type ListenSocketScan, listGroupProcesses } from "../listeners.ts";
 import type { PortProbe, ProbeResult } from "../probe.ts";
 import type { PortProbeReading } from "../target-port.ts";
 import type { TcpBackend } from "./conn.ts";
@@ -109,7 +104,9 @@ export class PortProbes {
     if (listFreezerGroups(probe.taskId, probe.pid).some(isFreezeRequested))
       return { ...reading, waiting: 0 };
     const queued = (await tables.queued()).filter((entry) => entry.port === port);
-    const peers = queued.filter((entry) => entry.address === address).map(({ peer }) => peer);
+    const peers = queued
+      .filter((entry) => entry.address === address)
+      .map(({ peer }) => `${peer.address}:${peer.port}`);
     // The list is incomplete if the table is long, or if a client has reset its connection.
     return peers.length >= waiting ? { ...reading, peers } : reading;
   }
@@ -229,7 +226,7 @@ async function listDescendants(pid: number): Promise<readonly number[]> {
     if (found.size >= TASK_PROCESSES_MAX) break;
     for (const thread of await readdir(`/proc/${parent}/task`).catch(() => [])) {
       const children = await readOrEmpty(`/proc/${parent}/task/${thread}/children`);
-      for (const child of children.match(/\d+/g) ?? []) found.add(Number(child));
+      for (const child of parsePids(children)) found.add(child);
     }
   }
   return [...found].slice(0, TASK_PROCESSES_MAX);
@@ -237,11 +234,9 @@ async function listDescendants(pid: number): Promise<readonly number[]> {
 
 /** The group that `pid` leads, and all its descendants. This reads every process of the machine. */
 async function listProcessGroup(pid: number): Promise<readonly number[]> {
-  const all: ProcessRow[] = [];
-  for (const name of await readdir("/proc").catch(() => [])) {
-    const row = /^\d+$/.test(name)
-      ? parseProcessRow(await readOrEmpty(`/proc/${name}/stat`))
-      : undefined;
+  const all: ProcessStat[] = [];
+  for (const other of selectPids(await readdir("/proc").catch(() => []))) {
+    const row = parseProcessStat(await readOrEmpty(`/proc/${other}/stat`));
     if (row !== undefined) all.push(row);
   }
   return listGroupProcesses(all, pid).slice(0, TASK_PROCESSES_MAX);
@@ -268,9 +263,8 @@ async function findSocketHolders(
 async function readProcessesState(processes: readonly number[]): Promise<ProcessesState> {
   let hasEnded = false;
   for (const pid of processes) {
-    const stat = await readOrEmpty(`/proc/${pid}/stat`);
-    const state = stat.charAt(stat.lastIndexOf(")") + 2);
-    if (state === "" || state === "Z") hasEnded = true;
+    const state = parseProcessStat(await readOrEmpty(`/proc/${pid}/stat`))?.state;
+    if (state === undefined || state === "Z") hasEnded = true;
     else if (state !== "T") return "running";
   }
   return hasEnded ? "ended" : "stopped";

@@ -1,12 +1,12 @@
 /** The TCP socket tables of a network namespace, from /proc (Linux). */
 import { type FileHandle, open, readFile } from "node:fs/promises";
-import type { ListenSocket, QueuedConnection } from "../listeners.ts";
 import {
   isListeningOn,
   isPastListenSockets,
-  parseListenSockets,
-  parseQueuedConnections,
-} from "../listeners.ts";
+  parseTcpTable,
+  type TcpRow,
+} from "@skein/common/proc-net";
+import type { ListenSocket } from "../listeners.ts";
 
 /** Bytes of a socket table (150 per socket) that a probe reads to find queued connections. */
 const PROBE_TABLE_BYTES_MAX = 256 * 1024;
@@ -17,7 +17,7 @@ type Table = "tcp" | "tcp6";
 export class SocketTables {
   readonly #directory: string;
   readonly #listening = new Map<Table, Promise<readonly ListenSocket[] | undefined>>();
-  #queued: Promise<readonly QueuedConnection[]> | undefined;
+  #queued: Promise<readonly TcpRow[]> | undefined;
 
   /** `directory` is the `net` directory of a process in the namespace. */
   constructor(directory: string) {
@@ -30,7 +30,7 @@ export class SocketTables {
       this.#listening.get(table) ??
       // The kernel lists listening sockets first, and a host may have 100,000 connections.
       this.#read(table, isPastListenSockets).then((text) =>
-        text === undefined ? undefined : parseListenSockets(text),
+        text === undefined ? undefined : parseTcpTable(text, "listening"),
       );
     this.#listening.set(table, sockets);
     return sockets;
@@ -50,10 +50,10 @@ export class SocketTables {
   }
 
   /** The connections in accept queues, as far as the first PROBE_TABLE_BYTES_MAX list them. */
-  queued(): Promise<readonly QueuedConnection[]> {
+  queued(): Promise<readonly TcpRow[]> {
     const isEnough = (text: string): boolean => text.length >= PROBE_TABLE_BYTES_MAX;
     this.#queued ??= Promise.all([this.#read("tcp", isEnough), this.#read("tcp6", isEnough)]).then(
-      (texts) => texts.flatMap((text) => parseQueuedConnections(text ?? "")),
+      (texts) => texts.flatMap((text) => parseTcpTable(text ?? "", "queued")),
     );
     return this.#queued;
   }

@@ -3,7 +3,7 @@ import { appendFileSync, existsSync } from "node:fs";
 import type { Clock } from "@skein/common/io/clock";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
 import { explainSingleId } from "@skein/common/system/preflight/probes";
-import { readProcStatFields } from "@skein/common/system/process/process-stat";
+import { listThreadChildren, readProcessStat } from "@skein/common/system/process/process-stat";
 import { readCommandLine, readProcessTree } from "../process/stat.ts";
 import { readContainerPid } from "./container.ts";
 import { getErrorOutputPath } from "./container-start.ts";
@@ -12,8 +12,6 @@ import { ExecLoopDetector, type ExecSample } from "./exec-loop.ts";
 const SAMPLE_MS = 100;
 /** The entrypoint is the first process, or the child of an init program. */
 const PROCESSES_MAX = 2;
-/** `startstack`, field 28 of /proc/PID/stat, among the fields after the name. */
-const STACK_FIELD = 25;
 /** Tells command lines apart, and bounds what is kept of each. */
 const COMMAND_LINE_MAX = 256;
 
@@ -32,7 +30,7 @@ export function watchEntrypoint({ directory, clock, isOver, looping }: Entrypoin
   const detector = new ExecLoopDetector();
   const sample = (): void => {
     if (isOver()) return;
-    const tree = readProcessTree(first);
+    const tree = readProcessTree(first, listThreadChildren);
     const isBusy = tree.some(({ state }) => state === "R" || state === "D");
     const result = detector.observe(tree.slice(0, PROCESSES_MAX).map(readExecSample), isBusy);
     if (result === "unknown") clock.after(SAMPLE_MS, sample);
@@ -46,7 +44,7 @@ export function watchEntrypoint({ directory, clock, isOver, looping }: Entrypoin
 
 function readExecSample({ pid }: { readonly pid: number }): ExecSample {
   const commandLine = readCommandLine(pid).slice(0, COMMAND_LINE_MAX);
-  return { pid, commandLine, stack: readProcStatFields(pid)?.[STACK_FIELD] ?? "" };
+  return { pid, commandLine, stack: String(readProcessStat(pid)?.stackStart) };
 }
 
 /** Adds the reason to the ended task's output, where `docker run` and `logs` show it. */

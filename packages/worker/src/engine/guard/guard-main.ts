@@ -8,10 +8,11 @@ import { must } from "@skein/common/assert";
 import { taskId } from "@skein/common/ids";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import { killProcess } from "@skein/common/system/process/kill";
+import type { ScannedProcess } from "@skein/common/system/process/task-marks";
 import { systemClock } from "@skein/common/system/system-clock";
 import { ProcessTrees } from "../process/process-tree.ts";
 import { findTaskCgroup, killTaskQuickly } from "../process/quick-kill.ts";
-import { type ScannedProcess, signalProcess } from "../process/stat.ts";
+import { signalProcess } from "../process/stat.ts";
 import { readLeaseDeadline, readProcessIdentity, readUptimeMs } from "./lease-file.ts";
 
 /** A singleton's guard process checks the lease this often: timers stop during a suspend. */

@@ -8,8 +8,9 @@ import type { TaskId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import { killProcess } from "@skein/common/system/process/kill";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import { findTaskCgroup, killTaskQuickly } from "../process/quick-kill.ts";
-import { isProcessAlive, readProcessStat } from "../process/stat.ts";
+import { isProcessAlive } from "../process/stat.ts";
 import {
   readLeaseDeadline,
   readProcessIdentity,

@@ -6,10 +6,10 @@
  *   N3. `setpriv` runs as root inside the task's mounts, so it must not execute or link a file from
  *       them. A task with a mount on a system directory cannot change its privileges.
  */
-import { readFileSync } from "node:fs";
 import { capabilityBit, type TaskPrivileges } from "@skein/common/model/privileges";
 import { fail, ok, type Result } from "@skein/common/result";
 import { findHostTool } from "@skein/common/system/process/host-tool";
+import { readOwnCapabilities } from "@skein/common/system/process/process-stat";
 import type { RunSpec } from "../engine.ts";
 import { containsPath } from "../mounts/mount-plan.ts";
 import { resolveHostGroup, type TaskUser } from "./user.ts";
@@ -99,8 +99,7 @@ function toSetprivName(capability: string): string {
 
 /** The numbers of the capabilities that this process may pass on. */
 export function readCapabilityBoundingSet(): readonly number[] {
-  const line = /^CapBnd:\s*([0-9a-f]+)$/m.exec(readFileSync("/proc/self/status", "utf8"));
-  const bits = BigInt(`0x${line?.[1] ?? "0"}`);
+  const bits = readOwnCapabilities("CapBnd");
   return [...Array(64).keys()].filter((at) => ((bits >> BigInt(at)) & 1n) === 1n);
 }
 

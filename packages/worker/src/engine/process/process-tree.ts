@@ -12,16 +12,17 @@ import type { TaskId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { SignalName } from "@skein/common/model/signals";
 import { killProcessGroup } from "@skein/common/system/process/kill";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
+import type { ScannedProcess } from "@skein/common/system/process/task-marks";
 import { withDescendantProcesses } from "@skein/common/system/process/task-marks";
 import { readContainerPid } from "../container/container.ts";
-import type { ProcessIdentity, ScannedProcess } from "./stat.ts";
+import type { ProcessIdentity } from "./stat.ts";
 import {
   isInsideContainer,
   isProcessAlive,
   isStoppedState,
   ProcessScanner,
   readCommandLine,
-  readProcessStat,
   signalProcess,
 } from "./stat.ts";
 import { WRAPPER_SIGNALS } from "./wrapper.ts";

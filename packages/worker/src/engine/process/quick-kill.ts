@@ -2,12 +2,13 @@
  * Kills a task without a scan of /proc. A scan reads every process of the machine, which takes
  * seconds under overload. The work here grows only with the task.
  */
-import { readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { TaskId } from "@skein/common/ids";
+import { parsePids } from "@skein/common/proc-stat";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { killProcess, killProcessGroup } from "@skein/common/system/process/kill";
-import { readProcText } from "@skein/common/system/process/proc-file";
+import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
+import { listChildPids } from "@skein/common/system/process/process-stat";
 import { listFreezerGroups, thawGroup } from "../limits/freezer.ts";
 import { isProcessAlive, type ProcessIdentity } from "./stat.ts";
 
@@ -35,34 +36,12 @@ export function killTaskQuickly(
   const groups = isAlive && cgroup ? listFreezerGroups(basename(cgroup), wrapper.pid) : [];
   // List them first: the children of a killed process get another parent.
   const pids = new Set(isAlive ? [wrapper.pid] : []);
-  for (const pid of pids) for (const child of listChildren(pid)) pids.add(child);
-  for (const pid of cgroup === undefined ? [] : readPids(join(cgroup, "cgroup.procs"))) {
-    pids.add(pid);
-  }
+  for (const pid of pids) for (const child of listChildPids(pid)) pids.add(child);
+  const members = cgroup === undefined ? "" : readProcOrEmpty(join(cgroup, "cgroup.procs"));
+  // A cgroup lists a process of another pid namespace as 0.
+  for (const pid of parsePids(members)) if (pid > 1) pids.add(pid);
   if (isAlive) killProcessGroup(wrapper.pid, "SIGKILL");
   for (const pid of pids) killProcess(pid, "SIGKILL");
   // In version 1, a frozen process ends only after the thaw.
   for (const group of groups) thawGroup(group);
-}
-
-/** The kernel lists a child under the thread that started it. */
-function listChildren(pid: number): readonly number[] {
-  try {
-    const threads = readdirSync(`/proc/${pid}/task`);
-    return threads.flatMap((thread) => readPids(`/proc/${pid}/task/${thread}/children`));
-  } catch {
-    return []; // The process has ended.
-  }
-}
-
-function readPids(path: string): readonly number[] {
-  try {
-    // A cgroup lists a process of another pid namespace as 0.
-    return readProcText(path)
-      .split(/\s/)
-      .map(Number)
-      .filter((pid) => pid > 1);
-  } catch {
-    return []; // The thread or the group is gone, or the kernel does not list children.
-  }
 }

@@ -11,13 +11,14 @@ import { closeSync, openSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import { systemClock } from "@skein/common/system/system-clock";
 import { runHealthCheck } from "../health-check.ts";
 import { lowerCpuPriority } from "../limits/priority.ts";
 import { TaskFiles } from "../task-files.ts";
 import { describeSystemError } from "./resolve.ts";
 import type { MessageFromSpawner, MessageToSpawner, SpawnRequest } from "./spawner.ts";
-import { readProcessStat, readStartPhase } from "./stat.ts";
+import { readStartPhase } from "./stat.ts";
 import { releaseWrapperShell, spawnWrapperShell } from "./wrapper.ts";
 
 /** Shortest pause between checks that a program has finished starting. */

@@ -2,16 +2,25 @@
  * Reads process information from Linux's /proc. A process is identified by pid, start time and boot
  * id, because a pid may have been reused by the time it is needed.
  */
-import { existsSync, readdirSync, readlinkSync } from "node:fs";
+import { existsSync, readlinkSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { SignalName } from "@skein/common/model/signals";
+import type { ProcessStat } from "@skein/common/proc-stat";
 import { killProcess } from "@skein/common/system/process/kill";
-import { readProcText } from "@skein/common/system/process/proc-file";
-import { hasProcessExited, readProcStatFields } from "@skein/common/system/process/process-stat";
+import { readProcOrEmpty, readProcText } from "@skein/common/system/process/proc-file";
+import {
+  listChildPids,
+  listThreadChildren,
+  listThreadIds,
+  readProcessStat,
+} from "@skein/common/system/process/process-stat";
 import { HAS_PROCFS, readPsRow } from "@skein/common/system/process/ps";
-import type { ProcessEnvironmentCache } from "@skein/common/system/process/task-marks";
-import { scanTaskProcesses } from "@skein/common/system/process/task-marks";
+import type { ScannedProcess } from "@skein/common/system/process/task-marks";
+import {
+  type ProcessEnvironmentCache,
+  scanTaskProcesses,
+} from "@skein/common/system/process/task-marks";
 
 /** A program that has used this much CPU time counts as working, no longer as starting. */
 export const START_CPU_MS_MAX = 500;
@@ -25,49 +34,12 @@ export interface ProcessIdentity {
   readonly bootId: string;
 }
 
-export interface ProcessStat {
-  readonly pid: number;
-  /** "R", "S", "Z" … */
-  readonly state: string;
-  readonly parent: number;
-  readonly group: number;
-  readonly session: number;
-  readonly startTime: number;
-  /** CPU time used so far, including that of the children that it has reaped. */
-  readonly cpuMs: number;
-  /** All its threads have ended: it is a zombie that its parent has yet to reap. */
-  readonly isOver: boolean;
-}
-
-/** A process, with the inherited traits that show which task it belongs to (task-marks.ts). */
-export interface ScannedProcess extends ProcessStat {
-  readonly marks: ReadonlySet<string>;
-}
-
-/** The unit of the times in `stat`. Linux reports the same on every architecture. */
-const TICK_MS = 10;
-
-/** Undefined when there is no such process (any more). */
-export function readProcessStat(pid: number): ProcessStat | undefined {
-  const fields = readProcStatFields(pid);
-  return fields === undefined ? undefined : parseStat(pid, fields);
-}
-
 /** Not the opposite of `isProcessAlive`: without a free descriptor to look, both are false. */
 export function hasProcessEnded(identity: ProcessIdentity, bootId: string): boolean {
   if (identity.bootId !== bootId) return true;
   const stat = readProcessStat(identity.pid);
   if (stat === undefined) return !existsSync(`/proc/${identity.pid}/stat`);
   return stat.isOver || stat.startTime !== identity.startTime;
-}
-
-function parseStat(pid: number, fields: readonly string[]): ProcessStat | undefined {
-  const [state = "", parent, group, session] = fields;
-  const startTime = Number(fields[19]);
-  if (!Number.isSafeInteger(startTime)) return undefined;
-  const numbers = { parent: Number(parent), group: Number(group), session: Number(session) };
-  const cpuMs = fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * TICK_MS;
-  return { pid, state, ...numbers, startTime, cpuMs, isOver: hasProcessExited(fields) };
 }
 
 /** "runnable": it uses a CPU or waits for one. "blocked": it waits for a disk. */
@@ -78,9 +50,10 @@ export type ProcessStartPhase = "runnable" | "blocked" | "settled";
  * to count as working. Always "settled" if the kernel does not list children.
  */
 export function readStartPhase(wrapper: number): ProcessStartPhase {
-  const children = listChildren(wrapper);
+  const children = listThreadChildren(wrapper);
   if (children?.length === 0) return "runnable"; // The shell is about to start the program.
-  const all = (children ?? []).flatMap(readProcessTree);
+  const readAll = () => (children ?? []).flatMap((pid) => readProcessTree(pid, listThreadChildren));
+  const all = readAll();
   if (all.reduce((sum, { cpuMs }) => sum + cpuMs, 0) >= START_CPU_MS_MAX) return "settled";
   if (all.some(({ state }) => state === "R")) return "runnable";
   // The first thread of Node.js or Java sleeps while others load the program.
@@ -88,7 +61,7 @@ export function readStartPhase(wrapper: number): ProcessStartPhase {
   if (threads.some(({ state }) => state === "R")) return "runnable";
   if (threads.some(({ state }) => state === "D")) return "blocked";
   // Threads are read one by one, so one may have woken another and gone to sleep in between.
-  const again = (children ?? []).flatMap(readProcessTree).flatMap(readThreads);
+  const again = readAll().flatMap(readThreads);
   return isDeepStrictEqual(threads, again) ? "settled" : "runnable";
 }
 
@@ -100,7 +73,7 @@ interface ThreadSample {
 
 function readThreads({ pid }: ProcessStat): readonly ThreadSample[] {
   try {
-    return readdirSync(`/proc/${pid}/task`).map((thread) => {
+    return listThreadIds(pid).map((thread) => {
       const status = readProcText(`/proc/${pid}/task/${thread}/status`);
       const state = /^State:\s(.)/m.exec(status)?.[1] ?? "";
       return { state, sleeps: Number(/^voluntary_ctxt_switches:\s(\d+)/m.exec(status)?.[1] ?? 0) };
@@ -110,20 +83,20 @@ function readThreads({ pid }: ProcessStat): readonly ThreadSample[] {
   }
 }
 
-/** The process and its descendants. */
-export function readProcessTree(pid: number): readonly ProcessStat[] {
+/**
+ * The process and its descendants. A caller that samples often passes `listThreadChildren`, and so
+ * follows only main threads.
+ */
+export function readProcessTree(
+  pid: number,
+  listChildren: typeof listThreadChildren = listChildPids,
+): readonly ProcessStat[] {
   const stat = readProcessStat(pid);
-  return stat === undefined ? [] : [stat, ...(listChildren(pid) ?? []).flatMap(readProcessTree)];
-}
-
-/** Children of the process's first thread. */
-function listChildren(pid: number): readonly number[] | undefined {
-  try {
-    const text = readProcText(`/proc/${pid}/task/${pid}/children`);
-    return text.split(" ").filter(Boolean).map(Number);
-  } catch {
-    return undefined; // The process is gone, or the kernel does not list children.
-  }
+  if (stat === undefined) return [];
+  return [
+    stat,
+    ...(listChildren(pid) ?? []).flatMap((child) => readProcessTree(child, listChildren)),
+  ];
 }
 
 /** Whether this exact process, not just its pid, is alive. */
@@ -136,11 +109,7 @@ export function isProcessAlive(identity: ProcessIdentity, bootId: string): boole
 /** The command line as the kernel has it; empty when there is none (any more). */
 export function readCommandLine(pid: number): string {
   if (!HAS_PROCFS) return readPsRow(pid)?.command ?? "";
-  try {
-    return readProcText(`/proc/${pid}/cmdline`);
-  } catch {
-    return "";
-  }
+  return readProcOrEmpty(`/proc/${pid}/cmdline`);
 }
 
 /** Whether a process is in another pid namespace than this one. True if it has ended. */
@@ -188,9 +157,8 @@ export class ProcessScanner {
 async function searchProc(known: ProcessEnvironmentCache): Promise<readonly ScannedProcess[]> {
   const found: ScannedProcess[] = [];
   let sliceEnd = performance.now() + PROC_SLICE_MS;
-  for (const { pid, fields, marks } of scanTaskProcesses(known)) {
-    const stat = parseStat(pid, fields);
-    if (stat !== undefined) found.push({ ...stat, marks });
+  for (const scanned of scanTaskProcesses(known)) {
+    found.push(scanned);
     if (performance.now() < sliceEnd) continue;
     await nextTurn();
     sliceEnd = performance.now() + PROC_SLICE_MS;

@@ -13,9 +13,10 @@ import { readBootId } from "@skein/common/system/process/boot-id";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { buildUnshareCommand } from "@skein/common/system/process/id-map";
 import { killProcess } from "@skein/common/system/process/kill";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import * as v from "valibot";
 import type { ProcessIdentity } from "../../engine/process/stat.ts";
-import { isProcessAlive, readProcessStat } from "../../engine/process/stat.ts";
+import { isProcessAlive } from "../../engine/process/stat.ts";
 import type { NamespaceAccess } from "../kernel/shell/net-tools.ts";
 
 const FILE = "network.json";

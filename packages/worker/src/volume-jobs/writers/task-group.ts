@@ -1,8 +1,9 @@
 /** Makes sure that one cgroup with a freezer has all processes of a task. */
-import { existsSync, mkdirSync, readdirSync, readlinkSync } from "node:fs";
+import { existsSync, mkdirSync, readlinkSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { readProcText } from "@skein/common/system/process/proc-file";
+import { readProcLink, readProcText } from "@skein/common/system/process/proc-file";
+import { listPids } from "@skein/common/system/process/process-stat";
 import { type FreezerGroup, listFreezerGroups } from "../../engine/limits/freezer.ts";
 import type { ProcessTrees, TaskProcessTree } from "../../engine/process/process-tree.ts";
 import { describeSystemError } from "../../engine/process/resolve.ts";
@@ -50,18 +51,9 @@ export async function gatherTaskProcesses(
 
 /** Finds an exec that has overwritten its environment, and so has no mark of the task. */
 function listMountSharers(wrapper: number): readonly number[] {
-  const namespace = readMountNamespace(wrapper);
-  if (namespace === undefined || namespace === readlinkSync("/proc/self/ns/mnt")) return [];
-  const pids = readdirSync("/proc").map(Number).filter(Number.isInteger);
-  return pids.filter((pid) => readMountNamespace(pid) === namespace);
-}
-
-function readMountNamespace(pid: number): string | undefined {
-  try {
-    return readlinkSync(`/proc/${pid}/ns/mnt`);
-  } catch {
-    return undefined; // The process has ended, or is another user's.
-  }
+  const namespace = readProcLink(`/proc/${wrapper}/ns/mnt`);
+  if (namespace === "" || namespace === readlinkSync("/proc/self/ns/mnt")) return [];
+  return listPids().filter((pid) => readProcLink(`/proc/${pid}/ns/mnt`) === namespace);
 }
 
 function isOutside(pid: number, { version, directory }: FreezerGroup): boolean {
