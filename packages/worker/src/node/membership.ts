@@ -8,7 +8,6 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync } from "node:fs";
 import os from "node:os";
 import { dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { SwarmSettings } from "@skein/common/api/swarm-spec";
 import { clusterId, nodeId, raftId } from "@skein/common/ids";
 import { HEARTBEAT_MS_DEFAULT } from "@skein/common/limits";
@@ -26,6 +25,7 @@ import { forgetUnlockKey } from "@skein/common/system/crypto/autolock";
 import { generateStoreKey, storeKeyFromJson } from "@skein/common/system/crypto/store-key";
 import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
+import { pollUntil } from "@skein/common/system/poll";
 import { systemClock } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { RECORDING_DIRECTORY } from "@skein/common/system/telemetry/node-recording";
@@ -388,8 +388,5 @@ export function hostName(): string {
 export async function waitUntilConnected(worker: Worker, stateDir: string): Promise<void> {
   const isReady = (): boolean =>
     worker.info().connected && readCaBootstrap(join(stateDir, "identity")) === undefined;
-  const until = performance.now() + JOIN_CONNECT_TIMEOUT_MS;
-  while (!isReady() && performance.now() < until) {
-    await sleep(10);
-  }
+  await pollUntil(isReady, { timeoutMs: JOIN_CONNECT_TIMEOUT_MS, intervalMs: 10 });
 }
