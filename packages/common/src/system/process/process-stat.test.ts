@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { Worker } from "node:worker_threads";
 import { expect } from "chai";
+import { killProcess } from "./kill.ts";
 import {
   listChildPids,
   listThreadChildren,
@@ -36,7 +37,7 @@ describe("a process's kernel status", () => {
       expect(listChildPids(process.pid)).to.include(pid);
       expect(listThreadChildren(process.pid)).not.to.include(pid);
     } finally {
-      process.kill(pid);
+      killProcess(pid, "SIGKILL");
       await once(thread, "exit");
     }
   });
