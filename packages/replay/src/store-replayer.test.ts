@@ -14,7 +14,8 @@ import {
   commandEnvelopeSchema,
 } from "@skein/manager/store/command";
 import { encodeEnvelope } from "@skein/manager/store/envelope";
-import { drawArbitrary, toEnvelope } from "@skein/manager/store/random-commands.testing";
+import { toEnvelope } from "@skein/manager/store/random-commands.testing";
+import { drawArbitrary } from "@skein/manager/store/random-draw.testing";
 import { runWorkToCompletion } from "@skein/manager/store/sort-in-steps";
 import { createStore } from "@skein/manager/store/store";
 import { createConfig, createService, initCluster } from "@skein/manager/store/testing";

@@ -6,7 +6,7 @@ import { noMetrics } from "@skein/common/io/metrics";
 import type { RaftConfiguration, RaftEffect } from "@skein/manager/raft/protocol";
 import type { CreateRaftOptions, Raft } from "@skein/manager/raft/raft";
 import type { RaftLimits } from "@skein/manager/raft/timing";
-import { openRaftStorage } from "@skein/manager/wal/raft-storage";
+import { openRaftStorage } from "@skein/manager/wal/open-storage";
 import type { ClientNode, RegisterServer } from "../clients/server.ts";
 import type { SimClock, SimProcessClock } from "../sim-clock.ts";
 import type { CrashLoss, SimDisk } from "../sim-disk.ts";

@@ -13,11 +13,9 @@ import type {
 import {
   type OpenedRaftStorage,
   openRaftStorage,
-  type PersistEffect,
-  type RaftStorage,
   type RaftStorageOptions,
-  type StorageError,
-} from "@skein/manager/wal/raft-storage";
+} from "@skein/manager/wal/open-storage";
+import type { PersistEffect, RaftStorage, StorageError } from "@skein/manager/wal/raft-storage";
 import { seededRandom } from "../seeded-random.ts";
 import { SimDisk, type SimDiskOptions } from "../sim-disk.ts";
 import { VirtualClock } from "../virtual-clock.ts";

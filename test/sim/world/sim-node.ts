@@ -9,7 +9,7 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import { LEASES_CAPABILITY } from "@skein/common/model/singleton";
 import { Manager } from "@skein/manager/manager";
 import type { ManagerDeps } from "@skein/manager/replication/dependencies";
-import { openRaftStorage } from "@skein/manager/wal/raft-storage";
+import { openRaftStorage } from "@skein/manager/wal/open-storage";
 import { Worker, type WorkerDeps } from "@skein/worker/agent/worker";
 import type { SimClock, SimProcessClock, SimProcessOptions } from "../sim-clock.ts";
 import type { SimEndpoint, SimNetwork } from "../sim-network.ts";

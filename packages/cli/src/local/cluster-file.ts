@@ -8,11 +8,11 @@ import { planeSchema } from "@skein/common/model/cluster";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count, type Decoded, decodeWith, text } from "@skein/common/schema";
+import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import * as v from "valibot";
 import { compareNames } from "../output/order.ts";
 import { getClusterIndex } from "./layout.ts";
 import { formatSystemError, getClusterSocketPath, getNodeDirectory } from "./paths.ts";
-import { findManagerPid } from "./processes.ts";
 
 const SCHEMA = 1;
 
@@ -74,6 +74,11 @@ export function readClusterFile(stateDir: string): Result<ClusterFile, ClusterFi
     const reason = `${path} cannot be read (${formatSystemError(error)})`;
     return fail(createError("unreadable", reason, "Run as its owner, or use another --state-dir."));
   }
+}
+
+/** Finds a node's manager process by its lock, whoever started it. */
+export function findManagerPid(stateDir: string, name: string): number | undefined {
+  return findLockHolder(join(getNodeDirectory(stateDir, name), "manager"));
 }
 
 /** Adds the pids of managers that promoted workers have started since the file was written. */

@@ -10,16 +10,25 @@ import { killProcess } from "@skein/common/system/process/kill";
 import type { MessageFromLauncher } from "@skein/common/wire/local-messages";
 import { CLUSTER_STOP_GRACE_MS } from "../limits.ts";
 import { ApiSocketSymlink } from "./api-symlink.ts";
-import type { ClusterFile, LocalClusterNode } from "./cluster-file.ts";
-import { toSocketPath, writeClusterFile } from "./cluster-file.ts";
+import {
+  type ClusterFile,
+  findManagerPid,
+  type LocalClusterNode,
+  toSocketPath,
+  writeClusterFile,
+} from "./cluster-file.ts";
 import { expandListenAddress } from "./machine-addresses.ts";
-import type { NodeProcessKind } from "./node-process.ts";
-import { forkNodeProcess, parseNodeMessage, sendToNode } from "./node-process.ts";
+import {
+  forkNodeProcess,
+  type NodeProcessKind,
+  parseNodeMessage,
+  sendToNode,
+} from "./node-process.ts";
 import { listNodeProcessKinds } from "./own-manager.ts";
 import { formatSystemError } from "./paths.ts";
 import { cleanUpNodeNetworking } from "./planes.ts";
 import { PortHandover } from "./port-handover.ts";
-import { cleanUpTasks, findManagerPid } from "./processes.ts";
+import { cleanUpTasks } from "./processes.ts";
 import { readOwnBuild } from "./running-build.ts";
 import { describeSlowNodes, NO_DELAYS, type NodeDelays } from "./slow-nodes.ts";
 

@@ -4,10 +4,9 @@
  * (task-marks.ts) add the processes that left both, where the system lets us read marks.
  */
 
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { standaloneNodeId } from "@skein/common/api/standalone-id";
 import type { ProcessStat } from "@skein/common/proc-stat";
-import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
@@ -35,11 +34,6 @@ const SIGNAL_ROUNDS_MAX = 10;
 
 type FaultSignal = "SIGKILL" | "SIGSTOP" | "SIGCONT";
 type NamedNode = Pick<LocalClusterNode, "id" | "name">;
-
-/** Finds a node's manager process by its lock, whoever started it. */
-export function findManagerPid(stateDir: string, name: string): number | undefined {
-  return findLockHolder(join(getNodeDirectory(stateDir, name), "manager"));
-}
 
 /** Returns the live processes of one node. */
 export function listLiveNodePids(stateDir: string, node: LocalClusterNode): readonly number[] {

@@ -1,19 +1,7 @@
-/** The Docker log drivers that apply to a plain process. They decide where a task's output goes. */
-import * as v from "valibot";
-import { type Decoded, stringMap } from "../schema.ts";
+/** Checks and reads the options of a log driver. */
 import { checkLogTag } from "./log-attributes.ts";
+import { logDriverSchema } from "./log-driver.ts";
 import { parseSyslogOptions } from "./syslog-options.ts";
-
-/**
- * `json-file` and `local` keep the output on the node, which is also the default. `none` drops it.
- * `syslog` keeps it and also sends it to a server.
- */
-export const logDriverSchema = v.object({
-  name: v.picklist(["json-file", "local", "none", "syslog"]),
-  /** The options as the client sent them. */
-  options: stringMap,
-});
-export type LogDriver = Decoded<typeof logDriverSchema>;
 
 export const LOG_DRIVERS: readonly string[] = logDriverSchema.entries.name.options;
 

@@ -4,7 +4,7 @@ import * as v from "valibot";
 import type { ServiceId, TaskId } from "../ids.ts";
 import { count, type Decoded, flag, id, shortText, stringMap, strings, text } from "../schema.ts";
 import { serviceDomainSchema } from "./domain.ts";
-import { logDriverSchema } from "./log-options.ts";
+import { logDriverSchema } from "./log-driver.ts";
 import { readMessageValues } from "./message-codes.ts";
 import { mountNamespaceFields } from "./mount.ts";
 import { networkAddressSchema, networkAttachmentSpecSchema } from "./network.ts";

@@ -3,7 +3,6 @@
  * the place of addresses. Cluster k owns a block of ports: one that reserves the block, three for
  * each node, and one for each address that a task can have.
  */
-import type { NodeConfig } from "./node-config.ts";
 
 export const SHARED_LOOPBACK = "127.0.0.1";
 /**
@@ -20,7 +19,7 @@ const TASKS_OFFSET = 900;
  */
 export const SHARED_LOOPBACK_POOL_BITS = 20;
 
-export function usesSharedLoopback(config: Pick<NodeConfig, "local" | "address">): boolean {
+export function usesSharedLoopback(config: { local: boolean; address: string }): boolean {
   return config.local && config.address === SHARED_LOOPBACK;
 }
 

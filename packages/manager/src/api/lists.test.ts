@@ -9,8 +9,7 @@ import { listNodes } from "./nodes.ts";
 import { resolveNode, resolveService, resolveTask } from "./resolve.ts";
 import { scene } from "./scene.test.ts";
 import { countServiceTasks, listServices } from "./services.ts";
-import type { RaftSummary } from "./status/cluster-status.ts";
-import { findClusterProblems } from "./status/problems.ts";
+import { findClusterProblems, type RaftSummary } from "./status/problems.ts";
 import { listTasks, TASK_FILTERS } from "./tasks.ts";
 
 const { view } = scene();

@@ -18,16 +18,12 @@ import { ok, type Result } from "@skein/common/result";
 import type { CommandError } from "./command.ts";
 import { duplicatePortError, portsExhausted, portTaken, routingRuleTaken } from "./errors.ts";
 import { readStoredIngressOptions } from "./ingress-labels.ts";
-import type { StoreView } from "./tables.ts";
+import { portKey, type StoreView } from "./tables.ts";
 
 /** First port assigned to a service that specifies no published port (Swarm's range). */
 const ASSIGNED_PORT_FIRST = 30_000;
 /** Last automatically assigned port. With none free, a service gets `ports-exhausted`. */
 const ASSIGNED_PORT_LAST = 32_767;
-
-export function portKey(port: Pick<PortSpec, "protocol" | "publishedPort">): string {
-  return `${port.protocol}/${port.publishedPort}`;
-}
 
 /** Returns the ports with each unspecified ingress port assigned. `old` is set in an update. */
 export function assignPorts(

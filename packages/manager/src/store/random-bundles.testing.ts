@@ -1,7 +1,7 @@
 /** For tests only: random commands about bundles and images, and services that run in them. */
 import { bundleId, serviceId } from "@skein/common/ids";
 import type { Command } from "./command.ts";
-import type { Draw } from "./random-commands.testing.ts";
+import type { Draw } from "./random-draw.testing.ts";
 import { TRUST_MAKERS } from "./random-trust.testing.ts";
 import { serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";

@@ -16,11 +16,11 @@ import {
 import { hasFeature } from "@skein/common/model/features";
 import type { ServiceMode, ServiceSpec, UpdateConfig } from "@skein/common/model/service";
 import { DESIRED_STATES, TASK_STATES, type TaskState } from "@skein/common/model/task-state";
-import fc from "fast-check";
 import type { Command, CommandEnvelope, CommandOf } from "./command.ts";
 import { requiredCommandVersion } from "./command-version.ts";
 import { MORE_MAKERS } from "./random-bundles.testing.ts";
 import { DOMAIN_MAKERS } from "./random-domains.testing.ts";
+import type { Draw } from "./random-draw.testing.ts";
 import { FALLBACK_MAKERS } from "./random-fallbacks.testing.ts";
 import { HOLD_MAKERS } from "./random-holds.testing.ts";
 import { NETWORK_MAKERS, network } from "./random-networks.testing.ts";
@@ -29,31 +29,6 @@ import { VOLUME_MAKERS, VOLUME_NAMES } from "./random-volumes.testing.ts";
 import { initCluster, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
 
-const small = fc.nat({ max: 23 });
-const offByLittle = fc.oneof(
-  { weight: 6, arbitrary: fc.constant(0) },
-  { weight: 1, arbitrary: fc.integer({ min: -2, max: 2 }) },
-  { weight: 1, arbitrary: fc.constant(Number.MAX_SAFE_INTEGER) },
-);
-
-export const drawArbitrary = fc.record({
-  kind: fc.nat(),
-  a: small,
-  b: small,
-  items: fc.array(fc.record({ a: small, b: small, off: offByLittle }), { maxLength: 6 }),
-  off: offByLittle,
-  flag: fc.boolean(),
-  request: fc.oneof(
-    { weight: 9, arbitrary: fc.constant(undefined) },
-    { weight: 1, arbitrary: fc.nat({ max: 9 }) },
-  ),
-  time: fc.nat({ max: 500 }),
-  version: fc.oneof(
-    { weight: 40, arbitrary: fc.constant(1) },
-    { weight: 1, arbitrary: fc.nat({ max: 3 }) },
-  ),
-});
-export type Draw = typeof drawArbitrary extends fc.Arbitrary<infer T> ? T : never;
 type StackStep = CommandOf<"write-stack">["steps"][number];
 type Maker = (view: ClusterView, draw: Draw) => Command;
 

@@ -2,7 +2,7 @@
 import { type NetworkId, networkId, nodeId, sessionId, taskId } from "@skein/common/ids";
 import { FEATURES, hasFeature } from "@skein/common/model/features";
 import type { Command } from "./command.ts";
-import type { Draw } from "./random-commands.testing.ts";
+import type { Draw } from "./random-draw.testing.ts";
 import type { ClusterView } from "./view.ts";
 
 const NAMES = ["web", "__proto__", "", "constructor", "10", "ünï"];

@@ -3,7 +3,7 @@ import { nodeId, secretId, sessionId } from "@skein/common/ids";
 import type { NodeDescription } from "@skein/common/model/node";
 import type { ClusterTrust } from "@skein/common/model/trust";
 import type { Command } from "./command.ts";
-import type { Draw } from "./random-commands.testing.ts";
+import type { Draw } from "./random-draw.testing.ts";
 import { listNodesBlockingRotation } from "./root-rotation.ts";
 import { describeNode, joinNode } from "./testing.ts";
 import type { ClusterView } from "./view.ts";

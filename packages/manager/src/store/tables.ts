@@ -11,18 +11,19 @@
  *       Its address on `ingress` is from the tasks' pool, and is held until its row is deleted.
  */
 import { unreachable } from "@skein/common/assert";
-import type {
-  BundleId,
-  ConfigId,
-  LogIndex,
-  NetworkId,
-  NodeId,
-  SecretId,
-  ServiceId,
-  StackId,
-  TaskId,
+import {
+  type BundleId,
+  type ConfigId,
+  compareIds,
+  type LogIndex,
+  logIndex,
+  type NetworkId,
+  type NodeId,
+  type SecretId,
+  type ServiceId,
+  type StackId,
+  type TaskId,
 } from "@skein/common/ids";
-import { compareIds, logIndex } from "@skein/common/ids";
 import type { Bundle } from "@skein/common/model/bundle";
 import type { Cluster } from "@skein/common/model/cluster";
 import type { Config } from "@skein/common/model/config";
@@ -37,7 +38,6 @@ import type { VolumeCopy } from "@skein/common/model/volume";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import { AddressHolders } from "./network-addresses.ts";
-import { portKey } from "./ports.ts";
 import { GroupedRows, RowSet, toTableView } from "./row-set.ts";
 import type { ClusterView } from "./view.ts";
 import type { RowWrite, TableWrite } from "./write.ts";
@@ -353,4 +353,8 @@ function writeRow<Id extends string, Row extends { readonly id: Id }>(
 /** Only the holder can release: in one commit, the next holder's row may be written first. */
 function release<Id extends string>(holders: Map<string, Id>, what: string, id: Id): void {
   if (holders.get(what) === id) holders.delete(what);
+}
+
+export function portKey(port: Pick<PortSpec, "protocol" | "publishedPort">): string {
+  return `${port.protocol}/${port.publishedPort}`;
 }

@@ -12,6 +12,7 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";
 import { formatSize } from "../../output/text.ts";
 import { type DecidedPath, type PathFacts, suggestKind } from "./decide.ts";
+import type { PathEntry, PathScan } from "./entries.ts";
 import { countBytes } from "./guess.ts";
 import {
   PATH_BUNDLE_BYTES_MAX,
@@ -20,7 +21,6 @@ import {
   PATH_SECRET_BYTES_MAX,
   PATH_VOLUME_BYTES_MAX,
 } from "./limits.ts";
-import type { PathEntry, PathScan } from "./scan.ts";
 import { findSubpath } from "./uses.ts";
 
 export interface PlannedPath extends DecidedPath {

@@ -1,9 +1,9 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
 import { derivePathName } from "./decide.ts";
+import type { PathEntry } from "./entries.ts";
 import { guessPathKind, isKeyFile } from "./guess.ts";
 import { PATH_BUNDLE_BYTES_MAX } from "./limits.ts";
-import type { PathEntry } from "./scan.ts";
 import { escapeListItem, parsePathKinds, readComposeMount, toPathKey } from "./uses.ts";
 
 const PEM = `-----BEGIN EC PRIVATE KEY-----\n${"A".repeat(64)}\n`;

@@ -5,8 +5,8 @@
 import { posix } from "node:path";
 import type { PathKind } from "@skein/common/compose/path-record";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";
+import type { PathEntry, PathScan } from "./entries.ts";
 import { PATH_BUNDLE_BYTES_MAX } from "./limits.ts";
-import type { PathEntry, PathScan } from "./scan.ts";
 import { isWritablePath, type ProjectPath } from "./uses.ts";
 
 function anyOf(words: string): string {

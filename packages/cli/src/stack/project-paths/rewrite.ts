@@ -5,7 +5,7 @@ import { isList, isMap, mapAt, type YamlMap, type YamlTree } from "@skein/common
 import { formatBindLabel } from "@skein/common/model/bind-label";
 import { isExecutableFile, isSecretEntry, type PlannedPath } from "./contents.ts";
 import { type DecidedPath, derivePathName, listHolders, type PathFacts } from "./decide.ts";
-import type { PathEntry } from "./scan.ts";
+import type { PathEntry } from "./entries.ts";
 import {
   findSubpath,
   isWritablePath,

@@ -4,29 +4,9 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
 import { readBundleIgnoreFile } from "@skein/common/system/bundle/list-directory";
+import type { PathEntry, PathScan } from "./entries.ts";
 import { isKeyFile } from "./guess.ts";
 import { PATH_ENTRIES_MAX, PATH_VOLUME_BYTES_MAX, SCANNED_FILE_BYTES_MAX } from "./limits.ts";
-
-export interface PathEntry {
-  /** Relative to the scanned path, which is itself the entry "". */
-  readonly path: string;
-  readonly kind: "file" | "directory" | "link" | "special" | "unreadable";
-  readonly bytes: number;
-  readonly mode: number;
-  readonly uid: number;
-  readonly gid: number;
-  readonly modifiedMs: number;
-  readonly isKey: boolean;
-  /** A link's target, a file's fingerprint, or the error code of an unreadable entry. */
-  readonly detail: string;
-}
-
-export interface PathScan {
-  /** In the order of a bundle's archive. Empty if the path does not exist. */
-  readonly entries: readonly PathEntry[];
-  /** The scan stopped, because the path has more than a volume may be filled with. */
-  readonly isTruncated: boolean;
-}
 
 export interface ScanOptions {
   /** Subpaths that are listed as empty, because their files are stored elsewhere. */

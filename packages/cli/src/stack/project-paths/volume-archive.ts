@@ -4,7 +4,7 @@ import { posix } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createTarStream } from "@skein/common/system/bundle/pack";
 import type { PlannedPath } from "./contents.ts";
-import type { PathEntry } from "./scan.ts";
+import type { PathEntry } from "./entries.ts";
 
 interface ArchiveEntry {
   readonly entry: PathEntry;

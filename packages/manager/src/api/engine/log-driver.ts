@@ -1,5 +1,7 @@
 /** Converts Docker's `LogDriver` of a task to ours. */
-import { checkLogOptions, LOG_DRIVERS, type LogDriver } from "@skein/common/model/log-options";
+
+import type { LogDriver } from "@skein/common/model/log-driver";
+import { checkLogOptions, LOG_DRIVERS } from "@skein/common/model/log-options";
 import type { EngineTaskSpec } from "./service-shape.ts";
 
 interface SentDriver {

@@ -6,10 +6,10 @@ import {
   buildClusterStatus,
   type ClusterStatusInput,
   listClusterProblems,
-  type RaftSummary,
 } from "../status/cluster-status.ts";
 import { findOffsiteProblems } from "../status/offsite-problems.ts";
 import { findOldNodeProblems } from "../status/old-node-problems.ts";
+import type { RaftSummary } from "../status/problems.ts";
 import type { ApiBackend } from "./backend.ts";
 import { listCertificateValidities } from "./certificate-validity.ts";
 import { findSecretProblems } from "./service-secrets.ts";

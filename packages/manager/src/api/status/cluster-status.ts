@@ -16,7 +16,6 @@ import { isJob } from "@skein/common/model/service-mode";
 import type { StoreTime } from "@skein/common/time";
 import type { MissingBundle } from "../../bundles/archive-diff.ts";
 import { getRollout } from "../../leader/orchestrator/rollout.ts";
-import type { RaftMemberInfo } from "../../replication/status.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { portToEngine } from "../engine/service.ts";
@@ -26,7 +25,7 @@ import { countServiceTasks } from "../services.ts";
 import { type ExpiryReport, withExpiryProblems } from "./expiry-problems.ts";
 import { describeJob } from "./job-summary.ts";
 import { buildNodeMessages } from "./node-message.ts";
-import { findClusterProblems } from "./problems.ts";
+import { findClusterProblems, type RaftSummary } from "./problems.ts";
 
 const PUBLISH_NOTE = {
   note: "published ports listen only on each node's advertised address",
@@ -34,18 +33,6 @@ const PUBLISH_NOTE = {
     "To listen on every address, as Docker does, run: skein swarm update --publish-addr all. " +
     "To keep them as they are, use --publish-addr advertised.",
 };
-
-/** This manager's view of Raft and of the other managers. */
-export interface RaftSummary {
-  readonly role: string;
-  readonly term: number;
-  readonly leader?: { readonly nodeId: string; readonly address: string };
-  readonly reachable: ReadonlyMap<string, boolean>;
-  readonly members?: readonly RaftMemberInfo[];
-  readonly quorum: { readonly voters: number; readonly contact: number };
-  readonly commit: number;
-  readonly applied: number;
-}
 
 export interface ClusterStatusInput {
   readonly config: NodeConfig;

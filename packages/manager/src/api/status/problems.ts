@@ -18,13 +18,24 @@ import { findIngressProblems } from "../ingress-settings.ts";
 import { findVolumeRisks } from "../volumes/problems.ts";
 import { findSetProblems } from "../volumes/set-status/problems.ts";
 import { findBackupProblems } from "./backup-problems.ts";
-import type { RaftSummary } from "./cluster-status.ts";
 import { findLabelProblems } from "./label-problems.ts";
 import { findLimitProblems } from "./limit-problems.ts";
 import { findPastFailures } from "./past-failures.ts";
 import { findRehearsalProblems } from "./rehearsal-problems.ts";
 import { findServiceProblems } from "./service-problems.ts";
 import { describeUnreachableTasks } from "./unreachable-tasks.ts";
+
+/** This manager's view of Raft and of the other managers. */
+export interface RaftSummary {
+  readonly role: string;
+  readonly term: number;
+  readonly leader?: { readonly nodeId: string; readonly address: string };
+  readonly reachable: ReadonlyMap<string, boolean>;
+  readonly members?: readonly RaftMemberInfo[];
+  readonly quorum: { readonly voters: number; readonly contact: number };
+  readonly commit: number;
+  readonly applied: number;
+}
 
 export interface ClusterProblemInput {
   readonly view: ClusterView;

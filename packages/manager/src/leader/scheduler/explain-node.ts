@@ -3,7 +3,7 @@
 import { formatPlatform } from "@skein/common/image/manifest";
 import { findUnmetConstraint } from "./constraint.ts";
 import type { NodeCandidate } from "./filter.ts";
-import { listFreeGenericResources } from "./generic.ts";
+import { listFreeGenericResources } from "./node-info.ts";
 import type { FilterPipeline } from "./pipeline.ts";
 
 const MIB = 1024 * 1024;

@@ -24,8 +24,7 @@ import {
   VOLUME_OPTIONS_CAPABILITY,
 } from "@skein/common/model/volume-options";
 import { meetsConstraint } from "./constraint.ts";
-import { listFreeGenericResources } from "./generic.ts";
-import type { NodeInfo } from "./node-info.ts";
+import { listFreeGenericResources, type NodeInfo } from "./node-info.ts";
 
 /** What a group of identical tasks requires of a node. Computed once per group. */
 export interface TaskRequirements {

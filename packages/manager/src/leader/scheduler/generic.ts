@@ -5,8 +5,6 @@
  * without a restart.
  */
 import type { Node } from "@skein/common/model/node";
-import type { Task } from "@skein/common/model/task";
-import type { NodeInfo } from "./node-info.ts";
 
 export const GENERIC_RESOURCE_LABEL = "skein.generic.";
 
@@ -23,27 +21,4 @@ export function listNodeGenericResources(node: Node, kind: string): readonly str
 export function parseGenericUnits(text: string): readonly string[] {
   if (/^\d{1,6}$/.test(text)) return Array.from({ length: Number(text) }, () => "");
   return text.split(",").flatMap((name) => (name.trim() === "" ? [] : [name.trim()]));
-}
-
-export function listFreeGenericResources(
-  { node, generic }: NodeInfo,
-  kind: string,
-): readonly string[] {
-  const held = [...(generic.get(kind) ?? [])];
-  return listNodeGenericResources(node, kind).filter((unit) => {
-    const at = held.indexOf(unit);
-    if (at < 0) return true;
-    held.splice(at, 1);
-    return false;
-  });
-}
-
-/** Picks the task's units on a node that has enough. Each kind maps to a count or to names. */
-export function chooseGenericUnits(info: NodeInfo, task: Task): Readonly<Record<string, string>> {
-  const chosen: Record<string, string> = {};
-  for (const [kind, count] of Object.entries(task.spec.generic ?? {})) {
-    const units = listFreeGenericResources(info, kind).slice(0, count);
-    chosen[kind] = units.every((unit) => unit === "") ? String(count) : units.join(",");
-  }
-  return chosen;
 }

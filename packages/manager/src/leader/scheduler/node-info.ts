@@ -4,7 +4,11 @@ import { isNodeReserved, type Node } from "@skein/common/model/node";
 import type { PortSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { TASK_STATES } from "@skein/common/model/task-state";
-import { type GenericResourceUnits, parseGenericUnits } from "./generic.ts";
+import {
+  type GenericResourceUnits,
+  listNodeGenericResources,
+  parseGenericUnits,
+} from "./generic.ts";
 
 export interface NodeInfo {
   readonly id: NodeId;
@@ -138,4 +142,27 @@ function mergeUnits(a: GenericResourceUnits, b: GenericResourceUnits): GenericRe
 function union(a: ReadonlySet<string>, b: ReadonlySet<string>): ReadonlySet<string> {
   if (b.size === 0) return a;
   return a.size === 0 ? b : new Set([...a, ...b]);
+}
+
+export function listFreeGenericResources(
+  { node, generic }: NodeInfo,
+  kind: string,
+): readonly string[] {
+  const held = [...(generic.get(kind) ?? [])];
+  return listNodeGenericResources(node, kind).filter((unit) => {
+    const at = held.indexOf(unit);
+    if (at < 0) return true;
+    held.splice(at, 1);
+    return false;
+  });
+}
+
+/** Picks the task's units on a node that has enough. Each kind maps to a count or to names. */
+export function chooseGenericUnits(info: NodeInfo, task: Task): Readonly<Record<string, string>> {
+  const chosen: Record<string, string> = {};
+  for (const [kind, count] of Object.entries(task.spec.generic ?? {})) {
+    const units = listFreeGenericResources(info, kind).slice(0, count);
+    chosen[kind] = units.every((unit) => unit === "") ? String(count) : units.join(",");
+  }
+  return chosen;
 }

@@ -7,9 +7,8 @@ import { slotKey, type Task } from "@skein/common/model/task";
 import type { ControllerContext } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { NodeCandidate } from "./filter.ts";
-import { chooseGenericUnits } from "./generic.ts";
 import { createNodeLoadCache, type NodeLoadCache } from "./node-cache.ts";
-import { isTaskActive } from "./node-info.ts";
+import { chooseGenericUnits, isTaskActive } from "./node-info.ts";
 import { getPlacementSpec } from "./pipeline.ts";
 
 /** Recent task failures of a service on one node after which that node is tried last. */

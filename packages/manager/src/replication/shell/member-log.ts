@@ -13,7 +13,7 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Result } from "@skein/common/result";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { forceNewCluster } from "../../raft/force-new-cluster.ts";
-import { type OpenedRaftStorage, openRaftStorage } from "../../wal/raft-storage.ts";
+import { type OpenedRaftStorage, openRaftStorage } from "../../wal/open-storage.ts";
 import type { StorageError } from "../../wal/storage-error.ts";
 import { loadRaftMember, type RaftMemberFile, replaceRaftMember } from "./member-file.ts";
 import { loadRestoredSnapshot, removeRestoreFile } from "./restored-state.ts";

@@ -23,7 +23,8 @@ import {
   TMPFS_DEFAULTS,
   TMPFS_LISTED_OPTIONS,
 } from "@skein/common/api/mount-options";
-import { getLogRetentionBytes, type LogDriver } from "@skein/common/model/log-options";
+import type { LogDriver } from "@skein/common/model/log-driver";
+import { getLogRetentionBytes } from "@skein/common/model/log-options";
 import type { TaskSpec } from "@skein/common/model/service";
 import { readUlimit } from "@skein/common/model/ulimit";
 import { fail, ok, type Result } from "@skein/common/result";
@@ -35,8 +36,13 @@ import {
 import type { ContainerRecord, NewContainerRecord } from "../../standalone/store.ts";
 import { decodeGoBody } from "../request-shapes.ts";
 import { toCommandArgs } from "./image-defaults.ts";
-import type { ContainerCreateRequest, HostConfigRequest } from "./shapes.ts";
-import { containerCreateShape, containerUpdateShape, hostConfigShape } from "./shapes.ts";
+import {
+  type ContainerCreateRequest,
+  containerCreateShape,
+  containerUpdateShape,
+  type HostConfigRequest,
+  hostConfigShape,
+} from "./shapes.ts";
 
 /** The supported log drivers. The node stores the output itself. */
 const LOGS = ["json-file", "local", "none"];

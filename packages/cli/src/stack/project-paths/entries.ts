@@ -1,0 +1,22 @@
+/** What a scan of a project path finds. */
+
+export interface PathEntry {
+  /** Relative to the scanned path, which is itself the entry "". */
+  readonly path: string;
+  readonly kind: "file" | "directory" | "link" | "special" | "unreadable";
+  readonly bytes: number;
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+  readonly modifiedMs: number;
+  readonly isKey: boolean;
+  /** A link's target, a file's fingerprint, or the error code of an unreadable entry. */
+  readonly detail: string;
+}
+
+export interface PathScan {
+  /** In the order of a bundle's archive. Empty if the path does not exist. */
+  readonly entries: readonly PathEntry[];
+  /** The scan stopped, because the path has more than a volume may be filled with. */
+  readonly isTruncated: boolean;
+}
