@@ -1,7 +1,7 @@
 /** Writes the table of labels into its reference page. Only the descriptions are edited there. */
 import { FEATURES } from "@skein/common/model/features";
 import { LABEL_ROWS } from "@skein/common/model/labels/read";
-import type { LabelRow } from "@skein/common/model/labels/table";
+import type { LabelRow } from "@skein/common/model/labels/row";
 import { RELEASES } from "./releases.ts";
 import { updateRows } from "./table-page.ts";
 

@@ -1,6 +1,7 @@
 /** Wrong labels, the cluster's settings, and the secrets that labels name, through the API. */
 import { generateKeyPairSync } from "node:crypto";
-import { LABEL_ROWS, type Labels } from "@skein/common/model/labels/read";
+import { LABEL_ROWS } from "@skein/common/model/labels/read";
+import type { Labels } from "@skein/common/model/labels/row";
 import { expect } from "chai";
 import { createSelfSigned } from "../support/tls.ts";
 import { until } from "../support/wait.ts";

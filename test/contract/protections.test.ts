@@ -2,7 +2,8 @@
 
 import { once } from "node:events";
 import { connect } from "@skein/cli/library";
-import { LABEL_ROWS, type Labels } from "@skein/common/model/labels/read";
+import { LABEL_ROWS } from "@skein/common/model/labels/read";
+import type { Labels } from "@skein/common/model/labels/row";
 import type { ProtectionLabel } from "@skein/common/model/labels/table";
 import { expect } from "chai";
 import { createSelfSigned } from "../support/tls.ts";

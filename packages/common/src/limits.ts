@@ -7,16 +7,10 @@ export const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 export const LINK_QUEUE_BYTES_MAX = 16 * 1024 * 1024;
 /** Timeout of each step of a dial: TCP, TLS, upgrade. It does not prove that the peer is gone. */
 export const DIAL_TIMEOUT_MS = 2000;
-/** Interval between a worker's heartbeats, unless `--dispatcher-heartbeat` sets another. */
-export const HEARTBEAT_MS_DEFAULT = 1000;
 /** Connections per listener that have not shown a certificate yet. */
 export const HANDSHAKES_MAX = 256;
 /** Longest explanation of a refusal that is read from a peer. The rest is cut off. */
 export const LINK_REJECTION_BYTES_MAX = 1024;
-/** Addresses that one node's standalone containers hold on overlay networks, in one log entry. */
-export const NODE_ATTACHMENTS_MAX = 256;
-/** Total length of a standalone container's aliases on an overlay network. Every node gets them. */
-export const ATTACHMENT_ALIAS_CHARACTERS_MAX = 1024;
 
 // Local HTTP
 /** Connections on one API socket: more than any client opens, fewer than the file descriptors. */
@@ -82,22 +76,8 @@ export const TASK_LISTEN_PORTS_MAX = 256;
 export const PUBLISH_ENTRIES_MAX = 64;
 /** Addresses of one host on which published ports listen. Each port has a socket on each. */
 export const PUBLISH_ADDRESSES_MAX = 256;
-/** Response headers that the labels of one service set or remove. */
-export const SERVICE_RESPONSE_HEADERS_MAX = 32;
-/** Path prefixes for which one service asks for a password. Each request is compared with all. */
-export const PASSWORD_PATHS_MAX = 32;
-/** The value of one such header. A content security policy can be long. */
-export const RESPONSE_HEADER_VALUE_BYTES_MAX = 4 * 1024;
 /** The cost of a bcrypt hash in an htpasswd file. Each step doubles it, and 14 takes a second. */
 export const BCRYPT_COST_MAX = 14;
-/** Domains of one service (label `skein.domain`). Each has a certificate of its own. */
-export const SERVICE_DOMAINS_MAX = 20;
-/** Certificates of one service (label `skein.tls`); one can name a hundred hosts. */
-export const SERVICE_CERTIFICATES_MAX = 16;
-
-// Images in the store
-/** Names of one image: they are stored in its row. */
-export const IMAGE_NAMES_MAX = 1000;
 
 /** Skein's own package, packed or not: a node holds it in memory during an upgrade. */
 export const PACKAGE_BYTES_MAX = 64 * 1024 * 1024;
@@ -111,8 +91,6 @@ export const UPGRADE_READY_MS = 45_000;
  * issued after the backup. Versions of the two are thus never confused. etcd does the same.
  */
 export const RESTORE_INDEX_AHEAD = 1_000_000;
-/** Named volumes that a node reports. The cluster learns of further ones only from its tasks. */
-export const NODE_VOLUMES_MAX = 2000;
 
 // Restarts
 /** Longest restart delay for a task that keeps failing. */

@@ -11,20 +11,6 @@ export const PROPOSALS_WAITING_MAX = 10_000;
 /** Largest snapshot accepted from a peer: more than any cluster this process could serve. */
 export const SNAPSHOT_BYTES_MAX = 512 * 1024 * 1024;
 
-// Store
-/**
- * How long a released network address stays unused: longer than nodes' routes or caches keep it.
- */
-export const ADDRESS_COOLDOWN_MS = 60_000;
-/** Prefix length of an automatic subnet: 509 addresses, and 64 subnets in a /16 pool. */
-export const NETWORK_PREFIX_BITS = 23;
-/** Networks in one cluster. Each network costs every node a row. */
-export const NETWORKS_MAX = 1000;
-/** Networks that one service can attach to. */
-export const SERVICE_NETWORKS_MAX = 16;
-/** The slots that a node's labels show as using its volumes: as many as a node holds tasks. */
-export const VOLUME_CLAIMS_MAX = 10_000;
-
 // Raft
 /**
  * The leader's heartbeat interval. Five fit in the shortest election timeout, so one lost message
@@ -72,8 +58,6 @@ export const RAFT_READS_MAX = 4096;
 export const RAFT_MEMBERS_MAX = 16;
 
 // Orchestrator and scheduler
-/** Stop grace period of a service that sets none (Docker's default). */
-export const STOP_GRACE_MS_DEFAULT = 10_000;
 /** How long after the grace period a replacement still waits for the old task's last report. */
 export const STOP_REPORT_MS_MAX = 10_000;
 /** An update's new task fails if it stays unscheduled this long. The failure action applies. */
@@ -94,10 +78,10 @@ export const OUTAGE_GAP_MS = 30_000;
  * start. It covers a worker's longest pause between two connection attempts.
  */
 export const NODE_RETURN_WAIT_MS = 10_000;
-/** Previous specs kept per service. `skein service rollback --to` can restore any of them. */
-export const SERVICE_HISTORY_MAX = 10;
 
 // Engine API
+/** Networks that one service can attach to. */
+export const SERVICE_NETWORKS_MAX = 16;
 /** Replicas of one service. With more, one command would not fit in a Raft message. */
 export const SERVICE_REPLICAS_MAX = 10_000;
 /** Length of a spec's user, host name, stop signal and port name: the store's own limit. */
@@ -124,13 +108,8 @@ export const SNAPSHOT_FILE_CHUNK_BYTES = 1024 * 1024;
 export const PEER_REACHABLE_MS = 1000;
 
 // Trust
-/** Clients of the API over TCP. Their rows are sent to every node at each change. */
-export const CLIENTS_MAX = 256;
 /** Longest validity of a client's certificate. */
 export const CLIENT_CERT_LIFETIME_MS_MAX = 366 * 24 * 60 * 60 * 1000;
-
-/** Revisions of a stack kept for rollback. Each holds the whole stack file. */
-export const STACK_REVISIONS_MAX = 10;
 
 // Reports from nodes
 /** How long a manager waits for a worker's standalone containers before it leaves them out. */
@@ -140,12 +119,7 @@ export const STANDALONE_RESPONSE_BYTES_MAX = 2 * 1024 * 1024;
 /** Size of a secret's value (Swarm's limit). */
 export const SECRET_DATA_BYTES_MAX = 512_000;
 
-/** A task with a volume keeps its slot this long while its node is down: time for a reboot. */
-export const VOLUME_WAIT_MS_DEFAULT = 5 * 60_000;
 /** How long a job's started task keeps its slot while its node is down: time for a reboot. */
 export const JOB_NODE_WAIT_MS_DEFAULT = 5 * 60_000;
 /** Retries of a scheduled run. Their delays add up to 92 s, time for a database to restart. */
 export const SCHEDULED_RETRIES_DEFAULT = 10;
-
-/** Total size of all bundles' archives. Every manager stores all of them. */
-export const BUNDLES_BYTES_MAX = 4 * 1024 ** 3;

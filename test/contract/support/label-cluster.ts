@@ -1,7 +1,7 @@
 /** An in-process cluster with the service `app_web`, and the ways to change that service. */
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import type { Labels } from "@skein/common/model/labels/read";
+import type { Labels } from "@skein/common/model/labels/row";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { requestApi } from "../../support/api-client.ts";

@@ -1,7 +1,8 @@
 /** Merges the labels that a client sends for the cluster with the stored ones. */
 
 import { findLabelError } from "../model/labels/check.ts";
-import { type Labels, readLabel, toStoredLabels } from "../model/labels/read.ts";
+import { readLabel, toStoredLabels } from "../model/labels/read.ts";
+import type { Labels } from "../model/labels/row.ts";
 import { ok } from "../result.ts";
 import { badRequest, type Checked, invalidArgument } from "./api-error.ts";
 

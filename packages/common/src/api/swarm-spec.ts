@@ -1,6 +1,6 @@
 /** The swarm's spec, as `swarm init` and `swarm update` send it. */
 
-import type { SnapshotSettings } from "../model/cluster.ts";
+import { SNAPSHOT_SETTINGS_DEFAULT, type SnapshotSettings } from "../model/cluster.ts";
 import { type PublishAddresses, parsePublishAddresses } from "../model/publish-addresses.ts";
 import { ok } from "../result.ts";
 import { badRequest, type Checked, invalidArgument, unsupported } from "./api-error.ts";
@@ -71,18 +71,13 @@ export const swarmSpecShape = goStruct("Spec", {
 /** Raft's settings as shown by default. A client may send them back as it read them. */
 export const FIXED_SWARM_SPEC = {
   Raft: {
-    SnapshotInterval: 10_000,
+    SnapshotInterval: SNAPSHOT_SETTINGS_DEFAULT.interval,
     KeepOldSnapshots: 0,
-    LogEntriesForSlowFollowers: 500,
+    LogEntriesForSlowFollowers: SNAPSHOT_SETTINGS_DEFAULT.trailingEntries,
     ElectionTick: 10,
     HeartbeatTick: 1,
   },
 } as const;
-
-export const SNAPSHOT_SETTINGS_DEFAULT: SnapshotSettings = {
-  interval: FIXED_SWARM_SPEC.Raft.SnapshotInterval,
-  trailingEntries: FIXED_SWARM_SPEC.Raft.LogEntriesForSlowFollowers,
-};
 
 export interface SwarmSettings {
   readonly labels: Readonly<Record<string, string>>;

@@ -3,14 +3,14 @@
  * them.
  */
 
+import { STACK_LABEL } from "../model/stack.ts";
 import { omitUndefined } from "../omit-undefined.ts";
 import type { ServiceFileReference } from "./files.ts";
 import type { SpecFields } from "./findings.ts";
 import { splitPortAddresses } from "./ports.ts";
-import { type StackService } from "./service.ts";
+import type { StackService } from "./service.ts";
 import { resolveVolumeMount } from "./volumes.ts";
 
-export const STACK_LABEL = "com.docker.stack.namespace";
 export const STACK_IMAGE_LABEL = "com.docker.stack.image";
 
 /** Maps the names in the file to names in the cluster. */

@@ -6,8 +6,9 @@
  *   I1. A name belongs to at most one image.
  *   I2. An image in use is never removed.
  */
-import { IMAGE_NAMES_MAX } from "../limits.ts";
+
 import type { Image, ImageBlob, ImageChange, ImageContent } from "../model/image.ts";
+import { IMAGE_NAMES_MAX } from "../model/limits.ts";
 import { fail, ok, type Result } from "../result.ts";
 import { DANGLING_IMAGE_RETENTION_MS, IMAGES_BYTES_MAX, IMAGES_MAX } from "./limits.ts";
 import { formatImageTag, parseImageReference } from "./reference.ts";

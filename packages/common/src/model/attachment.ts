@@ -4,8 +4,8 @@
  */
 import * as v from "valibot";
 import type { TaskId } from "../ids.ts";
-import { ATTACHMENT_ALIAS_CHARACTERS_MAX } from "../limits.ts";
 import { type Decoded, id, shortText, strings } from "../schema.ts";
+import { ATTACHMENT_ALIAS_CHARACTERS_MAX } from "./limits.ts";
 import { networkAddressSchema } from "./network.ts";
 
 const common = {

@@ -2,10 +2,10 @@
 
 import * as v from "valibot";
 import type { ClusterId } from "../ids.ts";
-import { HEARTBEAT_MS_DEFAULT } from "../limits.ts";
 import { count, type Decoded, id, shortText, stringMap, strings } from "../schema.ts";
 import { apiClientSchema } from "./client.ts";
 import { registrySettingsSchema } from "./image.ts";
+import { HEARTBEAT_MS_DEFAULT } from "./limits.ts";
 import { removedNodeSchema, trustSchema } from "./trust.ts";
 
 /** The data plane: how task addresses are implemented. All nodes of a cluster use the same one. */
@@ -32,6 +32,11 @@ export function getIsolatedNetworkMode(uid: number | undefined): PlaneName {
 /** Swarm's tuning of Raft's snapshots. It is stored and shown. Managers decide by size instead. */
 export const snapshotSettingsSchema = v.object({ interval: count, trailingEntries: count });
 export type SnapshotSettings = Decoded<typeof snapshotSettingsSchema>;
+
+export const SNAPSHOT_SETTINGS_DEFAULT: SnapshotSettings = {
+  interval: 10_000,
+  trailingEntries: 500,
+};
 
 export const clusterSchema = v.object({
   id: id<ClusterId>(),

@@ -1,9 +1,9 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { SERVICE_DOMAINS_MAX } from "../limits.ts";
 import { readAcmeSettings } from "./acme-settings.ts";
 import { parseDomainLabel } from "./domain.ts";
 import { findLabelError } from "./labels/check.ts";
+import { SERVICE_DOMAINS_MAX } from "./limits.ts";
 
 describe("the label skein.domain", () => {
   it("lists hosts, with one port for all", () => {

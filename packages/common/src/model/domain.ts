@@ -1,8 +1,8 @@
 /** A service's domains (label `skein.domain`): host names that it serves by HTTPS. */
 import * as v from "valibot";
-import { SERVICE_DOMAINS_MAX } from "../limits.ts";
 import { fail, ok, type Result } from "../result.ts";
 import { count, type Decoded, shortText, strings } from "../schema.ts";
+import { SERVICE_DOMAINS_MAX } from "./limits.ts";
 
 /** ACME validates a host on port 80, so these ports are not settings. */
 export const HTTP_PORT = 80;

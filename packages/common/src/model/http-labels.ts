@@ -3,17 +3,16 @@
  * an older node must not serve a service that has one (split-route.ts).
  */
 import * as v from "valibot";
-import { SERVICE_RESPONSE_HEADERS_MAX } from "../limits.ts";
 import { omitUndefined } from "../omit-undefined.ts";
 import { fail, ok, type Result } from "../result.ts";
 import { type Decoded, shortText, strings } from "../schema.ts";
-import { type Labels, readLabel } from "./labels/read.ts";
+import { RESPONSE_HEADER_PREFIX, readIngressLabel } from "./labels/ingress.ts";
+import type { Labels } from "./labels/row.ts";
+import { SERVICE_RESPONSE_HEADERS_MAX } from "./limits.ts";
 import { findPathOutside } from "./password-paths.ts";
 
 /** In a node's `namespaces`: it applies these labels. */
 export const HTTP_LABELS_CAPABILITY = "http-labels";
-
-const RESPONSE_HEADER_PREFIX = "skein.http.response-header.";
 
 export const httpOptionsSchema = v.object({
   /** The task gets the path without the service's `path`. */
@@ -48,7 +47,7 @@ export function parseHttpOptions(labels: Labels): Result<HttpOptions, string> {
     stripPrefix: labels["skein.http.strip-prefix"] === "true" || undefined,
     basicAuth: labels["skein.http.basic-auth"],
     responseHeaders: headers.value,
-    basicAuthPaths: readLabel(labels, "skein.http.basic-auth.paths"),
+    basicAuthPaths: readIngressLabel(labels, "skein.http.basic-auth.paths"),
   } as const);
   const path = labels["skein.http.path"];
   if (http.stripPrefix && path === undefined) {

@@ -1,7 +1,7 @@
 /** A container image in a store: its blobs, its platforms and the names that point to it. */
 import * as v from "valibot";
-import { IMAGE_NAMES_MAX } from "../limits.ts";
 import { count, type Decoded, shortText, variant } from "../schema.ts";
+import { IMAGE_NAMES_MAX } from "./limits.ts";
 
 /**
  * Entries in each list of registry settings: mirrors, insecure registries and CA certificates. The

@@ -8,14 +8,14 @@ import { fail, ok, type Result } from "../result.ts";
 import { count, type Decoded, flag, shortText, strings } from "../schema.ts";
 import { httpOptionsSchema, parseHttpOptions } from "./http-labels.ts";
 import {
-  findLabelRow,
-  findValueError,
-  type Labels,
-  readLabel,
-  readSetLabel,
-} from "./labels/read.ts";
-import { ACCESS_LOG_FORMATS, BALANCING_POLICIES, INGRESS_PROTOCOLS } from "./labels/table.ts";
-import { hostRedirectSchema, readRedirects } from "./redirect.ts";
+  ACCESS_LOG_FORMATS,
+  BALANCING_POLICIES,
+  findIngressRow,
+  INGRESS_PROTOCOLS,
+  readIngressLabel,
+} from "./labels/ingress.ts";
+import { findRowError, type Labels } from "./labels/row.ts";
+import { hostRedirectSchema } from "./redirect.ts";
 
 export type BalancingPolicy = (typeof BALANCING_POLICIES)[number];
 
@@ -57,7 +57,8 @@ export function parseIngressOptions(labels: Labels): Result<IngressOptions, stri
   const names = Object.keys(labels).filter((name) => INGRESS_LABEL.test(name));
   if (names.length === 0) return ok(DEFAULT_INGRESS);
   for (const name of names) {
-    const error = findLabelRow(name) ? findValueError(labels, name) : `unknown label ${name}`;
+    const row = findIngressRow(name);
+    const error = row ? findRowError(row, name, labels[name]) : `unknown label ${name}`;
     if (error !== undefined) return fail(error);
   }
   const http = parseHttpOptions(labels);
@@ -74,37 +75,18 @@ export function parseIngressOptions(labels: Labels): Result<IngressOptions, stri
 
 function readOptions(labels: Labels): IngressOptions {
   return {
-    protocol: readLabel(labels, "skein.protocol"),
-    policy: readLabel(labels, "skein.lb.policy"),
-    slowStartMs: readLabel(labels, "skein.lb.slow-start"),
+    protocol: readIngressLabel(labels, "skein.protocol"),
+    policy: readIngressLabel(labels, "skein.lb.policy"),
+    slowStartMs: readIngressLabel(labels, "skein.lb.slow-start"),
     ...omitUndefined({ stickyCookie: labels["skein.http.sticky"] }),
     proxyProtocol: "skein.lb.proxy-protocol" in labels,
     trustForwarded: labels["skein.http.trust-forwarded"] === "true",
-    accessLog: readLabel(labels, "skein.http.access-log"),
-    answerWithinMs: readLabel(labels, "skein.http.answer-within"),
+    accessLog: readIngressLabel(labels, "skein.http.access-log"),
+    answerWithinMs: readIngressLabel(labels, "skein.http.answer-within"),
     ...omitUndefined({
       host: labels["skein.http.host"]?.toLowerCase(),
       path: labels["skein.http.path"],
-      certificates: readLabel(labels, "skein.tls"),
+      certificates: readIngressLabel(labels, "skein.tls"),
     }),
-  };
-}
-
-/**
- * The options for a service's route. They include a label that `parseIngressOptions` ignores:
- * `apply` calls that function, so managers of all releases must agree on its result.
- */
-export function readRouteOptions(labels: Readonly<Record<string, string>>): IngressOptions {
-  const options = parseIngressOptions(labels);
-  if (!options.ok) return DEFAULT_INGRESS;
-  const halfCloseTimeoutMs = readSetLabel(labels, "skein.half-close-timeout");
-  const redirects = readRedirects(labels);
-  // The keys are in the schema's order, because the leader signs the route's JSON text.
-  const { http, ...rest } = options.value;
-  return {
-    ...rest,
-    ...(halfCloseTimeoutMs !== undefined && { halfCloseTimeoutMs }),
-    ...(http && { http }),
-    ...(redirects.length > 0 && { redirects }),
   };
 }

@@ -2,7 +2,8 @@
 import * as v from "valibot";
 import { omitUndefined } from "../omit-undefined.ts";
 import { count, type Decoded, shortText, strings } from "../schema.ts";
-import { type Labels, readSetLabel } from "./labels/read.ts";
+import { readSetLabel } from "./labels/read.ts";
+import type { Labels } from "./labels/row.ts";
 
 /** In a node's `namespaces`: it applies these settings. An earlier release ignores them. */
 export const INGRESS_SETTINGS_CAPABILITY = "ingress-settings";

@@ -1,6 +1,7 @@
 /** The label that limits a password to some paths. The worker matches them in path-guard.ts. */
-import { PASSWORD_PATHS_MAX } from "../limits.ts";
+
 import { fail, ok, type Result } from "../result.ts";
+import { PASSWORD_PATHS_MAX } from "./limits.ts";
 
 /** In a node's `namespaces`: it applies the label. Others ask for the password on all paths. */
 export const PASSWORD_PATHS_CAPABILITY = "password-paths";

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { SERVICE_DOMAINS_MAX } from "../limits.ts";
+import { SERVICE_DOMAINS_MAX } from "./limits.ts";
 import { listDomainHosts, parseRedirectLabel } from "./redirect.ts";
 
 describe("the label skein.http.redirect", () => {

@@ -1,9 +1,9 @@
 /** Redirects from one host name of a service to another (label `skein.http.redirect`). */
 import * as v from "valibot";
-import { SERVICE_DOMAINS_MAX } from "../limits.ts";
 import { fail, ok, type Result } from "../result.ts";
 import { type Decoded, shortText } from "../schema.ts";
 import { isDomainName, parseDomainLabel } from "./domain.ts";
+import { SERVICE_DOMAINS_MAX } from "./limits.ts";
 
 export const hostRedirectSchema = v.object({ from: shortText, to: shortText });
 export type HostRedirect = Decoded<typeof hostRedirectSchema>;

@@ -6,6 +6,9 @@ import * as v from "valibot";
 import type { StackId } from "../ids.ts";
 import { count, type Decoded, id, shortText, text } from "../schema.ts";
 
+/** Docker's CLI and ours put this label on the objects of a stack. */
+export const STACK_LABEL = "com.docker.stack.namespace";
+
 /** A config or secret that was made for a revision; it stays while a kept revision uses it. */
 export const stackFileSchema = v.object({
   kind: v.picklist(["configs", "secrets"]),

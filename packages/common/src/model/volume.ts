@@ -1,8 +1,8 @@
 /** A copy of a named volume: its directory on one node (docs/internals/volumes.md). */
 import * as v from "valibot";
 import type { NodeId } from "../ids.ts";
-import { NODE_VOLUMES_MAX } from "../limits.ts";
 import { count, type Decoded, id, shortText, strings } from "../schema.ts";
+import { NODE_VOLUMES_MAX } from "./limits.ts";
 import { type Task, taskName } from "./task.ts";
 
 const mark = v.exactOptional(v.literal(true));

@@ -5,8 +5,8 @@
  */
 import * as v from "valibot";
 import type { NetworkId, SessionId, TaskId } from "../ids.ts";
-import { NODE_ATTACHMENTS_MAX } from "../limits.ts";
 import { attachmentRequestSchema } from "../model/attachment.ts";
+import { NODE_ATTACHMENTS_MAX } from "../model/limits.ts";
 import { attachedNetworkSchema } from "../model/network.ts";
 import { count, type Decoded, flag, id, shortText, text, variant } from "../schema.ts";
 

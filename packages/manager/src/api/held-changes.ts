@@ -1,7 +1,8 @@
 /** How a direct update, and the status of a service, relate to a stack's held changes. */
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
+
 import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { taskName } from "@skein/common/model/task";
 import { listUnmetDependencies } from "../leader/orchestrator/dependencies.ts";
 import { listBlockingJobTasks } from "../leader/orchestrator/running-jobs.ts";

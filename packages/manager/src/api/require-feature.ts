@@ -2,8 +2,8 @@
 import { type Checked, unsupported } from "@skein/common/api/api-error";
 import type { Cluster } from "@skein/common/model/cluster";
 import { type Feature, hasFeature, OLD_MANAGER } from "@skein/common/model/features";
-import { type Labels, listLabelFeatures } from "@skein/common/model/labels/read";
-import type { LabelPlace } from "@skein/common/model/labels/table";
+import { listLabelFeatures } from "@skein/common/model/labels/read";
+import type { LabelPlace, Labels } from "@skein/common/model/labels/row";
 import { ok } from "@skein/common/result";
 
 /** `action` follows "Cannot", as in "schedule backups". */

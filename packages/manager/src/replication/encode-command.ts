@@ -4,13 +4,16 @@
  * here, so no entry that managers cannot decode reaches the log.
  */
 import type { RequestId } from "@skein/common/ids";
+import { FEATURES } from "@skein/common/model/features";
+import { listLabelFeatures } from "@skein/common/model/labels/read";
 import { fail, ok, type Result } from "@skein/common/result";
 import { RAFT_ENTRY_BYTES_MAX } from "../limits.ts";
 import type { Command } from "../store/command.ts";
 import {
   COMMAND_VERSION_FIRST,
+  listWrittenSpecs,
+  requiredCommandVersion,
   stripNewerFields,
-  versionToPropose,
 } from "../store/command-version.ts";
 import { encodeCheckedEnvelope } from "../store/envelope.ts";
 import { changeTooLarge, invalidCommand, unsupportedCommandVersion } from "../store/errors.ts";
@@ -41,4 +44,19 @@ export function encodeCommand(
   const data = encoded.value;
   if (data.length <= RAFT_ENTRY_BYTES_MAX) return ok(data);
   return fail(changeTooLarge(data.length, RAFT_ENTRY_BYTES_MAX).error);
+}
+
+/**
+ * The cluster version that a leader needs to propose a command. `apply` must not use this function:
+ * an earlier release stores a singleton's label like any other label, and all replicas must behave
+ * the same.
+ */
+export function versionToPropose(command: Command): number {
+  const needed = listWrittenSpecs(command).flatMap(({ labels }) =>
+    listLabelFeatures(labels, "service"),
+  );
+  return Math.max(
+    requiredCommandVersion(command),
+    ...needed.map(({ feature }) => FEATURES[feature]),
+  );
 }

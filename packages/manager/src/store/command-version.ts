@@ -4,7 +4,6 @@
  */
 
 import { FEATURES, type Feature } from "@skein/common/model/features";
-import { listLabelFeatures } from "@skein/common/model/labels/read";
 import { isExtendedMount, type Mount } from "@skein/common/model/mount";
 import type { NetworkSpec } from "@skein/common/model/network";
 import type { ServiceSpec } from "@skein/common/model/service";
@@ -161,19 +160,4 @@ export function stripNewerFields(command: Command, version: number): Command {
   if (version >= FEATURES.diskFull) return { ...command, description: known };
   const { diskFull: _diskFull, ...description } = known;
   return { ...command, description };
-}
-
-/**
- * The cluster version that a leader needs to propose a command. `apply` must not use this function:
- * an earlier release stores a singleton's label like any other label, and all replicas must behave
- * the same.
- */
-export function versionToPropose(command: Command): number {
-  const needed = listWrittenSpecs(command).flatMap(({ labels }) =>
-    listLabelFeatures(labels, "service"),
-  );
-  return Math.max(
-    requiredCommandVersion(command),
-    ...needed.map(({ feature }) => FEATURES[feature]),
-  );
 }

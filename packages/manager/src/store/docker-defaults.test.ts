@@ -1,6 +1,6 @@
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { serviceId } from "@skein/common/ids";
 import { FEATURES } from "@skein/common/model/features";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { expect } from "chai";
 import { createCluster, createService, port, serviceSpec, updateService } from "./testing.ts";
 

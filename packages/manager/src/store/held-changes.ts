@@ -1,5 +1,5 @@
 /** Queries on changes that wait for other services (`Service.held`). */
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import type { ClusterView } from "./view.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** Reads a service's ingress labels in `apply`, where each command version has a fixed result. */
 import { hasFeature } from "@skein/common/model/features";
 import { type IngressOptions, parseIngressOptions } from "@skein/common/model/ingress-options";
-import { listLabelFeatures } from "@skein/common/model/labels/read";
+import { findIngressRow } from "@skein/common/model/labels/ingress";
 import type { ServiceSpec } from "@skein/common/model/service";
 import type { ClusterView } from "./view.ts";
 
@@ -10,9 +10,10 @@ export function readStoredIngressOptions(
   { cluster }: Pick<ClusterView, "cluster">,
   labels: ServiceSpec["labels"],
 ): IngressOptions | undefined {
-  const isUnknown = listLabelFeatures(labels, "service").some(
-    ({ name, feature }) => /^skein\.(http|lb)\./.test(name) && !hasFeature(cluster, feature),
-  );
+  const isUnknown = Object.keys(labels).some((name) => {
+    const feature = findIngressRow(name)?.needs;
+    return feature !== undefined && !hasFeature(cluster, feature);
+  });
   const options = parseIngressOptions(labels);
   return options.ok && !isUnknown ? options.value : undefined;
 }

@@ -18,7 +18,7 @@ import {
 import type { NetworkId } from "@skein/common/ids";
 import { formatAddress, parseAddress, parseSubnet } from "@skein/common/ipv4";
 import type { OverlayNetwork, ReleasedAddress } from "@skein/common/model/network";
-import { ADDRESS_COOLDOWN_MS } from "../limits.ts";
+import { ADDRESS_COOLDOWN_MS } from "./limits.ts";
 
 /** How many addresses of the network are available at `now`, given that `held` are in use. */
 export function countFreeAddresses(network: OverlayNetwork, held: number, now: number): number {

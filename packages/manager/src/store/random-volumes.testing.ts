@@ -1,7 +1,8 @@
 /** For tests only: random commands that write the table of volumes. */
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
+
 import { nodeId, sessionId } from "@skein/common/ids";
 import { FEATURES, hasFeature } from "@skein/common/model/features";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { volumeCopyKey } from "@skein/common/model/volume";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { Command } from "./command.ts";

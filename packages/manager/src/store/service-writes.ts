@@ -6,7 +6,6 @@ import type { JobStatus, Service, ServiceSpec, UpdateStatus } from "@skein/commo
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import { slotKey } from "@skein/common/model/task";
 import { ok, type Result } from "@skein/common/result";
-import { SERVICE_HISTORY_MAX } from "../limits.ts";
 import { checkBundleExists } from "./bundle-uses.ts";
 import type { CommandError } from "./command.ts";
 import { isDeepEqual } from "./compare.ts";
@@ -15,6 +14,7 @@ import { addressesExhausted, noPreviousSpec, objectNotFound } from "./errors.ts"
 import { checkImageExists } from "./image-uses.ts";
 import { withIngressAddress } from "./ingress-address.ts";
 import { recordJobSuccess } from "./job-success.ts";
+import { SERVICE_HISTORY_MAX } from "./limits.ts";
 import { assignPorts } from "./ports.ts";
 import { isTaskUpToDate, withoutPlacement } from "./task-version.ts";
 import { advanceDesiredState, makeCurrentTask } from "./task-writes.ts";

@@ -19,7 +19,7 @@ import {
 } from "@skein/common/ipv4";
 import type { OverlayNetwork } from "@skein/common/model/network";
 import { fail, ok, type Result } from "@skein/common/result";
-import { NETWORK_PREFIX_BITS } from "../limits.ts";
+import { NETWORK_PREFIX_BITS } from "./limits.ts";
 
 /** Prefix length of a network's largest subnet. Keeps the search for a free address short. */
 const SUBNET_BITS_MIN = 16;

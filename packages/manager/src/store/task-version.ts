@@ -2,8 +2,8 @@
 import { configId, secretId } from "@skein/common/ids";
 import type { Service, TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
-import { STOP_GRACE_MS_DEFAULT } from "../limits.ts";
 import { isDeepEqual } from "./compare.ts";
+import { STOP_GRACE_MS_DEFAULT } from "./limits.ts";
 import type { ClusterView } from "./view.ts";
 
 type Placement = "constraints" | "spread" | "strategy" | "maxReplicasPerNode" | "platforms";

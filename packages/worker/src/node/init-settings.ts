@@ -1,11 +1,14 @@
 /** The settings of `swarm init`. Each is either applied, or refused before anything is written. */
 
 import { badRequest, type Checked, unsupported } from "@skein/common/api/api-error";
-import type { SwarmSettings } from "@skein/common/api/swarm-spec";
-import { readSwarmSpec, validateFixedSettings } from "@skein/common/api/swarm-spec";
+import {
+  readSwarmSpec,
+  type SwarmSettings,
+  validateFixedSettings,
+} from "@skein/common/api/swarm-spec";
 import { formatAddress, formatSubnet, parseSubnet } from "@skein/common/ipv4";
-import { HEARTBEAT_MS_DEFAULT } from "@skein/common/limits";
 import type { PlaneName } from "@skein/common/model/cluster";
+import { HEARTBEAT_MS_DEFAULT } from "@skein/common/model/limits";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { Decoded } from "@skein/common/schema";
 import { NODE_CERTIFICATE_VALIDITY_MS } from "@skein/common/system/tls/certificates";

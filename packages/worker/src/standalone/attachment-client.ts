@@ -10,8 +10,8 @@
  */
 import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
-import { NODE_ATTACHMENTS_MAX } from "@skein/common/limits";
 import { type AttachmentRequest, validateAttachmentNames } from "@skein/common/model/attachment";
+import { NODE_ATTACHMENTS_MAX } from "@skein/common/model/limits";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { AttachableNetwork, AttachmentResponse } from "@skein/common/wire/attachment-messages";

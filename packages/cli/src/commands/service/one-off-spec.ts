@@ -1,6 +1,6 @@
 /** Builds the job that `skein service run` creates from a service. */
 import type { ApiService } from "@skein/common/api/objects";
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { expandServiceLabels, expandTemplateWith } from "@skein/common/model/template";
 import { fail } from "@skein/common/result";
 import { textAt } from "../../api/json-path.ts";

@@ -1,7 +1,7 @@
 /** Prints what a deployment changed, and waits for its result. */
 import type { ApiService } from "@skein/common/api/objects";
 import type { DeployedStack, StackChanges } from "@skein/common/api/skein-responses";
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import type { ApiClient } from "../../api/client.ts";
 import { plural } from "../../output/text.ts";
 import { DETACH_OPTION, TIMEOUT_OPTION } from "../service/finish.ts";

@@ -10,9 +10,9 @@ import { type NodePaths, PATH_CHECK_PATHS_MAX } from "@skein/common/api/path-che
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
 import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import { formatBundleReference } from "@skein/common/bundle/reference";
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { type PathRecord, readPathRecord } from "@skein/common/compose/path-record";
 import type { ComposeDiagnostic, YamlTree } from "@skein/common/compose/tree";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
 import type { ApiClient } from "../../api/client.ts";

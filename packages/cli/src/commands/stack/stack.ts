@@ -1,7 +1,7 @@
 /** `skein stack …` deploys, updates and rolls back the contents of a Compose file as a unit. */
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { escapeDollars } from "@skein/common/compose/interpolate";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
 import { Option } from "commander";
 import { stringify } from "yaml";

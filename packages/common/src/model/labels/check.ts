@@ -1,7 +1,7 @@
 /** Finds the `skein.*` labels that are unknown, misplaced or invalid. */
 import { countEdits } from "../../edit-distance.ts";
-import { findLabelRow, findLabelRowAt, findValueError, LABEL_ROWS, type Labels } from "./read.ts";
-import type { LabelPlace } from "./table.ts";
+import { findLabelRow, findLabelRowAt, findValueError, LABEL_ROWS } from "./read.ts";
+import type { LabelPlace, Labels } from "./row.ts";
 
 /** Warnings about one set of labels. Each compares a name with the whole table. */
 const LABEL_WARNINGS_MAX = 10;

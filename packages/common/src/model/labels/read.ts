@@ -1,16 +1,19 @@
 /** Reads labels by the table. The readers are total: an invalid value counts as absent. */
 
 import type { Feature } from "../features.ts";
-import { LABELS, type LabelName, type LabelPlace, type LabelRow } from "./table.ts";
-import type { LabelParser } from "./values.ts";
-
-export type Labels = Readonly<Record<string, string>>;
+import {
+  findRowError,
+  type LabelPlace,
+  type LabelRow,
+  type Labels,
+  parseRowValue,
+  type RowValue,
+  readRowValue,
+  type ValueOrDefault,
+} from "./row.ts";
+import { LABELS, type LabelName } from "./table.ts";
 
 type Table = typeof LABELS;
-type Value<Name extends LabelName> = Table[Name] extends { parse: LabelParser<infer Parsed> }
-  ? Parsed
-  : never;
-type Absent<Name extends LabelName> = Table[Name] extends { default: string } ? never : undefined;
 
 export const LABEL_ROWS: ReadonlyMap<string, LabelRow> = new Map(Object.entries(LABELS));
 const PREFIXES = [...LABEL_ROWS.keys()].filter((name) => name.endsWith("."));
@@ -30,41 +33,28 @@ export function findLabelRowAt(name: string, place: LabelPlace): LabelRow | unde
 export function readLabel<Name extends LabelName>(
   labels: Labels,
   name: Name,
-): Value<Name> | Absent<Name> {
-  return readSetLabel(labels, name) ?? getLabelDefault(name);
+): ValueOrDefault<Table[Name]> {
+  return readRowValue(LABELS[name], labels[name]);
 }
 
 /** The value, without a default. */
 export function readSetLabel<Name extends LabelName>(
   labels: Labels,
   name: Name,
-): Value<Name> | undefined {
-  return parseValue(name, labels[name]) as Value<Name> | undefined;
+): RowValue<Table[Name]> | undefined {
+  return parseRowValue(LABELS[name], labels[name]);
 }
 
-export function getLabelDefault<Name extends LabelName>(name: Name): Value<Name> | Absent<Name> {
-  return parseValue(name, findLabelRow(name)?.default) as Value<Name> | Absent<Name>;
+export function getLabelDefault<Name extends LabelName>(name: Name): ValueOrDefault<Table[Name]> {
+  return readRowValue(LABELS[name]);
 }
 
 export function isLabelOn(labels: Labels, name: string): boolean {
   return name in labels && labels[name] !== findLabelRow(name)?.off;
 }
 
-/** The callers' casts are safe, because the name determines the parser. */
-function parseValue(name: string, text: string | undefined): unknown {
-  const parsed = text === undefined ? undefined : findLabelRow(name)?.parse?.(text);
-  return parsed?.ok ? parsed.value : undefined;
-}
-
-/** Why the label's stored value is invalid, if it is. */
 export function findValueError(labels: Labels, name: string): string | undefined {
-  const text = labels[name];
-  const { parse, off, flag, secrets } = findLabelRow(name) ?? {};
-  const parsed = text === undefined || text === off ? undefined : parse?.(text);
-  if (parsed?.ok !== false) return undefined;
-  // Other proxies take password hashes in such a label.
-  const shown = secrets ? "" : `=${JSON.stringify(text?.slice(0, 100))}`;
-  return `invalid ${flag ?? `label ${name}${shown}`}: ${parsed.error}`;
+  return findRowError(findLabelRow(name), name, labels[name]);
 }
 
 /** Inspect still shows what the client sent. */

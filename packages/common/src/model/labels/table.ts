@@ -3,17 +3,15 @@
  * come from this table. That page (docs/reference/labels.md) says what each label means.
  */
 
-import { parseCron } from "../../cron.ts";
+import { type CronSchedule, parseCron } from "../../cron.ts";
 import { UPDATE_STANDBY_MS_MAX } from "../../limits.ts";
+import { fail } from "../../result.ts";
 import { SHORT_TEXT_MAX } from "../../schema.ts";
 import { parseBindLabel } from "../bind-label.ts";
 import { parseDomainLabel } from "../domain.ts";
 import { toStoredDuration } from "../duration-label.ts";
-import type { Feature } from "../features.ts";
 import { parseImagePruneDelay } from "../image-prune.ts";
-import { parsePasswordPaths } from "../password-paths.ts";
 import { parsePortAddressLabel } from "../port-address.ts";
-import { parseRedirectLabel } from "../redirect.ts";
 import {
   parseSnapshotKeep,
   parseSnapshotSchedule,
@@ -27,135 +25,23 @@ import {
   parseProxyProtocolPorts,
   parseTrustedProxies,
 } from "./cluster-values.ts";
+import { INGRESS_LABELS } from "./ingress.ts";
+import type { LabelRow } from "./row.ts";
 import {
   choice,
-  cronUpTo,
   durationBetween,
-  INGRESS_DURATION,
   type LabelParser,
   matching,
   oneOf,
-  parseCertificateNames,
-  parseHeaderValue,
-  SECRET_NAME_IN_LABEL,
   STORED_DURATION,
   SWITCH,
 } from "./values.ts";
 
-export type LabelPlace =
-  | "service"
-  | "container"
-  | "node"
-  | "cluster"
-  | "volume"
-  | "network"
-  | "secret"
-  | "config"
-  | "log line";
-
-export interface LabelRow {
-  readonly on: LabelPlace;
-  readonly alsoOn?: LabelPlace;
-  /** It gets the stored form. Without it any text is valid. */
-  readonly parse?: LabelParser<unknown>;
-  /** Converts what a client sent to the form that nodes of every release read. */
-  readonly store?: (text: string) => string;
-  /** Absent if there is none, or if it depends on other settings. */
-  readonly default?: string;
-  /** The value that turns the setting off. It needs no feature, and protects nothing. */
-  readonly off?: string;
-  /** The label is refused until every manager has this feature. */
-  readonly needs?: Feature;
-  /** The label is accepted earlier, but has no effect until every manager has this feature. */
-  readonly awaits?: Feature;
-  /** An invalid value gets a warning instead of an error, because releases have accepted it. */
-  readonly isLenient?: true;
-  /** The flag of `skein swarm update` that errors name. */
-  readonly flag?: string;
-  /** The value names secrets with these contents, separated by commas. */
-  readonly secrets?: "certificate" | "passwords";
-  /** A protection never ends without a warning, and a stack deployment keeps it. */
-  readonly protects?:
-    | "password"
-    | "TLS"
-    | "loopback ports"
-    | "singleton"
-    | "snapshots"
-    | "placement";
-  /** The protection that this label only adjusts. */
-  readonly partOf?: string;
-  /** Each entry between commas is a protection of its own. */
-  readonly isList?: true;
-}
-
-export const INGRESS_PROTOCOLS = ["auto", "http", "tcp"] as const;
-export const BALANCING_POLICIES = [
-  "round-robin",
-  "least-connections",
-  "power-of-two",
-  "source-hash",
-] as const;
-export const ACCESS_LOG_FORMATS = ["combined", "json", "off"] as const;
 export const UPDATE_ORDERS = ["stop-first", "start-first", "blue-green"] as const;
 
 /** A name that ends in a dot is a prefix. */
 export const LABELS = {
-  // `apply` reads these through ingress-options.ts, so what a released row accepts is frozen. A new
-  // label below `skein.http` or `skein.lb` needs a feature.
-  "skein.protocol": { on: "service", parse: oneOf(...INGRESS_PROTOCOLS), default: "auto" },
-  "skein.tls": {
-    on: "service",
-    parse: parseCertificateNames,
-    secrets: "certificate",
-    protects: "TLS",
-  },
-  "skein.lb.policy": { on: "service", parse: oneOf(...BALANCING_POLICIES), default: "round-robin" },
-  "skein.lb.slow-start": { on: "service", ...INGRESS_DURATION, default: "0s" },
-  "skein.lb.proxy-protocol": { on: "service", parse: oneOf("v2") },
-  "skein.http.host": {
-    on: "service",
-    parse: matching(
-      /^(\*\.)?[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/i,
-      'a host name, or "*." and a domain',
-    ),
-  },
-  "skein.http.path": {
-    on: "service",
-    parse: matching(/^\/[\x21-\x7e]{0,255}$/, 'a path that begins with "/"'),
-    store: (text) => text.replaceAll("\\,", ","),
-  },
-  "skein.http.sticky": { on: "service", parse: matching(/^[\w-]{1,64}$/, "the name of a cookie") },
-  "skein.http.trust-forwarded": { on: "service", ...SWITCH },
-  "skein.http.answer-within": { on: "service", ...INGRESS_DURATION, default: "60s" },
-  "skein.http.access-log": {
-    on: "service",
-    parse: oneOf(...ACCESS_LOG_FORMATS),
-    default: "combined",
-  },
-  "skein.http.strip-prefix": {
-    on: "service",
-    parse: matching(/^(true|false)$/, "true or false: the prefix is that of skein.http.path"),
-    default: "false",
-    needs: "httpLabels",
-  },
-  "skein.http.response-header.": { on: "service", parse: parseHeaderValue, needs: "httpLabels" },
-  "skein.http.basic-auth": {
-    on: "service",
-    parse: matching(SECRET_NAME_IN_LABEL, "the name of a secret with an htpasswd file"),
-    needs: "httpLabels",
-    secrets: "passwords",
-    protects: "password",
-  },
-  "skein.http.basic-auth.paths": {
-    on: "service",
-    parse: parsePasswordPaths,
-    needs: "basicAuthPaths",
-    protects: "password",
-    partOf: "skein.http.basic-auth",
-    isList: true,
-  },
-
-  "skein.http.redirect": { on: "service", parse: parseRedirectLabel, needs: "httpLabels" },
+  ...INGRESS_LABELS,
   "skein.domain": {
     on: "service",
     parse: parseDomainLabel,
@@ -205,7 +91,7 @@ export const LABELS = {
     off: "failover",
     protects: "placement",
   },
-  // `apply` reads this one too.
+  // `apply` calls this parser too.
   "skein.placement.binds": {
     on: "service",
     parse: parseBindLabel,
@@ -357,3 +243,8 @@ export type LabelName = keyof typeof LABELS;
 export type ProtectionLabel = {
   [Name in LabelName]: (typeof LABELS)[Name] extends { protects: string } ? Name : never;
 }[LabelName];
+
+function cronUpTo(lengthMax: number): LabelParser<CronSchedule> {
+  return (text) =>
+    text.length > lengthMax ? fail(`it is longer than ${lengthMax} characters`) : parseCron(text);
+}

@@ -1,9 +1,8 @@
 /** Parsers of the values in the table of labels. An error completes "invalid label NAME: ". */
-import { type CronSchedule, parseCron } from "../../cron.ts";
 import { parseDuration } from "../../duration.ts";
-import { RESPONSE_HEADER_VALUE_BYTES_MAX, SERVICE_CERTIFICATES_MAX } from "../../limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
 import { INGRESS_DURATION_FORM, readStoredDuration, toStoredDuration } from "../duration-label.ts";
+import { RESPONSE_HEADER_VALUE_BYTES_MAX, SERVICE_CERTIFICATES_MAX } from "../limits.ts";
 
 export type LabelParser<Value> = (text: string) => Result<Value, string>;
 
@@ -56,11 +55,6 @@ export function durationBetween(least: string, most: string): LabelParser<number
       ? ok(ms)
       : fail(`it must be a duration from ${least} to ${most}`);
   };
-}
-
-export function cronUpTo(lengthMax: number): LabelParser<CronSchedule> {
-  return (text) =>
-    text.length > lengthMax ? fail(`it is longer than ${lengthMax} characters`) : parseCron(text);
 }
 
 export function splitLabelList(text = ""): string[] {

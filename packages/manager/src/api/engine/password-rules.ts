@@ -3,10 +3,11 @@
  * Both may run the same program, and the routing rules rank the host above the path.
  */
 import { HTTPS_PORT, isDomainPort, mapDomainPorts } from "@skein/common/model/domain";
-import { type IngressOptions, readRouteOptions } from "@skein/common/model/ingress-options";
+import type { IngressOptions } from "@skein/common/model/ingress-options";
 import { findPathOutside } from "@skein/common/model/password-paths";
 import { matchesHost, matchRoutingRule } from "@skein/common/model/request-rules";
 import type { ServiceSpec } from "@skein/common/model/service";
+import { readRouteOptions } from "../../leader/dispatcher/routes.ts";
 
 interface Rule {
   readonly name: string;

@@ -1,7 +1,6 @@
 /** Turns the label `skein.domain` into a service's domains and their published ports. */
 import { badRequest, type Checked } from "@skein/common/api/api-error";
 import { parsePinnedImage } from "@skein/common/image/reference";
-import { SERVICE_DOMAINS_MAX } from "@skein/common/limits";
 import type { Cluster } from "@skein/common/model/cluster";
 import {
   type DomainLabel,
@@ -13,6 +12,7 @@ import {
   toServiceDomain,
 } from "@skein/common/model/domain";
 import { readLabel } from "@skein/common/model/labels/read";
+import { SERVICE_DOMAINS_MAX } from "@skein/common/model/limits";
 import { readRedirects } from "@skein/common/model/redirect";
 import type { PortSpec, ServiceSpec } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";

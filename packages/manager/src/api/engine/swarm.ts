@@ -1,12 +1,16 @@
 /** The cluster in the Engine API's shape: the `Swarm` part of `/info`. */
 
 import type { ApiInfo, ApiSwarm } from "@skein/common/api/engine-responses";
-import { FIXED_SWARM_SPEC, SNAPSHOT_SETTINGS_DEFAULT } from "@skein/common/api/swarm-spec";
+import { FIXED_SWARM_SPEC } from "@skein/common/api/swarm-spec";
 import { formatWallTime, toNanoseconds } from "@skein/common/api/time";
-import { type Cluster, getHeartbeatMs } from "@skein/common/model/cluster";
+import {
+  type Cluster,
+  getHeartbeatMs,
+  SNAPSHOT_SETTINGS_DEFAULT,
+} from "@skein/common/model/cluster";
 import type { Node } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
-import { NETWORK_PREFIX_BITS } from "../../limits.ts";
+import { NETWORK_PREFIX_BITS } from "../../store/limits.ts";
 
 export interface SwarmInfoInput {
   readonly config: NodeConfig;

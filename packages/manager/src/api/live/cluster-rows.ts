@@ -2,10 +2,10 @@
 
 import type { LiveNode, LiveService, LiveStreamLine, LiveTask } from "@skein/common/api/live";
 import type { Rollout } from "@skein/common/api/rollout";
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import { type NodeId, nodeId, type ServiceId, serviceId } from "@skein/common/ids";
 import { isNodeReserved } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { type Slot, slotKey, type Task, taskName } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import { getRollout } from "../../leader/orchestrator/rollout.ts";

@@ -2,8 +2,7 @@
 
 import type { StackResponse, StackSummary } from "@skein/common/api/skein-responses";
 import { formatWallTime } from "@skein/common/api/time";
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
-import type { Stack } from "@skein/common/model/stack";
+import { STACK_LABEL, type Stack } from "@skein/common/model/stack";
 import type { ClusterView } from "../../store/view.ts";
 import { belongsToStack } from "./types.ts";
 

@@ -5,13 +5,18 @@
  */
 
 import { badRequest, type Checked } from "@skein/common/api/api-error";
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import type { StackSecretOrConfig } from "@skein/common/compose/stack";
-import type { StackFileRow } from "@skein/common/model/stack";
+import { STACK_LABEL, type StackFileRow } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
 import { getStackFileStore, type StackFileStore, type StoredStackFile } from "./file-store.ts";
-import type { StackContext, StackPlanPart, StackRequest, StackStep } from "./types.ts";
-import { belongsToStack, findStack } from "./types.ts";
+import {
+  belongsToStack,
+  findStack,
+  type StackContext,
+  type StackPlanPart,
+  type StackRequest,
+  type StackStep,
+} from "./types.ts";
 
 export interface StackFilePlan {
   readonly before: StackPlanPart;

@@ -10,8 +10,8 @@ import {
 import { type StackNameResolver, toServiceSpec } from "@skein/common/compose/engine-spec";
 import { isComposeJob } from "@skein/common/compose/jobs";
 import type { StackService } from "@skein/common/compose/service";
-import { type NetworkId } from "@skein/common/ids";
-import { type Labels } from "@skein/common/model/labels/read";
+import type { NetworkId } from "@skein/common/ids";
+import type { Labels } from "@skein/common/model/labels/row";
 import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import { ok } from "@skein/common/result";

@@ -1,10 +1,9 @@
 /** Types shared by the planners of a stack deployment: the request, and each planner's result. */
 
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
 import type { YamlTree } from "@skein/common/compose/tree";
 import type { SecretId } from "@skein/common/ids";
 import type { Secret } from "@skein/common/model/secret";
-import type { Stack as StackRow } from "@skein/common/model/stack";
+import { STACK_LABEL, type Stack as StackRow } from "@skein/common/model/stack";
 import type { SealedValue } from "@skein/common/model/trust";
 import type { Result } from "@skein/common/result";
 import type { CommandOf } from "../../store/command.ts";

@@ -2,8 +2,7 @@
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { type LabelFault, listLabelFaults } from "@skein/common/model/labels/check";
-import type { Labels } from "@skein/common/model/labels/read";
-import type { LabelPlace } from "@skein/common/model/labels/table";
+import type { LabelPlace, Labels } from "@skein/common/model/labels/row";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { Service } from "@skein/common/model/service";
 import { nodeName } from "../../store/node-name.ts";

@@ -1,6 +1,7 @@
 /** Finds the limits that were reached without a request that the API could have refused. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import { NODE_VOLUMES_MAX, PUBLISHED_PORTS_MAX, TASK_LISTEN_PORTS_MAX } from "@skein/common/limits";
+import { PUBLISHED_PORTS_MAX, TASK_LISTEN_PORTS_MAX } from "@skein/common/limits";
+import { NODE_VOLUMES_MAX } from "@skein/common/model/limits";
 import { LIMIT_CHECK } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem } from "@skein/common/model/problem-kinds";

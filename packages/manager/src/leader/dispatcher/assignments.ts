@@ -26,14 +26,14 @@ import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { ValueRecorder } from "@skein/common/recording/draws";
 import { type Instant, later } from "@skein/common/time";
 import { countEncodedBytes } from "@skein/common/wire/codec";
-import type {
-  Assignment,
-  HelloTaskReport,
-  MessageToWorker,
+import {
+  type Assignment,
+  encodeAssignedPorts,
+  type HelloTaskReport,
+  type MessageToWorker,
 } from "@skein/common/wire/dispatch-messages";
-import { encodeAssignedPorts } from "@skein/common/wire/dispatch-messages";
-import { STOP_GRACE_MS_DEFAULT } from "../../limits.ts";
 import { resolveDrainTimeoutMs } from "../../store/drain-timeout.ts";
+import { STOP_GRACE_MS_DEFAULT } from "../../store/limits.ts";
 import type { SecretDecryptor } from "../../store/open-secret.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";

@@ -5,14 +5,18 @@
  * (recording/draws.ts).
  */
 import type { Machine, Wake } from "@skein/common/host/machine";
-import { HEARTBEAT_MS_DEFAULT } from "@skein/common/limits";
+import { HEARTBEAT_MS_DEFAULT } from "@skein/common/model/limits";
 import {
   type RecordedRandomValues,
   replayRandomValues,
   type ValueRecorder,
 } from "@skein/common/recording/draws";
-import type { ObjectGraphSchema, SavedObjectGraph } from "@skein/common/recording/object-graph";
-import { restoreObjectGraph, saveObjectGraph } from "@skein/common/recording/object-graph";
+import {
+  type ObjectGraphSchema,
+  restoreObjectGraph,
+  type SavedObjectGraph,
+  saveObjectGraph,
+} from "@skein/common/recording/object-graph";
 import type { RecordableStateMachine, Recorder } from "@skein/common/recording/recorder";
 import type { Redactor } from "@skein/common/recording/redact";
 import { summarizeStep } from "@skein/common/recording/step-summary";

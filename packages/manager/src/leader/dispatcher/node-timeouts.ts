@@ -3,7 +3,7 @@
  * passes, the leader adds slack for its own slowness, as in Lifeguard's local health (Dadgar and
  * others, 2018). Slack is zero on a quiet cluster, and a refused connection never waits for it.
  */
-import { HEARTBEAT_MS_DEFAULT } from "@skein/common/limits";
+import { HEARTBEAT_MS_DEFAULT } from "@skein/common/model/limits";
 import { addDelaySample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
 import { type Instant, instant, later } from "@skein/common/time";
 import {

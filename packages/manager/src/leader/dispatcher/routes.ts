@@ -14,8 +14,14 @@
 import { compareIds, type ServiceId } from "@skein/common/ids";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { isDomainPort } from "@skein/common/model/domain";
-import { DEFAULT_INGRESS, readRouteOptions } from "@skein/common/model/ingress-options";
+import {
+  DEFAULT_INGRESS,
+  type IngressOptions,
+  parseIngressOptions,
+} from "@skein/common/model/ingress-options";
+import { readSetLabel } from "@skein/common/model/labels/read";
 import type { Node } from "@skein/common/model/node";
+import { readRedirects } from "@skein/common/model/redirect";
 import {
   hasPublishedPorts,
   type RouteBackend,
@@ -25,6 +31,7 @@ import {
 } from "@skein/common/model/routes";
 import type { PortSpec, Service } from "@skein/common/model/service";
 import { splitRoute, toPortsRowId, toRowServiceId } from "@skein/common/model/split-route";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { expandTemplate } from "@skein/common/model/template";
@@ -194,9 +201,6 @@ function isSame(a: object, b: object): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }
 
-/** Docker's CLI and ours put this label on the objects of a stack. */
-const STACK_LABEL = "com.docker.stack.namespace";
-
 /**
  * Builds a service's DNS names on its overlay networks. Returns undefined if the service is only on
  * the default network, which has no names.
@@ -222,4 +226,23 @@ function buildDnsNames(view: ClusterView, service: Service): ServiceDnsNames | u
   );
   const base = { dnsrr: spec.endpointMode === "dnsrr", attachments, namedPorts };
   return stack === undefined ? base : { stack, ...base };
+}
+
+/**
+ * The options for a service's route. They include a label that `parseIngressOptions` ignores:
+ * `apply` calls that function, so managers of all releases must agree on its result.
+ */
+export function readRouteOptions(labels: Readonly<Record<string, string>>): IngressOptions {
+  const options = parseIngressOptions(labels);
+  if (!options.ok) return DEFAULT_INGRESS;
+  const halfCloseTimeoutMs = readSetLabel(labels, "skein.half-close-timeout");
+  const redirects = readRedirects(labels);
+  // The keys are in the schema's order, because the leader signs the route's JSON text.
+  const { http, ...rest } = options.value;
+  return {
+    ...rest,
+    ...(halfCloseTimeoutMs !== undefined && { halfCloseTimeoutMs }),
+    ...(http && { http }),
+    ...(redirects.length > 0 && { redirects }),
+  };
 }

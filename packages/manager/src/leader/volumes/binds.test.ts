@@ -6,12 +6,11 @@ import fc from "fast-check";
 import { buildVolumeList } from "../../api/volumes/listing.ts";
 import { listUnplacedBinds, planBindReports } from "../../api/volumes/locate-binds.ts";
 import { findVolumeProblem } from "../../api/volumes/problems.ts";
+import { versionToPropose } from "../../replication/encode-command.ts";
 import type { Command } from "../../store/command.ts";
-import { versionToPropose } from "../../store/command-version.ts";
 import { findStoreViolations } from "../../store/invariants.ts";
 import { FALLBACK_REPORT_MS } from "../orchestrator/fallback.ts";
-import type { ServiceShape } from "../orchestrator/small-cluster.test.ts";
-import { serviceSpec, taskSpec } from "../orchestrator/small-cluster.test.ts";
+import { type ServiceShape, serviceSpec, taskSpec } from "../orchestrator/small-cluster.test.ts";
 import { on, VolumeCluster } from "./cluster.test.ts";
 
 const DATA = "/srv/app/data";

@@ -5,15 +5,15 @@
 import type { Node } from "@skein/common/model/node";
 import { type Task, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
-import type { VolumeClaim } from "@skein/common/model/volume-claims";
 import {
   parseVolumeClaims,
   RESTORED_VOLUME_SLOT,
+  type VolumeClaim,
   withVolumeClaims,
 } from "@skein/common/model/volume-claims";
-import { VOLUME_CLAIMS_MAX } from "../../limits.ts";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
+import { VOLUME_CLAIMS_MAX } from "../../store/limits.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { hasVolumeTable, listOwnCopies } from "../../store/volumes/copies.ts";
 import { listTaskVolumes } from "../../store/volumes/mounts.ts";

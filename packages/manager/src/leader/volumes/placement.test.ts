@@ -1,13 +1,17 @@
 import { parseVolumeClaims } from "@skein/common/model/volume-claims";
 import { type VolumeStorage, volumeStorageSchema } from "@skein/common/model/volume-options";
 import { expect } from "chai";
-import { VOLUME_WAIT_MS_DEFAULT } from "../../limits.ts";
 import type { Command } from "../../store/command.ts";
 import { requiredCommandVersion } from "../../store/command-version.ts";
+import { VOLUME_WAIT_MS_DEFAULT } from "../../store/limits.ts";
 import { isPinnedToVolumes, withVolumePolicy } from "../../store/volumes/policy.ts";
 import { FALLBACK_REPORT_MS } from "../orchestrator/fallback.ts";
-import type { ServiceShape } from "../orchestrator/small-cluster.test.ts";
-import { SmallCluster, serviceSpec, taskSpec } from "../orchestrator/small-cluster.test.ts";
+import {
+  type ServiceShape,
+  SmallCluster,
+  serviceSpec,
+  taskSpec,
+} from "../orchestrator/small-cluster.test.ts";
 
 function mounting(
   source: string,

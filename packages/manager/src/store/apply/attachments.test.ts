@@ -1,7 +1,7 @@
 import { logIndex, networkId, nodeId, sessionId, taskId } from "@skein/common/ids";
-import { NODE_ATTACHMENTS_MAX } from "@skein/common/limits";
 import type { AttachmentRequest } from "@skein/common/model/attachment";
 import { FEATURES } from "@skein/common/model/features";
+import { NODE_ATTACHMENTS_MAX } from "@skein/common/model/limits";
 import { expect } from "chai";
 import { findStoreViolations } from "../invariants.ts";
 import { createStore } from "../store.ts";

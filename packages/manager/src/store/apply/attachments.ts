@@ -2,12 +2,13 @@
  * Attaches standalone containers to overlay networks. A node states all attachments that it wants,
  * so a lost or repeated command leaks no address: the next one corrects it.
  */
-import { NODE_ATTACHMENTS_MAX } from "@skein/common/limits";
+
 import {
   type AttachmentRequest,
   type ContainerAttachment,
   validateAttachmentNames,
 } from "@skein/common/model/attachment";
+import { NODE_ATTACHMENTS_MAX } from "@skein/common/model/limits";
 import type { NetworkAddress } from "@skein/common/model/network";
 import { fail, ok, type Result } from "@skein/common/result";
 import { isDeepEqual } from "../compare.ts";

@@ -2,11 +2,16 @@ import { bundleId, serviceId, stackId } from "@skein/common/ids";
 import { FEATURES } from "@skein/common/model/features";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { expect } from "chai";
-import { STACK_REVISIONS_MAX } from "../../limits.ts";
 import type { Command, CommandOf } from "../command.ts";
 import { findStoreViolations } from "../invariants.ts";
-import type { Bench } from "../testing.ts";
-import { createCluster, createService, serviceSpec, updateService } from "../testing.ts";
+import { STACK_REVISIONS_MAX } from "../limits.ts";
+import {
+  type Bench,
+  createCluster,
+  createService,
+  serviceSpec,
+  updateService,
+} from "../testing.ts";
 
 const CURRENT = { version: FEATURES.mountSources };
 const digest = (n: number): string => `sha256:${String(n).repeat(64)}`;

@@ -2,11 +2,11 @@
 
 import type { Bundle } from "@skein/common/model/bundle";
 import { ok, type Result } from "@skein/common/result";
-import { BUNDLES_BYTES_MAX } from "../../limits.ts";
 import { isBundleVersionUsed, listBundleUsers } from "../bundle-uses.ts";
 import type { CommandError } from "../command.ts";
 import type { CommandHandler } from "../draft.ts";
 import { bundleInUse, bundleNotFound, bundlesFull } from "../errors.ts";
+import { BUNDLES_BYTES_MAX } from "../limits.ts";
 import type { StoreView } from "../tables.ts";
 
 /** Number of bundles in a cluster. Further bundles are rejected. */

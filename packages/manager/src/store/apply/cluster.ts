@@ -1,12 +1,16 @@
 /** Commands that write the cluster's row: its creation, version, trust and API clients. */
-import { SNAPSHOT_SETTINGS_DEFAULT, type SwarmSettings } from "@skein/common/api/swarm-spec";
+
+import type { SwarmSettings } from "@skein/common/api/swarm-spec";
 import { compareIds, nodeId } from "@skein/common/ids";
-import { type Cluster, getHeartbeatMs } from "@skein/common/model/cluster";
+import {
+  type Cluster,
+  getHeartbeatMs,
+  SNAPSHOT_SETTINGS_DEFAULT,
+} from "@skein/common/model/cluster";
 import { FEATURES } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
-import { CLIENTS_MAX } from "../../limits.ts";
 import type { CommandOf } from "../command.ts";
-import { type NewerSettings } from "../command-version.ts";
+import type { NewerSettings } from "../command-version.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
 import {
   clientsExhausted,
@@ -17,6 +21,7 @@ import {
   versionConflict,
 } from "../errors.ts";
 import { withIngressAddress } from "../ingress-address.ts";
+import { CLIENTS_MAX } from "../limits.ts";
 import { listNodesWithOtherIssuer } from "../root-rotation.ts";
 import { hasVolumeTable } from "../volumes/copies.ts";
 import { migrateVolumeLabels } from "../volumes/writes.ts";

@@ -2,12 +2,13 @@
  * Commands that hold a service's change until its dependencies are met, and then apply it. The
  * current spec stays in force meanwhile, so a task that is lost is replaced by the old version.
  */
-import { SERVICE_HISTORY_MAX } from "../../limits.ts";
+
 import { checkBundleExists } from "../bundle-uses.ts";
 import { isSpecVersionCurrent } from "../compare.ts";
 import type { CommandHandler } from "../draft.ts";
 import { objectNotFound, versionConflict } from "../errors.ts";
 import { checkImageExists } from "../image-uses.ts";
+import { SERVICE_HISTORY_MAX } from "../limits.ts";
 import { changeServiceSpec } from "../service-writes.ts";
 import { applyRemoveService } from "./services.ts";
 

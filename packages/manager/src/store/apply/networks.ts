@@ -2,7 +2,6 @@
 import { validateIpamRules } from "@skein/common/address-range";
 import { formatSubnet } from "@skein/common/ipv4";
 import { ok } from "@skein/common/result";
-import { ADDRESS_COOLDOWN_MS, NETWORKS_MAX } from "../../limits.ts";
 import type { CommandHandler } from "../draft.ts";
 import {
   invalidNetworkError,
@@ -12,6 +11,7 @@ import {
   networksExhausted,
   objectNotFound,
 } from "../errors.ts";
+import { ADDRESS_COOLDOWN_MS, NETWORKS_MAX } from "../limits.ts";
 import { chooseGateway, chooseSubnet } from "../subnets.ts";
 import { chooseSubnet6 } from "../subnets6.ts";
 

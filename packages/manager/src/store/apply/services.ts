@@ -1,8 +1,9 @@
 /** Commands that create, update and remove services, and start runs of jobs. */
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
+
 import { hasFeature } from "@skein/common/model/features";
 import type { JobStatus, Service, UpdateStatus } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { slotKey } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { checkBundleExists, listBundleUsers, listServiceBundles } from "../bundle-uses.ts";

@@ -1,7 +1,7 @@
 import { configId, networkId, serviceId, stackId } from "@skein/common/ids";
 import { expect } from "chai";
-import { STACK_REVISIONS_MAX } from "../../limits.ts";
 import type { CommandOf } from "../command.ts";
+import { STACK_REVISIONS_MAX } from "../limits.ts";
 import { type Bench, createCluster, createConfig, createService, serviceSpec } from "../testing.ts";
 
 type WriteStack = CommandOf<"write-stack">;

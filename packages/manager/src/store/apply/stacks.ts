@@ -1,11 +1,11 @@
 /** Writes a stack's row, which holds its revisions. sequence.ts runs the command's steps. */
 import { FEATURES } from "@skein/common/model/features";
 import type { Stack, StackRevision } from "@skein/common/model/stack";
-import { STACK_REVISIONS_MAX } from "../../limits.ts";
 import { listBundleUsers } from "../bundle-uses.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
 import { objectNameTaken, objectNotFound, versionConflict } from "../errors.ts";
 import { hasHeldChanges } from "../held-changes.ts";
+import { STACK_REVISIONS_MAX } from "../limits.ts";
 
 export const applyWriteStack: CommandHandler<"write-stack"> = (draft, command) => {
   const { stackId, name, version, revision } = command;

@@ -1,8 +1,8 @@
 import { nodeId } from "@skein/common/ids";
 import type { ClusterTrust } from "@skein/common/model/trust";
 import { expect } from "chai";
+import { versionToPropose } from "../../replication/encode-command.ts";
 import type { Command } from "../command.ts";
-import { versionToPropose } from "../command-version.ts";
 import { createStore } from "../store.ts";
 import { createBench, createCluster, joinNode } from "../testing.ts";
 

@@ -2,9 +2,8 @@
  * Bind sources that hold data. They are rows of the table of volumes, named by their paths, and
  * place tasks by its rules (docs/internals/volumes.md). `apply` calls this code.
  */
-import { isBindName, LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
+import { isBindName, LOCAL_FILES_CAPABILITY, parseBindLabel } from "@skein/common/model/bind-label";
 import { hasFeature } from "@skein/common/model/features";
-import { readLabel } from "@skein/common/model/labels/read";
 import type { Node } from "@skein/common/model/node";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { VOLUME_NAME_MAX } from "@skein/common/model/volume";
@@ -17,13 +16,15 @@ export function listServiceBinds(
   { labels, task: current }: ServiceSpec,
   task: TaskSpec = current,
 ): readonly string[] {
-  const listed = readLabel(labels, "skein.placement.binds");
-  if (listed === undefined || labels["skein.placement.volumes"] === "failover") return [];
+  const label = labels["skein.placement.binds"];
+  if (label === undefined || labels["skein.placement.volumes"] === "failover") return [];
+  const listed = parseBindLabel(label);
+  if (!listed.ok) return [];
 
   const sources = (task.process.mounts ?? []).flatMap(({ kind, source }) =>
     kind === "bind" ? toDirectory(source) : [],
   );
-  const names = listed
+  const names = listed.value
     .map(toDirectory)
     .filter((path) => sources.some((source) => source.startsWith(path) || path.startsWith(source)))
     // Longer paths with one beginning count as one, which only keeps their tasks together.

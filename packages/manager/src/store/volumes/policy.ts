@@ -3,7 +3,7 @@ import { readStoredDuration } from "@skein/common/model/duration-label";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec, UpdateConfig } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
-import { VOLUME_WAIT_MS_DEFAULT } from "../../limits.ts";
+import { VOLUME_WAIT_MS_DEFAULT } from "../limits.ts";
 import type { ClusterView } from "../view.ts";
 import { hasNamedVolume, listWritableSources } from "./mounts.ts";
 

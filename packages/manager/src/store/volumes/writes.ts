@@ -21,9 +21,9 @@ import {
   RESTORED_VOLUME_SLOT,
   withVolumeClaims,
 } from "@skein/common/model/volume-claims";
-import { VOLUME_CLAIMS_MAX } from "../../limits.ts";
 import { isDeepEqual } from "../compare.ts";
 import type { StoreDraft } from "../draft.ts";
+import { VOLUME_CLAIMS_MAX } from "../limits.ts";
 import { nodeName } from "../node-name.ts";
 import { hasLocalFiles, listRecordedData, listServiceBinds, listTaskData } from "./binds.ts";
 import {

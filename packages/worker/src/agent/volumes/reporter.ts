@@ -7,7 +7,7 @@
 
 import type { SessionId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
-import { NODE_VOLUMES_MAX } from "@skein/common/limits";
+import { NODE_VOLUMES_MAX } from "@skein/common/model/limits";
 import type { VolumeCall, VolumeResponse } from "@skein/common/wire/volume-messages";
 import type { VolumeDisk } from "../../engine/volumes/disk.ts";
 

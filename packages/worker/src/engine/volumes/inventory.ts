@@ -11,7 +11,7 @@ import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { join } from "node:path";
 import { setImmediate as yieldToLoop } from "node:timers/promises";
-import { NODE_VOLUMES_MAX } from "@skein/common/limits";
+import { NODE_VOLUMES_MAX } from "@skein/common/model/limits";
 import type { FoundVolume, VolumeReport } from "@skein/common/model/volume";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import { getVolumeStorage } from "@skein/common/model/volume-options";

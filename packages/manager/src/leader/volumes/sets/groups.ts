@@ -4,9 +4,10 @@
  * Invariant S4: a set follows its directories. If the user replaces or removes one, the set gets a
  * new epoch and its standby is retired, so no capture overwrites the last snapshot of that data.
  */
-import { STACK_LABEL } from "@skein/common/compose/engine-spec";
+
 import { compareIds } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import type { VolumeDirectory } from "@skein/common/model/volume-job";
