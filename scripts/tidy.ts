@@ -4,10 +4,13 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { findFiles } from "./test/find-files.ts";
-import { checkFile } from "./tidy/check-file.ts";
+import { checkFile, parseSource } from "./tidy/check-file.ts";
+import { checkCycles, checkFrozen, FROZEN_LIST } from "./tidy/check-graph.ts";
+import { checkLayers, checkMap, MAP_PAGE } from "./tidy/check-layout.ts";
 import { checkPages } from "./tidy/check-pages.ts";
-import { checkCircles, checkLabels, checkNames } from "./tidy/check-tree.ts";
+import { checkLabels, checkNames } from "./tidy/check-tree.ts";
 import { type Finding, printFinding } from "./tidy/finding.ts";
+import { type Import, listImports } from "./tidy/imports.ts";
 
 const files = findFiles("**");
 const read = (path: string): string => readFileSync(path, "utf8");
@@ -15,13 +18,24 @@ const read = (path: string): string => readFileSync(path, "utf8");
 const pages = new Map(
   files.filter((path) => path.endsWith(".md")).map((path) => [path, read(path)]),
 );
-const findings: Finding[] = [
-  ...files.filter((path) => /\.tsx?$/.test(path)).flatMap((path) => checkFile(path, read(path))),
-  ...checkPages({ pages, exists: existsSync, packaged: JSON.parse(read("package.json")).files }),
-];
+const findings: Finding[] = [];
+const graph = new Map<string, readonly Import[]>();
+for (const path of files.filter((file) => /\.tsx?$/.test(file))) {
+  const source = parseSource(path, read(path));
+  findings.push(...checkFile(source));
+  if (path.startsWith("packages/")) graph.set(path, listImports(source));
+}
 const production = files.filter((path) => /^packages\/.*(?<!\.test)\.tsx?$/.test(path));
 const sources = new Map(production.map((path) => [path, read(path)]));
-findings.push(...checkCircles(sources), ...checkNames(sources), ...checkLabels(sources));
+findings.push(
+  ...checkPages({ pages, exists: existsSync, packaged: JSON.parse(read("package.json")).files }),
+  ...checkLayers(production),
+  ...checkMap(findFiles("packages/*/src/**"), read(MAP_PAGE)),
+  ...checkCycles(graph),
+  ...checkFrozen(graph, read(FROZEN_LIST)),
+  ...checkNames(sources),
+  ...checkLabels(sources),
+);
 for (const finding of findings) console.log(printFinding(finding));
 console.log(`${files.length} files, ${findings.length} findings`);
 process.exitCode = findings.length === 0 ? 0 : 1;

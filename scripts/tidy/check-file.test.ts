@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { checkFile } from "./check-file.ts";
+import { checkFile, parseSource } from "./check-file.ts";
 
 const CORE = "packages/manager/src/raft/election.ts";
 const SHELL = "packages/manager/src/api/shell/server.ts";
@@ -133,20 +133,21 @@ const rows: readonly Row[] = [
 describe("tidy", () => {
   for (const { name, path = CORE, text, rules } of rows) {
     it(`${rules.length === 0 ? "accepts" : "finds"} ${name}`, () => {
-      const found = checkFile(path, HEAD + text);
+      const found = checkFile(parseSource(path, HEAD + text));
       expect([...new Set(found.map((finding) => finding.rule))]).to.deep.equal(rules);
     });
   }
 
   it("asks a core file for a header, on top or at its first declaration", () => {
-    const rulesOf = (text: string): string[] => checkFile(CORE, text).map(({ rule }) => rule);
+    const rulesOf = (text: string): string[] =>
+      checkFile(parseSource(CORE, text)).map(({ rule }) => rule);
     expect(rulesOf("export const a = 1;")).to.deep.equal(["header"]);
     expect(rulesOf('import type { B } from "./b.ts";\n\n/** It. */\nexport const a = 1;')).to.be
       .empty;
   });
 
   it("names the line", () => {
-    const [finding] = checkFile(CORE, `${HEAD}\n\nexport const a = Date.now();`);
+    const [finding] = checkFile(parseSource(CORE, `${HEAD}\n\nexport const a = Date.now();`));
     expect(finding?.line).to.equal(4);
   });
 });

@@ -1,7 +1,7 @@
-/** Checks one TypeScript file by its syntax tree. Pure: text in, findings out. */
+/** Checks one TypeScript file by its syntax tree. */
 import ts from "@typescript/typescript6";
 import type { Finding } from "./finding.ts";
-import { checkImport } from "./imports.ts";
+import { checkImport, findSpecifier } from "./imports.ts";
 import {
   CORE_BANNED_GLOBALS,
   FILE_LINES_MAX,
@@ -25,8 +25,12 @@ interface Context {
   add(node: ts.Node, rule: string, advice: string): void;
 }
 
-export function checkFile(path: string, text: string): readonly Finding[] {
-  const source = ts.createSourceFile(path, text, ts.ScriptTarget.ES2023, true);
+export function parseSource(path: string, text: string): ts.SourceFile {
+  return ts.createSourceFile(path, text, ts.ScriptTarget.ES2023, true);
+}
+
+export function checkFile(source: ts.SourceFile): readonly Finding[] {
+  const { fileName: path, text } = source;
   const findings: Finding[] = [];
   const zone = zoneOf(path);
   const add = (node: ts.Node, rule: string, advice: string): void => {
@@ -95,16 +99,6 @@ function importsHttpClient(node: ts.Node): boolean {
   if (!ts.isImportDeclaration(node)) return false;
   if (!/^"node:https?"$/.test(node.moduleSpecifier.getText())) return false;
   return /^(?!type )(?:[\w*]|.*[{,]\s*(?:request|get)\b)/s.test(node.importClause?.getText() ?? "");
-}
-
-/** What a node imports: by a declaration, by `import("…")`, or by the same in a type. */
-function findSpecifier(node: ts.Node): ts.Node | undefined {
-  if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) return node.moduleSpecifier;
-  if (ts.isImportTypeNode(node) && ts.isLiteralTypeNode(node.argument)) {
-    return node.argument.literal;
-  }
-  const isCall = ts.isCallExpression(node) && node.expression.kind === ts.SyntaxKind.ImportKeyword;
-  return isCall ? node.arguments[0] : undefined;
 }
 
 /** Bans raw `process.kill`: a pid of 0 would signal our own group, and -1 every process. */

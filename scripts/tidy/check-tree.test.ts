@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { checkCircles, checkLabels, checkNames } from "./check-tree.ts";
+import { checkLabels, checkNames } from "./check-tree.ts";
 
 const ROOT = "packages/manager/src/";
 
@@ -9,24 +9,6 @@ function found(check: typeof checkNames, files: Record<string, string>): readonl
 }
 
 describe("tidy, across files", () => {
-  it("finds a circle through two folders, also one of types and of long imports", () => {
-    const files = {
-      "leader/a.ts": 'import type { B } from "./scheduler/b.ts";',
-      "leader/scheduler/b.ts": 'import {\n  c,\n} from "./c.ts";',
-      "leader/scheduler/c.ts": 'export { a } from "@skein/manager/leader/a";',
-      "api/d.ts": 'import { a } from "../leader/a.ts";',
-    };
-    expect(found(checkCircles, files)).to.deep.equal(["leader/a.ts", "leader/scheduler/c.ts"]);
-  });
-
-  it("allows a circle within one folder", () => {
-    const files = {
-      "raft/a.ts": 'import type { B } from "./b.ts";',
-      "raft/b.ts": 'import type { A } from "./a.ts";',
-    };
-    expect(found(checkCircles, files)).to.deep.equal([]);
-  });
-
   it("finds a name that two files of a folder export, but not in builders for tests", () => {
     const files = {
       "raft/a.ts": "export function step(): void;\nexport function step(): void {}",

@@ -1,39 +1,8 @@
 /** Rules that need several files at once. Each takes the production sources by path. */
 import { dirname } from "node:path/posix";
 import type { Finding } from "./finding.ts";
-import { targetPath } from "./imports.ts";
 
 type Sources = ReadonlyMap<string, string>;
-
-/** Files of one folder may import each other's types. A circle through two folders is refused. */
-export function checkCircles(sources: Sources): readonly Finding[] {
-  const imports = new Map([...sources].map(([path, text]) => [path, importsOf(path, text)]));
-  const reachable = new Map<string, ReadonlySet<string>>();
-  const reaches = (from: string, to: string): boolean => {
-    if (!reachable.has(from)) reachable.set(from, reachableFrom(from, imports));
-    return reachable.get(from)?.has(to) === true;
-  };
-  return [...imports].flatMap(([path, targets]) =>
-    targets
-      .filter((target) => dirname(target) !== dirname(path) && reaches(target, path))
-      .map((target) => finding(path, "circle", `${target} leads back here: move what both need`)),
-  );
-}
-
-function importsOf(path: string, text: string): readonly string[] {
-  const found = text.matchAll(/^(?:import|export|\}) .*?from "([^"]+)";$/gm);
-  return [...found].flatMap(([, specifier = ""]) => targetPath(path, specifier) ?? []);
-}
-
-function reachableFrom(
-  start: string,
-  imports: ReadonlyMap<string, readonly string[]>,
-): ReadonlySet<string> {
-  const seen = new Set([start]);
-  // Iterating a set also visits what is added meanwhile.
-  for (const path of seen) for (const target of imports.get(path) ?? []) seen.add(target);
-  return seen;
-}
 
 /** A folder exports a name once. Builders for tests are exempt. */
 export function checkNames(sources: Sources): readonly Finding[] {

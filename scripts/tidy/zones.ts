@@ -90,23 +90,26 @@ export const PACKAGE_IMPORTS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * The folders of each package, lowest layer first. A folder may not import a later one. `volumes`
- * has no place here, because it has a file for each layer.
+ * The top-level folders and files of each package, lowest layer first. None may import a later one.
+ * `*.ts` stands for the files that are not named.
  */
-const FOLDERS: Readonly<Record<string, readonly string[]>> = {
+export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   common: words(
-    "io model wire host recording gossip relay bundle image api trust compose dockerfile preflight system",
+    "*.ts io model wire host recording gossip relay bundle image api trust compose dockerfile preflight system",
   ),
   manager: words(
-    "raft store recording wal log-copies replication trust acme leader withdrawals manager.ts bundles images backups api main.ts",
+    "limits.ts raft store recording wal log-copies replication trust acme leader withdrawals manager.ts bundles images backups api main.ts",
   ),
   worker: words(
     "limits.ts watchdog upgrade dns logs engine dataplane discovery agent images builder bundles volume-jobs standalone api planes node main.ts",
   ),
   cli: words(
-    "api output local server build stack registry import commands library library.ts dashboard replay program.ts main.ts",
+    "limits.ts api output local server build stack registry import commands library library.ts dashboard replay root-command.ts command-modules.ts program.ts run-program.ts list-main.ts main.ts",
   ),
-  dashboard: words("protocol.ts calls.ts model experiments page"),
+  replay: words("*.ts"),
+  dashboard: words(
+    "details.ts experiment.ts incident.ts protocol.ts calls.ts model experiments page",
+  ),
 };
 
 function words(text: string): readonly string[] {
@@ -115,11 +118,17 @@ function words(text: string): readonly string[] {
 
 /** Whether the import goes from a lower folder of a package to a higher one. */
 export function isUpward(from: string, to: string): boolean {
-  const [, owner = "", lower = ""] = /^packages\/([^/]+)\/src\/([^/]+)/.exec(from) ?? [];
-  const [, , upper = ""] = /^packages\/([^/]+)\/src\/([^/]+)/.exec(to) ?? [];
-  const order = FOLDERS[owner] ?? [];
-  const place = order.indexOf(lower);
-  return packageOf(to) === owner && place >= 0 && order.indexOf(upper) > place;
+  const [lower, upper] = [findLayer(from), findLayer(to)];
+  if (lower === undefined || upper === undefined) return false;
+  return packageOf(from) === packageOf(to) && upper > lower;
+}
+
+/** The path's position among the layers of its package. */
+export function findLayer(path: string, folders = FOLDERS): number | undefined {
+  const [, owner = "", name = ""] = /^packages\/([^/]+)\/src\/([^/]+)/.exec(path) ?? [];
+  const order = folders[owner] ?? [];
+  const layer = order.indexOf(name.endsWith(".ts") && !order.includes(name) ? "*.ts" : name);
+  return layer < 0 ? undefined : layer;
 }
 
 export function packageOf(path: string): string | undefined {
