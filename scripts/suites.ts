@@ -110,14 +110,19 @@ const MATRICES = [
   "test/images/database-snapshots.test.ts",
   "test/images/networks.test.ts",
   "test/kernel/flows.test.ts",
+  "test/kernel/local-cluster.test.ts",
   "test/kernel/planes.test.ts",
   "test/production/ssh.test.ts",
   "test/production/without-leader.test.ts",
   "test/machines/disaster.test.ts",
+  "test/machines/releases.test.ts",
   "test/machines/expired-certificates.test.ts",
 ];
 
-/** test/production/production.test.ts ends with its short form. */
+/**
+ * It combines the faults of the other files in test/production, of test/kernel/flows.test.ts,
+ * test/hosts/five-hosts.test.ts and test/machines/install.test.ts.
+ */
 const LONG_DRILL = "test/production/drill.test.ts";
 
 /** These call `useSharedCluster`. */
@@ -259,6 +264,7 @@ const LONG: readonly Definition[] = [
     ...REAL,
     mocha: [
       "test/hosts/copied-disk.test.ts",
+      "test/hosts/fault-commands.test.ts",
       "test/hosts/first-hour.test.ts",
       "test/hosts/up-and-join.test.ts",
     ],

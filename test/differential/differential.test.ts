@@ -25,7 +25,7 @@ function skip(suite: Mocha.Context, reason: string): never {
   return suite.skip();
 }
 
-for (const kind of selectRows({ full: ["root", "one id"], long: ["subordinate ids"] })) {
+for (const kind of selectRows({ full: ["root"], long: ["one id", "subordinate ids"] })) {
   describe(`containers compared with Docker ${version}, on a node with ${kind}`, function () {
     this.timeout(300_000);
     let sandbox: Sandbox | undefined;

@@ -38,8 +38,8 @@ describe("a new user on a local cluster", function () {
       mkdir app checkout
       cp ${HOST_CHECKOUT}/examples/hello/server.js app
       cd ${HOST_CHECKOUT}
-      cp -r --parents package.json packages/*/{package.json,dist} ~/checkout
-      cp -r --parents packages/{cli/bin,worker/preload} ~/checkout
+      tar -c --exclude dist/types --exclude '*.map' package.json packages/*/{package.json,dist} \\
+        packages/{cli/bin,worker/preload} | tar -x -C ~/checkout
       cd
       cp "$(command -v node)" .
       ./node checkout/packages/cli/bin/skein up --detach --no-dashboard --managers 2 --workers 1`);

@@ -1,12 +1,14 @@
 /** Fault commands on hosts that hide the environment and the open files of a task. */
 import { expect } from "chai";
 import { EmulatedHost } from "../support/hosts.ts";
+import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 
 /** One process is an orphan in the task's session, one has a session of its own, one is neither. */
 const TASK = `(sleep 7001 &); perl -MPOSIX -e "setsid; exec qw(sleep 7002)" & exec sleep 7003`;
 
-for (const kind of ["container", "mac"] as const) {
+// In the full tier, one-address.test.ts kills nodes and their tasks on a Mac.
+for (const kind of selectRows({ full: ["container"], long: ["mac"] })) {
   describe(`fault commands on an emulated ${kind}`, () => {
     let host: EmulatedHost;
     const ps = () => host.ok("ps -A -ww -o pid= -o state= -o command=");

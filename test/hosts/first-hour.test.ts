@@ -76,7 +76,8 @@ for (const kind of KINDS) {
       await waitForReply(first, "127.0.0.1", /^Hello from web\.4 .* on worker-\d /);
     });
 
-    if (kind === "linux") {
+    // On every commit, the main job installs the package.
+    if (kind === "container") {
       it("installs the package", async () => {
         await first.follow(README.get("Install as a package") ?? []);
         await first.type("cd ~/skein");

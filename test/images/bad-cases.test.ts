@@ -86,6 +86,7 @@ describe(`an image of ${LAYERS} layers with faults${hasCrun ? "" : " (needs crun
         killAndStart(name, "worker"),
       ),
     ]);
+    await until(WAIT_MS, "it has started", async () => (await cluster.running("deaf"))[0]);
     const poll = ["exec", "deaf.1", "sh", "-c", "set /many/*; echo $#; cat /top"];
     const seen = await until(WAIT_MS, "the task runs", () => cluster.skein(...poll));
     expect(seen).to.equal(`${FILES}\n${LAYERS}\n`);

@@ -17,6 +17,7 @@ import { standbyStateSchema } from "@skein/worker/volume-jobs/standby/rules";
 import { expect } from "chai";
 import * as v from "valibot";
 import { recordMeasurement, useCluster } from "../failures/support/suite.ts";
+import { LIBRARIES } from "../production/materials.ts";
 import { IS_LONG } from "../support/tier.ts";
 import { until, WaitTimeoutError } from "../support/wait.ts";
 import { needContainerNetworks } from "./busybox.ts";
@@ -32,7 +33,7 @@ const LIVE_COPIES_MAX = 10;
 const WAIT_MS = 120_000;
 const run = promisify(execFile);
 
-describe("snapshots of PostgreSQL, MariaDB, SQLite and Redis under load", function databases() {
+describe("snapshots of databases under load", function databases() {
   this.timeout(300_000 + SNAPSHOTS * 30_000);
   let scratch = "";
 
@@ -80,6 +81,7 @@ describe("snapshots of PostgreSQL, MariaDB, SQLite and Redis under load", functi
       Mounts: [
         { Type: "volume", Source: name, Target: "/data" },
         { Type: "bind", Source: join(scratch, name), Target: "/ledger" },
+        { Type: "bind", Source: LIBRARIES, Target: LIBRARIES, ReadOnly: true },
       ],
       StopGracePeriod: 1,
       // The default profile denies io_uring, and MariaDB would write synchronously.
@@ -193,7 +195,7 @@ describe("snapshots of PostgreSQL, MariaDB, SQLite and Redis under load", functi
     return expect.fail(`${LIVE_COPIES_MAX} live copies were all correct`);
   }
 
-  /** All four at once, because each mostly waits. A failure names its database. */
+  /** All at once, because each mostly waits. A failure names its database. */
   async function forEachDatabase(work: (database: Database, name: string) => Promise<void>) {
     const runOne = (database: Database) =>
       work(database, database.name.toLowerCase()).catch((error: Error) => {

@@ -13,10 +13,14 @@ import { promisify } from "node:util";
 import { type NodeId, nodeId } from "@skein/common/ids";
 import { killProcess } from "@skein/common/system/process/kill";
 import { namespacePrefix } from "../../packages/worker/src/planes/kernel/names.ts";
+import { bundle } from "../support/bundle.ts";
 import type { ToHost } from "./host.ts";
 import { commandProgram, PROGRAM, type ProgramCommand } from "./program.ts";
 
-const HOST = fileURLToPath(new URL("./host.ts", import.meta.url));
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+/** Bundled once, because each host would spend seconds in tsx. */
+const BUNDLES = join(ROOT, "dist", `kernel-${process.pid}`);
+const HOST = join(BUNDLES, "test/kernel/host.mjs");
 const exec = promisify(execFile);
 const ip = (line: string) => exec("ip", line.split(" "));
 
@@ -51,6 +55,7 @@ export class Machines {
       // Turn on strict reverse-path filtering, as distributions do.
       await exec("ip", ["netns", "exec", name, "sysctl", "-qw", "net.ipv4.conf.all.rp_filter=1"]);
     }
+    await bundle({ root: ROOT, sources: ["test/kernel/host.ts"], directory: BUNDLES });
     for (const host of this.hosts) host.start();
     const argv = inside(this.#name(this.#count), this.program("client"));
     const client = spawn(argv[0] ?? "", argv.slice(1), { stdio: ["ignore", "pipe", "inherit"] });
@@ -69,7 +74,7 @@ export class Machines {
     await ip(`link del ${this.#run}br`).catch(() => undefined);
     for (const entry of listTaskEntries(FILES, this.hosts))
       rmSync(join(FILES, entry), { recursive: true });
-    rmSync(this.#sockets, { recursive: true, force: true });
+    for (const path of [this.#sockets, BUNDLES]) rmSync(path, { recursive: true, force: true });
   }
 
   /** The command that starts the test program under a name, by which `request` reaches it. */
@@ -139,7 +144,7 @@ export class Host {
   start(): void {
     this.#child = fork(HOST, [], {
       execPath: "/usr/bin/env",
-      execArgv: [...inside(this.#space, [process.execPath, "--import", "tsx"])],
+      execArgv: [...inside(this.#space, [process.execPath])],
       stdio: ["ignore", "inherit", "inherit", "ipc"],
     });
   }

@@ -51,9 +51,10 @@ interface EngineService {
   readonly Endpoint: { readonly VirtualIPs: readonly { readonly Addr: string }[] };
 }
 
+// In the full tier, flows.test.ts, reach.test.ts and test/images/networks.test.ts use own networks.
 for (const mode of selectRows({
-  full: ["own-network", "kernel"],
-  long: ["loopback", "rootless"],
+  full: ["kernel"],
+  long: ["loopback", "own-network", "rootless"],
 })) {
   const plane = mode === "own-network" ? "loopback" : mode;
   const title = `the ${plane} plane${plane === mode ? "" : " with --own-network"}, three machines`;
@@ -248,7 +249,7 @@ for (const mode of selectRows({
     });
 
     it("lets a health check call its own service, which then balances", async () => {
-      const check = `fetch("${toUrl("checked")}").then(() => process.exit())`;
+      const check = `require("http").get("${toUrl("checked")}", () => process.exit())`;
       const Healthcheck = { Test: ["CMD", process.execPath, "-e", check], StartPeriod: 3600e9 };
       await createService("checked", ["front"], 2, { Healthcheck });
       await until(DEADLINE_MS, "a task reaches both replicas", async () => {
@@ -559,7 +560,7 @@ class Load {
     for (let count = 0; !this.#isOver; count += 1) {
       this.#counts.set(route, count);
       // Leave some CPU time for the node.
-      await pause(10);
+      await pause(25);
       const response = await send().catch(String);
       if (!/^web\.\d \S+$/.test(response)) this.#failures.push(`${route} ${count}: ${response}`);
     }

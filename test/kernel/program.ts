@@ -21,9 +21,15 @@ const short = (a) => a.replace("::ffff:", "");
 const answer = (q, r) => r.end(name + " " + short(q.socket.remoteAddress));
 // A kept connection must outlive a restart of its node on a busy machine.
 http.createServer({ keepAliveTimeout: 120000 }, answer).listen(${PORT});
-const get = (url) => fetch(url,
-  { headers: { connection: "close" }, signal: AbortSignal.timeout(5000) })
-  .then((r) => r.text()).catch((e) => e.cause?.code ?? e.name);
+// Not fetch, which takes several times as long to load as Node.js takes to start.
+const get = (url) => new Promise((done) => {
+  const signal = AbortSignal.timeout(5000);
+  const fail = (e) => done(signal.aborted ? signal.reason.name : e.code);
+  http.get(url, { agent: false, signal }, (r) => {
+    let text = "";
+    r.on("data", (d) => (text += d)).on("end", () => done(text)).on("error", fail);
+  }).on("error", fail);
+});
 const ask = (address) => new Promise((done) => {
   const one = require("dgram").createSocket(address.includes(":") ? "udp6" : "udp4");
   const end = (said) => { clearTimeout(timer); one.close(); done(said); };

@@ -14,7 +14,7 @@ import { pause, until } from "../support/wait.ts";
 const PORT = 18_431;
 /** Delays each answer, so that a request is always in flight. */
 const SERVER =
-  'require("http").createServer((q, s) => setTimeout(() => s.end("pid " + process.pid), 30))' +
+  'require("http").createServer((q, s) => setTimeout(() => s.end("pid " + process.pid), 150))' +
   ".listen(3000)";
 
 describe("installed machines", function () {

@@ -1,7 +1,4 @@
-/**
- * The long form of the drill. It starts on the last release, and lasts `SKEIN_DRILL_SECONDS`.
- * production.test.ts ends with the short form.
- */
+/** The drill starts on the last release, and lasts `SKEIN_DRILL_SECONDS`. */
 import { must } from "@skein/common/assert";
 import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
 import { Drill } from "./drill/drill.ts";

@@ -5,7 +5,7 @@ import { DEADLINE_MS, poll } from "./site.ts";
 
 /** Rows that are written before a snapshot, and again after it. */
 const ROWS_MIN = 5;
-const PAUSE_MS = 100;
+const PAUSE_MS = 250;
 
 export class Ledger {
   /** Resolves to the status and the body of the response. */

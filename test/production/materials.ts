@@ -1,6 +1,7 @@
 /** The app that the production test deploys, and an image of this machine's PostgreSQL. */
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
+import { machine } from "node:os";
 import { join } from "node:path";
 import { BUSYBOX } from "../images/busybox.ts";
 
@@ -10,6 +11,12 @@ const HOME = `${POSTGRES}/${VERSION}`;
 export const POSTGRES_BIN = `${HOME}/bin`;
 export const HAS_POSTGRES = fs.existsSync(`${POSTGRES_BIN}/postgres`);
 
+/**
+ * The shared libraries are four fifths of an image, which nodes pack, copy, unpack and back up.
+ * So the tests leave them out, and mount the machine's.
+ */
+export const LIBRARIES = `/lib/${machine()}-linux-gnu`;
+
 const PROGRAMS = "postgres initdb psql pg_dump pg_restore pg_isready".split(" ");
 const TOOLS = "cat chmod chown date grep httpd ls mv rm sh su sync tail xargs".split(" ");
 /** Like the published image, it creates the database at the first start. */
@@ -17,7 +24,7 @@ const START = `#!/bin/sh -e
 chown postgres "$PGDATA"
 exec su postgres -c 'set -e; export PATH=${HOME}/bin:/bin
 if [ ! -e "$PGDATA/PG_VERSION" ]; then
-  initdb --no-sync --locale=C --auth=md5 --pwfile="$POSTGRES_PASSWORD_FILE"
+  initdb --no-sync --locale=C --auth=md5 --pwfile="$POSTGRES_PASSWORD_FILE" $POSTGRES_INITDB_ARGS
   echo "host all all all md5" >>"$PGDATA/pg_hba.conf"
   echo "CREATE DATABASE $POSTGRES_DB" | postgres --single -F postgres
 fi
@@ -80,6 +87,21 @@ printf 'Content-Type: text/plain\\r\\n\\r\\n'
 exec /app/sql "INSERT INTO ledger VALUES ($QUERY_STRING) RETURNING n"
 `,
   });
+}
+
+/** Writes the override file with these services, and mounts the libraries into every service. */
+export function writeOverride(directory: string, overrides: Override): void {
+  const all: Override["services"] = { web: {}, migrate: {}, db: {}, ...overrides.services };
+  const services = Object.entries(all).map(([name, service]) => {
+    const volumes = [...(service.volumes ?? []), `${LIBRARIES}:${LIBRARIES}:ro`];
+    return [name, { ...service, volumes }];
+  });
+  const text = JSON.stringify({ ...overrides, services: Object.fromEntries(services) });
+  writeFiles(directory, { "compose.override.yml": text });
+}
+
+interface Override {
+  readonly services: Readonly<Record<string, { readonly volumes?: readonly string[] }>>;
 }
 
 export function writeFiles(directory: string, files: Readonly<Record<string, string>>): void {

@@ -8,11 +8,10 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { json, text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
-import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { expect } from "chai";
+import { parse } from "yaml";
 import { pause } from "../support/wait.ts";
-import { Drill } from "./drill/drill.ts";
-import { DRILL_SEED } from "./drill/plan.ts";
+import { runSql } from "./drill/probes.ts";
 import { Ledger } from "./ledger.ts";
 import * as materials from "./materials.ts";
 import { DATABASE_AT, DEADLINE_MS, DOMAIN, poll, readBlocks, useSite } from "./site.ts";
@@ -22,6 +21,9 @@ const CERTIFICATE_SECONDS = 30;
 
 /** A request that reaches a lost server hangs, and is repeated after this. */
 const LEDGER_TIMEOUT_MS = 5000;
+
+/** Each request costs a TLS handshake, a `psql` and a process of PostgreSQL. */
+const REQUEST_PAUSE_MS = 300;
 
 interface Alert {
   readonly status: string;
@@ -34,7 +36,7 @@ describe("running an app in production", function () {
   const { hosts, outside, servers } = site;
   const laptop = (script?: string) => site.laptop(script);
 
-  const sql = (statement: string) => laptop(`skein service run shop_web ./sql '${statement}'`);
+  const sql = (statement: string) => runSql(site, statement);
 
   let backedUpBy = "";
 
@@ -59,7 +61,7 @@ describe("running an app in production", function () {
     const responses = new Set<string>();
     const over = new AbortController();
     const loads = [2, 3].map(async (at) => {
-      for (let isLast = false; !isLast; await pause(100)) {
+      for (let isLast = false; !isLast; await pause(REQUEST_PAUSE_MS)) {
         isLast = over.signal.aborted;
         responses.add(await get(at).then(({ body }) => body, String));
       }
@@ -76,7 +78,7 @@ describe("running an app in production", function () {
   /** Kills the leader at the next order's validation. Returns a function that waits for that. */
   async function armLeaderKill(): Promise<() => Promise<unknown>> {
     const leader = await poll("a leader", async () => {
-      const { leader } = JSON.parse(await laptop("skein status --json"));
+      const { leader } = await site.server(1).readStatus();
       return servers[Number(leader?.name.at(-1)) - 1];
     });
     let killed: Promise<unknown> | undefined;
@@ -120,7 +122,7 @@ describe("running an app in production", function () {
     await site.importPostgres();
     materials.writeApp(site.app, 1, "CREATE TABLE orders AS SELECT 1 AS id");
     const [dumps = ""] = readBlocks("Dump PostgreSQL every night", "yaml");
-    materials.writeFiles(site.app, { "compose.override.yml": dumps });
+    materials.writeOverride(site.app, parse(dumps));
     await laptop(readBlocks("Deploy")[0]);
     await placeDatabase();
     const waitForKill = await armLeaderKill();
@@ -217,7 +219,11 @@ describe("running an app in production", function () {
       laptop("skein volume snapshot --standby-only shop_data"),
     );
     await site.server(DATABASE_AT).cutPower();
-    await poll("it is down", async () => /server-2 .* down/.test(await laptop("skein node ls")));
+    await poll("it is down", async () => {
+      const { nodes } = await site.server(1).readStatus();
+      return nodes.some(({ name, state }) => name === "server-2" && state === "down");
+    });
+    await poll("it is listed", async () => /server-2 .* down/.test(await laptop("skein node ls")));
     const [promote = ""] = readBlocks("Replace the database's server");
     await ledger.expectRows(await laptop(`${promote.trim()} --yes`), since);
     await laptop(`skein node rm --force server-${DATABASE_AT}`);
@@ -231,21 +237,12 @@ describe("running an app in production", function () {
     await ledger.expectRows(/shop_data .*/.exec(output)?.[0] ?? output, since);
     expect(await laptop(readBlocks("Restore a dump")[0])).to.match(/\.dump$/m);
     await poll("no problem is left", async () => {
-      const { problems, nodes }: ManagerStatusResponse = JSON.parse(
-        await laptop("skein status --json"),
-      );
+      const { problems, nodes } = await site.server(1).readStatus();
       const left = problems.filter(({ kind }) => !kind?.includes("certificate"));
       if (left.length > 0) throw new Error(JSON.stringify(left));
       return nodes.length === 3;
     });
     // The migration would fail, because its column exists.
     expect(await laptop("skein service ps shop_migrate")).not.to.match(/running|pending/i);
-  });
-
-  it(`survives each step of the drill once, with seed ${DRILL_SEED}`, async function () {
-    this.timeout(10 * DEADLINE_MS);
-    await laptop("skein backup --to off");
-    await placeDatabase();
-    await new Drill(site).run({ seconds: 0, startsOnLastRelease: false });
   });
 });

@@ -2,7 +2,6 @@
 import { once } from "node:events";
 import { request } from "node:http";
 import { text } from "node:stream/consumers";
-import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
@@ -31,12 +30,8 @@ describe("failover follows the machine", function () {
   let second: Server;
   let third: Server;
 
-  async function readStatus(): Promise<ManagerStatusResponse> {
-    return JSON.parse(await third.sh("skein status --json || true"));
-  }
-
   async function countRunning(): Promise<number | undefined> {
-    return (await readStatus()).services[0]?.running;
+    return (await third.readStatus()).services[0]?.running;
   }
 
   /** Sends a POST, because a proxy must not retry it. */
@@ -105,7 +100,7 @@ describe("failover follows the machine", function () {
       expect(await first.sh("tail -n 1 /var/lib/notes/web")).to.equal("stopped\n");
       await first.cutPower();
       await until(DEADLINE_MS, "another leader", async () => {
-        const { leader } = await readStatus();
+        const { leader } = await third.readStatus();
         return leader !== null && leader.name !== first.name;
       });
       expect(await countRunning()).to.equal(1);
@@ -130,7 +125,7 @@ describe("failover follows the machine", function () {
 
   it("stops counting a task whose machine goes off during an announced restart", async () => {
     await second.stopNode();
-    await until(DEADLINE_MS, "a leader", async () => (await readStatus()).leader !== null);
+    await until(DEADLINE_MS, "a leader", async () => (await third.readStatus()).leader !== null);
     expect(await countRunning()).to.equal(2);
     await second.cutPower();
     await until(FAILOVER_MS, "one replica", async () => (await countRunning()) === 1);

@@ -10,6 +10,7 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import type { ApiNode } from "@skein/common/api/objects";
 import { must } from "@skein/common/assert";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { findHostTool } from "@skein/common/system/process/host-tool";
@@ -21,6 +22,7 @@ import { hasRestic, hasS3Server, type S3Server, startS3Server } from "../support
 import { Server } from "../support/server.ts";
 import { pause, until } from "../support/wait.ts";
 import * as materials from "./materials.ts";
+import { KEY_EXCHANGE } from "./ssh-server.ts";
 
 const ROOT = findPackageRoot();
 /** The guide has the dumps that the page links to. */
@@ -131,7 +133,7 @@ export class Site {
     const { home } = this;
     const keys = `-h ${home}/key -o AuthorizedKeysFile=${home}/key.pub -o StrictModes=no`;
     // With another home, the login shell does not run this machine's startup files.
-    const login = "-o UsePAM=no -o SetEnv=HOME=/run";
+    const login = `-o UsePAM=no -o SetEnv=HOME=/run -o ${KEY_EXCHANGE}`;
     for (const at of ALL) {
       const server = new Server(`server-${at}`, this.hosts, at);
       this.servers.push(server);
@@ -209,8 +211,11 @@ export class Site {
 
   waitForManagers(): Promise<unknown> {
     return poll("three managers", async () => {
-      const nodes = await this.laptop("skein node ls");
-      return nodes.match(/ready .*(leader|reachable)/gi)?.length === ALL.length;
+      const nodes = await this.server(1).get<readonly ApiNode[]>("/nodes");
+      const managers = nodes.filter(
+        (node) => node.Status.State === "ready" && node.ManagerStatus?.Reachability === "reachable",
+      );
+      return managers.length === ALL.length;
     });
   }
 
@@ -218,7 +223,9 @@ export class Site {
   async importPostgres(): Promise<void> {
     const root = join(this.home, "postgres");
     materials.writePostgresFiles(root);
-    const changes = materials.POSTGRES_SETTINGS.map((line) => `--change '${line}'`).join(" ");
+    rmSync(join(root, materials.LIBRARIES), { recursive: true });
+    const settings = [...materials.POSTGRES_SETTINGS, "ENV POSTGRES_INITDB_ARGS=--wal-segsize=1"];
+    const changes = settings.map((line) => `--change '${line}'`).join(" ");
     await this.server(1).sh(`tar -c -C ${root} . | docker import ${changes} - postgres:17`);
   }
 

@@ -8,6 +8,8 @@ import { Server } from "../support/server.ts";
 
 export const PASSWORD = "open sesame";
 export const RELAY = "/usr/local/bin/skein system dial-stdio";
+/** The default, sntrup761, takes more CPU time than the command that a login runs. */
+export const KEY_EXCHANGE = "KexAlgorithms=curve25519-sha256";
 
 /** Each is a port of sshd, and a host in the client's configuration. */
 const PORTS = {
@@ -40,6 +42,7 @@ const CLIENT_OPTIONS = {
 const SSHD_CONFIG = `ListenAddress 127.0.0.1
 HostKey /run/keys/default
 AuthorizedKeysFile /run/authorized_keys
+${KEY_EXCHANGE}
 PidFile none
 StrictModes no
 UsePAM no

@@ -68,7 +68,8 @@ export function buildRelease({ commit }: Release): BuiltRelease {
   try {
     chmodSync(root, 0o755);
     const archive = join(root, "source.tar");
-    execFileSync("git", ["archive", "--output", archive, commit], { cwd: REPOSITORY });
+    const unused = [":!test", ":!docs", ":!*.test.ts"];
+    execFileSync("git", ["archive", "--output", archive, commit, ...unused], { cwd: REPOSITORY });
     execFileSync("tar", ["-xf", archive], { cwd: root });
     linkDependencies(root);
     execFileSync(process.execPath, ["--import", "tsx", "scripts/build.ts"], { cwd: root });

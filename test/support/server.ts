@@ -9,8 +9,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { promisify } from "node:util";
+import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { BOOT_ID_FILE, Installation } from "@skein/common/system/install/installation";
 import type { BridgedHosts } from "../hosts/network.ts";
+import { requestApi } from "./api-client.ts";
 import { ServerCgroups } from "./server-cgroups.ts";
 import { until } from "./wait.ts";
 
@@ -99,6 +101,20 @@ export class Server {
     return stdout + stderr;
   }
 
+  /** Reads from the node's API. Polls use it, because it starts no process. */
+  async get<T>(path: string): Promise<T> {
+    // Before that, the path would lead to the real machine's socket.
+    if (!this.#boot?.isComplete) throw new Error(`${this.name} has not booted`);
+    const socket = `/proc/${this.#boot.unshare.pid}/root/run/skein/skein.sock`;
+    const response = await requestApi(socket, `GET ${path}`, { timeoutMs: DEADLINE_MS });
+    if (response.status !== 200) throw new Error(`${this.name}: ${path}: ${response.message}`);
+    return response.body as T;
+  }
+
+  readStatus(): Promise<ManagerStatusResponse> {
+    return this.get("/skein/v1/status");
+  }
+
   /** Runs a shell command now, and at every later boot before the node starts. */
   async addStartupCommand(line: string): Promise<void> {
     await this.sh(line);
@@ -113,7 +129,7 @@ export class Server {
   }
 
   async waitForNode(): Promise<void> {
-    await until(DEADLINE_MS, `the node of ${this.name} serves`, () => this.sh("docker version"));
+    await until(DEADLINE_MS, `the node of ${this.name} serves`, () => this.get("/version"));
   }
 
   /** Tasks keep running, as they do under systemd. */

@@ -11,8 +11,14 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { findHostTool } from "@skein/common/system/process/host-tool";
-import { POSTGRES_BIN, writeFiles, writePostgresFiles } from "../../production/materials.ts";
+import {
+  LIBRARIES,
+  POSTGRES_BIN,
+  writeFiles,
+  writePostgresFiles,
+} from "../../production/materials.ts";
 import { computeDigest } from "../../support/image.ts";
+import { IS_LONG } from "../../support/tier.ts";
 import { until } from "../../support/wait.ts";
 
 /** `nobody`, who exists in the image and on the machine. PostgreSQL refuses root. */
@@ -203,14 +209,18 @@ EXEC`,
   },
 };
 
-export const DATABASES = [POSTGRES, MARIA, SQLITE, REDIS];
+/**
+ * The full tier has the two that are hardest to pause: MariaDB writes asynchronously, and SQLite
+ * from an exec. There, test/production recovers snapshots of PostgreSQL.
+ */
+export const DATABASES = IS_LONG ? [POSTGRES, MARIA, SQLITE, REDIS] : [MARIA, SQLITE];
 
 /** `/NAME/start` runs a database with its first client, and `/NAME/load 2` the second. */
 export function buildDatabaseImage(directory: string): string {
   const root = join(directory, "root");
   writePostgresFiles(root);
-  const linked = String(execFileSync("ldd", PROGRAMS)).match(/\/\S+(?= \(0x)/g) ?? [];
-  for (const path of new Set([...PROGRAMS, ...linked, "/usr/share/mysql/english"]))
+  fs.rmSync(join(root, LIBRARIES), { recursive: true });
+  for (const path of [...PROGRAMS, "/usr/share/mysql/english"])
     fs.cpSync(path, join(root, path), { recursive: true, dereference: true });
   for (const tool of ["sed", "seq", "sleep", "usleep", "tr"])
     fs.symlinkSync("busybox", join(root, "bin", tool));

@@ -38,7 +38,6 @@ export class Drill {
     const checker = this.#checker;
     this.#steps.isOnLastRelease = options.startsOnLastRelease;
     await this.#steps.deploy();
-    await this.#discardStandby();
     try {
       await this.#startClients();
       await this.#showProcesses("at the start");
@@ -53,13 +52,6 @@ export class Drill {
     });
     await this.#showProcesses("at the end");
     this.#throwFailures(options);
-  }
-
-  /** The guide's file leaves an unused standby, which makes the database wait for a leader. */
-  async #discardStandby(): Promise<void> {
-    const listed = await this.#site.laptop("skein volume ls 2>&1");
-    const discard = /skein volume discard .*/.exec(listed);
-    if (discard !== null) await this.#site.laptop(`${discard[0]} --yes`);
   }
 
   async #startClients(): Promise<void> {

@@ -43,10 +43,11 @@ export function planFirstRound(startsOnLastRelease: boolean): readonly Step[] {
   const round = KINDS.flatMap(() => steps.splice(random.below(steps.length), 1));
   if (!startsOnLastRelease) return round;
   // The last release is asked only to survive the loss of a server without the database.
+  // Its code runs the first upgrade, and this version's code the second.
   return [
     { kind: "power-cut", at: random.pick(OTHERS), holdMs: 0 },
     ...round.filter(({ kind }) => kind === "upgrade"),
-    ...round.filter(({ kind }) => kind !== "upgrade"),
+    ...round,
   ];
 }
 

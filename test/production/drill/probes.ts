@@ -24,11 +24,15 @@ export async function killDatabase(site: Site): Promise<void> {
   await site.server(DATABASE_AT).sh(`pid=${POSTMASTER}; kill -9 $pid; ${wait}`);
 }
 
+export function runSql(site: Site, statement: string, flags = ""): Promise<string> {
+  const psql = `PGPASSWORD=sesame ${POSTGRES_BIN}/psql -qAt ${SOCKET}`;
+  return site.server(DATABASE_AT).sh(`${psql} ${flags} -c '${statement}'`);
+}
+
 /** The numbers in the app's table, with any duplicates. */
 export async function readRows(site: Site): Promise<readonly number[]> {
-  const psql = `PGPASSWORD=sesame ${POSTGRES_BIN}/psql -qAt ${SOCKET}`;
   const file = `${site.home}/rows`;
-  await site.server(DATABASE_AT).sh(`${psql} -o ${file} -c 'SELECT number FROM posts'`);
+  await runSql(site, "SELECT number FROM posts", `-o ${file}`);
   return readNumbers(file);
 }
 

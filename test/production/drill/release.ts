@@ -3,7 +3,7 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
-import { writeApp, writeFiles } from "../materials.ts";
+import { writeApp, writeFiles, writeOverride } from "../materials.ts";
 import { DATABASE_AT, readBlocks, type Site } from "../site.ts";
 
 /** Without a unique constraint, so that it shows a duplicate. */
@@ -33,8 +33,8 @@ export async function writeDrillApp(site: Site, version: number): Promise<void> 
   writeFiles(site.app, {
     "compose.yml": compose,
     serve: "#!/bin/sh\nexec node app.cjs\n",
-    "compose.override.yml": JSON.stringify({ services: { web } }),
   });
+  writeOverride(site.app, { services: { web } });
   await build({
     entryPoints: [fileURLToPath(new URL("app.ts", import.meta.url))],
     outfile: join(site.app, "app.cjs"),

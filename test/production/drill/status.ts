@@ -61,12 +61,17 @@ export class StatusChecks {
     what: string,
     compare: (status: ManagerStatusResponse) => Comparisons | Promise<Comparisons>,
   ): Promise<void> {
-    const check = async () => {
-      const status = JSON.parse(await this.#site.server(at).sh("skein status --json"));
+    const server = this.#site.server(at);
+    const requireAgreement = async (status: ManagerStatusResponse) => {
       const differences = Object.entries(await compare(status))
         .filter(([, [found, wanted]]) => found !== wanted)
         .map(([name, [found, wanted]]) => `${name}: ${found}, not ${wanted || Number(wanted)}`);
       if (differences.length > 0) throw new Error(differences.join("; "));
+    };
+    const check = async () => {
+      // The command starts only when it is likely to agree.
+      await requireAgreement(await server.readStatus());
+      await requireAgreement(JSON.parse(await server.sh("skein status --json")));
       return true;
     };
     await poll(what, check, AGREEMENT_MS);
@@ -76,7 +81,7 @@ export class StatusChecks {
 type Comparisons = Readonly<Record<string, readonly [found: unknown, wanted: unknown]>>;
 
 /**
- * The short form's certificates last only seconds, so a step can delay a renewal too long. And the
+ * The drill's certificates last only minutes, so a step can delay a renewal too long. And the
  * drill may kill the database often enough that the status is right to report it for ten minutes.
  */
 function listProblems({ problems }: ManagerStatusResponse): readonly string[] {
