@@ -12,6 +12,17 @@ const ORIGIN = "http://skein.localhost";
 /** Where the build puts the page. */
 export const PAGE = fileURLToPath(new URL("../../packages/cli/dist/page", import.meta.url));
 
+/** This list replaces Playwright's, because Chromium reads only the last one. */
+const DISABLED_FEATURES = [
+  // Each new window would load pages of Chromium's own, for more than a second of CPU time.
+  ...["WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "WebUIOmniboxFullPopup", "WebUIReloadButton"],
+  ...["InitialWebUI", "PreloadTopChromeWebUI", "SpareRendererForSitePerProcess"],
+  // Playwright disables these too. They use the network, or disturb its control of a page.
+  ...["AimEnabled", "LensOverlay", "MediaRouter", "NetworkTimeServiceQuerying", "Translate"],
+  ...["OptimizationHints", "HttpsUpgrades", "HttpsFirstBalancedModeAutoEnable", "PaintHolding"],
+  ...["AvoidUnnecessaryBeforeUnloadCheckSync", "DestroyProfileOnBrowserClose"],
+];
+
 export interface Viewport {
   readonly width: number;
   readonly height: number;
@@ -26,7 +37,11 @@ export async function openBrowser(): Promise<Browser> {
   const quiet = ["background-networking", "component-update", "sync", "gpu", "quic"];
   return chromium.launch({
     executablePath,
-    args: ["--no-first-run", ...quiet.map((name) => `--disable-${name}`)],
+    args: [
+      "--no-first-run",
+      ...quiet.map((name) => `--disable-${name}`),
+      `--disable-features=${DISABLED_FEATURES.join()}`,
+    ],
   });
 }
 
@@ -114,6 +129,8 @@ function respondTo(
 /** What axe finds wrong for people who use a screen reader or see poorly. */
 export async function listViolations(page: Page): Promise<readonly string[]> {
   await page.evaluate(axe.source);
-  const { violations } = (await page.evaluate("axe.run()")) as axe.AxeResults;
+  // All rules run. Describing and returning the elements that pass would take much longer.
+  const run = 'axe.run({ resultTypes: ["violations"] }).then(({ violations }) => violations)';
+  const violations = await page.evaluate<axe.Result[]>(run);
   return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
 }

@@ -12,6 +12,9 @@ import { until } from "../../support/wait.ts";
 export const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 export const SKEIN = join(ROOT, "packages/cli/bin/skein");
 
+/** Flags for a service whose updates need not be watched for the default 5 s. */
+export const SHORT_MONITOR = ["--update-monitor", "1ms", "--rollback-monitor", "1ms"];
+
 const LIMIT_MS = 30_000;
 
 export interface CommandResult {

@@ -5,7 +5,7 @@ import { readClusterFile } from "@skein/cli/local/cluster-file";
 import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
 import type { Browser, Locator, Page } from "playwright-core";
-import { ROOT, Shell, SKEIN } from "../../cli/support/shell.ts";
+import { ROOT, SHORT_MONITOR, Shell, SKEIN } from "../../cli/support/shell.ts";
 import { findFreePort } from "../../support/free-port.ts";
 import { openBrowser } from "../browser.ts";
 
@@ -63,11 +63,14 @@ describe("dashboard: a real cluster by clicks", function () {
     const started = await shell.run([process.execPath, SKEIN, "--state-dir", stateDir, ...up]);
     expect(started.code, started.err).to.equal(0);
     printedByUp = started.out;
-    const program = ["--", "node", "-e", PROGRAM];
+    const program = [...SHORT_MONITOR, "--", "node", "-e", PROGRAM];
     await skein("run", "--name", "web", "--replicas", "3", "-p", `${port}:3000`, ...program);
     await skein("service", "update", "--env-add", "COLOUR=blue", "web");
     links = JSON.parse(await skein("dashboard", "--json"));
-    const context = await browser.newContext({ viewport: { width: 1440, height: 900 } });
+    const context = await browser.newContext({
+      viewport: { width: 1440, height: 900 },
+      reducedMotion: "reduce",
+    });
     context.on("weberror", (thrown) => errors.push(thrown.error()));
     page = await context.newPage();
     await page.goto(links.url);

@@ -3,7 +3,7 @@
 import { encodeLogViewLine } from "@skein/dashboard/model/log-lines";
 import { expect } from "chai";
 import type { Browser } from "playwright-core";
-import { isCaseOfTier } from "../../support/tier.ts";
+import { IS_LONG, isCaseOfTier } from "../../support/tier.ts";
 import { listViolations, openBrowser, openMoment } from "../browser.ts";
 import type { DashboardFixture } from "../fixtures.ts";
 import { OPERATIONS_FIXTURES } from "../operations-fixtures.ts";
@@ -54,6 +54,8 @@ describe("dashboard: the screens for daily work", function () {
       await page.close();
     });
   });
+
+  if (IS_LONG) return;
 
   it("puts the broken ones of 200 services first, and filters and sorts them", async () => {
     const page = await open("services-200-broken");

@@ -19,7 +19,10 @@ describe("dashboard: daily work on a remote cluster", function () {
   async function visit(url: string): Promise<void> {
     await page?.close();
     received = "";
-    page = await browser.newPage({ viewport: { width: 1366, height: 768 } });
+    page = await browser.newPage({
+      viewport: { width: 1366, height: 768 },
+      reducedMotion: "reduce",
+    });
     page.setDefaultTimeout(WAIT_MS);
     page.on("pageerror", (error) => errors.push(error.message));
     // Violations of the content security policy are reported here.

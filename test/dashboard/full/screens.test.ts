@@ -2,7 +2,7 @@
 
 import { expect } from "chai";
 import type { Browser, Page } from "playwright-core";
-import { isCaseOfTier } from "../../support/tier.ts";
+import { IS_LONG, isCaseOfTier, selectRows } from "../../support/tier.ts";
 import { listViolations, openBrowser, openMoment, type Viewport } from "../browser.ts";
 import { type FixtureName, getFixture } from "../fixtures.ts";
 import { listFixtures } from "../recorded.ts";
@@ -70,7 +70,10 @@ describe("dashboard: the page in Chromium", function () {
     });
   });
 
-  for (const screen of ["raft", "gossip", "traffic", "node", "service", "task"]) {
+  for (const screen of selectRows({
+    full: ["raft", "gossip"],
+    long: ["traffic", "node", "service", "task"],
+  })) {
     it(`shows hostile names of nodes and services as text: ${screen}`, async () => {
       const name = "<img src=x onerror=document.title=1>";
       const text = JSON.stringify(listFixtures()[screen]).replace(
@@ -85,10 +88,10 @@ describe("dashboard: the page in Chromium", function () {
     });
   }
 
-  for (const [services, rows] of [
-    [12, ".names"],
-    [60, ".names:has(.missing)"],
-  ] as const) {
+  for (const [services, rows] of selectRows({
+    full: [[60, ".names:has(.missing)"]],
+    long: [[12, ".names"]],
+  })) {
     it(`fits a laptop and half of it, and shows the broken one of ${services}`, async () => {
       const welcome = {
         kind: "welcome",
@@ -109,6 +112,8 @@ describe("dashboard: the page in Chromium", function () {
       await page.close();
     });
   }
+
+  if (IS_LONG) return;
 
   it("repaints changed dots of a large cluster exactly as a full repaint would", async () => {
     const many = getFixture("many");
