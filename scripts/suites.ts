@@ -83,6 +83,9 @@ const ONLY_LONG = [
   "test/hosts/fixed-port-on-mac.test.ts", // test/hosts/advice.test.ts, and port-hint.test.ts
   "test/failures/leader-lost.test.ts", // the main job, and test/chaos
   "test/failures/managers-lost.test.ts", // the main job, and test/cli/full/failures.test.ts
+  "test/failures/leader-cut-off.test.ts", // test/chaos, and test/cli/dashboard.test.ts
+  "test/cli/full/database.test.ts", // test/failures/volumes.test.ts, and test/production
+  "test/docker/shop.test.ts", // the stacks guide in test/cli/full/manual.test.ts, test/production
   "test/failures/one-way.test.ts", // raft/election.test.ts, and both simulators
   "test/failures/paused-readers.test.ts", // test/integration/hostile-clients.test.ts
   "test/failures/slow.test.ts", // test/cli/full/library.test.ts, test/failures/timeouts.test.ts
@@ -95,13 +98,13 @@ const ONLY_LONG = [
 /** Each runs some rows of its matrix in the full tier, and the others in the long tier. */
 const MATRICES = [
   "test/cli/full/backup-offsite.test.ts",
+  "test/cli/full/manual.test.ts",
   "test/integration/offsite-jobs.test.ts",
   "test/integration/data-plane-process.test.ts",
   "test/differential/differential.test.ts",
   "test/docker/containers.test.ts",
   "test/docker/docker.test.ts",
   "test/docker/golden.test.ts",
-  "test/docker/shop.test.ts",
   "test/failures/replay.test.ts",
   "test/failures/standby-faults.test.ts",
   "test/integration/volume-copy.test.ts",
@@ -126,7 +129,13 @@ const MATRICES = [
 const LONG_DRILL = "test/production/drill.test.ts";
 
 /** These call `useSharedCluster`. */
-const SHARING = ["test/failures/availability.test.ts", "test/failures/service-changed.test.ts"];
+const SHARING = [
+  "test/failures/agent-lost.test.ts",
+  "test/failures/availability.test.ts",
+  "test/failures/cut-off.test.ts",
+  "test/failures/service-changed.test.ts",
+  "test/failures/task-lost.test.ts",
+];
 
 const FULL: readonly Definition[] = [
   { name: "integration", ...REAL, mocha: ["test/integration/*.test.ts"], except: ONLY_LONG },
@@ -163,7 +172,12 @@ const FULL: readonly Definition[] = [
     except: ONLY_LONG,
     needs: ["docker"],
   },
-  { name: "cli, life and failures", ...REAL, mocha: ["test/cli/full/*.test.ts"] },
+  {
+    name: "cli, life and failures",
+    ...REAL,
+    mocha: ["test/cli/full/*.test.ts"],
+    except: ONLY_LONG,
+  },
   { name: "cli", ...REAL, mocha: ["test/cli/*.test.ts"] },
   { name: "images", ...REAL, mocha: ["test/images/*.test.ts"] },
   {

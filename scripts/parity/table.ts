@@ -39,7 +39,7 @@ export const PARITY: readonly ParitySection[] = [
       "ls, inspect, ps, update, filters",
       "yes",
       "test/docker/docker.test.ts",
-      "lists six nodes, one of them leader",
+      "lists four nodes, one of them leader",
     ],
     [
       "availability active, pause, drain",

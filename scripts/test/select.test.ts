@@ -47,7 +47,7 @@ describe("the selection of suites", () => {
   });
 
   it("reduces suites to the named files, and keeps how they run", () => {
-    const files = ["test/kernel/planes.test.ts", "test/failures/cut-off.test.ts"];
+    const files = ["test/kernel/planes.test.ts", "test/failures/no-harm.test.ts"];
     const selection = selectSuites(SUITES, "quick", [`./${files[0]}`, `${files[1]}`, "lint"]);
     const suite = (name: string) => SUITES.find((one) => one.name === name);
     expect(selection).to.deep.equal({

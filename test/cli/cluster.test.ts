@@ -17,16 +17,18 @@ import { fieldAt, listAt, textAt } from "@skein/cli/api/json-path";
 import { type LauncherRequest, sendLauncherRequest } from "@skein/cli/local/control";
 import { getLauncherSocketPath } from "@skein/cli/local/paths";
 import { expect } from "chai";
+import { requestApi } from "../support/api-client.ts";
 import { withoutRootNotice } from "../support/closed-clone.ts";
 import { findFreePort } from "../support/free-port.ts";
 import { serveRegistry } from "../support/image-registry.ts";
-import { until, within } from "../support/wait.ts";
+import { pause, until, within } from "../support/wait.ts";
 import type { CommandResult, RunOptions } from "./support/shell.ts";
 import {
   lines,
   listener,
   makeDirectory,
   ROOT,
+  SHORT_MONITOR,
   Shell,
   SKEIN,
   waitForExit,
@@ -65,6 +67,10 @@ describe("a local cluster", function () {
     expect(error, result.err).to.match(reason);
     expect(result.code, result.err).to.equal(1);
     expect(result.out).to.equal("");
+  }
+
+  async function remove(service: string): Promise<void> {
+    expect((await requestApi(socket, `DELETE /services/${service}`)).status).to.equal(200);
   }
 
   /** Calls the API directly, bypassing the CLI. */
@@ -111,7 +117,7 @@ describe("a local cluster", function () {
     expect(result.out).to.match(/Hello from web\.\d/);
     expect(result.out).to.match(/^killed worker-1 \(1 process, \d+ processes of its tasks\)$/m);
     await done(["start", "worker-1"]);
-    await done(["service", "rm", "web"]);
+    await remove("web");
   });
 
   it("attaches a second up, unless its options conflict", async () => {
@@ -139,7 +145,7 @@ describe("a local cluster", function () {
     await done(["run", "--name", "mine", "--", "node", "hello.js"], options);
     const logs = await shows(/^mine\.1@worker-1 \| /, ["logs", "--tail", "1", "mine"]);
     expect(logs).to.contain(here);
-    await done(["service", "rm", "mine"]);
+    await remove("mine");
   });
 
   it("ships a bundled directory to the nodes that run it", async () => {
@@ -153,8 +159,7 @@ describe("a local cluster", function () {
     writeFileSync(join(app, "notes"), "not for others");
     writeFileSync(join(app, ".skeinignore"), "notes\n");
     const run = ["run", "--name", "app", "--replicas", "2", "-p", `${port}:3000`, "--bundle", app];
-    const watch = ["--update-monitor", "1ms", "--rollback-monitor", "1ms"];
-    await done([...run, ...watch, "--", "node", "server.js"]);
+    await done([...run, ...SHORT_MONITOR, "--", "node", "server.js"]);
     expect(await curl(port)).to.equal("one");
     expect(await done(["bundle", "ls"])).to.match(/^app +[0-9a-f]{12} .* service app$/m);
     await refused(["bundle", "rm", "app"], /bundle app: it is used by service app/);
@@ -218,11 +223,11 @@ describe("a local cluster", function () {
     const run = refused(["run", "--name", "bad", "--", "no-such-program"], reason);
     await within(15_000, "the command fails", run);
     await refused(["run", "--name", "img", "no-such:1"], /run: skein service create no-such:1$/);
-    await done(["service", "rm", "img"]);
+    await remove("img");
     expect(await done(["service", "ps", "bad"])).to.match(
       /Rejected .* no-such-program|no-such-program/,
     );
-    await done(["service", "rm", "bad"]);
+    await remove("bad");
   });
 
   it("shows the output of a program that keeps failing", async () => {
@@ -233,7 +238,7 @@ describe("a local cluster", function () {
     expect(result.err).to.match(
       /Cannot run service crash: crash\.1 failed 3 times \(.*exit \(3\)\)/,
     );
-    await done(["service", "rm", "crash"]);
+    await remove("crash");
   });
 
   it("names the port a program listens on when it is not the target port", async () => {
@@ -242,7 +247,7 @@ describe("a local cluster", function () {
       ["run", "--name", "port", "-p", "3000", "--", "node", "-e", program],
       /port\.1 listens on \S+:4321, not on 3000: -p (\d+):4321\n.*--publish-add \1:4321 port/,
     );
-    await done(["rm", "port"]);
+    await remove("port");
   });
 
   it("updates an existing service only with run --update", async () => {
@@ -252,12 +257,21 @@ describe("a local cluster", function () {
     const result = await skein(["run", "--update", ...again.slice(1)]);
     expect(result.err).to.match(/^again exists: 1 setting changed, 2 tasks replaced/);
     expect(result.out).to.equal("again is running: 2 of 2 running\n");
-    await done(["rm", "again"]);
+    await remove("again");
   });
 
   it("does not show the old tasks' output as that of a new task that never started", async () => {
     const program = ["--", "sh", "-c", "echo old words; exec sleep 100"];
-    await done(["run", "--name", "talks", "--replicas", "2", ...program]);
+    await done([
+      "run",
+      "--name",
+      "talks",
+      "--replicas",
+      "2",
+      "--rollback-monitor",
+      "1ms",
+      ...program,
+    ]);
     const running = async () =>
       lines(await done(["ps", "-q", "-f", "desired-state=running", "talks"]));
     const before = await running();
@@ -280,7 +294,7 @@ describe("a local cluster", function () {
     };
     release("first");
     const run = ["run", "--watch", "--name", "edited", "--user", String(process.getuid?.())];
-    const program = ["--", "sh", "-c", "cat word; exec sleep 100"];
+    const program = [...SHORT_MONITOR, "--", "sh", "-c", "cat word; exec sleep 100"];
     const command = [process.execPath, SKEIN, "--state-dir", stateDir, ...run, ...program];
     const watching = shell.start(command, { cwd: current, env: { PWD: current } });
     const over = waitForExit(watching);
@@ -296,7 +310,7 @@ describe("a local cluster", function () {
     release("second");
     await done(["restart", "edited"]);
     await shows(/second/, ["logs", "edited"]);
-    await done(["rm", "edited"]);
+    await remove("edited");
   });
 
   it("treats a program with a schedule as a job", async () => {
@@ -311,7 +325,7 @@ describe("a local cluster", function () {
     ]);
     expect(result).to.equal("nightly is scheduled: 0 3 * * * (UTC)\n");
     expect(await done(["ls"])).to.match(/nightly +.*, next in /);
-    await done(["rm", "nightly"]);
+    await remove("nightly");
   });
 
   it("holds a release whose migration fails, and rolls it back", async function () {
@@ -365,7 +379,7 @@ describe("a local cluster", function () {
       const { err } = await skein(["exec", "beside", "true"]);
       return err.includes("the service has no running task") ? true : undefined;
     });
-    await done(["rm", "beside"]);
+    await remove("beside");
   });
 
   it("completes the names of services and nodes, and shows the server's version", async () => {
@@ -375,7 +389,7 @@ describe("a local cluster", function () {
     expect(await complete("logs", "-f", "tab")).to.equal("tabbed\tservice\n");
     expect(await complete("node", "ps", "manager-1")).to.equal("manager-1\tnode\n");
     expect(await done(["version"])).to.match(/^Client: (\S+)\nServer: \1\n$/);
-    await done(["rm", "tabbed"]);
+    await remove("tabbed");
   });
 
   it("keeps the logs of deleted tasks, and merges several services by time", async () => {
@@ -413,7 +427,7 @@ describe("a local cluster", function () {
     const child = shell.start([process.execPath, SKEIN, ...follow]);
     const followed = waitForExit(child);
     if (child.stdout !== null) await once(child.stdout, "data");
-    await done(["rm", "once"]);
+    await remove("once");
     expect(await followed).to.deep.include({ code: 0, out: "one\n" });
   });
 
@@ -449,7 +463,7 @@ describe("a local cluster", function () {
       ["run", "--name", "one", "--", "sleep", "1"],
       /service one already exists\n.*skein service rm one/,
     );
-    await done(["service", "rm", "one"]);
+    await remove("one");
     await refused(["service", "scale", "none=2"], /service none not found\nRun: skein service ls/);
     await refused(["service", "ps", "none"], /service none not found/);
     await refused(["stack", "ps", "none"], /stack none not found/);
@@ -475,12 +489,13 @@ describe("a local cluster", function () {
     while (!isOver) {
       expect((await fetch(`http://127.0.0.1:${port}/`)).status).to.equal(200);
       asked += 1;
+      await pause(20);
     }
     const [, service = "", , task = ""] = lines(await top);
     expect(service).to.match(/^seen +[1-9][\d,.]* +0 +0 +≤ /);
     expect(task).to.match(/^seen\.1 +worker-1 +[1-9][\d,.]* +0 +\d$/);
     expect(asked).to.be.above(0);
-    await done(["service", "rm", "seen"]);
+    await remove("seen");
     await refused(["service", "top", "--once", "nobody"], /service nobody not found/);
   });
 
@@ -537,7 +552,7 @@ describe("a local cluster", function () {
     await until(30_000, "the reason", () => reason.test(err));
     await done(["node", "update", "--availability", "pause", "manager-2"]);
     expect((await exited)[0], err).to.equal(0);
-    await done(["service", "rm", "m"]);
+    await remove("m");
   });
 
   it("keeps configs", async () => {
@@ -600,14 +615,14 @@ describe("a local cluster", function () {
     expect(created.status).to.equal(201);
     const first = await post("/services/stale/update?version=1", JSON.stringify(spec("stale")));
     expect(first.message).to.match(/update out of sequence/);
-    await done(["service", "rm", "stale"]);
+    await remove("stale");
   });
 
   it("keeps two clusters apart, and names the one that holds a port", async () => {
     const other = shell.stateDir("two");
     const port = await findFreePort();
     await done(["run", "--name", "web", "-p", `${port}:3000`, "--", "node", hello()]);
-    const up = ["up", "-d", "--managers", "1", "--workers", "1", "--state-dir", other];
+    const up = ["up", "-d", "--managers", "1", "--workers", "0", "--state-dir", other];
     expect((await shell.skein([...up, "--cluster", "two"])).code).to.equal(0);
     const run = ["run", "--state-dir", other, "--name", "web", "-p"];
     const taken = await shell.skein([...run, `${port}:3000`, "--", "node", hello()]);

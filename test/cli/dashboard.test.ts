@@ -18,7 +18,7 @@ import { WebSocket } from "ws";
 import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { until } from "../support/wait.ts";
-import { Shell, SKEIN } from "./support/shell.ts";
+import { SHORT_MONITOR, Shell, SKEIN } from "./support/shell.ts";
 
 const FILES = new Map([["/index.html", { type: "text/html", content: Buffer.from("") }]]);
 
@@ -97,7 +97,7 @@ describe("the dashboard of a local cluster", function () {
   before(async () => {
     await cluster.up(3, 2);
     const port = await findFreePort();
-    const program = ["--", "node", "examples/hello/server.js"];
+    const program = [...SHORT_MONITOR, "--", "node", "examples/hello/server.js"];
     await cluster.skein(
       "run",
       "--name",
@@ -318,7 +318,7 @@ describe("the dashboard of a local cluster", function () {
   }
 
   it("keeps working when every node is killed", async () => {
-    for (const { name } of cluster.nodes()) await cluster.skein("kill", name);
+    await cluster.skein("kill", ...cluster.nodes().map(({ name }) => name));
     await page.shows("nobody answers", (state) => state.cluster.answering === 0);
     expect(Object.keys(page.state?.tasks ?? {})).to.have.length(2);
     await page.request({ do: "start", node: idOf("manager-1") });

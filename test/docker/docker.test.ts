@@ -23,7 +23,7 @@ import { until } from "../support/wait.ts";
 describe("docker CLI on real processes", function () {
   this.timeout(120_000);
   const cluster = new LocalCluster("docker");
-  before(() => cluster.up(3, 3));
+  before(() => cluster.up(2, 2));
   after(() => cluster.down());
 
   for (const cli of selectRows({ full: CLIS.slice(-1), long: CLIS.slice(0, 1) })) {
@@ -38,16 +38,17 @@ describe("docker CLI on real processes", function () {
       // Clean up even after a failure, so that the next CLI starts with no services.
       after(() => client.removeServices("web", "printer"));
 
-      it("lists six nodes, one of them leader", async () => {
+      it("lists four nodes, one of them leader", async () => {
         const out = await ok("node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}");
         const lines = out.trim().split("\n");
-        expect(lines).to.have.length(6);
+        expect(lines).to.have.length(4);
         expect(lines.filter((line) => line.endsWith("Leader"))).to.have.length(1);
       });
 
       it("creates a service, shows its progress and waits until it converged", async () => {
         const program = ["host", "node", "examples/hello/server.js"];
         const flags = ["--name", "web", "--replicas", "3", "-p", `${port}:3000`];
+        flags.push("--update-monitor", "1s", "--rollback-monitor", "1s");
         const { code, out, err } = await docker("service", "create", ...flags, ...program);
         expect(code, err).to.equal(0);
         expect(out).to.include("3/3").and.include("converged");
@@ -66,7 +67,7 @@ describe("docker CLI on real processes", function () {
       });
 
       it("scales, updates and rolls back, each until it converged", async () => {
-        expect(await ok("service", "scale", "web=5")).to.include("converged");
+        expect(await ok("service", "scale", "web=4")).to.include("converged");
         expect(await ok("service", "update", "--env-add", "A=1", "web")).to.include("converged");
         const env = await ok("service", "inspect", "-f", "{{json .Spec.TaskTemplate}}", "web");
         expect(env).to.include("A=1");
@@ -135,7 +136,7 @@ describe("docker CLI on real processes", function () {
     const client = new DockerCli(cluster, CLIS[0] ?? "docker");
     const logs = (...args: readonly string[]): Promise<DockerResult> =>
       client.run(["service", "logs", ...args]);
-    const lost = "worker-3";
+    const lost = "worker-2";
     let directory: string;
 
     before(async () => {

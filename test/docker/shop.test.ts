@@ -11,7 +11,6 @@ import { expect } from "chai";
 import { CLIS, DockerCli, isRecordedVersion, readCliVersion } from "../support/docker-cli.ts";
 import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
-import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 
 const LIMIT_MS = 60_000;
@@ -75,7 +74,7 @@ describe("examples/shop", function () {
     }),
   ];
 
-  for (const [name, route] of selectRows({ full: routes.slice(0, 1), long: routes.slice(-1) })) {
+  for (const [name, route] of routes) {
     it(`${name}: comes up, changes, goes back, and leaves nothing`, async () => {
       await route.deploy({});
       await until(LIMIT_MS, "the page", async () => {

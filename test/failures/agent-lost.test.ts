@@ -10,7 +10,7 @@ import type { LocalCluster, LocalClusterNode } from "../support/local-cluster.ts
 import { taskDirectory } from "../support/task-directory.ts";
 import { pause, timeUntil, until } from "../support/wait.ts";
 import { failures, withoutCaughtBy } from "./support/load.ts";
-import { recordMeasurement, useCluster } from "./support/suite.ts";
+import { recordMeasurement, useCluster, useSharedCluster } from "./support/suite.ts";
 import {
   getPid,
   listRespondingTasks,
@@ -22,7 +22,7 @@ import {
 
 describe("agent lost", function agentLost() {
   this.timeout(60_000);
-  const cluster = useCluster(3, 3);
+  const cluster = useSharedCluster();
 
   it("replaced under load; the old copy runs but is not served", async () => {
     const web = await runWeb(cluster());

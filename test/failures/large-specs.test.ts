@@ -15,7 +15,8 @@ import { getPid, loadOn, runWeb, WEB, type Web, waitForAllReplicas } from "./sup
 
 /** More than twice the time needed to mark a silent node down. */
 const MARKED_DOWN_MS = 7000;
-const REPLICAS = 12;
+const WORKERS = IS_LONG ? 2 : 1;
+const REPLICAS = 6 * WORKERS;
 const LONG = "x".repeat(120_000);
 const FLAGS = [
   ...["--constraint", "node.role==worker"],
@@ -24,7 +25,7 @@ const FLAGS = [
 
 describe("a node with more specs and configs than a message holds", function largeSpecs() {
   this.timeout(IS_LONG ? 900_000 : 90_000);
-  const cluster = useCluster(3, 2);
+  const cluster = useCluster(3, WORKERS);
   let web: Web;
 
   it("keeps serving with the same processes when the leader is lost", async () => {

@@ -98,9 +98,9 @@ describe("no harm when all workers are away", function allWorkers() {
     await cluster().skein("run", "--name", "idle", "--replicas", "6", "--", "sleep", "600");
     const before = await listPids(cluster(), "idle");
     await cluster().skein("partition", "manager-1", "/", "rest");
-    await until(WAIT_MS, "status reports the outage", async () => {
-      return (await cluster().attempt("status")).out.includes("3 of 3 nodes stopped responding");
-    });
+    const outage = "3 of 3 nodes stopped responding";
+    await until(WAIT_MS, "the manager sees the outage", () => cluster().reports(outage));
+    expect((await cluster().attempt("status")).out).to.contain(outage);
     await cluster().skein("heal");
     await expectSameTasks(cluster(), "idle", before);
   });

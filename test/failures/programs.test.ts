@@ -63,6 +63,7 @@ describe("programs", function programs() {
     await cluster().skein("run", "-d", "--name", "odd", ...publish, "--", "node", "-e", WRONG_PORT);
     const named =
       /odd\.1 listens on (\S+:4001), not on 127\.\d+\.\d+\.\d+:3000: use \$HOST and \$PORT/;
+    await until(10_000, "the manager knows", () => cluster().reports("odd.1 listens on"));
     await until(10_000, "service ps names it", async () => {
       const output = await cluster().skein("service", "ps", "odd");
       if (named.test(output)) return true;
@@ -115,7 +116,7 @@ describe("programs", function programs() {
     await cluster().skein("run", "--name", "steps", ...flags, "--", "node", "-e", TWO_STEPS);
     const { address } = cluster().node("worker-1");
     const isComplete = async (): Promise<boolean> =>
-      !(await cluster().skein("status")).includes("--publish-rm 3001");
+      !(await cluster().reports("--publish-rm 3001"));
     await until(20_000, "the first task serves both ports", isComplete);
     const old = textAt((await cluster().running("steps"))[0], "ID");
     await cluster().skein("service", "update", "--detach", "--force", "steps");
@@ -132,6 +133,7 @@ describe("programs", function programs() {
     const port = await findFreePort();
     const publish = ["-p", `${port}:3000`];
     await cluster().skein("run", "-d", "--name", "mute", ...publish, "--", "sleep", "1000");
+    await until(15_000, "the manager knows", () => cluster().reports("mute.1 does not listen"));
     await until(15_000, "service ps names it", async () => {
       const output = await cluster().skein("service", "ps", "mute");
       if (/mute\.1 does not listen on 127\.\d+\.\d+\.\d+:3000 yet/.test(output)) return true;

@@ -58,14 +58,14 @@ async function others(
 describe("incidents", function () {
   this.timeout(180_000);
   let directory: string;
-  let lane: Lane;
+  let lane: Lane | undefined;
+  const getLane = (): Lane => (lane ??= new Lane(Infinity));
   before(() => {
     directory = mkdtempSync(join(tmpdir(), "skein-incidents-"));
-    lane = new Lane(Infinity);
   });
   after(async () => {
     rmSync(directory, { recursive: true, force: true });
-    await lane.remove();
+    await lane?.remove();
   });
 
   describe("a leader is killed during a partition, under load", () => {
@@ -130,9 +130,10 @@ describe("incidents", function () {
       expect(leaders.at(-1).text).to.equal(`leads term ${lived.term}`);
     });
 
-    it("gives the same terms, votes, commits and digests in another checkout", async () => {
+    const where = IS_LONG ? "in another checkout" : "a second time";
+    it(`gives the same terms, votes, commits and digests ${where}`, async () => {
       const here = await replay(REPOSITORY, file(), "trace");
-      const there = await replay(await lane.build(), file(), "trace");
+      const there = await replay(IS_LONG ? await getLane().build() : REPOSITORY, file(), "trace");
       expect(there.out === here.out, "the traces are equal").to.equal(true);
       const { name, term, commit } = lived;
       const step = `^\\d+ ${name} \\w+ term ${term} vote \\S+ commit ${commit} store [0-9a-f]{16}$`;
@@ -249,7 +250,7 @@ describe("incidents", function () {
     after(() => cluster?.down());
 
     before(async () => {
-      faulty = await lane.build(
+      faulty = await getLane().build(
         RAFT_BUGS.find(({ name }) => name === "a vote goes to a shorter log"),
       );
       cluster = new LocalCluster("planted", undefined, [], faulty);

@@ -20,7 +20,7 @@ describe("service changed", function serviceChanged() {
   let web: Web;
 
   it("a rolling update replaces every task; no request fails", async () => {
-    web = await runWeb(cluster(), { flags: ["--env", "A=1"] });
+    web = await runWeb(cluster(), { flags: ["--env", "A=1", "--rollback-monitor", "1s"] });
     const before = await waitForAllReplicas(cluster(), web, 3);
     const load = loadOn(cluster(), web);
     await pause(500);

@@ -107,7 +107,7 @@ describe("a standby", function standbys() {
   }): Promise<void> {
     const { victim, prepare, work, check, end = () => victim.kill() } = steps;
     for (let count = 1; ; count += 1) {
-      if (!IS_LONG && count % 7 !== 0) continue;
+      if (!IS_LONG && count % 14 !== 7) continue;
       await prepare();
       const { stopped } = await victim.stopAfter(count - 1);
       const result = failure(work());

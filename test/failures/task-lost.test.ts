@@ -7,7 +7,7 @@ import { expect } from "chai";
 import type { LocalCluster } from "../support/local-cluster.ts";
 import { pause, timeUntil, until } from "../support/wait.ts";
 import { failures, withoutCaughtBy } from "./support/load.ts";
-import { recordMeasurement, useCluster } from "./support/suite.ts";
+import { recordMeasurement, useSharedCluster } from "./support/suite.ts";
 import { getPid, loadOn, nodeWithTask, runWeb, waitForAllReplicas } from "./support/web.ts";
 
 /** The backoff before each restart. The first restart is immediate. */
@@ -15,7 +15,7 @@ const PAUSES_MS = [0, 250, 500, 1000, 2000, 4000];
 
 describe("machine lost", function machineLost() {
   this.timeout(60_000);
-  const cluster = useCluster(3, 3);
+  const cluster = useSharedCluster();
 
   it("skein kill: its tasks stop at once and are served elsewhere", async () => {
     const web = await runWeb(cluster());

@@ -1,4 +1,5 @@
 /** The commands for a volume with a standby, as a user runs them. */
+import { fieldAt, listAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
 import { useCluster } from "./support/suite.ts";
@@ -12,7 +13,10 @@ describe("a running service whose volume has a standby", function commands() {
   const append = (word: string) => inside(`echo ${word} >>/data/log; cat /data/log`);
   const findSet = async () => JSON.parse(await cluster().skein("volume", "ls", "--json"))[0]?.set;
   const awaitStandby = () =>
-    until(60_000, "the standby has a snapshot", async () => (await findSet())?.standby?.snapshot);
+    until(60_000, "the standby has a snapshot", async () => {
+      const [set] = listAt((await cluster().request("GET /skein/v1/volume-sets")).body, "sets");
+      return fieldAt(set, "standby", "snapshot");
+    });
   /** Runs a command that another one has printed. */
   const runPrinted = (text: string, pattern: RegExp) => {
     expect(text).to.match(pattern);
@@ -72,6 +76,7 @@ describe("a running service whose volume has a standby", function commands() {
     await append("lost");
     const { owner } = await findSet();
     await cluster().skein("kill", owner.node);
+    await until(30_000, "the node is down", () => cluster().reports("skein volume promote"));
     const status = await until(30_000, "the status names the promotion", async () => {
       const { out } = await cluster().attempt("status");
       return out.includes("skein volume promote") && out;

@@ -57,6 +57,7 @@ describe("a service with a local volume", function volumes() {
 
   it("waits for its node, while a failover service names the node that has its data", async () => {
     await cluster().skein("partition", "worker-1", "/", "rest");
+    await until(30_000, "cache has moved", () => cluster().reports("without its data"));
     await shows("cache.1 runs on worker-2 without its data", "status");
     await shows("db.1 waits for worker-1, which is down", "status");
     await shows(

@@ -96,13 +96,14 @@ export class DockerCli {
 
   /** Removes services and waits until their tasks have stopped, so the next test starts clean. */
   async removeServices(...names: readonly string[]): Promise<void> {
-    const filters = names.flatMap((name) => [
-      "--filter",
-      `label=com.docker.swarm.service.name=${name}`,
-    ]);
     await this.run(["service", "rm", ...names]);
-    for (let at = 0; at < filters.length; at += 2) {
-      await this.shows(/^$/, "ps", "-q", ...filters.slice(at, at + 2));
-    }
+    await until(60_000, `the tasks of ${names.join(", ")} have stopped`, async () => {
+      const { out } = await this.run([
+        "ps",
+        "--format",
+        '{{.Label "com.docker.swarm.service.name"}}',
+      ]);
+      return !out.split("\n").some((name) => names.includes(name));
+    });
   }
 }

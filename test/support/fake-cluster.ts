@@ -382,8 +382,11 @@ export class FakeCluster {
       if (desired === "shutdown" || desired === "remove") {
         this.#report(task, { state: "shutdown", message: "shutdown" });
       } else if (desired === "running" && status.state !== "running") {
+        const started = this.start(task);
+        // A repeated report would keep `settle` busy for as long as the task is slow to start.
+        if (started.state === status.state && started.message === status.message) continue;
         this.#pid += 1;
-        this.#report(task, { pid: this.#pid, ...this.start(task) });
+        this.#report(task, { pid: this.#pid, ...started });
       } else if (desired === "ready" && status.state === "assigned") {
         this.#report(task, { state: "ready", message: "prepared" });
       }

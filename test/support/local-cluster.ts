@@ -173,6 +173,13 @@ export class LocalCluster {
     return tasks.toSorted((a, b) => textAt(b, "CreatedAt").localeCompare(textAt(a, "CreatedAt")));
   }
 
+  /** Whether the status has this text. Polling it costs far less than starting `skein status`. */
+  async reports(text: string): Promise<boolean> {
+    const { status, message, bytes } = await this.request("GET /skein/v1/status");
+    if (status !== 200) throw new Error(`the status: ${status} ${String(message)}`);
+    return bytes.includes(text);
+  }
+
   async get(path: string): Promise<readonly unknown[]> {
     const response = await this.request(`GET ${path}`);
     if (response.status !== 200) {

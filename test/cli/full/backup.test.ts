@@ -50,7 +50,7 @@ describe("a backup of a running cluster", function () {
 
   before(async () => {
     port = await findFreePort();
-    await done(old, "up", "--detach", "--managers", "3", "--workers", "1");
+    await done(old, "up", "--detach", "--managers", "2", "--workers", "1");
     mkdirSync(join(shell.home, "app"));
     const texts = { word: "sesame", mark: "!", "app/server.js": PROGRAM };
     for (const [name, text] of Object.entries(texts)) writeFileSync(join(shell.home, name), text);
@@ -66,7 +66,7 @@ describe("a backup of a running cluster", function () {
 
   it("is one encrypted, private file that is overwritten only with --force", async () => {
     const result = await done(old, "backup", file);
-    expect(result).to.match(/^Backed up cluster default \(1 service, 4 nodes, index \d+\) to /);
+    expect(result).to.match(/^Backed up cluster default \(1 service, 3 nodes, index \d+\) to /);
     expect(statSync(file).mode & 0o777).to.equal(0o600);
     const text = readFileSync(file, "latin1");
     expect(text.includes("sesame") || text.includes("SKEIN_SECRETS_DIR")).to.equal(false);
@@ -108,7 +108,7 @@ describe("a backup of a running cluster", function () {
     for (const name of [oldest, older, "mine.bak"]) writeFileSync(`${dir}/${name}`, "");
     const state = JSON.parse(await done(old, "backup", "--dir", dir, "--keep", "2", "--json"));
     const saved = listAt(state, "managers").map((manager) => textAt(manager, "saved", "file"));
-    expect(new Set(saved).size).to.equal(3);
+    expect(new Set(saved).size).to.equal(2);
     const present = readdirSync(dir).map((name) => join(dir, name));
     expect(present).to.include.members([...saved, `${dir}/${older}`, `${dir}/mine.bak`]);
     expect(present).to.not.include(`${dir}/${oldest}`);

@@ -11,7 +11,7 @@ import { type CommandResult, lines, listener, ROOT, Shell } from "../support/she
 describe("a cluster of three managers that loses nodes", function () {
   this.timeout(120_000);
   const shell = new Shell();
-  const stateDir = shell.stateDir("three");
+  let stateDir = shell.stateDir("three");
   after(() => shell.close());
 
   function skein(...args: readonly string[]): Promise<CommandResult> {
@@ -33,7 +33,7 @@ describe("a cluster of three managers that loses nodes", function () {
   }
 
   before(async () => {
-    await done("up", "--detach");
+    await done("up", "--detach", "--workers", "2");
   });
 
   /** On a loaded machine an election may begin just before the kill. The timeline then lacks it. */
@@ -114,7 +114,7 @@ describe("a cluster of three managers that loses nodes", function () {
     await done("pause", textAt(await status(), "answeredBy", "name"));
     for (let attempt = 0; attempt < 3; attempt += 1) {
       const listed = await within(10_000, "another manager responds", done("node", "ls"));
-      expect(lines(listed)).to.have.length(7);
+      expect(lines(listed)).to.have.length(6);
     }
     await done("resume", "manager-1", "manager-2", "manager-3");
   });
@@ -145,51 +145,59 @@ describe("a cluster of three managers that loses nodes", function () {
       expect(numberAt(counted, "requests")).to.be.above(20);
     }
     const nodes = listAt(await status(), "nodes");
-    expect(nodes.map((node) => textAt(node, "state"))).to.deep.equal(Array(6).fill("ready"));
+    expect(nodes.map((node) => textAt(node, "state"))).to.deep.equal(Array(5).fill("ready"));
     await done("service", "rm", "demo");
   });
 
-  it("reports a port taken on 127.0.0.1 after a restart, and binds it once free", async () => {
-    const port = await findFreePort();
-    const hello = join(ROOT, "examples/hello/server.js");
-    await done("run", "--name", "web", "-p", `${port}:3000`, "--", "node", hello);
-    await done("down");
-    const foreign = await listener("127.0.0.1", port);
-    const up = await skein("up", "--detach");
-    const problem = new RegExp(
-      `127.0.0.1:${port} is not served: pid ${process.pid} .* listens there`,
-    );
-    expect(up.code).to.equal(0);
-    // The nodes open the port only after they report ready.
-    await shows(problem, "status");
-    const file: unknown = JSON.parse(readFileSync(join(stateDir, "cluster.json"), "utf8"));
-    const address = textAt(listAt(file, "nodes")[0], "address");
-    await until(30_000, "the node's address serves", async () =>
-      (await curl(`${address}:${port}`)).startsWith("Hello from web"),
-    );
-    foreign.close();
-    await until(30_000, "127.0.0.1 serves", async () =>
-      (await curl(`127.0.0.1:${port}`)).startsWith("Hello from web"),
-    );
-    await until(
-      30_000,
-      "status reports no problem",
-      async () => !problem.test((await skein("status")).out),
-    );
-  });
+  describe("a smaller one that is stopped and started", () => {
+    before(async () => {
+      await done("down");
+      stateDir = shell.stateDir("small");
+      await done("up", "--detach", "--managers", "1", "--workers", "1");
+    });
 
-  it("restarts a killed node with --restart-after", async () => {
-    await done("down");
-    await done("up", "--detach", "--restart-after", "1s");
-    await done("kill", "worker-1");
-    await until(30_000, "worker-1 is ready", async () => {
-      const nodes = listAt(await status(), "nodes");
-      return (
-        fieldAt(
-          nodes.find((node) => textAt(node, "name") === "worker-1"),
-          "state",
-        ) === "ready"
+    it("reports a port taken on 127.0.0.1 after a restart, and binds it once free", async () => {
+      const port = await findFreePort();
+      const hello = join(ROOT, "examples/hello/server.js");
+      await done("run", "--name", "web", "-p", `${port}:3000`, "--", "node", hello);
+      await done("down");
+      const foreign = await listener("127.0.0.1", port);
+      const up = await skein("up", "--detach");
+      const problem = new RegExp(
+        `127.0.0.1:${port} is not served: pid ${process.pid} .* listens there`,
       );
+      expect(up.code).to.equal(0);
+      // The nodes open the port only after they report ready.
+      await shows(problem, "status");
+      const file: unknown = JSON.parse(readFileSync(join(stateDir, "cluster.json"), "utf8"));
+      const address = textAt(listAt(file, "nodes")[0], "address");
+      await until(30_000, "the node's address serves", async () =>
+        (await curl(`${address}:${port}`)).startsWith("Hello from web"),
+      );
+      foreign.close();
+      await until(30_000, "127.0.0.1 serves", async () =>
+        (await curl(`127.0.0.1:${port}`)).startsWith("Hello from web"),
+      );
+      await until(
+        30_000,
+        "status reports no problem",
+        async () => !problem.test((await skein("status")).out),
+      );
+    });
+
+    it("restarts a killed node with --restart-after", async () => {
+      await done("down");
+      await done("up", "--detach", "--restart-after", "1s");
+      await done("kill", "worker-1");
+      await until(30_000, "worker-1 is ready", async () => {
+        const nodes = listAt(await status(), "nodes");
+        return (
+          fieldAt(
+            nodes.find((node) => textAt(node, "name") === "worker-1"),
+            "state",
+          ) === "ready"
+        );
+      });
     });
   });
 

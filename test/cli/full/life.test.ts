@@ -13,9 +13,9 @@ describe("the life of a local cluster", function () {
   const shell = new Shell();
   after(() => shell.close());
 
-  const size = ["--managers", "1", "--workers", "1", "--no-dashboard"];
-  const up = (stateDir: string): Promise<CommandResult> =>
-    shell.skein(["up", "--detach", ...size, "--state-dir", stateDir]);
+  const size = (workers = 0) => ["--managers", "1", "--workers", `${workers}`, "--no-dashboard"];
+  const up = (stateDir: string, workers = 0): Promise<CommandResult> =>
+    shell.skein(["up", "--detach", ...size(workers), "--state-dir", stateDir]);
   const down = (stateDir: string): Promise<CommandResult> =>
     shell.skein(["down", "--state-dir", stateDir]);
 
@@ -30,7 +30,14 @@ describe("the life of a local cluster", function () {
   ] as const) {
     it(`Ctrl-C as soon as ${when} leaves nothing behind`, async () => {
       const stateDir = shell.stateDir(`early-${sign}`);
-      const child = shell.start([process.execPath, SKEIN, "up", ...size, "--state-dir", stateDir]);
+      const child = shell.start([
+        process.execPath,
+        SKEIN,
+        "up",
+        ...size(),
+        "--state-dir",
+        stateDir,
+      ]);
       const poll = setInterval(() => {
         if (!existsSync(join(stateDir, sign))) return;
         clearInterval(poll);
@@ -47,7 +54,14 @@ describe("the life of a local cluster", function () {
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     it(`${signal} once it is ready ends everything and keeps the state`, async () => {
       const stateDir = shell.stateDir("signals");
-      const child = shell.start([process.execPath, SKEIN, "up", ...size, "--state-dir", stateDir]);
+      const child = shell.start([
+        process.execPath,
+        SKEIN,
+        "up",
+        ...size(),
+        "--state-dir",
+        stateDir,
+      ]);
       const result = await waitForExit(child, { signalOn: { text: "Ctrl-C", signal } });
       expect(result.code).to.equal(0);
       expect(result.err).to.match(/Stopped\. To resume the cluster, run: skein up$/m);
@@ -57,7 +71,7 @@ describe("the life of a local cluster", function () {
 
   it("a closed terminal ends everything, too", async () => {
     const stateDir = shell.stateDir("signals");
-    const child = shell.start([process.execPath, SKEIN, "up", ...size, "--state-dir", stateDir]);
+    const child = shell.start([process.execPath, SKEIN, "up", ...size(), "--state-dir", stateDir]);
     const result = await waitForExit(child, { signalOn: { text: "Ctrl-C", signal: "SIGHUP" } });
     expect(result.code ?? result.signal).to.equal("SIGHUP");
     expect(processesNaming(stateDir)).to.deep.equal([]);
@@ -97,18 +111,18 @@ describe("the life of a local cluster", function () {
   it("recovers from a damaged cluster.json, running or not", async () => {
     const stateDir = shell.stateDir("damaged");
     const path = join(stateDir, "cluster.json");
-    await up(stateDir);
+    await up(stateDir, 1);
     const whole = readFileSync(path, "utf8");
     writeFileSync(path, whole.slice(0, 100));
     const status = await shell.skein(["status", "--state-dir", stateDir]);
     expect(status.err).to.match(
       /cluster.json is damaged \(it is not JSON\)\nRun skein up to rebuild it/,
     );
-    expect((await up(stateDir)).code).to.equal(0);
+    expect((await up(stateDir, 1)).code).to.equal(0);
     expect(readFileSync(path, "utf8")).to.equal(whole);
     await down(stateDir);
     rmSync(path);
-    expect((await up(stateDir)).err).to.match(/cluster.json was rebuilt from the nodes' files/);
+    expect((await up(stateDir, 1)).err).to.match(/cluster.json was rebuilt from the nodes' files/);
     await down(stateDir);
   });
 
@@ -117,20 +131,20 @@ describe("the life of a local cluster", function () {
     const path = join(stateDir, "manager-1", "node.json");
     const whole = readFileSync(path, "utf8");
     rmSync(path);
-    const missing = await up(stateDir);
+    const missing = await up(stateDir, 1);
     expect(missing.err).to.match(/^Cannot start the cluster: .*node.json cannot be read \(ENOENT/);
     expect([missing.code, lines(missing.err).length]).to.deep.equal([1, 2]);
     expect(lines(missing.err)[1]).to.match(/^Restore it, or start a new cluster/);
     writeFileSync(path, whole.replace(/"clusterId": "\w+"/, '"clusterId": "another"'));
-    expect((await up(stateDir)).err).to.match(/belongs to another cluster \(another, not /);
+    expect((await up(stateDir, 1)).err).to.match(/belongs to another cluster \(another, not /);
     writeFileSync(path, whole);
-    expect((await up(stateDir)).code).to.equal(0);
+    expect((await up(stateDir, 1)).code).to.equal(0);
     await down(stateDir);
   });
 
   it("keeps running without its launcher, reports it, and can be stopped", async () => {
     const stateDir = shell.stateDir("orphaned");
-    await up(stateDir);
+    await up(stateDir, 1);
     killProcess(Number(fieldAt(clusterFile(stateDir), "launcher", "pid")), "SIGKILL");
     const skein = (...args: readonly string[]): Promise<CommandResult> =>
       shell.skein([...args, "--state-dir", stateDir]);
@@ -150,7 +164,7 @@ describe("the life of a local cluster", function () {
     const stateDir = shell.stateDir("x".repeat(150 - shell.home.length - 1));
     expect(stateDir).to.have.length(150);
     const env = { XDG_RUNTIME_DIR: shell.home };
-    const args = ["up", "--detach", ...size, "--state-dir", stateDir];
+    const args = ["up", "--detach", ...size(), "--state-dir", stateDir];
     expect((await shell.skein(args, { env })).err).to.equal("");
     const api = textAt(clusterFile(stateDir), "api").replace("unix://", "");
     expect(api).to.match(new RegExp(`^${shell.home}/skein-\\d+-`));
@@ -165,7 +179,7 @@ describe("the life of a local cluster", function () {
 
   it("shows coloured progress on a terminal", async () => {
     const stateDir = shell.stateDir("terminal");
-    const command = [process.execPath, SKEIN, "up", "-d", ...size, "--state-dir", stateDir];
+    const command = [process.execPath, SKEIN, "up", "-d", ...size(1), "--state-dir", stateDir];
     const result = await shell.run(["script", "-qec", command.join(" "), "/dev/null"]);
     expect(result.out).to.match(/Starting cluster default: 2 of 3 processes running/);
     expect(result.out).to.contain("\u001b[32mReady\u001b[39m");

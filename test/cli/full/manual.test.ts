@@ -1,18 +1,22 @@
 /** Runs the `console` blocks of the guides and the operations pages. */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
+import { selectRows } from "../../support/tier.ts";
 import { ManualShell } from "../support/manual-shell.ts";
 
-/** These pages copy the cluster or change its nodes, so they run last and one at a time. */
-const EXCLUSIVE = ["docs/operations/backup.md", "docs/operations/nodes.md"];
+/** This page changes the cluster's nodes, so it runs last. */
+const NODES = "docs/operations/nodes.md";
+
+/** This page starts a second cluster. In the full tier, backup.test.ts runs its commands. */
+const BACKUP = "docs/operations/backup.md";
 
 /** This page changes the cluster's settings, and has its own test (cdn-guide.test.ts). */
 const SEPARATE = "docs/guides/cdn.md";
 
 const SHARED = ["docs/guides", "docs/operations"]
   .flatMap((directory) => readdirSync(directory).map((name) => `${directory}/${name}`))
-  .filter((path) => path !== SEPARATE)
-  .filter((path) => !EXCLUSIVE.includes(path) && readFileSync(path, "utf8").includes("```console"));
+  .filter((path) => ![NODES, BACKUP, SEPARATE].includes(path))
+  .filter((path) => readFileSync(path, "utf8").includes("```console"));
 
 describe("the manual's examples", function () {
   this.timeout(300_000);
@@ -27,18 +31,20 @@ describe("the manual's examples", function () {
 
   describe("on a shared cluster", () => {
     let shell: ManualShell;
+    const shared = selectRows({ full: SHARED, long: [] });
+    const last = selectRows({ full: [NODES], long: [BACKUP] });
     const runs = new Map<string, Promise<void>>();
 
     before(async () => {
       shell = new ManualShell();
       await shell.run("skein up --detach --no-dashboard");
       // The pages mostly wait for updates, so they run concurrently.
-      for (const path of SHARED) runs.set(path, shell.runPage(path));
+      for (const path of shared) runs.set(path, shell.runPage(path));
       await Promise.allSettled(runs.values());
     });
     after(() => shell?.close());
 
-    for (const path of SHARED) it(path, () => runs.get(path));
-    for (const path of EXCLUSIVE) it(path, () => shell.runPage(path));
+    for (const path of shared) it(path, () => runs.get(path));
+    for (const path of last) it(path, () => shell.runPage(path));
   });
 });

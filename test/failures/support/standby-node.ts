@@ -9,7 +9,7 @@ import { clusterId, type NodeId, nodeId } from "@skein/common/ids";
 import { killProcessGroup } from "@skein/common/system/process/kill";
 import { systemClock } from "@skein/common/system/system-clock";
 import { createRootCa, issueNodeCertificate } from "@skein/common/system/tls/certificates";
-import { bundle } from "../../support/bundle.ts";
+import { build } from "esbuild";
 import { REPOSITORY } from "../../support/local-cluster.ts";
 import { until } from "../../support/wait.ts";
 import type { NodeCalls, NodeSettings } from "./standby-node-main.ts";
@@ -21,8 +21,16 @@ const MOUNT_EXT4 = 'mount -o loop,noauto_da_alloc,commit=600 "$0.image" "$0"';
 let shared: ReturnType<typeof prepare> | undefined;
 
 async function prepare() {
-  const sources = ["test/failures/support/standby-node-main.ts"];
-  const [main = ""] = await bundle({ root: REPOSITORY, sources, directory: BUNDLES });
+  const main = join(BUNDLES, "main.mjs");
+  // The dependencies are inlined too, because the tests start this program dozens of times.
+  await build({
+    entryPoints: [join(REPOSITORY, "test/failures/support/standby-node-main.ts")],
+    outfile: main,
+    bundle: true,
+    format: "esm",
+    platform: "node",
+    banner: { js: 'const require = (await import("node:module")).createRequire(import.meta.url);' },
+  });
   process.once("exit", () => rmSync(BUNDLES, { recursive: true, force: true }));
   const about = { clusterId: clusterId("standbys"), now: systemClock().wall() };
   return { main, about, authority: await createRootCa(about) };

@@ -79,7 +79,7 @@ export function useSharedCluster(): () => LocalCluster {
   });
   after("remove the services", async () => {
     for (const service of await get().get("/services")) {
-      await get().skein("service", "rm", textAt(service, "ID"));
+      await get().request(`DELETE /services/${textAt(service, "ID")}`);
     }
     await until(30_000, "no task is left", async () => {
       return get().taskPids().length + (await get().get("/tasks")).length === 0;
