@@ -1,5 +1,6 @@
 /** The suites of all tiers: what runs, where it runs, and what it needs. */
 import { randomInt } from "node:crypto";
+import { RELEASES } from "../test/support/last-release.ts";
 
 export const TIERS = ["quick", "full", "long"] as const;
 export type Tier = (typeof TIERS)[number];
@@ -18,6 +19,10 @@ export interface Suite {
   readonly needs?: readonly Capability[];
   /** Defaults. A variable that the user has set wins. */
   readonly env?: Readonly<Record<string, string>>;
+  /** The seed in `env`, if each run draws a new one. */
+  readonly seed?: string;
+  /** One job for each of these texts runs the tests whose titles contain it. */
+  readonly parts?: readonly string[];
   /** Its files share one process, because they are small or share a cluster. */
   readonly oneProcess?: true;
   /** Uses no network. Outside the quick tier it runs at a low priority. */
@@ -33,7 +38,7 @@ export interface Suite {
 type Definition = Omit<Suite, "tier">;
 
 /** The seed of the property tests in the long tier. The other tiers always use the same one. */
-export const PROPERTY_SEED = process.env["SEED"] || String(randomInt(2 ** 31));
+const PROPERTY_SEED = process.env["SEED"] || String(randomInt(2 ** 31));
 
 const SMALL = { oneProcess: true } as const;
 const PURE = { oneProcess: true, background: true } as const;
@@ -44,7 +49,8 @@ const QUICK: readonly Definition[] = [
   { name: "format", background: true, command: ["npx", "biome", "check", "."] },
   { name: "lint", background: true, command: ["npx", "oxlint", "--quiet", "."] },
   // Not `npx tsc`: that may be the older TypeScript version, which tidy uses as its parser.
-  { name: "types", background: true, command: ["npm", "run", "--silent", "typecheck"] },
+  // Without `--force`, the job's time would depend on a cache.
+  { name: "types", background: true, command: ["npm", "run", "-s", "typecheck", "--", "--force"] },
   {
     name: "tidy",
     background: true,
@@ -222,6 +228,7 @@ const LONG: readonly Definition[] = [
       ["worker", "dashboard", "linearizability", "sim"].map((name) => `test/${name}/*.test.ts`),
     ),
     containing: 'from "fast-check"',
+    seed: PROPERTY_SEED,
     env: { SEED: PROPERTY_SEED },
   },
   {
@@ -229,12 +236,14 @@ const LONG: readonly Definition[] = [
     // Its files have their own time limits, so it does not run at a low priority.
     oneProcess: true,
     mocha: ["test/fuzz/*.test.ts"],
+    seed: PROPERTY_SEED,
     env: { SKEIN_FUZZ_SEED: PROPERTY_SEED },
   },
   {
     name: "properties: ingress",
     ...REAL,
     mocha: ["test/integration/ingress-faults.test.ts"],
+    seed: PROPERTY_SEED,
     env: { SKEIN_INGRESS_SEED: PROPERTY_SEED },
   },
   {
@@ -265,6 +274,7 @@ const LONG: readonly Definition[] = [
     ...REAL,
     exclusive: true,
     mocha: ["test/released/mixed-cluster.test.ts"],
+    parts: RELEASES.slice(0, -1).map(({ commit }) => `from ${commit.slice(0, 7)}`),
     env: LONG_ENV,
   },
   {

@@ -5,9 +5,9 @@
 
 import { writeFileSync } from "node:fs";
 import Mocha from "mocha";
+import type { Times } from "./test/cpu-meter.ts";
 import type { FailedTest, PassedTest, TestId, TestRun } from "./test/retry.ts";
 import { isTimeout } from "./test/retry.ts";
-import type { Times } from "./test/times.ts";
 
 const SLOWEST_MAX = 5;
 

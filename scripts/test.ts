@@ -5,14 +5,24 @@
  *   NAME…         only these suites or test files, from any tier
  *   --shard K/N   only the Kth of N parts that take about equally long
  *
+ * A run of the whole long tier continues where an interrupted run of the same commit stopped.
  * With SKEIN_TEST_STRICT=1, a skip that `scripts/test/skips.ts` does not list is a failure.
  */
 import { availableParallelism } from "node:os";
-import { PROPERTY_SEED, SUITES } from "./suites.ts";
+import { SUITES } from "./suites.ts";
 import { parseTestArguments } from "./test/arguments.ts";
 import { bundleJobs } from "./test/bundles.ts";
 import { describeCapabilities, probeCapabilities } from "./test/capabilities.ts";
+import { COUNTS_DAEMONS } from "./test/cpu-meter.ts";
 import { listJobs } from "./test/jobs.ts";
+import {
+  findCleanCommit,
+  formatRunKey,
+  JOURNAL_FILE,
+  Journal,
+  NO_PROGRESS,
+} from "./test/journal.ts";
+import { MachineSpeed } from "./test/machine-speed.ts";
 import { printFailures, printReport } from "./test/report.ts";
 import { type JobOutcome, runJob } from "./test/run-job.ts";
 import { runInLanes, selectShard, sortLongestFirst } from "./test/schedule.ts";
@@ -28,8 +38,24 @@ const { tier, names, shard } = parsed;
 const selection = selectSuites(SUITES, tier, names);
 if ("error" in selection) exitWithUsageError(selection.error);
 
+const isWholeLongTier = tier === "long" && names.length === 0 && shard.count === 1;
+const commit = isWholeLongTier ? findCleanCommit() : undefined;
+const journal =
+  commit === undefined ? undefined : new Journal(JOURNAL_FILE, formatRunKey(commit, process.env));
+const earlier = journal?.earlier ?? NO_PROGRESS;
+const ended = new Set(earlier.outcomes.map(({ job }) => job.name));
+
 const times = readStoredTimes();
-const jobs = selectShard(sortLongestFirst(selection.suites.flatMap(listJobs), times), shard, times);
+const sorted = sortLongestFirst(selection.suites.flatMap(listJobs), times);
+const jobs = selectShard(sorted, shard, times).filter(({ name }) => !ended.has(name));
+if (ended.size > 0) {
+  console.log(
+    `Continuing the run of ${commit}: ${ended.size} jobs have ended, ${jobs.length} remain.`,
+  );
+  console.log(`To start from the beginning, delete ${JOURNAL_FILE}.`);
+} else if (isWholeLongTier && commit === undefined) {
+  console.log("The files are not those of a commit, so this run cannot be continued later.");
+}
 const capabilities = probeCapabilities();
 const cores = availableParallelism();
 console.log(`capabilities: ${describeCapabilities(capabilities)}; ${cores} cores`);
@@ -38,17 +64,21 @@ console.log(`capabilities: ${describeCapabilities(capabilities)}; ${cores} cores
 const lanes = Math.min(tier === "full" ? cores + 1 : cores, LANES_MAX);
 const networkLanes = capabilities.get("namespaces") === undefined ? lanes : 1;
 const bundles = await bundleJobs(jobs);
-const outcomes: JobOutcome[] = [];
+const isAlone = jobs.length === 1;
+const speed = new MachineSpeed();
+const outcomes: JobOutcome[] = [...earlier.outcomes];
+const readSeconds = (): number => earlier.seconds + process.uptime();
 await runInLanes(jobs, { lanes, networkLanes }, async (job) => {
-  const outcome = await runJob(job, { capabilities, bundles, isAlone: jobs.length === 1 });
+  const outcome = await runJob(job, { capabilities, bundles, isAlone });
   outcomes.push(outcome);
+  journal?.save({ outcomes, seconds: readSeconds() });
   printFailures(outcome);
 });
-saveRunTimes(outcomes);
-if (jobs.some(({ suite }) => suite.name.startsWith("properties"))) {
-  console.log(`\nTo repeat the property tests: SEED=${PROPERTY_SEED} npm test -- properties`);
-}
-const hasPassed = printReport(outcomes, { isStrict: process.env["SKEIN_TEST_STRICT"] === "1" });
+const slowdown = await speed.stop();
+if (COUNTS_DAEMONS || sorted.length === 1) saveRunTimes(outcomes, slowdown);
+const isStrict = process.env["SKEIN_TEST_STRICT"] === "1";
+const hasPassed = printReport(outcomes, { isStrict, seconds: readSeconds(), slowdown, commit });
+journal?.finish();
 process.exitCode = hasPassed ? 0 : 1;
 
 function exitWithUsageError(message: string): never {

@@ -1,12 +1,14 @@
 /**
  * Measures the CPU time of a command. Daemons detach, so only a cgroup counts them. The meter uses
  * one only where `cpuacct` is a hierarchy of its own: any other would change how the tests'
- * processes are scheduled, or which controllers their nodes may use. Elsewhere it counts the
- * processes that were waited for.
+ * processes are scheduled, or which controllers their nodes may use. Elsewhere it counts the whole
+ * machine for a job that runs alone, and otherwise the processes that were waited for.
  */
 import { accessSync, constants, mkdtempSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
+import { cpus } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { killProcess } from "@skein/common/system/process/kill";
 import { readCommandLine } from "@skein/worker/engine/process/stat";
 
 const MOUNT = "/sys/fs/cgroup/cpuacct";
@@ -17,13 +19,27 @@ const PARENT = findParentCgroup();
 
 export const COUNTS_DAEMONS = PARENT !== undefined;
 
+/** In seconds. */
+export interface Times {
+  readonly wall: number;
+  readonly cpu: number;
+}
+
 export class CpuMeter {
   readonly #cgroup = PARENT === undefined ? undefined : mkdtempSync(join(PARENT, "test-"));
   readonly #timesFile: string;
 
+  readonly #machineAtStart: number | undefined;
+  /** An interrupted run must not leave its clusters running beside the next one. */
+  readonly #killDaemons = (): void => {
+    if (this.#cgroup !== undefined) killCgroup(this.#cgroup);
+  };
+
   /** `directory` holds the meter's file until `stop`. */
-  constructor(directory: string) {
+  constructor(directory: string, isAlone: boolean) {
     this.#timesFile = join(directory, "times");
+    this.#machineAtStart = isAlone ? readMachineSeconds() : undefined;
+    process.once("exit", this.#killDaemons);
   }
 
   wrap(command: readonly string[]): readonly string[] {
@@ -35,7 +51,9 @@ export class CpuMeter {
 
   /** Returns the seconds that all wrapped commands have used. */
   async stop(): Promise<number> {
+    process.off("exit", this.#killDaemons);
     if (this.#cgroup === undefined) {
+      if (this.#machineAtStart !== undefined) return readMachineSeconds() - this.#machineAtStart;
       return sumShellTimes(readFileSync(this.#timesFile, { encoding: "utf8", flag: "a+" }));
     }
     const processes = join(this.#cgroup, "cgroup.procs");
@@ -53,6 +71,18 @@ export function sumShellTimes(text: string): number {
   return [...text.matchAll(/(\d+)m(\d+)[.,](\d+)s/g)]
     .map(([, minutes, whole, fraction]) => 60 * Number(minutes) + Number(`${whole}.${fraction}`))
     .reduce((sum, seconds) => sum + seconds, 0);
+}
+
+function readMachineSeconds(): number {
+  return cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0) / 1000;
+}
+
+function killCgroup(directory: string): void {
+  const pids = readFileSync(join(directory, "cgroup.procs"), "utf8").split("\n").filter(Boolean);
+  for (const pid of pids) killProcess(Number(pid), "SIGKILL");
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    if (entry.isDirectory()) killCgroup(join(directory, entry.name));
+  }
 }
 
 function findParentCgroup(): string | undefined {

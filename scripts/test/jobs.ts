@@ -7,6 +7,8 @@ export interface Job {
   readonly name: string;
   readonly suite: Suite;
   readonly files: readonly string[];
+  /** One of its suite's `parts`. */
+  readonly part?: string;
 }
 
 export function listJobs(suite: Suite): readonly Job[] {
@@ -14,5 +16,8 @@ export function listJobs(suite: Suite): readonly Job[] {
   // A suite without files also gets a job, which then fails.
   if (suite.oneProcess === true || files.length === 0) return [{ name: suite.name, suite, files }];
   const suffix = suite.tier === "long" ? " (long)" : "";
-  return files.map((file) => ({ name: file + suffix, suite, files: [file] }));
+  return files.flatMap((file) => {
+    const job = { name: file + suffix, suite, files: [file] };
+    return suite.parts?.map((part) => ({ ...job, name: `${job.name}, ${part}`, part })) ?? [job];
+  });
 }

@@ -26,7 +26,11 @@ function report(changes: Partial<JobOutcome>, isStrict: boolean): readonly strin
   const { log } = console;
   console.log = (line: string) => lines.push(line);
   try {
-    const hasPassed = printReport([PASSED, { ...PASSED, passes: [], ...changes }], { isStrict });
+    const hasPassed = printReport([PASSED, { ...PASSED, passes: [], ...changes }], {
+      isStrict,
+      seconds: 1,
+      slowdown: 1,
+    });
     expect(hasPassed).to.equal(lines.at(-1)?.endsWith(", 0 failed"));
   } finally {
     console.log = log;

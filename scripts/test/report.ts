@@ -1,13 +1,23 @@
 /** What a test run prints: times, skips, failures and the final count. */
 import { notShown } from "../parity/shown.ts";
+import type { Times } from "./cpu-meter.ts";
 import { COUNTS_DAEMONS } from "./cpu-meter.ts";
 import type { FailedTest } from "./retry.ts";
 import type { JobOutcome } from "./run-job.ts";
 import { findSkipReason, listAllowedSkips, listSkips } from "./skips.ts";
-import type { Times } from "./times.ts";
 
 /** Of the files that share a process, only those that take this long get a row. */
 const LISTED_SECONDS_MIN = 1;
+
+export interface ReportOptions {
+  readonly isStrict: boolean;
+  /** Wall time, with that of the interrupted runs that this one continued. */
+  readonly seconds: number;
+  /** How many seconds this machine needs for one second of the reference machine. */
+  readonly slowdown: number;
+  /** Set if the outcomes are those of this commit's whole long tier. */
+  readonly commit?: string | undefined;
+}
 
 /** Prints a job's failures as soon as it has ended. */
 export function printFailures({ job, failures, passedOnRetry }: JobOutcome): void {
@@ -16,11 +26,11 @@ export function printFailures({ job, failures, passedOnRetry }: JobOutcome): voi
 }
 
 /** Returns whether the run has passed. */
-export function printReport(
-  outcomes: readonly JobOutcome[],
-  options: { isStrict: boolean },
-): boolean {
-  printTimes(outcomes);
+export function printReport(outcomes: readonly JobOutcome[], options: ReportOptions): boolean {
+  printTimes(outcomes, options);
+  for (const { name, seed } of outcomes.map(({ job }) => job.suite)) {
+    if (seed !== undefined) console.log(`To repeat a suite: SEED=${seed} npm test -- "${name}"`);
+  }
   const passes = outcomes.flatMap((outcome) => outcome.passes);
   const ranFiles = outcomes.flatMap(({ job, skipped }) => (skipped === undefined ? job.files : []));
   for (const feature of notShown(ranFiles, passes)) {
@@ -36,11 +46,12 @@ export function printReport(
     console.log("failed: no test ran: none was selected, or all were skipped on this machine");
     failed = 1;
   }
+  if (options.commit !== undefined) console.log(`The long tier of ${options.commit}:`);
   console.log(`${passes.length} passed, ${failed} failed`);
   return failed === 0;
 }
 
-function printTimes(outcomes: readonly JobOutcome[]): void {
+function printTimes(outcomes: readonly JobOutcome[], { seconds, slowdown }: ReportOptions): void {
   const printRow = ({ wall, cpu }: Times, counts: readonly unknown[], name: string): void => {
     const cells = [wall.toFixed(1), cpu.toFixed(1), ...[0, 1, 2].map((at) => counts[at] ?? "")];
     console.log(`${cells.map((cell) => String(cell).padStart(8)).join("")}  ${name}`);
@@ -56,8 +67,10 @@ function printTimes(outcomes: readonly JobOutcome[]): void {
     for (const one of listed.sort(byWall)) printRow(one, [], `  ${one.file}`);
   }
   const cpu = outcomes.reduce((sum, { times }) => sum + times.cpu, 0);
-  printRow({ wall: process.uptime(), cpu }, [], "the whole run");
-  if (!COUNTS_DAEMONS) {
+  printRow({ wall: seconds, cpu }, [], "the whole run");
+  if (COUNTS_DAEMONS || outcomes.length === 1) {
+    console.log(`That is ${Math.round(cpu / slowdown)} s of CPU on the reference machine.`);
+  } else {
     console.log("CPU times leave out daemons: counting them needs root and cgroup v1's cpuacct.");
   }
 }

@@ -4,13 +4,13 @@ import { join, resolve } from "node:path";
 import type { MochaOutcome } from "../test-reporter.ts";
 import { type Bundles, listHooks, REPORTER } from "./bundles.ts";
 import type { Capabilities } from "./capabilities.ts";
+import type { Times } from "./cpu-meter.ts";
 import { CpuMeter } from "./cpu-meter.ts";
 import { findFiles } from "./find-files.ts";
 import type { Job } from "./jobs.ts";
 import type { SuiteResult, TestId } from "./retry.ts";
 import { filesToRetry, mergeRuns } from "./retry.ts";
 import { startSession } from "./session.ts";
-import type { Times } from "./times.ts";
 
 export interface JobOutcome extends SuiteResult {
   readonly job: Job;
@@ -50,7 +50,7 @@ export async function runJob(job: Job, options: JobOptions): Promise<JobOutcome>
   if (skipped !== undefined) return { job, times: { wall: 0, cpu: 0 }, skipped, ...NOTHING };
   mkdirSync("dist", { recursive: true });
   const directory = mkdtempSync(join("dist", "test-"));
-  const meter = new CpuMeter(directory);
+  const meter = new CpuMeter(directory, options.isAlone);
   const context = { job, directory, meter, ...options };
   const startedAt = performance.now();
   const running = job.suite.command === undefined ? runFiles(context) : runCommand(context);
@@ -95,6 +95,7 @@ async function runMocha(files: readonly string[], context: JobContext): Promise<
   const timeout = suite.background === true ? "900000" : "120000";
   const options = ["--no-config", "--reporter", reporter, "--timeout", timeout];
   options.push("--exit", "--forbid-only", "--fail-zero");
+  if (job.part !== undefined) options.push("--fgrep", job.part);
   for (const hook of listHooks(job)) options.push("--require", bundles.findBundle(hook));
   const env = { SKEIN_TEST_OUTCOME: outcomeFile };
   const code = await execute([...command, ...options, ...tests], env, context);

@@ -1,14 +1,10 @@
-/** The stored time of each job, by which jobs are ordered and divided into shards. */
+/** The stored time of each job. It orders the jobs, divides them into shards, and has a budget. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import type { Times } from "./cpu-meter.ts";
 import type { JobOutcome } from "./run-job.ts";
 
-/** In seconds. */
-export interface Times {
-  readonly wall: number;
-  readonly cpu: number;
-}
-
+/** The CPU times are those of the reference machine. */
 export type StoredTimes = Readonly<Record<string, Times>>;
 
 const STORED_FILE = "scripts/test/times.json";
@@ -19,13 +15,18 @@ export function readStoredTimes(): StoredTimes {
   return readTimes(STORED_FILE);
 }
 
-export function saveRunTimes(outcomes: readonly JobOutcome[]): void {
-  const measured = outcomes
-    .filter(({ job, failures, passes }) => {
-      return failures.length === 0 && passes.length > 0 && job.suite.isPartial !== true;
-    })
-    .map(({ job, times }) => [job.name, times] as const);
-  writeTimes(MEASURED_FILE, { ...readTimes(MEASURED_FILE), ...Object.fromEntries(measured) });
+/** `slowdown` is how many seconds this machine needs for one second of the reference machine. */
+export function saveRunTimes(outcomes: readonly JobOutcome[], slowdown: number): void {
+  writeTimes(MEASURED_FILE, { ...readTimes(MEASURED_FILE), ...scaleTimes(outcomes, slowdown) });
+}
+
+/** Leaves out the jobs whose time is not that of one whole run. */
+export function scaleTimes(outcomes: readonly JobOutcome[], slowdown: number): StoredTimes {
+  const entries = outcomes
+    .filter(({ failures, passedOnRetry }) => failures.length + passedOnRetry.length === 0)
+    .filter(({ job, passes }) => passes.length > 0 && job.suite.isPartial !== true)
+    .map(({ job, times }) => [job.name, { wall: times.wall, cpu: times.cpu / slowdown }]);
+  return Object.fromEntries(entries);
 }
 
 /** Stores the measured times, and drops those of jobs not in `names`. Returns how many it took. */
@@ -42,7 +43,8 @@ function readTimes(file: string): StoredTimes {
 
 function writeTimes(file: string, times: StoredTimes): void {
   const lines = Object.entries(times).map(([name, { wall, cpu }]) => {
-    return `  ${JSON.stringify(name)}: { "wall": ${Math.ceil(wall)}, "cpu": ${Math.ceil(cpu)} }`;
+    const tenths = Math.max(1, Math.round(cpu * 10));
+    return `  ${JSON.stringify(name)}: { "wall": ${Math.ceil(wall)}, "cpu": ${tenths / 10} }`;
   });
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, `{\n${lines.sort().join(",\n")}\n}\n`);
