@@ -1,6 +1,7 @@
 /** The planted bugs run only in the long tier. These checks report a stale one on every commit. */
 import { existsSync, readFileSync } from "node:fs";
 import { expect } from "chai";
+import { checkNewerEdits } from "../failures/support/newer-manager.ts";
 import { PLANTED_BUGS } from "./bugs.ts";
 import { orderSeeds } from "./first-seeds.ts";
 import { applyEdit, type PlantedBug } from "./planted-bug.ts";
@@ -41,5 +42,11 @@ describe("the list of planted bugs", () => {
     const isOfSimulator = ({ hunt }: PlantedBug): boolean =>
       hunt.kind === "simulator" || hunt.kind === "raft simulator";
     expect(all.filter(isOfSimulator).length).to.be.at.least(BY_SIMULATORS_MIN);
+  });
+});
+
+describe("the manager of the next version, which only the long tier builds", () => {
+  it("has edits that still apply", () => {
+    expect(checkNewerEdits).not.to.throw();
   });
 });

@@ -23,8 +23,8 @@ const EDITS: Readonly<Record<string, readonly Edit[]>> = {
   "store/command-version.ts": [
     { from: `const COMMAND_VERSION = ${COMMAND_VERSION};`, to: `const COMMAND_VERSION = ${NEXT};` },
     {
-      from: 'const LATER_KINDS: Partial<Record<Command["kind"], number>> = {',
-      to: `const LATER_KINDS = { "make-config": ${NEXT},`,
+      from: 'const LATER_KINDS: Partial<Record<Command["kind"], Feature>> = {',
+      to: `FEATURES.newer = ${NEXT}; const LATER_KINDS = { "make-config": "newer",`,
     },
   ],
   "store/command.ts": [
@@ -89,6 +89,13 @@ const newer: Plugin = {
     }
   },
 };
+
+/** Throws if an edit no longer fits the sources. */
+export function checkNewerEdits(): void {
+  for (const [file, edits] of Object.entries(EDITS)) {
+    edits.reduce(edited, readFileSync(join(SOURCES, file), "utf8"));
+  }
+}
 
 function edited(text: string, { from, to }: Edit): string {
   if (text.split(from).length !== 2) throw new Error(`not there once: ${from}`);
