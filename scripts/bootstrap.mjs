@@ -185,7 +185,7 @@ function buildKey() {
   const files = [
     "package.json",
     "scripts/build.ts",
-    "scripts/build-command.ts",
+    "scripts/build-scripts.ts",
     "scripts/build-page.ts",
   ];
   for (const name of listed("packages")) {
