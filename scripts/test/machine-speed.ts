@@ -11,7 +11,7 @@ for (let at = 0; at < 60000; at += 1) {
 const { user, system } = process.cpuUsage();
 console.log((user + system) / 1e6);`;
 /** The workload's CPU time on the reference machine. */
-const REFERENCE_SECONDS = 0.29;
+const REFERENCE_SECONDS = 0.25;
 /** A shared machine changes its speed, so the samples are spread over the run. */
 const SAMPLE_EVERY_MS = 30_000;
 const SAMPLES_MIN = 3;

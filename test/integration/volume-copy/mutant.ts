@@ -23,7 +23,7 @@ export async function buildMutant(
   const parts = readFileSync(join(SOURCE, file), "utf8").split(text);
   expect(parts, `${file} has this once: ${text}`).to.have.length(2);
   const changed = { contents: parts.join(replacement), loader: "ts" } as const;
-  const filter = new RegExp(`/volumes/copy/${file}$`);
+  const filter = new RegExp(`/copy/${file}$`);
   const plugin: Plugin = { name: "mutate", setup: (it) => it.onLoad({ filter }, () => changed) };
   const program = join(directory, "mutant.mjs");
   await bundle(join(SOURCE, "copy-main.ts"), program, [plugin]);
