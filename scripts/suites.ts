@@ -83,22 +83,42 @@ const QUICK: readonly Definition[] = [
 
 /** Each repeats, at a larger size or with other faults, what the test in its comment shows. */
 const ONLY_LONG = [
-  "test/failures/random.test.ts", // test/chaos, and a test for each of its faults
-  "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
-  "test/failures/upgrade.test.ts", // test/released
-  "test/hosts/fixed-port-on-mac.test.ts", // test/hosts/advice.test.ts, and port-hint.test.ts
-  "test/failures/leader-lost.test.ts", // the main job, and test/chaos
-  "test/failures/managers-lost.test.ts", // the main job, and test/cli/full/failures.test.ts
-  "test/failures/leader-cut-off.test.ts", // test/chaos, and test/cli/dashboard.test.ts
+  "test/cli/follower.test.ts", // test/contract/engine-api-leader.test.ts, and test/chaos
+  "test/cli/full/cdn-guide.test.ts", // test/integration/ingress-proxies.test.ts
   "test/cli/full/database.test.ts", // test/failures/volumes.test.ts, and test/production
+  "test/cli/full/failures.test.ts", // the main job, and test/cli/dashboard.test.ts
+  "test/docker/docker-api.test.ts", // test/docker/golden.test.ts, and test/contract
   "test/docker/shop.test.ts", // the stacks guide in test/cli/full/manual.test.ts, test/production
+  "test/failures/everything-restarted.test.ts", // test/cli/full/life.test.ts, and the main job
+  "test/failures/large-specs.test.ts", // dispatcher/assignments.test.ts
+  "test/failures/leader-cut-off.test.ts", // test/chaos, and test/cli/dashboard.test.ts
+  "test/failures/leader-lost.test.ts", // the main job, and test/chaos
+  "test/failures/managers-change.test.ts", // test/machines/roles.test.ts, and test/scenarios
+  "test/failures/managers-gone.test.ts", // test/production/without-leader.test.ts, test/gossip
+  "test/failures/managers-lost.test.ts", // the main job, and test/cli/dashboard.test.ts
   "test/failures/one-way.test.ts", // raft/election.test.ts, and both simulators
   "test/failures/paused-readers.test.ts", // test/integration/hostile-clients.test.ts
+  "test/failures/programs.test.ts", // probes.test.ts and preload.test.ts in test/integration
+  "test/failures/random.test.ts", // test/chaos, and a test for each of its faults
+  "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
   "test/failures/slow.test.ts", // test/cli/full/library.test.ts, test/failures/timeouts.test.ts
-  "test/docker/docker-api.test.ts", // test/docker/golden.test.ts, and test/contract
-  "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
+  "test/failures/upgrade.test.ts", // test/released
+  "test/failures/volume-standby.test.ts", // test/failures/volume-commands.test.ts
+  "test/hosts/advice.test.ts", // test/hosts/first-hour.test.ts, and scripts/remedies.test.ts
+  "test/hosts/fixed-port-on-mac.test.ts", // test/hosts/one-address.test.ts, port-hint.test.ts
+  "test/hosts/up-and-join.test.ts", // test/hosts/first-hour.test.ts
+  "test/images/bad-cases.test.ts", // test/images/registry.test.ts, and image-store.test.ts
   "test/integration/scale.test.ts", // test/failures/task-lost.test.ts
+  "test/kernel/local-cluster.test.ts", // test/kernel/planes.test.ts, test/cli/full/life.test.ts
+  "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
+  "test/machines/releases.test.ts", // test/released
   "test/released/basic-auth.test.ts", // service-http-labels.test.ts, and ingress-labels.test.ts
+];
+
+/** The same, for tests that need a browser. */
+const ONLY_LONG_PAGES = [
+  "test/dashboard/full/clicks.test.ts", // operations.test.ts, and test/cli/dashboard.test.ts
+  "test/dashboard/full/replay.test.ts", // screens.test.ts, and test/dashboard/replay.test.ts
 ];
 
 /** Each runs some rows of its matrix in the full tier, and the others in the long tier. */
@@ -119,12 +139,10 @@ const MATRICES = [
   "test/images/database-snapshots.test.ts",
   "test/images/networks.test.ts",
   "test/kernel/flows.test.ts",
-  "test/kernel/local-cluster.test.ts",
   "test/kernel/planes.test.ts",
   "test/production/ssh.test.ts",
   "test/production/without-leader.test.ts",
   "test/machines/disaster.test.ts",
-  "test/machines/releases.test.ts",
   "test/machines/expired-certificates.test.ts",
 ];
 
@@ -153,7 +171,13 @@ const FULL: readonly Definition[] = [
     needs: ["root", "namespaces"],
   },
   { name: "gossip of real processes", ...REAL, mocha: ["test/gossip/*.test.ts"] },
-  { name: "page", ...REAL, mocha: ["test/dashboard/full/*.test.ts"], needs: ["chromium"] },
+  {
+    name: "page",
+    ...REAL,
+    mocha: ["test/dashboard/full/*.test.ts"],
+    except: ONLY_LONG_PAGES,
+    needs: ["chromium"],
+  },
   {
     name: "kernel plane",
     ...REAL,
@@ -184,8 +208,8 @@ const FULL: readonly Definition[] = [
     mocha: ["test/cli/full/*.test.ts"],
     except: ONLY_LONG,
   },
-  { name: "cli", ...REAL, mocha: ["test/cli/*.test.ts"] },
-  { name: "images", ...REAL, mocha: ["test/images/*.test.ts"] },
+  { name: "cli", ...REAL, mocha: ["test/cli/*.test.ts"], except: ONLY_LONG },
+  { name: "images", ...REAL, mocha: ["test/images/*.test.ts"], except: ONLY_LONG },
   {
     name: "differential",
     ...REAL,
@@ -280,7 +304,7 @@ const LONG: readonly Definition[] = [
   {
     name: "more failures",
     ...REAL,
-    mocha: [...ONLY_LONG, "test/failures/singleton.test.ts", "test/failures/large-specs.test.ts"],
+    mocha: [...ONLY_LONG, "test/failures/singleton.test.ts"],
     env: LONG_ENV,
   },
   {
@@ -290,7 +314,6 @@ const LONG: readonly Definition[] = [
       "test/hosts/copied-disk.test.ts",
       "test/hosts/fault-commands.test.ts",
       "test/hosts/first-hour.test.ts",
-      "test/hosts/up-and-join.test.ts",
     ],
     needs: ["root", "namespaces"],
     env: LONG_ENV,
@@ -306,7 +329,7 @@ const LONG: readonly Definition[] = [
   {
     name: "more pages",
     ...REAL,
-    mocha: ["test/dashboard/full/*screens.test.ts"],
+    mocha: [...ONLY_LONG_PAGES, "test/dashboard/full/*screens.test.ts"],
     needs: ["chromium"],
     env: LONG_ENV,
   },

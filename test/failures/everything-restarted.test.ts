@@ -11,7 +11,7 @@ import { loadOn, runWeb, type Web, waitForAllReplicas, waitForEveryNode } from "
 
 describe("everything restarted", function everythingRestarted() {
   this.timeout(60_000);
-  const cluster = useCluster(1, 2);
+  const cluster = useCluster(3, 2);
   let web: Web;
 
   it("down ends every process, tasks included", async () => {
@@ -85,7 +85,7 @@ describe("everything restarted", function everythingRestarted() {
     await waitForAllReplicas(cluster(), web, 3);
   });
 
-  it("without a launcher, the manager may be lost too, and 127.0.0.1 keeps serving", async () => {
+  it("without a launcher, a manager may be lost too, and 127.0.0.1 keeps serving", async () => {
     await waitForEveryNode(cluster(), web);
     const leader = await cluster().leader();
     const load = loadOn(cluster(), web);

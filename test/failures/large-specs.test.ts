@@ -7,7 +7,6 @@
 import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
 import type { LocalCluster } from "../support/local-cluster.ts";
-import { IS_LONG } from "../support/tier.ts";
 import { pause, until } from "../support/wait.ts";
 import { failures } from "./support/load.ts";
 import { useCluster } from "./support/suite.ts";
@@ -15,8 +14,7 @@ import { getPid, loadOn, runWeb, WEB, type Web, waitForAllReplicas } from "./sup
 
 /** More than twice the time needed to mark a silent node down. */
 const MARKED_DOWN_MS = 7000;
-const WORKERS = IS_LONG ? 2 : 1;
-const REPLICAS = 6 * WORKERS;
+const REPLICAS = 12;
 const LONG = "x".repeat(120_000);
 const FLAGS = [
   ...["--constraint", "node.role==worker"],
@@ -24,8 +22,8 @@ const FLAGS = [
 ];
 
 describe("a node with more specs and configs than a message holds", function largeSpecs() {
-  this.timeout(IS_LONG ? 900_000 : 90_000);
-  const cluster = useCluster(3, WORKERS);
+  this.timeout(900_000);
+  const cluster = useCluster(3, 2);
   let web: Web;
 
   it("keeps serving with the same processes when the leader is lost", async () => {
@@ -63,7 +61,6 @@ describe("a node with more specs and configs than a message holds", function lar
     });
   });
 
-  if (!IS_LONG) return;
   it("keeps 50 MB of specs and 500 configs running through new sessions", async () => {
     const Data = Buffer.alloc(20_000, "x").toString("base64");
     const configs = Array.from({ length: 500 }, (_, at) => `many${at}`);

@@ -10,7 +10,7 @@ import { Writes } from "./support/writes.ts";
 
 describe("managers change", function managersChange() {
   this.timeout(120_000);
-  const cluster = useCluster(4, 0);
+  const cluster = useCluster(4, 1);
   const managers = () => cluster().managers();
 
   const voters = async (node: LocalClusterNode): Promise<number> => {

@@ -32,7 +32,7 @@ const FOLLOWS_MS = 15_000;
 
 describe("every manager gone", function managersGone() {
   this.timeout(90_000);
-  const cluster = useCluster(1, 3);
+  const cluster = useCluster(3, 3);
   const on = ["--network", "back"];
   /** The tasks of `web`, as the managers last reported them. */
   let tasks: readonly { readonly id: string; readonly node: string; readonly pid: number }[] = [];

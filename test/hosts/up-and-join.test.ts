@@ -3,7 +3,6 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "chai";
 import { HOST_CHECKOUT } from "../support/hosts.ts";
-import { IS_LONG } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 import { connectReaders, FIRST_ADDRESS, findAdvice, Reader, SECOND_ADDRESS } from "./reader.ts";
 
@@ -106,49 +105,47 @@ describe("skein up and skein join", function () {
     for (const url of [web, page]) await second.fail(`curl -sS ${url}`);
   });
 
-  if (IS_LONG) {
-    it("up adds managers, and brings back a lost majority", async () => {
-      expect(await first.type("skein up --managers 3")).to.include("Ready: 3 managers");
-      await first.type("skein kill manager-1 && skein pause manager-2");
-      expect(await first.type("skein up")).to.include("Ready: 3 managers and 1 worker");
-      await first.type("skein kill manager-1 && skein scale web=2");
-    });
+  it("up adds managers, and brings back a lost majority", async () => {
+    expect(await first.type("skein up --managers 3")).to.include("Ready: 3 managers");
+    await first.type("skein kill manager-1 && skein pause manager-2");
+    expect(await first.type("skein up")).to.include("Ready: 3 managers and 1 worker");
+    await first.type("skein kill manager-1 && skein scale web=2");
+  });
 
-    it("up notices another build, and the restarted cluster stays open", async () => {
-      await first.type('cp -R "$(dirname "$(command -v skein)")/../../../"package* .');
-      writeFileSync(join(first.host.home, "packages/cli/bin/new.cjs"), "");
-      const { err } = await first.try("PATH=~/packages/cli/bin:$PATH; skein up");
-      expect(await first.type(findAdvice(err))).to.include("Other machines can join");
-      expect((await first.try("skein up")).err).to.not.include("still runs");
-      await get(first, `http://${SECOND_ADDRESS}:8080/`);
-    });
+  it("up notices another build, and the restarted cluster stays open", async () => {
+    await first.type('cp -R "$(dirname "$(command -v skein)")/../../../"package* .');
+    writeFileSync(join(first.host.home, "packages/cli/bin/new.cjs"), "");
+    const { err } = await first.try("PATH=~/packages/cli/bin:$PATH; skein up");
+    expect(await first.type(findAdvice(err))).to.include("Other machines can join");
+    expect((await first.try("skein up")).err).to.not.include("still runs");
+    await get(first, `http://${SECOND_ADDRESS}:8080/`);
+  });
 
-    it("a joined machine follows the cluster to a new address by the new line", async () => {
-      first.ip(`address del ${FIRST_ADDRESS}/24 dev eth0`);
-      first.ip("address add 192.0.2.11/24 dev eth0");
-      const opened = await first.type(findAdvice((await first.try("skein up")).err));
-      const again = await second.type(/skein join .*/.exec(opened)?.[0] ?? "false");
-      expect(joined).to.include(again);
-    });
+  it("a joined machine follows the cluster to a new address by the new line", async () => {
+    first.ip(`address del ${FIRST_ADDRESS}/24 dev eth0`);
+    first.ip("address add 192.0.2.11/24 dev eth0");
+    const opened = await first.type(findAdvice((await first.try("skein up")).err));
+    const again = await second.type(/skein join .*/.exec(opened)?.[0] ?? "false");
+    expect(joined).to.include(again);
+  });
 
-    it("a joined machine can become a manager", async () => {
-      const id = /\(node (\w+)\)/.exec(joined)?.[1];
-      await first.type(`skein node promote ${id}`);
-      await until(WAIT_MS, "it manages", () => second.type("skein ls"));
-      await first.type(`skein node demote ${id}`);
-      await until(WAIT_MS, "it is a worker", async () =>
-        /not a (swarm )?manager/.test(await second.fail("skein ls")),
-      );
-    });
+  it("a joined machine can become a manager", async () => {
+    const id = /\(node (\w+)\)/.exec(joined)?.[1];
+    await first.type(`skein node promote ${id}`);
+    await until(WAIT_MS, "it manages", () => second.type("skein ls"));
+    await first.type(`skein node demote ${id}`);
+    await until(WAIT_MS, "it is a worker", async () =>
+      /not a (swarm )?manager/.test(await second.fail("skein ls")),
+    );
+  });
 
-    it("kill on a server leads to a local cluster, and down leads to its end", async () => {
-      await second.type(findAdvice(await second.fail("skein kill leader")));
-      expect(await second.type("skein kill leader")).to.include("killed manager-");
-      await second.type("unset SKEIN_HOST DOCKER_HOST");
-      const stop = findAdvice(await second.fail("skein down --cluster default"));
-      expect(await second.type(stop)).to.include("Cluster test is down");
-    });
-  }
+  it("kill on a server leads to a local cluster, and down leads to its end", async () => {
+    await second.type(findAdvice(await second.fail("skein kill leader")));
+    expect(await second.type("skein kill leader")).to.include("killed manager-");
+    await second.type("unset SKEIN_HOST DOCKER_HOST");
+    const stop = findAdvice(await second.fail("skein down --cluster default"));
+    expect(await second.type(stop)).to.include("Cluster test is down");
+  });
 
   it("down on a joined machine leads to leaving, after which nothing runs", async () => {
     const leave = findAdvice(await second.fail("skein down"));

@@ -14,11 +14,10 @@ import { namespacePrefix, nftTableName } from "../../packages/worker/src/planes/
 import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
 import { waitForRoutes } from "../support/routes.ts";
-import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 import { NOBODY, whyNotRootless } from "./rootless.ts";
 
-for (const plane of selectRows({ full: ["kernel"], long: ["rootless"] })) {
+for (const plane of ["kernel", "rootless"] as const) {
   describe(`a local cluster of the ${plane} plane`, function () {
     this.timeout(60_000);
     const cluster = new LocalCluster(plane, plane === "rootless" ? NOBODY : undefined);

@@ -14,19 +14,17 @@ import type { BuiltRelease } from "../support/last-release.ts";
 import { buildRelease, FIRST_RELEASE, hasRelease } from "../support/last-release.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
-import { IS_LONG, selectRows } from "../support/tier.ts";
 import { eventually, until } from "../support/wait.ts";
 
 const DEADLINE_MS = 90_000;
-const REPLICAS = IS_LONG ? 6 : 2;
+const REPLICAS = 6;
 /** Six specs with this environment exceed one message, so an old leader cannot send them. */
 const LONG_ENV = Array.from({ length: 7 }, (_, at) => `LONG${at}=${"x".repeat(120_000)}`);
 
-/** In the full tier, test/released has an old worker under a new leader. */
-const PAIRS = selectRows({
-  full: [{ title: "a new worker under an old leader", isLeaderOld: true, env: [] }],
-  long: [{ title: "an old worker under a new leader", isLeaderOld: false, env: LONG_ENV }],
-});
+const PAIRS = [
+  { title: "an old worker under a new leader", isLeaderOld: false, env: LONG_ENV },
+  { title: "a new worker under an old leader", isLeaderOld: true, env: [] },
+];
 
 describe("nodes of two releases", function releases() {
   this.timeout(300_000);

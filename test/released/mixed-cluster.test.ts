@@ -278,7 +278,7 @@ class MixedCluster {
   async underLoad(act: () => Promise<void>, restarting?: Machine): Promise<void> {
     const others = this.#machines.filter((machine) => machine !== restarting);
     const addresses = () => others.map(({ address }) => address);
-    const loads = this.#ports.map((port) => new Load({ port, perSecond: 10, addresses }));
+    const loads = this.#ports.map((port) => new Load({ port, perSecond: 20, addresses }));
     await act().finally(() => Promise.all(loads.map((load) => load.atLeast(0))));
     for (const load of loads) expect(failures(await load.atLeast(0))).to.deep.equal([]);
     expect(await this.#processesOf("steady")).to.deep.equal(this.#originals);

@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { IS_LONG } from "../support/tier.ts";
 import type { SeedReport } from "./report.ts";
 import { describeCounts, OPERATIONS_MIN, sumCounts, VIRTUAL_MS_MIN, zeros } from "./report.ts";
 import { listSeeds, runTwice } from "./seeds.ts";
@@ -7,8 +8,9 @@ import { runSeed } from "./world/run-seed.ts";
 const SEEDS = listSeeds({
   count: 3,
   variable: "SKEIN_SIM_SEEDS",
-  // A fallback of an older version crashes without a leader.
-  regressions: [954781232],
+  // A fallback of an older version crashes without a leader. It takes as long as six other seeds,
+  // and withdrawals/responder.test.ts has the same case.
+  regressions: IS_LONG ? [954781232] : [],
 });
 
 /** With this many seeds, every kind of fault occurs at least once. */
