@@ -87,6 +87,7 @@ const ONLY_LONG = [
   "test/cli/full/cdn-guide.test.ts", // test/integration/ingress-proxies.test.ts
   "test/cli/full/database.test.ts", // test/failures/volumes.test.ts, and test/production
   "test/cli/full/failures.test.ts", // the main job, and test/cli/dashboard.test.ts
+  "test/cli/full/library.test.ts", // the library's example in the main job
   "test/docker/docker-api.test.ts", // test/docker/golden.test.ts, and test/contract
   "test/docker/shop.test.ts", // the stacks guide in test/cli/full/manual.test.ts, test/production
   "test/failures/everything-restarted.test.ts", // test/cli/full/life.test.ts, and the main job
@@ -100,8 +101,9 @@ const ONLY_LONG = [
   "test/failures/paused-readers.test.ts", // test/integration/hostile-clients.test.ts
   "test/failures/programs.test.ts", // probes.test.ts and preload.test.ts in test/integration
   "test/failures/random.test.ts", // test/chaos, and a test for each of its faults
+  "test/failures/replay.test.ts", // packages/replay, and test/sim/recorded-machines.test.ts
   "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
-  "test/failures/slow.test.ts", // test/cli/full/library.test.ts, test/failures/timeouts.test.ts
+  "test/failures/slow.test.ts", // test/cli/dashboard.test.ts, test/failures/timeouts.test.ts
   "test/failures/upgrade.test.ts", // test/released
   "test/failures/volume-standby.test.ts", // test/failures/volume-commands.test.ts
   "test/hosts/advice.test.ts", // test/hosts/first-hour.test.ts, and scripts/remedies.test.ts
@@ -111,6 +113,7 @@ const ONLY_LONG = [
   "test/integration/scale.test.ts", // test/failures/task-lost.test.ts
   "test/kernel/local-cluster.test.ts", // test/kernel/planes.test.ts, test/cli/full/life.test.ts
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
+  "test/machines/expired-certificates.test.ts", // the file of that name in test/integration
   "test/machines/releases.test.ts", // test/released
   "test/released/basic-auth.test.ts", // service-http-labels.test.ts, and ingress-labels.test.ts
 ];
@@ -131,7 +134,6 @@ const MATRICES = [
   "test/docker/containers.test.ts",
   "test/docker/docker.test.ts",
   "test/docker/golden.test.ts",
-  "test/failures/replay.test.ts",
   "test/failures/standby-faults.test.ts",
   "test/integration/volume-copy.test.ts",
   "test/failures/update-under-fire.test.ts",
@@ -143,7 +145,6 @@ const MATRICES = [
   "test/production/ssh.test.ts",
   "test/production/without-leader.test.ts",
   "test/machines/disaster.test.ts",
-  "test/machines/expired-certificates.test.ts",
 ];
 
 /**

@@ -18,7 +18,6 @@ import { Lane } from "../canary/lane.ts";
 import { RAFT_BUGS } from "../canary/raft-bugs.ts";
 import type { CommandResult, LocalClusterNode } from "../support/local-cluster.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
-import { IS_LONG } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 import { fill, mountSmallDisk } from "./support/small-disk.ts";
 import { useCluster } from "./support/suite.ts";
@@ -58,14 +57,14 @@ async function others(
 describe("incidents", function () {
   this.timeout(180_000);
   let directory: string;
-  let lane: Lane | undefined;
-  const getLane = (): Lane => (lane ??= new Lane(Infinity));
+  let lane: Lane;
   before(() => {
     directory = mkdtempSync(join(tmpdir(), "skein-incidents-"));
+    lane = new Lane(Infinity);
   });
   after(async () => {
     rmSync(directory, { recursive: true, force: true });
-    await lane?.remove();
+    await lane.remove();
   });
 
   describe("a leader is killed during a partition, under load", () => {
@@ -130,10 +129,9 @@ describe("incidents", function () {
       expect(leaders.at(-1).text).to.equal(`leads term ${lived.term}`);
     });
 
-    const where = IS_LONG ? "in another checkout" : "a second time";
-    it(`gives the same terms, votes, commits and digests ${where}`, async () => {
+    it("gives the same terms, votes, commits and digests in another checkout", async () => {
       const here = await replay(REPOSITORY, file(), "trace");
-      const there = await replay(IS_LONG ? await getLane().build() : REPOSITORY, file(), "trace");
+      const there = await replay(await lane.build(), file(), "trace");
       expect(there.out === here.out, "the traces are equal").to.equal(true);
       const { name, term, commit } = lived;
       const step = `^\\d+ ${name} \\w+ term ${term} vote \\S+ commit ${commit} store [0-9a-f]{16}$`;
@@ -241,7 +239,6 @@ describe("incidents", function () {
     });
   });
 
-  if (!IS_LONG) return;
   describe("a planted bug: a vote goes to a shorter log", () => {
     const file = () => join(directory, "bug.incident");
     let cluster: LocalCluster | undefined;
@@ -250,7 +247,7 @@ describe("incidents", function () {
     after(() => cluster?.down());
 
     before(async () => {
-      faulty = await getLane().build(
+      faulty = await lane.build(
         RAFT_BUGS.find(({ name }) => name === "a vote goes to a shorter log"),
       );
       cluster = new LocalCluster("planted", undefined, [], faulty);

@@ -8,7 +8,6 @@ import { isValidAt } from "@skein/common/trust/expiry";
 import { expect } from "chai";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
-import { IS_LONG } from "../support/tier.ts";
 import { eventually, until } from "../support/wait.ts";
 
 const DEADLINE_MS = 60_000;
@@ -122,48 +121,45 @@ describe("a cluster that was off for a year", function () {
   });
   afterEach(() => calendar.close());
 
-  if (!IS_LONG) {
-    it("elects a leader by itself, and takes its worker back in one command", async () => {
-      const [first, second, third, worker] = [1, 2, 3, 4].map((at) => calendar.machine(at));
-      if (!first || !second || !third || !worker) throw new Error("four machines");
-      const managers = [first, second, third];
-      await form(first, [second, third], [worker]);
-      await run(first, "node", "update", "--label-add", "disk=ssd", worker.name);
-      const volume = await worker.request("POST /volumes/create", { body: { Name: "data" } });
-      const file = join(textAt(volume.body, "Mountpoint"), "row");
-      writeFileSync(file, "kept");
-      const { nodeId } = identityOf(worker);
-      const { Worker: token } = await first.tokens();
-      const valid = await worker.join(first, token);
-      expect(valid.message).to.include("already part of a swarm");
-      await stopAll([...managers, worker]);
+  it("elects a leader by itself, and takes its worker back in one command", async () => {
+    const [first, second, third, worker] = [1, 2, 3, 4].map((at) => calendar.machine(at));
+    if (!first || !second || !third || !worker) throw new Error("four machines");
+    const managers = [first, second, third];
+    await form(first, [second, third], [worker]);
+    await run(first, "node", "update", "--label-add", "disk=ssd", worker.name);
+    const volume = await worker.request("POST /volumes/create", { body: { Name: "data" } });
+    const file = join(textAt(volume.body, "Mountpoint"), "row");
+    writeFileSync(file, "kept");
+    const { nodeId } = identityOf(worker);
+    const { Worker: token } = await first.tokens();
+    const valid = await worker.join(first, token);
+    expect(valid.message).to.include("already part of a swarm");
+    await stopAll([...managers, worker]);
 
-      calendar.set(400);
-      await startAll([first, worker]);
-      const alone = await waitForStatus(first, /node host-1: its certificate expired on \d{4}-/);
-      expect(alone).not.to.match(/force-new-cluster|network/);
-      await startAll([second, third]);
-      await waitUntilBack(calendar, first, managers);
+    calendar.set(400);
+    await startAll([first, worker]);
+    const alone = await waitForStatus(first, /node host-1: its certificate expired on \d{4}-/);
+    expect(alone).not.to.match(/force-new-cluster|network/);
+    await startAll([second, third]);
+    await waitUntilBack(calendar, first, managers);
 
-      await waitForStatus(worker, /its certificate expired on .* skein swarm join-token worker/);
-      await waitForStatus(second, /host-4: down: its certificate expired on .* join-token worker/);
-      const doctor = await worker.skein("doctor");
-      expect([doctor.code, doctor.text.includes("its certificate expired")]).to.eql([1, true]);
-      const wrong = await worker.join(first, `${token.slice(0, -25)}${"a".repeat(25)}`);
-      expect(wrong.message).to.include("is invalid or was rotated");
-      const joined = await run(worker, "swarm", "join", "--token", token, `${third.address}:2377`);
-      expect(joined).to.include(`joined as a worker (node ${nodeId})`);
-      await waitUntilBack(calendar, first, [worker]);
-      const nodes = listAt((await first.request("GET /nodes")).body);
-      expect(nodes).to.have.length(4);
-      const row = nodes.find((node) => textAt(node, "ID") === nodeId);
-      expect(fieldAt(row, "Spec", "Labels")).to.eql({ disk: "ssd" });
-      expect((await worker.request("GET /volumes/data")).status).to.equal(200);
-      expect(existsSync(file)).to.equal(true);
-      await waitForStatus(second, /^(?!.*certificate)/);
-    });
-    return;
-  }
+    await waitForStatus(worker, /its certificate expired on .* skein swarm join-token worker/);
+    await waitForStatus(second, /host-4: down: its certificate expired on .* join-token worker/);
+    const doctor = await worker.skein("doctor");
+    expect([doctor.code, doctor.text.includes("its certificate expired")]).to.eql([1, true]);
+    const wrong = await worker.join(first, `${token.slice(0, -25)}${"a".repeat(25)}`);
+    expect(wrong.message).to.include("is invalid or was rotated");
+    const joined = await run(worker, "swarm", "join", "--token", token, `${third.address}:2377`);
+    expect(joined).to.include(`joined as a worker (node ${nodeId})`);
+    await waitUntilBack(calendar, first, [worker]);
+    const nodes = listAt((await first.request("GET /nodes")).body);
+    expect(nodes).to.have.length(4);
+    const row = nodes.find((node) => textAt(node, "ID") === nodeId);
+    expect(fieldAt(row, "Spec", "Labels")).to.eql({ disk: "ssd" });
+    expect((await worker.request("GET /volumes/data")).status).to.equal(200);
+    expect(existsSync(file)).to.equal(true);
+    await waitForStatus(second, /^(?!.*certificate)/);
+  });
 
   it("refuses a removed and a demoted manager, and takes the demoted one back", async () => {
     const [first, second, third, gone, demoted] = [1, 2, 3, 4, 5].map((at) => calendar.machine(at));
