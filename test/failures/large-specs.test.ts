@@ -79,7 +79,12 @@ describe("a node with more specs and configs than a message holds", function lar
       const flags = ["--name", name, ...FLAGS, ...placement, ...files];
       await cluster().skein("run", ...flags, "--", "sleep", "9999");
     }
-    const all = async () => (await Promise.all(names.map((name) => pids(cluster(), name)))).flat();
+    // One at a time: a manager refuses expensive reads that would wait too long.
+    const all = async () => {
+      const found: number[] = [];
+      for (const name of names) found.push(...(await pids(cluster(), name)));
+      return found;
+    };
     const before = await all();
     expect(before.length).to.equal(60);
     killProcess((await cluster().leader()).pids.manager, "SIGKILL");
