@@ -2,7 +2,6 @@
 import { must } from "@skein/common/assert";
 import { serviceId } from "@skein/common/ids";
 import type { ServiceSpec } from "@skein/common/model/service";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import type { SimRandom } from "../sim/sim-random.ts";
 import { serviceSpec } from "../sim/world/operator.ts";
 import type { SimNode } from "../sim/world/sim-node.ts";
@@ -29,11 +28,10 @@ export class SimHistory {
     this.world = world;
     this.#random = world.random.fork("history");
     world.start();
-    world.until(
-      "a cluster",
-      20_000,
-      () => world.leader()?.manager?.view.cluster?.clusterVersion === COMMAND_VERSION,
-    );
+    world.until("every node", 20_000, () => {
+      const nodes = world.leader()?.manager?.view.nodes.list() ?? [];
+      return nodes.filter(({ status }) => status.state === "ready").length === world.nodes.length;
+    });
     for (const { machine } of world.workers) {
       machine.began = ({ taskId, env }) => {
         world.clock.after(RUN_MS, () => {

@@ -1,14 +1,16 @@
-import { serviceId, taskId } from "@skein/common/ids";
+import { logIndex, serviceId, taskId } from "@skein/common/ids";
 import type { TaskSpec } from "@skein/common/model/service";
 import { expect } from "chai";
 import { RAFT_ENTRY_BYTES_MAX } from "../limits.ts";
 import type { Command } from "../store/command.ts";
-import { stripNewerFields } from "../store/command-version.ts";
+import { COMMAND_VERSION, stripNewerFields } from "../store/command-version.ts";
 import { createStore } from "../store/store.ts";
 import {
+  createBench,
   createCluster,
   createConfig,
   createService,
+  initCluster,
   joinNode,
   report,
   serviceSpec,
@@ -104,5 +106,19 @@ describe("a command as an entry", () => {
 
   it("holds a ForceUpdate above 2^53 only when every manager knows its high bits", () => {
     expect(encodeError(withTask({ forceUpdateHigh: 1 }))).to.match(/^newer-version /);
+  });
+});
+
+describe("a new cluster", () => {
+  it("has every feature from its first entry", () => {
+    const { store } = createBench();
+    const entry = encodeCommand(store.view, initCluster(), {
+      time: 0,
+      wall: 0,
+      request: undefined,
+    });
+    if (!entry.ok) throw new Error(entry.error.message);
+    store.applyEntry(logIndex(1), entry.value);
+    expect(store.view.cluster?.clusterVersion).to.equal(COMMAND_VERSION);
   });
 });

@@ -10,7 +10,7 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { RAFT_ENTRY_BYTES_MAX } from "../limits.ts";
 import type { Command } from "../store/command.ts";
 import {
-  COMMAND_VERSION_FIRST,
+  COMMAND_VERSION,
   listWrittenSpecs,
   requiredCommandVersion,
   stripNewerFields,
@@ -31,7 +31,8 @@ export function encodeCommand(
   command: Command,
   { time, wall, request }: CommandMetadata,
 ): Result<Uint8Array, ReplicationError> {
-  const version = view.cluster?.clusterVersion ?? COMMAND_VERSION_FIRST;
+  // The first managers of a cluster run one build, so it has every feature from its first entry.
+  const version = view.cluster?.clusterVersion ?? COMMAND_VERSION;
   const needed = versionToPropose(command);
   if (needed > version) return fail(unsupportedCommandVersion(needed, version).error);
   const known = stripNewerFields(command, version);

@@ -12,7 +12,7 @@ import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. Raising it needs a new release. */
 export const COMMAND_VERSION = 12;
-/** The version that every binary supports. A new cluster starts with it. */
+/** The version that every binary supports. */
 export const COMMAND_VERSION_FIRST = 1;
 
 /**
