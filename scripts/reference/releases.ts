@@ -138,6 +138,15 @@ export const RELEASES: readonly Release[] = [
     formats: { COMMAND_VERSION: 12 },
     features: ["A password for some of a service's paths"],
   },
+  {
+    version: "0.11.0",
+    formats: { COMMAND_VERSION: 13 },
+    features: [
+      "Backups of every volume without a label",
+      "moving a standby that fails",
+      "reports of an older disk, of lost backups and of data outside named volumes",
+    ],
+  },
 ];
 
 /** The formats of the last of these releases. */

@@ -105,6 +105,9 @@ export const FEATURES = {
 
   /** `skein.http.basic-auth.paths`. Older managers refuse it, and their `apply` differs. */
   basicAuthPaths: 12,
+
+  /** `skein.backup.coverage`, and what nodes find out about volumes, standbys and repositories. */
+  backupChecks: 13,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

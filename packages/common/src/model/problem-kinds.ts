@@ -41,6 +41,7 @@ export const PROBLEM_SEVERITIES = {
   "volume-overlap": "warning",
   "snapshot-failed": "warning",
   "snapshot-overdue": "warning",
+  "volume-outdated": "critical",
   "snapshot-mismatch": "warning",
   "standby-unavailable": "warning",
   "volume-operation-failed": "warning",

@@ -6,7 +6,12 @@
 import * as v from "valibot";
 import type { NodeId } from "../ids.ts";
 import { count, type Decoded, flag, id, shortText, stringMap, variant } from "../schema.ts";
-import { restoreSourceSchema, snapshotSchema } from "./volume-set.ts";
+import {
+  restoreSourceSchema,
+  sequencesSchema,
+  snapshotSchema,
+  storedBackupSchema,
+} from "./volume-set.ts";
 
 /** In a node's `namespaces`: it runs these jobs. */
 export const VOLUME_JOBS_CAPABILITY = "volume-jobs";
@@ -26,6 +31,7 @@ export const repositoryAccessSchema = v.object({
 });
 export type RepositoryAccess = Decoded<typeof repositoryAccessSchema>;
 
+const mark = v.exactOptional(v.literal(true));
 const head = { id: shortText, setId: id<string>(), epoch: count };
 const standbyId = id<string>();
 /** `repository` is a path below the destination. The leader adds `access` as it sends the job. */
@@ -45,7 +51,11 @@ export const volumeJobSchema = variant("kind", [
     mode: v.picklist(["snapshot", "prepare", "final"]),
     maxPauseMs: count,
     /** Trusts no index: both sides read everything, and a difference is a warning. */
-    verifies: v.exactOptional(v.literal(true)),
+    verifies: mark,
+    /** Of the set's newest snapshot. An owner with a lower one has an older disk. */
+    sequences: sequencesSchema,
+    /** No label asks for this standby, so it leaves more of its disk free. */
+    isAutomatic: mark,
   }),
   /**
    * On the owner: while this is listed, nothing new may use the volumes, also after a reboot. The
@@ -79,8 +89,14 @@ export const volumeJobSchema = variant("kind", [
     volumes,
     /** As in the label `skein.snapshot.keep`. */
     keep: shortText,
-    /** Also prunes the repository and reads back a part of it. */
+    /** Also checks and prunes the repository, and reads back a part of it. */
     verifies: flag,
+    /** The repository is known to be damaged, so all of it is read back. */
+    readsAll: mark,
+    /** A command asked for it. The repository is checked, and the snapshot stays for a week. */
+    isRequested: mark,
+    /** Sends nothing. The result has the newest snapshot in the repository. */
+    checksOnly: mark,
   }),
   /** Fills a new standby from an off-site snapshot. The result has the snapshot. */
   v.object({
@@ -100,6 +116,15 @@ export const volumeJobResultSchema = v.object({
   /** The job succeeded, but found something wrong, such as a damaged standby that it repaired. */
   warning: v.exactOptional(shortText),
   snapshot: v.exactOptional(snapshotSchema),
+  /** With a capture's error: the standby's node caused it. */
+  isStandbyFault: mark,
+  /** With a capture's error: the volumes are older than a snapshot of them. Nothing was sent. */
+  isOutdated: mark,
+  /** With a backup's error: what could write to the volumes while they were read in place. */
+  writer: v.exactOptional(shortText),
+  stored: storedBackupSchema,
+  /** A backup found damage at the destination. It may come with or without an error. */
+  loss: v.exactOptional(shortText),
 });
 export type VolumeJobResult = Decoded<typeof volumeJobResultSchema>;
 

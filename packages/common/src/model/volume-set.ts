@@ -16,6 +16,9 @@ const place = { nodeId: id<NodeId>(), nodeName: shortText };
 
 const failureSchema = v.object({ at: count, error: shortText });
 
+/** By a directory's identity: how many snapshots its owner has taken of it. */
+export const sequencesSchema = v.exactOptional(v.record(shortText, count));
+
 /** The files of a set at one instant. */
 export const snapshotSchema = v.object({
   /** Wall time of that instant. */
@@ -24,6 +27,7 @@ export const snapshotSchema = v.object({
   pauseMs: count,
   /** The size of the files. */
   bytes: count,
+  sequences: sequencesSchema,
 });
 export type Snapshot = Decoded<typeof snapshotSchema>;
 
@@ -50,6 +54,8 @@ export const retiredCopySchema = v.object({
   volumes: directories,
   /** It is the standby with this `id`, and `volumes` is empty. Its snapshot can be promoted. */
   standby: v.exactOptional(v.pick(standbySchema, ["snapshot", "volumes"])),
+  /** It was retired because the owner's disk was older than its snapshot. */
+  isNewer: mark,
   /** Its node is to delete it. `automatic` waits while the set's own copy is in doubt. */
   discard: v.exactOptional(v.picklist(["requested", "automatic"])),
   /** Why the latest attempt to delete it failed. */
@@ -124,6 +130,8 @@ const attemptsSchema = v.object({
   /** The attempt that is running. */
   jobId: v.exactOptional(id<string>()),
   verifies: mark,
+  /** The running backup only checks the repository. */
+  checksOnly: mark,
   /** The standby that the running backup reads. Absent: it reads the volumes in place. */
   standbyId: v.exactOptional(id<string>()),
   /** What the latest attempt was for: the off-site plan's ID, or the last run of a job. */
@@ -134,6 +142,7 @@ const attemptsSchema = v.object({
   isRequested: mark,
   /** Failed attempts in a row. */
   failures: count,
+  /** 0 if the repository is known to be damaged. */
   verifiedAt: count,
   /** What the latest job that verified, or a later one, found wrong. */
   warning: v.exactOptional(failureSchema),
@@ -142,6 +151,19 @@ export type Attempts = Decoded<typeof attemptsSchema>;
 
 /** The ID of the off-site plan under which a backup was tried. */
 const settings = v.exactOptional(shortText);
+
+/** What a node found in the repository after a backup. */
+export const storedBackupSchema = v.exactOptional(
+  v.object({
+    /** A hash of the repository's URL. */
+    location: shortText,
+    /** restic's ID. Another one at the same location means that the repository had vanished. */
+    repositoryId: shortText,
+    /** The volumes in the snapshot, and the size of their files. */
+    volumes: names,
+    bytes: count,
+  }),
+);
 
 export const volumeSetSchema = v.object({
   id: id<string>(),
@@ -161,15 +183,27 @@ export const volumeSetSchema = v.object({
   standby: v.exactOptional(standbySchema),
   /** Takes the standby's place once it has a snapshot. */
   nextStandby: v.exactOptional(standbySchema),
+  /** By node: the snapshots in a row that a standby there has failed to take. */
+  standbyFailures: v.exactOptional(v.record(shortText, v.object({ at: count, count }))),
   captures: v.exactOptional(attemptsSchema),
   backups: v.exactOptional(attemptsSchema),
   /** Why the latest attempt to take a snapshot failed. A success removes it. */
   snapshotFailure: v.exactOptional(failureSchema),
   /** The newest snapshot that is off site. */
   offsite: v.exactOptional(
-    v.object({ repository: shortText, takenAt: count, savedAt: count, settings }),
+    v.object({
+      repository: shortText,
+      takenAt: count,
+      savedAt: count,
+      settings,
+      stored: storedBackupSchema,
+    }),
   ),
   offsiteFailure: v.exactOptional(v.object({ ...failureSchema.entries, settings })),
+  /** The latest loss of history at the destination. */
+  offsiteLoss: v.exactOptional(failureSchema),
+  /** It writes to the volumes, but belongs to none of their slots: a standalone container, say. */
+  writer: v.exactOptional(shortText),
   /** The retention that its service asked for. It outlives the service, as the history does. */
   keep: v.exactOptional(shortText),
   /** Repositories that hold older history and are only read, as after a cluster's restore. */

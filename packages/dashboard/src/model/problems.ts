@@ -48,6 +48,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "volume-overlap": "* overlaps on its volume",
   "snapshot-failed": "A snapshot of * failed",
   "snapshot-overdue": "A snapshot of * is overdue",
+  "volume-outdated": "* is older than its standby",
   "snapshot-mismatch": "The standby of * differed",
   "standby-unavailable": "* has no standby elsewhere",
   "volume-operation-failed": "An operation on * failed",

@@ -10,7 +10,7 @@ import type { Service } from "@skein/common/model/service";
 import type { VolumeCopy } from "@skein/common/model/volume";
 import type { VolumeJobProgress } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
-import { findBackupSource } from "../leader/volumes/sets/attempts.ts";
+import { findBackupSource } from "../leader/volumes/sets/coverage.ts";
 import { explainNoCoverage } from "../leader/volumes/sets/groups.ts";
 import { findSetOfCopy, listSetTasks } from "../leader/volumes/sets/members.ts";
 import {

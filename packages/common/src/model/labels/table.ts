@@ -230,6 +230,7 @@ export const LABELS = {
   },
   "skein.backup.keep": { on: "cluster", parse: parseBackupCount, default: "7", needs: "backups" },
   "skein.backup.offsite": { on: "cluster", parse: parseCron, off: "off", needs: "volumeSets" },
+  "skein.backup.coverage": { on: "cluster", parse: oneOf("all", "labeled"), needs: "backupChecks" },
   "skein.backup.offsite-request": { on: "cluster" },
   "skein.backup.restored-from": { on: "cluster" },
 

@@ -180,15 +180,17 @@ export class JobRunner {
     });
   }
 
-  #end(entry: Entry, { error, warning, snapshot }: VolumeJobResult): void {
+  #end(entry: Entry, result: VolumeJobResult): void {
+    const { error, warning, loss, writer, snapshot, ...rest } = result;
     entry.progressTimer?.cancel();
     // The leader closes a link on which a message does not decode.
-    const texts = {
-      ...(error !== undefined && { error: shorten(error) }),
-      ...(warning !== undefined && { warning: shorten(warning) }),
-    };
-    entry.result = snapshot === undefined ? texts : { snapshot: roundCounts(snapshot), ...texts };
-    if ((error ?? warning) !== undefined) {
+    const texts = Object.fromEntries(
+      Object.entries({ error, warning, loss, writer }).flatMap(([key, text]) =>
+        text === undefined ? [] : [[key, shorten(text)]],
+      ),
+    );
+    entry.result = { ...rest, ...(snapshot && { snapshot: roundCounts(snapshot) }), ...texts };
+    if ((error ?? warning ?? loss) !== undefined) {
       const message = error === undefined ? "volume job found a fault" : "volume job failed";
       this.#log.write("warn", message, { job: entry.job.kind, set: entry.job.setId, ...texts });
     }
@@ -240,10 +242,11 @@ function shorten(text: string): string {
 }
 
 /** Clocks and rates give fractions, and the wire has whole numbers. */
-function roundCounts<Counts extends Readonly<Record<string, number>>>(counts: Counts): Counts {
+function roundCounts<Counts extends object>(counts: Counts): Counts {
+  const round = (value: number) => (Number.isFinite(value) ? Math.max(0, Math.round(value)) : 0);
   const entries = Object.entries(counts)
     .filter(([, value]) => value !== undefined)
-    .map(([key, value]) => [key, Number.isFinite(value) ? Math.max(0, Math.round(value)) : 0]);
+    .map(([key, value]) => [key, typeof value === "number" ? round(value) : value]);
   // The keys are the same.
   return Object.fromEntries(entries) as Counts;
 }

@@ -6,9 +6,10 @@ import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-k
 import type { Service } from "@skein/common/model/service";
 import { parseSnapshotSchedule } from "@skein/common/model/snapshot-labels";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
+import { isSetLabeled } from "../../../leader/volumes/sets/coverage.ts";
 import { adviseSchedule } from "../../../leader/volumes/sets/groups.ts";
 import { listSetServices } from "../../../leader/volumes/sets/members.ts";
-import { toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
+import { explainUnpromotable, toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
 import { readOffsitePlan } from "../../../store/backups/offsite-plan.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { describePlace } from "../../../store/volumes/place.ts";
@@ -46,6 +47,7 @@ export function findSetProblems(
     const set = toReportedSet(view, stored);
     const context = { view, wall, set };
     const issues = [
+      findOlderDisk(context),
       findOperationIssue(context),
       findSnapshotIssue(context),
       findStandbyIssue(context),
@@ -117,8 +119,15 @@ function findStandbyIssue({ view, set }: Context): Issue {
   const { node, nodeState } = describePlace(view, standby);
   if (nodeState !== "ready") {
     const remove = `skein node rm --force ${standby.nodeId.slice(0, 12)}`;
-    const remedy = `bring ${node} back. It is replaced after an hour, or after: ${remove}`;
+    const remedy = `bring ${node} back. The standby moves within an hour, or at once after: ${remove}`;
     return ["standby-unavailable", `its standby's node ${node} is ${nodeState}`, remedy];
+  }
+  // An automatic standby is there for the backups, and `skein backup --status` has its limits.
+  if (!isSetLabeled(view, set)) return undefined;
+  const [cause, run] = explainUnpromotable(view, set)?.split("\nRun: ") ?? [];
+  if (cause !== undefined && set.nextStandby === undefined) {
+    const remedy = `its tasks stay with their volumes without the constraint, so run: ${run}`;
+    return ["standby-unavailable", `its standby cannot be promoted: ${cause}`, remedy];
   }
   // One server with off-site backups is a complete setup.
   const isAccepted = view.nodes.list().length === 1 && readOffsitePlan(view) !== undefined;
@@ -128,6 +137,18 @@ function findStandbyIssue({ view, set }: Context): Issue {
     `its standby is on the same node, ${node}, so both are lost with that disk`,
     "activate or add another node (skein swarm join-token worker), and the standby moves there. " +
       "With one node, send backups off site: skein backup --help",
+  ];
+}
+
+function findOlderDisk({ view, set }: Context): Issue {
+  const copy = set.retired.find(({ isNewer, discard }) => isNewer && !discard);
+  if (copy === undefined) return undefined;
+  const flag = `--copy ${copy.id.slice(0, 12)}`;
+  return [
+    "volume-outdated",
+    `its disk went back in time, and the retired standby on ${copy.nodeName} has newer data`,
+    `to use that data: skein volume promote ${flag} ${referToSet(view, set, "--from")}. ` +
+      `To give it up: skein volume discard ${flag} ${set.volumes[0]}`,
   ];
 }
 

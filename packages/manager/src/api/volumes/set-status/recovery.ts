@@ -3,12 +3,13 @@ import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
 import type { VolumeSet } from "@skein/common/model/volume-set";
+import { isSetScheduled } from "../../../leader/volumes/sets/coverage.ts";
 import {
   findSetFault,
   findSetOfCopy,
-  isSetScheduled,
   listSetServices,
 } from "../../../leader/volumes/sets/members.ts";
+import { explainUnpromotable } from "../../../leader/volumes/sets/standbys.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { isCopyWanted, listCopies, listOwnCopies } from "../../../store/volumes/copies.ts";
 import { describePlace } from "../../../store/volumes/place.ts";
@@ -57,9 +58,10 @@ export function listSetRecoveries(
   const place = standby && describePlace(view, standby);
   const isUnused = !isSetScheduled(view, set);
   const noun = isUnused ? "unused standby" : "standby";
+  const run = explainUnpromotable(view, set)?.split("\nRun: ")[1];
   const promotion = standby?.snapshot &&
     place?.nodeState === "ready" && {
-      command: `skein volume promote ${subject}`,
+      command: `${run ? `${run} --detach && ` : ""}skein volume promote ${subject}`,
       source: `the ${noun} on ${place.node}${age(standby.snapshot)}${condition}`,
     };
   const restore = offsite && {

@@ -7,15 +7,13 @@ import { type OffsitePlan, readOffsiteRequest } from "../../../store/backups/off
 import { findLastJobSuccess } from "../../../store/job-success.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { listWritableSources } from "../../../store/volumes/mounts.ts";
-import { findUncoveredWriter } from "./groups.ts";
 import {
-  findSetFault,
-  findSnapshotKeep,
-  listCopyKeys,
-  listSetServices,
-  listSetTasks,
+  findBackupSource,
+  getOffsitePlan,
+  isSetLabeled,
   listSnapshotSchedules,
-} from "./members.ts";
+} from "./coverage.ts";
+import { findSetFault, findSnapshotKeep, listSetServices, listSetTasks } from "./members.ts";
 import {
   createAttempts,
   findNodeFault,
@@ -23,6 +21,8 @@ import {
   isPlaceReady,
   type Place,
   patchRow,
+  requestBackup,
+  requestCapture,
   type SetContext,
   type SetStep,
   stopAttempt,
@@ -34,8 +34,11 @@ const RETRY_MS_FIRST = 15_000;
 const RETRY_MS_MAX = 3_600_000;
 /** An attempt that takes longer is given up, so that a hung one does not end all snapshots. */
 const ATTEMPT_MS_MAX = 48 * 3_600_000;
-/** How often everything is read and compared. */
-const VERIFY_INTERVAL_MS = 7 * 86_400_000;
+const DAY_MS = 86_400_000;
+/** How often a capture reads and compares everything. */
+const VERIFY_INTERVAL_MS = 7 * DAY_MS;
+/** A repository is checked without a backup after this long. A nightly backup comes first. */
+const CHECK_INTERVAL_MS = 25 * 3_600_000;
 /** How far the clocks of two leaders may differ before a time counts as being in the future. */
 const CLOCK_SKEW_MS_MAX = 600_000;
 
@@ -53,6 +56,8 @@ interface Recurrence {
   /** A due attempt waits, without failing. */
   readonly isDeferred: boolean;
   readonly standbyId?: string | undefined;
+  /** When an attempt that only checks is due. */
+  readonly checkAt?: number | undefined;
 }
 
 export function findCaptureFault(view: ClusterView, set: VolumeSet): string | undefined {
@@ -66,53 +71,49 @@ export function findCaptureFault(view: ClusterView, set: VolumeSet): string | un
 
 export function stepCaptures(context: SetContext, set: VolumeSet): SetStep {
   const { view } = context;
-  const services = listSetServices(view, set);
-  const schedules = listSnapshotSchedules(services);
+
+  const schedules = listSnapshotSchedules(view, set);
   if (schedules.length === 0)
     return { set: patchRow(set, { captures: undefined, snapshotFailure: undefined }) };
+  const services = isSetLabeled(view, set) ? listSetServices(view, set) : [];
   const runs = services.filter(({ spec }) => isJob(spec.mode));
   const lastRun = Math.max(0, ...runs.map((job) => findLastJobSuccess(view, job) ?? 0));
   // `skein backup --now` is to send the present data.
   const basis = `${lastRun}${readOffsiteRequest(view)}`;
   const places = [set.owner, set.nextStandby ?? set.standby];
   const fault = findCaptureFault(view, set);
-  return stepAttempts(context, set, {
-    kind: "captures",
-    schedules,
-    basis,
-    places,
-    fault,
-    isDeferred: false,
-  });
+  const rule = { kind: "captures", schedules, basis, places, fault, isDeferred: false } as const;
+  const isOwnerDown = set.owner && findNodeFault(view, set.owner);
+  if (!isOwnerDown || !set.captures || !set.standby?.snapshot?.sequences) {
+    return stepAttempts(context, set, rule);
+  }
+  // The owner may return with an older disk, which a capture finds. That request waits for it.
+  const captures = patchRow(set.captures, { isRequested: undefined });
+  const step = stepAttempts(context, { ...set, captures }, rule);
+  return { ...step, set: requestCapture(step.set) };
 }
 
-/** Where a backup reads the set. Undefined if off-site backups leave it out. */
-export function findBackupSource(
-  view: ClusterView,
-  set: VolumeSet,
-): "standby" | "owner" | undefined {
-  const services = listSetServices(view, set);
-  if (listSnapshotSchedules(services).length > 0) return "standby";
-  const isRemoved = listCopyKeys(set).every(
-    (key) => view.volumes.get(key)?.isRetired ?? !view.volumes.get(key),
-  );
-  return isRemoved || findUncoveredWriter(services) ? undefined : "owner";
-}
-
+/** `earlier` has the captures as they were before this decision. */
 export function stepBackups(
   context: SetContext,
   before: VolumeSet,
-  plan: OffsitePlan | undefined,
+  earlier: Attempts | undefined,
 ): SetStep {
   const { view } = context;
+  const plan = getOffsitePlan(view);
   const set = patchRow(before, { keep: findSnapshotKeep(view, before) });
   const source = plan && findBackupSource(view, set);
   if (plan === undefined || source === undefined) {
     return { set: patchRow(set, { backups: undefined, offsiteFailure: undefined }) };
   }
-  const common = { kind: "backups", schedules: [plan.schedule], basis: plan.id } as const;
-  const { owner, standby, captures, backups } = set;
+  const { owner, standby, backups } = set;
+  const checkAt = backups && set.offsite?.stored && backups.verifiedAt + CHECK_INTERVAL_MS;
+  const common = { kind: "backups", schedules: [plan.schedule], basis: plan.id, checkAt } as const;
   const standbyId = source === "standby" ? standby?.id : undefined;
+  // The writer that has failed the last backup is no obstacle to a standby.
+  if (source === "standby" && set.writer && set.offsiteFailure && !earlier) {
+    return { set: patchRow(requestBackup(set, context.wall), { offsiteFailure: undefined }) };
+  }
   if (backups?.jobId && (backups.basis !== plan.id || backups.standbyId !== standbyId)) {
     return { set: { ...set, backups: { ...stopAttempt(backups), isRequested: true } } };
   }
@@ -123,12 +124,35 @@ export function stepBackups(
     );
     return stepAttempts(context, set, { ...common, places: [owner], fault, isDeferred });
   }
-  // A capture that is due at the same minute goes first, so that the backup has its snapshot.
-  const isCapturing = captures?.jobId !== undefined && set.nextStandby === undefined;
+  const isCapturing = waitsForCapture(view, set, earlier, plan);
   const noSnapshot = set.snapshotFailure && `there is no snapshot: ${set.snapshotFailure.error}`;
-  const fault = standby?.snapshot ? findNodeFault(view, standby) : noSnapshot;
+  const obstacle = standby?.snapshot ? findNodeFault(view, standby) : noSnapshot;
+  const fault = isCapturing ? undefined : obstacle;
   const isDeferred = isCapturing || standby?.snapshot === undefined;
   return stepAttempts(context, set, { ...common, places: [standby], fault, isDeferred, standbyId });
+}
+
+/**
+ * A due backup waits for one capture that began no earlier, so that it sends the present data. It
+ * does not wait for the next one too: slow captures follow each other without a gap.
+ */
+function waitsForCapture(
+  view: ClusterView,
+  set: VolumeSet,
+  earlier: Attempts | undefined,
+  plan: OffsitePlan,
+): boolean {
+  const { captures, backups } = set;
+  if (backups?.jobId !== undefined) return false;
+  const isRequested = set.offsite?.settings !== plan.id;
+  const isBehind = (one: Attempts | undefined): boolean =>
+    !one?.basis.endsWith(readOffsiteRequest(view));
+  if (captures?.jobId === undefined) return isBehind(captures);
+  // The first copy to another standby may take hours.
+  if (set.nextStandby !== undefined && !isRequested) return false;
+  if (!earlier || earlier.jobId || earlier.isRequested || isBehind(earlier)) return true;
+  if (isRequested || !backups || backups.isRequested) return false;
+  return earlier.startedAt < getDueTime(backups, [plan.schedule], set.offsiteFailure?.at);
 }
 
 function stepAttempts(
@@ -145,7 +169,8 @@ function stepAttempts(
   }
   const failure = kind === "captures" ? set.snapshotFailure : set.offsiteFailure;
   const isAsked = attempts.isRequested === true || attempts.basis !== basis;
-  const waitMs = isAsked ? 0 : getDueTime(attempts, rule, failure?.at) - wall;
+  const dueAt = isAsked ? wall : getDueTime(attempts, rule.schedules, failure?.at);
+  const waitMs = Math.min(dueAt, failure ? dueAt : (rule.checkAt ?? dueAt)) - wall;
   const isClockWrong = attempts.startedAt > wall + CLOCK_SKEW_MS_MAX;
   if (waitMs > 0 && !isClockWrong) return Number.isFinite(waitMs) ? { set, waitMs } : { set };
   const begun = patchRow(attempts, { basis, startedAt: wall, isRequested: undefined });
@@ -155,12 +180,24 @@ function stepAttempts(
     return { set: failAttempt({ ...set, [kind]: { ...begun, failures: 0 } }, kind, fault, wall) };
   }
   if (rule.isDeferred || !rule.places.every((place) => isPlaceReady(view, place))) return { set };
-  const verifies = Math.abs(wall - attempts.verifiedAt) >= VERIFY_INTERVAL_MS || undefined;
-  const running = patchRow(begun, { jobId: newId(), verifies, standbyId: rule.standbyId });
+  const verifies = isVerificationDue(kind, attempts, wall) || undefined;
+  const checksOnly = (dueAt > wall && !isClockWrong) || undefined;
+  const running = patchRow(begun, {
+    jobId: newId(),
+    verifies,
+    checksOnly,
+    standbyId: rule.standbyId,
+  });
   return { set: { ...set, [kind]: running } };
 }
 
-function getDueTime(attempts: Attempts, { schedules }: Recurrence, failedAt = 0): number {
+/** The first backup of each day checks the repository. */
+function isVerificationDue(kind: AttemptKind, { verifiedAt }: Attempts, wall: number): boolean {
+  if (kind === "captures") return Math.abs(wall - verifiedAt) >= VERIFY_INTERVAL_MS;
+  return Math.floor(wall / DAY_MS) !== Math.floor(verifiedAt / DAY_MS);
+}
+
+function getDueTime(attempts: Attempts, schedules: Recurrence["schedules"], failedAt = 0): number {
   const { failures, startedAt } = attempts;
   const retry =
     failures > 0 ? [failedAt + getBackoffMs(failures, RETRY_MS_FIRST, RETRY_MS_MAX)] : [];
@@ -179,6 +216,12 @@ export function failAttempt(
   return kind === "captures"
     ? { ...set, captures: attempts, snapshotFailure: failure }
     : { ...set, backups: attempts, offsiteFailure: { ...failure, settings: before.basis } };
+}
+
+/** Records damage that a verification found. The next backup reads everything, and repairs it. */
+export function markDamaged(set: VolumeSet, error: string, wall: number): VolumeSet {
+  const backups = set.backups && { ...set.backups, verifiedAt: 0 };
+  return failAttempt(patchRow(set, { backups }), "backups", error, wall);
 }
 
 /** A warning stays until a job that verifies finds nothing. */

@@ -10,7 +10,7 @@ import { slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { addStoreTime } from "@skein/common/time";
-import { type OffsitePlan, readOffsitePlan } from "../../../store/backups/offsite-plan.ts";
+import { type OffsitePlan } from "../../../store/backups/offsite-plan.ts";
 import type { Command } from "../../../store/command.ts";
 import { isDeepEqual } from "../../../store/compare.ts";
 import type { ControllerContext, ControllerDecision } from "../../../store/decision.ts";
@@ -20,6 +20,7 @@ import { buildFillSlotItem, buildShutdownItems } from "../../orchestrator/fill-i
 import { decideSlot } from "../../orchestrator/slot-decision.ts";
 import { isTaskWanted, listSlotStates } from "../../orchestrator/slot-state.ts";
 import { stepBackups, stepCaptures } from "./attempts.ts";
+import { getOffsitePlan } from "./coverage.ts";
 import { asksForSet, listCopyGroups } from "./groups.ts";
 import {
   DRAIN_FAILURES_MAX,
@@ -69,10 +70,10 @@ interface Decided {
 export function reconcileVolumeSets(context: ControllerContext): ControllerDecision {
   const { view, now } = context;
   if (!hasFeature(view.cluster, "volumeSets")) return { commands: [] };
-  const plan = getPlan(view);
+  const plan = getOffsitePlan(view);
   if (view.volumeSets.size === 0 && plan === undefined && !hasAskingService(view))
     return { commands: [] };
-  const membership = decideMembership(context, plan !== undefined);
+  const membership = decideMembership(context, plan);
   const commands: Command[] = membership ? [membership] : [];
   const written = new Set(membership?.sets.map(({ id }) => id));
   const run: Run = { context, plan, mayChoose: true };
@@ -100,27 +101,14 @@ function hasAskingService(view: ClusterView): boolean {
   return asking.get(services) === true;
 }
 
-const plans = new WeakMap<
-  object,
-  { readonly secrets: unknown; readonly plan: OffsitePlan | undefined }
->();
+/** For groups that needed no command: the off-site plan at that time. */
+const settled = new WeakMap<object, OffsitePlan | undefined>();
 
-function getPlan(view: ClusterView): OffsitePlan | undefined {
-  const { cluster = {} } = view;
-  const secrets = view.secrets.list();
-  if (plans.get(cluster)?.secrets !== secrets)
-    plans.set(cluster, { secrets, plan: readOffsitePlan(view) });
-  return plans.get(cluster)?.plan;
-}
-
-/** For groups that needed no command: whether there was an off-site plan. */
-const settled = new WeakMap<object, boolean>();
-
-function decideMembership(context: ControllerContext, hasOffsite: boolean): SetCommand | undefined {
+function decideMembership(context: ControllerContext, plan: Run["plan"]): SetCommand | undefined {
   const groups = listCopyGroups(context.view);
-  if (settled.get(groups) === hasOffsite) return undefined;
-  const command = planMembership(context, hasOffsite);
-  if (command === undefined) settled.set(groups, hasOffsite);
+  if (settled.has(groups) && settled.get(groups) === plan) return undefined;
+  const command = planMembership(context);
+  if (command === undefined) settled.set(groups, plan);
   return command;
 }
 
@@ -174,12 +162,12 @@ function decideIdleSetOnce(run: Run, set: VolumeSet): Decided {
 }
 
 function decideIdleSet(run: Run, before: VolumeSet): Decided {
-  const { context, plan } = run;
+  const { context } = run;
   const steps = [
     (set: VolumeSet) => stepDrain(run, set),
     (set: VolumeSet) => stepStandbys(context, set),
     (set: VolumeSet) => stepCaptures(context, set),
-    (set: VolumeSet) => stepBackups(context, set, plan),
+    (set: VolumeSet) => stepBackups(context, set, before.captures),
   ];
   let set = before;
   let waitMs = Number.POSITIVE_INFINITY;
@@ -188,18 +176,18 @@ function decideIdleSet(run: Run, before: VolumeSet): Decided {
     set = next.set;
     waitMs = Math.min(waitMs, next.waitMs ?? waitMs);
   }
-  if (!isDeepEqual(set, before) || isSetNeeded(run, before))
+  if (!isDeepEqual(set, before) || isSetNeeded(context.view, before))
     return toDecided(before, { set, waitMs });
   const leftMs = (set.lastOperation ? set.lastOperation.endedAt + ENDED_SET_MS : 0) - context.wall;
   return leftMs > 0 ? { waitMs: leftMs } : { command: removeSet(set) };
 }
 
 /** The row is the only record of a standby, of retired copies and of where its history is. */
-function isSetNeeded({ context: { view }, plan }: Run, set: VolumeSet): boolean {
+function isSetNeeded(view: ClusterView, set: VolumeSet): boolean {
   if (set.standby || set.retired.length > 0 || set.offsite || set.earlierRepositories) return true;
   const isPresent = listCopyGroups(view).some(({ sets }) => sets.includes(set));
   const services = listSetServices(view, set);
-  return (isPresent || services.length > 0) && isSetWanted({ services }, plan !== undefined);
+  return (isPresent || services.length > 0) && isSetWanted(view, services);
 }
 
 /** Moves the sets of a drained node, one at a time in the whole cluster. */

@@ -13,18 +13,17 @@ import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import type { VolumeDirectory } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView } from "../../../store/view.ts";
+import { COVER_ALL_COMMAND, findUncoveredWriter, isOptedOut } from "./coverage.ts";
 import {
   explainUnsupportedCopy,
   findDirectory,
   findSetFault,
   findSetOfCopy,
-  findSteadyWriter,
   getSlotService,
   isCopyPresent,
   isGlobalService,
   listCopyKeys,
   listSetServices,
-  listSnapshotSchedules,
 } from "./members.ts";
 
 export interface CopyGroup {
@@ -176,11 +175,6 @@ export function asksForSet({ spec: { labels } }: Service): boolean {
   return "skein.snapshot.schedule" in labels || labels["skein.placement.drain"] === "move";
 }
 
-/** The service that keeps these services' volumes from being sent off site. */
-export function findUncoveredWriter(services: readonly Service[]): Service | undefined {
-  return listSnapshotSchedules(services).length > 0 ? undefined : findSteadyWriter(services);
-}
-
 /** Why off-site backups leave the copy out, with the remedy. */
 export function explainNoCoverage(view: ClusterView, copy: VolumeCopy): string | undefined {
   const unsupported = explainUnsupportedCopy(view, copy);
@@ -191,9 +185,10 @@ export function explainNoCoverage(view: ClusterView, copy: VolumeCopy): string |
   const set = findSetOfCopy(view, copy.name, copy.nodeId);
   const group = findCopyGroup(view, copy);
   if (group === undefined) return "it has no data yet";
-  const writer = findUncoveredWriter(group.services)?.spec;
+  const writer = findUncoveredWriter(view, group.services)?.spec;
   if (writer === undefined) return set && findSetFault(view, set);
-  return `service ${writer.name} writes to its volumes; ${adviseSchedule(writer, "0 * * * *")}`;
+  if (isOptedOut(writer)) return `service ${writer.name} has skein.backup.uncovered=ignore`;
+  return `service ${writer.name} writes to its volumes; run: ${COVER_ALL_COMMAND}`;
 }
 
 /** How to give the service this schedule. A stack's settings belong in its file. */

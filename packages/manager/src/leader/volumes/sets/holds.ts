@@ -7,7 +7,8 @@ import type { Task } from "@skein/common/model/task";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView } from "../../../store/view.ts";
 import { listTaskVolumes } from "../../../store/volumes/mounts.ts";
-import { doesTaskUseSet, findSetOfCopy, isSetScheduled, listSetServices } from "./members.ts";
+import { isSetLabeled } from "./coverage.ts";
+import { doesTaskUseSet, findSetOfCopy, listSetServices } from "./members.ts";
 import { toShortText } from "./rows.ts";
 
 /** Failed moves after which a drain stops the tasks, as it does without a standby. */
@@ -83,7 +84,7 @@ export function isMovedByDrain(view: ClusterView, set: VolumeSet): boolean {
   const labels = listSetServices(view, set).map(({ spec }) => spec.labels);
   if ((set.drainFailures ?? 0) >= DRAIN_FAILURES_MAX) return false;
   if (labels.some((one) => one["skein.placement.drain"] === "wait")) return false;
-  const hasStandby = set.standby !== undefined && isSetScheduled(view, set);
+  const hasStandby = set.standby !== undefined && isSetLabeled(view, set);
   // Without a standby the default is `wait`, because a reboot should not copy a whole volume.
   return hasStandby || labels.some((one) => one["skein.placement.drain"] === "move");
 }

@@ -9,6 +9,7 @@ import { SNAPSHOT_KEEP_DEFAULT } from "@skein/common/model/snapshot-labels";
 import type { VolumeJob, VolumeJobOf } from "@skein/common/model/volume-job";
 import type { Standby, VolumeOperation, VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView, RowChange } from "../../../store/view.ts";
+import { isSetLabeled } from "./coverage.ts";
 import { isSetLocked } from "./holds.ts";
 import { findMissingImages, findSetFault, findSnapshotKeep, listSetServices } from "./members.ts";
 import { type Place, runsVolumeJobs } from "./rows.ts";
@@ -87,7 +88,7 @@ function listCapture(
   view: ClusterView,
   set: VolumeSet,
   standby: Standby | undefined,
-  { id, ...how }: Pick<VolumeJobOf<"capture">, "id" | "mode" | "verifies">,
+  { id, ...how }: Pick<VolumeJobOf<"capture">, "id" | "mode" | "verifies" | "isAutomatic">,
 ): readonly PlacedJob[] {
   const node = standby && view.nodes.get(standby.nodeId);
   if (standby === undefined || node === undefined || findSetFault(view, set) !== undefined)
@@ -101,12 +102,9 @@ function listCapture(
     findLabels(listSetServices(view, set), "skein.snapshot.max-pause"),
     "skein.snapshot.max-pause",
   );
-  return [
-    [
-      set.owner,
-      { ...head(set, id), kind: "capture", volumes: set.directories, to, maxPauseMs, ...how },
-    ],
-  ];
+  const sequences = set.standby?.snapshot?.sequences;
+  const job = { ...head(set, id), volumes: set.directories, to, maxPauseMs, ...how };
+  return [[set.owner, { ...job, kind: "capture", ...(sequences && { sequences }) }]];
 }
 
 function listRecurringJobs(view: ClusterView, set: VolumeSet): readonly PlacedJob[] {
@@ -117,6 +115,7 @@ function listRecurringJobs(view: ClusterView, set: VolumeSet): readonly PlacedJo
       id: captures.jobId,
       mode: "snapshot",
       ...(captures.verifies && { verifies: true as const }),
+      ...(!isSetLabeled(view, set) && { isAutomatic: true as const }),
     } as const;
     jobs.push(...listCapture(view, set, set.nextStandby ?? standby, how));
   }
@@ -132,6 +131,9 @@ function listRecurringJobs(view: ClusterView, set: VolumeSet): readonly PlacedJo
     volumes: set.directories.filter(({ name }) => held.includes(name)),
     keep: findSnapshotKeep(view, set) ?? SNAPSHOT_KEEP_DEFAULT,
     verifies: backups.verifies === true,
+    ...(backups.verifiedAt === 0 && { readsAll: true }),
+    ...(set.offsite?.settings !== backups.basis && { isRequested: true }),
+    ...(backups.checksOnly && { checksOnly: true }),
   };
   return [...jobs, [standbyId === undefined ? set.owner : standby, job]];
 }

@@ -1,13 +1,10 @@
 /** What belongs to a set: its copies, and the services and tasks that use them. */
 import { listProcessBundles } from "@skein/common/bundle/reference";
-import type { CronSchedule } from "@skein/common/cron";
 import type { NodeId } from "@skein/common/ids";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { isBindName } from "@skein/common/model/bind-label";
-import { readLabel } from "@skein/common/model/labels/read";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Service } from "@skein/common/model/service";
-import { isJob } from "@skein/common/model/service-mode";
 import { readSnapshotKeep } from "@skein/common/model/snapshot-labels";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
@@ -16,11 +13,7 @@ import type { VolumeDirectory, VolumeJobOf } from "@skein/common/model/volume-jo
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView } from "../../../store/view.ts";
 import { getVolumeSlot, listOwnCopies } from "../../../store/volumes/copies.ts";
-import {
-  listTaskVolumes,
-  listWritableSources,
-  mayMountVolume,
-} from "../../../store/volumes/mounts.ts";
+import { listTaskVolumes, mayMountVolume } from "../../../store/volumes/mounts.ts";
 
 const indexes = new WeakMap<readonly VolumeSet[], ReadonlyMap<string, VolumeSet>>();
 
@@ -109,21 +102,6 @@ export function listSetServices(
   );
 }
 
-const schedules = new WeakMap<object, CronSchedule | undefined>();
-
-export function listSnapshotSchedules(services: readonly Service[]): readonly CronSchedule[] {
-  return services.flatMap(({ spec: { labels } }) => {
-    if (!("skein.snapshot.schedule" in labels)) return [];
-    if (!schedules.has(labels)) schedules.set(labels, readLabel(labels, "skein.snapshot.schedule"));
-    return schedules.get(labels) ?? [];
-  });
-}
-
-/** False if no service asks for snapshots. A standby that the set still has is then unused. */
-export function isSetScheduled(view: ClusterView, set: VolumeSet): boolean {
-  return listSnapshotSchedules(listSetServices(view, set)).length > 0;
-}
-
 /** False if a service of the set was removed. It may have been the one with a label. */
 function hasAllServices(view: ClusterView, set: VolumeSet): boolean {
   return (
@@ -138,14 +116,6 @@ export function findSnapshotKeep(view: ClusterView, set: VolumeSet): string | un
   );
   if (asking !== undefined) return readSnapshotKeep(asking.spec.labels);
   return set.keep === undefined || hasAllServices(view, set) ? undefined : set.keep;
-}
-
-/** A service that may write at any time. A job's volumes can be read between its runs. */
-export function findSteadyWriter(services: readonly Service[]): Service | undefined {
-  return services.find(({ spec: { mode, task } }) => {
-    if (isJob(mode) || (mode.kind === "replicated" && mode.replicas === 0)) return false;
-    return listWritableSources(task).length > 0;
-  });
 }
 
 /** The digests that the target's node must still fetch. Undefined if there are none. */

@@ -4,18 +4,14 @@ import type { VolumeSet } from "@skein/common/model/volume-set";
 import { isDeepEqual } from "../../../store/compare.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { getCopyNodeName } from "../../../store/volumes/copies.ts";
-import {
-  asksForSet,
-  type CopyGroup,
-  findUncoveredWriter,
-  listCopyGroups,
-  toDirectories,
-} from "./groups.ts";
+import { findUncoveredWriter, getOffsitePlan } from "./coverage.ts";
+import { asksForSet, type CopyGroup, listCopyGroups, toDirectories } from "./groups.ts";
 import { findDirectory } from "./members.ts";
 import {
   createSet,
   interruptJobs,
   patchRow,
+  requestBackup,
   requestCapture,
   retireStandbys,
   type SetCommand,
@@ -29,15 +25,13 @@ const SETS_CREATED_MAX = 100;
  */
 const EARLIER_REPOSITORIES_MAX = 32;
 
-export function isSetWanted(
-  { services }: Pick<CopyGroup, "services">,
-  hasOffsite: boolean,
-): boolean {
-  return services.some(asksForSet) || (hasOffsite && findUncoveredWriter(services) === undefined);
+export function isSetWanted(view: ClusterView, services: CopyGroup["services"]): boolean {
+  if (services.some(asksForSet)) return true;
+  return getOffsitePlan(view) !== undefined && !findUncoveredWriter(view, services);
 }
 
 /** One command, because a volume leaves one set and joins another at once (S3). */
-export function planMembership(context: SetContext, hasOffsite: boolean): SetCommand | undefined {
+export function planMembership(context: SetContext): SetCommand | undefined {
   const groups = listCopyGroups(context.view);
   // A set that would lose a volume to a frozen group, or gain one from it, waits as well.
   const waiting = new Set<VolumeSet>();
@@ -53,7 +47,7 @@ export function planMembership(context: SetContext, hasOffsite: boolean): SetCom
   for (const group of groups.filter((one) => !isWaiting(one))) {
     const [heir, ...merged] = group.sets;
     if (heir === undefined && group.donors.length === 0) {
-      if (writes.length >= SETS_CREATED_MAX || !isSetWanted(group, hasOffsite)) continue;
+      if (writes.length >= SETS_CREATED_MAX || !isSetWanted(context.view, group.services)) continue;
     }
     const row = buildSet(context, group);
     if (!isDeepEqual(row, heir)) writes.push({ id: row.id, version: row.version, row });
@@ -76,7 +70,7 @@ export function buildSet(context: SetContext, group: CopyGroup): VolumeSet {
     set = requestCapture(interruptJobs(set));
   // A volume that joins would otherwise count as backed up until the next scheduled time.
   if (set.backups && directories.some(({ name }) => !before.volumes.includes(name)))
-    set = { ...set, backups: { ...set.backups, isRequested: true } };
+    set = requestBackup(set, wall);
   const earlier = [
     ...(set.earlierRepositories ?? []),
     ...[...merged, ...group.donors].flatMap((other) => listRepositories(view, other)),

@@ -41,6 +41,7 @@ import {
   abortOperation,
   CANCELLED,
   endOperation,
+  listReturning,
   listTargetVolumes,
   planSwitch,
   releaseTarget,
@@ -252,7 +253,7 @@ function stepFencing(state: State, node: Node): OperationStep {
   const { context, set, operation } = state;
   const { kind, phase, failure } = operation;
   if (kind === "move" ? operation.isLocked : isFenced(state)) {
-    if (kind === "restore") return trySwitch(state, node);
+    if (kind === "restore" || listReturning(set).length > 0) return trySwitch(state, node);
     return enter(state, kind === "move" ? "finishing" : "sealing"); // S9
   }
   if (failure !== undefined) return fail(state, failure.error);

@@ -8,16 +8,11 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { readOffsitePlan } from "../../../store/backups/offsite-plan.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { getCopyNodeName } from "../../../store/volumes/copies.ts";
-import { findBackupSource, findCaptureFault } from "./attempts.ts";
+import { findCaptureFault } from "./attempts.ts";
+import { findBackupSource, isSetLabeled, isSetScheduled } from "./coverage.ts";
 import { explainNoCoverage, findCopyGroup } from "./groups.ts";
 import { DRAIN_FAILURES_MAX, describeOperation } from "./holds.ts";
-import {
-  findSetFault,
-  findSetOfCopy,
-  isSetScheduled,
-  listCopyKeys,
-  listSetServices,
-} from "./members.ts";
+import { findSetFault, findSetOfCopy, listCopyKeys, listSetServices } from "./members.ts";
 import { buildSet } from "./membership.ts";
 import {
   createAttempts,
@@ -25,6 +20,7 @@ import {
   findNodeFault,
   patchRow,
   removeSet,
+  requestBackup,
   retireStandbys,
   type SetCommand,
   type SetContext,
@@ -155,10 +151,7 @@ export function planBackup({ view, wall }: SetContext, selector: SetSelector): C
     const why = (copy && explainNoCoverage(view, copy)) ?? findSetFault(view, set);
     return refuse(`volume ${selector.name} is not backed up: ${why}`);
   }
-  return toPlan({
-    ...set,
-    backups: { ...(set.backups ?? createAttempts(wall)), isRequested: true },
-  });
+  return toPlan(requestBackup(set, wall));
 }
 
 export interface MoveOptions {
@@ -298,21 +291,26 @@ function planOwnerOff(
 
 export interface PromoteOptions {
   readonly isOwnerOff?: boolean | undefined;
-  /** A retired standby, in place of the current one. */
+  /** A retired copy, in place of the standby. */
   readonly copyId?: string | undefined;
 }
 
 function findSnapshotHolder(set: VolumeSet, copyId: string | undefined): Checked<Standby> {
   const [name] = set.volumes;
-  const retired = set.retired.flatMap(({ id, nodeId, nodeName, standby, discard }) =>
-    standby?.snapshot && discard !== "requested" ? [{ id, nodeId, nodeName, ...standby }] : [],
-  );
+  const retired = set.retired.flatMap((copy): Standby[] => {
+    const { id, nodeId, nodeName, standby, volumes, discard, discardFailure, isNewer } = copy;
+    if (discard === "requested" || (standby && !standby.snapshot && (!isNewer || discardFailure)))
+      return [];
+    return [{ id, nodeId, nodeName, ...(standby ?? { volumes: volumes.map((one) => one.name) }) }];
+  });
   const wanted = copyId ?? set.standby?.id;
-  const holder = [set.standby, ...retired].find((one) => one?.snapshot && one.id === wanted);
+  const holder = [set.standby?.snapshot && set.standby, ...retired].find(
+    (one) => one && one.id === wanted,
+  );
   if (holder !== undefined) return ok(holder);
   const older = retired.at(-1)?.id;
   const remedy = older ? `promote ${name} --copy ${older}` : `restore ${name} --at now`;
-  const what = copyId === undefined ? "no standby" : `no standby ${copyId}`;
+  const what = copyId === undefined ? "no standby" : `no copy ${copyId}`;
   return refuse(`volume ${name} has ${what} with a snapshot\nRun: skein volume ${remedy}`);
 }
 
@@ -447,7 +445,10 @@ export function planDiscard(
   }
   const isStandby = copyId === found.standby?.id;
   if (isStandby && isSetScheduled(view, found)) {
-    return refuse(`copy ${copyId} is the standby; remove the label skein.snapshot.schedule first`);
+    const remedy = isSetLabeled(view, found)
+      ? "remove the label skein.snapshot.schedule"
+      : "label its service skein.backup.uncovered=ignore";
+    return refuse(`copy ${copyId} is the standby; ${remedy} first`);
   }
   const set = isStandby ? retireStandbys(found, wall, "keep") : found;
   const copy = set.retired.find(({ id }) => id === copyId);

@@ -1,17 +1,22 @@
 /** Records the result of a node's job in its set. The controller decides what follows from it. */
 import type { NodeId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import { volumeCopyKey } from "@skein/common/model/volume";
 import type { VolumeJob, VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
 import type { Snapshot, Standby, VolumeOperation, VolumeSet } from "@skein/common/model/volume-set";
 import type { Command } from "../../../store/command.ts";
 import { isDeepEqual } from "../../../store/compare.ts";
 import type { ClusterView } from "../../../store/view.ts";
+import { listWritableSources } from "../../../store/volumes/mounts.ts";
 import { completeAttempt, failAttempt } from "./attempts.ts";
 import { listNodeJobs } from "./jobs.ts";
-import { patchRow, retireStandby, writeSets } from "./rows.ts";
+import { listSetServices } from "./members.ts";
+import { patchRow, requestCapture, retireStandby, retireStandbys, writeSets } from "./rows.ts";
 import { abortOperation } from "./switch.ts";
 
 const NO_SNAPSHOT = "the node reported no snapshot";
+const OLDER_STANDBY =
+  "the standby had an older snapshot than was shown; skein volume history may have a newer one";
 
 /** Undefined if the node has no such job, or if the result is recorded already. */
 export function planJobResult(
@@ -23,7 +28,7 @@ export function planJobResult(
   const job = listNodeJobs(view, nodeId).find(({ id }) => id === jobId);
   const before = job && view.volumeSets.get(job.setId);
   if (job === undefined || before === undefined) return undefined;
-  const set = recordResult(before, job, result, wall);
+  const set = recordResult(before, job, filterResult(view, before, result), wall);
   if (isDeepEqual(set, before)) return undefined;
   // The node reports no removal, since a late one could be taken for that of a newer directory.
   const copies = (job.kind === "discard" && result.error === undefined ? job.volumes : []).flatMap(
@@ -33,6 +38,20 @@ export function planJobResult(
     },
   );
   return { ...writeSets(set), copies };
+}
+
+/** Leaves out what the row must not store. */
+function filterResult(view: ClusterView, set: VolumeSet, result: VolumeJobResult): VolumeJobResult {
+  if (!hasFeature(view.cluster, "backupChecks")) {
+    const { error, loss, warning = loss } = result;
+    const snapshot = result.snapshot && patchRow(result.snapshot, { sequences: undefined });
+    return patchRow<VolumeJobResult>({}, { error, warning, snapshot });
+  }
+  // A job's run ends, and the backup is then repeated.
+  const hasOwnWriter = listSetServices(view, set).some(
+    ({ spec }) => listWritableSources(spec.task).length > 0,
+  );
+  return hasOwnWriter ? patchRow(result, { writer: undefined }) : result;
 }
 
 function recordResult(
@@ -45,6 +64,7 @@ function recordResult(
   if (job.kind === "receive") return set;
   if (job.kind === "discard") return recordDiscard(set, job, result, wall);
   if (job.kind === "backup") return recordBackup(set, job, result, wall);
+  if (result.isOutdated) return recordOlderDisk(set, result.error ?? NO_SNAPSHOT, wall);
   if (operation === undefined) return recordCapture(set, result, wall);
   if (job.kind === "fetch") {
     if (result.error === undefined) return { ...set, operation: { ...operation, hasImages: true } };
@@ -59,35 +79,80 @@ function withSnapshot(standby: Standby, snapshot: Snapshot, volumes: readonly st
   return { ...standby, snapshot, volumes: [...volumes] };
 }
 
+/** As for a replaced directory (S4): the standby is kept, and so is the epoch's last backup. */
+function recordOlderDisk(before: VolumeSet, error: string, wall: number): VolumeSet {
+  const set = retireStandbys(abortOperation(before, wall, error), wall, "keep");
+  const retired = set.retired.map((copy) =>
+    copy.id === before.standby?.id ? patchRow(copy, { isNewer: true, discard: undefined }) : copy,
+  );
+  return requestCapture({ ...set, retired });
+}
+
 function recordCapture(set: VolumeSet, result: VolumeJobResult, wall: number): VolumeSet {
   const { error, warning, snapshot } = result;
   const standby = set.nextStandby ?? set.standby;
-  if (error !== undefined || !snapshot || !standby || !set.captures) {
-    return failAttempt(set, "captures", error ?? NO_SNAPSHOT, wall);
+  if (!standby || !set.captures) return set;
+  const { [standby.nodeId]: failed, ...others } = set.standbyFailures ?? {};
+  if (error !== undefined || !snapshot) {
+    const own = { at: wall, count: (failed?.count ?? 0) + 1 };
+    return {
+      ...failAttempt(set, "captures", error ?? NO_SNAPSHOT, wall),
+      ...(result.isStandbyFault && { standbyFailures: { ...others, [standby.nodeId]: own } }),
+    };
   }
+  // The last backup had to send an old snapshot, or none. The new one does not wait for the next.
+  const isLate =
+    set.snapshotFailure &&
+    (set.offsiteFailure || set.offsite?.takenAt === set.standby?.snapshot?.takenAt);
   return patchRow(set, {
     standby: withSnapshot(standby, snapshot, set.volumes),
     nextStandby: undefined,
+    standbyFailures: set.standbyFailures && others,
     retired: [...set.retired, ...retireStandby(set.nextStandby && set.standby, wall, "discard")],
     captures: completeAttempt(set.captures, warning, wall),
+    backups: set.backups && isLate ? { ...set.backups, isRequested: true } : set.backups,
     snapshotFailure: undefined,
   });
 }
 
 function recordBackup(
-  set: VolumeSet,
-  { repository }: VolumeJobOf<"backup">,
-  { error, warning, snapshot }: VolumeJobResult,
+  before: VolumeSet,
+  job: VolumeJobOf<"backup">,
+  result: VolumeJobResult,
   wall: number,
 ): VolumeSet {
-  const { backups } = set;
-  if (error !== undefined || !snapshot || !backups)
-    return failAttempt(set, "backups", error ?? NO_SNAPSHOT, wall);
+  const { backups, offsite: last } = before;
+  const { error, warning, snapshot, stored, writer, loss = findLoss(last, job, result) } = result;
+  const set = patchRow(before, {
+    writer: job.standbyId || job.checksOnly ? before.writer : writer,
+    ...(loss && { offsiteLoss: { at: wall, error: loss } }),
+  });
+  // A check that finds a loss fails, so that a backup follows.
+  if (error !== undefined || !snapshot || !backups || (job.checksOnly && loss))
+    return failAttempt(set, "backups", error ?? loss ?? NO_SNAPSHOT, wall);
+  const saved = { repository: job.repository, takenAt: snapshot.takenAt, savedAt: wall };
+  // A backup that began before a request does not answer it.
+  const settings = backups.isRequested ? last?.settings : backups.basis;
   return patchRow(set, {
-    offsite: { repository, takenAt: snapshot.takenAt, savedAt: wall, settings: backups.basis },
+    offsite: job.checksOnly
+      ? last
+      : { ...saved, ...(settings && { settings }), ...(stored && { stored }) },
     offsiteFailure: undefined,
     backups: completeAttempt(backups, warning, wall),
   });
+}
+
+function findLoss(
+  last: VolumeSet["offsite"],
+  job: VolumeJobOf<"backup">,
+  { stored, snapshot }: VolumeJobResult,
+): string | undefined {
+  if (stored === undefined || stored.location !== last?.stored?.location) return undefined;
+  if (stored.repositoryId !== last.stored.repositoryId) {
+    return "its repository had vanished, with all earlier snapshots";
+  }
+  const isGone = job.checksOnly && (snapshot?.takenAt ?? 0) < last.takenAt;
+  return isGone ? "its newest snapshot had vanished from the repository" : undefined;
 }
 
 /** A failed discard is not repeated. The copy stays listed, and the user can ask again. */
@@ -136,7 +201,10 @@ function recordRound(
   before: VolumeOperation,
   { job, result, wall }: Outcome,
 ): VolumeSet {
-  const { error, snapshot, warning = before.warning } = result;
+  const { error, snapshot } = result;
+  const isOlder =
+    job.kind === "seal" && snapshot && snapshot.takenAt < (before.target?.snapshot?.takenAt ?? 0);
+  const { warning = isOlder ? OLDER_STANDBY : before.warning } = result;
   const mode = job.kind === "capture" ? job.mode : undefined;
   const round = before.round && { ...before.round, isDone: true as const };
   if (error !== undefined) {

@@ -104,7 +104,12 @@ export function interruptJobs(set: VolumeSet): VolumeSet {
 }
 
 export function stopAttempt(attempts: Attempts): Attempts {
-  return patchRow(attempts, { jobId: undefined, verifies: undefined, standbyId: undefined });
+  return patchRow(attempts, {
+    jobId: undefined,
+    verifies: undefined,
+    checksOnly: undefined,
+    standbyId: undefined,
+  });
 }
 
 export function createAttempts(wall: number): Attempts {
@@ -114,6 +119,14 @@ export function createAttempts(wall: number): Attempts {
 /** Makes a capture due, if the set has any. */
 export function requestCapture(set: VolumeSet): VolumeSet {
   return set.captures ? { ...set, captures: { ...set.captures, isRequested: true } } : set;
+}
+
+/** Makes a backup due. The set no longer counts as saved under the current plan. */
+export function requestBackup(set: VolumeSet, wall: number): VolumeSet {
+  return patchRow(set, {
+    backups: { ...(set.backups ?? createAttempts(wall)), isRequested: true },
+    offsite: set.offsite && patchRow(set.offsite, { settings: undefined }),
+  });
 }
 
 /** Doubles from `firstMs` with each further failure. */

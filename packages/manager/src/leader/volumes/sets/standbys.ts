@@ -10,8 +10,10 @@ import type { RetiredCopy, Standby, VolumeSet } from "@skein/common/model/volume
 import type { ControllerContext } from "../../../store/decision.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { isCopyWanted } from "../../../store/volumes/copies.ts";
-import { findSetFault, isSetScheduled, listSetServices } from "./members.ts";
+import { getOffsitePlan, isSetScheduled } from "./coverage.ts";
+import { findSetFault, listSetServices } from "./members.ts";
 import {
+  getBackoffMs,
   interruptJobs,
   isPlaceReady,
   patchRow,
@@ -27,8 +29,15 @@ import { explainUnmetConstraint, listNodesByLoad } from "./targets.ts";
 /** How long a standby's node may be down before it is replaced. A reboot must copy nothing. */
 export const STANDBY_DOWN_MS_MAX = 3_600_000;
 
+/** The same once a snapshot has failed. */
+const STANDBY_MISSED_MS_MAX = 600_000;
+/** Snapshots in a row that a node may fail to take. It is then avoided for an hour, up to a day. */
+const STANDBY_FAILURES_MAX = 2;
+const AVOID_MS_FIRST = 3_600_000;
+const AVOID_MS_MAX = 86_400_000;
+
 /** Lower is better. `allowed`: the set could be promoted there as it is. */
-const RANKS = { allowed: 0, elsewhere: 1, owner: 2, unusable: 3 } as const;
+const RANKS = { allowed: 0, elsewhere: 1, owner: 2, failing: 3, unusable: 4 } as const;
 
 export function isSetSound(view: ClusterView, set: VolumeSet): boolean {
   return isPlaceReady(view, set.owner) && findSetFault(view, set) === undefined;
@@ -75,24 +84,52 @@ function dropLostCopies(view: ClusterView, set: VolumeSet): VolumeSet {
   return patchRow(interruptJobs(set), { standby: standby ?? next, nextStandby, retired });
 }
 
+/** `waits` gets the time after which the rank changes by itself. */
+function rankStandbyNode(
+  { view, now, wall }: ControllerContext,
+  set: VolumeSet,
+  node: Node | undefined,
+  waits: number[],
+): number {
+  if (node === undefined || !runsVolumeJobs(node)) return RANKS.unusable;
+  if (node.status.state === "down") {
+    const limitMs = set.snapshotFailure ? STANDBY_MISSED_MS_MAX : STANDBY_DOWN_MS_MAX;
+    const leftMs = (node.status.since ?? 0) + limitMs - now;
+    if (leftMs <= 0) return RANKS.unusable;
+    waits.push(leftMs);
+  }
+  const { at = 0, count = 0 } = set.standbyFailures?.[node.id] ?? {};
+  const leftMs = at + getBackoffMs(count - 1, AVOID_MS_FIRST, AVOID_MS_MAX) - wall;
+  // The standby's own node must take a snapshot first, or it would end its successor's first copy.
+  const isFailing =
+    count >= STANDBY_FAILURES_MAX && (leftMs > 0 || node.id === set.standby?.nodeId);
+  if (isFailing && leftMs > 0) waits.push(leftMs);
+  const isOwner = node.id === set.owner?.nodeId;
+  if (isFailing || node.description.diskFull) {
+    // Without backups, an old snapshot on another disk is worth more than a new one on the owner's.
+    const isLastCopy = !isOwner && node.id === set.standby?.nodeId && !getOffsitePlan(view);
+    return isLastCopy ? RANKS.owner : RANKS.failing;
+  }
+  if (isOwner) return RANKS.owner;
+  const isTaken = set.volumes.some((name) => {
+    const copy = view.volumes.get(volumeCopyKey(name, node.id));
+    return copy !== undefined && isCopyWanted(copy);
+  });
+  const isBarred = isTaken || explainUnmetConstraint(listSetServices(view, set), node);
+  return isBarred ? RANKS.elsewhere : RANKS.allowed;
+}
+
+/** The constraint that would make a promotion refuse, with the remedy on a second line. */
+export function explainUnpromotable(view: ClusterView, set: VolumeSet): string | undefined {
+  const node = set.standby && view.nodes.get(set.standby.nodeId);
+  if (node === undefined || node.id === set.owner?.nodeId) return undefined;
+  return explainUnmetConstraint(listSetServices(view, set), node);
+}
+
 function placeStandby(context: ControllerContext, set: VolumeSet): SetStep {
-  const { view, now, wall, newId } = context;
-  const services = listSetServices(view, set);
+  const { view, wall, newId } = context;
   const waits: number[] = [];
-  const rankNode = (node: Node | undefined): number => {
-    if (node === undefined || !runsVolumeJobs(node)) return RANKS.unusable;
-    if (node.status.state === "down") {
-      const leftMs = (node.status.since ?? 0) + STANDBY_DOWN_MS_MAX - now;
-      if (leftMs <= 0) return RANKS.unusable;
-      waits.push(leftMs);
-    }
-    if (node.id === set.owner?.nodeId) return RANKS.owner;
-    const isTaken = set.volumes.some((name) => {
-      const copy = view.volumes.get(volumeCopyKey(name, node.id));
-      return copy !== undefined && isCopyWanted(copy);
-    });
-    return isTaken || explainUnmetConstraint(services, node) ? RANKS.elsewhere : RANKS.allowed;
-  };
+  const rankNode = (node: Node | undefined): number => rankStandbyNode(context, set, node, waits);
   const rank = (one: Standby | undefined): number => rankNode(one && view.nodes.get(one.nodeId));
   const [current, next] = [rank(set.standby), rank(set.nextStandby)];
   const best =

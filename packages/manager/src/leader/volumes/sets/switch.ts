@@ -129,7 +129,12 @@ function listAsRetired(
     : [];
 }
 
-/** Makes `node` the owner. The new rows have identities that only `install` gives a directory. */
+/** The retired directories that a promotion brings back. None if its target is a standby. */
+export function listReturning({ retired, operation }: VolumeSet): RetiredCopy["volumes"] {
+  return retired.find(({ id }) => id === operation?.target?.id)?.volumes ?? [];
+}
+
+/** Makes `node` the owner. The new rows have identities that only `install` puts in place. */
 export function planSwitch(
   context: SetContext,
   before: VolumeSet,
@@ -149,7 +154,9 @@ export function planSwitch(
       return service === undefined || doesServiceMount(service, name);
     };
     const slots = old?.slots.length ? old.slots : before.slots.filter(mounts);
-    return { ...createCopy(name, node, wall), identity: toIdentity(newId()), slots, hasData: true };
+    const identity =
+      listReturning(before).find((one) => one.name === name)?.identity ?? toIdentity(newId());
+    return { ...createCopy(name, node, wall), identity, slots, hasData: true };
   });
   const untouched = isInPlace ? before.directories.filter(({ name }) => !names.includes(name)) : [];
   const directories = [...untouched, ...toDirectories(rows)].sort((a, b) =>
@@ -167,7 +174,7 @@ export function planSwitch(
     retired: [
       set.retired,
       listAsRetired(context, set, left),
-      listAsRetired(context, set, displaced),
+      listAsRetired(context, before, displaced),
     ].flat(),
     drainFailures: undefined,
     operation: patchRow(operation, {
@@ -187,7 +194,12 @@ export function planSwitch(
 
 /** The target is no longer a standby, nor a retired copy. */
 function takeTarget(set: VolumeSet, id: string | undefined): VolumeSet {
-  const retired = set.retired.filter((copy) => copy.id !== id);
+  const retired = set.retired.flatMap((copy) => {
+    if (copy.id !== id) return copy;
+    // S7: a directory whose volume has left the set stays retired.
+    const volumes = copy.volumes.filter(({ name }) => !set.volumes.includes(name));
+    return volumes.length > 0 ? { ...copy, volumes } : [];
+  });
   if (set.standby?.id !== id) return { ...set, retired };
   return patchRow(set, { standby: set.nextStandby, nextStandby: undefined, retired });
 }
@@ -201,7 +213,7 @@ export function planSwitchBack(context: SetContext, set: VolumeSet): SetCommand 
   const { operation } = set;
   const { previous, target } = operation ?? {};
   const names = listTargetVolumes(set, target);
-  const retired = [...set.retired, ...retireStandby(target, wall, "keep")];
+  const retired = [...set.retired, ...retireStandby(target?.snapshot && target, wall, "keep")];
   const ended = { ...endOperation(set, wall, CANCELLED), epoch: set.epoch + 1, retired };
   const node = previous && view.nodes.get(previous.nodeId);
   const old = (previous?.directories ?? []).filter(({ name }) => names.includes(name));
