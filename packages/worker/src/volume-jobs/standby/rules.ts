@@ -7,6 +7,8 @@
  *       same epoch and no reboot in between. Otherwise the standby reads its files first.
  *   B3. A standby that has a snapshot keeps it, or has durable patches that give a newer one. So it
  *       takes no `prepare` patch.
+ *   B8. A directory's sequence number is durable before a snapshot has it. So a directory with a
+ *       lower number is on an older disk, and its owner sends nothing.
  */
 import type { NodeId } from "@skein/common/ids";
 import type { VolumeJobOf } from "@skein/common/model/volume-job";
@@ -137,4 +139,24 @@ export function recordApplied(state: StandbyState): StandbyState {
 /** B1. */
 export function sealStandby(state: StandbyState, epoch: number): StandbyState {
   return { ...state, epochMin: Math.max(state.epochMin, epoch + 1) };
+}
+
+/** Sequence numbers, by the identity of their directory. */
+export type Sequences = Readonly<Record<string, number>>;
+
+export function getHeldSequences({ files, queue }: StandbyState): Sequences {
+  return (queue.at(-1) ?? files).snapshot?.sequences ?? {};
+}
+
+/** B8. `own` has every directory of the capture, with 0 for one that has no number. */
+export function isOutdated(own: Sequences, held: Sequences = {}): boolean {
+  return Object.entries(own).some(([identity, sequence]) => sequence < (held[identity] ?? 0));
+}
+
+/**
+ * B8. A mere count would repeat its numbers after a disk was put back, and a second old image could
+ * then pass for the newest. A wrong clock causes no report, because the number still grows.
+ */
+export function raiseSequence(sequence: number, takenAt: number): number {
+  return Math.max(sequence + 1, takenAt);
 }
