@@ -194,7 +194,7 @@ function stepAttempts(
 /** The first backup of each day checks the repository. */
 function isVerificationDue(kind: AttemptKind, { verifiedAt }: Attempts, wall: number): boolean {
   if (kind === "captures") return Math.abs(wall - verifiedAt) >= VERIFY_INTERVAL_MS;
-  return Math.floor(wall / DAY_MS) !== Math.floor(verifiedAt / DAY_MS);
+  return verifiedAt === 0 || Math.floor(wall / DAY_MS) !== Math.floor(verifiedAt / DAY_MS);
 }
 
 function getDueTime(attempts: Attempts, schedules: Recurrence["schedules"], failedAt = 0): number {

@@ -81,9 +81,15 @@ export class SetCluster extends VolumeCluster {
     this.disk(node, { found, removed });
   }
 
-  backUp(): void {
-    const labels = { "skein.backup.offsite": "0 * * * *" };
-    this.apply({ kind: "set-trust", specIndex: 0, labels, taskHistoryLimit: 1, trust: trust(1) });
+  configure(added: Record<string, string>): this {
+    const labels = { ...this.view.cluster?.labels, ...added };
+    const specIndex = this.view.cluster?.specIndex ?? 0;
+    this.apply({ kind: "set-trust", specIndex, labels, taskHistoryLimit: 1, trust: trust(1) });
+    return this;
+  }
+
+  backUp(labels = {}): void {
+    this.configure({ "skein.backup.offsite": "0 * * * *", ...labels });
     const spec = { name: OFFSITE_SECRET, labels: {}, data: { key: "k1", box: new Uint8Array(1) } };
     this.apply({ kind: "create-secret", secretId: secretId("offsite"), spec });
   }

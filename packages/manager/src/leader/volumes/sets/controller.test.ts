@@ -191,10 +191,10 @@ describe("a standby's node", () => {
     expect([cluster.set().standby?.nodeId, ...cluster.jobs()]).to.deep.equal(["w4", "w1 discard"]);
   });
 
-  it("is replaced when it is removed, or has been down for long", () => {
+  it("is replaced when it is removed, or has missed snapshots for ten minutes", () => {
     const cluster = withStandby();
     cluster.down("w2");
-    expect(cluster.pass(STANDBY_DOWN_MS_MAX - 1).set().nextStandby).to.equal(undefined);
+    expect(cluster.pass(10 * MINUTE - 1).set().nextStandby).to.equal(undefined);
     expect(cluster.set().snapshotFailure?.error).to.equal("node w2 is down");
     expect(cluster.pass(1).work().set().standby?.nodeId).to.equal("w3");
     // The old snapshot may be needed as long as the owner is down.
@@ -205,6 +205,13 @@ describe("a standby's node", () => {
     cluster.removeNode("w3");
     const { standby, retired } = cluster.work().set();
     expect([standby?.nodeId, retired]).to.deep.equal(["w2", []]);
+  });
+
+  it("may be down for an hour while no snapshot is due", () => {
+    const cluster = withStandby({ labels: { "skein.snapshot.schedule": "0 0 1 7 *" } });
+    cluster.down("w2");
+    expect(cluster.pass(STANDBY_DOWN_MS_MAX - 1).set().nextStandby).to.equal(undefined);
+    expect(cluster.pass(1).set().nextStandby?.nodeId).to.equal("w3");
   });
 
   it("makes the owner's task wait for a leader after a reboot", () => {
@@ -290,14 +297,9 @@ describe("off-site backups of sets", () => {
       .list()
       .flatMap((copy) => explainNoCoverage(cluster.view, copy) ?? []);
     expect(reasons).to.have.length(1);
-    expect(reasons[0]).to.contain("service db writes to its volumes; run: skein service update");
-  });
-
-  it("advise the Compose file for a service of a stack", () => {
-    const labels = { "com.docker.stack.namespace": "shop" };
-    const { view } = new SetCluster().start("w1", "db", "data", { labels });
-    const [reason] = view.volumes.list().map((copy) => explainNoCoverage(view, copy));
-    expect(reason).to.contain("deploy.labels").and.not.contain("--label-add");
+    expect(reasons[0]).to.contain(
+      "service db writes to its volumes; run: skein backup --coverage all",
+    );
   });
 
   it("keep their retention when the service is removed, but not when its label is", () => {
