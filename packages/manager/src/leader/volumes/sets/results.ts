@@ -8,7 +8,7 @@ import type { Command } from "../../../store/command.ts";
 import { isDeepEqual } from "../../../store/compare.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { listWritableSources } from "../../../store/volumes/mounts.ts";
-import { completeAttempt, failAttempt } from "./attempts.ts";
+import { completeAttempt, failAttempt, markDamaged } from "./attempts.ts";
 import { listNodeJobs } from "./jobs.ts";
 import { listSetServices } from "./members.ts";
 import { patchRow, requestCapture, retireStandby, retireStandbys, writeSets } from "./rows.ts";
@@ -127,9 +127,10 @@ function recordBackup(
     writer: job.standbyId || job.checksOnly ? before.writer : writer,
     ...(loss && { offsiteLoss: { at: wall, error: loss } }),
   });
-  // A check that finds a loss fails, so that a backup follows.
-  if (error !== undefined || !snapshot || !backups || (job.checksOnly && loss))
-    return failAttempt(set, "backups", error ?? loss ?? NO_SNAPSHOT, wall);
+  // This job has not repaired the loss, so a backup must follow.
+  if (loss && (error !== undefined || job.checksOnly)) return markDamaged(set, error ?? loss, wall);
+  if (error !== undefined || !snapshot || !backups)
+    return failAttempt(set, "backups", error ?? NO_SNAPSHOT, wall);
   const saved = { repository: job.repository, takenAt: snapshot.takenAt, savedAt: wall };
   // A backup that began before a request does not answer it.
   const settings = backups.isRequested ? last?.settings : backups.basis;
