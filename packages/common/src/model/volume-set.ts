@@ -134,6 +134,8 @@ const attemptsSchema = v.object({
   checksOnly: mark,
   /** The standby that the running backup reads. Absent: it reads the volumes in place. */
   standbyId: v.exactOptional(id<string>()),
+  /** The time of that standby's snapshot. If the backup finds an older one, it has failed. */
+  takenAt: v.exactOptional(count),
   /** What the latest attempt was for: the off-site plan's ID, or the last run of a job. */
   basis: shortText,
   /** When the latest attempt began. */

@@ -1,6 +1,7 @@
 /** Starts a set's captures and off-site backups when they are due, and records how they end. */
 
 import { type CronSchedule, nextCronTime } from "@skein/common/cron";
+import { hasFeature } from "@skein/common/model/features";
 import { isJob } from "@skein/common/model/service-mode";
 import type { Attempts, VolumeSet } from "@skein/common/model/volume-set";
 import { type OffsitePlan, readOffsiteRequest } from "../../../store/backups/offsite-plan.ts";
@@ -74,7 +75,7 @@ export function stepCaptures(context: SetContext, set: VolumeSet): SetStep {
 
   const schedules = listSnapshotSchedules(view, set);
   if (schedules.length === 0)
-    return { set: patchRow(set, { captures: undefined, snapshotFailure: undefined }) };
+    return { set: patchRow(clearSnapshotFailure(set, context.wall), { captures: undefined }) };
   const services = isSetLabeled(view, set) ? listSetServices(view, set) : [];
   const runs = services.filter(({ spec }) => isJob(spec.mode));
   const lastRun = Math.max(0, ...runs.map((job) => findLastJobSuccess(view, job) ?? 0));
@@ -93,6 +94,14 @@ export function stepCaptures(context: SetContext, set: VolumeSet): SetStep {
   return { ...step, set: requestCapture(step.set) };
 }
 
+/** Repeats a backup that had to send an old snapshot, or none. */
+export function clearSnapshotFailure(set: VolumeSet, wall: number): VolumeSet {
+  const { backups, offsite, offsiteFailure, standby, snapshotFailure } = set;
+  const hasSentOld = offsite && offsite.takenAt >= (standby?.snapshot?.takenAt ?? 0);
+  const isLate = snapshotFailure && backups && (backups.jobId || offsiteFailure || hasSentOld);
+  return patchRow(isLate ? requestBackup(set, wall) : set, { snapshotFailure: undefined });
+}
+
 /** `earlier` has the captures as they were before this decision. */
 export function stepBackups(
   context: SetContext,
@@ -104,7 +113,10 @@ export function stepBackups(
   const set = patchRow(before, { keep: findSnapshotKeep(view, before) });
   const source = plan && findBackupSource(view, set);
   if (plan === undefined || source === undefined) {
-    return { set: patchRow(set, { backups: undefined, offsiteFailure: undefined }) };
+    // If backups resume, the set does not count as saved, and known damage is still repaired.
+    const { offsite } = requestBackup(set, context.wall);
+    const backups = set.backups?.verifiedAt === 0 ? createAttempts(0) : undefined;
+    return { set: patchRow(set, { backups, offsite, offsiteFailure: undefined }) };
   }
   const { owner, standby, backups } = set;
   const checkAt = backups && set.offsite?.stored && backups.verifiedAt + CHECK_INTERVAL_MS;
@@ -147,7 +159,8 @@ function waitsForCapture(
   const isRequested = set.offsite?.settings !== plan.id;
   const isBehind = (one: Attempts | undefined): boolean =>
     !one?.basis.endsWith(readOffsiteRequest(view));
-  if (captures?.jobId === undefined) return isBehind(captures);
+  const isInterrupted = isRequested && captures?.isRequested === true && !set.snapshotFailure;
+  if (captures?.jobId === undefined) return isBehind(captures) || isInterrupted;
   // The first copy to another standby may take hours.
   if (set.nextStandby !== undefined && !isRequested) return false;
   if (!earlier || earlier.jobId || earlier.isRequested || isBehind(earlier)) return true;
@@ -187,6 +200,10 @@ function stepAttempts(
     verifies,
     checksOnly,
     standbyId: rule.standbyId,
+    takenAt:
+      rule.standbyId && hasFeature(view.cluster, "backupChecks")
+        ? set.standby?.snapshot?.takenAt
+        : undefined,
   });
   return { set: { ...set, [kind]: running } };
 }

@@ -222,6 +222,13 @@ describe("a set's backup", () => {
     expect(passUntilBackup(cluster, 20_000).jobs()).to.deep.equal(["w2 backup"]);
   });
 
+  it("fails if the standby's own disk has gone back in time", () => {
+    const cluster = passUntilBackup(saved(), HOUR);
+    cluster.finish("backup", { snapshot: { takenAt: 1, pauseMs: 1, bytes: 1 } });
+    expect(cluster.set().offsiteFailure?.error).to.contain("lost its newest snapshot");
+    expect(cluster.jobs()).to.deep.equal(["w1 capture snapshot"]);
+  });
+
   it("is checked daily on a rarer schedule, and repeated if the check fails", () => {
     const cluster = saved({ "skein.backup.offsite": "0 0 1 7 *" });
     const { offsite } = cluster.set();

@@ -324,7 +324,17 @@ export function planPromote(
   const set = found.value;
   const early = planOwnerOff(set, "promote", options.isOwnerOff) ?? checkIdle(set);
   if (early !== undefined) return early;
-  const holder = findSnapshotHolder(set, options.copyId);
+  const { copyId } = options;
+  if (
+    context.view.volumeSets
+      .list()
+      .some((other) => other !== set && other.retired.some(({ id }) => id === copyId))
+  ) {
+    const { name } = selector;
+    const run = `skein volume backup --copy ${copyId} ${name} FILE, and skein volume restore --replace ${name} FILE`;
+    return refuse(`copy ${copyId} belongs to another set by now\nRun: ${run}`);
+  }
+  const holder = findSnapshotHolder(set, copyId);
   if (!holder.ok) return holder;
   const target = holder.value;
   const node = findTarget(context, set, { to: target.nodeId }, true);
@@ -353,7 +363,8 @@ function checkTakeover(
   if (names.length === 0) return refuse(`the snapshot does not have volume ${lacking}`);
   if (target.nodeId === set.owner?.nodeId) return undefined;
   if (lacking !== "" && isSetSound(view, set)) {
-    return refuse(`the snapshot lacks volume ${lacking}, which would stay behind; use a newer one`);
+    const remedy = `use a newer one, or first run: skein volume move ${names[0]} --to ${target.nodeName}`;
+    return refuse(`the snapshot lacks volume ${lacking}, which would stay behind; ${remedy}`);
   }
   const immovable = explainImmovable(listSetServices(view, set));
   return immovable === undefined ? undefined : refuse(immovable);

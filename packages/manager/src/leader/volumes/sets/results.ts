@@ -1,16 +1,17 @@
 /** Records the result of a node's job in its set. The controller decides what follows from it. */
 import type { NodeId } from "@skein/common/ids";
 import { hasFeature } from "@skein/common/model/features";
+import { isJob } from "@skein/common/model/service-mode";
 import { volumeCopyKey } from "@skein/common/model/volume";
 import type { VolumeJob, VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
 import type { Snapshot, Standby, VolumeOperation, VolumeSet } from "@skein/common/model/volume-set";
 import type { Command } from "../../../store/command.ts";
 import { isDeepEqual } from "../../../store/compare.ts";
 import type { ClusterView } from "../../../store/view.ts";
-import { listWritableSources } from "../../../store/volumes/mounts.ts";
-import { completeAttempt, failAttempt, markDamaged } from "./attempts.ts";
+import { isTaskWanted } from "../../orchestrator/slot-state.ts";
+import { clearSnapshotFailure, completeAttempt, failAttempt, markDamaged } from "./attempts.ts";
 import { listNodeJobs } from "./jobs.ts";
-import { listSetServices } from "./members.ts";
+import { listSetServices, listSetTasks } from "./members.ts";
 import { patchRow, requestCapture, retireStandby, retireStandbys, writeSets } from "./rows.ts";
 import { abortOperation } from "./switch.ts";
 
@@ -47,11 +48,12 @@ function filterResult(view: ClusterView, set: VolumeSet, result: VolumeJobResult
     const snapshot = result.snapshot && patchRow(result.snapshot, { sequences: undefined });
     return patchRow<VolumeJobResult>({}, { error, warning, snapshot });
   }
-  // A job's run ends, and the backup is then repeated.
-  const hasOwnWriter = listSetServices(view, set).some(
-    ({ spec }) => listWritableSources(spec.task).length > 0,
+  // A job's run or a stopping task ends, and the backup is then repeated.
+  const isPassing = listSetTasks(view, set).some(
+    (task) => task.iteration !== undefined || !isTaskWanted(task),
   );
-  return hasOwnWriter ? patchRow(result, { writer: undefined }) : result;
+  const hasJob = listSetServices(view, set).some(({ spec }) => isJob(spec.mode));
+  return isPassing || hasJob ? patchRow(result, { writer: undefined }) : result;
 }
 
 function recordResult(
@@ -100,18 +102,12 @@ function recordCapture(set: VolumeSet, result: VolumeJobResult, wall: number): V
       ...(result.isStandbyFault && { standbyFailures: { ...others, [standby.nodeId]: own } }),
     };
   }
-  // The last backup had to send an old snapshot, or none. The new one does not wait for the next.
-  const isLate =
-    set.snapshotFailure &&
-    (set.offsiteFailure || set.offsite?.takenAt === set.standby?.snapshot?.takenAt);
-  return patchRow(set, {
+  return patchRow(clearSnapshotFailure(set, wall), {
     standby: withSnapshot(standby, snapshot, set.volumes),
     nextStandby: undefined,
     standbyFailures: set.standbyFailures && others,
     retired: [...set.retired, ...retireStandby(set.nextStandby && set.standby, wall, "discard")],
     captures: completeAttempt(set.captures, warning, wall),
-    backups: set.backups && isLate ? { ...set.backups, isRequested: true } : set.backups,
-    snapshotFailure: undefined,
   });
 }
 
@@ -131,6 +127,10 @@ function recordBackup(
   if (loss && (error !== undefined || job.checksOnly)) return markDamaged(set, error ?? loss, wall);
   if (error !== undefined || !snapshot || !backups)
     return failAttempt(set, "backups", error ?? NO_SNAPSHOT, wall);
+  if (!job.checksOnly && snapshot.takenAt < (backups.takenAt ?? 0))
+    return requestCapture(
+      failAttempt(set, "backups", "the standby has lost its newest snapshot", wall),
+    );
   const saved = { repository: job.repository, takenAt: snapshot.takenAt, savedAt: wall };
   // A backup that began before a request does not answer it.
   const settings = backups.isRequested ? last?.settings : backups.basis;
