@@ -39,9 +39,9 @@ describe("the priority of tasks", function () {
     });
   }
 
-  it("holds for a build", async () => {
+  it("is above that of a build", async () => {
     fs.writeFileSync(join(box.scratch, "Dockerfile"), `FROM box\nRUN echo score $(${SCORE})\n`);
-    expect((await box.machine.skein("build", box.scratch)).text).to.include(`score ${DEFAULT}`);
+    expect((await box.machine.skein("build", box.scratch)).text).to.include("score 1000\n");
   });
 
   it("needs neither root nor a cgroup", async () => {

@@ -29,6 +29,7 @@ import { deflateMessage } from "@skein/common/system/link/deflate";
 import { createLinkDuplex } from "@skein/common/system/link/link-duplex";
 import { caErrorResponse } from "@skein/common/system/link/link-listener";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
+import { yieldToTasks } from "@skein/common/system/process/background";
 import { IdleGarbageCollector } from "@skein/common/system/process/heap-sweeper";
 import { systemClock, watchEventLoopLag } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
@@ -119,6 +120,7 @@ async function main(): Promise<void> {
   const images = new ClusterImageStore(manager, bundleStore, adapters.config.apiSocket);
   const backend = { ...openTrust(adapters, manager), bundles: bundleStore, images, logCopies };
   const alerts = new AlertNotifier({ ...adapters, backend, path: join(directory, "alerts.json") });
+  yieldToTasks(stateDir);
   offsite = new OffsiteLoader(backend, directory);
   const path = adapters.config.apiSocket;
   const api = await serveApi({ backend: { ...backend, alerts, offsite }, path });

@@ -19,9 +19,11 @@ import { errorMessage } from "@skein/common/error-message";
 import { SHUTDOWN_SIGNAL } from "@skein/common/model/node-shutdown";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { forgetUnlockKey, isNodeLocked } from "@skein/common/system/crypto/autolock";
-import { lockDirectory } from "@skein/common/system/fs/lock-file";
+import { findLockHolder, lockDirectory } from "@skein/common/system/fs/lock-file";
 import { linkDockerSocket } from "@skein/common/system/install/docker-socket";
+import { yieldToTasks } from "@skein/common/system/process/background";
 import { hasSystemd, isSystemdShuttingDown } from "@skein/common/system/process/systemd";
+import { removeResticSessions } from "@skein/common/system/restic/leftovers";
 import { createJsonLog } from "@skein/common/system/telemetry/json-log";
 import { openSocketDirectory } from "./node/api-group.ts";
 import { assembleNode } from "./node/assemble-node.ts";
@@ -79,6 +81,11 @@ async function main(): Promise<void> {
   const { name, apiSocket } = readWorkerOptions(stateDir);
   const startLog = createJsonLog({ node: name, role: "worker", level: "info" });
   restrictPrivateDirectories(stateDir, startLog);
+  yieldToTasks(stateDir);
+  void removeResticSessions(join(stateDir, "restic"), startLog);
+  // A manager removes its own when it starts, but a locked one does not start.
+  if (findLockHolder(join(stateDir, "manager")) === undefined)
+    void removeResticSessions(join(stateDir, "manager/restic"), startLog);
   openSocketDirectory(apiSocket, stateDir, startLog);
   try {
     // /run is empty after a boot.

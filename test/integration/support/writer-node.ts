@@ -63,7 +63,7 @@ export class WriterNode {
     };
     const api = new ContainerApi({
       ...{ ...node, log, volumes, worker, engine, standalone, defaults },
-      builder: new ImageBuilder({ images, cgroups, stateDir, entry: SPAWNER.href, log }),
+      builder: new ImageBuilder({ images, stateDir, entry: SPAWNER.href, log }),
       gossip: () => ({}),
       recorded: async () => ({ wall: 0, segments: [] }),
       audit: () => [],

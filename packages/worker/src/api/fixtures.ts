@@ -20,7 +20,7 @@ export const NO_STANDALONE_CONTAINERS: ContainerDeps["standalone"] = {
     directory: (task) => `/nowhere/${task}`,
   },
   cgroups: {
-    cpuGroup: () => undefined,
+    cpuDirectory: undefined,
     checkResources: () => undefined,
     hasSwappiness: false,
     findFreezer: () => ({ ok: false, error: "no cgroups" }),

@@ -3,14 +3,13 @@
  * and the programs of its steps go away however it ends. It exits when its worker does.
  */
 import { once } from "node:events";
-import { rmSync, writeFileSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { type Dockerfile, parseDockerfile } from "@skein/common/dockerfile/dockerfile";
 import { parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import { UPLOADED_DOCKERFILE_NAME } from "@skein/common/dockerfile/request";
 import type { Result } from "@skein/common/result";
-import { defaultOomScore, lowerCpuPriority, OOM_SCORE_FILE } from "../engine/limits/priority.ts";
 import { removeDeviceNodesOnce } from "../images/device-nodes.ts";
 import { extractTar, saveWithSizeLimit } from "./archives.ts";
 import { readContainerLayer } from "./container-layer.ts";
@@ -47,7 +46,6 @@ async function runJob(job: BuilderJob): Promise<BuilderResult> {
   const cache = new BuildCache(job.directory);
   if (job.kind === "prune") return cache.prune(job.keepBytes, job.keepSinceMs);
   await removeDeviceNodesOnce(join(job.directory, "layers"), join(job.directory, ".no-devices"));
-  applyTaskPriority(job.cpuGroup);
   const workspace = new BuildWorkspace(join(job.directory, "work"));
   try {
     if (job.kind === "container") return await readContainerLayer(job, workspace, cache);
@@ -61,17 +59,6 @@ async function runJob(job: BuilderJob): Promise<BuilderResult> {
   } finally {
     workspace.remove();
   }
-}
-
-/** A build competes for memory and CPU as a task does, not as the worker that started it. */
-function applyTaskPriority(cpuGroup: string | undefined): void {
-  writeFileSync(OOM_SCORE_FILE, String(defaultOomScore()));
-  try {
-    if (cpuGroup !== undefined) return writeFileSync(cpuGroup, "0");
-  } catch {
-    // A lower priority does nearly as well.
-  }
-  lowerCpuPriority(0);
 }
 
 async function receiveContext(workspace: BuildWorkspace): Promise<string> {

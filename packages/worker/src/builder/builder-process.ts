@@ -1,27 +1,34 @@
 /** Starts a builder process, serves its requests, and waits for it to exit. */
-import { spawn } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { fail, ok } from "@skein/common/result";
 import { pickProxyVariables } from "@skein/common/system/outbound/proxy";
+import {
+  explainMemoryKill,
+  KILLED_EXIT_CODE,
+  startBackground,
+} from "@skein/common/system/process/background";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { buildUnshareCommand } from "@skein/common/system/process/id-map";
 import type { BuilderJob, BuilderWorkerApi, MessageFromBuilder } from "./protocol.ts";
 
 export interface BuilderClient extends Partial<BuilderWorkerApi> {
   readonly context?: Readable;
+  /** A container is paused meanwhile. */
+  readonly isUrgent?: boolean;
   /** Aborting kills the builder, and the abort reason is thrown. */
   readonly signal: AbortSignal;
   /** Consumes the builder's stdout. The builder waits for it, so a slow client slows it down. */
   read(output: Readable): Promise<void>;
 }
 
-function start(program: URL) {
+function start(program: URL, isUrgent?: boolean) {
   const own = ["--mount", "--pid", "--kill-child", "--mount-proc"];
   const args = [...own, process.execPath, fileURLToPath(program)];
-  return spawn(...buildUnshareCommand(findHostTool("unshare") || "unshare", args), {
+  return startBackground(buildUnshareCommand(findHostTool("unshare") || "unshare", args), {
+    isUrgent,
     cwd: "/",
     stdio: ["pipe", "pipe", "pipe", "ipc"],
     env: {
@@ -41,7 +48,7 @@ export async function runBuilderProcess<T>(
 ): Promise<T> {
   client?.signal.throwIfAborted();
   mkdirSync(job.directory, { recursive: true, mode: 0o700 });
-  const child = start(program);
+  const child = start(program, client?.isUrgent);
   const send = (message: object) => child.send(message, () => undefined);
   const respond = (work: Promise<unknown> | undefined) =>
     void work?.then(ok, (error: Error) => fail(error.message)).then(send);
@@ -58,20 +65,28 @@ export async function runBuilderProcess<T>(
     });
     child.on("close", () => resolve(last));
   });
-  child.on("error", capture).stderr?.on("data", capture);
+  child.on("error", capture).stderr.on("data", capture);
   client?.signal.addEventListener("abort", () => child.kill("SIGKILL"));
   send(job);
   // Ignore a broken pipe: a builder that stops reading reports its own error.
-  if (child.stdin) client?.context?.pipe(child.stdin.on("error", () => undefined));
-  if (child.stdout) await (client?.read(child.stdout) ?? child.stdout.resume());
+  client?.context?.pipe(child.stdin.on("error", () => undefined));
+  await (client?.read(child.stdout) ?? child.stdout.resume());
   const last = await ended;
   client?.signal.throwIfAborted();
   if (last?.kind === "done") return last.value as T;
-  if (last?.kind === "failed") throw new BuildError(last.message, last.exitCode);
-  if (/Operation not permitted|Permission denied|ENOENT|unshare failed/.test(stderr)) {
+  const killed = explainMemoryKill(child);
+  if (last?.kind === "failed") {
+    const cause = killed && last.exitCode === KILLED_EXIT_CODE ? `: ${killed}` : "";
+    throw new BuildError(last.message + cause, last.exitCode);
+  }
+  if (
+    /Operation not permitted|Permission denied|ENOENT|unshare: not found|unshare failed/.test(
+      stderr,
+    )
+  ) {
     throw new BuildError(`a build needs root or user namespaces: ${stderr.trim()}`);
   }
-  const cause = /Error.*/.exec(stderr)?.[0] ?? "it was killed";
+  const cause = /Error.*/.exec(stderr)?.[0] ?? killed ?? "it was killed";
   throw new BuildError(
     `the builder exited unexpectedly (${cause})\nBuild again: finished steps are cached.`,
   );

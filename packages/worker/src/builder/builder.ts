@@ -16,7 +16,6 @@ import { errorReply, json, SENT_REPLY, writeProgress } from "@skein/common/syste
 import { hijackConnection, type RouteRequest } from "@skein/common/system/http/router";
 import { probeNamespaces, probeOverlay } from "@skein/common/system/preflight/probes";
 import { canMapMultipleUids } from "@skein/common/system/process/id-map";
-import type { Cgroups } from "../engine/limits/cgroup.ts";
 import type { NodeImage, NodeImageService } from "../images/node-images.ts";
 import { BuildQueue } from "./build-queue.ts";
 import { type BuildRequest, parseBuildPruneRequest, parseBuildRequest } from "./build-request.ts";
@@ -34,7 +33,6 @@ const BUILD_FREE_BYTES_MIN = 512 * 1024 * 1024;
 
 export interface ImageBuilderDeps {
   readonly images: NodeImageService;
-  readonly cgroups: Pick<Cgroups, "cpuGroup">;
   readonly stateDir: string;
   /** The URL of the worker's program. The builder's program is in the same directory. */
   readonly entry: string;
@@ -151,13 +149,16 @@ export class ImageBuilder {
       }
     };
     return QUEUE.run("shared", async () => {
-      const cpuGroup = this.#deps.cgroups.cpuGroup("build");
-      const job = { kind: "container", directory: this.#directory, cpuGroup, ...wanted } as const;
+      const job = { kind: "container", directory: this.#directory, ...wanted } as const;
       const watch = setInterval(() => void this.#checkDisk({ stop }), DISK_CHECK_MS);
       try {
         await this.#checkDisk({ stop });
         const resume = await client.pause?.();
-        const work = runBuilderProcess<ContainerLayerResult>(this.#program, job, { signal, read });
+        const work = runBuilderProcess<ContainerLayerResult>(this.#program, job, {
+          signal,
+          read,
+          isUrgent: resume !== undefined,
+        });
         return await client.use(await work.finally(resume));
       } finally {
         clearInterval(watch);
@@ -201,7 +202,6 @@ export class ImageBuilder {
       directory: this.#directory,
       options,
       hasManyIds: canMapMultipleUids(),
-      cpuGroup: this.#deps.cgroups.cpuGroup("build"),
     } as const;
     const watch = setInterval(() => void this.#checkDisk(build), DISK_CHECK_MS);
     this.#builds.add(build);

@@ -23,10 +23,8 @@ export type BuilderJob = { readonly directory: string } & (
       readonly kind: "build";
       readonly options: BuildOptions;
       readonly hasManyIds: boolean;
-      /** The `cgroup.procs` of a group with the tasks' CPU weight, if the node has one. */
-      readonly cpuGroup: string | undefined;
     }
-  | ({ readonly kind: "container"; readonly cpuGroup: string | undefined } & ContainerLayerJob)
+  | ({ readonly kind: "container" } & ContainerLayerJob)
   | { readonly kind: "prune"; readonly keepBytes: number; readonly keepSinceMs?: number }
 );
 

@@ -71,7 +71,7 @@ export async function assembleNode(
   stalls.onChange(changed);
   const runtime = openTaskRuntime(context, stalls);
   const network = createTlsNetwork({ identity, host: config.address, config, clock, log, metrics });
-  const content = openContent(context, network, runtime.cgroups);
+  const content = openContent(context, network);
   const recording = openRecording(stateDir, "worker", log);
   const planes = openPlanes(context, stalls, host.fatal);
   const peers = connectPeers(context, network, planes.dataPlane, host.refuse);

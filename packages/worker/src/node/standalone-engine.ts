@@ -11,6 +11,7 @@ import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-direct
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import { readAuditLog } from "@skein/common/system/http/audit-trail";
+import { saveTasksCgroup } from "@skein/common/system/process/background";
 import { systemClock } from "@skein/common/system/system-clock";
 import { exportNodeRecording } from "@skein/common/system/telemetry/node-recording";
 import { ContainerApi } from "../api/container-api.ts";
@@ -119,13 +120,14 @@ async function openParts({ home, entry, log, bug }: Options): Promise<Parts> {
   const defaults = buildBaseTaskDefaults(bundleDir, home.defaultDirectory);
   const standalone = createStandaloneRuntime({ stateDir, config, metrics, base, images }, defaults);
   await standalone.open();
+  saveTasksCgroup(standalone.cgroups.cpuDirectory);
   const containers = new ContainerApi({
     config,
     log,
     metrics,
     images,
     volumes: base.volumes,
-    builder: new ImageBuilder({ images, cgroups: standalone.cgroups, stateDir, entry, log }),
+    builder: new ImageBuilder({ images, stateDir, entry, log }),
     worker: NO_TASKS,
     engine: standalone.engine,
     standalone,

@@ -8,6 +8,7 @@ import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
 import { toDialAddress } from "@skein/common/relay/own-address";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import type { TlsNetwork } from "@skein/common/system/link/tls-network";
+import { saveTasksCgroup } from "@skein/common/system/process/background";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
 import type { JsonLog } from "@skein/common/system/telemetry/json-log";
 import { getGatewayAddress } from "../agent/address.ts";
@@ -64,6 +65,7 @@ export function openTaskRuntime(
   stalls: StallReporter,
 ): TaskRuntime {
   const cgroups = new Cgroups(`skein-${config.nodeId}`);
+  saveTasksCgroup(cgroups.cpuDirectory);
   const secrets = new SecretFiles({
     node: config.nodeId,
     disk: process.argv.includes("--allow-disk-secrets") ? stateDir : undefined,
@@ -91,7 +93,6 @@ export function openTaskRuntime(
 export function openContent(
   { stateDir, entry, config, own, clock, log, metrics, status }: NodeContext,
   network: TlsNetwork,
-  cgroups: Cgroups,
 ): Content {
   const managers = () => status.session().managers.map((address) => toDialAddress(own, address));
   const directory = resolveBundleDirectory(stateDir, config.nodeId);
@@ -99,7 +100,7 @@ export function openContent(
   const bundles = new BundleCache({ directory, network, managers, ...common });
   const cluster = { network, managers, managerSocket: () => findManagerSocket(stateDir) };
   const images = openNodeImageService({ stateDir, cacheDirectory: directory, cluster, ...common });
-  return { bundles, images, builder: new ImageBuilder({ images, cgroups, stateDir, entry, log }) };
+  return { bundles, images, builder: new ImageBuilder({ images, stateDir, entry, log }) };
 }
 
 function openKeptFiles(directory: string, secrets: SecretFiles, log: JsonLog) {

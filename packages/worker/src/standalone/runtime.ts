@@ -54,7 +54,7 @@ export class StandaloneRuntime {
   >;
   readonly cgroups: Pick<
     StandaloneOptions["cgroups"],
-    "cpuGroup" | "checkResources" | "hasSwappiness" | "findFreezer"
+    "cpuDirectory" | "checkResources" | "hasSwappiness" | "findFreezer"
   >;
   readonly networks: StandaloneOptions["networks"];
   /** Undefined if the machine is in no cluster. */

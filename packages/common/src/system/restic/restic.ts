@@ -2,13 +2,14 @@
  * Runs restic, 0.14 or later, on one repository (docs/internals/backup.md).
  *
  * Invariants:
- *   R1. A credential reaches restic through its environment or a private file, never an argument.
+ *   R1. A credential reaches restic through its environment or a descriptor, never through an
+ *       argument or a disk.
  *   R2. restic ends with this process, and when it makes no progress.
  *   R3. Its cache and temporary files last for one session only.
  */
-import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, promises as fs, readFileSync } from "node:fs";
+import { promises as fs, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -22,7 +23,11 @@ import {
 import type { RepositoryAccess } from "../../model/volume-job.ts";
 import { suggestInstall } from "../../preflight/host.ts";
 import { decodeJson } from "../../schema.ts";
+import { removeTree } from "../bundle/unpack.ts";
+import { listTmpfsCandidates } from "../fs/secret-directories.ts";
+import { findTmpfsDirectory } from "../fs/tmpfs.ts";
 import { readHostFacts } from "../preflight/read-host.ts";
+import { explainMemoryKill, startBackground } from "../process/background.ts";
 import { findHostTool } from "../process/host-tool.ts";
 import { wrapInUserNamespace } from "../process/id-map.ts";
 import { explainResticFailure, ResticError } from "./restic-error.ts";
@@ -42,11 +47,11 @@ const OPEN_RETRIES_MAX = 3;
 const OUTPUT_LENGTH_MAX = 32 * 1024 * 1024;
 const ERROR_LINES_MAX = 50;
 
-/** They run at low priority. */
-const TRANSFERS = ["backup", "restore", "prune", "check"];
+const TRANSFERS = ["backup", "restore", "prune", "check", "rebuild-index", "repair", "stats"];
 const INHERITED = /^(PATH|SSL_CERT_(FILE|DIR)|(https?|no)_proxy)$/i;
 const ACCEPTED = [...S3_VARIABLES, "RESTIC_KEY_HINT"];
-const SESSION_PREFIX = "skein-restic-";
+/** Creates a file without a name. Node.js has no constant for it. */
+const O_TMPFILE = 0o20000000 | fs.constants.O_DIRECTORY;
 
 export interface ResticOptions {
   /** Where the session's private directory is made. The default is the system's. */
@@ -60,13 +65,17 @@ export interface ResticOptions {
 
 export interface RunOptions {
   readonly cwd?: string;
+  /** A line for restic's stdin, such as the password for `key add`. */
+  readonly input?: string;
+  /** A line of errors that ends restic, and fails the command. */
+  readonly stopsAt?: RegExp;
   /** Bytes that a backup has read, or a restore has written. */
   readonly onProgress?: (bytes: number) => void;
 }
 
 export interface Restic {
   readonly url: string;
-  /** Private, and deleted when the session ends. */
+  /** Private, and deleted when the session ends. It is on a disk, so not for credentials. */
   readonly directory: string;
   /** Resolves with the output. Any exit code but 0 is a `ResticError`. */
   run(args: readonly string[], options?: RunOptions): Promise<string>;
@@ -82,26 +91,28 @@ export async function withRestic<T>(
     const remedy = suggestInstall(readHostFacts(), ["restic"]);
     throw new ResticError("not-installed", `restic is not installed\n${remedy}`);
   }
-  const directory = await createSessionDirectory(options.scratch ?? tmpdir());
+  const { scratch = tmpdir() } = options;
+  await fs.mkdir(scratch, { recursive: true, mode: 0o700 });
+  const directory = await fs.mkdtemp(join(scratch, `skein-restic-${process.pid}-`));
+  let key: fs.FileHandle | undefined;
   try {
-    const command = [program, ...(await prepareSsh(access, directory))];
-    const session = { ...options, access, directory, command };
+    const flags = await prepareSsh(access, directory);
+    if (flags.length > 0) key = await openMemoryFile();
+    await key?.writeFile(access.environment[SSH_KEY_VARIABLE] ?? "");
+    const session = { ...options, access, directory, program, flags, key };
     const run = (args: readonly string[], more: RunOptions = {}) => runRestic(session, args, more);
     return await use({ url: access.url, directory, run });
   } finally {
-    await fs.rm(directory, { recursive: true, force: true, maxRetries: 3 }); // R3
+    await key?.close();
+    await removeTree(directory); // R3
   }
 }
 
-async function createSessionDirectory(scratch: string): Promise<string> {
-  await fs.mkdir(scratch, { recursive: true, mode: 0o700 });
-  for (const name of await fs.readdir(scratch)) {
-    const pid = name.startsWith(SESSION_PREFIX) ? name.split("-")[2] : undefined;
-    // The system's directory is shared with other users and PID namespaces.
-    if (pid === undefined || scratch === tmpdir() || existsSync(`/proc/${pid}`)) continue;
-    await fs.rm(join(scratch, name), { recursive: true, force: true }); // R3, after a crash
-  }
-  return fs.mkdtemp(join(scratch, `${SESSION_PREFIX}${process.pid}-`));
+/** No task finds it in a directory, and no crash leaves it behind. R1 */
+function openMemoryFile(): Promise<fs.FileHandle> {
+  const tmpfs = findTmpfsDirectory(listTmpfsCandidates());
+  if (tmpfs !== undefined) return fs.open(tmpfs, O_TMPFILE | fs.constants.O_RDWR, 0o600);
+  throw new Error("this machine has no tmpfs for the SSH key\nMount one at /dev/shm.");
 }
 
 /** restic can exit before it has passed on ssh's messages, so they go to this file. */
@@ -122,11 +133,11 @@ async function prepareSsh(access: RepositoryAccess, directory: string): Promise<
     ...["IdentityAgent=none", "ConnectTimeout=30", "ServerAliveInterval=30"],
   ].map((setting) => `-o ${setting}`);
   const target = `-p ${address.port} -l ${address.user} -s ${address.host} sftp`;
-  const ssh = `ssh -F /dev/null -i key ${settings.join(" ")}`;
+  // ssh closes the descriptors that it inherits, so its shell stays and holds the key open.
+  const ssh = `ssh -F /dev/null -i /proc/$$/fd/3 ${settings.join(" ")}`;
   const files = {
-    key: access.environment[SSH_KEY_VARIABLE] ?? "",
     known_hosts: access.environment[SSH_HOSTS_VARIABLE] ?? "",
-    ssh: `cd "$HOME" && exec ${ssh} ${target} 2>${SSH_ERRORS_FILE}\n`,
+    ssh: `cd "$HOME" && ${ssh} ${target} 2>${SSH_ERRORS_FILE}; exit\n`,
   };
   for (const [name, text] of Object.entries(files))
     await fs.writeFile(join(directory, name), text, { mode: 0o600 });
@@ -137,11 +148,13 @@ async function prepareSsh(access: RepositoryAccess, directory: string): Promise<
 interface Session extends ResticOptions {
   readonly access: RepositoryAccess;
   readonly directory: string;
-  readonly command: readonly string[];
+  readonly program: string;
+  readonly flags: readonly string[];
+  readonly key: fs.FileHandle | undefined;
 }
 
 function spawnRestic(
-  { access, command, directory, inUserNamespace }: Session,
+  { access, program, flags, key, directory, inUserNamespace }: Session,
   args: readonly string[],
   cwd: string,
 ): ChildProcessWithoutNullStreams {
@@ -159,13 +172,12 @@ function spawnRestic(
     // restic's memory grows with the number of CPUs that it uses.
     GOMAXPROCS: "2",
   };
-  const isTransfer = TRANSFERS.includes(args[0] ?? "");
-  const priority = isTransfer ? ["nice", "-n", "10", "ionice", "-t", "-c", "2", "-n", "7"] : [];
-  // Entering a user namespace clears the parent-death signal, so it is set inside. R2
-  const line = ["--pdeathsig", "KILL", "--", ...priority, ...command, ...args];
-  const setpriv = findHostTool("setpriv") || "setpriv";
-  const [file, rest] = inUserNamespace ? wrapInUserNamespace(setpriv, line) : [setpriv, line];
-  return spawn(file, rest, { cwd, env });
+  const line = [...flags, ...args];
+  return startBackground(inUserNamespace ? wrapInUserNamespace(program, line) : [program, line], {
+    cwd,
+    env,
+    stdio: ["pipe", "pipe", "pipe", key?.fd ?? "ignore"],
+  });
 }
 
 const statusSchema = v.object({
@@ -177,12 +189,12 @@ const statusSchema = v.object({
 async function runRestic(
   session: Session,
   args: readonly string[],
-  { cwd = session.directory, onProgress }: RunOptions,
+  { cwd = session.directory, input, stopsAt, onProgress }: RunOptions,
 ): Promise<string> {
   const { signal, access } = session;
   signal?.throwIfAborted();
   const child = spawnRestic(session, args, cwd);
-  child.stdin.end();
+  child.stdin.on("error", () => undefined).end(input && `${input}\n`);
   const errors: string[] = [];
   let [output, filesDone, retries] = ["", 0, 0];
   let stopReason: string | undefined;
@@ -213,17 +225,17 @@ async function runRestic(
   createInterface(child.stderr).on("line", (line) => {
     if (stopReason !== undefined) return;
     if (errors.push(line) > ERROR_LINES_MAX) errors.splice(1, 1);
+    if (stopsAt?.test(line)) stop("restic failed");
     if (/^Stat\(<config.*retrying/.test(line) && ++retries >= OPEN_RETRIES_MAX) {
       stop("the repository cannot be opened");
     }
   });
-  // A stuck ssh would keep the pipes open.
-  child.once("exit", () => setTimeout(() => child.stderr.destroy(), STOP_GRACE_MS).unref());
   const cancel = (): void => stop("restic was cancelled");
   signal?.addEventListener("abort", cancel);
   try {
     const [code, killedBy] = await once(child, "close");
     if (code === 0 && stopReason === undefined) return output;
+    if (killedBy === "SIGKILL") stopReason ??= explainMemoryKill(child);
     const ended = stopReason ?? (killedBy === null ? undefined : `restic was ended by ${killedBy}`);
     errors.unshift(...(await readSshErrors(session)));
     throw explainResticFailure({ code, ended, errors }, access);

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import { fail } from "@skein/common/result";
+import { removeResticSessions } from "@skein/common/system/restic/leftovers";
 import type { AccessResolver } from "../../replication/dependencies.ts";
 import { readOffsitePlan } from "../../store/backups/offsite-plan.ts";
 import type { RowChange } from "../../store/view.ts";
@@ -16,6 +17,7 @@ export class OffsiteLoader {
   constructor(deps: OffsiteBackupDeps, managerDirectory: string) {
     this.#deps = deps;
     this.#scratch = join(managerDirectory, "restic");
+    void removeResticSessions(this.#scratch, deps.log);
   }
 
   async load(): Promise<OffsiteAccess> {

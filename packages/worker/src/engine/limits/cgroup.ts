@@ -90,12 +90,9 @@ export class Cgroups {
     if (cpu !== undefined) lowerCpuWeight(cpu);
   }
 
-  /** Creates a group that shares the tasks' CPU weight, and returns its `cgroup.procs`. */
-  cpuGroup(name: string): string | undefined {
-    const hierarchy = this.#hierarchies.get("cpu");
-    if (hierarchy === undefined) return undefined;
-    mkdirSync(join(hierarchy.directory, name), { recursive: true });
-    return join(hierarchy.directory, name, "cgroup.procs");
+  /** The parent of the tasks' groups in the `cpu` controller. */
+  get cpuDirectory(): string | undefined {
+    return this.#hierarchies.get("cpu")?.directory;
   }
 
   /** Whether every task has a group. */
@@ -243,7 +240,7 @@ export class Cgroups {
     }
     // Asynchronous, because the kernel takes 10 ms to move a process.
     for (const directory of groups) await writeFile(join(directory, "cgroup.procs"), String(pid));
-    const cpu = this.#hierarchies.get("cpu")?.directory; // C3
+    const cpu = this.cpuDirectory; // C3
     const all = spec.image === undefined ? [] : this.#folders(); // C4
     const wanted = [this.#trackingDirectory, cpu, ...all];
     const folders = new Set(wanted.filter((path) => path !== undefined));

@@ -1,5 +1,5 @@
 /** The agent's side of the copy process: it starts one for each call, and pauses for it. */
-import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, promises as fs } from "node:fs";
 import { join, resolve } from "node:path";
@@ -11,6 +11,12 @@ import { tryParseJson } from "@skein/common/json";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import { fail, ok, type Result } from "@skein/common/result";
 import { DISK_FULL_REASON, isDiskFullError } from "@skein/common/system/fs/no-space";
+import {
+  type BackgroundOptions,
+  explainMemoryKill,
+  setUrgent,
+  startBackground,
+} from "@skein/common/system/process/background";
 import { findBootId } from "@skein/common/system/process/boot-id";
 import type { Pause } from "../interfaces.ts";
 import type { CaptureRequest, CopyOptions, PatchSummary, VolumeCopier } from "./interfaces.ts";
@@ -118,15 +124,18 @@ class Pauses {
     this.lastAt = wall();
   }
 
-  answer(kind: "freeze" | "thaw"): Promise<PauseAnswer> {
+  /** `child` is urgent while the tasks are frozen. Both changes are made outside the pause. */
+  answer(kind: "freeze" | "thaw", child?: ChildProcess): Promise<PauseAnswer> {
     const answer = this.#last
-      .then(() => (kind === "freeze" ? this.#freeze() : this.#thaw()))
-      .catch((error: unknown) => fail(errorMessage(error)));
+      .then(() => (kind === "freeze" ? this.#freeze(child) : this.#thaw()))
+      .catch((error: unknown) => fail(errorMessage(error)))
+      .finally(() => child && !this.#current && setUrgent(child, false));
     this.#last = answer;
     return answer;
   }
 
-  async #freeze(): Promise<PauseAnswer> {
+  async #freeze(child?: ChildProcess): Promise<PauseAnswer> {
+    if (child) await setUrgent(child, true);
     const frozen = await this.#request.freeze(this.#request.maxPauseMs);
     if (!frozen.ok) return frozen;
     this.#current = frozen.value;
@@ -153,7 +162,7 @@ async function run<T>(program: string, job: Run): Promise<Result<T, string>> {
   };
   try {
     const { order, patchIn, visible = [] } = job;
-    const stdio: StdioOptions = [
+    const stdio: BackgroundOptions["stdio"] = [
       typeof patchIn === "object" ? "pipe" : await open(patchIn, "r"),
       job.patchOut === undefined ? "ignore" : "pipe",
       ...(["pipe", "pipe"] as const),
@@ -169,7 +178,12 @@ async function run<T>(program: string, job: Run): Promise<Result<T, string>> {
       const lock = ["--no-fork", "--wait", String(LOCK_WAIT_SECONDS), order.directory];
       [command, args] = ["flock", [...lock, command, ...args]];
     }
-    const child = spawn(command, args, { stdio, env: getCopyEnvironment() });
+    const child = startBackground([command, args], {
+      stdio,
+      env: getCopyEnvironment(),
+      isUrgent: order.kind === "capture" ? order.mode === "final" : job.isUrgent,
+      canBecomeUrgent: order.kind === "capture",
+    });
     const result = await supervise(child, job);
     return result.ok ? ok(result.value as T) : fail(explain(result.error));
   } catch (error) {
@@ -209,7 +223,9 @@ async function supervise(child: ChildProcess, job: Run): Promise<Result<unknown,
     if (message?.kind === "result") result = message.result;
     else if (message?.kind === "progress") job.onProgress?.(message.bytes);
     else if (message !== undefined)
-      void job.pauses?.answer(message.kind).then((it) => control.write(`${JSON.stringify(it)}\n`));
+      void job.pauses
+        ?.answer(message.kind, child)
+        .then((it) => control.write(`${JSON.stringify(it)}\n`));
   });
   const cleanups = [() => signal?.removeEventListener("abort", cancel)];
   if (patchOut !== undefined) {
@@ -226,7 +242,7 @@ async function supervise(child: ChildProcess, job: Run): Promise<Result<unknown,
   for (const cleanup of cleanups) cleanup();
   if (stopped !== undefined) return fail(stopped);
   const end = stderr.trim() || `it ended with ${child.signalCode ?? `code ${child.exitCode}`}`;
-  return result ?? fail(`the copy process failed: ${end}`);
+  return result ?? fail(`the copy process failed: ${explainMemoryKill(child) ?? end}`);
 }
 
 function explain(error: string): string {

@@ -11,6 +11,8 @@ import type { Pause } from "../interfaces.ts";
 export interface CopyOptions {
   /** Ends the process. The call then fails, after it has thawed the writers. */
   readonly signal?: AbortSignal;
+  /** The service is down meanwhile, so the process keeps the agent's share of the CPU. */
+  readonly isUrgent?: boolean;
   /** The bytes that were read or written so far. */
   readonly onProgress?: (bytes: number) => void;
 }

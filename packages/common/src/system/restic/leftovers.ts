@@ -1,0 +1,15 @@
+/** Removes what a crash left of restic's sessions. Before 0.11.0, they held keys and passwords. */
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import type { Log } from "../../io/log.ts";
+import { removeTree } from "../bundle/unpack.ts";
+
+/** Call it while no session uses `scratch`. One that begins after the call is not touched. */
+export async function removeResticSessions(scratch: string, log?: Log): Promise<void> {
+  try {
+    const names = existsSync(scratch) ? readdirSync(scratch) : [];
+    await Promise.all(names.map((name) => removeTree(join(scratch, name))));
+  } catch (error) {
+    log?.write("error", "cannot remove restic's files", { error: String(error) });
+  }
+}
