@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
 import { listSetRecoveries } from "../../../api/volumes/set-status/recovery.ts";
 import { markDamaged } from "./attempts.ts";
-import { DATA, MINUTE, SetCluster, withStandby } from "./cluster.test.ts";
+import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.test.ts";
 import { isMovedByDrain } from "./holds.ts";
 import { planBackup, planCancel, planMove, planPromote, planRestore } from "./requests.ts";
 import { planJobResult } from "./results.ts";
@@ -79,6 +79,12 @@ describe("a standby that fails", () => {
     expect(cluster.jobs()).to.deep.equal(["w1 capture snapshot"]);
     cluster.finish("capture");
     expect(cluster.jobs()).to.include("w2 discard");
+  });
+
+  it("is tried again after an hour if no node has taken a first snapshot", () => {
+    const cluster = new SetCluster().start("w1", "db", "data", SNAPSHOTS);
+    for (const _ of ["w2", "w3", "w1"]) failTwice(cluster);
+    expect(cluster.pass(HOUR).work().set().standby?.nodeId).to.equal("w2");
   });
 
   it("stays if the owner is at fault", () => {

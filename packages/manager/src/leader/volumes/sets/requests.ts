@@ -363,7 +363,7 @@ function checkTakeover(
   if (names.length === 0) return refuse(`the snapshot does not have volume ${lacking}`);
   if (target.nodeId === set.owner?.nodeId) return undefined;
   if (lacking !== "" && isSetSound(view, set)) {
-    const remedy = `use a newer one, or first run: skein volume move ${names[0]} --to ${target.nodeName}`;
+    const remedy = `use a newer one, or first run: skein volume move ${names[0]} ${target.nodeName}`;
     return refuse(`the snapshot lacks volume ${lacking}, which would stay behind; ${remedy}`);
   }
   const immovable = explainImmovable(listSetServices(view, set));

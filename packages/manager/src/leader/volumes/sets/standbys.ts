@@ -100,14 +100,14 @@ function rankStandbyNode(
   }
   const { at = 0, count = 0 } = set.standbyFailures?.[node.id] ?? {};
   const leftMs = at + getBackoffMs(count - 1, AVOID_MS_FIRST, AVOID_MS_MAX) - wall;
+  const isHolder = node.id === set.standby?.nodeId && set.standby.snapshot !== undefined;
   // The standby's own node must take a snapshot first, or it would end its successor's first copy.
-  const isFailing =
-    count >= STANDBY_FAILURES_MAX && (leftMs > 0 || node.id === set.standby?.nodeId);
+  const isFailing = count >= STANDBY_FAILURES_MAX && (leftMs > 0 || isHolder);
   if (isFailing && leftMs > 0) waits.push(leftMs);
   const isOwner = node.id === set.owner?.nodeId;
   if (isFailing || node.description.diskFull) {
     // Without backups, an old snapshot on another disk is worth more than a new one on the owner's.
-    const isLastCopy = !isOwner && node.id === set.standby?.nodeId && !getOffsitePlan(view);
+    const isLastCopy = !isOwner && isHolder && !getOffsitePlan(view);
     return isLastCopy ? RANKS.owner : RANKS.failing;
   }
   if (isOwner) return RANKS.owner;
