@@ -14,6 +14,7 @@ import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-j
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { canMapMultipleUids, wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { killProcess } from "@skein/common/system/process/kill";
+import { removeResticSessions } from "@skein/common/system/restic/leftovers";
 import { listResticSnapshots, maybeCreateRepository } from "@skein/common/system/restic/repository";
 import { withRestic } from "@skein/common/system/restic/restic";
 import { listSetSnapshots } from "@skein/common/system/restic/set-history";
@@ -73,7 +74,9 @@ class TestNode {
     const standbyId = randomBytes(4).toString("hex");
     const source = { volumes: [{ from: "data", to: "copy" }] };
     const context = { signal: new AbortController().signal, onProgress: () => undefined };
-    await this.#handlers.restore({ ...this.#head(), kind: "restore", standbyId, source }, context);
+    const job = { ...this.#head(), kind: "restore", standbyId, source } as const;
+    const { error } = await this.#handlers.restore(job, context);
+    if (error !== undefined) throw new Error(error);
     expect(fs.readdirSync(join(this.home, standbyId))).to.deep.equal(["copy"]);
     return join(this.home, standbyId, "copy", "_data");
   }
@@ -121,7 +124,7 @@ function attempt<T>(run: () => T): T | undefined {
 
 function failure(run: Promise<unknown>): Promise<string> {
   return run.then(
-    () => "it succeeded",
+    (result) => Object(result).error ?? "it succeeded",
     (error: Error) => error.message,
   );
 }
@@ -144,6 +147,17 @@ const ODD_FILES = `mkdir -p empty deep/er; ln file deep/link; ln -s /nowhere dan
 const ROOT_FILES = `chown -R 70:71 .; chmod 700 .; chmod 4755 program
   python3 -c 'import os; os.setxattr("holes", "user.a", b"b")
 os.setxattr("program", "security.capability", bytes([1, 0, 0, 2, 0, 32] + [0] * 14))'`;
+
+const CORRUPT = "-exec dd if=/dev/zero of={} bs=1 count=30 conv=notrunc status=none ';'";
+/** Only the pack with the photo is large. */
+const DAMAGES = {
+  "a missing pack": "find data -type f -size +100k -delete",
+  "missing trees": "find data -type f -size -100k -delete",
+  "a truncated pack": "find data -type f -size +100k -exec truncate -s 1000 {} +",
+  "corrupt packs": `find data -type f ${CORRUPT}`,
+  "a missing index": "rm -f index/*",
+  "a corrupt index": `find index -type f ${CORRUPT}`,
+};
 
 describe("off-site jobs", function () {
   this.timeout(600_000);
@@ -176,6 +190,9 @@ describe("off-site jobs", function () {
       testRetention();
       testInterruptions();
       testRepositories();
+      testRepairs();
+      testLosses();
+      testFullDisk();
     });
   }
 
@@ -195,7 +212,9 @@ describe("off-site jobs", function () {
 
     it("never restore an upload during which a task could write", async () => {
       node.writer = "task db.1";
-      expect(await failure(node.backUp())).to.contain("task db.1 could write");
+      const { error, writer } = await node.backUp();
+      expect(error).to.contain("task db.1 could write");
+      expect(writer).to.equal("task db.1");
       // This is also what a node leaves that dies when restic has just finished.
       expect(fs.readdirSync(join(node.repository, "snapshots"))).to.have.length(1);
       expect(await failure(node.restore())).to.contain("no complete snapshot");
@@ -212,7 +231,7 @@ describe("off-site jobs", function () {
       expect(await failed).to.contain("ended by SIGKILL");
       expect(fs.readdirSync(join(node.repository, "locks"))).to.have.length(1);
       remove();
-      expect((await node.backUp({ verifies: true })).warning).to.equal(undefined);
+      expect(await node.backUp({ verifies: true })).to.have.keys("snapshot", "stored");
       expect(await node.readRestored()).to.equal("one");
     });
 
@@ -241,12 +260,90 @@ describe("off-site jobs", function () {
       const pid = await node.findUpload().finally(() => worker.kill("SIGKILL"));
       await once(worker, "exit");
       await until(60_000, "restic has ended", () => !fs.existsSync(`/proc/${pid}/cwd`));
-      await node.restic(async () => undefined);
+      await removeResticSessions(node.scratch);
       expect(fs.readdirSync(node.scratch)).to.deep.equal([]);
     });
   }
 
+  async function saveAndDamage(script: string): Promise<void> {
+    fs.writeFileSync(join(node.data, "photo"), randomBytes(300_000));
+    await node.backUp({ standbyId: "s" });
+    sh(node.repository, `chmod -R u+w .; ${script}`);
+  }
+
+  function testRepairs(): void {
+    for (const [name, script] of Object.entries(DAMAGES)) {
+      it(`heal ${name}`, async () => {
+        await saveAndDamage(script);
+        const check = name === "corrupt packs" ? ({ readsAll: true } as const) : {};
+        const { error, loss } = await node.backUp({ standbyId: "s", isRequested: true, ...check });
+        expect(error).to.equal(undefined);
+        expect(loss).to.contain("lost none");
+        expect(hashTree(await node.restore())).to.equal(hashTree(node.data));
+      });
+    }
+  }
+
+  function testLosses(): void {
+    const daily = { standbyId: "s", verifies: true, readsAll: true, keep: "24h" } as const;
+    for (const [name, script] of Object.entries({
+      data: `find data -type f -size +100k ${CORRUPT.replace("count", "seek=9999 count")}`,
+      file: `find snapshots -type f ${CORRUPT}`,
+    })) {
+      it(`give up a snapshot whose ${name} is corrupt, and pass later checks`, async () => {
+        await saveAndDamage(script);
+        fs.rmSync(join(node.data, "photo"));
+        node.takenAt += HOUR;
+        expect(await node.backUp({ ...daily, checksOnly: true })).to.have.property("error");
+        const { error, loss } = await node.backUp(daily);
+        expect(error).to.equal(undefined);
+        expect(loss).to.contain("lost 1 of");
+        expect(await node.backUp({ ...daily, checksOnly: true })).to.have.keys(
+          "snapshot",
+          "stored",
+        );
+        const left = await node.restic(listSetSnapshots);
+        expect(left.map(({ takenAt }) => takenAt)).to.deep.equal([node.takenAt]);
+      });
+    }
+  }
+
+  function testFullDisk(): void {
+    it("free a full destination, also one that has no room for a lock", async function () {
+      if (process.getuid?.() !== 0) this.skip();
+      sh(
+        node.home,
+        "mv repository empty; mkdir repository; mount -t tmpfs -o size=24m tmpfs repository",
+      );
+      try {
+        sh(node.home, "cp -a empty/. repository");
+        const backUp = (mebibytes: number) => {
+          fs.writeFileSync(join(node.data, "photo"), randomBytes(mebibytes * 2 ** 20));
+          node.takenAt += 2 * HOUR;
+          return failure(node.backUp({ standbyId: "s" }));
+        };
+        expect(await backUp(40)).to.contain("Free some space");
+        expect(await backUp(12)).to.equal("it succeeded");
+        expect(await backUp(1)).to.equal("it succeeded");
+        sh(node.repository, "cat /dev/zero >other 2>&- || true");
+        expect(await backUp(8)).to.contain("Free some space");
+        expect(await backUp(8)).to.equal("it succeeded");
+      } finally {
+        sh(node.home, "umount repository");
+      }
+    });
+  }
+
   function testRetention(): void {
+    it("keep a requested snapshot, also one that was sent before", async () => {
+      await node.backUp({ standbyId: "s" });
+      const { stored } = await node.backUp({ standbyId: "s", isRequested: true });
+      expect(stored).to.deep.include({ volumes: ["data"], bytes: 5 });
+      node.takenAt += 3 * HOUR;
+      await node.backUp({ standbyId: "s" });
+      expect(await node.restic(listSetSnapshots)).to.have.length(2);
+    });
+
     it("expire by epoch after a success, and send no snapshot twice", async () => {
       const listTimes = async () =>
         (await node.restic(listResticSnapshots)).map(({ takenAt }) => (takenAt - NOON) / HOUR);
@@ -267,15 +364,6 @@ describe("off-site jobs", function () {
   }
 
   function testRepositories(): void {
-    it("find a damaged repository when they verify, and restore nothing from it", async () => {
-      await node.backUp({ standbyId: "s" });
-      const damage = "dd if=/dev/zero of={} bs=1 count=30 conv=notrunc status=none";
-      sh(node.repository, `chmod -R u+w data; find data -type f -exec ${damage} ';'`);
-      const { warning } = await node.backUp({ standbyId: "s", verifies: true });
-      expect(warning).to.contain("did not pass its check");
-      expect(await failure(node.restore())).to.contain("restic failed");
-    });
-
     it("fail if restic cannot read a file", async () => {
       // No user can open a path that is longer than PATH_MAX.
       sh(node.data, `mkdir -p ${`${"d".repeat(250)}/`.repeat(18)}`);

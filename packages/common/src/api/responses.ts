@@ -79,6 +79,17 @@ export const RESPONSE_SCHEMAS = {
   "GET /skein/v1/backup/schedule": backupScheduleResponseSchema,
   "GET /skein/v1/backup/offsite": offsiteResponseSchema,
   "POST /skein/v1/backup/offsite": v.object({ isStored: v.boolean() }),
+  "POST /skein/v1/backup/verify": v.object({
+    isDone: v.boolean(),
+    items: v.array(
+      v.object({
+        name: v.string(),
+        node: v.string(),
+        takenAt: v.exactOptional(v.number()),
+        error: v.exactOptional(v.string()),
+      }),
+    ),
+  }),
   "GET /skein/v1/clients": skein.clientListSchema,
   "POST /skein/v1/clients": skein.issuedClientSchema,
   "GET /skein/v1/alerts": v.array(webhookResponseSchema),

@@ -68,6 +68,7 @@ const TABLE = [
   ["GET", "/skein/v1/backup/schedule", "backup-schedule", "cluster"],
   ["GET", "/skein/v1/backup/offsite", "offsite-inspect", "cluster"],
   ["POST", "/skein/v1/backup/offsite", "offsite-configure", "cluster"],
+  ["POST", "/skein/v1/backup/verify", "backup-verify", "cluster"],
   ["POST", "/skein/v1/backup/report", "backup-report", "cluster"],
   ["GET", "/skein/v1/clients", "client-list", "cluster"],
   ["POST", "/skein/v1/clients", "client-create", "cluster"],

@@ -37,8 +37,12 @@ export const offsiteReportSchema = v.object({
       index: count,
       /** A hash of the sets that it lists. */
       sets: count,
-      /** When the repository was last pruned and checked. */
+      /** When the repository was last pruned and checked. 0 if it is known to be damaged. */
       verifiedAt: count,
+      /** A hash of the repository's URL. */
+      location: v.exactOptional(shortText),
+      /** When history was lost there. `warning` says what. */
+      lostAt: v.exactOptional(count),
       warning: v.exactOptional(shortText),
     }),
   ),

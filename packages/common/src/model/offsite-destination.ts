@@ -42,10 +42,11 @@ export function parseSftpAddress(
 
 /** The remedy for a node that does not find the repositories that another node has created. */
 export function explainMissingRepository(url: string): string {
+  const lost = "If it was deleted, its history is lost. To begin again, run: skein backup --to …";
   return isRemoteDestination(url)
-    ? `there is no repository at ${url}\nIf it was deleted, begin again: skein backup --to …`
+    ? `there is no repository at ${url}\n${lost}`
     : `${url} is not on this node\n` +
-        "A directory must be the same on all nodes. Mount it there, or use S3 or SFTP.";
+        `A directory must be the same on all nodes. Mount it there, or use S3 or SFTP.\n${lost}`;
 }
 
 /** Returns the destination without a trailing slash. */

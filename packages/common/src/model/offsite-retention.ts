@@ -19,12 +19,13 @@ const WEEK_OFFSET_MS = 3 * DAY_MS;
 
 /**
  * Keeps the last snapshot of the latest hours, days and weeks that have one, in UTC. The hour
- * before `saved` is kept whole, so a backup after a mistake does not displace the one before it.
+ * before `now` is kept whole, so a backup after a mistake does not displace the one before it.
  */
 export function listExpiredSnapshots(
   snapshots: readonly Dated[],
   saved: Dated,
   { hourly, daily, weekly }: SnapshotRetention,
+  now = saved.takenAt,
 ): readonly string[] {
   const older = snapshots
     .filter(({ id, epoch, takenAt }) => {
@@ -41,9 +42,7 @@ export function listExpiredSnapshots(
     }
   };
   keepLastOfEach(Infinity, ({ epoch }) => epoch); // K1
-  keepLastOfEach(Infinity, ({ takenAt }) =>
-    saved.takenAt - takenAt < HOUR_MS ? takenAt : saved.takenAt,
-  );
+  keepLastOfEach(Infinity, ({ takenAt }) => (now - takenAt < HOUR_MS ? takenAt : saved.takenAt));
   keepLastOfEach(hourly, ({ takenAt }) => Math.floor(takenAt / HOUR_MS));
   keepLastOfEach(daily, ({ takenAt }) => Math.floor(takenAt / DAY_MS));
   keepLastOfEach(weekly, ({ takenAt }) => Math.floor((takenAt + WEEK_OFFSET_MS) / (7 * DAY_MS)));

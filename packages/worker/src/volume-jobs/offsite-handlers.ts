@@ -8,10 +8,9 @@
  *       same, and a write through a mapping or within a clock tick may not change them.
  *   O3. A restore writes nothing to the repository.
  */
-import { execFile } from "node:child_process";
 import { existsSync, promises as fs, lstatSync, statfsSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { errorMessage } from "@skein/common/error-message";
 import type { OffsiteSnapshot } from "@skein/common/model/offsite";
 import { explainMissingRepository } from "@skein/common/model/offsite-destination";
 import { listExpiredSnapshots } from "@skein/common/model/offsite-retention";
@@ -19,12 +18,13 @@ import { parseSnapshotKeep } from "@skein/common/model/snapshot-labels";
 import type { VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import type { Snapshot } from "@skein/common/model/volume-set";
-import { isVersionBelow } from "@skein/common/preflight/host";
 import { BUNDLE_DISK_RESERVE_BYTES } from "@skein/common/system/bundle/blob-store";
+import { startBackground, waitForSuccess } from "@skein/common/system/process/background";
 import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
+import { runCheckedBackup } from "@skein/common/system/restic/checked-backup";
 import {
-  listResticSnapshots,
-  maintainRepository,
+  hashLocation,
+  readRepositoryId,
   readTags,
   runLocking,
   saveSnapshot,
@@ -32,6 +32,7 @@ import {
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
 import { isResticError } from "@skein/common/system/restic/restic-error";
 import {
+  buildRestoreArgs,
   COMPLETE_TAG,
   listSetSnapshots,
   selectCompleteSnapshots,
@@ -51,6 +52,8 @@ interface Run<Kind extends "backup" | "restore"> extends OffsiteHandlerDeps, Job
   readonly restic: Restic;
   /** Ends restic, and fails the job with this reason. */
   abort(reason: string): void;
+  /** Part of the result, also if the job fails. */
+  readonly findings: { loss?: string; writer?: string };
 }
 
 export function createOffsiteHandlers(
@@ -63,7 +66,7 @@ export function createOffsiteHandlers(
 }
 
 async function runJob<Kind extends "backup" | "restore">(
-  given: Omit<Run<Kind>, "restic" | "abort">,
+  given: Omit<Run<Kind>, "restic" | "abort" | "findings">,
   handler: (run: Run<Kind>) => Promise<VolumeJobResult>,
 ): Promise<VolumeJobResult> {
   const { access }: VolumeJobOf<"backup" | "restore"> = given.job;
@@ -72,12 +75,15 @@ async function runJob<Kind extends "backup" | "restore">(
   const signal = AbortSignal.any([given.signal, own.signal]);
   const abort = (reason: string): void => own.abort(new Error(reason));
   const options = { scratch: given.scratch, signal, inUserNamespace: true };
+  const findings = {};
   try {
-    return await withRestic(access, options, (restic) => handler({ ...given, restic, abort }));
-  } catch (error) {
-    own.signal.throwIfAborted();
-    if (!isResticError(error, "no-repository")) throw error;
-    throw new Error(explainMissingRepository(access.url));
+    const use = (restic: Restic) => handler({ ...given, restic, abort, findings });
+    return { ...(await withRestic(access, options, use)), ...findings };
+  } catch (cause) {
+    const error = isResticError(cause, "no-repository")
+      ? explainMissingRepository(access.url)
+      : errorMessage(own.signal.reason ?? cause);
+    return { error, ...findings };
   }
 }
 
@@ -91,37 +97,66 @@ async function backUp(run: Run<"backup">): Promise<VolumeJobResult> {
       ({ epoch, takenAt, volumes }) =>
         epoch === job.epoch && takenAt === at && String(volumes) === String(names),
     );
-  const sendStandby = async (standbyId: string): Promise<Sent> => {
-    const before = await listSetSnapshots(restic);
-    return standbys.read(standbyId, async (directory, held) =>
-      find(before, held.takenAt) ? { snapshot: held } : send(run, directory, held),
-    );
+  const save = async (tags: readonly string[], isRepair: boolean): Promise<Sent> => {
+    const before = job.standbyId && !isRepair ? await listSetSnapshots(restic) : [];
+    const reuseOrSend = async (directory: string, held: Snapshot): Promise<Sent> => {
+      const known = find(before, held.takenAt);
+      return known ? toSent(known) : send(run, directory, held);
+    };
+    const sent = await (job.standbyId
+      ? standbys.read(job.standbyId, reuseOrSend)
+      : sendInPlace(run));
+    const added = [
+      ...tags,
+      ...(sent.volumes ? [] : [COMPLETE_TAG, `bytes=${sent.snapshot.bytes}`]),
+    ];
+    if (added.length > 0) await runLocking(restic, ["tag", "--add", added.join(), sent.id]); // O1
+    return sent;
   };
-  const { id, snapshot } = await (job.standbyId ? sendStandby(job.standbyId) : sendInPlace(run));
-  if (id !== undefined) {
-    await runLocking(restic, ["tag", "--add", `${COMPLETE_TAG},bytes=${snapshot.bytes}`, id]); // O1
-  }
-  const all = await listResticSnapshots(restic);
-  const complete = selectCompleteSnapshots(all);
-  const saved = find(complete, snapshot.takenAt);
-  // restic exits with 0 if a path that it was given, or the snapshot to tag, does not exist.
-  if (saved === undefined) throw new Error("the repository does not list the new snapshot");
-  const abandoned = all.filter((other) => {
-    const [epoch] = readTags(other, "epoch");
-    return Number(epoch) <= job.epoch && !other.tags.includes(COMPLETE_TAG);
+  const { sent, ...warning } = await runCheckedBackup(restic, {
+    ...job,
+    send: job.checksOnly ? () => findNewest(restic) : save,
+    onLoss: (loss) => {
+      run.findings.loss = loss;
+    },
+    listExpired: (all, sent) => {
+      if (job.checksOnly) return [];
+      const complete = selectCompleteSnapshots(all);
+      const saved = sent
+        ? find(complete, sent.snapshot.takenAt)
+        : complete.find(({ epoch }) => epoch <= job.epoch);
+      // restic exits with 0 if a path that it was given, or the snapshot to tag, does not exist.
+      if (sent && !saved) throw new Error("the repository does not list the new snapshot");
+      const abandoned = all.filter((other) => {
+        const [epoch] = readTags(other, "epoch");
+        return Number(epoch) <= job.epoch && !other.tags.includes(COMPLETE_TAG);
+      });
+      const now = sent?.snapshot.takenAt ?? Date.now();
+      const expired = saved ? listExpiredSnapshots(complete, saved, keep.value, now) : [];
+      return [...abandoned.map(({ id }) => id), ...expired];
+    },
   });
-  const expired = [
-    ...abandoned.map((other) => other.id),
-    ...listExpiredSnapshots(complete, saved, keep.value),
-  ];
-  const warning = await maintainRepository(restic, expired, job.verifies);
-  return { snapshot, ...(warning && { warning }) };
+  const { snapshot, volumes = names } = sent;
+  const [location, repositoryId] = [hashLocation(restic.url), await readRepositoryId(restic)];
+  const stored = { location, repositoryId, volumes: [...volumes], bytes: snapshot.bytes };
+  return { snapshot, stored, ...warning };
 }
 
 interface Sent {
-  /** Absent if the repository had it already. */
-  readonly id?: string;
+  readonly id: string;
   readonly snapshot: Snapshot;
+  /** Only if the repository had the snapshot already. */
+  readonly volumes?: readonly string[];
+}
+
+function toSent({ id, takenAt, bytes, volumes }: OffsiteSnapshot): Sent {
+  return { id, volumes, snapshot: { takenAt, pauseMs: 0, bytes } };
+}
+
+async function findNewest(restic: Restic): Promise<Sent> {
+  const [newest] = await listSetSnapshots(restic);
+  if (newest === undefined) throw new Error("its repository has no snapshot");
+  return toSent(newest);
 }
 
 async function send(run: Run<"backup">, cwd: string, held: Snapshot): Promise<Sent> {
@@ -153,7 +188,8 @@ async function sendInPlace(run: Run<"backup">): Promise<Sent> {
   const names = job.volumes.map(({ name }) => name);
   const reject = (writer: string | undefined): void => {
     if (writer === undefined) return;
-    const remedy = "To back up a volume that is in use, set the label skein.snapshot.schedule.";
+    run.findings.writer = writer;
+    const remedy = "If that happens again, stop the writer or mount the volume read-only.";
     abort(`${writer} could write to the volume during the backup\n${remedy}`);
   };
   const watch = writers.watch(names);
@@ -196,7 +232,7 @@ async function restore(run: Run<"restore">): Promise<VolumeJobResult> {
     for (const { from, to } of volumes)
       await runScript(run, directory, script, [join(STAGING, from), `./${checkName(to)}`]);
     await fs.rmdir(join(directory, STAGING));
-    return { takenAt: found.takenAt, pauseMs: 0, bytes: found.bytes };
+    return toSent(found).snapshot;
   });
   return { snapshot };
 }
@@ -220,15 +256,10 @@ async function extract(
   target: string,
 ): Promise<void> {
   const { job, restic, abort, onProgress } = run;
-  const version = /\d+\.\d+/.exec(await restic.run(["version"]))?.[0] ?? "";
-  const keepsHoles = !isVersionBelow(version, [0, 15]);
   await fs.mkdir(target, { mode: 0o700 });
   const args = [
-    ...["restore", id, "--no-lock", "--verify", "--target", target], // O3
+    ...(await buildRestoreArgs(restic, id, target)), // O3
     ...job.source.volumes.flatMap(({ from }) => ["--include", `/${checkName(from)}`]),
-    ...(keepsHoles ? ["--sparse"] : []),
-    // A label belongs to the machine that set it.
-    ...(isVersionBelow(version, [0, 18]) ? [] : ["--exclude-xattr", "security.selinux"]),
   ];
   await restic.run(args, {
     onProgress: (written) => {
@@ -236,7 +267,7 @@ async function extract(
       if (isDiskLow(target)) abort("the node's disk is nearly full\nFree some space there.");
     },
   });
-  if (!keepsHoles) await runScript(run, target, DIG_HOLES, []);
+  if (!args.includes("--sparse")) await runScript(run, target, DIG_HOLES, []);
 }
 
 function isDiskLow(directory: string): boolean {
@@ -257,9 +288,8 @@ async function runScript(
   script: string,
   args: readonly string[],
 ): Promise<void> {
-  const line = ["--pdeathsig", "KILL", "sh", "-c", script, "sh", ...args];
-  const options = { cwd, signal, timeout: SCRIPT_TIMEOUT_MS };
-  await promisify(execFile)(...wrapInUserNamespace("setpriv", line), options);
+  const command = wrapInUserNamespace("sh", ["-c", script, "sh", ...args]);
+  await waitForSuccess(startBackground(command, { cwd, signal, timeout: SCRIPT_TIMEOUT_MS }));
 }
 
 function checkName(name: string): string {

@@ -1,8 +1,9 @@
 /** What Skein does with any restic repository: open it, list its snapshots, and wait for locks. */
+import { createHash } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
-import { errorMessage } from "../../error-message.ts";
+import { isVersionBelow } from "../../preflight/host.ts";
 import { parseProcessStat } from "../../proc-stat.ts";
 import { decodeJson } from "../../schema.ts";
 import { readProcOrEmpty } from "../process/proc-file.ts";
@@ -28,6 +29,15 @@ export async function queryRestic<S extends v.GenericSchema>(
 
 export async function readRepositoryId(restic: Restic): Promise<string> {
   return (await queryRestic(restic, ["cat", "config"], v.object({ id: v.string() }))).id;
+}
+
+export async function isResticBelow(restic: Restic, minor: number): Promise<boolean> {
+  return isVersionBelow(/\d+\.\d+/.exec(await restic.run(["version"]))?.[0] ?? "", [0, minor]);
+}
+
+/** Stands for a repository's URL in the store. */
+export function hashLocation(url: string): string {
+  return createHash("sha256").update(url).digest("hex").slice(0, 16);
 }
 
 /** False if it exists and the password opens it. `permit` may throw to keep it from being made. */
@@ -146,30 +156,4 @@ export async function saveSnapshot(
   const [summary] = output.split("\n").flatMap((line) => decodeJson(summarySchema, line) ?? []);
   if (summary === undefined) throw new ResticError("failed", "restic reported no snapshot");
   return { id: summary.snapshot_id, bytes: summary.total_bytes_processed };
-}
-
-/** Snapshots that one run forgets. Their IDs must fit on a command line. */
-const FORGET_MAX = 1000;
-
-/**
- * Forgets snapshots. With `verifies` it also frees their space, and reads back a random tenth of
- * the data. It returns a warning instead of failing, because the backup before it has succeeded.
- */
-export async function maintainRepository(
-  restic: Restic,
-  expired: readonly string[],
-  verifies: boolean,
-): Promise<string | undefined> {
-  let failure = "old snapshots were not removed";
-  try {
-    if (expired.length > 0) await runLocking(restic, ["forget", ...expired.slice(0, FORGET_MAX)]);
-    if (!verifies) return undefined;
-    failure = "the repository did not pass its check";
-    await runLocking(restic, ["check", "--read-data-subset", "10%"]);
-    failure = "unused data was not removed";
-    await runLocking(restic, ["prune"]);
-    return undefined;
-  } catch (error) {
-    return `${failure}: ${errorMessage(error)}`;
-  }
 }

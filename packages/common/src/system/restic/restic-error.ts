@@ -3,26 +3,37 @@ import * as v from "valibot";
 import type { RepositoryAccess } from "../../model/volume-job.ts";
 import { decodeJson } from "../../schema.ts";
 
-type ResticErrorKind = "not-installed" | "no-repository" | "wrong-password" | "locked" | "failed";
+type ResticErrorKind =
+  | "not-installed"
+  | "no-repository"
+  | "wrong-password"
+  | "locked"
+  | "damaged"
+  | "full"
+  | "failed";
 
 /** The message never contains a credential. */
 export class ResticError extends Error {
   readonly kind: ResticErrorKind;
 
-  constructor(kind: ResticErrorKind, message: string) {
+  /** The IDs of packs whose contents are wrong. */
+  readonly packs: readonly string[];
+
+  constructor(kind: ResticErrorKind, message: string, packs: readonly string[] = []) {
     super(message);
     this.kind = kind;
+    this.packs = packs;
   }
 }
 
-export function isResticError(error: unknown, kind: ResticErrorKind): error is ResticError {
-  return error instanceof ResticError && error.kind === kind;
+export function isResticError(error: unknown, ...kinds: ResticErrorKind[]): error is ResticError {
+  return error instanceof ResticError && kinds.includes(error.kind);
 }
 
-/** For `catch`: turns one kind of error into undefined. */
-export function ignoreResticError(kind: ResticErrorKind): (error: unknown) => undefined {
+/** For `catch`: turns these kinds of error into undefined. */
+export function ignoreResticError(...kinds: ResticErrorKind[]): (error: unknown) => undefined {
   return (error) => {
-    if (!isResticError(error, kind)) throw error;
+    if (!isResticError(error, ...kinds)) throw error;
   };
 }
 
@@ -33,6 +44,18 @@ const CREDENTIAL_LENGTH_MIN = 6;
 const INCOMPLETE_EXIT_CODE = 3;
 const NO_REPOSITORY =
   /unable to open config file: .*(no such file or directory|(key|bucket|file) does not exist)/;
+
+export const MISSING_PACK = /pack \w+: (does not exist|unexpected file size)/;
+const CORRUPT_PACK = /(?<=Pack ID does not match, want )\w{64}|\w{64}(?= contains \d+ errors)/g;
+const DAMAGE =
+  /not found in (index|repository)|blob \S+ not found|invalid data ret|ciphertext verif|could be damaged/;
+/** restic also calls a pack missing or damaged if it could not list or download it. */
+const UNREACHABLE = /^List\(|failed to download|download error/m;
+/** SFTP has no code for a full disk, and S3 servers differ. */
+const FULL = /no space left|quota.*exceeded|SSH_FX_FAILURE|minimum free/i;
+
+export const BEYOND_REPAIR =
+  "Backups repair most damage. If it stays, move that repository away, and run: skein backup --to …";
 
 const jsonErrorSchema = v.object({
   message: v.optional(v.string()),
@@ -80,7 +103,14 @@ export function explainResticFailure(
   const head =
     failure.ended ?? (isIncomplete ? "restic could not read every file" : "restic failed");
   const reason = shown.join("; ").slice(0, REASON_LENGTH_MAX);
-  return new ResticError("failed", reason === "" ? head : `${head}: ${reason}`);
+  const message = reason === "" ? head : `${head}: ${reason}`;
+  const packs = text.match(CORRUPT_PACK) ?? [];
+  const isDamaged = packs.length > 0 || MISSING_PACK.test(text) || DAMAGE.test(text);
+  if (isDamaged && !UNREACHABLE.test(text))
+    return new ResticError("damaged", `${message}\n${BEYOND_REPAIR}`, packs);
+  if (!FULL.test(text)) return new ResticError("failed", message);
+  const remedy = "Free some space on that disk, or keep less with the label skein.snapshot.keep.";
+  return new ResticError("full", `${message}\n${remedy}`);
 }
 
 function readErrorLine(line: string): string {

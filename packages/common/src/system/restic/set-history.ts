@@ -1,6 +1,6 @@
 /** The snapshots in a set's repository. Each has `NAME/_data` and `NAME/volume.json`. */
 import type { OffsiteSnapshot } from "../../model/offsite.ts";
-import { listResticSnapshots, type ResticSnapshot, readTags } from "./repository.ts";
+import { isResticBelow, listResticSnapshots, type ResticSnapshot, readTags } from "./repository.ts";
 import type { Restic } from "./restic.ts";
 
 /** Added once a snapshot is known to be whole and consistent. No other is ever restored. */
@@ -22,4 +22,18 @@ export function selectCompleteSnapshots(all: readonly ResticSnapshot[]): Offsite
       volumes: snapshot.paths.flatMap((path) => /([^/]+)\/_data$/.exec(path)?.[1] ?? []).sort(),
     }))
     .sort((a, b) => b.epoch - a.epoch || b.takenAt - a.takenAt);
+}
+
+/** The arguments of a restore that reads its files back, and writes nothing to the repository. */
+export async function buildRestoreArgs(
+  restic: Restic,
+  id: string,
+  target: string,
+): Promise<readonly string[]> {
+  return [
+    ...["restore", id, "--no-lock", "--verify", "--target", target],
+    ...((await isResticBelow(restic, 15)) ? [] : ["--sparse"]),
+    // A label belongs to the machine that set it.
+    ...((await isResticBelow(restic, 18)) ? [] : ["--exclude-xattr", "security.selinux"]),
+  ];
 }

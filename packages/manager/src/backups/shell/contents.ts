@@ -44,7 +44,8 @@ function buildHead(deps: BackupSourceDeps, cluster: Cluster): Result<BackupHeade
   const keys = deps.trust?.keys(cluster);
   if (keys === undefined) return fail("this manager holds no keys");
   if (!keys.ok) return keys;
-  const { id, name, plane, taskPool, clusterVersion } = cluster;
+  const { id, plane, taskPool, clusterVersion } = cluster;
+  const name = cluster.labels?.["skein.name"] || cluster.name;
   const { certificatePem, privateKeyPem } = keys.value.authority;
   const missing = deps.bundles?.missing().map((bundle) => bundle.name) ?? [];
   return ok({

@@ -3,8 +3,7 @@
  * derived from the passphrase, so a restored cluster can read without writing a key.
  */
 import { scrypt } from "node:crypto";
-import { promises as fs } from "node:fs";
-import { join } from "node:path";
+import { existsSync, promises as fs } from "node:fs";
 import { errorMessage } from "@skein/common/error-message";
 import {
   CLUSTER_REPOSITORY,
@@ -25,18 +24,26 @@ import {
   runLocking,
 } from "@skein/common/system/restic/repository";
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
-import { ignoreResticError, isResticError } from "@skein/common/system/restic/restic-error";
+import {
+  BEYOND_REPAIR,
+  ignoreResticError,
+  isResticError,
+} from "@skein/common/system/restic/restic-error";
 import { listSetSnapshots } from "@skein/common/system/restic/set-history";
 import * as v from "valibot";
 import { readOffsitePlan } from "../../store/backups/offsite-plan.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { CaServer } from "../../trust/ca-server.ts";
 
+import { Verification, type VerificationDeps } from "./verification.ts";
+
 export interface OffsiteAccessDeps {
   readonly view: ClusterView;
   readonly trust?: Pick<CaServer, "keyring"> | undefined;
   /** A directory for restic's temporary files. */
   readonly scratch: string;
+  /** A verification has found the cluster's repository damaged. */
+  onDamage(error: string): void;
 }
 
 type History = readonly (OffsiteSnapshot & { readonly repository: string })[];
@@ -50,6 +57,7 @@ export class OffsiteAccess {
   /** The repositories that are ready under `#planId`. */
   readonly #prepared = new Map<string, RepositoryAccess>();
   #planId: string | undefined;
+  #verification: Verification | undefined;
   readonly #creations = new Map<string, Promise<Result<Destination, string>>>();
   readonly #preparing = new Map<string, Promise<Result<RepositoryAccess, string>>>();
   readonly #listings = new Map<string, Promise<Result<History, string>>>();
@@ -75,15 +83,14 @@ export class OffsiteAccess {
   }
 
   /** For a backup it creates the repository. For a restore it does not touch the destination. */
-  resolve({
-    kind,
-    repository,
-  }: Pick<VolumeJobOf<"backup" | "restore">, "kind" | "repository">): Promise<
-    Result<RepositoryAccess, string>
-  > {
+  resolve(job: VolumeJobOf<"backup" | "restore">): Promise<Result<RepositoryAccess, string>> {
+    const { kind, repository } = job;
     if (kind === "restore") {
       return settle(async () => deriveNodeAccess(this.readDestination(), repository));
     }
+    // The repository or one of its keys may have vanished.
+    const hasFailed = this.#deps.view.volumeSets.get(job.setId)?.offsiteFailure;
+    if (hasFailed || job.verifies || job.isRequested) this.#prepared.delete(repository);
     // Retries share an attempt, which bounds the queue. Another plan may have another destination.
     const key = `${readOffsitePlan(this.#deps.view)?.id} ${repository}`;
     const preparing =
@@ -134,7 +141,7 @@ export class OffsiteAccess {
    */
   create(id: string, destination: Destination): Promise<Result<Destination, string>> {
     const open = async (restic: Restic): Promise<Destination> => {
-      await maybeCreateRepository(restic).catch((error: unknown) => {
+      await maybeCreateRepository(restic, () => setAside(restic.url)).catch((error: unknown) => {
         if (!isResticError(error, "wrong-password")) throw error;
         const remedy = "Give the passphrase of the backups there. A new one needs another path.";
         throw new Error(`${error.message}\n${remedy}`);
@@ -168,6 +175,17 @@ export class OffsiteAccess {
     throw new Error(explainMissingRepository(access.url));
   }
 
+  /** One runs at a time, and requests that come meanwhile share it. */
+  verify(id: string, onSetDamage: VerificationDeps["onSetDamage"]): Verification {
+    let known = this.#verification;
+    if (known === undefined || (known.state.isDone && !known.requests.has(id))) {
+      known = new Verification({ ...this.#deps, destination: this.readDestination(), onSetDamage });
+    }
+    known.requests.add(id);
+    this.#verification = known;
+    return known;
+  }
+
   get #options(): { readonly scratch: string } {
     return { scratch: this.#deps.scratch };
   }
@@ -181,22 +199,34 @@ export class OffsiteAccess {
     if (known !== undefined) return known;
     const destination = this.readDestination();
     const node = await deriveNodeAccess(destination, repository);
-    const findKey = () => withRestic(node, this.#options, readKeyId);
-    // The passphrase is tried first: a backup that only the node's key opens would be of no use.
     const access = locateRepository(destination, repository);
-    const keyId = await withRestic(access, this.#options, async (restic) => {
-      const isNew = await maybeCreateRepository(restic, () => this.check(destination));
-      const found = isNew ? undefined : await findKey().catch(ignoreResticError("wrong-password"));
-      if (found !== undefined) return found;
-      const file = join(restic.directory, "password");
-      await fs.writeFile(file, node.password, { mode: 0o600 });
-      await runLocking(restic, ["key", "add", "--new-password-file", file]);
-      return findKey();
-    });
+    const findKey = (by: RepositoryAccess) =>
+      withRestic(by, this.#options, readKeyId).catch(
+        ignoreResticError("no-repository", "wrong-password", "damaged"),
+      );
+    const addKey = (by: RepositoryAccess, { password: input }: RepositoryAccess) =>
+      withRestic(by, this.#options, (restic) => runLocking(restic, ["key", "add"], { input }));
+    const [ownKeyId, found] = [await findKey(access), await findKey(node)];
+    // A backup that only the node's key opens would be of no use.
+    if (found && !ownKeyId) await addKey(node, access);
+    else if (!ownKeyId) {
+      await this.check(destination);
+      await setAside(access.url);
+      await withRestic(access, this.#options, maybeCreateRepository).catch((error: unknown) => {
+        throw new Error(`${errorMessage(error)}\n${BEYOND_REPAIR}`);
+      });
+    }
+    if (!found) await addKey(access, node);
+    const keyId = found ?? (await withRestic(node, this.#options, readKeyId));
     const prepared = { ...node, environment: { ...node.environment, RESTIC_KEY_HINT: keyId } };
     this.#prepared.set(repository, prepared);
     return prepared;
   }
+}
+
+/** Nothing can be read without a config and a key, but the user may have a copy of those. */
+async function setAside(url: string): Promise<void> {
+  if (existsSync(`${url}/snapshots`)) await fs.rename(url, `${url}.damaged-${Date.now()}`);
 }
 
 async function readKeyId(restic: Restic): Promise<string> {

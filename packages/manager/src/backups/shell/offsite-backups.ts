@@ -6,6 +6,7 @@ import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { OffsiteReport } from "@skein/common/model/backup-schedule";
+import { hasFeature } from "@skein/common/model/features";
 import {
   CLUSTER_REPOSITORY,
   type Destination,
@@ -15,8 +16,14 @@ import { listExpiredSnapshots } from "@skein/common/model/offsite-retention";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { writeBackup } from "@skein/common/system/backup/backup-file";
 import { createSealedFileKey } from "@skein/common/system/crypto/sealed-file";
-import { CLUSTER_FILES, listClusterSnapshots } from "@skein/common/system/restic/cluster-history";
-import { maintainRepository, saveSnapshot } from "@skein/common/system/restic/repository";
+import { runCheckedBackup } from "@skein/common/system/restic/checked-backup";
+import { CLUSTER_FILES } from "@skein/common/system/restic/cluster-history";
+import {
+  hashLocation,
+  listResticSnapshots,
+  type ResticSnapshot,
+  saveSnapshot,
+} from "@skein/common/system/restic/repository";
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
 import {
   type ClusterUpload,
@@ -35,7 +42,9 @@ import { type ScheduledBackupDeps, sendBackupReport } from "./scheduled-backups.
 const OFFSITE_POLL_MS = 500;
 /** The shortest pause between uploads, so that a deployment of many volumes causes few. */
 const UPLOAD_PAUSE_MS = 3000;
-const VERIFY_INTERVAL_MS = 7 * 24 * 3_600_000;
+const DAY_MS = 86_400_000;
+/** How long lost history is reported. */
+const LOSS_REPORT_MS = 7 * DAY_MS;
 /** Longer than a set's default, so that a set's oldest snapshot has a cluster that lists it. */
 const CLUSTER_RETENTION = { hourly: 24, daily: 14, weekly: 12 };
 
@@ -52,13 +61,33 @@ export class OffsiteBackups {
   #report: OffsiteReport | undefined;
   #attempt: { readonly settings: string; readonly stop: AbortController } | undefined;
   #isReporting = false;
+  /** What an upload found to be lost. It is kept until one succeeds. */
+  #loss: string | undefined;
   #failures = 0;
   #retryAt = 0;
 
   constructor(deps: OffsiteBackupDeps, scratch: string) {
     this.#deps = deps;
     this.#scratch = scratch;
-    this.access = new OffsiteAccess({ view: deps.view, trust: deps.trust, scratch });
+    this.access = new OffsiteAccess({
+      view: deps.view,
+      trust: deps.trust,
+      scratch,
+      onDamage: (error) => this.#markDamaged(error),
+    });
+  }
+
+  /** The next upload reads all of the repository and repairs it, whichever manager leads then. */
+  #markDamaged(error: string): void {
+    const { view } = this.#deps;
+    const [plan, last] = [readOffsitePlan(view), findLastUpload(view)];
+    if (plan === undefined || last === undefined) return;
+    this.#attempt?.stop.abort();
+    this.#report = {
+      settings: plan.id,
+      error,
+      saved: { ...last, index: view.index, verifiedAt: 0 },
+    };
   }
 
   /** Polls until off-site backups are turned off. */
@@ -96,6 +125,7 @@ export class OffsiteBackups {
       const destination = this.access.readDestination();
       await this.access.check(destination, stop.signal);
       const saved = uploads && (await this.#upload(plan, destination, stop.signal));
+      stop.signal.throwIfAborted();
       if (saved) log.write("info", "cluster backed up off site", { index: saved.index });
       this.#report = saved ? { settings: plan.id, saved } : report;
       this.#failures = 0;
@@ -105,6 +135,7 @@ export class OffsiteBackups {
       const error = errorMessage(cause).slice(0, SHORT_TEXT_MAX);
       log.write("error", "off-site backup failed", { reason: error });
       this.#report = { ...report, error };
+      if (uploads && this.#loss) this.#markDamaged(error);
       this.#failures += 1;
       this.#retryAt = performance.now() + getBackupRetryMs(this.#failures);
     } finally {
@@ -118,35 +149,70 @@ export class OffsiteBackups {
     destination: Destination,
     signal: AbortSignal,
   ): Promise<ClusterUpload | undefined> {
-    const { bundles, view } = this.#deps;
+    const { bundles } = this.#deps;
     for (const { digest } of bundles.missing()) await bundles.fetch(digest);
     if (!(await this.#deps.linearize()).ok) return undefined;
     const access = locateRepository(destination, CLUSTER_REPOSITORY);
-    return withRestic(access, { scratch: this.#scratch, signal }, async (restic) => {
-      const { head, sets, cwd } = await this.#stage(restic, plan, destination.password);
-      const { at, index, cluster, missingBundles: [missing] = [] } = head;
-      const earlier = view.cluster?.labels?.["skein.backup.restored-from"]?.match(/\w+/g) ?? [];
-      const name = `name=${cluster.name.replaceAll(",", " ")}`;
-      const tags = [`cluster=${cluster.id}`, name, ...earlier.map((id) => `from=${id}`)];
-      const paths = Object.values(CLUSTER_FILES);
-      const before = await listClusterSnapshots(restic);
-      const own = before.filter(({ clusterId }) => clusterId === cluster.id);
-      // An archive's name is its digest, so one that the parent has need not be read again.
-      const flags = ["--ignore-inode", ...(own[0] ? ["--parent", own[0].id] : [])];
-      const request = { takenAt: at, host: cluster.id, tags, flags, paths };
-      const { id } = await saveSnapshot(restic, request, { cwd });
-      const history = own.map((snapshot) => ({ ...snapshot, epoch: 0 }));
-      const saved = { id, takenAt: at, epoch: 0 };
-      const expired = listExpiredSnapshots(history, saved, CLUSTER_RETENTION);
-      const { verifiedAt = at } = findLastUpload(view) ?? {};
-      const verifies = Math.abs(at - verifiedAt) > VERIFY_INTERVAL_MS;
-      const fault = await maintainRepository(restic, expired, verifies);
-      const lack = missing && `it lacks files of ${missing}, which no manager could supply`;
-      const warning = (fault ?? lack)?.slice(0, SHORT_TEXT_MAX);
-      // A check that failed is repeated with every upload, so its warning stays until it passes.
-      const checked = { verifiedAt: verifies && fault === undefined ? at : verifiedAt };
-      return { settings: plan.id, at, index, sets, ...checked, ...(warning && { warning }) };
+    return withRestic(access, { scratch: this.#scratch, signal }, (restic) =>
+      this.#send(restic, plan, destination.password),
+    );
+  }
+
+  async #send(restic: Restic, plan: OffsitePlan, passphrase: string): Promise<ClusterUpload> {
+    const { view } = this.#deps;
+    const { head, sets, cwd } = await this.#stage(restic, plan, passphrase);
+    const { at, index, cluster, missingBundles: [missing] = [] } = head;
+    const earlier = view.cluster?.labels?.["skein.backup.restored-from"]?.match(/\w+/g) ?? [];
+    const name = `name=${cluster.name.replaceAll(",", " ")}`;
+    const tags = [`cluster=${cluster.id}`, name, ...earlier.map((id) => `from=${id}`)];
+    const listOwn = (all: readonly ResticSnapshot[]) =>
+      all
+        .filter(({ tags }) => tags.includes(`cluster=${cluster.id}`))
+        .map((one) => ({ ...one, epoch: 0 }));
+    const [parent] = listOwn(await listResticSnapshots(restic));
+    const [last, location] = [findLastUpload(view), hashLocation(restic.url)];
+    if (last?.location === location && (parent?.takenAt ?? 0) < last.at) {
+      this.#loss ??= `${parent ? "its newest snapshot" : "all its earlier snapshots"} had vanished`;
+    }
+    const { verifiedAt = at, lostAt = 0 } = last ?? {};
+    // A prune that failed is repeated with every upload, so its warning stays until it succeeds.
+    const verifies =
+      Math.floor(at / DAY_MS) !== Math.floor(verifiedAt / DAY_MS) || (!lostAt && !!last?.warning);
+    const { warning: fault } = await runCheckedBackup(restic, {
+      verifies,
+      readsAll: verifiedAt === 0,
+      isRequested: last?.settings !== plan.id,
+      send: (more, isRepair) => {
+        // An archive's name is its digest, so one that the parent has need not be read again.
+        const flags = parent && !isRepair ? ["--ignore-inode", "--parent", parent.id] : ["--force"];
+        const request = {
+          takenAt: at,
+          host: cluster.id,
+          flags,
+          paths: Object.values(CLUSTER_FILES),
+        };
+        return saveSnapshot(restic, { ...request, tags: [...tags, ...more] }, { cwd });
+      },
+      listExpired: (all, sent) => {
+        const saved = listOwn(all).find(({ id }) => id.startsWith(sent?.id ?? ""));
+        if (sent && !saved) throw new Error("the repository does not list the new snapshot");
+        return saved ? listExpiredSnapshots(listOwn(all), saved, CLUSTER_RETENTION, at) : [];
+      },
+      onLoss: (loss) => {
+        this.#loss = loss;
+      },
     });
+    const loss =
+      this.#loss ?? (at - lostAt < LOSS_REPORT_MS ? last?.warning?.split("; ")[0] : undefined);
+    const history = { location, ...(loss && { lostAt: this.#loss ? at : lostAt }) };
+    this.#loss = undefined;
+    const lack = missing && `it lacks files of ${missing}, which no manager could supply`;
+    const warning = [loss, lack, fault].filter(Boolean).join("; ").slice(0, SHORT_TEXT_MAX);
+    return {
+      ...{ settings: plan.id, at, index, sets, verifiedAt: verifies ? at : verifiedAt },
+      ...(hasFeature(view.cluster, "backupChecks") && history),
+      ...(warning && { warning }),
+    };
   }
 
   /**

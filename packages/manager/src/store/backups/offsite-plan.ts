@@ -58,8 +58,13 @@ export function hashSets(view: ClusterView): number {
   return crc32(new TextEncoder().encode(text));
 }
 
+/** Under a rare schedule, an upload is due for the check that comes with it. */
+const CHECK_INTERVAL_MS = 25 * 3_600_000;
+
 export function isUploadDue(view: ClusterView, plan: OffsitePlan, wall: number): boolean {
   const saved = findLastUpload(view);
   if (saved?.settings !== plan.id || saved.sets !== hashSets(view)) return true;
-  return hasScheduleFired(plan.schedule, saved.at, wall);
+  return (
+    wall - saved.verifiedAt > CHECK_INTERVAL_MS || hasScheduleFired(plan.schedule, saved.at, wall)
+  );
 }

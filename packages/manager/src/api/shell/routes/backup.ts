@@ -17,6 +17,7 @@ import { readBackupPlan } from "../../../store/backups/schedule.ts";
 import { describeBackupSchedule } from "../../status/backup-problems.ts";
 import { proposeWrite } from "../handler.ts";
 import { type ApiRequest, jsonBody } from "../request.ts";
+import { verifyBackup } from "./backup-verify.ts";
 import { OFFSITE_HANDLERS } from "./offsite.ts";
 import { skeinHandler } from "./skein.ts";
 
@@ -110,6 +111,7 @@ const storeReport = skeinHandler("report a backup", [], async (backend, request)
 export const BACKUP_HANDLERS = {
   ...OFFSITE_HANDLERS,
   "skein-backup": backUp,
+  "backup-verify": verifyBackup,
   "backup-schedule": showSchedule,
   "backup-report": storeReport,
 } as const;
