@@ -34,7 +34,7 @@ describe("a label without effect", () => {
     ["Skein.TLS", "is skein.tls."],
     ["skein.network", "Set it on the containers"],
     ["skein.backup.schedule", "Set it on the cluster"],
-    ["skein.backup.uncovered", "it must be ignore"],
+    ["skein.backup.uncovered", "it must be ignore, or paths with commas between"],
   ] as const) {
     it(`is stored with a warning and a problem: ${label}`, async () => {
       const labels = { [label]: "x" };
@@ -91,6 +91,7 @@ describe("the cluster's settings", () => {
       "10.0.0.1",
       "/a",
       "staging",
+      "all",
       "a@b.example",
       "-----BEGIN CERTIFICATE-----",
     ];

@@ -226,6 +226,19 @@ function listResources(state: DashboardState): ResourceLists {
       ...row(stack, at),
     }));
   return {
+    backups: [
+      { name: "shop_data", nodes: ["worker-2"], bytes: 31 * GIB, state: "ok" },
+      {
+        name: "shop_web:/data",
+        nodes: ["worker-3"],
+        bytes: GIB,
+        state: "uncovered",
+        at: undefined,
+        reason:
+          "the data in /data is in an anonymous volume, and is lost when its task is replaced; " +
+          "copy it out, and mount a named volume there",
+      },
+    ],
     volumes: [
       { name: "shop_data", nodes: ["worker-2"], bytes: 31 * GIB, usedBy: ["shop_db", "backup"] },
       {

@@ -142,6 +142,7 @@ export interface ClusterUsage {
 
 export const RESOURCE_KINDS = [
   "volumes",
+  "backups",
   "images",
   "networks",
   "secrets",
@@ -163,8 +164,10 @@ export interface ResourceRow {
   /** A network's driver, or how a certificate is renewed. */
   readonly type?: string;
   readonly subnets?: readonly string[];
-  /** Of a volume's copy, as in `skein volume ls`. */
+  /** Of a volume's copy, as in `skein volume ls`, or of its backup. */
   readonly state?: string;
+  readonly standbyAt?: number;
+  readonly reason?: string;
 }
 
 export interface ResourceList {

@@ -75,7 +75,8 @@ describe("off-site backups", function () {
   const createDump = (): Promise<void> =>
     createVolumeService("dump", "echo rows >/mnt/dump.sql", "--mode", "replicated-job");
 
-  for (const addTests of IS_LONG ? [testStandby, testDirectory] : [testBucket]) addTests();
+  for (const addTests of IS_LONG ? [testStandby, testDirectory] : [testBucket, testDefault])
+    addTests();
 
   function testBucket(): void {
     it("go to S3, name what is not covered, and show no credential", async function () {
@@ -89,10 +90,10 @@ describe("off-site backups", function () {
       const timer = setInterval(() => listCommandLines().forEach((line) => lines.add(line)), 100);
       const to = ["--to", s3.url, "--credentials-file", s3.credentialsFile, ...passphrase];
       const out = await cluster
-        .skein("backup", ...to, ...YEARLY)
+        .skein("backup", ...to, "--coverage=labeled", ...YEARLY)
         .finally(() => clearInterval(timer));
       expect(out).to.match(/\(cluster\) +ok .*\ndump +manager-1 +ok .*\ndb +manager-1 +uncovered/);
-      expect(out).to.contain("skein service update --label-add 'skein.snapshot.schedule=");
+      expect(out).to.contain("skein backup --coverage all");
 
       const [{ repository }] = JSON.parse(
         restic(`${s3.url}/cluster`, "dump", "latest", "/volumes.json"),
@@ -115,6 +116,22 @@ describe("off-site backups", function () {
       const search = `grep -rlF -D skip -f - . "$0"; test $? = 1`;
       const options = { cwd: cluster.stateDir, input: secrets.join("\n") };
       execFileSync("sh", ["-c", search, s3.bucketDirectory], options);
+    });
+  }
+
+  function testDefault(): void {
+    it("cover a written volume without a schedule, which can then be restored", async () => {
+      await cluster.up(1, 0);
+      await createVolumeService("db", "exec sleep 600", "--label=skein.snapshot.max-pause=1m");
+      await cluster.skein("exec", "db", "sh", "-c", "echo one >/mnt/rows");
+      const to = ["--to", join(home, "backups"), ...passphrase, ...YEARLY];
+      const { code, out, err } = await cluster.attempt("backup", ...to);
+      expect(code, out + err).to.equal(0);
+      expect(err).to.contain("wait for a leader");
+      expect(out).to.match(/\ndb +manager-1 +ok .* ago .* ago +\d/);
+      await cluster.skein("volume", "restore", "--at", "now", "--as", "copy", "db");
+      const file = join(cluster.stateDir, "manager-1/volumes/copy/_data/rows");
+      expect(fs.readFileSync(file, "utf8")).to.equal("one\n");
     });
   }
 

@@ -120,6 +120,7 @@ describe("dashboard: daily work on a remote cluster", function () {
     await open("Resources");
     const expected = {
       Volumes: /uploadshost-2[\d.]+ (Ki)?B/,
+      Backups: /uploadshost-2[\d.]+ (Ki)?Boff/,
       Images: /tiny:v1[0-9a-f]{12}cluster.*site/,
       Networks: /shop_defaultoverlay.*shop_web/,
       Secrets: /site-tls.*site/,

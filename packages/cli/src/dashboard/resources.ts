@@ -19,6 +19,7 @@ export const RESOURCE_LISTERS: Readonly<
   Record<ResourceKind, (watch: Watch) => Promise<ResourceList>>
 > = {
   volumes: listVolumes,
+  backups: listBackups,
   images: listImages,
   networks: listNetworks,
   secrets: (watch) => listFiles(watch, "secrets", "Secret"),
@@ -50,6 +51,18 @@ async function listVolumes(watch: Watch): Promise<ResourceList> {
     const { volume: name, node, nodeId, usedBy, bytes, createdAt: at } = copy;
     const state = describeCopyState(copy);
     return { id: `${nodeId}/${name}`, name, nodes: [node], usedBy, bytes, at, state };
+  });
+  return { rows, notes };
+}
+
+async function listBackups(watch: Watch): Promise<ResourceList> {
+  const { volumes } = await callRoute(watch.api(), "GET /skein/v1/backup/offsite", "list backups");
+  const { lists, notes } = await gatherFromNodes(watch, "data");
+  const rows = volumes.map((volume, index) => {
+    const { name, node, nodeId, takenAt: at } = volume;
+    const sizes = lists.find(([, , id]) => id === nodeId)?.[1];
+    const bytes = volume.bytes ?? sizes?.find((one) => one.name === name)?.bytes;
+    return { ...volume, id: `${index}`, nodes: node ? [node] : [], usedBy: [], at, bytes };
   });
   return { rows, notes };
 }

@@ -12,6 +12,7 @@ import type { ClusterWatch } from "./watch.ts";
 const INTERVALS_MS: Readonly<Record<MachinePart, number>> = {
   usage: 1500,
   taskSizes: 30_000,
+  data: 30_000,
   volumes: 30_000,
   images: 10_000,
 };
@@ -106,7 +107,7 @@ function computeCores(
 }
 
 /** Reads a list from every node. `notes` names the nodes that are missing, and why. */
-export async function gatherFromNodes<Part extends "volumes" | "images">(
+export async function gatherFromNodes<Part extends "volumes" | "data" | "images">(
   watch: Watch,
   part: Part,
 ): Promise<{

@@ -27,7 +27,7 @@ const machineCheckReportSchema = v.object({
 export type MachineCheckReport = Decoded<typeof machineCheckReportSchema>;
 
 /** Each is sent only on request, as in `?usage=1`. Earlier releases never send them. */
-export const MACHINE_PARTS = ["usage", "taskSizes", "volumes", "images"] as const;
+export const MACHINE_PARTS = ["usage", "taskSizes", "volumes", "data", "images"] as const;
 export type MachinePart = (typeof MACHINE_PARTS)[number];
 
 /** CPU times are counters. A rate is their difference over that of `monotonicMs`. */
@@ -82,6 +82,8 @@ export const machineInfoSchema = v.object({
   usage: v.optional(usageSchema),
   taskSizes: v.optional(v.array(v.object({ id: v.string(), bytes }))),
   volumes: v.optional(v.array(volumeSchema)),
+  /** The sizes of volumes and other mounts, by their names in the list of backups. */
+  data: v.optional(v.array(v.object({ name: v.string(), bytes }))),
   images: v.optional(v.array(apiImageSchema)),
 });
 export type MachineInfo = v.InferOutput<typeof machineInfoSchema>;

@@ -36,6 +36,12 @@ export const mountSchema = v.object({
 });
 export type Mount = Decoded<typeof mountSchema>;
 
+/** Sockets, devices and the kernel's files are no data. */
+export function isWritableBind({ kind, source, readOnly }: Mount): boolean {
+  const isSpecial = /^\/(dev|proc|sys|(var\/)?run(?!\/media))(\/|$)|\.sock(et)?$/.test(source);
+  return kind === "bind" && !readOnly && !isSpecial;
+}
+
 /** Listed in a node's `namespaces` if its worker knows what `isExtendedMount` looks for. */
 export const EXTENDED_MOUNTS_CAPABILITY = "extended-mounts";
 

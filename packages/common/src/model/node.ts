@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import type { NodeId, SessionId } from "../ids.ts";
+import type { NodeId, ServiceId, SessionId } from "../ids.ts";
 import { count, type Decoded, id, shortText, stringMap, strings } from "../schema.ts";
 import { attachmentSchema } from "./attachment.ts";
 import { backupReportSchema, offsiteReportSchema } from "./backup-schedule.ts";
@@ -35,6 +35,17 @@ export type NodeTls = Decoded<typeof nodeTlsSchema>;
 /** In `namespaces`: the worker is started again if it ends, and its data plane serves meanwhile. */
 export const LIVE_RESTORE_CAPABILITY = "live-restore";
 
+/** Bounds the size of a node's description. */
+export const UNNAMED_MOUNTS_MAX = 200;
+
+const unnamedMountSchema = v.object({
+  /** A bind mount's source, or the owner and target of an anonymous volume: "db:/data". */
+  name: shortText,
+  /** Absent for a standalone container. */
+  serviceId: v.exactOptional(id<ServiceId>()),
+});
+export type UnnamedMount = Decoded<typeof unnamedMountSchema>;
+
 /** What a node reports about itself at the start of each session and on each change. */
 export const nodeDescriptionSchema = v.object({
   hostname: shortText,
@@ -63,6 +74,8 @@ export const nodeDescriptionSchema = v.object({
   diskLow: v.exactOptional(v.literal(true)),
   /** Why the node lacks a limit or a kind of isolation. Stored since command version 6. */
   faults: v.exactOptional(machineFaultsSchema),
+  /** The bind mounts and anonymous volumes that hold data. Since command version 13. */
+  mounts: v.exactOptional(v.pipe(v.array(unnamedMountSchema), v.maxLength(UNNAMED_MOUNTS_MAX))),
   /** Absent if the node did not report it. */
   tls: v.exactOptional(nodeTlsSchema),
 });

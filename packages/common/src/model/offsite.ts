@@ -83,6 +83,20 @@ const offsiteItemSchema = v.object({
 });
 export type OffsiteItem = Decoded<typeof offsiteItemSchema>;
 
+const offsiteVolumeSchema = v.object({
+  /** A bind mount's name is its path, and an anonymous volume's is "SERVICE:PATH". */
+  name: v.string(),
+  /** Empty for what only a service's spec names. */
+  node: v.string(),
+  nodeId: v.exactOptional(v.string()),
+  ...offsiteItemSchema.entries,
+  /** Absent if only its node can tell. */
+  bytes: v.optional(count),
+  /** Wall time of its standby's snapshot. */
+  standbyAt: v.exactOptional(count),
+});
+export type OffsiteVolume = Decoded<typeof offsiteVolumeSchema>;
+
 /** The response of `GET /skein/v1/backup/offsite`. */
 export const offsiteResponseSchema = v.object({
   destination: v.nullable(v.string()),
@@ -91,7 +105,8 @@ export const offsiteResponseSchema = v.object({
   cluster: offsiteItemSchema,
   /** The followers. Each must be able to take over the cluster's backups. */
   managers: v.array(v.object({ name: v.string(), ...offsiteItemSchema.entries })),
-  /** A bind mount's name is its path. `node` is empty for what only a service's spec names. */
-  volumes: v.array(v.object({ name: v.string(), node: v.string(), ...offsiteItemSchema.entries })),
+  volumes: v.array(offsiteVolumeSchema),
+  /** `unset` until the first backup is set up. Absent while a manager is older than 0.11.0. */
+  coverage: v.exactOptional(v.picklist(["all", "labeled", "unset"])),
 });
 export type OffsiteResponse = Decoded<typeof offsiteResponseSchema>;

@@ -13,6 +13,7 @@ export const PROBLEM_SEVERITIES = {
   "offsite-failed": "warning",
   "offsite-overdue": "critical",
   "offsite-fault": "warning",
+  "volume-anonymous": "warning",
   "volume-uncovered": "warning",
   "alert-undelivered": "warning",
   "node-down": "critical",

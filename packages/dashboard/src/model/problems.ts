@@ -21,6 +21,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "offsite-failed": "An off-site backup failed",
   "offsite-overdue": "An off-site backup is overdue",
   "offsite-fault": "An off-site backup needs attention",
+  "volume-anonymous": "An update would delete data",
   "volume-uncovered": "* is not backed up off site",
   "alert-undelivered": "An alert was not delivered",
   "node-down": "* is down",

@@ -86,6 +86,18 @@ const VIEWS: Readonly<Record<ResourceKind, View>> = {
     hint: "Give a service one with --mount.",
     columns: [NODES, SIZE, COPY_STATE, CREATED],
   },
+  backups: {
+    summary: "of everything that is written",
+    hint: "Nothing has written data yet.",
+    columns: [
+      NODES,
+      SIZE,
+      { title: "State", value: ({ state }) => state },
+      { ...CREATED, title: "Off site" },
+      { title: "Standby", cell: ({ standbyAt }) => <RelativeTime at={standbyAt} /> },
+      { title: "Note", style: "long", value: ({ reason }) => reason },
+    ],
+  },
   images: {
     summary: "of the cluster and of single nodes",
     hint: "Run: skein image pull NAME",
@@ -170,7 +182,7 @@ function List({ kind }: { readonly kind: ResourceKind }) {
       {rows && (
         <DataTable
           label={title}
-          columns={[NAME, ...columns, USERS]}
+          columns={[NAME, ...columns, ...(kind === "backups" ? [] : [USERS])]}
           rows={rows}
           empty={filter === "" ? `No ${kind} found. ${hint}` : "Nothing matches."}
         />

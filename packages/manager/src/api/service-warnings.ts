@@ -6,11 +6,14 @@ import {
   listLabelFaults,
 } from "@skein/common/model/labels/check";
 import type { ServiceSpec } from "@skein/common/model/service";
+import { acceptsLoss, listReportedMounts } from "../backups/mount-list.ts";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
+import { coversAll, getOffsitePlan } from "../leader/volumes/sets/coverage.ts";
+import { isDeepEqual } from "../store/compare.ts";
 import type { ClusterView } from "../store/view.ts";
 import { findOpenPaths } from "./engine/password-rules.ts";
 import { listEndedProtections } from "./engine/protections.ts";
-import { listSharingWarnings } from "./volumes/warnings.ts";
+import { countReplicas, listSharingWarnings } from "./volumes/warnings.ts";
 
 export interface SpecReplacement {
   /** Undefined for a new service. */
@@ -30,19 +33,45 @@ export function listServiceWarnings(
   const others = (isRouted ? listActiveServices(view) : []).flatMap(({ spec }) =>
     names.has(spec.name) ? [] : spec,
   );
+  const isCovered = coversAll(view) && getOffsitePlan(view) !== undefined;
   const risks = [
     ...writes.flatMap(({ before, spec }) =>
       [
         ...listServiceLabelFaults(spec).map(formatLabelFault),
-        ...listEndedProtections(before, spec),
+        ...listEndedProtections(before, spec, isCovered),
       ].map((text) => `service ${spec.name}: ${text}`),
     ),
+    ...listDeletedData(view, writes, removed),
     ...findOpenPaths([...others, ...specs])
       .filter(({ services }) => services.some((name) => names.has(name)))
       .map(formatLabelFault),
   ];
   // Clients print these lines as they are, among their progress.
   return [...risks.map((text) => `warning: ${text}`), ...listSharingWarnings(view, specs, removed)];
+}
+
+function listDeletedData(
+  view: ClusterView,
+  writes: readonly SpecReplacement[],
+  removed: readonly string[],
+): readonly string[] {
+  return listReportedMounts(view).flatMap(({ item: { name, node }, lostWith = "", isAtRisk }) => {
+    const { before, spec } = writes.find((one) => one.spec.name === lostWith) ?? {};
+    const isLost =
+      before && spec
+        ? mayEndTasks(before, spec) && !acceptsLoss(spec, name)
+        : isAtRisk && removed.includes(lostWith);
+    if (!isLost) return [];
+    return (
+      `the data in anonymous volume ${name} on ${node} is lost if this change ends its task. ` +
+      "Keep such data in a named volume"
+    );
+  });
+}
+
+function mayEndTasks(before: ServiceSpec, after: ServiceSpec): boolean {
+  const isSame = isDeepEqual([before.task, before.ports], [after.task, after.ports]);
+  return !isSame || countReplicas(after) < countReplicas(before);
 }
 
 export function listServiceLabelFaults({ labels, task }: ServiceSpec): readonly LabelFault[] {

@@ -96,6 +96,13 @@ describe("a command as an entry", () => {
     }
   });
 
+  it("holds a node's mounts only when every manager knows that field", () => {
+    const plain = joinNode("n1");
+    const command = { ...plain, description: { ...plain.description, mounts: [{ name: "/a" }] } };
+    for (const version of [1, 12]) expect(stripNewerFields(command, version)).to.deep.equal(plain);
+    expect(stripNewerFields(command, 13)).to.deep.equal(command);
+  });
+
   it("holds a node's faults only when every manager knows that field", () => {
     const plain = joinNode("n1");
     const faults = [{ check: "crun", problem: "crun is not installed", remedy: "Install it." }];

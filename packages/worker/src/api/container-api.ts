@@ -139,9 +139,11 @@ export class ContainerApi {
   readonly handlers: RouteHandlers;
   /** Serves these routes only: for the tunnel, and for requests that upgrade their connection. */
   readonly router: Router;
+  readonly deps: ContainerDeps;
 
   constructor(options: ContainerDeps) {
     const deps = withStandaloneContainers(options);
+    this.deps = deps;
     const state = {
       attached: new AttachedClients(),
       execs: new ExecRegistry(),

@@ -12,7 +12,8 @@ import { readAvailableMemoryBytes } from "./available-memory.ts";
 import { isRunning, listLocalContainers } from "./containers/lookup.ts";
 import { sampleContainer } from "./containers/stats.ts";
 import type { ContainerDeps } from "./deps.ts";
-import { listVolumeHolders } from "./volumes.ts";
+import { listUnnamedMounts } from "./unnamed-mounts.ts";
+import { listVolumeHolders, reportChange } from "./volumes.ts";
 
 /** No further directory is measured after this time, because each is read in full. */
 const MEASURE_MS_MAX = 10_000;
@@ -21,7 +22,13 @@ type Part<Name extends MachinePart> = NonNullable<MachineInfo[Name]>;
 
 export const MACHINE_PART_READERS: {
   readonly [Name in MachinePart]: (deps: ContainerDeps) => Promise<Part<Name>>;
-} = { usage: readUsage, taskSizes: measureTasks, volumes: measureVolumes, images: listImages };
+} = {
+  usage: readUsage,
+  taskSizes: measureTasks,
+  volumes: measureVolumes,
+  data: measureData,
+  images: listImages,
+};
 
 async function readUsage(deps: ContainerDeps): Promise<Part<"usage">> {
   // Concurrent samples share one pass over /proc.
@@ -68,6 +75,17 @@ async function measureVolumes(deps: ContainerDeps): Promise<Part<"volumes">> {
     volumes.push({ name, createdAt, bytes, usedBy: [...new Set(users)] });
   }
   return volumes;
+}
+
+/** Reports first, so that a backup that follows has the volumes that just got their first file. */
+async function measureData(deps: ContainerDeps): Promise<Part<"data">> {
+  await reportChange(deps);
+  const measure = createMeasurer(deps);
+  const sizes: Part<"data"> = await measureVolumes(deps);
+  for (const { mount, path, hasData } of await listUnnamedMounts(deps)) {
+    if (hasData) sizes.push({ name: mount.name, bytes: await measure(`${path}/`) });
+  }
+  return sizes;
 }
 
 async function listImages({ images }: ContainerDeps): Promise<Part<"images">> {

@@ -90,7 +90,7 @@ async function selectUnused(
 }
 
 /** Lets the leader learn of a change before the client's next command. */
-function reportChange({ volumeReporter: reporter }: ContainerDeps): Promise<void> {
+export function reportChange({ volumeReporter: reporter }: ContainerDeps): Promise<void> {
   return new Promise((resolve) => (reporter === undefined ? resolve() : reporter.report(resolve)));
 }
 

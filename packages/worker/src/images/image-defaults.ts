@@ -46,9 +46,9 @@ function mergeHealthCheck(
 }
 
 /** An anonymous volume for each path of `VOLUME` that the task does not mount itself. */
-function listImageVolumes(
-  { config }: ImageConfig,
-  mounts: readonly TaskMount[],
+export function listImageVolumes(
+  { config }: Pick<ImageConfig, "config">,
+  mounts: readonly Pick<TaskMount, "target">[],
 ): readonly TaskMount[] {
   const targets = Object.keys(config.Volumes ?? {})
     .map((path) => path.split("/").filter((part) => part !== "" && part !== "."))

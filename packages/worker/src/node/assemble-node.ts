@@ -18,6 +18,7 @@ import { Worker } from "../agent/worker.ts";
 import { ContainerApi } from "../api/container-api.ts";
 import { readMachineInfo } from "../api/machine.ts";
 import { createApiTunnel } from "../api/tunnel.ts";
+import { watchUnnamedMounts } from "../api/unnamed-mounts.ts";
 import { withBundleFetching } from "../bundles/fetching-engine.ts";
 import { connectToNetworkPlane } from "../planes/networked-engine.ts";
 import type { OverlayAttachments } from "../standalone/overlays.ts";
@@ -102,7 +103,7 @@ export async function assembleNode(
     host.fatal,
   );
   await standalone.open();
-  const { api, tunnel } = createApi(
+  const { api, tunnel, containers } = createApi(
     context,
     { runtime, content, planes, worker, standalone, diagnosis, recording, defaults },
     host,
@@ -111,8 +112,9 @@ export async function assembleNode(
 
   subscribe(context, { peers, machine, worker, api, manager });
 
+  const closers = [watchUnnamedMounts(containers.deps, (mounts) => machine.setMounts(mounts))];
   const running = { runtime, content, planes, peers, machine, standalone, jobs, worker, api };
-  return { context, ...running, tunnel, manager, recording, closers: [] };
+  return { context, ...running, tunnel, manager, recording, closers };
 }
 
 function subscribe(
@@ -278,7 +280,7 @@ function createApi(
     metricsText,
     bug,
   });
-  return { api, tunnel: createApiTunnel(containers) };
+  return { api, containers, tunnel: createApiTunnel(containers) };
 }
 
 function followRole(

@@ -9,7 +9,7 @@ import os from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
-import type { NodeDescription } from "@skein/common/model/node";
+import type { NodeDescription, UnnamedMount } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { PublishAddresses } from "@skein/common/model/publish-addresses";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
@@ -44,6 +44,7 @@ export class HostWatcher {
   #saved: Followed | undefined;
   #timer: NodeJS.Timeout | undefined;
   #disk: DiskLevel = "enough";
+  #mounts: UnnamedMount[] = [];
   #isClosed = false;
   #lastError = "";
 
@@ -62,11 +63,12 @@ export class HostWatcher {
   }
 
   /** The part of the node's description that can change. */
-  describe(): Pick<NodeDescription, "hostname" | "diskFull" | "diskLow"> {
+  describe(): Pick<NodeDescription, "hostname" | "diskFull" | "diskLow" | "mounts"> {
     return {
       hostname: this.#followed.name,
       ...(this.#disk === "full" && { diskFull: true }),
       ...(this.#disk === "low" && { diskLow: true }),
+      ...(this.#mounts.length > 0 && { mounts: this.#mounts }),
     };
   }
 
@@ -98,6 +100,11 @@ export class HostWatcher {
   replaceManagers(addresses: readonly string[]): void {
     this.setManagers(addresses);
     setTimeout(() => this.#options.moved(), RESTART_DELAY_MS);
+  }
+
+  setMounts(mounts: UnnamedMount[]): void {
+    this.#mounts = mounts;
+    this.#options.changed();
   }
 
   setPublishAddresses(publishAddresses: PublishAddresses | undefined): void {

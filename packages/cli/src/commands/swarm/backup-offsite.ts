@@ -1,13 +1,14 @@
 /** `skein backup --to` and `--now`: backups of the cluster and its volumes to another site. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { MachineInfo } from "@skein/common/api/machine-info";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
 import { OLD_MANAGER } from "@skein/common/model/features";
 import {
   OFFSITE_SCHEDULE_DEFAULT,
   OFFSITE_SECRET,
-  type OffsiteItem,
   type OffsiteResponse,
+  type OffsiteVolume,
 } from "@skein/common/model/offsite";
 import { parseDestinationUrl } from "@skein/common/model/offsite-destination";
 import type { ApiClient } from "../../api/client.ts";
@@ -15,6 +16,7 @@ import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
+import { fetchMachineReport } from "../../server/machines.ts";
 import { readTextFile } from "../../stack/read-text.ts";
 import { updateClusterLabels } from "../shared/cluster-labels.ts";
 import { callRoute, connectApi, toCommandError } from "../shared/requests.ts";
@@ -34,12 +36,38 @@ export interface OffsiteFlags extends GlobalFlags {
   readonly credentialsFile?: string;
   readonly passphraseFile?: string;
   readonly schedule?: string;
+  readonly coverage?: string;
 }
 
 const ROUTE = "GET /skein/v1/backup/offsite";
 const POLL_MS = 250;
 /** The command stops waiting when nothing has changed for this long. The backups continue. */
 const UNCHANGED_MS_MAX = 15 * 60_000;
+
+const COSTS = `Every named volume that is written gets a standby, from which it is backed up:
+- Each snapshot pauses the volume's tasks, by default for at most 2 s.
+- The standby takes as much disk as the volume, on another node if there is one.
+- After a reboot, those tasks wait for a leader.
+To opt out, label a service skein.backup.uncovered=ignore, or use --coverage labeled.`;
+const UNUSED_STANDBYS =
+  "Automatic standbys stay on disk, unused. skein volume ls lists them, " +
+  "and skein volume discard deletes one.";
+
+/** Says what the change means, and returns the value of the label. */
+function announceCoverage(before: OffsiteResponse, flags: OffsiteFlags): string | undefined {
+  if (before.coverage === undefined) {
+    const text = `Cannot cover all volumes: ${OLD_MANAGER}`;
+    if (flags.coverage === "all") throw new CommandError(text);
+    if (!flags.coverage && !before.destination) printNotice(text);
+    return undefined;
+  }
+  const usual = before.coverage === "unset" && !before.schedule ? "all" : undefined;
+  const { coverage = usual } = flags;
+  const wasAll = before.coverage === "all" && before.schedule;
+  if ((coverage ?? before.coverage) === "all" && !wasAll) printNotice(COSTS);
+  if (coverage === "labeled" && wasAll) printNotice(UNUSED_STANDBYS);
+  return coverage;
+}
 
 export async function configureOffsite(to: string, flags: OffsiteFlags): Promise<void> {
   if (to === BACKUP_SCHEDULE_OFF) return turnOff(flags);
@@ -54,6 +82,7 @@ export async function configureOffsite(to: string, flags: OffsiteFlags): Promise
   const credentials = file === undefined ? undefined : orFail(readTextFile(file), what);
   const api = await connectApi(flags, what);
   const before = await requireOffsite(api, what);
+  const coverage = announceCoverage(before, flags);
   const isSame = before.destination === url;
   const passphrase =
     isSame && !hasPassphraseSource(flags.passphraseFile)
@@ -75,24 +104,29 @@ export async function configureOffsite(to: string, flags: OffsiteFlags): Promise
       `Earlier backups stay at ${before.destination}. Skein no longer reads or expires them.`,
     );
   }
-  await requestBackups(api, flags, { "skein.backup.offsite": schedule });
+  await requestBackups(api, flags, {
+    "skein.backup.offsite": schedule,
+    "skein.backup.coverage": coverage,
+  });
 }
 
-export async function backUpOffsiteNow(flags: GlobalFlags): Promise<void> {
+export async function backUpOffsiteNow(flags: OffsiteFlags): Promise<void> {
   const what = "back up off site";
   const api = await connectApi(flags, what);
-  if ((await requireOffsite(api, what)).schedule === null) {
+  const before = await requireOffsite(api, what);
+  if (before.schedule === null) {
     const remedy = "Run: skein backup --to DESTINATION";
     throw new CommandError(`Cannot ${what}: this cluster writes no off-site backups\n${remedy}`);
   }
-  await requestBackups(api, flags, {});
+  await requestBackups(api, flags, { "skein.backup.coverage": announceCoverage(before, flags) });
 }
 
 async function turnOff(flags: GlobalFlags): Promise<void> {
   const what = "stop the off-site backups";
   const api = await connectApi(flags, what);
-  const { destination } = await requireOffsite(api, what);
+  const { destination, coverage } = await requireOffsite(api, what);
   await updateClusterLabels(api, what, { "skein.backup.offsite": BACKUP_SCHEDULE_OFF });
+  if (coverage === "all") printNotice(UNUSED_STANDBYS);
   if (flags.json === true) return printJson(await requireOffsite(api, what));
   print("Off-site backups are off.");
   if (destination === null) return;
@@ -120,11 +154,13 @@ async function requireOffsite(api: ApiClient, what: string): Promise<OffsiteResp
 async function requestBackups(
   api: ApiClient,
   flags: GlobalFlags,
-  labels: Readonly<Record<string, string>>,
+  labels: Readonly<Record<string, string | undefined>>,
 ): Promise<void> {
   const what = "back up off site";
-  await updateClusterLabels(api, what, { ...labels, "skein.backup.offsite-request": createId() });
   let state = await requireOffsite(api, what);
+  // A volume that counts as empty may have files by now. Its node reports them when it measures.
+  await measureVolumes(api, state, 0);
+  await updateClusterLabels(api, what, { ...labels, "skein.backup.offsite-request": createId() });
   await poll(
     async () => {
       state = await requireOffsite(api, what);
@@ -135,12 +171,33 @@ async function requestBackups(
     },
     () => printNotice("The backups continue. Run: skein backup --status"),
   );
+  state = await measureVolumes(api, state);
   if (flags.json === true) printJson(state);
   else printOffsite(state);
   const isDone = ({ state }: Item): boolean => state === "ok" || state === "uncovered";
   // A follower that is down keeps no backup from being written.
   const isAbsent = ({ kind, state }: Item): boolean => kind === "manager" && state === "waiting";
   if (!listItems(state).every((item) => isDone(item) || isAbsent(item))) process.exitCode = 1;
+}
+
+/** Asks the nodes for the volumes whose size is `bytes`. A node that fails gives no sizes. */
+export async function measureVolumes(
+  api: ApiClient,
+  state: OffsiteResponse,
+  bytes?: 0,
+): Promise<OffsiteResponse> {
+  const sizes = new Map<string, Promise<MachineInfo["data"]>>();
+  const ask = async (id: string): Promise<MachineInfo["data"]> => {
+    const info = await fetchMachineReport(api, id, "data");
+    return info.ok ? info.value.data : undefined;
+  };
+  const volumes = state.volumes.map(async (volume) => {
+    const { nodeId, name } = volume;
+    if (nodeId === undefined || volume.bytes !== bytes) return volume;
+    if (!sizes.has(nodeId)) sizes.set(nodeId, ask(nodeId));
+    return { ...volume, bytes: (await sizes.get(nodeId))?.find((one) => one.name === name)?.bytes };
+  });
+  return { ...state, volumes: await Promise.all(volumes) };
 }
 
 /** Shows the lines that `step` returns, until it returns none. */
@@ -159,10 +216,8 @@ async function poll(step: () => Promise<string | undefined>, giveUp: () => void)
   }
 }
 
-interface Item extends OffsiteItem {
+interface Item extends OffsiteVolume {
   readonly kind: "cluster" | "manager" | "volume";
-  readonly name: string;
-  readonly node: string;
 }
 
 function listItems({ cluster, managers, volumes }: OffsiteResponse): readonly Item[] {
@@ -181,20 +236,23 @@ function describeProgress({ name, progress }: Item): string {
 
 export function printOffsite(state: OffsiteResponse): void {
   const { destination, schedule } = state;
-  if (schedule === null) print(`Off-site backups to ${destination} are off.`);
+  if (!destination && !schedule)
+    print("Nothing is backed up off site. Run: skein backup --to DESTINATION");
+  else if (schedule === null) print(`Off-site backups to ${destination} are off.`);
   else {
     const next = new Date(schedule.nextAt).toISOString().slice(0, 16).replace("T", " ");
     print(`Off-site backups go to ${destination} at "${schedule.cron}", next at ${next} UTC.`);
   }
   print("");
   const items = listItems(state);
+  const age = (at?: number): string => (at ? `${formatAge(Date.now() - at)} ago` : "none");
   const rows = items
     .filter(({ kind }) => kind !== "manager")
-    .map(({ name, node, state, takenAt }) => {
-      const age = takenAt === undefined ? "never" : `${formatAge(Date.now() - takenAt)} ago`;
-      return [name, node, state, age];
+    .map(({ name, node, state, takenAt, standbyAt, bytes }) => {
+      const size = bytes === undefined ? "" : formatSize(bytes);
+      return [name, node, state, age(takenAt), age(standbyAt), size];
     });
-  printTable(["DATA", "NODE", "STATE", "LATEST"], rows);
+  printTable(["DATA", "NODE", "STATE", "OFF SITE", "STANDBY", "SIZE"], rows);
   for (const { name, node, reason } of items) {
     if (reason === undefined) continue;
     print("");

@@ -23,7 +23,7 @@ import {
   printJson,
   printTable,
 } from "../shared/target.ts";
-import { findOffsite, printOffsite } from "./backup-offsite.ts";
+import { findOffsite, measureVolumes, printOffsite } from "./backup-offsite.ts";
 import { hasPassphraseSource, readPassphrase } from "./passphrase.ts";
 
 export interface BackupScheduleFlags extends GlobalFlags {
@@ -74,8 +74,9 @@ export async function showBackupSchedule(flags: GlobalFlags): Promise<void> {
       ? earlierReleaseError(what)
       : toCommandError(state.error, what);
   }
-  const offsite = await findOffsite(api, what);
-  if (!offsite?.destination) return printSchedule(state.value, flags);
+  const found = await findOffsite(api, what);
+  if (!found?.destination && !found?.volumes.length) return printSchedule(state.value, flags);
+  const offsite = await measureVolumes(api, found);
   if (flags.json === true) return printJson({ ...state.value, offsite });
   printOffsite(offsite);
   const { schedule, managers } = state.value;

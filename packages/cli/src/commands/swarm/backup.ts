@@ -50,6 +50,10 @@ export function addBackupCommands(program: SkeinCommand): void {
       "Back up the cluster and its volumes to s3:URL, sftp:USER@HOST:/PATH or /DIRECTORY, or off",
     )
     .option("--credentials-file <file>", "Credentials for an S3 or SFTP destination")
+    .option(
+      "--coverage <all|labeled>",
+      "Back up all written volumes, or those with a snapshot schedule (default at first: all)",
+    )
     .option("--now", "Back up off site now")
     .option(
       "--schedule <cron>",
@@ -89,15 +93,18 @@ function runBackup(
   path: string | undefined,
   flags: BackupFlags,
 ): Promise<void> {
-  const { to, now } = flags;
+  const { to, now, coverage } = flags;
+  if (coverage !== undefined && (to === "off" || !["all", "labeled"].includes(coverage))) {
+    command.error("--coverage must be all or labeled, and cannot be combined with --to off");
+  }
   if (to === undefined && flags.credentialsFile !== undefined) {
     command.error("--credentials-file needs --to");
   }
-  if (to !== undefined || now === true) {
+  if ((to ?? now ?? coverage) !== undefined) {
     const local = path ?? flags.keep ?? flags.dir ?? flags.status;
     if ((local ?? (to === undefined ? flags.schedule : undefined)) !== undefined) {
       command.error(
-        "--to and --now cannot be combined with a file, local schedule options or --status",
+        "--coverage, --to and --now cannot be combined with a file, local schedule options or --status",
       );
     }
     return to === undefined ? backUpOffsiteNow(flags) : configureOffsite(to, flags);

@@ -131,7 +131,6 @@ export const LABELS = {
     default: "2s",
     awaits: "volumeSets",
     protects: "snapshots",
-    partOf: "skein.snapshot.schedule",
   },
   "skein.snapshot.keep": {
     on: "service",
@@ -139,9 +138,12 @@ export const LABELS = {
     default: SNAPSHOT_KEEP_DEFAULT,
     awaits: "volumeSets",
     protects: "snapshots",
-    partOf: "skein.snapshot.schedule",
   },
-  "skein.backup.uncovered": { on: "service", parse: oneOf("ignore"), isLenient: true },
+  "skein.backup.uncovered": {
+    on: "service",
+    parse: matching(/^(ignore|\/[^,]*(, *\/[^,]*)*)$/, "ignore, or paths with commas between"),
+    isLenient: true,
+  },
 
   "skein.network": { on: "container", parse: oneOf("own", "host"), isLenient: true },
   "skein.network.automatic": { on: "container" },

@@ -9,14 +9,19 @@ import { formatAddressedPort } from "@skein/common/model/port-address";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
 import { readSnapshotKeep } from "@skein/common/model/snapshot-labels";
+import { listCapturedSources } from "../../backups/mount-list.ts";
+import { isOptedOut } from "../../leader/volumes/sets/coverage.ts";
 import { listServiceBinds } from "../../store/volumes/binds.ts";
-import { hasNamedVolume } from "../../store/volumes/mounts.ts";
+import { hasNamedVolume, listWritableSources } from "../../store/volumes/mounts.ts";
 import { isPinnedToVolumes } from "../../store/volumes/policy.ts";
-import { listCapturedSources } from "../volumes/snapshot-rules.ts";
 import { listOpenedPorts } from "./service-port-addresses.ts";
 
 /** Returns what no longer holds, if anything. */
-type FindEnd = (before: ServiceSpec, after: ServiceSpec) => string | false | undefined;
+type FindEnd = (
+  before: ServiceSpec,
+  after: ServiceSpec,
+  isCovered?: boolean,
+) => string | false | undefined;
 
 /** `partOf` labels are checked only while their protection stays. */
 const ENDS: Readonly<Record<ProtectionLabel, FindEnd>> = {
@@ -34,10 +39,14 @@ const ENDS: Readonly<Record<ProtectionLabel, FindEnd>> = {
   "skein.singleton": (before, after) =>
     isSingleton(before.task) && !isSingleton(after.task) && "two tasks can run at once",
   "skein.singleton.lease": onRemoval("skein.singleton.lease", "the default lease applies"),
-  "skein.snapshot.schedule": onLoss(
-    (spec) => (readLabel(spec.labels, "skein.snapshot.schedule") ? listCapturedSources(spec) : []),
-    "it asks for no more snapshots or off-site backups of volume",
-  ),
+  "skein.snapshot.schedule": (before, after, isCovered) =>
+    onLoss(
+      (spec) =>
+        readLabel(spec.labels, "skein.snapshot.schedule") ? listCapturedSources(spec) : [],
+      isCovered && !isOptedOut(after)
+        ? "it has no schedule of its own for snapshots of volume"
+        : "it asks for no more snapshots or off-site backups of volume",
+    )(before, after),
   "skein.snapshot.max-pause": onRemoval("skein.snapshot.max-pause", "the default limit applies"),
   "skein.snapshot.keep": (before, after) => {
     const old = readLabel(before.labels, "skein.snapshot.keep");
@@ -57,17 +66,25 @@ const ENDS: Readonly<Record<ProtectionLabel, FindEnd>> = {
     )(before, after),
 };
 
+/** `isCovered` is false if the cluster is known to give no volume an automatic standby. */
 export function listEndedProtections(
   before: ServiceSpec | undefined,
   after: ServiceSpec,
+  isCovered = true,
 ): readonly string[] {
   if (before === undefined || before === after) return [];
-  return Object.entries(ENDS).flatMap(([label, findEnd]) => {
+  const ends = Object.entries(ENDS).flatMap(([label, findEnd]) => {
     const { partOf } = findLabelRow(label) ?? {};
     if (partOf && !(isLabelOn(before.labels, partOf) && isLabelOn(after.labels, partOf))) return [];
-    const end = findEnd(before, after);
+    const end = findEnd(before, after, isCovered);
     return end ? `protection ${label} ends: ${end}` : [];
   });
+  const optsOut =
+    isOptedOut(after) && !isOptedOut(before) && !("skein.snapshot.schedule" in after.labels);
+  const effect = "skein.backup.uncovered=ignore ends any automatic off-site backups of volume";
+  return ends.concat(
+    describeLoss(effect, isCovered && optsOut ? listWritableSources(after.task) : []) ?? [],
+  );
 }
 
 function onRemoval(label: ProtectionLabel, effect: string): FindEnd {

@@ -5,7 +5,13 @@ import type { Metrics } from "@skein/common/io/metrics";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
-import { explainDeferral, listSetVolumes, listUncovered } from "../../backups/offsite-status.ts";
+import {
+  describeLoss,
+  explainDeferral,
+  isStoppedByWriter,
+  listDataPlaces,
+} from "../../backups/data-list.ts";
+import { type DataPlace, listReportedMounts } from "../../backups/mount-list.ts";
 import {
   findLastUpload,
   type OffsitePlan,
@@ -28,11 +34,12 @@ export function findOffsiteProblems(view: ClusterView, wall: number): readonly C
   const plan = readOffsitePlan(view);
   if (plan === undefined) {
     const cron = view.cluster?.labels?.["skein.backup.offsite"] ?? BACKUP_SCHEDULE_OFF;
-    if (cron === BACKUP_SCHEDULE_OFF || isRehearsal(view)) return [];
+    const risks = listRisks(listReportedMounts(view).filter(({ lostWith }) => lostWith));
+    if (cron === BACKUP_SCHEDULE_OFF || isRehearsal(view)) return risks;
     const text =
       "no off-site backups are written: their destination or schedule is missing\n" +
       "set it again with skein backup --to, or use --to off";
-    return [toProblem("offsite-failed", CLUSTER, text)];
+    return [toProblem("offsite-failed", CLUSTER, text), ...risks];
   }
   const since = view.secretByName(OFFSITE_SECRET)?.createdAt ?? wall;
   const saved = findLastUpload(view);
@@ -45,17 +52,22 @@ export function findOffsiteProblems(view: ClusterView, wall: number): readonly C
   const addHistory = (subject: Subject, history: History): void => {
     const age = describeOverdue(plan, history, wall);
     if (age !== undefined) problems.push(toProblem("offsite-overdue", subject, age));
-    if (history.warning === undefined) return;
-    const text = `its off-site backup succeeded, but ${history.warning}`;
-    problems.push(toProblem("offsite-fault", subject, text, INSPECT));
+    const { warning, loss } = history;
+    const text = loss ?? (warning && `its off-site backup succeeded, but ${warning}`);
+    if (text) problems.push(toProblem("offsite-fault", subject, text, INSPECT));
   };
   addHistory(CLUSTER, { savedAt: saved?.at, since, warning: saved?.warning });
-  for (const { name, node, set } of listSetVolumes(view, plan)) {
-    if (set === undefined) continue;
+  const places = listDataPlaces(view, wall);
+  for (const { item, set } of places) {
+    if (set === undefined || isStoppedByWriter(set)) continue;
+    const { name, node } = item;
     const subject = { object: `volume ${name}`, name };
     const { offsite, offsiteFailure, snapshotFailure, backups, createdAt } = set;
-    if (offsiteFailure !== undefined) {
-      const text = `the off-site backup of its copy on ${node} failed: ${offsiteFailure.error}`;
+    // A failed snapshot has a problem of its own.
+    const error =
+      offsiteFailure?.error ?? (item.state === "failed" && !snapshotFailure && item.reason);
+    if (error) {
+      const text = `the off-site backup of its copy on ${node} failed: ${error}`;
       problems.push(toProblem("offsite-failed", subject, text));
     }
     addHistory(subject, {
@@ -63,20 +75,23 @@ export function findOffsiteProblems(view: ClusterView, wall: number): readonly C
       savedAt: snapshotFailure ? offsite?.takenAt : offsite?.savedAt,
       since: Math.max(since, createdAt),
       warning: backups?.warning?.error,
+      loss: describeLoss(set, wall),
       cause: snapshotFailure ? "its snapshots fail" : explainDeferral(view, set),
     });
   }
-  return [...problems, ...findUncoveredProblems(view)];
+  return [...problems, ...listRisks(places)];
 }
 
 const INSPECT =
-  "run restic check on the repository. If it is damaged, choose a new path with skein backup --to";
+  "backups repair damage by themselves. Look for its cause at the destination, " +
+  "and run: skein backup --verify";
 
 interface History {
   readonly savedAt: number | undefined;
   /** When the first backup became due. */
   readonly since: number;
   readonly warning: string | undefined;
+  readonly loss?: string | undefined;
   readonly cause?: string | undefined;
 }
 
@@ -89,21 +104,16 @@ function describeOverdue(plan: OffsitePlan, history: History, wall: number): str
   return `${text}${cause === undefined ? "" : `: ${cause}`}\nskein backup --status`;
 }
 
-function findUncoveredProblems(view: ClusterView): readonly ClusterProblem[] {
-  return listUncovered(view)
-    .filter(({ hasData }) => hasData)
-    .filter(({ services }) =>
-      services.every(({ spec }) => spec.labels["skein.backup.uncovered"] !== "ignore"),
-    )
-    .map(({ name, node, reason }) => {
-      const text = `its copy on ${node} is not backed up off site: ${reason.replace("; ", "\n")}`;
-      const accept = "To accept this, label its service skein.backup.uncovered=ignore";
-      return toProblem(
-        "volume-uncovered",
-        { object: `volume ${name}`, name },
-        `${text}\n${accept}`,
-      );
-    });
+function listRisks(places: readonly DataPlace[]): readonly ClusterProblem[] {
+  return places.flatMap(({ item: { name, node, reason = "" }, isAtRisk, accept, lostWith }) => {
+    if (!isAtRisk) return [];
+    const label = `\nTo accept this, label its service skein.backup.uncovered=${accept}`;
+    const text = reason.replace("; ", "\n") + (accept ? label : "");
+    const subject = { object: `volume ${name}`, name };
+    if (lostWith) return toProblem("volume-anonymous", subject, `on ${node}, ${text}`);
+    const cause = `its copy on ${node} is not backed up off site: ${text}`;
+    return toProblem("volume-uncovered", subject, cause);
+  });
 }
 
 /** The lines after the first of `text` are the remedy. */
@@ -122,10 +132,13 @@ export function reportOffsiteMetrics(metrics: Metrics, view: ClusterView): void 
   const plan = readOffsitePlan(view);
   if (plan === undefined) return;
   metrics.gauge("skein_offsite_cluster_timestamp_seconds", (findLastUpload(view)?.at ?? 0) / 1000);
-  for (const { name: volume, node, set } of listSetVolumes(view, plan)) {
-    const seconds = (set?.offsite?.takenAt ?? 0) / 1000;
-    metrics.gauge("skein_offsite_volume_timestamp_seconds", seconds, { volume, node });
+  // Only the notes depend on the time.
+  const places = listDataPlaces(view, 0);
+  for (const { item } of places) {
+    const { name: volume, node, state, takenAt = 0 } = item;
+    if (state === "uncovered") continue;
+    metrics.gauge("skein_offsite_volume_timestamp_seconds", takenAt / 1000, { volume, node });
   }
-  const uncovered = listUncovered(view).filter(({ hasData }) => hasData);
+  const uncovered = places.filter(({ isLeftOut }) => isLeftOut);
   metrics.gauge("skein_offsite_uncovered_volumes", uncovered.length);
 }

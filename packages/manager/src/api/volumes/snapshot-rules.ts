@@ -2,8 +2,8 @@
 import { hasFeature } from "@skein/common/model/features";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
+import { listCapturedSources, listUncapturedMounts } from "../../backups/mount-list.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { listVolumeSources } from "../../store/volumes/mounts.ts";
 import { isPinnedToVolumes } from "../../store/volumes/policy.ts";
 
 /** The error completes "Cannot create service NAME: ". */
@@ -61,18 +61,8 @@ function findRequestingLabel(spec: ServiceSpec): string | undefined {
   return spec.labels["skein.placement.drain"] === "move" ? "skein.placement.drain" : undefined;
 }
 
-export function listCapturedSources({ task }: ServiceSpec): readonly string[] {
-  const hasOptions = (name: string) =>
-    task.process.mounts?.some(({ source, storage }) => source === name && storage !== undefined);
-  return listVolumeSources(task).filter((name) => !hasOptions(name));
-}
-
-/** The writable mounts whose files outlive a task, but are in no set. */
 function listUncaptured(spec: ServiceSpec): readonly string[] {
-  const captured = listCapturedSources(spec);
-  return (spec.task.process.mounts ?? []).flatMap(({ kind, source, readOnly, storage }) => {
-    if (readOnly === true || source === "" || storage === "memory") return [];
-    if (kind === "bind") return `the bind mount ${source}`;
-    return kind === "volume" && !captured.includes(source) ? `the volume ${source}` : [];
-  });
+  return listUncapturedMounts(spec).map(
+    ({ kind, source }) => `the ${kind === "bind" ? "bind mount" : kind} ${source}`,
+  );
 }

@@ -98,7 +98,7 @@ export function explainSeveralCopies(
 }
 
 /** The most tasks that run at once. For a global service, on one node. */
-function countReplicas({ mode }: ServiceSpec): number {
+export function countReplicas({ mode }: ServiceSpec): number {
   if (mode.kind === "replicated") return mode.replicas;
   if (mode.kind !== "replicated-job") return 1;
   return Math.min(mode.concurrent || mode.completions, mode.completions);

@@ -274,14 +274,17 @@ export class DispatcherMachine implements Dispatcher {
 
   /** A new or upgraded cluster raises its version only after its workers have connected. */
   private holdFaults(connection: WorkerConnection, description: NodeDescription): void {
-    const hasFaults = description.faults !== undefined || description.diskLow === true;
-    if (hasFaults && !hasFeature(this.view.cluster, "machineFaults"))
-      connection.unstored = description;
+    const isNewer = description.mounts ?? description.faults ?? description.diskLow;
+    if (isNewer && !this.canStore(description)) connection.unstored = description;
     else if (connection.unstored !== undefined) connection.unstored = undefined;
   }
 
+  private canStore({ mounts }: NodeDescription): boolean {
+    return hasFeature(this.view.cluster, mounts ? "backupChecks" : "machineFaults");
+  }
+
   private storeHeldFaults(ctx: DispatcherContext, live: LiveConnection): void {
-    if (live.unstored !== undefined && hasFeature(this.view.cluster, "machineFaults"))
+    if (live.unstored !== undefined && this.canStore(live.unstored))
       this.described(ctx, live, live.unstored);
   }
 

@@ -143,9 +143,13 @@ async function findVolume(
 }
 
 /** Named after its target, so that a task that starts again finds its files. */
-async function openAnonymousVolume(directory: string, target: string, owner: FileOwner) {
+export function locateAnonymousVolume(directory: string, target: string): string {
   const digest = createHash("sha256").update(target).digest("hex");
-  const path = join(directory, "mounts", `volume-${digest.slice(0, 16)}`);
+  return join(directory, "mounts", `volume-${digest.slice(0, 16)}`);
+}
+
+async function openAnonymousVolume(directory: string, target: string, owner: FileOwner) {
+  const path = locateAnonymousVolume(directory, target);
   await fs.mkdir(path, { recursive: true });
   // A container may have given the directory to a user whose files the worker cannot read.
   const names = await fs.readdir(path).catch(() => undefined);

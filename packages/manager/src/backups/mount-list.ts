@@ -1,0 +1,95 @@
+/** The places that are written, but that no snapshot can have. */
+import { isBindName } from "@skein/common/model/bind-label";
+import { splitLabelList } from "@skein/common/model/labels/values";
+import { isWritableBind, type Mount } from "@skein/common/model/mount";
+import type { OffsiteVolume } from "@skein/common/model/offsite";
+import { isOneOffJob } from "@skein/common/model/one-off";
+import type { ServiceSpec } from "@skein/common/model/service";
+import type { VolumeSet } from "@skein/common/model/volume-set";
+import { coversAll, isOptedOut } from "../leader/volumes/sets/coverage.ts";
+import { nodeName } from "../store/node-name.ts";
+import type { ClusterView } from "../store/view.ts";
+import { listVolumeSources } from "../store/volumes/mounts.ts";
+
+export interface DataPlace {
+  readonly item: OffsiteVolume;
+  /** The set that backs it up. */
+  readonly set?: VolumeSet | undefined;
+  /** It has data that backups leave out, and no label accepts that. */
+  readonly isAtRisk?: boolean;
+  /** The value of `skein.backup.uncovered` that would. Absent if it has no service. */
+  readonly accept?: string | undefined;
+  /** It is a named volume with data, and backups leave it out. */
+  readonly isLeftOut?: boolean;
+  /** The service whose next update deletes it. */
+  readonly lostWith?: string | undefined;
+}
+
+const REMEDY = "keep the data in a named volume";
+
+export function listCapturedSources({ task }: ServiceSpec): readonly string[] {
+  const hasOptions = (name: string) =>
+    task.process.mounts?.some(({ source, storage }) => source === name && storage !== undefined);
+  return listVolumeSources(task).filter((name) => !hasOptions(name));
+}
+
+/** The writable mounts whose files outlive a task, but are in no set. */
+export function listUncapturedMounts(spec: ServiceSpec): readonly Mount[] {
+  return (spec.task.process.mounts ?? []).filter((mount) => {
+    const { kind, source, readOnly, storage } = mount;
+    if (kind !== "volume") return isWritableBind(mount);
+    if (readOnly || source === "" || storage === "memory") return false;
+    return !listCapturedSources(spec).includes(source);
+  });
+}
+
+/** The label lists a bind mount by its source, and an anonymous volume by its target. */
+export function acceptsLoss(spec: ServiceSpec, name: string): boolean {
+  const paths = splitLabelList(spec.labels["skein.backup.uncovered"]);
+  return isOptedOut(spec) || paths.includes(getMountPath(name));
+}
+
+function getMountPath(name: string): string {
+  return name.slice(name.indexOf("/"));
+}
+
+/** The mounts in which nodes have found data. */
+export function listReportedMounts(view: ClusterView): readonly DataPlace[] {
+  return view.nodes.list().flatMap((node) =>
+    (node.description.mounts ?? []).flatMap(({ name, serviceId }) => {
+      const spec = serviceId && view.services.get(serviceId)?.spec;
+      if (serviceId && (spec === undefined || isOneOffJob(spec))) return [];
+      const lostWith = isBindName(name) ? undefined : spec?.name;
+      const reason = lostWith
+        ? `the data in ${getMountPath(name)} is in an anonymous volume, and is lost when its ` +
+          "task is replaced; copy it out, and mount a named volume there"
+        : `it is ${isBindName(name) ? "a bind mount" : "an anonymous volume"}; ${REMEDY}`;
+      const isWanted = lostWith !== undefined || coversAll(view);
+      return {
+        item: { name, node: nodeName(node), nodeId: node.id, state: "uncovered", reason },
+        isAtRisk: isWanted && spec !== undefined && !acceptsLoss(spec, name),
+        accept: getMountPath(name),
+        lostWith,
+      };
+    }),
+  );
+}
+
+/** What the specs tell, also while no task runs. */
+export function listDeclaredMounts(view: ClusterView): readonly DataPlace[] {
+  const services = view.services.list().filter((one) => !one.removed && !isOneOffJob(one.spec));
+  return services.flatMap(({ spec }) =>
+    listUncapturedMounts(spec).flatMap((mount) => {
+      const reason = explainMount(spec, mount);
+      return reason ? { item: { name: mount.source, node: "", state: "uncovered", reason } } : [];
+    }),
+  );
+}
+
+function explainMount({ name }: ServiceSpec, { kind, source, storage }: Mount): string | undefined {
+  if (kind === "bind") return `it is a bind mount of ${name}; ${REMEDY}`;
+  if (storage === "network") return "it is on a file server; back it up there";
+  // These are in the table of volumes, under their expanded names.
+  if (storage !== undefined || source.includes(".Node.")) return undefined;
+  return `each task of ${name} gets a new one; ${REMEDY}`;
+}

@@ -1,0 +1,33 @@
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect } from "chai";
+import { searchMount } from "./unnamed-mounts.ts";
+
+describe("the search for data in a mount", () => {
+  let path = "";
+  const search = (filledAt = Date.now() + 1000) =>
+    searchMount({ mount: { name: "db:/data" }, path, filledAt, searchAt: 0 });
+
+  beforeEach(() => {
+    path = fs.mkdtempSync(join(tmpdir(), "skein-mount-"));
+    fs.mkdirSync(join(path, "a"));
+    fs.writeFileSync(join(path, "a/seed"), "from the image");
+    fs.utimesSync(join(path, "a/seed"), 1, 1);
+  });
+  afterEach(() => fs.rmSync(path, { recursive: true, force: true }));
+
+  it("skips the image's files, empty files and links, until a file changes", async () => {
+    fs.writeFileSync(join(path, "lock"), "");
+    fs.symlinkSync(".", join(path, "loop"));
+    expect(await search()).to.equal(false);
+    fs.appendFileSync(join(path, "a/seed"), "a row");
+    expect(await search()).to.equal(true);
+  });
+
+  it("finds a file that came later with an old time, and nothing in a missing path", async () => {
+    expect(await search(0)).to.equal(true);
+    fs.rmSync(path, { recursive: true });
+    expect(await search(0)).to.equal(false);
+  });
+});

@@ -1,0 +1,112 @@
+/** Finds the bind mounts and anonymous volumes that hold data (docs/internals/volumes.md). */
+import { promises as fs, type Stats } from "node:fs";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { serviceId } from "@skein/common/ids";
+import { isWritableBind } from "@skein/common/model/mount";
+import { UNNAMED_MOUNTS_MAX, type UnnamedMount } from "@skein/common/model/node";
+import { isTerminal } from "@skein/common/model/task-state";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
+import { withTaskImages } from "@skein/common/system/image/task-images";
+import { msUntilNextTick } from "@skein/common/system/system-clock";
+import { locateAnonymousVolume } from "../engine/mounts/task-mounts.ts";
+import { listImageVolumes } from "../images/image-defaults.ts";
+import { getContainer } from "./containers/lookup.ts";
+import type { ContainerDeps, ContainerTask } from "./deps.ts";
+
+const POLL_MS = 2000;
+/** The pause after a search, for each file that it read. A large tree is so searched seldom. */
+const FILE_PAUSE_MS = 200;
+
+export interface WatchedMount {
+  readonly mount: UnnamedMount;
+  readonly path: string;
+  /** The image's files had been copied by then. 0 for a bind mount, where every file counts. */
+  readonly filledAt: number;
+  searchAt: number;
+  hasData?: boolean;
+}
+
+const known = new WeakMap<ContainerTask, readonly WatchedMount[]>();
+
+/** Those of running tasks, and of standalone containers, which keep theirs while stopped. */
+export async function listUnnamedMounts(deps: ContainerDeps): Promise<readonly WatchedMount[]> {
+  const all: WatchedMount[] = [];
+  for (const task of deps.worker.tasks()) {
+    const { state } = task.status();
+    if (state !== "running" && !(task.describe && isTerminal(state))) continue;
+    const mounts = known.get(task) ?? (await readMounts(deps, task));
+    known.set(task, mounts);
+    all.push(...mounts);
+  }
+  return all;
+}
+
+async function readMounts(deps: ContainerDeps, { taskId }: ContainerTask): Promise<WatchedMount[]> {
+  const found = getContainer(deps, taskId);
+  const [container] = await withTaskImages(found ? [found] : [], deps.images.readConfig);
+  if (container === undefined) return [];
+  const { serviceId: id, serviceName, spec, image, status } = container;
+  const { mounts = [] } = spec.process;
+  const watch = (target: string, path: string, isBind = false): WatchedMount => {
+    const name = (isBind ? path : `${serviceName}:${target}`).slice(0, SHORT_TEXT_MAX);
+    const mount = { name, ...(id && { serviceId: serviceId(id) }) };
+    return { mount, path, filledAt: isBind ? 0 : status.at, searchAt: 0 };
+  };
+  const watchAnonymous = ({ target }: { readonly target: string }): WatchedMount =>
+    watch(target, locateAnonymousVolume(deps.engine.directory(taskId), target));
+  const own = mounts.flatMap((mount) => {
+    const { kind, source, target } = mount;
+    if (kind !== "volume") return isWritableBind(mount) ? watch(target, source, true) : [];
+    if (source === "") return watchAnonymous(mount);
+    const { inventory, root } = deps.volumes;
+    return inventory.isUnusedAnonymous(source) ? watch(target, join(root, source, "_data")) : [];
+  });
+  return [...own, ...(image ? listImageVolumes(image, mounts) : []).map(watchAnonymous)];
+}
+
+/** Stops at the first file with data. An image's files keep their times, so they are older. */
+export async function searchMount(watched: WatchedMount): Promise<boolean> {
+  const search = async (directory: string, root: Stats): Promise<boolean> => {
+    for await (const { name } of await fs.opendir(directory)) {
+      watched.searchAt += FILE_PAUSE_MS;
+      const path = join(directory, name);
+      const file = await fs.lstat(path);
+      const isNew = file.mtimeMs >= root.birthtimeMs || file.birthtimeMs >= watched.filledAt;
+      if (file.isFile() && file.size > 0 && isNew) return true;
+      if (file.isDirectory() && (await search(path, root))) return true;
+    }
+    return false;
+  };
+  watched.searchAt = performance.now();
+  // A directory that a container has closed to this user counts as filled.
+  return fs
+    .stat(watched.path)
+    .then((root) => search(watched.path, root))
+    .catch(({ code }: NodeJS.ErrnoException) => code === "EACCES");
+}
+
+/** Reports each change of the list. Returns the function that stops it. */
+export function watchUnnamedMounts(
+  deps: ContainerDeps,
+  report: (mounts: UnnamedMount[]) => void,
+): () => void {
+  let last: UnnamedMount[] = [];
+  let isStopped = false;
+  const poll = async (): Promise<void> => {
+    const found = new Map<string, UnnamedMount>();
+    for (const one of await listUnnamedMounts(deps)) {
+      one.hasData ||= one.searchAt <= performance.now() && (await searchMount(one));
+      if (one.hasData) found.set(JSON.stringify(one.mount), one.mount);
+    }
+    if (isStopped) return;
+    const mounts = [...found.values()].slice(0, UNNAMED_MOUNTS_MAX);
+    if (!isDeepStrictEqual(mounts, last)) report(mounts);
+    last = mounts;
+    setTimeout(() => poll().catch(deps.bug), msUntilNextTick(POLL_MS)).unref();
+  };
+  poll().catch(deps.bug);
+  return () => {
+    isStopped = true;
+  };
+}
