@@ -87,7 +87,7 @@ const VIEWS: Readonly<Record<ResourceKind, View>> = {
     columns: [NODES, SIZE, COPY_STATE, CREATED],
   },
   backups: {
-    summary: "of everything that is written",
+    summary: "and what they leave out",
     hint: "Nothing has written data yet.",
     columns: [
       NODES,

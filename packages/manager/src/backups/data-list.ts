@@ -104,7 +104,9 @@ function addCopies(
 }
 
 export function describeLoss({ offsiteLoss: loss }: VolumeSet, wall: number): string | undefined {
-  return loss && wall - loss.at < LOSS_SHOWN_MS ? `it has lost history: ${loss.error}` : undefined;
+  return loss && wall - loss.at < LOSS_SHOWN_MS
+    ? `damage or lost history: ${loss.error}`
+    : undefined;
 }
 
 function describeBackup(view: ClusterView, set: VolumeSet, name: string): OffsiteItem {

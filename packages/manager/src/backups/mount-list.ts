@@ -59,16 +59,18 @@ export function listReportedMounts(view: ClusterView): readonly DataPlace[] {
     (node.description.mounts ?? []).flatMap(({ name, serviceId }) => {
       const spec = serviceId && view.services.get(serviceId)?.spec;
       if (serviceId && (spec === undefined || isOneOffJob(spec))) return [];
+      const path = getMountPath(name);
       const lostWith = isBindName(name) ? undefined : spec?.name;
       const reason = lostWith
-        ? `the data in ${getMountPath(name)} is in an anonymous volume, and is lost when its ` +
-          "task is replaced; copy it out, and mount a named volume there"
+        ? `the data in ${path} is in an anonymous volume, and is lost when its ` +
+          `task is replaced; save it (skein exec ${lostWith} tar -cC ${path} . >data.tar), ` +
+          "and then mount a named volume there"
         : `it is ${isBindName(name) ? "a bind mount" : "an anonymous volume"}; ${REMEDY}`;
       const isWanted = lostWith !== undefined || coversAll(view);
       return {
         item: { name, node: nodeName(node), nodeId: node.id, state: "uncovered", reason },
         isAtRisk: isWanted && spec !== undefined && !acceptsLoss(spec, name),
-        accept: getMountPath(name),
+        accept: path,
         lostWith,
       };
     }),

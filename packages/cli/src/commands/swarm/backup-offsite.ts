@@ -245,14 +245,14 @@ export function printOffsite(state: OffsiteResponse): void {
   }
   print("");
   const items = listItems(state);
-  const age = (at?: number): string => (at ? `${formatAge(Date.now() - at)} ago` : "none");
+  const age = (at?: number): string => (at ? `${formatAge(Date.now() - at)} ago` : "never");
   const rows = items
     .filter(({ kind }) => kind !== "manager")
     .map(({ name, node, state, takenAt, standbyAt, bytes }) => {
       const size = bytes === undefined ? "" : formatSize(bytes);
       return [name, node, state, age(takenAt), age(standbyAt), size];
     });
-  printTable(["DATA", "NODE", "STATE", "OFF SITE", "STANDBY", "SIZE"], rows);
+  printTable(["DATA", "NODE", "STATE", "LATEST", "STANDBY", "SIZE"], rows);
   for (const { name, node, reason } of items) {
     if (reason === undefined) continue;
     print("");

@@ -24,10 +24,12 @@ import {
   scheduleBackups,
   showBackupSchedule,
 } from "./backup-schedule.ts";
+import { verifyOffsite } from "./backup-verify.ts";
 import { readPassphrase } from "./passphrase.ts";
 
 interface BackupFlags extends BackupScheduleFlags, OffsiteFlags {
   readonly now?: boolean;
+  readonly verify?: boolean;
   readonly status?: boolean;
   readonly force?: boolean;
 }
@@ -55,6 +57,7 @@ export function addBackupCommands(program: SkeinCommand): void {
       "Back up all written volumes, or those with a snapshot schedule (default at first: all)",
     )
     .option("--now", "Back up off site now")
+    .option("--verify", "Restore the newest off-site backup to scratch space, and check it")
     .option(
       "--schedule <cron>",
       "Let every manager write backups on this schedule (UTC), or off. With --to, its schedule (default: hourly)",
@@ -101,19 +104,21 @@ function runBackup(
     command.error("--credentials-file needs --to");
   }
   if ((to ?? now ?? coverage) !== undefined) {
-    const local = path ?? flags.keep ?? flags.dir ?? flags.status;
+    const local = path ?? flags.keep ?? flags.dir ?? flags.status ?? flags.verify;
     if ((local ?? (to === undefined ? flags.schedule : undefined)) !== undefined) {
       command.error(
-        "--coverage, --to and --now cannot be combined with a file, local schedule options or --status",
+        "--coverage, --to and --now cannot be combined with a file, local schedule options, --status or --verify",
       );
     }
     return to === undefined ? backUpOffsiteNow(flags) : configureOffsite(to, flags);
   }
   const isSetting = (flags.schedule ?? flags.keep ?? flags.dir) !== undefined;
-  const modes = [path !== undefined, isSetting, flags.status === true].filter(Boolean);
+  const modes = [path !== undefined, isSetting, flags.status, flags.verify].filter(Boolean);
   if (modes.length === 0) command.error("missing required argument 'file'");
-  if (modes.length > 1) command.error("use only one of a file, schedule options and --status");
+  if (modes.length > 1)
+    command.error("use only one of a file, schedule options, --status and --verify");
   if (path !== undefined) return backUp(path, flags);
+  if (flags.verify) return verifyOffsite(flags);
   return isSetting ? scheduleBackups(flags) : showBackupSchedule(flags);
 }
 
