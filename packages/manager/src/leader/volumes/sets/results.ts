@@ -131,7 +131,9 @@ function recordBackup(
     return requestCapture(
       failAttempt(set, "backups", "the standby has lost its newest snapshot", wall),
     );
-  const saved = { repository: job.repository, takenAt: snapshot.takenAt, savedAt: wall };
+  // An earlier leader's clock may have been ahead, and a backup from before a loss does not count.
+  const savedAt = Math.max(wall, set.offsiteLoss?.at ?? 0);
+  const saved = { repository: job.repository, takenAt: snapshot.takenAt, savedAt };
   // A backup that began before a request does not answer it.
   const settings = backups.isRequested ? last?.settings : backups.basis;
   return patchRow(set, {
