@@ -105,6 +105,7 @@ const ONLY_LONG = [
   "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
   "test/failures/slow.test.ts", // test/cli/dashboard.test.ts, test/failures/timeouts.test.ts
   "test/failures/upgrade.test.ts", // test/released
+  "test/failures/volume-retired.test.ts", // test/failures/volume-commands.test.ts
   "test/failures/volume-standby.test.ts", // test/failures/volume-commands.test.ts
   "test/hosts/advice.test.ts", // test/hosts/first-hour.test.ts, and scripts/remedies.test.ts
   "test/hosts/fixed-port-on-mac.test.ts", // test/hosts/one-address.test.ts, port-hint.test.ts
@@ -115,6 +116,7 @@ const ONLY_LONG = [
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
   "test/machines/expired-certificates.test.ts", // the file of that name in test/integration
   "test/machines/releases.test.ts", // test/released
+  "test/released/backups.test.ts", // test/machines/disaster.test.ts
   "test/released/basic-auth.test.ts", // service-http-labels.test.ts, and ingress-labels.test.ts
 ];
 

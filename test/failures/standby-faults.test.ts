@@ -54,12 +54,17 @@ describe("a standby", function standbys() {
   const inStandby = (...path: string[]) => join(standby.root, ".standby", standbyId, ...path);
   const listen = (epoch = 1, from = owner.id) =>
     standby.call("setSources", [{ ...head, kind: "receive", epoch, standbyId, from }]);
-  const capture = (changes: Partial<VolumeJobOf<"capture">> = {}) =>
+  const tryCapture = (changes: Partial<VolumeJobOf<"capture">> = {}) =>
     owner.call("run", {
       ...{ ...head, kind: "capture", volumes: OLD, mode: "snapshot", maxPauseMs: 60_000 },
       to: { standbyId, nodeId: standby.id, controlAddress: standby.address },
       ...changes,
     });
+  const capture: typeof tryCapture = async (changes) => {
+    const result = await tryCapture(changes);
+    if (result.error === undefined) return result;
+    throw new Error(`${result.error}${result.isStandbyFault ? " (its fault)" : ""}`);
+  };
   /** Changes both volumes, and returns their description. */
   const write = (kibibytes = 64): string => {
     const script = `for name in data logs; do cd "$0/$name/_data"; rm -f file-*; echo $1 >file-$1
@@ -189,6 +194,20 @@ describe("a standby", function standbys() {
         await interruptTransfers(owner);
         expect(await capture({ verifies: true })).to.have.keys("snapshot");
       });
+
+      it("is not taken for newer if the owner loses power (needs a loop device)", async function cut() {
+        if (!(isRoot && owner.mount("ext4", 48))) this.skip();
+        await start();
+        runScript('sync -f "$0"', owner.root);
+        await interruptEachStep({
+          victim: owner,
+          end: () => owner.cutPower(),
+          prepare: async () => write(),
+          work: capture,
+          check: async (_isDone, step) =>
+            void expect(await tryCapture(), step).to.have.keys("snapshot"),
+        });
+      });
     }
 
     const ENDS = { "it is killed": "kill", "it loses power (needs a loop device)": "cutPower" };
@@ -223,10 +242,10 @@ describe("a standby", function standbys() {
     await standby.start();
     await listen();
     const late = write();
-    expect(await failure(capture())).to.contain("the volume has a new owner");
+    expect(await failure(capture())).to.match(/the volume has a new owner.* one$/);
     await standby.call("setSources", []);
     await standby.call("run", INSTALL);
-    expect(await failure(capture())).to.contain("expects no snapshots");
+    expect(await failure(capture())).to.match(/expects no snapshots(?!.*its fault)/);
     expect(describeFiles(standby.root)).to.equal(files);
     runScript('echo new >"$0/data/_data/new"', standby.root);
     await standby.call("run", INSTALL);
@@ -249,6 +268,7 @@ describe("a standby", function standbys() {
     await standby.call("run", discard);
     expect(readdirSync(retired)).to.deep.equal([]);
     expect(describeFiles(standby.root), "another identity").to.equal(describeFiles(owner.root));
+    expect(await failure(standby.call("run", { ...back, volumes: OLD }))).to.contain("are gone");
   });
 
   it("waits for its receive job, and accepts no other node or epoch", async () => {
@@ -303,12 +323,37 @@ describe("a standby", function standbys() {
     await expectSnapshot();
   });
 
+  it("takes nothing from an older disk, in any mode", async () => {
+    await start();
+    await capture();
+    runScript('cp -a "$0/logs" "$0/../image"', owner.root);
+    const files = write();
+    const { sequences = {} } = (await capture()).snapshot ?? {};
+    runScript('cd "$0"; rm -r logs .indexes; mv ../image logs', owner.root);
+    await owner.call("setLocks", OLD);
+    for (const mode of ["snapshot", "prepare", "final"] as const)
+      expect(await tryCapture({ mode }), mode).to.have.keys("error", "isOutdated");
+    expect(await readHeld()).to.equal(files);
+    expect(readdirSync(inStandby("data/logs"))).to.have.members(["_data", "volume.json"]);
+    await standby.kill();
+    expect(await tryCapture({ sequences })).to.have.keys("error", "isOutdated");
+  });
+
+  it("gets a move's last copy, but no snapshot, if the number cannot be written", async () => {
+    await start();
+    runScript('mkdir "$0/logs/sequence.new"', owner.root);
+    expect(await failure(capture())).to.match(/sequence.new'$/);
+    expect(await failure(readHeld())).to.contain("it has no snapshot");
+    await owner.call("setLocks", OLD);
+    expect(await capture({ mode: "final" })).to.have.keys("snapshot");
+  });
+
   it("holds still while it is read, and then applies the queue", async () => {
     await start();
     const files = await expectSnapshot();
     const directory = await standby.call("beginRead", standbyId);
     for (const _ of [1, 2]) await Promise.resolve(write()).then(() => capture());
-    expect(await failure(capture({ verifies: true }))).to.contain("backup is still reading");
+    expect(await failure(capture({ verifies: true }))).to.match(/still reading.* ended$/);
     expect(describeFiles(directory)).to.equal(files);
     await standby.call("endRead");
     expect(describeFiles(directory)).to.equal(describeFiles(owner.root));
@@ -319,7 +364,10 @@ describe("a standby", function standbys() {
     await start();
     await owner.start({ stallMs: 1000 });
     await standby.stopAfter(0);
-    expect(await failure(capture())).to.contain("made no progress for 1 s");
+    expect(await failure(capture())).to.contain("made no progress for 1 s (its fault)");
+    await standby.kill();
+    await owner.start({ dialMs: 0 });
+    expect(await failure(capture())).to.match(/^cannot reach.*its fault/);
   });
 
   it("finds and repairs a damaged block, after a check or a reboot", async () => {
@@ -368,10 +416,23 @@ describe("a standby", function standbys() {
         freeMin = Math.min(freeMin, bavail * bsize);
       }, 1);
       const refusal = await failure(capture()).finally(() => clearInterval(poll));
-      expect(refusal).to.match(/^the standby on other: the disk has \d+ MiB free/);
+      expect(refusal).to.match(/^the standby on other: the disk has \d+ MiB free.*its fault/);
       expect(freeMin).to.be.within(8 * MIB, 16 * MIB);
       expect(await readHeld()).to.equal(files);
       await eventually(10_000, "clean-up", () => expect(listLeftovers(standby)).to.have.length(0));
+    });
+
+    it("keeps the disk from getting low if it is automatic", async () => {
+      expect(standby.mount("tmpfs", 160)).to.equal(true);
+      await start();
+      runScript('fallocate -l 136M "$0/filler"', standby.disk);
+      write(3 * 1024);
+      const automatic = () => failure(capture({ isAutomatic: true }));
+      expect(await automatic(), "before it writes").to.match(
+        /24 MiB free, and needs 27.*its fault/,
+      );
+      await capture();
+      expect(await automatic(), "a patch").to.match(/needs 24 MiB.*its fault/);
     });
 
     it("completes a patch that a full disk has interrupted", async () => {

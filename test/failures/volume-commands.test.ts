@@ -1,4 +1,5 @@
 /** The commands for a volume with a standby, as a user runs them. */
+import { execFileSync } from "node:child_process";
 import { fieldAt, listAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
@@ -45,6 +46,9 @@ describe("a running service whose volume has a standby", function commands() {
     expect((await attempt("ls")).out).to.match(
       new RegExp(`^data +- +${owner.node} +retired `, "m"),
     );
+    const file = `${cluster().stateDir}/old.tar.gz`;
+    await attempt("backup", "data", file, "--copy", /FILE --copy (\w+)/.exec(err)?.[1] ?? "");
+    expect(String(execFileSync("tar", ["-xOf", file, "_data/log"]))).to.equal("one\ntwo\n");
     expect((await runPrinted(err, /skein volume (discard .*)/)).code).to.equal(0);
     expect((await attempt("ls")).out).not.to.contain("retired");
   });

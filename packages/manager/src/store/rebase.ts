@@ -47,12 +47,17 @@ export function rebaseSnapshot(
   if (moved === undefined) return malformed("the pools of addresses differ in size");
   const ctx = createContext(plan, { cluster: head.cluster, time: head.time, moved }, old);
   const { sets, copies } = rebaseSets(ctx, old.volumeSets, rebaseVolumes(ctx, old.volumes));
+  const nodes = rebaseNodes(ctx, old.nodes);
+  // A retired copy goes with its node, as when that is removed.
+  const kept = copies.filter(
+    (copy) => !copy.isRetired || nodes.some(({ id }) => id === copy.nodeId),
+  );
   const rows: SnapshotRows = {
     index: plan.index,
     time: head.time,
     addressCursor: head.addressCursor,
     cluster: rebaseCluster(ctx, head.cluster),
-    nodes: sortedRows(rebaseNodes(ctx, old.nodes), ({ id }) => id),
+    nodes: sortedRows(nodes, ({ id }) => id),
     services: sortedRows(
       old.services.map((row) => rebaseService(ctx, row)),
       ({ id }) => id,
@@ -77,7 +82,7 @@ export function rebaseSnapshot(
     ),
     bundles: sortedRows(old.bundles, ({ id }) => id),
     images: sortedRows(old.images, ({ id }) => id),
-    volumes: sortedRows(copies, ({ id }) => id),
+    volumes: sortedRows(kept, ({ id }) => id),
     volumeSets: sortedRows(sets, ({ id }) => id),
   };
   return ok(concatBytes(snapshotSlices(rows, old.requests)));

@@ -33,6 +33,8 @@ export interface ContainerDeps {
   readonly volumes: VolumeStore;
   /** Absent outside a cluster. */
   readonly volumeReporter?: Worker["volumeReporter"];
+  /** Absent outside a cluster. */
+  readonly readStandby?: (id: string, use: (directory: string) => Promise<void>) => Promise<void>;
   readonly engine: StandaloneRuntime["engine"];
   /** The containers of `docker run`. `ContainerApi` adds them to `worker` and `engine`. */
   readonly standalone: Pick<StandaloneRuntime, keyof StandaloneRuntime>;

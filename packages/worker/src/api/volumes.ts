@@ -34,7 +34,12 @@ import type { RouteRequest } from "@skein/common/system/http/router";
 import { hasQueryFlag, requireBody, requireFilters } from "@skein/common/system/http/router";
 import { withTaskImages } from "@skein/common/system/image/task-images";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
-import { ANONYMOUS_VOLUME_LABEL } from "../engine/volumes/inventory.ts";
+import {
+  ANONYMOUS_VOLUME_LABEL,
+  IDENTITY,
+  RETIRED,
+  readIdentity,
+} from "../engine/volumes/inventory.ts";
 import type { Volume } from "../engine/volumes/store.ts";
 import { listLocalContainers } from "./containers/lookup.ts";
 import type { ContainerDeps, LocalContainer } from "./deps.ts";
@@ -242,10 +247,14 @@ export function listVolumeHolders(deps: ContainerDeps, name: string): readonly L
  * A node's part in `skein volume move`, `backup` and `restore`: GET sends a volume as a tar, POST
  * receives one, DELETE removes it. `check=true` only validates. None of them touches a volume that
  * is in use, except a GET with `live=true`. A POST replaces a volume only with `replace=true`.
+ *
+ * In a GET, `NAME@ID` is the directory with that identity, or the standby with that ID. A node
+ * before 0.11.0 refuses such a name. It would ignore a new parameter, and send the live volume.
  */
 export async function transferVolume(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
   const { incoming, response, query } = request;
-  const name = query.get("name") ?? "";
+  const given = query.get("name") ?? "";
+  const [name = "", copy] = incoming.method === "GET" ? given.split("@") : [given];
   const isLive = incoming.method === "GET" && query.get("live") === "true";
   const requireUnused = (): void => {
     if (isLive || listVolumeUsers(deps, name).length === 0) return;
@@ -254,6 +263,7 @@ export async function transferVolume(deps: ContainerDeps, request: RouteRequest)
   try {
     const problem = checkTransferName(deps, request, name);
     if (problem !== undefined) throw new Error(problem);
+    if (copy !== undefined) return await sendCopy(deps, request, { name, copy }, requireUnused);
     requireUnused();
     const lock = incoming.method === "GET" ? undefined : deps.volumes.inventory.findLock(name);
     if (lock !== undefined) throw new ApiException(409, "volume-in-use", lock);
@@ -280,6 +290,31 @@ export async function transferVolume(deps: ContainerDeps, request: RouteRequest)
     if (error instanceof ApiException) return errorReply(409, error.code, message);
     return errorReply(409, "volume-not-moved", message);
   }
+}
+
+async function sendCopy(
+  { volumes, readStandby }: ContainerDeps,
+  { response, query }: RouteRequest,
+  { name, copy }: Record<"name" | "copy", string>,
+  requireUnused: () => void,
+): Promise<Reply> {
+  const send = async (place: string): Promise<void> => {
+    beginStream(response, "application/x-tar");
+    if (query.get("check") !== "true") await volumes.send(place, response);
+  };
+  const locate = (): string => {
+    const place = [name, join(RETIRED, copy)].find((at) => readIdentity(volumes.root, at) === copy);
+    if (place === name) requireUnused();
+    if (place !== undefined) return place;
+    throw new ApiException(409, "volume-missing", "the files of that copy are gone");
+  };
+  if (IDENTITY.test(copy)) {
+    await send(locate());
+    locate(); // It may have been discarded or promoted meanwhile.
+  } else if (readStandby) await readStandby(copy, (directory) => send(join(directory, name)));
+  else throw new Error("it has no standbys");
+  response.end();
+  return SENT_REPLY;
 }
 
 function checkTransferName(

@@ -105,7 +105,7 @@ export async function assembleNode(
   await standalone.open();
   const { api, tunnel, containers } = createApi(
     context,
-    { runtime, content, planes, worker, standalone, diagnosis, recording, defaults },
+    { runtime, content, planes, worker, jobs, standalone, diagnosis, recording, defaults },
     host,
   );
   const manager = followRole(context, api, host);
@@ -231,6 +231,7 @@ function createApi(
     | "content"
     | "planes"
     | "worker"
+    | "jobs"
     | "standalone"
     | "diagnosis"
     | "recording"
@@ -258,6 +259,7 @@ function createApi(
     engine: runtime.engine,
     volumes: runtime.base.volumes,
     volumeReporter: worker.volumeReporter,
+    readStandby: parts.jobs.readStandby,
     machine: () => readMachineInfo(config, runtime.cgroups, stateDir, worker.info().connected),
     checkMachine: () => diagnosis.check(gossip),
     recorded: (lastMs) => exportNodeRecording(stateDir, recording, lastMs),

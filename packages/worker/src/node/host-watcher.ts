@@ -14,8 +14,8 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import type { PublishAddresses } from "@skein/common/model/publish-addresses";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { msUntilNextTick } from "@skein/common/system/system-clock";
+import { type DiskLevel, measureDiskSpace, rateDiskSpace } from "../engine/disk-space.ts";
 import { optionOrDefault } from "./command-line.ts";
-import { type DiskLevel, measureDiskSpace, rateDiskSpace } from "./disk-space.ts";
 import { findInterfaceByAddress, handleAddressChange, isAddressGone } from "./follow-address.ts";
 import { writeNodeConfig } from "./membership.ts";
 

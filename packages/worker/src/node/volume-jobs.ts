@@ -19,6 +19,7 @@ export function listVolumeCapabilities(cgroups: Cgroups): readonly string[] {
 
 export class NodeVolumeJobs {
   readonly host: JobHost;
+  readonly readStandby: JobParts["standbys"]["read"];
   #deps: JobPartsDeps | undefined;
   #parts: JobParts | undefined;
 
@@ -29,6 +30,7 @@ export class NodeVolumeJobs {
       this.#parts ??= createJobParts(must(this.#deps, "what volume jobs need"));
       return this.#parts;
     };
+    this.readStandby = async (id, use) => (await load()).standbys.read(id, use);
     this.host = createJobHost({
       load,
       writers: {

@@ -30,6 +30,9 @@ import {
   listCurrentCopies,
 } from "./volume-choice.ts";
 import { editLabelledSlots } from "./volume-labels.ts";
+import { findCopy, toArchiveSource } from "./volume-recover.ts";
+import { describeForgottenCopy, findOwningSet } from "./volume-set-text.ts";
+import { fetchVolumeSets, printKeptStandby } from "./volume-sets.ts";
 import {
   beginVolumeOperation,
   findCopyOnNode,
@@ -48,6 +51,7 @@ import {
 interface Flags extends GlobalFlags {
   readonly node?: string;
   readonly from?: string;
+  readonly copy?: string;
   readonly force?: boolean;
   readonly live?: boolean;
   readonly replace?: boolean;
@@ -61,7 +65,13 @@ export async function backUpVolume(volume: string, file: string, flags: Flags): 
     );
   }
   const op = await beginVolumeOperation("back up", volume, flags);
-  const copy = await locateVolume(op, flags.node, "no reachable node has it");
+  const copy =
+    flags.copy === undefined
+      ? await locateVolume(op, flags.node, "no reachable node has it")
+      : toArchiveSource(
+          op,
+          findCopy({ ...op, list: await fetchVolumeSets(op.api, what) }, flags.copy).copy,
+        );
   // With --node, the user can still save a directory that has taken a missing copy's place.
   const unreadable = flags.node === undefined ? explainUnreadableCopy(copy) : undefined;
   if (unreadable) throw new CommandError(`Cannot ${what}: ${unreadable}\nRun: skein status`);
@@ -97,6 +107,7 @@ export async function restoreVolume(volume: string, file: string, flags: Flags):
     throw new CommandError(`Cannot ${op.what}: ${reason}`);
   }
   const previous = await findReplacedCopy(op, target, flags);
+  const { sets } = await fetchVolumeSets(op.api, op.what);
   const trySwitch = previous && (await prepareSwitch(op, previous, target));
   const path = await prepareVolumeUpload(op, target, flags.replace === true);
   await verifyFile(file, op.what);
@@ -112,11 +123,13 @@ export async function restoreVolume(volume: string, file: string, flags: Flags):
   if (previous === undefined && target.slots.length === 0) {
     await editLabelledSlots(op, target, (now) => (now.length > 0 ? now : [RESTORED_VOLUME_SLOT]));
   }
-  if (flags.json === true) return printJson({ volume, node, file });
-  print(`Restored volume ${volume} on ${node} from ${file}`);
+  if (flags.json === true) printJson({ volume, node, file });
+  else print(`Restored volume ${volume} on ${node} from ${file}`);
+  printKeptStandby(findOwningSet(sets, previous ?? target));
   if (previous === undefined) return;
   const files = isCopyLost(previous) ? "" : ` The files on ${previous.node} remain.`;
   printNotice(`Its tasks now run on ${node}.${files}`);
+  if (files) printNotice(describeForgottenCopy(previous, node));
 }
 
 async function locateVolume(

@@ -1,7 +1,11 @@
 /** The commands that go back to a snapshot, `promote` and `restore --at`, and `discard`. */
+
+import type { ListedCopy } from "@skein/common/api/volume-responses";
 import type { ListedSet } from "@skein/common/api/volume-set-responses";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { print, printJson, printNotice } from "../shared/target.ts";
-import { listCurrentCopies, matchCopies } from "./volume-choice.ts";
+import { isCopyLost, listCurrentCopies, matchCopies } from "./volume-choice.ts";
+import { toUnlistedCopy } from "./volume-labels.ts";
 import {
   describeRetiredCopy,
   describeSnapshotTime,
@@ -27,23 +31,34 @@ import {
 } from "./volume-sets.ts";
 import { fetchHistory } from "./volume-snapshot.ts";
 import { findCopyOnNode } from "./volume-table.ts";
+import { checkVolume, toTransferError, type VolumeOperation } from "./volume-transfer.ts";
 
 type CopyFlags = SetFlags & { readonly copy?: string };
 
 export async function promoteVolume(volume: string, flags: CopyFlags): Promise<void> {
-  const op = selectSet(await beginSetOperation("promote", volume, flags), flags.from, "--from");
-  const copy = flags.copy === undefined ? undefined : findCopy(op, flags.copy).copy.id;
-  const parameters = { copy, "node-is-off": flags.nodeIsOff };
+  const begun = await beginSetOperation("promote", volume, flags);
+  const { set, copy } = flags.copy === undefined ? {} : findCopy(begun, flags.copy);
+  const op = selectSet(begun, flags.from ?? set?.owner?.nodeId, "--from");
+  const parameters = { copy: copy?.id, "node-is-off": flags.nodeIsOff };
   const planned = await requestSet(op, "promote", { ...parameters, "dry-run": true });
   requireFence(op, planned, flags);
   const { node, snapshot } = planned.operation?.target ?? {};
-  const takenAt = snapshot?.takenAt ?? 0;
-  const time = describeSnapshotTime(takenAt, op.list.now);
-  const plan = `The standby on ${node} has ${nameVolumes(planned.volumes)} as of ${time}.`;
+  if (copy && !snapshot) await requireFiles(op, copy);
+  const noun = snapshot ? "standby" : "retired copy";
+  const time = snapshot ? describeSnapshotTime(snapshot.takenAt, op.list.now) : "its last use";
+  const plan = `The ${noun} on ${node} has ${nameVolumes((copy ?? planned).volumes)} as of ${time}.`;
   await requireConsent(op, [plan, ...describeLoss(op, planned, flags)], flags);
-  await finishOperation(op, await requestSet(op, "promote", parameters), flags, (set) => {
-    return `Promoted the standby of ${nameVolumes(set.volumes)} on ${set.owner?.node}`;
+  await finishOperation(op, await requestSet(op, "promote", parameters), flags, ({ volumes }) => {
+    return `Promoted the ${noun} of ${nameVolumes(volumes)} on ${node}`;
   });
+}
+
+/** The leader would stop the tasks before it finds that a retired directory is gone. */
+async function requireFiles(op: VolumeOperation, copy: FoundCopy): Promise<void> {
+  for (const volume of copy.volumes) {
+    const error = await checkVolume(op, toArchiveSource({ ...op, volume }, copy));
+    if (error && hasMessageCode(error, "volume-missing")) throw toTransferError(op, error);
+  }
 }
 
 export interface RestoreAtFlags extends SetFlags {
@@ -102,14 +117,14 @@ function requireFence(op: SetOperation, { needsNodeOff, owner }: ListedSet, flag
   );
 }
 
-function describeLoss(op: SetOperation, set: ListedSet, flags: SetFlags): readonly string[] {
+function describeLoss(op: SetOperation, set: ListedSet, flags: CopyFlags): readonly string[] {
   const { owner, services, fault } = set;
   const users = services.join(", ") || "Its users";
   const lines = [`${users} will lose everything that was written after that time.`];
   if (owner === undefined) return lines;
   if (owner.nodeState === "ready" && fault === undefined) {
     lines.push(`The tasks on ${owner.node} are stopped. Their files are kept as a retired copy.`);
-    if (set.operation?.kind !== "promote") return lines;
+    if (set.operation?.kind !== "promote" || flags.copy) return lines;
     return [
       ...lines,
       `${owner.node} is up, so this would lose nothing: skein volume move ${op.volume}`,
@@ -130,13 +145,17 @@ export async function finishOperation(
   if (flags.detach === true) {
     printNotice(`To see how far it is: skein volume ls`);
     printNotice(`To cancel it: ${formatCancelCommand(op, started)}`);
+    // The retired copy gets its ID at the switch, so its directory's identity stands for it.
+    const [old] = matchCopies(op.copies, started.owner?.nodeId ?? "");
+    if (old?.identity && !isCopyLost(old)) {
+      printNotice(describeRetiredCopy({ ...started, ...old, id: old.identity, isStandby: false }));
+    }
     return flags.json === true ? printJson(started) : print(op.volume);
   }
   const set = await followOperation(op, started);
   if (flags.json === true) printJson(set);
   else print(describe(set));
-  for (const copy of listNewlyRetired(op.set, set))
-    printNotice(describeRetiredCopy(op.volume, copy));
+  for (const copy of listNewlyRetired(op.set, set)) printNotice(describeRetiredCopy(copy));
 }
 
 export async function discardVolumeCopy(
@@ -162,16 +181,32 @@ export async function discardVolumeCopy(
 }
 
 /** A retired copy, a standby, or what is left of a removed volume, by the beginning of its ID. */
-function findCopy(op: SetOperation, prefix: string) {
+export function findCopy(op: SetOperation, prefix: string) {
   const all = op.list.sets.flatMap((set) => {
     const { id, volumes, standby, retired } = set;
-    const own = [{ id, node: undefined }, standby ?? []].flat().map((one) => ({ ...one, volumes }));
+    const own = [{ id, node: undefined }, standby ?? []]
+      .flat()
+      .map((one) => ({ ...one, volumes, identities: [] }));
     return [...retired, ...own]
       .filter((copy) => [...volumes, ...copy.volumes].includes(op.volume))
       .map((copy) => ({ set, copy }));
   });
-  const [found, other] = all.filter(({ copy }) => prefix !== "" && copy.id.startsWith(prefix));
+  const [found, other] = all.filter(
+    ({ copy }) =>
+      prefix !== "" && [copy.id, ...copy.identities].some((id) => id.startsWith(prefix)),
+  );
   if (found !== undefined && other === undefined) return found;
   const cause = found ? `several copies begin with ${prefix}` : `it has no copy ${prefix}`;
   throw refuseOperation(op, `${cause}\nThe column COPY has the IDs. Run: skein volume ls`);
+}
+
+type FoundCopy = ReturnType<typeof findCopy>["copy"];
+
+/** One volume of the copy, under the name by which its node sends it. */
+export function toArchiveSource(op: VolumeOperation, copy: FoundCopy): ListedCopy {
+  const at = copy.volumes.indexOf(op.volume);
+  if (at < 0 || copy.node === undefined) {
+    throw refuseOperation(op, "that copy has no files of it\nRun: skein volume ls");
+  }
+  return toUnlistedCopy(`${op.volume}@${copy.identities[at] ?? copy.id}`, copy);
 }

@@ -1,9 +1,17 @@
 /** `skein volume rm` deletes a copy of a volume. `forget` gives one up but keeps its files. */
 import type { ListedCopy } from "@skein/common/api/volume-responses";
-import { CommandError, type GlobalFlags, orFail, print, printJson } from "../shared/target.ts";
+import { isBindName } from "@skein/common/model/bind-label";
+import {
+  CommandError,
+  type GlobalFlags,
+  orFail,
+  print,
+  printJson,
+  printNotice,
+} from "../shared/target.ts";
 import { chooseOnlyCopy, isCopyLost, matchCopies, referToCopy } from "./volume-choice.ts";
-import { findOwningSet, listRecoveries } from "./volume-set-text.ts";
-import { fetchVolumeSets, requireConsent } from "./volume-sets.ts";
+import { describeForgottenCopy, findOwningSet, listRecoveries } from "./volume-set-text.ts";
+import { fetchVolumeSets, printKeptStandby, requireConsent } from "./volume-sets.ts";
 import {
   beginVolumeOperation,
   findSourceCopy,
@@ -32,6 +40,8 @@ export async function forgetVolume(volume: string, flags: Flags): Promise<void> 
   await retireListedCopy(op, copy);
   const files = isCopyLost(copy) ? "" : "; its files remain";
   print(`Tasks no longer wait for volume ${volume} on ${copy.node}${files}`);
+  if (files && !isBindName(volume)) printNotice(describeForgottenCopy(copy));
+  printKeptStandby(findOwningSet(sets, copy));
 }
 
 /** As in Docker, a wrong name does not stop the other removals. */

@@ -1,4 +1,6 @@
 /** What the commands say about volume sets. */
+
+import type { ListedCopy } from "@skein/common/api/volume-responses";
 import type { HistoryEntry, ListedSet } from "@skein/common/api/volume-set-responses";
 import { formatAge } from "../../output/age.ts";
 import { formatSize } from "../../output/text.ts";
@@ -61,11 +63,28 @@ export function listNewlyRetired(
   return after.retired.filter(({ id, isDiscarding }) => !known.has(id) && !isDiscarding);
 }
 
-export function describeRetiredCopy(volume: string, copy: ListedRetiredCopy): string {
+export function describeRetiredCopy(
+  copy: Pick<ListedRetiredCopy, "id" | "node" | "volumes" | "isStandby">,
+): string {
+  const { node, volumes, isStandby } = copy;
   const id = formatCopyId(copy);
-  const old = copy.isStandby ? `standby on ${copy.node} is` : `files on ${copy.node} are`;
-  const discard = `skein volume discard ${volume} --copy ${id}`;
-  return `The old ${old} kept as the retired copy ${id}.\nTo delete it: ${discard}`;
+  const old = isStandby ? `standby on ${node} is` : `files on ${node} are`;
+  return [
+    `The old ${old} kept as the retired copy ${id}.`,
+    ...volumes.map((name) => `To read it: skein volume backup ${name} FILE --copy ${id}`),
+    `To bring it back: skein volume promote ${volumes[0]} --copy ${id}`,
+    `To delete it: skein volume discard ${volumes[0]} --copy ${id}`,
+  ].join("\n");
+}
+
+/** No set lists such a copy, so its node names it. `successor` has taken over its tasks. */
+export function describeForgottenCopy({ volume, node }: ListedCopy, successor?: string): string {
+  const words = `--node ${node} ${volume} FILE`;
+  const from = successor ? ` --from ${successor}` : "";
+  return (
+    `To read them: skein volume backup ${words}\n` +
+    `To bring them back after that: skein volume restore --replace${from} ${words}`
+  );
 }
 
 /** What `skein volume promote` would use. */

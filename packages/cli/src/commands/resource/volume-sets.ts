@@ -10,7 +10,14 @@ import { callRoute, toCommandError } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, orFail, printNotice } from "../shared/target.ts";
 import { chooseOnlyCopy, listCurrentCopies, matchCopies } from "./volume-choice.ts";
 import { toUnlistedCopy } from "./volume-labels.ts";
-import { describePhase, describeProgress, findOwningSet } from "./volume-set-text.ts";
+import {
+  describePhase,
+  describeProgress,
+  describeRetiredCopy,
+  findOwningSet,
+  findStandby,
+  listNewlyRetired,
+} from "./volume-set-text.ts";
 import { beginVolumeOperation } from "./volume-table.ts";
 import type { VolumeOperation } from "./volume-transfer.ts";
 
@@ -194,7 +201,8 @@ export async function followOperation(
   }
   if (set.lastOperation?.warning !== undefined) printNotice(set.lastOperation.warning);
   if (set.lastOperation?.error === undefined) return set;
-  throw refuseOperation(op, set.lastOperation.error);
+  const kept = listNewlyRetired(started, set).map(describeRetiredCopy);
+  throw refuseOperation(op, [set.lastOperation.error, ...kept].join("\n"));
 }
 
 export function formatCancelCommand(op: VolumeOperation, { owner, volumes }: ListedSet): string {
@@ -218,4 +226,11 @@ export async function discardRetiredCopy(op: SetOperation, copyId: string): Prom
   if (left === undefined) return;
   const later = `its node ${left.node} is down\nThe node deletes the copy when it is back.`;
   throw refuseOperation(op, left.isDiscarding ? later : (left.error ?? "it is still there"));
+}
+
+/** The leader retires a standby when another directory takes its volume's place. */
+export function printKeptStandby(set: ListedSet | undefined): void {
+  const standby = findStandby(set);
+  if (set && standby?.snapshot)
+    printNotice(describeRetiredCopy({ ...set, ...standby, isStandby: true }));
 }

@@ -5,9 +5,11 @@ import { formatSize } from "../../output/text.ts";
 import { callRoute } from "../shared/requests.ts";
 import { print, printJson, printNotice, printTable } from "../shared/target.ts";
 import {
+  describeRetiredCopy,
   describeSnapshotTime,
   findStandby,
   formatSnapshotTime,
+  listNewlyRetired,
   nameVolumes,
 } from "./volume-set-text.ts";
 import {
@@ -39,6 +41,8 @@ export async function snapshotVolume(
       `Took a snapshot of ${nameVolumes(set.volumes)} at ${formatSnapshotTime(takenAt)}: ` +
         `${formatSize(bytes)} on ${set.standby.node}, after a pause of ${pauseMs} ms`,
     );
+    // The snapshot may have found that the disk is older than the standby.
+    for (const copy of listNewlyRetired(op.set, set)) printNotice(describeRetiredCopy(copy));
   }
   if (sendsOffsite) {
     set = await runAttempt({ ...op, what: `send volume ${volume} off site` }, "backups");
@@ -60,7 +64,9 @@ async function runAttempt(op: SetOperation, kind: "snapshots" | "backups"): Prom
   };
   const watch = { describe, advice: "Run: skein volume ls", isQuiet: true };
   const set = await watchSet(op, await requestSet(op, "snapshot", { offsite }), watch);
-  if (set !== undefined && set[kind].error === undefined) return set;
+  // The leader also drops a request when the set's coverage ends.
+  const isDone = offsite ? set?.offsite?.savedAt !== op.set?.offsite?.savedAt : set?.standby;
+  if (set && isDone && set[kind].error === undefined) return set;
   throw refuseOperation(op, set?.[kind].error ?? "it no longer has snapshots\nRun: skein status");
 }
 

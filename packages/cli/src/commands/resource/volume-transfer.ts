@@ -92,6 +92,9 @@ export async function deleteVolumeFiles(op: VolumeOperation, copy: ListedCopy): 
 
 /** A node calls every transfer a move, because it does not know the command. */
 export function toTransferError({ what }: VolumeOperation, error: ApiCallError): CommandError {
-  const message = error.message.replace(/^Cannot move volume .*?: /, "");
+  const message = error.message
+    .replace(/^Cannot move volume .*?: /, "")
+    // A node before 0.11.0 takes NAME@ID for an invalid name.
+    .replace(/: create \S+@.*/, " runs an earlier release\nRun: skein upgrade");
   return toCommandError({ ...error, message }, what);
 }

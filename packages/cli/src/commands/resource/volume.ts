@@ -74,6 +74,9 @@ function addTransferCommands(volume: SkeinCommand): void {
     .subcommand("backup <volume>", "Save a volume of any node to a file on this machine")
     .argument("<file>", "File to write, a gzipped tar archive")
     .option("--node <node>", HOLDER)
+    .addOption(
+      new Option("--copy <id>", "Save this retired copy or standby").conflicts(["node", "live"]),
+    )
     .option("--live", "Copy it even while it is in use. Not safe for a database's files")
     .option("-f, --force", "Overwrite an existing file")
     .examples("skein volume backup pgdata pgdata.tar.gz")
@@ -129,7 +132,7 @@ function addSnapshotCommands(volume: SkeinCommand): void {
   volume
     .subcommand("promote <volume>", "Start a volume's tasks on its standby, losing later writes")
     .option("--from <node>", HOLDER)
-    .option("--copy <id>", "Use this retired standby instead")
+    .option("--copy <id>", "Use this retired copy instead")
     .option(...NODE_IS_OFF)
     .option(...YES)
     .option(...DETACH)

@@ -4,6 +4,7 @@
  *   volumes/<name>/_data         what tasks see
  *   volumes/<name>/volume.json   when it was made, its labels and its options
  *   volumes/<name>/identity      a random id of this copy. Archives leave it out
+ *   volumes/<name>/sequence      grows with each snapshot. Archives leave it out too
  *   volumes/.removed/<name>      the user removed or replaced it, and the leader may not know yet
  */
 
@@ -32,6 +33,15 @@ export const volumeFileSchema = v.object({
 export type VolumeFile = Decoded<typeof volumeFileSchema>;
 
 export const IDENTITY = /^[0-9a-f]{24}$/;
+
+/** Holds, by identity, the directories that another copy has displaced. */
+export const RETIRED = ".retired";
+
+export function readIdentity(root: string, place: string): string | undefined {
+  const path = join(root, place, "identity");
+  const text = fs.existsSync(path) ? fs.readFileSync(path, "utf8").trim() : "";
+  return IDENTITY.test(text) ? text : undefined;
+}
 
 export class VolumeInventory implements VolumeDisk {
   readonly locks: VolumeLockFile;
@@ -69,7 +79,9 @@ export class VolumeInventory implements VolumeDisk {
     const hasData = options
       ? ["bind", "disk"].includes(getVolumeStorage(options))
       : hasFiles(join(directory, "_data"));
-    const identity = attempt(() => this.#identify(join(directory, "identity")));
+    const identity = attempt(
+      () => readIdentity(this.#root, name) ?? this.#identify(join(directory, "identity")),
+    );
     return { name, ...(identity && { identity }), ...(hasData && { hasData }) };
   }
 
@@ -80,7 +92,9 @@ export class VolumeInventory implements VolumeDisk {
   /** True if someone has deleted `_data`, and only our own files are left. */
   hasOnlyMetadata(name: string): boolean {
     const entries = attempt(() => fs.readdirSync(join(this.#root, name)));
-    return entries?.every((entry) => entry === "volume.json" || entry === "identity") === true;
+    return (
+      entries?.every((entry) => /^(volume\.json|identity|sequence(\.new)?)$/.test(entry)) === true
+    );
   }
 
   /** Returns false if the disk has no room for the record. */
@@ -126,8 +140,6 @@ export class VolumeInventory implements VolumeDisk {
   }
 
   #identify(path: string): string {
-    const stored = fs.existsSync(path) ? fs.readFileSync(path, "utf8").trim() : "";
-    if (IDENTITY.test(stored)) return stored;
     const identity = randomBytes(12).toString("hex");
     replaceFile(path, `${identity}\n`);
     syncDirectory(this.#root);

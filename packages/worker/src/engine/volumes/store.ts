@@ -7,10 +7,9 @@
  * or file system directly (mounts.ts), so removing the volume cannot delete them.
  */
 
-import { type ChildProcessWithoutNullStreams, execFile, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFile, spawn } from "node:child_process";
 import { existsSync, promises as fs, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve as resolvePath } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { validateVolumeName } from "@skein/common/model/volume-name";
@@ -22,6 +21,7 @@ import {
 import { fail, ok, type Result } from "@skein/common/result";
 import { decodeJson } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { startBackground, waitForSuccess } from "@skein/common/system/process/background";
 import { canMapMultipleUids, wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
 import { HOST_TOOL_TIMEOUT_MS } from "../../limits.ts";
@@ -168,9 +168,9 @@ export class VolumeStore {
     });
   }
 
-  /** With `isLive`, files may change while they are read. */
-  send(name: string, output: Writable, isLive = false): Promise<void> {
-    return packVolume(join(this.root, name), output, isLive);
+  /** `place` is a volume's name or directory. With `isLive`, files may change meanwhile. */
+  send(place: string, output: Writable, isLive = false): Promise<void> {
+    return packVolume(resolvePath(this.root, place), output, isLive);
   }
 
   /**
@@ -330,8 +330,8 @@ async function packVolume(directory: string, output: Writable, isLive: boolean):
   if ((await fs.lstat(data)).isSymbolicLink()) {
     throw new Error(`${data} is a symbolic link; mount its target at ${directory} instead`);
   }
-  const tar = spawn(
-    ...wrapInUserNamespace("tar", [
+  const tar = startBackground(
+    wrapInUserNamespace("tar", [
       "-C",
       directory,
       ...PRESERVE_OPTIONS,
@@ -341,7 +341,8 @@ async function packVolume(directory: string, output: Writable, isLive: boolean):
       ...MEMBERS,
     ]),
   );
-  output.once("close", () => tar.stdout.destroy());
+  // The client may have left already, and tar would then wait for ever.
+  finished(output, { readable: false }).catch(() => tar.stdout.destroy());
   tar.stdout.pipe(output, { end: false });
   // GNU tar exits with 1 if a file changed or vanished while it was read.
   await waitForSuccess(tar, isLive ? 1 : 0);
@@ -359,7 +360,7 @@ function selectAttributes(): readonly string[] {
 
 async function unpackVolume(directory: string, input: Readable): Promise<void> {
   const options = ["-C", directory, ...PRESERVE_OPTIONS, ...selectAttributes()];
-  const tar = spawn(...wrapInUserNamespace("tar", [...options, "-xpf", "-", ...MEMBERS]));
+  const tar = startBackground(wrapInUserNamespace("tar", [...options, "-xpf", "-", ...MEMBERS]));
   tar.stdin.on("error", () => input.resume()); // The exit status of tar reports the error.
   const received = finished(input);
   received.catch(() => tar.kill());
@@ -373,16 +374,4 @@ async function unpackVolume(directory: string, input: Readable): Promise<void> {
 /** Resolves when the file system of `path` has written everything to its disk. */
 export function flushFileSystem(path: string): Promise<void> {
   return waitForSuccess(spawn("sync", ["-f", path]));
-}
-
-async function waitForSuccess(child: ChildProcessWithoutNullStreams, codeMax = 0): Promise<void> {
-  let stderr: string | undefined;
-  child.stderr.on("data", (chunk: Buffer) => {
-    stderr ??= chunk.toString().trim();
-  });
-  const [code] = await once(child, "close");
-  if (code !== null && code <= codeMax) return;
-  const [reason = ""] = (stderr ?? "the transfer was interrupted").split("\n", 1);
-  // tar reports a full disk as a short write.
-  throw new Error(/Wrote only \d+ of/.test(reason) ? `the disk is full (${reason})` : reason);
 }

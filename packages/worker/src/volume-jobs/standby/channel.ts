@@ -12,7 +12,7 @@
  */
 import { once } from "node:events";
 import { type Readable, Writable } from "node:stream";
-import { snapshotSchema } from "@skein/common/model/volume-set";
+import { sequencesSchema, snapshotSchema } from "@skein/common/model/volume-set";
 import { count, type Decoded, decodeJson, shortText, text } from "@skein/common/schema";
 import * as v from "valibot";
 import { offerSchema, TRANSFER_PLANS } from "./rules.ts";
@@ -28,7 +28,13 @@ const [MESSAGE, DATA, PROGRESS] = [0, 1, 2];
 
 const messageSchema = v.variant("kind", [
   offerSchema,
-  v.object({ kind: v.literal("ready"), plan: v.picklist(TRANSFER_PLANS), sequence: count }),
+  v.object({
+    kind: v.literal("ready"),
+    plan: v.picklist(TRANSFER_PLANS),
+    sequence: count,
+    /** Of its newest snapshot. Absent before 0.11.0. */
+    sequences: sequencesSchema,
+  }),
   v.object({ kind: v.literal("end") }),
   v.object({
     kind: v.literal("commit"),
@@ -46,6 +52,10 @@ export class TransferChannel {
   readonly #abort = new AbortController();
   /** Aborted, with the cause, when the channel closes. */
   readonly signal: AbortSignal = this.#abort.signal;
+  /** This side is reading its own files, so the peer has nothing to say. */
+  isWorking = false;
+  /** The transfer has stalled although the peer was taking all that it got. */
+  isOwnStall = false;
   readonly #input: Readable;
   readonly #output: Writable;
   readonly #frames: AsyncGenerator<Buffer | Message, never>;
@@ -59,7 +69,10 @@ export class TransferChannel {
     this.#output = output;
     this.#frames = this.#decode();
     const stalled = `the transfer made no progress for ${Math.round(stallMs / 1000)} s`;
-    this.#stall = setTimeout(() => this.close(new Error(stalled)), stallMs).unref();
+    this.#stall = setTimeout(() => {
+      this.isOwnStall = this.isWorking && !output.writableNeedDrain;
+      this.close(new Error(stalled));
+    }, stallMs).unref();
     for (const stream of [input, output]) {
       stream.on("error", (error) => this.close(new Error(`the link broke (${error.message})`)));
     }
@@ -83,6 +96,7 @@ export class TransferChannel {
   }
 
   send(message: Message): Promise<void> {
+    this.isWorking = false;
     return this.#write(MESSAGE, Buffer.from(JSON.stringify(message)));
   }
 

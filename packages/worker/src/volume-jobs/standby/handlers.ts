@@ -25,7 +25,7 @@ export function createStandbyHandlers(
     install: async (job, { signal }) => {
       await standbys
         .take(job.standbyId, signal, (standby) => installStandby(deps, standby, job, signal))
-        .catch(failOnStandby);
+        .catch(fail(`the copy on ${nodeName}: `));
       await report();
       return {};
     },

@@ -8,11 +8,11 @@
  *       synchronous, so none starts in between.
  */
 import { randomBytes } from "node:crypto";
-import { existsSync, promises as fs, readFileSync, renameSync } from "node:fs";
+import { existsSync, promises as fs, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { VolumeDirectory, VolumeJobOf } from "@skein/common/model/volume-job";
 import { validateVolumeName } from "@skein/common/model/volume-name";
-import { IDENTITY } from "../../engine/volumes/inventory.ts";
+import { IDENTITY, RETIRED, readIdentity } from "../../engine/volumes/inventory.ts";
 import { checkUnpackedVolume } from "../../engine/volumes/store.ts";
 import {
   createDirectory,
@@ -23,8 +23,6 @@ import {
 } from "./files.ts";
 import { sealStandby } from "./rules.ts";
 import type { Standby } from "./standby.ts";
-
-const RETIRED = ".retired";
 
 export interface InstallDeps extends Pick<StandbyDeps, "root" | "log"> {
   /** Also names those that only read. */
@@ -43,7 +41,7 @@ export async function installStandby(
   await standby.waitForReaders(signal);
   // B6.
   const pending = volumes.filter(({ name, identity }) => readIdentity(root, name) !== identity);
-  // The job that undoes a cancelled restore names the directories that the restore has retired.
+  // To promote a retired copy or undo a cancelled restore, the job names retired directories.
   const isRetired = ({ identity }: VolumeDirectory): boolean =>
     readIdentity(root, join(RETIRED, identity)) === identity;
   const fresh = pending.filter((volume) => !isRetired(volume));
@@ -68,6 +66,9 @@ async function giveIdentities(
   volumes: readonly VolumeDirectory[],
   epoch: number,
 ): Promise<void> {
+  if (!existsSync(standby.directory)) {
+    throw new Error(`its files are gone\nRun: skein volume move --cancel ${volumes[0]?.name}`);
+  }
   await standby.requireSnapshot();
   for (const { name } of volumes) {
     await checkUnpackedVolume(join(standby.data, name)).catch((cause: unknown) => {
@@ -126,12 +127,6 @@ function moveAway(from: string, to: string): void {
     if (Reflect.get(Object(cause), "code") !== "EBUSY") throw cause;
     throw new Error(`a disk is mounted at ${from}; unmount it first`, { cause });
   }
-}
-
-function readIdentity(root: string, place: string): string | undefined {
-  const path = join(root, place, "identity");
-  const text = existsSync(path) ? readFileSync(path, "utf8").trim() : "";
-  return IDENTITY.test(text) ? text : undefined;
 }
 
 function requireValid(volumes: readonly VolumeDirectory[]): void {

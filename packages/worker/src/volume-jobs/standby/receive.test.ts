@@ -24,14 +24,39 @@ const copier: VolumeCopier = {
     fs.writeFile(index, "").then(() => ok({ digest: "old", bytes: 0 })),
 };
 
-describe("a standby that cannot apply its patches", () => {
+describe("a standby", () => {
   let root: string;
   beforeEach(async () => {
     root = await fs.mkdtemp(join(tmpdir(), "skein-receive-"));
   });
   afterEach(() => fs.rm(root, { recursive: true }));
 
-  it("acknowledges no further snapshot", async () => {
+  it("is read before a transfer that comes later", async () => {
+    const { signal } = new AbortController();
+    const deps = { root, nodeName: "n", bootId: "b", copier, reserveBytes: 0, stallMs: 1 };
+    const standby = new Standby({ ...deps, log: silentLog }, "s", signal);
+    await standby.save({
+      ...EMPTY_STANDBY,
+      files: { snapshot: { takenAt: 1, pauseMs: 0, bytes: 0 } },
+    });
+    await fs.mkdir(standby.data);
+    const order: string[] = [];
+    const transfer = () => standby.exclusive(signal, async () => order.push("transfer"));
+    await Promise.all([transfer(), standby.read(async () => order.push("read")), transfer()]);
+    expect(order).to.deep.equal(["transfer", "read", "transfer"]);
+  });
+
+  it("is blamed for a stall of a working owner only if it takes no data", async () => {
+    for (const bytes of [1, 2 ** 20]) {
+      const channel = new TransferChannel(new PassThrough(), new PassThrough(), 1);
+      channel.isWorking = true;
+      channel.createFileStream().write(Buffer.alloc(bytes));
+      await channel.read("stored").catch(errorMessage);
+      expect(channel.isOwnStall).to.equal(bytes === 1);
+    }
+  });
+
+  it("acknowledges no further snapshot if it cannot apply its patches", async () => {
     const [stallMs, { signal }] = [60_000, new AbortController()];
     const deps = { root, nodeName: "n", bootId: "b", copier, reserveBytes: 0, stallMs };
     const standby = new Standby({ ...deps, log: silentLog }, "s", signal);

@@ -3,6 +3,7 @@ import { createReadStream, existsSync, promises as fs } from "node:fs";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { errorMessage } from "@skein/common/error-message";
+import { getLowBytes, measureDiskSpace } from "../../engine/disk-space.ts";
 import type { CopyOptions, PatchSummary } from "../copy/interfaces.ts";
 import type { MessageOf, TransferChannel } from "./channel.ts";
 import {
@@ -14,6 +15,7 @@ import {
   withTemporaryPath,
 } from "./files.ts";
 import {
+  getHeldSequences,
   getNextSequence,
   type Offer,
   planTransfer,
@@ -24,6 +26,9 @@ import {
 } from "./rules.ts";
 import type { Standby } from "./standby.ts";
 
+/** An automatic standby leaves this multiple of the space at which a disk counts as low. */
+const LOW_DISK_MARGIN = 1.25;
+
 /** What a patch is added to. */
 type Base = Pick<StandbyState, "files" | "queue">;
 
@@ -32,6 +37,7 @@ interface Receiver {
   readonly channel: TransferChannel;
   readonly transfer: Transfer;
   readonly options: CopyOptions;
+  readonly reserveBytes: number;
 }
 
 /** Resolves with the acknowledgement. The caller then applies the queue. */
@@ -41,8 +47,9 @@ export async function receivePatch(
   { offer, epoch }: { readonly offer: Offer; readonly epoch: number },
 ): Promise<MessageOf<"stored">> {
   const { signal, showProgress: onProgress } = channel;
-  if (offer.mode === "final") await standby.waitForReaders(signal);
-  const failure = await standby.applyQueue().catch(errorMessage);
+  const isUrgent = offer.mode === "final";
+  if (isUrgent) await standby.waitForReaders(signal);
+  const failure = await standby.applyQueue(isUrgent).catch(errorMessage);
   const { isRead, deps } = standby;
   const transfer = {
     offer,
@@ -51,10 +58,20 @@ export async function receivePatch(
     bootId: deps.bootId,
     hasFiles: existsSync(standby.data),
   };
-  const receiver = { standby, channel, transfer, options: { signal, onProgress } };
   const plan = unwrap(planTransfer(standby.state, transfer));
-  await channel.send({ kind: "ready", plan, sequence: getNextSequence(standby.state) });
+  if (plan === "seed") await createDirectory(deps.root, deps.root);
+  const sequences = getHeldSequences(standby.state);
+  await channel.send({ kind: "ready", plan, sequence: getNextSequence(standby.state), sequences });
   if (plan === "skip") return { kind: "stored" };
+  const lowBytes = offer.automatic ? getLowBytes(measureDiskSpace(deps.root)) : 0;
+  const reserveBytes = Math.max(deps.reserveBytes, LOW_DISK_MARGIN * lowBytes);
+  const receiver = {
+    standby,
+    channel,
+    transfer,
+    reserveBytes,
+    options: { signal, onProgress, isUrgent },
+  };
   const warnings = failure ? [`a patch could not be applied, and was replaced: ${failure}`] : [];
   if (plan === "seed") {
     if (standby.state.last !== undefined) warnings.push("its files were gone, and were sent again");
@@ -65,16 +82,17 @@ export async function receivePatch(
     await enqueue(receiver, { files, queue });
   }
   // A standby that cannot apply its patches cannot be promoted, so the snapshot must not count.
-  if (offer.mode === "final" || failure) await standby.applyQueue();
+  if (isUrgent || failure) await standby.applyQueue(isUrgent);
   const warning = warnings[0] ?? standby.state.limitation;
   return { kind: "stored", ...(warning && { warning }) };
 }
 
 /** An empty standby has nothing to lose, so the patch is applied as it arrives. */
 async function seed(receiver: Receiver): Promise<void> {
-  const { standby, channel, transfer, options } = receiver;
-  const { root, copier, reserveBytes } = standby.deps;
-  await createDirectory(root, root);
+  const { standby, channel, transfer, options, reserveBytes } = receiver;
+  const { root, copier } = standby.deps;
+  // Each attempt would otherwise fill the disk up to the reserve.
+  await requireRoom(root, transfer.offer.automatic?.seedBytes ?? 0, reserveBytes);
   await withTemporaryPath(root, async (path) => {
     await fs.mkdir(path, { mode: 0o700 });
     const input = Readable.from(channel.readFile(), { objectMode: false });
@@ -90,8 +108,8 @@ async function seed(receiver: Receiver): Promise<void> {
 }
 
 /** Patches that could not be applied stay in the stored state until the new one replaces them. */
-function sendIndex({ standby, channel, options }: Receiver): Promise<Base> {
-  const { root, copier, reserveBytes } = standby.deps;
+function sendIndex({ standby, channel, options, reserveBytes }: Receiver): Promise<Base> {
+  const { root, copier } = standby.deps;
   return withTemporaryPath(root, async (index) => {
     await requireRoom(root, 0, reserveBytes);
     const { digest } = unwrap(await copier.buildIndex(standby.data, index, options));
@@ -107,8 +125,8 @@ function sendIndex({ standby, channel, options }: Receiver): Promise<Base> {
 }
 
 function enqueue(receiver: Receiver, { files, queue }: Base): Promise<void> {
-  const { standby, channel, transfer, options } = receiver;
-  const { root, copier, reserveBytes } = standby.deps;
+  const { standby, channel, transfer, options, reserveBytes } = receiver;
+  const { root, copier } = standby.deps;
   return withTemporaryPath(root, async (path) => {
     await saveFile(channel.readFile(), path, reserveBytes);
     const summary = unwrap(await copier.verifyPatch(path, options));

@@ -21,6 +21,13 @@ export const STANDBY_FORMAT = 1;
 /** Patches that may wait while a backup reads the standby: four hours of the fastest schedule. */
 const STANDBY_PATCHES_MAX = 48;
 
+/** These are no fault of the standby's node. Owners know them by their text, so it must stay. */
+export const REFUSALS = {
+  unlisted: "the node expects no snapshots of this volume from here",
+  sealed: "the volume has a new owner, or is about to get one",
+  read: "an off-site backup is still reading it; snapshots resume when that has ended",
+};
+
 const mark = v.exactOptional(v.literal(true));
 const snapshot = v.exactOptional(snapshotSchema);
 
@@ -55,6 +62,8 @@ export const offerSchema = v.object({
   kind: v.literal("offer"),
   mode: v.picklist(["snapshot", "prepare", "final"]),
   verifies: flag,
+  /** For an automatic standby. `seedBytes` estimates a first copy, and is 0 if unknown. */
+  automatic: v.exactOptional(v.object({ seedBytes: count })),
   next: v.exactOptional(v.object({ sequence: count, baseDigest: shortText })),
 });
 export type Offer = Decoded<typeof offerSchema>;
@@ -96,7 +105,7 @@ export function planTransfer(
   { offer, epoch, bootId, hasFiles, isRead }: Transfer,
 ): Result<TransferPlan, string> {
   const { last, files, queue } = state;
-  if (epoch < state.epochMin) return fail("the volume has a new owner, or is about to get one");
+  if (epoch < state.epochMin) return fail(REFUSALS.sealed);
   if (!hasFiles) return ok("seed");
   const newest = queue.at(-1) ?? files;
   if (offer.mode === "prepare" && newest.snapshot !== undefined) return ok("skip"); // B3
@@ -108,7 +117,7 @@ export function planTransfer(
   const isStuck = queue.length > 0 && !isRead;
   const compares = !isNext || offer.verifies || isStuck || state.isInstalling === true;
   if (isRead && queue.length >= (compares ? 1 : STANDBY_PATCHES_MAX)) {
-    return fail("an off-site backup is still reading it; snapshots resume when that has ended");
+    return fail(REFUSALS.read);
   }
   return ok(compares ? "compare" : "continue");
 }

@@ -5,7 +5,7 @@
  *
  * An index only saves work. Without one that fits, the standby sends its own.
  */
-import { promises as fs } from "node:fs";
+import { existsSync, promises as fs } from "node:fs";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { finished } from "node:stream/promises";
@@ -26,13 +26,20 @@ import {
   saveFile,
   unwrap,
   withTemporaryPath,
+  writeDurably,
 } from "./files.ts";
-import { type NodeStandbys, UNLISTED_SENDER } from "./standbys.ts";
+import { isOutdated, REFUSALS, raiseSequence, type Sequences } from "./rules.ts";
+import type { NodeStandbys } from "./standbys.ts";
 
 /** The standby's node may learn of a transfer later than the owner, or be restarting. */
 export const STANDBY_DIAL_MS = 15_000;
 /** The longest pause between two attempts. */
 const STANDBY_REDIAL_MS_MAX = 500;
+
+const OUTDATED: VolumeJobResult = {
+  error: "the volume's disk is older than its standby, which is kept for skein volume promote",
+  isOutdated: true,
+};
 
 type Job = VolumeJobOf<"capture">;
 
@@ -40,7 +47,7 @@ export interface SendDeps extends StandbyDeps {
   readonly nodeId: NodeId;
   readonly network: Network;
   readonly dialMs: number;
-  readonly volumes: Pick<VolumeStore, "find" | "inventory">;
+  readonly volumes: Pick<VolumeStore, "find" | "size" | "inventory">;
   readonly writers: Pick<VolumeWriters, "freeze" | "watch">;
   readonly standbys: Pick<NodeStandbys, "receive">;
 }
@@ -54,6 +61,7 @@ interface Session {
   readonly reserveBytes: number;
   /** A directory for this capture alone. */
   readonly scratch: string;
+  readonly sequences: Sequences;
 }
 
 export async function sendPatch(
@@ -63,32 +71,45 @@ export async function sendPatch(
 ): Promise<VolumeJobResult> {
   const reserveBytes = job.mode === "snapshot" ? deps.reserveBytes : NODE_FREE_BYTES_MIN;
   await requireSources(deps, job);
+  const sequences = await readSequences(deps, job);
+  if (isOutdated(sequences, job.sequences)) return OUTDATED; // B8
   await requireRoom(deps.root, 0, reserveBytes);
   const channel = await connect(deps, job, signal);
+  if (typeof channel === "string") return toStandbyFailure(channel);
   const cancel = (): void => channel.close(signal.reason);
   signal.addEventListener("abort", cancel);
   try {
     signal.throwIfAborted();
     return await withTemporaryPath(deps.root, async (scratch) => {
       await fs.mkdir(scratch, { mode: 0o700 });
-      return transfer({ deps, job, channel, onProgress, reserveBytes, scratch });
+      return transfer({ deps, job, channel, onProgress, reserveBytes, scratch, sequences });
     });
   } catch (error) {
-    throw channel.signal.reason ?? error;
+    const { reason } = channel.signal;
+    if (!reason || signal.aborted || channel.isOwnStall) throw reason ?? error;
+    return toStandbyFailure(errorMessage(reason));
   } finally {
     signal.removeEventListener("abort", cancel);
     channel.close();
   }
 }
 
+function toStandbyFailure(error: string): VolumeJobResult {
+  const isRefusal = Object.values(REFUSALS).some((text) => error.includes(text));
+  return isRefusal ? { error } : { error, isStandbyFault: true };
+}
+
 async function transfer(session: Session): Promise<VolumeJobResult> {
   const { deps, job, channel, scratch } = session;
   const directory = joinId(join(deps.root, INDEXES), job.to.standbyId);
   const suffix = `.${job.epoch}.${deps.bootId}`;
+  channel.isWorking = true;
   const own = await findIndex(session, directory, suffix);
   const offer = { mode: job.mode, verifies: job.verifies === true, ...(own && { next: own.next }) };
-  await channel.send({ kind: "offer", ...offer });
-  const { plan, sequence } = await channel.read("ready");
+  const automatic = job.isAutomatic && { seedBytes: own ? 0 : await measureSources(session) };
+  await channel.send({ kind: "offer", ...offer, ...(automatic && { automatic }) });
+  const { plan, sequence, sequences: held } = await channel.read("ready");
+  if (isOutdated(session.sequences, held)) return OUTDATED; // B8
   if (plan === "skip") return {};
   let index = plan === "continue" ? own?.path : undefined;
   if (plan === "compare") {
@@ -100,8 +121,10 @@ async function transfer(session: Session): Promise<VolumeJobResult> {
   const stored = channel.read("stored");
   stored.catch(() => undefined);
   const nextIndex = job.mode === "final" ? undefined : join(scratch, "next");
+  channel.isWorking = true;
   const { digest, takenAt, pauseMs, bytes } = await capture(session, index, nextIndex);
-  const result = job.mode === "prepare" ? {} : { snapshot: { takenAt, pauseMs, bytes } };
+  const sequences = job.mode === "prepare" ? undefined : await raiseSequences(session, takenAt);
+  const result = sequences && { snapshot: { takenAt, pauseMs, bytes, sequences } };
   await channel.send({ kind: "commit", sequence, digest, ...result });
   const { warning } = await stored;
   await fs.rm(directory, { recursive: true, force: true });
@@ -114,13 +137,49 @@ async function transfer(session: Session): Promise<VolumeJobResult> {
   return { ...result, ...(warning && { warning }) };
 }
 
-async function findIndex({ deps, channel }: Session, directory: string, suffix: string) {
+async function readSequences({ root }: SendDeps, job: Job): Promise<Sequences> {
+  const sequences: Record<string, number> = {};
+  for (const { name, identity } of job.volumes) {
+    const path = join(root, name, "sequence");
+    sequences[identity] = existsSync(path) ? Number(await fs.readFile(path, "utf8")) || 0 : 0;
+  }
+  return sequences;
+}
+
+/** B8. A move from a full disk goes on with the old number. */
+async function raiseSequences(
+  { deps, job, sequences }: Session,
+  takenAt: number,
+): Promise<Sequences> {
+  const raised = { ...sequences };
+  for (const { name, identity } of job.volumes) {
+    const next = raiseSequence(sequences[identity] ?? 0, takenAt);
+    try {
+      await writeDurably(join(deps.root, name, "sequence"), `${next}\n`);
+      raised[identity] = next;
+    } catch (error) {
+      if (job.mode !== "final") throw error;
+    }
+  }
+  return raised;
+}
+
+async function measureSources({ deps, job }: Session): Promise<number> {
+  let bytes = 0;
+  for (const { name } of job.volumes) bytes += await deps.volumes.size(join(deps.root, name));
+  return Math.max(0, bytes);
+}
+
+async function findIndex({ deps, job, channel }: Session, directory: string, suffix: string) {
   const name = (await fs.readdir(directory).catch(() => [])).find((one) => one.endsWith(suffix));
   if (name === undefined) return undefined;
   const path = join(directory, name);
   const now = new Date();
   await fs.utimes(directory, now, now); // Keeps it from `sweepIndexes`.
-  const found = await deps.copier.verifyIndex(path, { signal: channel.signal });
+  const found = await deps.copier.verifyIndex(path, {
+    signal: channel.signal,
+    isUrgent: job.mode === "final",
+  });
   if (!found.ok) return undefined;
   return {
     path,
@@ -179,14 +238,19 @@ async function requireSources({ volumes, nodeName }: SendDeps, job: Job): Promis
   }
 }
 
-async function connect(deps: SendDeps, job: Job, signal: AbortSignal): Promise<TransferChannel> {
+/** Returns the cause if it gives up. */
+async function connect(
+  deps: SendDeps,
+  job: Job,
+  signal: AbortSignal,
+): Promise<TransferChannel | string> {
   const deadline = performance.now() + deps.dialMs;
   for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, STANDBY_REDIAL_MS_MAX)) {
     try {
       return await dial(deps, job);
     } catch (error) {
       const cause = `cannot reach the standby at ${job.to.controlAddress}: ${errorMessage(error)}`;
-      if (performance.now() > deadline) throw new Error(cause, { cause: error });
+      if (performance.now() > deadline) return cause;
     }
     await sleep(pauseMs, undefined, { signal });
   }
@@ -198,7 +262,7 @@ async function dial(deps: SendDeps, { to, epoch }: Job): Promise<TransferChannel
     const [input, output] = [new PassThrough(), new PassThrough()];
     const isAccepted = deps.standbys.receive({ ...to, epoch }, output, input);
     if (isAccepted) return new TransferChannel(input, output, stallMs);
-    throw new Error(UNLISTED_SENDER);
+    throw new Error(REFUSALS.unlisted);
   }
   const query = new URLSearchParams({ id: to.standbyId, epoch: `${epoch}` }).toString();
   const target = {

@@ -86,9 +86,9 @@ export class Standby {
   }
 
   /** B4, B5. Only the end of the node interrupts it. */
-  async applyQueue(): Promise<void> {
+  async applyQueue(isUrgent = false): Promise<void> {
     if (this.isRead || !existsSync(this.data)) return;
-    const options = { signal: this.#closed, onProgress: () => this.onProgress?.() };
+    const options = { signal: this.#closed, isUrgent, onProgress: () => this.onProgress?.() };
     for (const { sequence } of this.state.queue) {
       // A killed agent may have left a state that is visible, but not durable.
       await syncPath(this.directory);

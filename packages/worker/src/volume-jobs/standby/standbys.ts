@@ -10,10 +10,8 @@ import type { Standbys } from "../interfaces.ts";
 import { TransferChannel } from "./channel.ts";
 import type { StandbyDeps } from "./files.ts";
 import { receivePatch } from "./receive.ts";
-import { isListedSender, type Sender } from "./rules.ts";
+import { isListedSender, REFUSALS, type Sender } from "./rules.ts";
 import { Standby } from "./standby.ts";
-
-export const UNLISTED_SENDER = "the node expects no snapshots of this volume from here";
 
 export class NodeStandbys implements Standbys {
   readonly #deps: StandbyDeps;
@@ -57,7 +55,7 @@ export class NodeStandbys implements Standbys {
   readonly accept: LinkAcceptor = ({ nodeId }, query) => {
     const sender = { nodeId, standbyId: query.get("id") ?? "", epoch: Number(query.get("epoch")) };
     const { stream, receiver } = createLinkDuplex();
-    return this.receive(sender, stream, stream) ? receiver : UNLISTED_SENDER;
+    return this.receive(sender, stream, stream) ? receiver : REFUSALS.unlisted;
   };
 
   /** Returns false if it refuses the sender. */

@@ -40,7 +40,11 @@ export function rateDiskSpace(space: DiskSpace, before: DiskLevel): DiskLevel {
     (bytes > 0 && free < factor * bytesMin) || (files > 0 && freeFiles < factor * filesMin);
   const factor = before === "full" ? 2 : 1;
   if (isBelow(factor, usableBytes, NODE_FREE_BYTES_MIN, NODE_FREE_FILES_MIN)) return "full";
-  const lowBytes = Math.min(bytes * DISK_LOW_SHARE, DISK_LOW_BYTES_MAX);
+  const lowBytes = getLowBytes(space);
   const lowFiles = Math.min(files * DISK_LOW_SHARE, DISK_LOW_FILES_MAX);
   return isBelow(before === "enough" ? 1 : 1.25, freeBytes, lowBytes, lowFiles) ? "low" : "enough";
+}
+
+export function getLowBytes({ bytes }: DiskSpace): number {
+  return Math.min(bytes * DISK_LOW_SHARE, DISK_LOW_BYTES_MAX);
 }
