@@ -10,7 +10,7 @@ import { useCluster } from "./support/suite.ts";
 describe("a retired copy", function retired() {
   this.timeout(180_000);
   this.bail(true);
-  const cluster = useCluster(1, 1);
+  const cluster = useCluster(1, 2);
   const getPath = (...names: string[]) => join(cluster().stateDir, ...names);
   const findRow = async () => JSON.parse(await cluster().skein("volume", "ls", "--json"))[0];
   const findWord = async () => getPath((await findRow()).node, "volumes/data/_data/word");
@@ -19,7 +19,7 @@ describe("a retired copy", function retired() {
   async function volume(line: string): Promise<string> {
     const words = line.replace("FILE", getPath("file")).split(" ");
     const { code, out, err } = await cluster().attempt("volume", ...words);
-    expect(code, `${line}: ${err}`).to.equal(0);
+    if (code !== 0) throw new Error(`${line}: ${err}`);
     return `${out}${err}`;
   }
 
@@ -39,7 +39,8 @@ describe("a retired copy", function retired() {
 
   before("a service with an automatic standby (needs root and restic)", async function start() {
     if (process.getuid?.() !== 0 || !hasRestic()) this.skip();
-    const run = "run --name db -v data:/data --label skein.snapshot.max-pause=60s -- sleep 999";
+    const flags = "--constraint node.role==worker --label skein.snapshot.max-pause=60s";
+    const run = `run --name db -v data:/data ${flags} -- sleep 999`;
     await cluster().skein(...run.split(" "));
     await write("saved");
     writeFileSync(getPath("pass"), "a passphrase for a test");
@@ -80,7 +81,7 @@ describe("a retired copy", function retired() {
     await volume("snapshot --standby-only data");
     await cluster().skein("scale", "db=0");
     await write("last");
-    const other = (await findRow()).node === "worker-1" ? "manager-1" : "worker-1";
+    const other = (await findRow()).node === "worker-1" ? "worker-2" : "worker-1";
     const text = await until(60_000, "a restore", () =>
       volume(`restore --replace --node ${other} data FILE`),
     );

@@ -24,7 +24,7 @@ const VOLUMES = ["host-1", "host-2"];
 
 async function skein(machine: Machine, line: string): Promise<string> {
   const { code, text } = await machine.skein(...line.split(" "));
-  expect(code, `${line}: ${text}`).to.equal(0);
+  if (code !== 0) throw new Error(`${line}: ${text}`);
   return text;
 }
 
