@@ -1,4 +1,4 @@
-/** Bugs planted in moves, promotions and restores. */
+/** Bugs planted in standbys, backups, moves, promotions and restores. */
 import type { PlantedBug } from "./planted-bug.ts";
 
 const SETS = "packages/manager/src/leader/volumes/sets";
@@ -63,6 +63,119 @@ export const SET_BUGS: readonly PlantedBug[] = [
       },
     ],
     why: "the writes that a promotion left out are gone",
+    hunt,
+  },
+  {
+    name: "an older disk overwrites the standby",
+    edits: [
+      {
+        file: "packages/worker/src/volume-jobs/standby/rules.ts",
+        from: "sequence < (held[identity] ?? 0)",
+        to: "false",
+      },
+    ],
+    why: "everything since the disk's image is lost",
+    hunt,
+  },
+  {
+    name: "a lost acknowledgement counts as an older disk",
+    edits: [
+      {
+        file: "packages/worker/src/volume-jobs/standby/rules.ts",
+        from: "sequence < (held[identity] ?? 0)",
+        to: "sequence !== (held[identity] ?? sequence)",
+      },
+    ],
+    why: "a power cut raises an alert, and costs a full copy",
+    hunt,
+  },
+  {
+    name: "backups of all volumes still need a label",
+    edits: [
+      {
+        file: `${SETS}/coverage.ts`,
+        from: "asking && coversAll(view) ?",
+        to: "false ?",
+      },
+    ],
+    why: "a deploy or a rollback ends a volume's backups",
+    hunt,
+  },
+  {
+    name: "a standby stays on a full disk",
+    edits: [
+      {
+        file: `${SETS}/standbys.ts`,
+        from: "const STANDBY_FAILURES_MAX = 2;",
+        to: "const STANDBY_FAILURES_MAX = Infinity;",
+      },
+    ],
+    why: "a healthy database gets no more snapshots or backups",
+    hunt,
+  },
+  {
+    name: "a backup waits for every capture",
+    edits: [
+      {
+        file: `${SETS}/attempts.ts`,
+        from: "if (!earlier || earlier.jobId ||",
+        to: "if (true ||",
+      },
+    ],
+    why: "captures that take longer than their interval end all backups",
+    hunt,
+  },
+  {
+    name: "only a retired standby can be promoted",
+    edits: [
+      {
+        file: `${SETS}/requests.ts`,
+        from: 'if (discard === "requested" ||',
+        to: 'if (!standby || discard === "requested" ||',
+      },
+    ],
+    why: "a restore cannot be undone",
+    hunt,
+  },
+  {
+    name: "a requested backup is not checked",
+    edits: [
+      {
+        file: `${SETS}/jobs.ts`,
+        from: "{ isRequested: true }",
+        to: "{}",
+      },
+      {
+        file: "packages/common/src/model/offsite-retention.ts",
+        from: "!kept.has(id)",
+        to: "false",
+      },
+    ],
+    why: "a snapshot that lacks its data is called saved",
+    hunt,
+  },
+  {
+    name: "a requested snapshot expires like any other",
+    edits: [
+      {
+        file: `${SETS}/jobs.ts`,
+        from: "{ isRequested: true }",
+        to: "{ verifies: true }",
+      },
+    ],
+    why: "the snapshot from before a migration is gone two hours later",
+    hunt,
+  },
+  {
+    name: "a vanished repository is not reported",
+    edits: [
+      {
+        file: `${SETS}/results.ts`,
+        from: "stored.repositoryId !== last.stored.repositoryId",
+        to: "false",
+      },
+    ],
+    why: "nobody learns that the history is gone",
     hunt,
   },
 ];

@@ -22,7 +22,7 @@ const AT_ONCE_MAX = 100_000;
 
 export class SimClock implements Clock {
   readonly #events = new EventQueue();
-  readonly #wallStart: number;
+  #wallStart: number;
   #now = 0;
   #order = 0;
   #cancelled = 0;
@@ -45,6 +45,11 @@ export class SimClock implements Clock {
 
   wall(): WallTime {
     return wallTime(this.#wallStart + Math.floor(this.#now));
+  }
+
+  /** Sets every wall clock forward. No timer notices. */
+  skipWall(milliseconds: number): void {
+    this.#wallStart += milliseconds;
   }
 
   after(delayMs: number, what: () => void): Timer {

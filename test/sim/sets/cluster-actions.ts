@@ -21,10 +21,11 @@ export const CLUSTER_ACTIONS: Readonly<Record<string, Action<Operator["sim"]>>> 
     const replicas = random.pick(hasSlots && !isSingleton(spec.task) ? [0, 1, 2, 2] : [0, 1, 1]);
     return { ...spec, mode: { kind: "replicated", replicas } };
   }),
-  "changes of the schedule": updating(1, ({ random }, spec) => ({
+  "changes of labels": updating(2, (operator, spec) => ({
     ...spec,
-    labels: random.once(3) ? {} : SCHEDULE,
+    labels: drawLabels(operator, 2),
   })),
+  rollbacks: { weight: 1, run: rollBack },
   "added volumes": updating(1, (operator, spec) => {
     const [first = ""] = listSources(spec.task);
     return withSources(spec, [first, `log-${first}`].slice(0, operator.random.between(1, 2)));
@@ -54,6 +55,23 @@ function updating(
   };
 }
 
+/** One in `odds` has no schedule. */
+function drawLabels({ random }: Operator, odds: number): ServiceSpec["labels"] {
+  return {
+    ...(!random.once(odds) && SCHEDULE),
+    ...(random.once(4) && { "skein.backup.uncovered": "ignore" }),
+    ...(random.once(2) && { "skein.snapshot.keep": "1h" }),
+  };
+}
+
+function rollBack(operator: Operator, done: Done): void {
+  const service = operator.choose(operator.sim.history.services);
+  if (service === undefined) return done(false);
+  const { id, version, spec } = service;
+  operator.note(`roll back ${spec.name}`);
+  operator.send({ kind: "update-service", serviceId: id, version, spec, rollback: true }, done);
+}
+
 /** A service has new volumes, or one that is or was another service's. */
 function deploy(operator: Operator, done: Done): void {
   const { random, sim } = operator;
@@ -68,7 +86,7 @@ function deploy(operator: Operator, done: Done): void {
   };
   const labeled = {
     ...bare,
-    labels: random.once(5) ? {} : SCHEDULE,
+    labels: drawLabels(operator, 4),
     task: { ...bare.task, process },
   };
   const sources = random.once(3) ? [first, `log-${first}`] : [first];

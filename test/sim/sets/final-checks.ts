@@ -1,12 +1,14 @@
 /** After the faults, every operation ends, every task runs, and nothing is left behind. */
 import { assert } from "@skein/common/assert";
+import type { ServiceSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { describeTask, listMountedVolumes } from "../volumes/history.ts";
 import { nodesReady } from "../world/run-seed.ts";
 import { activate } from "../world/service-operations.ts";
+import { passTime } from "./backup-actions.ts";
 import { getNewestFiles } from "./set-disk.ts";
-import { describeSet, type SetWorld } from "./set-world.ts";
+import { describeSet, HOUR_MS, type SetWorld } from "./set-world.ts";
 
 /** Longer than a node takes to look at its volumes again. */
 const QUIET_MS = 6000;
@@ -21,6 +23,8 @@ export function settle(sim: SetWorld): void {
   for (;;) {
     const command = activate(history.view);
     if (command !== undefined) world.write(command);
+    if (sim.isRetrying) passTime(sim, 120_000);
+    if (sim.sets.some(avoidsOtherNodes)) passTime(sim, HOUR_MS);
     const { index } = history.view;
     world.run(QUIET_MS);
     const fault = findFault(sim) ?? (index === history.view.index ? undefined : "writes go on");
@@ -29,13 +33,49 @@ export function settle(sim: SetWorld): void {
   }
 }
 
+/** Its standby stays on the owner until a node that has failed gets another try. */
+function avoidsOtherNodes({ standby, owner, captures, standbyFailures = {} }: VolumeSet): boolean {
+  const hasFailures = Object.values(standbyFailures).some(({ count }) => count > 1);
+  return hasFailures && captures !== undefined && standby?.nodeId === owner?.nodeId;
+}
+
 function findFault(sim: SetWorld): string | undefined {
   if (!nodesReady(sim.world) || sim.world.workers.some((node) => node.isSwitchedOff)) {
     return "a node is not ready";
   }
   const busy = sim.sets.find(({ operation }) => operation !== undefined);
   if (busy !== undefined) return `an operation goes on: ${describeSet(busy)}`;
-  return findTaskFault(sim) ?? findDiskFault(sim);
+  return findTaskFault(sim) ?? findDiskFault(sim) ?? findUnsaved(sim);
+}
+
+function isProtected({ history }: SetWorld, { labels }: ServiceSpec): boolean {
+  const coversAll = history.view.cluster?.labels?.["skein.backup.coverage"] === "all";
+  return "skein.snapshot.schedule" in labels || (coversAll && !labels["skein.backup.uncovered"]);
+}
+
+/** Every written volume is saved. It may be listed as uncovered, unless its task is protected. */
+export function findUnsaved(sim: SetWorld): string | undefined {
+  const { view } = sim.history;
+  const items = sim.backups.listStatus();
+  for (const { machine, present } of sim.disks) {
+    const tasks = sim
+      .node(machine)
+      .machine.running()
+      .flatMap(({ spec }) => view.tasks.get(spec.taskId) ?? []);
+    const wanted = tasks.flatMap((task) => {
+      const service = view.services.get(task.serviceId);
+      return service && isProtected(sim, service.spec) ? listMountedVolumes(task) : [];
+    });
+    for (const directory of present.values()) {
+      const { name, writes } = directory;
+      if (writes.length === 0 || sim.ledger.isReplaced(directory)) continue;
+      const own = items.filter((item) => item.name === name && item.node === machine);
+      const allowed = wanted.includes(name) ? ["ok"] : ["ok", "uncovered"];
+      if (own.some(({ state }) => allowed.includes(state))) continue;
+      return `${name} on ${machine} is not saved: ${JSON.stringify(own, ["state", "reason"])}`;
+    }
+  }
+  return undefined;
 }
 
 function findTaskFault(sim: SetWorld): string | undefined {
@@ -53,7 +93,7 @@ function findTaskFault(sim: SetWorld): string | undefined {
     for (const task of tasks) {
       if (waitsForUser(sim, task)) continue;
       if (!running.some((one) => one.spec.taskId === task.id)) return describeTask(task);
-      if (spec.labels["skein.snapshot.schedule"] === undefined) continue;
+      if (!isProtected(sim, spec)) continue;
       const bare = listMountedVolumes(task).find(
         (name) =>
           !sim.sets.some((set) => set.owner?.nodeId === task.nodeId && holds(sim, set, name)),

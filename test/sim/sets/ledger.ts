@@ -22,8 +22,10 @@ export class Ledger {
   latest = 0;
   /** By operation ID. */
   readonly consents = new Map<string, Consent>();
-  /** The identities of the directories that the operator has asked to delete. */
+  /** The directories and standbys that the operator has asked to delete. */
   readonly discarded = new Set<string>();
+  /** What a cancelled install leaves. The leader cannot know which of these copies exist. */
+  readonly unfinished = new Set<string>();
   readonly #sim: SetWorld;
   /** The writes that must be in each volume. */
   readonly #wanted = new Map<string, number[]>();
@@ -85,6 +87,7 @@ export class Ledger {
     else if (owner)
       assert(owner.nodeName === before.owner?.nodeName, `${subject} has another owner`);
     if (isSwitch) this.#switch(before, after, operation);
+    if (last?.phase === "installing" && epoch > before.epoch) this.#cancelInstall(before, after);
     if (!isUndone) return;
     this.#sim.count("cancellations after the switch");
     for (const { identity } of listNew(before, after)) this.#replaced.set(identity, last);
@@ -104,7 +107,30 @@ export class Ledger {
 
   deletedStandby(id: string, files: Content): void {
     for (const [name, writes] of files) this.#checkSurvivors(`standby ${id}`, name, writes);
+    this.#sim.oldDisks.standbyLost(id, files);
     this.#sim.count("standbys deleted");
+  }
+
+  /** The volume's disk was put back. */
+  lose(name: string, writes: readonly number[]): void {
+    const kept = this.#wanted.get(name)?.filter((write) => !writes.includes(write));
+    this.#wanted.set(name, kept ?? []);
+  }
+
+  /** A wanted write, up to `last`, that the files lack. */
+  findMissing(name: string, files: Content, last: number): number | undefined {
+    const held = new Set(files.get(name));
+    return this.#wanted.get(name)?.find((write) => write <= last && !held.has(write));
+  }
+
+  /** The writes that some disk has. */
+  listSurvivors(name: string): ReadonlySet<number> {
+    return new Set(
+      this.#sim.disks.flatMap(({ directories, standbys }) => [
+        ...directories.flatMap((one) => (one.name === name ? one.writes : [])),
+        ...[...standbys.values()].flatMap((one) => getNewestFiles(one)?.get(name) ?? []),
+      ]),
+    );
   }
 
   isReplaced({ identity = "" }: { readonly identity?: string }): boolean {
@@ -122,6 +148,12 @@ export class Ledger {
     if (!captures && after.captures) this.#sim.count("standbys that are used again");
   }
 
+  #cancelInstall(before: VolumeSet, after: VolumeSet): void {
+    for (const { id } of after.retired) {
+      if (!before.retired.some((one) => one.id === id)) this.unfinished.add(id);
+    }
+  }
+
   #switch(before: VolumeSet, after: VolumeSet, operation: VolumeOperation): void {
     const consent = this.consents.get(operation.id);
     const wanted = new Map(before.volumes.map((name) => [name, this.#wanted.get(name) ?? []]));
@@ -132,18 +164,14 @@ export class Ledger {
     for (const { name, identity } of listNew(after, before)) {
       const kept = wanted.get(name)?.filter((write) => consent?.keeps(name, write) ?? true);
       this.#wanted.set(name, kept ?? []);
+      this.#replaced.delete(identity);
       this.#restored.set(identity, consent?.content?.get(name));
     }
     this.#sim.count(`switches of a ${operation.isDrain ? "drain" : operation.kind}`);
   }
 
   #checkSurvivors(subject: string, name: string, writes: readonly number[]): void {
-    const left = new Set(
-      this.#sim.disks.flatMap(({ directories, standbys }) => [
-        ...directories.flatMap((one) => (one.name === name ? one.writes : [])),
-        ...[...standbys.values()].flatMap((one) => getNewestFiles(one)?.get(name) ?? []),
-      ]),
-    );
+    const left = this.listSurvivors(name);
     const lost = this.#wanted.get(name)?.find((one) => writes.includes(one) && !left.has(one));
     assert(lost === undefined, `${subject} was deleted, and had the only copy of write ${lost}`);
   }

@@ -9,28 +9,48 @@ import type { Snapshot } from "@skein/common/model/volume-set";
 import type { JobHost, JobListener, RunnableJob } from "@skein/worker/agent/volumes/job-runner";
 import {
   EMPTY_STANDBY,
+  getHeldSequences,
   getNextSequence,
   isListedSender,
+  isOutdated,
   planTransfer,
+  raiseSequence,
   recordApplied,
   recordTransfer,
+  type Sequences,
   sealStandby,
 } from "@skein/worker/volume-jobs/standby/rules";
 import type { SimProcessClock } from "../sim-clock.ts";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimNode } from "../world/sim-node.ts";
-import { type Content, getDigest, getNewestFiles, type SetDisk } from "./set-disk.ts";
-import type { SetWorld } from "./set-world.ts";
+import { expireUploads, type Repository, type Upload } from "./destination.ts";
+import {
+  type Content,
+  type Directory,
+  getDigest,
+  getNewestFiles,
+  type SetDisk,
+} from "./set-disk.ts";
+import { HOUR_MS, type SetWorld } from "./set-world.ts";
 
 const DIAL_MS = 15_000;
 const POLL_MS = 200;
 
 type Steps<Value = VolumeJobResult> = Generator<number, Value>;
 
-class JobError extends Error {}
+const STANDBY_FAULT = { isStandbyFault: true } as const;
 
-function need(condition: unknown, error: string): asserts condition {
-  if (!condition) throw new JobError(error);
+class JobError extends Error {
+  readonly result: VolumeJobResult;
+
+  constructor(error: string, details: VolumeJobResult = {}) {
+    super(error);
+    this.result = { error, ...details };
+  }
+}
+
+function need(condition: unknown, error: string, details?: VolumeJobResult): asserts condition {
+  if (!condition) throw new JobError(error, details);
 }
 
 export class ModelHost implements JobHost {
@@ -79,7 +99,7 @@ export class ModelHost implements JobHost {
         else this.#clock.deliver(next.value, step);
       } catch (error) {
         if (!(error instanceof JobError)) throw error;
-        end({ error: error.message });
+        end(error.result);
       }
     };
     this.#sim.world.note(`${label} begins in epoch ${job.epoch}`);
@@ -92,7 +112,7 @@ export class ModelHost implements JobHost {
     if (job.kind === "lock") return yield* this.#lock(job);
     onProgress({ bytes: 1 });
     yield this.#pause();
-    need(!this.#sim.isFaulty || !this.#random.once(15), "the disk is full");
+    need(!this.#sim.isFaulty || !this.#random.once(15), "the disk has failed");
     if (job.kind === "capture") return yield* this.#capture(job);
     if (job.kind === "seal") return yield* this.#seal(job);
     if (job.kind === "install") return yield* this.#install(job);
@@ -114,15 +134,17 @@ export class ModelHost implements JobHost {
     return {};
   }
 
-  #read({ volumes }: Pick<VolumeJobOf<"capture">, "volumes">): Content {
+  #find({ volumes }: VolumeJobOf<"capture" | "backup">): readonly Directory[] {
     need(volumes.length > 0, "the job names no volume");
-    return new Map(
-      volumes.map(({ name, identity }) => {
-        const directory = this.#disk.present.get(name);
-        need(directory?.identity === identity, `volume ${name} is missing`);
-        return [name, [...directory.writes]];
-      }),
-    );
+    return volumes.map(({ name, identity }) => {
+      const directory = this.#disk.present.get(name);
+      need(directory?.identity === identity, `volume ${name} is missing`);
+      return directory;
+    });
+  }
+
+  #read(job: VolumeJobOf<"capture" | "backup">): Content {
+    return new Map(this.#find(job).map(({ name, writes }) => [name, [...writes]]));
   }
 
   /** `bytes` is the number of the cluster's latest write, because wall clocks differ. */
@@ -145,12 +167,12 @@ export class ModelHost implements JobHost {
       if (peer !== undefined && peer.#accepts(this, job)) return peer;
       yield POLL_MS;
     }
-    throw new JobError("cannot reach the standby");
+    throw new JobError("cannot reach the standby", STANDBY_FAULT);
   }
 
   *#capture(job: VolumeJobOf<"capture">): Steps {
     const { mode, epoch, to } = job;
-    this.#read(job);
+    this.#requireNewest(job, job.sequences);
     const peer = yield* this.#dial(job);
     const standby = peer.#open(to.standbyId);
     const { state, files } = standby;
@@ -164,6 +186,7 @@ export class ModelHost implements JobHost {
     const transfer = { offer, epoch, bootId, hasFiles: files !== undefined, isRead: false };
     const plan = planTransfer(state, transfer);
     if (!plan.ok) throw new JobError(plan.error);
+    this.#requireNewest(job, getHeldSequences(state));
     this.#sim.count(`transfers that ${plan.value}`);
     if (plan.value === "skip") return {};
     const isBased =
@@ -174,21 +197,46 @@ export class ModelHost implements JobHost {
     for (const name of mode === "final" ? content.keys() : []) {
       need(this.#disk.findLock(name) !== undefined && !this.#isUsed(name), `${name} is not locked`);
     }
-    const result = mode === "prepare" ? {} : { snapshot: this.#describeSnapshot() };
-    yield this.#pause();
+    const result = mode === "prepare" ? {} : { snapshot: this.#takeSnapshot(job, content) };
+    const isSlow = job.setId === this.#sim.slowSet;
+    yield isSlow ? 2000 : this.#pause();
+    if (isSlow) this.#sim.skip(HOUR_MS);
+    need(peer.#hasRoom(), "the standby's disk is full", STANDBY_FAULT);
     // The real standby runs one transfer or job at a time.
-    need(peer.#accepts(this, job) && standby.state === state, "the standby closed the link");
+    const isOpen = peer.#accepts(this, job) && standby.state === state;
+    need(isOpen, "the standby closed the link", STANDBY_FAULT);
     assert(epoch >= (state.last?.epoch ?? 0), "a standby accepted a patch of an earlier epoch");
     const sequence = getNextSequence(state);
     const patch = { sequence, digest: getDigest(content), dataBytes: 1, ...result };
     standby.patches.set(sequence, content);
     standby.state = recordTransfer(state, transfer, { files: state.files, queue: [patch] });
     peer.#disk.standbys.set(to.standbyId, standby);
+    if (files !== undefined) this.#sim.oldDisks.standbyLost(to.standbyId, files);
     if (plan.value === "seed" || mode === "final") peer.#open(to.standbyId);
     yield this.#pause();
-    need(peer.#accepts(this, job), "the acknowledgement was lost");
+    need(peer.#accepts(this, job), "the acknowledgement was lost", STANDBY_FAULT);
     this.#disk.indexes.set(to.standbyId, { sequence, suffix, content });
     return result;
+  }
+
+  #hasRoom(): boolean {
+    return this.#sim.world.clock.now() >= this.#disk.fullUntil;
+  }
+
+  #readSequences(job: VolumeJobOf<"capture">): Sequences {
+    return Object.fromEntries(this.#find(job).map((one) => [one.identity, one.sequence]));
+  }
+
+  #requireNewest(job: VolumeJobOf<"capture">, held: Sequences | undefined): void {
+    need(!isOutdated(this.#readSequences(job), held), "the disk is older", { isOutdated: true });
+  }
+
+  #takeSnapshot(job: VolumeJobOf<"capture">, content: Content): Snapshot {
+    const snapshot = this.#describeSnapshot();
+    for (const one of this.#find(job)) one.sequence = raiseSequence(one.sequence, snapshot.takenAt);
+    this.#sim.captured.set(`${job.to.standbyId} ${snapshot.takenAt}`, content);
+    if (job.isAutomatic) this.#sim.count("snapshots for an automatic standby");
+    return { sequences: this.#readSequences(job), ...snapshot };
   }
 
   /** Applies the queued patches. A standby that does not exist is not stored yet. */
@@ -265,25 +313,71 @@ export class ModelHost implements JobHost {
     return {};
   }
 
-  *#backUp(job: VolumeJobOf<"backup">): Steps {
-    const { standbyId, volumes, repository, access } = job;
-    assert(access?.url === repository, "a backup has no access to its repository");
-    if (standbyId === undefined) {
-      need(!volumes.some(({ name }) => this.#isUsed(name)), "a task writes to the volume");
-    } else need(!this.#open(standbyId).state.isInstalling, "the standby is becoming the volume");
-    const held =
-      standbyId === undefined
-        ? { snapshot: this.#describeSnapshot(), files: this.#read(job) }
-        : this.#requireSnapshot(standbyId);
-    yield this.#random.between(100, 4000);
-    this.#sim.bucket.push({ repository, ...held });
+  #readSource(job: VolumeJobOf<"backup">): Pick<Upload, "snapshot" | "files"> {
+    const names = job.volumes.map(({ name }) => name);
+    if (job.standbyId === undefined) {
+      if (names.some((name) => this.#isUsed(name) || this.#disk.containers.has(name))) {
+        this.#sim.count("backups that meet a writer");
+        throw new JobError("a container could write to the volume", { writer: "a container" });
+      }
+      return { snapshot: this.#describeSnapshot(), files: this.#read(job) };
+    }
+    need(!this.#open(job.standbyId).state.isInstalling, "the standby is becoming the volume");
+    const { snapshot, files } = this.#requireSnapshot(job.standbyId);
+    for (const name of names) need(files.has(name), `the standby has no volume ${name}`);
+    return { snapshot, files: new Map([...files].filter(([name]) => names.includes(name))) };
+  }
+
+  #openRepository(job: VolumeJobOf<"backup">): Repository {
+    const repository = this.#sim.destination.repositories.get(job.repository);
+    need(repository, "the repository is missing");
+    return repository;
+  }
+
+  *#upload(job: VolumeJobOf<"backup">): Steps<Upload> {
+    const held = this.#readSource(job);
+    yield this.#random.between(100, this.#sim.isFaulty ? 4000 : 1000);
     this.#sim.count("backups");
-    return { snapshot: held.snapshot };
+    const upload = this.#sim.destination.save(this.#openRepository(job), job, held);
+    if (job.isRequested) upload.requestedAt = this.#clock.wall();
+    return upload;
+  }
+
+  *#backUp(job: VolumeJobOf<"backup">): Steps {
+    assert(job.access?.url === job.repository, "a backup has no access to its repository");
+    let saved = job.checksOnly ? this.#findNewest(job) : yield* this.#upload(job);
+    const repository = this.#openRepository(job);
+    const damage = job.verifies || job.readsAll || job.isRequested ? repository.damage : undefined;
+    const found = damage && { loss: "its repository was damaged" };
+    if (damage !== undefined) {
+      damage.isFound = true;
+      const fails = job.checksOnly || (this.#sim.isFaulty && this.#random.once(3));
+      need(!fails, "the repository was not repaired", found);
+      saved = this.#sim.destination.repair(repository, saved);
+    }
+    const wall = this.#clock.wall();
+    const expired = job.checksOnly ? [] : expireUploads(repository, saved, job.keep, wall);
+    for (const upload of expired) this.#sim.backups.expired(upload);
+    const volumes = [...saved.files.keys()];
+    const stored = { location: job.repository, repositoryId: repository.id, volumes, bytes: 1 };
+    return { stored, snapshot: saved.snapshot, ...found };
+  }
+
+  #findNewest(job: VolumeJobOf<"backup">): Upload {
+    this.#sim.count("checks without a backup");
+    const { uploads } = this.#openRepository(job);
+    const [newest] = uploads.toSorted((a, b) => b.epoch - a.epoch || b.takenAt - a.takenAt);
+    need(newest, "its repository has no snapshot");
+    return newest;
   }
 
   *#restore({ standbyId, source, repository, access }: VolumeJobOf<"restore">): Steps {
     assert(access?.url === repository, "a restore has no access to its repository");
-    const { snapshot, files } = must(this.#sim.bucket[Number(source.snapshotId)], "the snapshot");
+    const upload = must(this.#sim.destination.uploads[Number(source.snapshotId)], "the snapshot");
+    need(this.#sim.destination.isRestorable(upload), "the snapshot is gone, or lacks data");
+    need(this.#hasRoom(), "the disk is full");
+    const { files, takenAt } = upload;
+    const snapshot = { takenAt, pauseMs: 0, bytes: upload.snapshot.bytes };
     need(this.#open(standbyId).state.last === undefined, "the standby has snapshots of its own");
     this.#disk.standbys.delete(standbyId);
     yield this.#pause();

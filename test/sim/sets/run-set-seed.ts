@@ -1,5 +1,5 @@
 /** Runs one seed of the set simulator: an operator moves, promotes and restores between faults. */
-import { assert, must } from "@skein/common/assert";
+import { assert } from "@skein/common/assert";
 import { secretId } from "@skein/common/ids";
 import { FEATURES } from "@skein/common/model/features";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
@@ -8,7 +8,9 @@ import { CarelessOperator } from "../volumes/operator.ts";
 import { managersAgree, SafetyChecks } from "../world/checks.ts";
 import { injectFaults } from "../world/faults.ts";
 import { nodesReady } from "../world/run-seed.ts";
+import { BACKUP_ACTIONS, HOURLY, NO_KEY, planLabels } from "./backup-actions.ts";
 import { CLUSTER_ACTIONS } from "./cluster-actions.ts";
+import { runDrills } from "./drills.ts";
 import { rebootWithoutLeader, settle } from "./final-checks.ts";
 import { SET_ACTIONS } from "./set-actions.ts";
 import { PASSWORD, SetWorld } from "./set-world.ts";
@@ -31,13 +33,20 @@ function run(seed: number, sim: SetWorld): SeedReport {
   world.start();
   world.until("nodes ready", 30_000, () => nodesReady(world));
   const getVersion = (): number => history.view.cluster?.clusterVersion ?? 0;
-  world.until("a table of sets", 30_000, () => getVersion() >= FEATURES.volumeSets);
+  world.until("a table of sets", 30_000, () => getVersion() >= FEATURES.backupChecks);
   setDestination(sim);
-  const operator = new CarelessOperator(sim, { ...CLUSTER_ACTIONS, ...SET_ACTIONS });
+  const operator = new CarelessOperator(sim, {
+    ...CLUSTER_ACTIONS,
+    ...SET_ACTIONS,
+    ...BACKUP_ACTIONS,
+  });
   world.run(AIMED_FAULTS_MS);
   injectFaults(world, RANDOM_FAULTS_MS);
   operator.stop();
   sim.isFaulty = false;
+  for (const disk of sim.disks) disk.fullUntil = 0;
+  settle(sim);
+  runDrills(sim, seed);
   settle(sim);
   if (seed % 2 === 1) rebootWithoutLeader(sim);
   world.until("managers agree", 30_000, () => managersAgree(world));
@@ -49,20 +58,10 @@ function run(seed: number, sim: SetWorld): SeedReport {
   return { seed, trace, events: clock.ran(), virtualMs: clock.now(), operations, counts };
 }
 
-/** Cluster labels are written together with the certificate authority, which nothing here uses. */
-function setDestination({ world, history }: SetWorld): void {
-  const data = { key: "none", box: new Uint8Array(1) };
-  const spec = { name: OFFSITE_SECRET, labels: {}, data };
+function setDestination(sim: SetWorld): void {
+  const { world, random } = sim;
+  const spec = { name: OFFSITE_SECRET, labels: {}, data: NO_KEY };
   world.write({ kind: "create-secret", secretId: secretId("destination"), spec });
-  const { specIndex = 0, taskHistoryLimit } = must(history.view.cluster, "the cluster");
-  const labels = { "skein.backup.offsite": "0 * * * *" };
-  const keys = { rootKey: data, workerSecret: data, managerSecret: data };
-  const trust = {
-    rootPem: "root",
-    certificateLifeMs: 1,
-    longestLifeMs: 1,
-    forceRotate: 0,
-    ...keys,
-  };
-  world.write({ kind: "set-trust", specIndex, taskHistoryLimit, labels, trust });
+  const coverage = !random.once(3) && { "skein.backup.coverage": "all" };
+  world.write(planLabels(sim, { ...HOURLY, ...coverage }));
 }

@@ -1,5 +1,5 @@
 /** What the operator does to sets, with the plans that the API uses. */
-import type { VolumeSet } from "@skein/common/model/volume-set";
+import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
 import {
   planBackup,
   planCancel,
@@ -11,6 +11,7 @@ import {
 } from "@skein/manager/leader/volumes/sets/requests";
 import type { Action, CarelessOperator, Done } from "../volumes/operator.ts";
 import type { Consent } from "./ledger.ts";
+import { type Content, getNewestFiles, readRetiredCopy } from "./set-disk.ts";
 import type { SetWorld } from "./set-world.ts";
 
 export type Operator = CarelessOperator<SetWorld>;
@@ -22,10 +23,8 @@ export const SET_ACTIONS: Readonly<Record<string, Action<SetWorld>>> = {
   snapshots: onSet(4, hasStandby, (operator, set, done) =>
     ask(operator, { what: "snapshot", set, plan: planSnapshot }, done),
   ),
-  "requests for a backup": onSet(2, hasStandby, (operator, set, done) =>
-    ask(operator, { what: "back up", set, plan: planBackup }, done),
-  ),
-  moves: { weight: 4, run: move },
+  "requests for a backup": onSet(2, ({ backups }) => backups !== undefined, backUp),
+  moves: { weight: 7, run: move },
   cancellations: onSet(2, ({ operation }) => operation !== undefined, cancel),
   "promotions of a running owner": onSet(3, mayPromote, (operator, set, done) =>
     promote(operator, set, { isOwnerOff: false, mayBeSplit: false }, done),
@@ -77,8 +76,7 @@ interface Request {
 }
 
 function ask(operator: Operator, { what, set, plan, consent }: Request, done: Done): void {
-  const { world, history, ledger } = operator.sim;
-  const wall = world.leader()?.wall ?? world.clock.wall();
+  const { wall, history, ledger } = operator.sim;
   const context = { view: history.view, wall, newId: () => operator.random.id() };
   const planned = plan(context, { name: set.volumes[0] ?? "", nodeId: set.owner?.nodeId });
   operator.note(`${what} ${set.volumes}${planned.ok ? "" : `: ${planned.error.message}`}`);
@@ -86,6 +84,17 @@ function ask(operator: Operator, { what, set, plan, consent }: Request, done: Do
   const { command, operationId } = planned.value;
   if (operationId !== undefined && consent !== undefined) ledger.consents.set(operationId, consent);
   operator.send(command, done);
+}
+
+/** It asks for the snapshot that the standby has, or without one for the volumes as they are. */
+function backUp(operator: Operator, set: VolumeSet, done: Done): void {
+  const { ledger, backups, destination } = operator.sim;
+  const write = set.captures ? (set.standby?.snapshot?.bytes ?? 0) : ledger.latest;
+  const damage = destination.listDamage(set.offsite?.repository ?? "");
+  ask(operator, { what: "back up", set, plan: planBackup }, (isAccepted) => {
+    if (isAccepted) backups.requested(set.volumes, write, damage);
+    done(isAccepted);
+  });
 }
 
 function move(operator: Operator, done: Done): void {
@@ -130,14 +139,30 @@ function promote(
   { isOwnerOff, mayBeSplit }: { readonly isOwnerOff: boolean; readonly mayBeSplit: boolean },
   done: Done,
 ): void {
-  const former = set.retired.filter(({ standby, discard }) => standby?.snapshot && !discard);
-  const copy = operator.random.once(3) ? operator.choose(former) : undefined;
-  const shown = (copy ?? set).standby?.snapshot?.bytes ?? 0;
-  const consent: Consent = { keeps: (_name, write) => write <= shown, mayBeSplit };
+  const { sim, random } = operator;
+  const former = set.retired.filter(
+    (one) => !one.discard && (!sim.ledger.unfinished.has(one.id) || readShown(sim, set, one)),
+  );
+  const copy = random.once(3) ? operator.choose(former) : undefined;
+  const shown = readShown(sim, set, copy);
+  const keeps = (name: string, write: number) => shown?.get(name)?.includes(write) === true;
+  const consent: Consent = { keeps, mayBeSplit };
   const options = { isOwnerOff, ...(copy && { copyId: copy.id }) };
   const plan: Plan = (context, selector) => planPromote(context, selector, options);
-  const what = `promote ${JSON.stringify(options)}, up to write ${shown} of`;
+  const what = `promote ${JSON.stringify(options)} of`;
   ask(operator, { what, set, plan, consent }, done);
+}
+
+/** What the listing promises of the copy, or else of the standby. An old disk has less. */
+function readShown(sim: SetWorld, set: VolumeSet, copy?: RetiredCopy): Content | undefined {
+  const holder = copy ?? set.standby;
+  if (holder === undefined) return undefined;
+  const disk = sim.disk(holder.nodeName);
+  if (copy && !copy.standby) return readRetiredCopy(disk, copy);
+  const shown = sim.captured.get(`${holder.id} ${(copy ?? set).standby?.snapshot?.takenAt}`);
+  if (shown && !sim.oldDisks.reverted.has(holder.id)) return shown;
+  const standby = disk.standbys.get(holder.id);
+  return standby && getNewestFiles(standby);
 }
 
 /** The owner stays off until the switch, or until the promotion has ended without one. */
@@ -189,16 +214,14 @@ function afterPause(
 
 function restore(operator: Operator, done: Done): void {
   const { sim, random } = operator;
-  const saved = operator.choose(sim.bucket);
+  const saved = operator.choose(
+    [...sim.destination.repositories.values()].flatMap(({ uploads }) => uploads),
+  );
   const set = sim.sets.find(({ id }) => saved?.repository.endsWith(id));
   if (saved === undefined || set === undefined || isOutdated(operator, set)) return done(false);
   const suffix = random.once(5) ? operator.newName("-copy") : "";
   const volumes = [...saved.files.keys()].map((from) => ({ from, to: from + suffix }));
-  const source = {
-    repository: saved.repository,
-    snapshotId: String(sim.bucket.indexOf(saved)),
-    volumes,
-  };
+  const source = { repository: saved.repository, snapshotId: saved.id, volumes };
   const content = new Map([...saved.files].map(([name, writes]) => [name + suffix, writes]));
   const consent = { keeps: (name: string) => !content.has(name), content, mayBeSplit: false };
   const to = random.once(2) ? undefined : random.pick(sim.world.workers).config.nodeId;
@@ -209,12 +232,14 @@ function restore(operator: Operator, done: Done): void {
 
 function discardStandby(operator: Operator, set: VolumeSet, done: Done): void {
   const id = set.standby?.id ?? "";
+  operator.sim.ledger.discarded.add(id);
   const plan: Plan = (context, selector) => planDiscard(context, selector, id);
   ask(operator, { what: `discard the standby ${id} of`, set, plan }, done);
 }
 
 function discard(operator: Operator, set: VolumeSet, done: Done): void {
   const { id, volumes } = operator.random.pick(set.retired);
+  operator.sim.ledger.discarded.add(id);
   for (const { identity } of volumes) operator.sim.ledger.discarded.add(identity);
   const plan: Plan = (context, selector) => planDiscard(context, selector, id);
   ask(operator, { what: `discard ${id} of`, set, plan }, done);

@@ -2,6 +2,7 @@
 
 import type { FoundVolume } from "@skein/common/model/volume";
 import type { VolumeDirectory } from "@skein/common/model/volume-job";
+import type { RetiredCopy } from "@skein/common/model/volume-set";
 import type { VolumeDisk } from "@skein/worker/engine/volumes/disk";
 import { findVolumeLock } from "@skein/worker/engine/volumes/locks";
 import type { StandbyState } from "@skein/worker/volume-jobs/standby/rules";
@@ -17,6 +18,8 @@ export interface Directory {
   readonly writes: number[];
   /** A task has written to this very directory. */
   isWritten: boolean;
+  /** Of its newest snapshot. */
+  sequence: number;
 }
 
 export interface SimStandby {
@@ -33,6 +36,10 @@ export class SetDisk {
   readonly standbys = new Map<string, SimStandby>();
   /** What each standby has acknowledged to this machine. */
   readonly indexes = new Map<string, { sequence: number; suffix: string; content: Content }>();
+  /** The volumes that a standalone container could write to. Only backups notice it. */
+  readonly containers = new Set<string>();
+  /** Until then it has no room for a snapshot or a restore. */
+  fullUntil = 0;
   locks: readonly VolumeDirectory[] = [];
   changed: (() => void) | undefined;
   #created = 0;
@@ -80,7 +87,14 @@ export class SetDisk {
 
   put(name: string, identity: string, writes: readonly number[]): Directory {
     const { machine } = this;
-    const directory = { name, machine, identity, writes: [...writes], isWritten: false };
+    const directory = {
+      name,
+      machine,
+      identity,
+      writes: [...writes],
+      isWritten: false,
+      sequence: 0,
+    };
     this.present.set(name, directory);
     return directory;
   }
@@ -89,6 +103,17 @@ export class SetDisk {
 export function getDigest(content: Content): string {
   const sum = (writes: readonly number[]): number => writes.reduce((all, one) => all + one, 0);
   return [...content].map(([name, writes]) => `${name}:${writes.length}:${sum(writes)}`).join();
+}
+
+/** Undefined if the disk does not have all of it. */
+export function readRetiredCopy(disk: SetDisk, copy: RetiredCopy): Content | undefined {
+  const standby = disk.standbys.get(copy.id);
+  if (copy.standby) return standby && getNewestFiles(standby);
+  const found = disk.directories.filter((one) =>
+    copy.volumes.some(({ identity }) => identity === one.identity),
+  );
+  if (found.length < copy.volumes.length) return undefined;
+  return new Map(found.map(({ name, writes }) => [name, [...writes]]));
 }
 
 /** The files once all queued patches are applied. */

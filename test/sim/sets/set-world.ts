@@ -2,7 +2,7 @@
 import { assert, must } from "@skein/common/assert";
 import type { NodeId, TaskId } from "@skein/common/ids";
 import { SNAPSHOTS_CAPABILITY, VOLUME_JOBS_CAPABILITY } from "@skein/common/model/volume-job";
-import type { Snapshot, Standby, VolumeSet } from "@skein/common/model/volume-set";
+import type { Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { fail, ok } from "@skein/common/result";
 import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
 import type { Manager } from "@skein/manager/manager";
@@ -13,15 +13,21 @@ import type { SimRandom } from "../sim-random.ts";
 import { History } from "../volumes/history.ts";
 import type { SimNode } from "../world/sim-node.ts";
 import { World } from "../world/world.ts";
+import { BackupChecks } from "./backup-checks.ts";
+import { Destination } from "./destination.ts";
 import { Ledger } from "./ledger.ts";
 import { ModelHost } from "./model-host.ts";
+import { OldDisks } from "./old-disks.ts";
 import { PhaseFaults } from "./phase-faults.ts";
 import { type Content, type Directory, SetDisk } from "./set-disk.ts";
 
 export const PASSWORD = "the repository's password";
+export const HOUR_MS = 3_600_000;
 /** Several times what a run needs. */
 const ENTRIES_MAX = 6000;
+const RETIRED_MAX = 100;
 const WRITE_MS = 300;
+const STATUS_TABLES = ["volume-set", "volume", "service", "cluster"];
 
 /** Each must occur in some seed, or the checks were not put to the test. */
 const SITUATIONS = [
@@ -35,6 +41,16 @@ const SITUATIONS = [
   "transfers that continue",
   "transfers that compare",
   "backups",
+  "checks without a backup",
+  "backups that meet a writer",
+  "backups between slow captures",
+  "expired snapshots",
+  "reports of lost history",
+  "reports of an older disk",
+  "snapshots for an automatic standby",
+  "standbys that leave a full disk",
+  "retired standbys brought back",
+  "retired directories brought back",
   "directories deleted",
   "standbys deleted",
   "standbys that become unused",
@@ -43,12 +59,6 @@ const SITUATIONS = [
   "retired copies at the end",
 ] as const;
 type Situation = (typeof SITUATIONS)[number] | "transfers that skip";
-
-interface OffsiteSnapshot {
-  readonly repository: string;
-  readonly snapshot: Snapshot;
-  readonly files: Content;
-}
 
 export class SetWorld {
   readonly world: World;
@@ -60,12 +70,17 @@ export class SetWorld {
   readonly counts: Record<string, number> = Object.fromEntries(SITUATIONS.map((key) => [key, 0]));
   /** The latest worker process of each node. */
   readonly hosts = new Map<NodeId, ModelHost>();
-  /** A snapshot's ID is its position. */
-  readonly bucket: OffsiteSnapshot[] = [];
+  readonly destination = new Destination();
+  readonly backups = new BackupChecks(this);
+  readonly oldDisks: OldDisks;
+  /** What each capture has read, by the standby's ID and the snapshot's time. */
+  readonly captured = new Map<string, Content>();
   /** The machines whose node was removed. Some have joined again. */
   readonly removedMachines = new Set<string>();
   /** Jobs fail at random, and operations meet faults. */
   isFaulty = true;
+  /** The ID of a set whose captures take an hour. */
+  slowSet: string | undefined;
   /** `engine` is the one that was asked to start the task. */
   readonly #mounts = new Map<TaskId, { directories: readonly Directory[]; engine: unknown }>();
   #index = 0;
@@ -73,7 +88,7 @@ export class SetWorld {
   constructor(seed: number) {
     this.world = new World({
       seed,
-      managers: seed % 3 === 0 ? 3 : 1,
+      managers: seed % 3 === 2 ? 3 : 1,
       workers: 3,
       follow: (manager) => this.#follow(manager),
       extras: {
@@ -94,12 +109,29 @@ export class SetWorld {
     this.history = new History(this.world);
     this.faults = new PhaseFaults(this);
     this.disks = this.world.workers.map(({ name }) => new SetDisk(name));
+    this.oldDisks = new OldDisks(this);
     for (const node of this.world.workers) this.#equip(node);
     this.#write();
   }
 
   get sets(): readonly VolumeSet[] {
     return this.history.view.volumeSets.list();
+  }
+
+  get wall(): number {
+    return this.world.leader()?.wall ?? this.world.clock.wall();
+  }
+
+  /** True if the leader waits to repeat a capture or a backup. */
+  get isRetrying(): boolean {
+    const attempts = this.sets.flatMap(({ captures, backups }) => [captures, backups]);
+    return attempts.some((one) => one && one.failures > 0 && one.jobId === undefined);
+  }
+
+  /** Schedules follow the wall clock, so hours can pass without their heartbeats. */
+  skip(milliseconds: number): void {
+    this.world.note(`${milliseconds / 60_000} minutes pass`);
+    this.world.clock.skipWall(milliseconds);
   }
 
   count(situation: Situation): void {
@@ -138,17 +170,22 @@ export class SetWorld {
         const { before, after } = change as { before?: VolumeSet; after?: VolumeSet };
         this.world.note(after ? describeSet(after) : `set ${change.id} is deleted`);
         if (after === undefined) continue;
+        assert(after.retired.length < RETIRED_MAX, "the leader replaces standbys without end");
         assert(!JSON.stringify(after).includes(PASSWORD), "a credential was stored");
         this.ledger.setChanged(before, after);
+        this.oldDisks.setChanged(before, after);
+        this.backups.setChanged(before, after);
         if (after.operation?.phase !== before?.operation?.phase) this.faults.phaseBegan(after);
       }
+      if (changes.some(({ table }) => STATUS_TABLES.includes(table))) this.backups.checkStatus();
     });
   }
 
   #createResolver(clock: SimProcessClock): AccessResolver {
-    return ({ repository: url }, done) => {
+    return ({ kind, repository: url }, done) => {
       const fails = this.isFaulty && this.random.once(10);
-      clock.deliver(this.random.between(0, this.random.once(8) ? 5000 : 100), () =>
+      if (kind === "backup" && !fails) this.destination.prepare(url);
+      clock.deliver(this.random.between(0, this.isFaulty && this.random.once(8) ? 5000 : 100), () =>
         done(fails ? fail("the bucket is away") : ok({ url, password: PASSWORD, environment: {} })),
       );
     };
@@ -203,11 +240,15 @@ export function describeSet(set: VolumeSet): string {
         "retired",
         place({ ...one, volumes: [], ...one.standby }),
         list(one.volumes),
-        one.discard,
+        one.discard ?? (one.isNewer && "newer"),
       ].join(" "),
     ),
     kind && [kind, phase, target && place(target), isLocked && "locked", waitingFor].join(" "),
     failure?.error ?? set.snapshotFailure?.error,
+    set.captures?.jobId && "capturing",
+    set.backups?.jobId && "backing up",
+    set.offsite && `saved ${set.offsite.takenAt} for ${set.offsite.settings?.slice(-5)}`,
+    set.offsiteFailure?.error,
     !operation && set.lastOperation?.error,
   ]
     .filter(Boolean)

@@ -4,11 +4,11 @@ import { describeCounts, type SeedReport, sumCounts, zeros } from "../report.ts"
 import { listSeeds } from "../seeds.ts";
 import { runSetSeed } from "./run-set-seed.ts";
 
-const SEEDS = listSeeds({ count: 3, variable: "SKEIN_SET_SEEDS" });
+const SEEDS = listSeeds({ count: 2, variable: "SKEIN_SET_SEEDS" });
 /** Any change of the product changes what a seed does, so a rare situation may need more. */
 const SEEDS_FOR_COUNTS_MAX = 150;
 
-describe("moves, promotions and restores under faults, simulated", () => {
+describe("backups, moves, promotions and restores under faults, simulated", () => {
   const reports: SeedReport[] = [];
 
   for (const seed of SEEDS) {

@@ -1,0 +1,165 @@
+/** Once the cluster has settled, it meets one fault at a time, and must protect all data again. */
+import { assert, must } from "@skein/common/assert";
+import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
+import { findSetProblems } from "@skein/manager/api/volumes/set-status/problems";
+import { planPromote } from "@skein/manager/leader/volumes/sets/requests";
+import { drawRequest, HOURLY, MONTHLY, passTime, planLabels } from "./backup-actions.ts";
+import { findUnsaved } from "./final-checks.ts";
+import { readRetiredCopy } from "./set-disk.ts";
+import { HOUR_MS, type SetWorld } from "./set-world.ts";
+
+const POLL_MS = 500;
+/** Time for a few captures and uploads of every set. */
+const DRILL_MS = 60_000;
+
+export function runDrills(sim: SetWorld, seed: number): void {
+  sim.oldDisks.renewImages();
+  loseHistory(sim);
+  fillStandby(sim);
+  slowCaptures(sim);
+  if (seed % 2 === 0) putDiskBack(sim);
+  bringBack(sim);
+}
+
+function waitFor(sim: SetWorld, what: string, findFault: () => string | undefined): void {
+  const { world } = sim;
+  const end = world.clock.now() + DRILL_MS;
+  world.note(`drill: ${what}`);
+  for (;;) {
+    world.run(POLL_MS);
+    const fault = findFault();
+    if (fault === undefined) return;
+    assert(world.clock.now() < end, `${what}: ${fault}`);
+    if (sim.isRetrying) passTime(sim, 15_000);
+  }
+}
+
+function listSaved({ backups, sets }: SetWorld): readonly VolumeSet[] {
+  const saved = backups.listStatus().filter(({ state }) => state === "ok");
+  return sets.filter(({ offsite, volumes }) =>
+    saved.some(({ name, takenAt }) => volumes.includes(name) && takenAt === offsite?.takenAt),
+  );
+}
+
+function reread({ history }: SetWorld, { id }: VolumeSet): VolumeSet {
+  return must(history.view.volumeSets.get(id), "the set");
+}
+
+/** A day passes, with or without a backup. After it, no node is avoided for its failures. */
+function loseHistory(sim: SetWorld): void {
+  const { world, random, destination } = sim;
+  const sets = listSaved(sim).filter(() => random.once(2));
+  for (const { offsite } of sets) destination.damage(offsite?.repository ?? "", random.once(2));
+  sim.skip(28 * HOUR_MS);
+  world.write(planLabels(sim, random.pick([HOURLY, MONTHLY])));
+  waitFor(sim, "a day after damage", () => {
+    const silent = sets.find((set) => reread(sim, set).offsiteLoss?.at === set.offsiteLoss?.at);
+    return silent ? `the loss of ${silent.volumes} is not reported` : findUnsaved(sim);
+  });
+  for (const damage of destination.listDamage()) damage.counts = true;
+  sim.backups.checkStatus();
+}
+
+/** The repository is damaged too, which only the request's own check can find today. */
+function fillStandby(sim: SetWorld): void {
+  const { world, random, destination } = sim;
+  const sets = listSaved(sim).filter(({ captures }) => captures);
+  const { standby, offsite } = sets[random.below(Math.max(1, sets.length))] ?? {};
+  const disk = standby ? sim.disk(standby.nodeName) : random.pick(sim.disks);
+  disk.fullUntil = Infinity;
+  if (offsite) destination.damage(offsite.repository, false);
+  world.write(planLabels(sim, drawRequest(sim)));
+  waitFor(sim, `a backup while ${disk.machine} is full`, () => findUnsaved(sim));
+  disk.fullUntil = 0;
+  if (standby) sim.count("standbys that leave a full disk");
+}
+
+function slowCaptures(sim: SetWorld): void {
+  const sets = listSaved(sim).filter(({ captures }) => captures);
+  if (sets.length === 0) return;
+  const set = sim.random.pick(sets);
+  sim.slowSet = set.id;
+  sim.skip(HOUR_MS);
+  sim.world.write(planLabels(sim, HOURLY));
+  const times = new Set([set.offsite?.takenAt]);
+  waitFor(sim, "captures that take longer than their interval", () => {
+    times.add(reread(sim, set).offsite?.takenAt);
+    return times.size > 2 ? undefined : `${set.volumes} gets no backups`;
+  });
+  sim.slowSet = undefined;
+  sim.count("backups between slow captures");
+}
+
+/** The image is from before the other drills, which have taken a snapshot of every set. */
+function putDiskBack(sim: SetWorld): void {
+  const { world, history } = sim;
+  const set = sim.sets.find(
+    ({ captures, nextStandby, directories }) =>
+      captures && !nextStandby && !directories.some((one) => sim.ledger.isReplaced(one)),
+  );
+  if (!set?.owner || !set.standby?.snapshot || set.snapshotFailure) return;
+  const node = sim.node(set.owner.nodeName);
+  node.lose();
+  sim.oldDisks.putBack(sim.disk(node.name));
+  node.startAll();
+  world.write(planLabels(sim, drawRequest(sim)));
+  waitFor(sim, `an older disk in ${node.name}`, () => {
+    const isKept = reread(sim, set).retired.some(
+      ({ id, isNewer }) => isNewer && id === set.standby?.id,
+    );
+    const isReported = findSetProblems(history.view, [], sim.wall).some(
+      ({ object, kind }) => object === `volume ${set.volumes[0]}` && kind === "volume-outdated",
+    );
+    return isKept && isReported
+      ? findUnsaved(sim)
+      : `no newer standby of ${set.volumes} is reported`;
+  });
+}
+
+/** Every copy must be on its disk, and be accepted. One of them is promoted. */
+function bringBack(sim: SetWorld): void {
+  const { world, ledger, random } = sim;
+  const copies = sim.sets
+    .filter(({ directories }) => !directories.some((one) => ledger.isReplaced(one)))
+    .flatMap((set) => set.retired.map((copy) => ({ set, copy })))
+    .filter(({ copy }) => !copy.discard && !copy.discardFailure && !ledger.unfinished.has(copy.id))
+    .filter(({ set, copy }) => planReturn(sim, set, copy) !== undefined);
+  if (copies.length === 0) return;
+  const { set, copy } = random.pick(copies);
+  const disk = sim.disk(copy.nodeName);
+  const content = must(readRetiredCopy(disk, copy), "the copy");
+  let operationId: string | undefined;
+  waitFor(sim, `the return of ${copy.id}`, () => {
+    const { operation, lastOperation } = reread(sim, set);
+    if (operationId && lastOperation?.id === operationId) return lastOperation.error;
+    if (operation) return operation.phase === "starting" ? undefined : `it is ${operation.phase}`;
+    const plan = must(planReturn(sim, set, copy), "a plan");
+    operationId = must(plan.operationId, "an operation");
+    const keeps = (name: string, write: number) => content.get(name)?.includes(write) === true;
+    ledger.consents.set(operationId, { keeps, mayBeSplit: false });
+    world.write(plan.command);
+    return "it does not begin";
+  });
+  for (const [name, writes] of content) {
+    const found = disk.present.get(name)?.writes.slice(0, writes.length);
+    const isBack = !set.volumes.includes(name) || String(found) === String(writes);
+    assert(isBack, `${name} is not what the retired copy had`);
+  }
+  sim.count(`retired ${copy.standby ? "standbys" : "directories"} brought back`);
+}
+
+/** Undefined if the user must first move or remove another volume. */
+function planReturn(sim: SetWorld, { volumes, owner }: VolumeSet, copy: RetiredCopy) {
+  const subject = `the retired copy ${copy.id} of ${volumes}`;
+  assert(readRetiredCopy(sim.disk(copy.nodeName), copy) !== undefined, `${subject} is gone`);
+  const context = { view: sim.history.view, wall: sim.wall, newId: () => sim.random.id() };
+  const names = copy.standby?.volumes ?? copy.volumes.map(({ name }) => name);
+  // Its volumes have left the set, and only an archive brings them back.
+  if (names.length > 0 && !names.some((name) => volumes.includes(name))) return undefined;
+  const selector = { name: volumes[0] ?? "", nodeId: owner?.nodeId };
+  const planned = planPromote(context, selector, { copyId: copy.id });
+  if (planned.ok) return planned.value;
+  const { message } = planned.error;
+  assert(/has another volume|skein volume move/.test(message), `${subject} is refused: ${message}`);
+  return undefined;
+}
