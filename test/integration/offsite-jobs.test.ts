@@ -298,12 +298,17 @@ describe("off-site jobs", function () {
         const { error, loss } = await node.backUp(daily);
         expect(error).to.equal(undefined);
         expect(loss).to.contain("lost 1 of");
+        const packs = sh(node.repository, "ls -R data");
         expect(await node.backUp({ ...daily, checksOnly: true })).to.have.keys(
           "snapshot",
           "stored",
         );
+
+        expect(JSON.stringify(await node.restic(listResticSnapshots))).to.contain("repaired=");
+        expect(sh(node.repository, "ls -R data")).to.equal(packs);
         const left = await node.restic(listSetSnapshots);
-        expect(left.map(({ takenAt }) => takenAt)).to.deep.equal([node.takenAt]);
+        // The repair has sent the newest one a second time.
+        expect(new Set(left.map(({ takenAt }) => takenAt))).to.deep.equal(new Set([node.takenAt]));
       });
     }
   }

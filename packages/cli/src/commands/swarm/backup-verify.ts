@@ -26,6 +26,6 @@ export async function verifyOffsite(flags: GlobalFlags): Promise<void> {
       const result = error ? `not verified: ${error}` : `ok, as of ${formatBackupTime(takenAt)}`;
       print(`${name}${node && ` on ${node}`}: ${result.replaceAll("\n", "\n  ")}`);
     }
-    return;
+    return print("To see what backups leave out, run: skein backup --status");
   }
 }

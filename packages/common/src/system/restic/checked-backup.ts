@@ -11,7 +11,7 @@ const DAY_MS = 86_400_000;
 /** The daily checks read all data in this many days. */
 const ROTATION_DAYS = 30;
 /** How long a snapshot stays after the time in one of these tags. */
-const TAG_DAYS = { requested: 7, damaged: 30 };
+const TAG_DAYS = { requested: 7, damaged: 30, repaired: 30 };
 /** Snapshots that one run forgets. Their IDs must fit on a command line. */
 const FORGET_MAX = 1000;
 /** Room for a lock and a small index, without which restic cannot prune. */
@@ -37,7 +37,7 @@ export async function runCheckedBackup<Sent>(
 ): Promise<{ readonly sent: Sent; readonly warning?: string }> {
   // Only in a directory can a file be deleted without a lock.
   const reserve = restic.url.startsWith("/") && `${restic.url}/reserve`;
-  const { sent, isRepaired } = await sendAndRepair(restic, backup).catch(async (error: unknown) => {
+  const sent = await sendAndRepair(restic, backup).catch(async (error: unknown) => {
     if (!isResticError(error, "full")) throw error;
     try {
       if (reserve) await fs.rm(reserve, { force: true });
@@ -55,8 +55,8 @@ export async function runCheckedBackup<Sent>(
   const expired = backup.listExpired(all, sent);
   try {
     await forget(restic, all, expired);
-    // Until the next prune, `restic recover` finds the files of snapshots that were given up.
-    if (backup.verifies && !isRepaired) await runLocking(restic, ["prune"]);
+    if (backup.verifies && !all.some((one) => isHeld(one, "repaired")))
+      await runLocking(restic, ["prune"]);
     if (reserve) await fs.writeFile(reserve, randomBytes(RESERVE_BYTES)).catch(() => undefined);
     return { sent };
   } catch (error) {
@@ -65,10 +65,7 @@ export async function runCheckedBackup<Sent>(
 }
 
 /** It sends first, so that a check that cannot run keeps no data from being saved. */
-async function sendAndRepair<Sent>(
-  restic: Restic,
-  backup: CheckedBackup<Sent>,
-): Promise<{ readonly sent: Sent; readonly isRepaired?: true }> {
+async function sendAndRepair<Sent>(restic: Restic, backup: CheckedBackup<Sent>): Promise<Sent> {
   const { verifies, readsAll, isRequested } = backup;
   const tags = isRequested ? [`requested=${Date.now()}`] : [];
   const day = Math.floor(Date.now() / DAY_MS);
@@ -77,7 +74,7 @@ async function sendAndRepair<Sent>(
   const first = backup.send(tags, false);
   const succeeded = await first.catch(ignoreResticError("damaged"));
   const damage = (part || isRequested || !succeeded) && (await findDamage(restic, check));
-  if (!damage) return { sent: await first };
+  if (!damage) return first;
   const found = "its repository was damaged";
   backup.onLoss(found);
   if (backup.checksOnly) throw damage;
@@ -85,13 +82,21 @@ async function sendAndRepair<Sent>(
   await repairIndex(restic);
   // This also heals the older snapshots that have the same data.
   const sent = await backup.send(tags, true);
-  const isDamaged = await findDamage(restic, ["check"]);
+  const isDamaged = corrupt > 0 || (await findDamage(restic, ["check"]));
   const lost = isDamaged ? await dropDamagedSnapshots(restic) : [];
   const times = lost.map(({ takenAt }) => new Date(takenAt).toISOString());
   const range = times[0] ? `, from ${times.at(-1)} to ${times[0]}` : "";
   backup.onLoss(`${found}, and lost ${corrupt + lost.length || "none"} of its snapshots${range}`);
   if (isDamaged) await runLocking(restic, ["check"]);
-  return { sent, isRepaired: true };
+  return sent;
+}
+
+function isHeld(snapshot: ResticSnapshot, by?: keyof typeof TAG_DAYS): boolean {
+  return Object.entries(TAG_DAYS).some(
+    ([tag, days]) =>
+      tag === (by ?? tag) &&
+      readTags(snapshot, tag).some((at) => Date.now() - Number(at) < days * DAY_MS),
+  );
 }
 
 async function forget(
@@ -99,10 +104,6 @@ async function forget(
   all: readonly ResticSnapshot[],
   expired: readonly string[],
 ): Promise<void> {
-  const isHeld = (snapshot: ResticSnapshot): boolean =>
-    Object.entries(TAG_DAYS).some(([tag, days]) =>
-      readTags(snapshot, tag).some((at) => Date.now() - Number(at) < days * DAY_MS),
-    );
   const ids = all
     .filter((one) => (expired.includes(one.id) || readTags(one, "damaged")[0]) && !isHeld(one))
     .map(({ id }) => id);

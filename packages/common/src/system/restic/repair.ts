@@ -75,9 +75,14 @@ async function unlistPacks(restic: Restic, ids: readonly string[]): Promise<void
  */
 export async function dropDamagedSnapshots(restic: Restic): Promise<readonly ResticSnapshot[]> {
   const lost = [];
+  let whole: string | undefined;
   for (const snapshot of await listResticSnapshots(restic)) {
     if (await findDamage(restic, ["stats", "--mode", "raw-data", snapshot.id])) lost.push(snapshot);
+    else whole ??= snapshot.id;
   }
+  if (whole === undefined) return [];
+  // This suspends the daily prune, so `restic recover` still finds the files of those snapshots.
+  await runLocking(restic, ["tag", "--add", `repaired=${Date.now()}`, whole]);
   if (lost.length === 0) return lost;
   const [ids, tag] = [lost.map(({ id }) => id), `damaged=${Date.now()}`];
   if (await isResticBelow(restic, 17)) await runLocking(restic, ["forget", ...ids]);

@@ -194,7 +194,7 @@ export class OffsiteBackups {
         return saveSnapshot(restic, { ...request, tags: [...tags, ...more] }, { cwd });
       },
       listExpired: (all, sent) => {
-        const saved = listOwn(all).find(({ id }) => id.startsWith(sent?.id ?? ""));
+        const saved = listOwn(all).find(({ takenAt }) => !sent || takenAt === at);
         if (sent && !saved) throw new Error("the repository does not list the new snapshot");
         return saved ? listExpiredSnapshots(listOwn(all), saved, CLUSTER_RETENTION, at) : [];
       },
