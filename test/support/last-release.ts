@@ -51,6 +51,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "fa01001fac28521212c8529ec830173934d98440", commandVersion: 11, carriesPackets: true },
   { commit: "a4ce477ede3b5debf8977c4ba240016a7b305495", commandVersion: 11, carriesPackets: true },
   LAST_WITHOUT_PASSWORD_PATHS,
+  { commit: "dd31aa8b75291880980ada654dd6ff8e197934d5", commandVersion: 12, carriesPackets: true },
 ];
 
 export interface BuiltRelease {

@@ -1,3 +1,4 @@
+import { must } from "@skein/common/assert";
 import { nodeId } from "@skein/common/ids";
 import { expect } from "chai";
 import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
@@ -140,8 +141,10 @@ describe("an older disk", () => {
     const cluster = withStandby().pass(5 * MINUTE);
     const value = { ...cluster.view.cluster, clusterVersion: 12 };
     const view = new Proxy(cluster.view, {
-      get: (target, key) =>
-        key === "cluster" ? value : (target[key]?.bind?.(target) ?? target[key]),
+      get(target, key) {
+        const found = key === "cluster" ? value : Reflect.get(target, key);
+        return found?.bind?.(target) ?? found;
+      },
     });
     for (const result of [{ snapshot }, OLDER, FULL]) {
       const command = planJobResult(
@@ -224,7 +227,7 @@ describe("a set's backup", () => {
   it("follows a capture that succeeds late", () => {
     const cluster = saved().pass(HOUR);
     cluster.finish("capture", { error: "too slow" });
-    cluster.finish("backup", { snapshot: cluster.set().standby?.snapshot });
+    cluster.finish("backup", { snapshot: must(cluster.set().standby?.snapshot, "a snapshot") });
     expect(passUntilBackup(cluster, 20_000).jobs()).to.deep.equal(["w2 backup"]);
   });
 
