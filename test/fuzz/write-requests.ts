@@ -231,6 +231,7 @@ export const NOT_WRITES: Partial<Record<Endpoint, string>> = {
   "POST /skein/v1/paths/check": "a read",
   "POST /skein/v1/alerts/{id}/test": "it takes no input",
   "POST /skein/v1/backup": "a read",
+  "POST /skein/v1/backup/verify": "it needs restic, and stores none of its input",
   "POST /skein/v1/backup/offsite": "it needs restic, and stores its input only as a sealed secret",
   "POST /skein/v1/store-key": "it takes no input",
   "POST /skein/v1/ca": "only managers may call it",

@@ -88,6 +88,7 @@ export const ROUTE_REQUESTS: Readonly<Record<Endpoint, RouteRow>> = {
   "GET /skein/v1/backup/schedule": [200],
   "GET /skein/v1/backup/offsite": [200],
   "POST /skein/v1/backup/offsite": [400, { body: {} }],
+  "POST /skein/v1/backup/verify": [409],
   "POST /skein/v1/backup/report": [400, { body: {} }],
   "POST /skein/v1/clients": [201, { body: client }],
   "GET /skein/v1/clients": [200],

@@ -16,7 +16,7 @@ const place = { nodeId: id<NodeId>(), nodeName: shortText };
 
 const failureSchema = v.object({ at: count, error: shortText });
 
-/** By a directory's identity: how many snapshots its owner has taken of it. */
+/** By a directory's identity: a number that grows with each snapshot of it. */
 export const sequencesSchema = v.exactOptional(v.record(shortText, count));
 
 /** The files of a set at one instant. */

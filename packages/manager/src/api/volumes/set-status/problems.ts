@@ -126,7 +126,7 @@ function findStandbyIssue({ view, set }: Context): Issue {
   if (!isSetLabeled(view, set)) return undefined;
   const [cause, run] = explainUnpromotable(view, set)?.split("\nRun: ") ?? [];
   if (cause !== undefined && set.nextStandby === undefined) {
-    const remedy = `its tasks stay with their volumes without the constraint, so run: ${run}`;
+    const remedy = `add a node that can run its tasks, or run: ${run}`;
     return ["standby-unavailable", `its standby cannot be promoted: ${cause}`, remedy];
   }
   // One server with off-site backups is a complete setup.

@@ -58,10 +58,13 @@ export function listSetRecoveries(
   const place = standby && describePlace(view, standby);
   const isUnused = !isSetScheduled(view, set);
   const noun = isUnused ? "unused standby" : "standby";
-  const run = explainUnpromotable(view, set)?.split("\nRun: ")[1];
+  // An update would wait for the task, which needs the promotion.
+  const run = explainUnpromotable(view, set)
+    ?.split("\nRun: ")[1]
+    ?.replace("service update", "$& --detach");
   const promotion = standby?.snapshot &&
     place?.nodeState === "ready" && {
-      command: `${run ? `${run} --detach && ` : ""}skein volume promote ${subject}`,
+      command: `${run ? `${run} && ` : ""}skein volume promote ${subject}`,
       source: `the ${noun} on ${place.node}${age(standby.snapshot)}${condition}`,
     };
   const restore = offsite && {

@@ -99,6 +99,21 @@ describe("a standby that fails", () => {
     expect(cluster.work().pass(HOUR).work().set().standby?.nodeId).to.equal("w2");
   });
 
+  it("leaves a reserved node, and is reported if it cannot", () => {
+    const cluster = withStandby();
+    for (const name of ["w2", "w3"]) {
+      const { id, version, spec } = cluster.node(name);
+      const reserved = {
+        ...spec,
+        availability: "pause",
+        labels: { "skein.reserved": "true" },
+      } as const;
+      cluster.apply({ kind: "update-node", nodeId: id, version, spec: reserved });
+      cluster.work();
+    }
+    expect(listProblems(cluster)[0]?.remedy).to.contain("--availability active w3");
+  });
+
   it("is reported if a constraint bars its promotion", () => {
     const cluster = withStandby();
     cluster.change("db", { task: { constraints: ["node.hostname==w1"] } });

@@ -8,8 +8,10 @@ import type { Node } from "@skein/common/model/node";
 import { volumeCopyKey } from "@skein/common/model/volume";
 import type { RetiredCopy, Standby, VolumeSet } from "@skein/common/model/volume-set";
 import type { ControllerContext } from "../../../store/decision.ts";
+import { nodeName } from "../../../store/node-name.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { isCopyWanted } from "../../../store/volumes/copies.ts";
+import { isExcludedByReservation } from "../../scheduler/availability.ts";
 import { getOffsitePlan, isSetScheduled } from "./coverage.ts";
 import { findSetFault, listSetServices } from "./members.ts";
 import {
@@ -115,15 +117,25 @@ function rankStandbyNode(
     const copy = view.volumes.get(volumeCopyKey(name, node.id));
     return copy !== undefined && isCopyWanted(copy);
   });
-  const isBarred = isTaken || explainUnmetConstraint(listSetServices(view, set), node);
-  return isBarred ? RANKS.elsewhere : RANKS.allowed;
+  return isTaken || explainBarred(view, set, node) ? RANKS.elsewhere : RANKS.allowed;
 }
 
-/** The constraint that would make a promotion refuse, with the remedy on a second line. */
+/** Why a promotion would be refused, with the remedy on a second line. */
 export function explainUnpromotable(view: ClusterView, set: VolumeSet): string | undefined {
   const node = set.standby && view.nodes.get(set.standby.nodeId);
   if (node === undefined || node.id === set.owner?.nodeId) return undefined;
-  return explainUnmetConstraint(listSetServices(view, set), node);
+  return explainBarred(view, set, node);
+}
+
+/** A drain or a pause is temporary, so it does not count. */
+function explainBarred(view: ClusterView, set: VolumeSet, node: Node): string | undefined {
+  const services = listSetServices(view, set);
+  const isReserved = services.some(({ spec }) =>
+    isExcludedByReservation(view, node, spec.task.constraints),
+  );
+  const name = nodeName(node);
+  const reserved = `node ${name} is reserved\nRun: skein node update --availability active ${name}`;
+  return explainUnmetConstraint(services, node) ?? (isReserved ? reserved : undefined);
 }
 
 function placeStandby(context: ControllerContext, set: VolumeSet): SetStep {
