@@ -215,6 +215,20 @@ function listServiceScreens(state: DashboardState): Fixtures {
 
 type ResourceLists = Record<ResourceKind, readonly (Partial<ResourceRow> & { name: string })[]>;
 
+const BACKUPS: ResourceLists["backups"] = [
+  { name: "shop_data", nodes: ["worker-2"], bytes: 31 * GIB, state: "ok" },
+  {
+    name: "shop_web:/data",
+    nodes: ["worker-3"],
+    bytes: GIB,
+    state: "uncovered",
+    at: undefined,
+    reason:
+      "the data in /data is in an anonymous volume, and is lost when its task is replaced; " +
+      "copy it out, and mount a named volume there",
+  },
+];
+
 function listResources(state: DashboardState): ResourceLists {
   const users = Object.keys(state.services).filter((name) => name.includes("_api-"));
   const forEachUser = (row: (name: string, at: number) => Partial<ResourceRow>) =>
@@ -226,19 +240,7 @@ function listResources(state: DashboardState): ResourceLists {
       ...row(stack, at),
     }));
   return {
-    backups: [
-      { name: "shop_data", nodes: ["worker-2"], bytes: 31 * GIB, state: "ok" },
-      {
-        name: "shop_web:/data",
-        nodes: ["worker-3"],
-        bytes: GIB,
-        state: "uncovered",
-        at: undefined,
-        reason:
-          "the data in /data is in an anonymous volume, and is lost when its task is replaced; " +
-          "copy it out, and mount a named volume there",
-      },
-    ],
+    backups: BACKUPS,
     volumes: [
       { name: "shop_data", nodes: ["worker-2"], bytes: 31 * GIB, usedBy: ["shop_db", "backup"] },
       {

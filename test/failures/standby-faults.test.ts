@@ -195,7 +195,7 @@ describe("a standby", function standbys() {
         expect(await capture({ verifies: true })).to.have.keys("snapshot");
       });
 
-      it("is not taken for newer if the owner loses power (needs a loop device)", async function cut() {
+      it("is not newer if the owner loses power (needs a loop device)", async function cut() {
         if (!(isRoot && owner.mount("ext4", 48))) this.skip();
         await start();
         runScript('sync -f "$0"', owner.root);

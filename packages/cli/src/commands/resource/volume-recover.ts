@@ -46,7 +46,8 @@ export async function promoteVolume(volume: string, flags: CopyFlags): Promise<v
   if (copy && !snapshot) await requireFiles(op, copy);
   const noun = snapshot ? "standby" : "retired copy";
   const time = snapshot ? describeSnapshotTime(snapshot.takenAt, op.list.now) : "its last use";
-  const plan = `The ${noun} on ${node} has ${nameVolumes((copy ?? planned).volumes)} as of ${time}.`;
+  const held = nameVolumes((copy ?? planned).volumes);
+  const plan = `The ${noun} on ${node} has ${held} as of ${time}.`;
   await requireConsent(op, [plan, ...describeLoss(op, planned, flags)], flags);
   await finishOperation(op, await requestSet(op, "promote", parameters), flags, ({ volumes }) => {
     return `Promoted the ${noun} of ${nameVolumes(volumes)} on ${node}`;

@@ -53,8 +53,8 @@ export function addBackupCommands(program: SkeinCommand): void {
     )
     .option("--credentials-file <file>", "Credentials for an S3 or SFTP destination")
     .option(
-      "--coverage <all|labeled>",
-      "Back up all written volumes, or those with a snapshot schedule (default at first: all)",
+      "--coverage <mode>",
+      "all: every written volume (default for new backups). labeled: those with a snapshot schedule",
     )
     .option("--now", "Back up off site now")
     .option("--verify", "Restore the newest off-site backup to scratch space, and check it")

@@ -60,7 +60,10 @@ function readGroup(): string {
 function rankSession(leader: string, isUrgent: boolean): string {
   return `ionice -c 2 -n ${isUrgent ? 4 : 7} -P ${leader}
 file=/proc/${leader}/autogroup
-for try in 1 2 3 4 5; do [ ! -w $file ] || echo ${isUrgent ? 0 : 6} >$file && break; sleep 0.1; done`;
+for try in 1 2 3 4 5; do
+  [ ! -w $file ] || echo ${isUrgent ? 0 : 6} >$file && break
+  sleep 0.1
+done`;
 }
 
 /** Fails unless the shell has entered the group `$0`. Each version has one of the two weights. */

@@ -47,15 +47,17 @@ const NO_REPOSITORY =
 
 export const MISSING_PACK = /pack \w+: (does not exist|unexpected file size)/;
 const CORRUPT_PACK = /(?<=Pack ID does not match, want )\w{64}|\w{64}(?= contains \d+ errors)/g;
-const DAMAGE =
-  /not found in (index|repository)|blob \S+ not found|invalid data ret|ciphertext verif|could be damaged/;
+const DAMAGE = new RegExp(
+  "not found in (index|repository)|blob \\S+ not found|" +
+    "invalid data ret|ciphertext verif|could be damaged",
+);
 /** restic also calls a pack missing or damaged if it could not list or download it. */
 const UNREACHABLE = /^List\(|failed to download|download error/m;
 /** SFTP has no code for a full disk, and S3 servers differ. */
 const FULL = /no space left|quota.*exceeded|SSH_FX_FAILURE|minimum free/i;
 
 export const BEYOND_REPAIR =
-  "Backups repair most damage. If it stays, move that repository away, and run: skein backup --to …";
+  "Backups repair most damage. If it stays, move the repository away and run: skein backup --to …";
 
 const jsonErrorSchema = v.object({
   message: v.optional(v.string()),

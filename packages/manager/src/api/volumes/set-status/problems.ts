@@ -119,7 +119,7 @@ function findStandbyIssue({ view, set }: Context): Issue {
   const { node, nodeState } = describePlace(view, standby);
   if (nodeState !== "ready") {
     const remove = `skein node rm --force ${standby.nodeId.slice(0, 12)}`;
-    const remedy = `bring ${node} back. The standby moves within an hour, or at once after: ${remove}`;
+    const remedy = `bring ${node} back. The standby moves within an hour, or after: ${remove}`;
     return ["standby-unavailable", `its standby's node ${node} is ${nodeState}`, remedy];
   }
   // An automatic standby is there for the backups, and `skein backup --status` has its limits.

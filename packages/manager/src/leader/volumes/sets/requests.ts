@@ -331,7 +331,9 @@ export function planPromote(
       .some((other) => other !== set && other.retired.some(({ id }) => id === copyId))
   ) {
     const { name } = selector;
-    const run = `skein volume backup --copy ${copyId} ${name} FILE, and skein volume restore --replace ${name} FILE`;
+    const run =
+      `skein volume backup --copy ${copyId} ${name} FILE && ` +
+      `skein volume restore --replace ${name} FILE`;
     return refuse(`copy ${copyId} belongs to another set by now\nRun: ${run}`);
   }
   const holder = findSnapshotHolder(set, copyId);
@@ -363,7 +365,7 @@ function checkTakeover(
   if (names.length === 0) return refuse(`the snapshot does not have volume ${lacking}`);
   if (target.nodeId === set.owner?.nodeId) return undefined;
   if (lacking !== "" && isSetSound(view, set)) {
-    const remedy = `use a newer one, or first run: skein volume move ${names[0]} ${target.nodeName}`;
+    const remedy = `use a newer one, or first: skein volume move ${names[0]} ${target.nodeName}`;
     return refuse(`the snapshot lacks volume ${lacking}, which would stay behind; ${remedy}`);
   }
   const immovable = explainImmovable(listSetServices(view, set));
