@@ -53,6 +53,9 @@ function loseHistory(sim: SetWorld): void {
   sim.skip(28 * HOUR_MS);
   world.write(planLabels(sim, random.pick([HOURLY, MONTHLY])));
   waitFor(sim, "a day after damage", () => {
+    // A volume stays "ok" while its check is running, or waits for a capture.
+    const busy = sim.sets.find(({ captures, backups }) => captures?.jobId ?? backups?.jobId);
+    if (busy) return `the jobs of ${busy.volumes} do not end`;
     const silent = sets.find((set) => reread(sim, set).offsiteLoss?.at === set.offsiteLoss?.at);
     return silent ? `the loss of ${silent.volumes} is not reported` : findUnsaved(sim);
   });
