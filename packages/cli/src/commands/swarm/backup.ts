@@ -54,7 +54,7 @@ export function addBackupCommands(program: SkeinCommand): void {
     .option("--credentials-file <file>", "Credentials for an S3 or SFTP destination")
     .option(
       "--coverage <mode>",
-      "all: every written volume (default for new backups). labeled: those with a snapshot schedule",
+      "Written volumes to back up: all (default at first), or those labeled with a schedule",
     )
     .option("--now", "Back up off site now")
     .option("--verify", "Restore the newest off-site backup to scratch space, and check it")
