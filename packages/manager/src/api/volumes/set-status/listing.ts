@@ -3,6 +3,7 @@ import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import type { Attempts, RetiredCopy, Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { isMovedByDrain } from "../../../leader/volumes/sets/holds.ts";
 import { listSetServices } from "../../../leader/volumes/sets/members.ts";
+import { patchRow } from "../../../leader/volumes/sets/rows.ts";
 import { toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { describePlace } from "../../../store/volumes/place.ts";
@@ -38,8 +39,8 @@ export function describeVolumeSet(
 }
 
 function describeStandby(view: ClusterView, standby: Standby): NonNullable<ListedSet["standby"]> {
-  const { id, snapshot } = standby;
-  return { id, ...describePlace(view, standby), ...(snapshot && { snapshot }) };
+  const snapshot = standby.snapshot && patchRow(standby.snapshot, { sequences: undefined });
+  return { id: standby.id, ...describePlace(view, standby), ...(snapshot && { snapshot }) };
 }
 
 function describeAttempts(attempts?: Attempts, error?: string): ListedSet["snapshots"] {
@@ -54,9 +55,7 @@ function describeRetired(
 ): ListedSet["retired"][number] {
   const { id, standby, volumes, retiredAt, discard, discardFailure } = copy;
   return {
-    id,
-    ...describePlace(view, copy),
-    ...(standby?.snapshot && { snapshot: standby.snapshot }),
+    ...describeStandby(view, { ...copy, ...standby, volumes: [] }),
     volumes: standby ? [...(standby.volumes ?? set.volumes)] : volumes.map(({ name }) => name),
     identities: volumes.map(({ identity }) => identity),
     retiredAt,

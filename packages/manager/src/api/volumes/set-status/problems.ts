@@ -6,7 +6,7 @@ import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-k
 import type { Service } from "@skein/common/model/service";
 import { parseSnapshotSchedule } from "@skein/common/model/snapshot-labels";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
-import { isSetLabeled } from "../../../leader/volumes/sets/coverage.ts";
+import { isSetLabeled, isSetRemoved } from "../../../leader/volumes/sets/coverage.ts";
 import { adviseSchedule } from "../../../leader/volumes/sets/groups.ts";
 import { listSetServices } from "../../../leader/volumes/sets/members.ts";
 import { explainUnpromotable, toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
@@ -187,7 +187,9 @@ function findOperationIssue({ view, wall, set }: Context): Issue {
 
 function findRetiredIssue({ view, wall, set }: Context, copy: RetiredCopy): Issue {
   const node = view.nodes.get(copy.nodeId);
-  if (node?.status.state !== "ready" || explainUnavailableSet(view, set)) return undefined;
+  const isWanted = !isSetRemoved(view, set) || listSetServices(view, set).length > 0;
+  const mayBeNeeded = isWanted && explainUnavailableSet(view, set);
+  if (node?.status.state !== "ready" || mayBeNeeded) return undefined;
   const id = copy.id.slice(0, 12);
   const where = `its retired copy ${id} on ${describePlace(view, copy).node}`;
   const remedy = `if you no longer need it: skein volume discard ${set.volumes[0]} --copy ${id}`;

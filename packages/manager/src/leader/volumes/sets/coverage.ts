@@ -63,7 +63,8 @@ export function findUncoveredWriter(
   return asking && coversAll(view) ? undefined : (asking ?? writers[0]);
 }
 
-function isRemoved(view: ClusterView, set: VolumeSet): boolean {
+/** The user has removed or given up all its volumes. */
+export function isSetRemoved(view: ClusterView, set: VolumeSet): boolean {
   return listCopyKeys(set).every(
     (key) => view.volumes.get(key)?.isRetired ?? !view.volumes.get(key),
   );
@@ -75,7 +76,7 @@ export function listSnapshotSchedules(view: ClusterView, set: VolumeSet): readon
   const labeled = listLabelSchedules(services);
   const plan = labeled.length === 0 && coversAll(view) && getOffsitePlan(view);
   if (!plan || findUncoveredWriter(view, services)) return labeled;
-  const isWritten = services.some(isSteadyWriter) || (set.writer && !isRemoved(view, set));
+  const isWritten = services.some(isSteadyWriter) || (set.writer && !isSetRemoved(view, set));
   return isWritten ? [plan.schedule] : [];
 }
 
@@ -95,6 +96,7 @@ export function findBackupSource(
   set: VolumeSet,
 ): "standby" | "owner" | undefined {
   if (isSetScheduled(view, set)) return "standby";
-  const isLeftOut = isRemoved(view, set) || findUncoveredWriter(view, listSetServices(view, set));
+  const isLeftOut =
+    isSetRemoved(view, set) || findUncoveredWriter(view, listSetServices(view, set));
   return isLeftOut ? undefined : "owner";
 }

@@ -65,6 +65,7 @@ describe("an automatic standby", () => {
     expect(cluster.jobs()).to.deep.equal(["w2 backup"]);
     cluster.work().lose("w1", "data", true);
     expect(listProblems(cluster.pass(2 * HOUR))).to.deep.equal([]);
+    expect(listProblems(cluster.pass(7 * 24 * HOUR))[0]?.kind).to.equal("retired-copy");
   });
 });
 
