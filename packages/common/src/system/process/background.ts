@@ -43,7 +43,7 @@ export function yieldToTasks(stateDir: string): void {
 /** `directory` is the tasks' parent in the hierarchy of the `cpu` controller. */
 export function saveTasksCgroup(directory = NO_GROUP): void {
   try {
-    writeFileSync(groupFile, join(directory, "background"));
+    writeFileSync(groupFile, join(directory, "background"), { mode: 0o600 });
   } catch {
     // A node must also start on a full disk. Its work then gets a nice value.
   }
