@@ -1,19 +1,20 @@
 /**
  * A server without Docker, on which root can run a plain `skein install`. It has its own processes,
- * control groups, boot ID, /run and /dev/shm, which last for one boot. Its disk is a temporary
- * directory with /var/lib, /var/cache and its changes to /usr. It shares all other files.
+ * control groups, boot ID, /run and /dev/shm, which last for one boot. Its disk holds
+ * /var/lib, /var/cache and its changes to /usr. It shares all other files.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { constants, tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { constants } from "node:os";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { BOOT_ID_FILE, Installation } from "@skein/common/system/install/installation";
 import type { BridgedHosts } from "../hosts/network.ts";
 import { requestApi } from "./api-client.ts";
 import { ServerCgroups } from "./server-cgroups.ts";
+import { DirectoryDisk, type ServerDisk } from "./server-disk.ts";
 import { until } from "./wait.ts";
 
 const exec = promisify(execFile);
@@ -64,11 +65,16 @@ export class Server {
   /** The output of the node, over all boots. */
   log = "";
   readonly #hosts: BridgedHosts;
-  readonly #disk: string;
+  readonly #disk: ServerDisk;
   #boot: Boot | undefined;
 
   /** Boots host `at`, from an empty disk unless one is given. */
-  constructor(name: string, hosts: BridgedHosts, at: number, disk = createDisk()) {
+  constructor(
+    name: string,
+    hosts: BridgedHosts,
+    at: number,
+    disk: ServerDisk = new DirectoryDisk(),
+  ) {
     this.name = name;
     this.at = at;
     this.#hosts = hosts;
@@ -118,13 +124,15 @@ export class Server {
   /** Runs a shell command now, and at every later boot before the node starts. */
   async addStartupCommand(line: string): Promise<void> {
     await this.sh(line);
-    mkdirSync(join(this.#disk, "startup"), { recursive: true });
-    writeFileSync(join(this.#disk, "startup", String(Date.now())), line);
+    const directory = join(this.#disk.path, "startup");
+    mkdirSync(directory, { recursive: true });
+    writeFileSync(join(directory, String(Date.now())), line, { flush: true });
   }
 
   /** Starts the installed node, now and at every boot. `env` is a line such as `A=1 B=2`. */
   async startNode(env = ""): Promise<void> {
-    await this.sh(`cat >${ENABLED}.new <<'END'\n${env}\nEND\nmv ${ENABLED}.new ${ENABLED}`);
+    const enable = `sync ${ENABLED}.new; mv ${ENABLED}.new ${ENABLED}; sync /var/lib`;
+    await this.sh(`cat >${ENABLED}.new <<'END'\n${env}\nEND\n${enable}`);
     await this.waitForNode();
   }
 
@@ -145,20 +153,26 @@ export class Server {
   }
 
   /**
-   * The link goes down first, so no peer sees a connection close. Unlike a real power cut, this
-   * keeps the writes that were not synced.
+   * The link goes down first, so no peer sees a connection close. Only a `LoopDisk` loses the
+   * writes that were not synced.
    */
-  async cutPower(): Promise<void> {
+  cutPower(): Promise<void> {
+    return this.#switchOff(() => this.#disk.cut());
+  }
+
+  async #switchOff(beforeKill = () => {}): Promise<void> {
     const boot = this.#boot;
     if (boot === undefined) return;
     this.#boot = undefined;
     try {
       await this.#hosts.setCable(this.at, "down");
+      beforeKill();
     } finally {
       boot.unshare.kill("SIGKILL");
       await boot.closed;
       await boot.cgroups.remove();
     }
+    await this.#disk.remount();
   }
 
   /** Tells the node that the machine shuts down, waits for it, ends the rest, and switches off. */
@@ -170,7 +184,7 @@ export class Server {
     await this.sh(`kill -${(caught & SIGUSR2_BIT) === 0n ? "TERM" : "USR2"} ${pid}`);
     await until(DEADLINE_MS, "the node ends", () => this.sh(`test ! -e /proc/${pid}`));
     await this.sh("kill -TERM -1 || true; sleep 0.2; kill -KILL -1 || true; sleep 0.1");
-    await this.cutPower();
+    await this.#switchOff();
   }
 
   /** Switches the server on. It does not wait for the node. */
@@ -188,12 +202,12 @@ export class Server {
 
   /** Boots host `at` from a snapshot of this server's disk. A running server pauses meanwhile. */
   async copyTo(at: number): Promise<Server> {
-    const disk = createDisk();
-    const copy = () => exec("cp", ["--archive", `${this.#disk}/.`, disk]);
+    const disk = new DirectoryDisk();
+    const copy = () => exec("cp", ["--archive", `${this.#disk.path}/.`, disk.path]);
     try {
       await (this.#boot?.cgroups.freezeDuring(copy) ?? copy());
     } catch (error) {
-      rmSync(disk, { recursive: true, force: true });
+      await disk.remove();
       throw error;
     }
     return new Server(this.name, this.#hosts, at, disk);
@@ -201,16 +215,24 @@ export class Server {
 
   /** Ends every process of the server, and deletes its disk. The hosts must still exist. */
   async remove(): Promise<void> {
-    await this.cutPower();
-    rmSync(this.#disk, { recursive: true, force: true, maxRetries: 10 });
+    try {
+      await this.cutPower();
+    } finally {
+      await this.#disk.remove();
+    }
   }
 
   #startInit(): void {
-    const cgroups = new ServerCgroups(basename(this.#disk));
+    const cgroups = new ServerCgroups(this.#disk.name);
     const unshare = "unshare --mount --uts --pid --mount-proc --kill-child".split(" ");
-    const prefix = [...cgroups.enter, ...this.#hosts.inside(this.at), ...unshare];
+    const prefix = [
+      ...cgroups.enter,
+      ...this.#hosts.inside(this.at),
+      ...this.#disk.enter,
+      ...unshare,
+    ];
     const [program = "", ...args] = [...prefix, "sh", "-c", INIT, this.name];
-    const child = spawn(program, args, { cwd: this.#disk, env: ENV, detached: true });
+    const child = spawn(program, args, { env: ENV, detached: true });
     const boot = { unshare: child, cgroups, closed: once(child, "close"), isComplete: false };
     this.#boot = boot;
     for (const stream of [child.stdout, child.stderr]) {
@@ -221,8 +243,4 @@ export class Server {
       });
     }
   }
-}
-
-function createDisk(): string {
-  return mkdtempSync(join(tmpdir(), "skein-server-"));
 }
