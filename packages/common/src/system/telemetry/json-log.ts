@@ -3,7 +3,7 @@
  * failure to log cannot fail the operation being logged.
  */
 
-import { closeSync, openSync, writeSync } from "node:fs";
+import { closeSync, fstatSync, openSync, writeSync } from "node:fs";
 import type { Log, LogLevel } from "../../io/log.ts";
 import { escapeJsonText } from "../../json.ts";
 
@@ -28,11 +28,14 @@ export interface JsonLog extends Log {
 }
 
 const RANK: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
+/** The priorities of syslog. The journal takes one from the start of a line, and removes it. */
+const PRIORITY: Readonly<Record<LogLevel, number>> = { debug: 7, info: 6, warn: 4, error: 3 };
 const RESERVED: ReadonlySet<string> = new Set(["time", "level", "node", "role", "term", "message"]);
 
 export function createJsonLog(options: JsonLogOptions): JsonLog {
   const { node, role } = options;
   const write = options.write ?? writeToStdout;
+  const hasPriorities = options.write === undefined && isStdoutJournal();
   const threshold = RANK[options.level];
   let term: number | undefined;
   return {
@@ -43,7 +46,8 @@ export function createJsonLog(options: JsonLogOptions): JsonLog {
       if (RANK[level] < threshold) return;
       const head = { time: new Date().toISOString(), level, node, role, term };
       try {
-        write(toLine({ ...head, message: truncate(message) }, fields));
+        const line = toLine({ ...head, message: truncate(message) }, fields);
+        write(hasPriorities ? `<${PRIORITY[level]}>${line}` : line);
       } catch {
         // The disk is full or the pipe is closed, so there is nowhere to report the error.
       }
@@ -58,6 +62,14 @@ export function createJsonLog(options: JsonLogOptions): JsonLog {
 export function openAppendWriter(path: string): { write(line: string): void; close(): void } {
   const fd = openSync(path, "a", 0o600);
   return { write: (line) => writeSync(fd, line), close: () => closeSync(fd) };
+}
+
+/** The variable is also inherited by processes whose output goes elsewhere (systemd.exec(5)). */
+function isStdoutJournal(): boolean {
+  const stream = process.env["JOURNAL_STREAM"];
+  if (stream === undefined) return false;
+  const { dev, ino } = fstatSync(1);
+  return stream === `${dev}:${ino}`;
 }
 
 /**
