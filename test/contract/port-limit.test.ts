@@ -8,7 +8,7 @@ import {
   port,
   serviceSpec,
 } from "../../packages/manager/src/store/testing.ts";
-import { LimitFaults } from "../../packages/worker/src/node/limit-faults.ts";
+import { DataPlaneFaults } from "../../packages/worker/src/node/data-plane-faults.ts";
 import { type ApiRequestOptions, requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
 
@@ -108,8 +108,8 @@ describe("engine-api: the limit on published ports", () => {
   });
 
   it("shows a limit that a node reports", async () => {
-    const limits = new LimitFaults();
-    limits.record({ kind: "limit", name: "listen-addresses", exceeded: true });
+    const limits = new DataPlaneFaults();
+    limits.record({ kind: "fault", name: "listen-addresses", isPresent: true });
     const description = { ...describeNode("edge"), faults: [...limits.list()] };
     cluster.apply({ ...joinNode("edge"), description });
     expect(await problems()).to.deep.equal([

@@ -120,6 +120,11 @@ export class Machine {
     await this.start();
   }
 
+  /** Replaces the worker's extra options, from its next start. */
+  setOptions(options: readonly string[]): void {
+    this.#options = ["--name", this.name, ...options];
+  }
+
   /** Returns all output of the worker and its manager process. */
   output(): string {
     return this.#output.join("");

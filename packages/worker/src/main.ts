@@ -16,25 +16,23 @@ import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { resolve as absolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { errorMessage } from "@skein/common/error-message";
+import type { Log } from "@skein/common/io/log";
 import { SHUTDOWN_SIGNAL } from "@skein/common/model/node-shutdown";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { forgetUnlockKey, isNodeLocked } from "@skein/common/system/crypto/autolock";
 import { findLockHolder, lockDirectory } from "@skein/common/system/fs/lock-file";
 import { linkDockerSocket } from "@skein/common/system/install/docker-socket";
+import { updateSystemdUnits } from "@skein/common/system/install/systemd-units";
 import { yieldToTasks } from "@skein/common/system/process/background";
 import { hasSystemd, isSystemdShuttingDown } from "@skein/common/system/process/systemd";
 import { removeResticSessions } from "@skein/common/system/restic/leftovers";
 import { createJsonLog } from "@skein/common/system/telemetry/json-log";
 import { openSocketDirectory } from "./node/api-group.ts";
 import { assembleNode } from "./node/assemble-node.ts";
-import {
-  checkCommandLine,
-  optionOrDefault,
-  readWorkerOptions,
-  requiredOption,
-} from "./node/command-line.ts";
+import { checkCommandLine, readWorkerOptions, requiredOption } from "./node/command-line.ts";
 import { openNodeContext, WorkerStartError } from "./node/context.ts";
-import { handleAddressChange } from "./node/follow-address.ts";
+import { ExitWatch } from "./node/exit-watch.ts";
+import { waitForAddress } from "./node/follow-address.ts";
 import {
   announceReady,
   applyInjectedDelays,
@@ -53,7 +51,7 @@ import { StandaloneEngine } from "./node/standalone-engine.ts";
 import { stopAddressBoundTasks } from "./node/stranded-tasks.ts";
 import type { PendingSwarmRequest, WaitForClusterOptions } from "./node/wait-for-cluster.ts";
 import { waitForCluster } from "./node/wait-for-cluster.ts";
-import { findOwnInstallation } from "./upgrade/begin-upgrade.ts";
+import { findOwnInstallation, readLastUpgrade } from "./upgrade/begin-upgrade.ts";
 
 /** Answers a `leave` request. It is called once the next server listens. */
 type PendingResponse = (() => void) | undefined;
@@ -66,6 +64,8 @@ const keepTasks = process.argv.includes("--keep-tasks");
 let log: ReturnType<typeof createJsonLog> | undefined;
 const socketHolder = new SocketHolder();
 let running: RunningNode | undefined;
+/** Undefined until this process holds the state directory. */
+let exits: ExitWatch | undefined;
 /** Lets `main` go on after the node has left its cluster or moved. */
 let onLeft: (answer: PendingResponse) => void = () => undefined;
 let standalone: StandaloneEngine | undefined;
@@ -87,12 +87,9 @@ async function main(): Promise<void> {
   if (findLockHolder(join(stateDir, "manager")) === undefined)
     void removeResticSessions(join(stateDir, "manager/restic"), startLog);
   openSocketDirectory(apiSocket, stateDir, startLog);
-  try {
-    // /run is empty after a boot.
-    if (findOwnInstallation() !== undefined) linkDockerSocket(apiSocket);
-  } catch (error) {
-    startLog.write("warn", "cannot link Docker's socket path", { error: errorMessage(error) });
-  }
+  const watch = new ExitWatch(apiSocket);
+  exits = watch;
+  maintainInstallation(apiSocket, startLog);
   removeReadyFile();
   process.on("exit", removeReadyFile);
   listenToLauncher();
@@ -101,16 +98,12 @@ async function main(): Promise<void> {
     const pending = await waitForCluster(standaloneOptions(), respond);
     try {
       const formerAddress = readNodeConfigFile(stateDir)?.address;
-      await handleAddressChange({
-        stateDir,
-        advertise: optionOrDefault("--advertise-addr", ""),
-        log,
-      });
+      await waitForAddress({ stateDir, log }, (reason) => exits?.explain(reason));
       const usedAt = await claimIdentity({ stateDir, log, formerAddress, isNew: pending?.isNew });
       if (usedAt !== undefined) markRefusedCopy(stateDir, usedAt);
       respond =
         usedAt === undefined
-          ? await runNode(pending)
+          ? await runNode(pending, watch)
           : () => pending?.respond(explainRefusal(stateDir));
     } catch (error) {
       if (pending === undefined) throw error;
@@ -125,6 +118,23 @@ async function main(): Promise<void> {
   }
 }
 
+function maintainInstallation(apiSocket: string, startLog: Log): void {
+  const installation = findOwnInstallation();
+  if (installation === undefined) return;
+  // A version on trial is rolled back if it keeps exiting, and the leader waits for that.
+  if (readLastUpgrade(installation)?.state === "trying") exits?.reset();
+  // An upgrade is run by the previous version, which does not know this one's units.
+  updateSystemdUnits(installation).catch((error: unknown) =>
+    startLog.write("error", "cannot update the systemd units", { error: errorMessage(error) }),
+  );
+  try {
+    // /run is empty after a boot.
+    linkDockerSocket(apiSocket);
+  } catch (error) {
+    startLog.write("warn", "cannot link Docker's socket path", { error: errorMessage(error) });
+  }
+}
+
 function standaloneOptions(): WaitForClusterOptions {
   const home = readWorkerOptions(stateDir);
   const journal = createJsonLog({ node: home.name, role: "worker", level: "info" });
@@ -135,15 +145,23 @@ function standaloneOptions(): WaitForClusterOptions {
     bug: reportBug,
     home,
     log: journal,
-    announce: announceReady,
+    announce: () => {
+      exits?.reset();
+      announceReady();
+    },
     serves: (handler) => socketHolder.releaseTo(handler),
   };
 }
 
 /** Resolves when the node has left its cluster (with the pending answer) or has moved. */
-async function runNode(pending: PendingSwarmRequest | undefined): Promise<PendingResponse> {
+async function runNode(
+  pending: PendingSwarmRequest | undefined,
+  watch: ExitWatch,
+): Promise<PendingResponse> {
   const context = openNodeContext(stateDir, import.meta.url);
   log = context.log;
+  // Users kill the nodes of a local cluster on purpose, and its launcher reports failed starts.
+  if (context.config.local) watch.close();
   const whenLeft = new Promise<PendingResponse>((resolve) => {
     onLeft = resolve;
   });
@@ -151,6 +169,7 @@ async function runNode(pending: PendingSwarmRequest | undefined): Promise<Pendin
   const refuse = (usedAt: string): void => void started.then(() => refuseNode(usedAt), reportBug);
   running = await assembleNode(context, {
     socketHolder,
+    exits: watch,
     leave: leaveCluster,
     move: moveNode,
     refuse,
@@ -216,6 +235,7 @@ async function refuseNode(usedAt: string): Promise<void> {
 /** Ends the process. A machine that is in no cluster ends at once. */
 function shutDown(reason: string, keep: boolean, machineStops = false): void {
   const node = running;
+  exits?.close();
   if (node === undefined) {
     const isStarting = existsSync(join(stateDir, "node.json")) && !isNodeLocked(identityDirectory);
     if (isStarting && !isRefusedCopy(stateDir)) process.exit(1);
@@ -266,6 +286,7 @@ function reportBug(error: unknown): void {
 
 function stop(reason: string): never {
   log?.write("error", "stopped", { reason, program: PROGRAM });
+  exits?.explain(reason.replace(/^Cannot start worker: /, ""));
   process.stderr.write(`${reason}\n`);
   sendToLauncher({ kind: "failed", error: reason });
   process.exit(1);

@@ -1,5 +1,7 @@
 /** Connects to an API that is not a local cluster's: by a socket, TLS or SSH. */
+
 import { fail, ok, type Result } from "@skein/common/result";
+import { describeOwnNodeFailure } from "@skein/common/system/config/start-record";
 import { REQUEST_TIMEOUT_MS } from "../limits.ts";
 import { type ApiAddress, ApiClient } from "./client.ts";
 import { type ClientContext, getContextName, isSshContext, loadTlsEndpoints } from "./contexts.ts";
@@ -69,7 +71,10 @@ export async function connectRemote(
       ? "Check that Skein runs there."
       : `Start a cluster with skein up, or point ${from} at one.`;
   if (!version.ok) {
-    return fail(`failed to connect to ${shown} (${from}): ${version.error.message}\n${remedy}`);
+    const failure = api.kind === "socket" ? describeOwnNodeFailure(api.socket) : undefined;
+    return fail(
+      failure ?? `failed to connect to ${shown} (${from}): ${version.error.message}\n${remedy}`,
+    );
   }
   if (isSkeinVersion(version.value)) return ok(client);
   const who = textAt(version.value, "Platform", "Name") || "another program";

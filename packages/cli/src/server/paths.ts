@@ -4,8 +4,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import { SYSTEM_API_SOCKET } from "@skein/common/system/install/docker-socket";
 import { Installation } from "@skein/common/system/install/installation";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
-
-export const SYSTEMD_UNIT_NAME = "skein.service";
+import { SYSTEMD_UNIT_NAME } from "@skein/common/system/install/systemd-units";
 
 export function isSystemWideInstall(): boolean {
   return process.getuid?.() === 0;

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { SHUTDOWN_SIGNAL, SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
+import { STOP_TASKS_PATH } from "@skein/common/system/install/systemd-units";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import { isClusterProcess, isPidAlive, waitForProcessExit } from "../local/processes.ts";
@@ -23,12 +24,17 @@ export function getSupervisorLogPath({ dataDir }: InstallSettings): string {
 export function writeSupervisorScript(installation: Installation, settings: InstallSettings): void {
   const { script, shutdownScript } = getSupervisorFiles(installation);
   replaceFile(script, renderSupervisorScript(installation, settings));
-  replaceFile(shutdownScript, renderShutdownScript(installation));
+  replaceFile(shutdownScript, renderShutdownScript(installation, settings));
   for (const path of [script, shutdownScript]) chmodSync(path, 0o755);
 }
 
 /** A pid file may be left from an earlier boot, so each process is checked by its command line. */
-function renderShutdownScript(installation: Installation): string {
+function renderShutdownScript(installation: Installation, { dataDir }: InstallSettings): string {
+  const stop = [
+    process.execPath,
+    join(installation.directory, "current", STOP_TASKS_PATH),
+    dataDir,
+  ];
   return `#!/bin/sh
 # Written by skein install. Without systemd, run it at shutdown, while the network is still up.
 runs() { grep -qsF "$2" "/proc/$1/cmdline"; }
@@ -36,11 +42,12 @@ loop=$(cat ${shellQuote(getSupervisorFiles(installation).pidFile)} 2>/dev/null)
 [ -n "$loop" ] && runs "$loop" ${shellQuote(installation.runFile)} && kill -KILL "$loop"
 worker=$(cat ${shellQuote(installation.pidFile)} 2>/dev/null)
 ready=${shellQuote(installation.readyFile)}
-[ -n "$worker" ] && runs "$worker" "$ready" || exit 0
-kill -${SHUTDOWN_SIGNAL.slice("SIG".length)} "$worker" || exit
+is_running() { [ -n "$worker" ] && runs "$worker" "$ready"; }
+if is_running; then kill -${SHUTDOWN_SIGNAL.slice("SIG".length)} "$worker" || exit; fi
 for _ in $(seq ${SHUTDOWN_TIMEOUT_MS / 1000}); do
+  # This stops the tasks that no worker has stopped.
+  is_running || exec ${stop.map(shellQuote).join(" ")}
   sleep 1
-  runs "$worker" "$ready" || exit 0
 done
 echo "The node (pid $worker) is still stopping its tasks" >&2
 exit 1

@@ -1,11 +1,17 @@
 /** Starts and removes the unit of an installed node. Everything here throws with a reason. */
 import { spawnSync } from "node:child_process";
-import { chmodSync, mkdirSync, rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { userInfo } from "node:os";
-import { dirname } from "node:path";
-import { replaceFile } from "@skein/common/system/fs/replace-file";
+import { dirname, join } from "node:path";
+import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
+import {
+  SHUTDOWN_UNIT_NAME,
+  SYSTEMD_UNIT_NAME,
+  systemctl,
+  writeSystemdUnits,
+} from "@skein/common/system/install/systemd-units";
 import { isSystemdLingerEnabled } from "@skein/common/system/process/systemd";
-import { isSystemWideInstall, SYSTEMD_UNIT_NAME } from "./paths.ts";
+import { isSystemWideInstall } from "./paths.ts";
 
 /** Without lingering, a user's node would stop at logout and would not start at boot. */
 export function ensureLingering(): void {
@@ -15,33 +21,27 @@ export function ensureLingering(): void {
   throw new Error(`the node would stop when you log out\nRun: ${remedy}`);
 }
 
-export function startSystemdUnit(path: string, text: string): void {
-  mkdirSync(dirname(path), { recursive: true });
-  replaceFile(path, text);
-  chmodSync(path, 0o644);
-  systemctl("enable", SYSTEMD_UNIT_NAME);
-  systemctl("restart", SYSTEMD_UNIT_NAME);
+/** Enables the unit at `path`, and starts the node again. */
+export async function startSystemdUnit(
+  installation: Installation,
+  settings: InstallSettings,
+  path: string,
+): Promise<void> {
+  await writeSystemdUnits(installation, settings, path);
+  await systemctl("enable", SYSTEMD_UNIT_NAME);
+  // systemd does not sync the link that it has made.
+  spawnSync("sync", ["-f", path]);
+  await systemctl("restart", SYSTEMD_UNIT_NAME);
 }
 
-export function resumeSystemdUnit(): void {
-  systemctl("start", SYSTEMD_UNIT_NAME);
-}
-
-export function removeSystemdUnit(path: string): void {
-  systemctl("disable", "--now", SYSTEMD_UNIT_NAME);
-  rmSync(path, { force: true });
-  systemctl("daemon-reload");
+export async function removeSystemdUnit(path: string): Promise<void> {
+  await systemctl("disable", "--now", SYSTEMD_UNIT_NAME);
+  const second = join(dirname(path), SHUTDOWN_UNIT_NAME);
+  if (existsSync(second)) await systemctl("stop", SHUTDOWN_UNIT_NAME);
+  for (const unit of [path, second]) rmSync(unit, { force: true });
+  await systemctl("daemon-reload");
 }
 
 export function getJournalCommand(): string {
   return `journalctl ${isSystemWideInstall() ? "" : "--user "}-u skein`;
-}
-
-function systemctl(...args: readonly string[]): void {
-  const all = isSystemWideInstall() ? args : ["--user", ...args];
-  // XDG_RUNTIME_DIR is missing after su or sudo.
-  const env = { XDG_RUNTIME_DIR: `/run/user/${process.getuid?.()}`, ...process.env };
-  const { status, error, stderr } = spawnSync("systemctl", all, { env, encoding: "utf8" });
-  if (status === 0) return;
-  throw new Error(`systemctl ${all.join(" ")}: ${error?.message ?? stderr.trim()}`);
 }

@@ -48,6 +48,12 @@ export const STALL_CHECK = "stall";
 /** The `check` of a fault that says that another machine has a copy of the node's identity. */
 export const IDENTITY_CHECK = "identity";
 
+/** The `check` of a fault that says that a part of the node does not work. */
+export const PART_CHECK = "part";
+
+/** The `check` of a fault that says that tasks wait for a disk that is not mounted. */
+export const DISK_CHECK = "disk";
+
 /** The checks that a machine must pass to run any container. */
 export const IMAGE_CHECKS: readonly MachineCheck[] = ["namespaces", "crun", "overlay"];
 

@@ -18,6 +18,8 @@ export const PROBLEM_SEVERITIES = {
   "alert-undelivered": "warning",
   "node-down": "critical",
   "node-copied": "critical",
+  "node-degraded": "warning",
+  "disk-unmounted": "critical",
   "disk-full": "critical",
   "disk-low": "warning",
   "manager-without-vote": "warning",

@@ -33,6 +33,8 @@ export const DISPATCH_VERSION = 1;
 export const DISPATCH_DEFLATE_QUERY = "deflate";
 /** A worker that accepts `routes-patch` messages dials with this query parameter. */
 export const DISPATCH_PATCH_QUERY = "patch";
+/** A worker that keeps exiting dials with the reason in this parameter, and sends no `hello`. */
+export const DISPATCH_EXITS_QUERY = "exits";
 /** The most that a leader sends and a worker accepts as `reconnectSpreadMs`. */
 export const RECONNECT_SPREAD_MS_MAX = 60_000;
 /** The most periods that a leader sends and a worker accepts as `quietMs`. */

@@ -25,6 +25,8 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "volume-uncovered": "* is not backed up off site",
   "alert-undelivered": "An alert was not delivered",
   "node-down": "* is down",
+  "node-degraded": "A part of * does not work",
+  "disk-unmounted": "A disk of * is not mounted",
   "disk-full": "The disk of * is full",
   "disk-low": "* is low on disk space",
   "manager-without-vote": "* cannot vote",

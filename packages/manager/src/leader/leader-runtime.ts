@@ -18,6 +18,7 @@ import type { Recorder } from "@skein/common/recording/recorder";
 import { decode, encode } from "@skein/common/wire/codec";
 import {
   DISPATCH_DEFLATE_QUERY,
+  DISPATCH_EXITS_QUERY,
   DISPATCH_PATCH_QUERY,
   fromNodeSchema,
   type MessageToWorker,
@@ -151,6 +152,13 @@ export class LeaderRuntime {
     const connection = this.#nextConnection;
     this.#nextConnection += 1;
     const { nodeId, role } = peer;
+    const exits = query.get(DISPATCH_EXITS_QUERY);
+    if (exits !== null) {
+      // With a session, the report is late or comes from a copy of the node.
+      const isLinked = [...this.#links.values()].some((link) => link.nodeId === nodeId);
+      if (!isLinked) this.#faults.keepsExiting(nodeId, exits);
+      return "reported";
+    }
     return {
       opened: (link) => {
         if (this.#closed) {

@@ -1,6 +1,7 @@
 /**
  * Detects a node whose link keeps closing for the same reason, which reconnecting will not fix. The
- * reason is written to the node's status message, so that every manager can show it.
+ * reason is written to the node's status message, so that every manager can show it. So is the
+ * reason of a worker that keeps exiting.
  */
 
 import type { NodeId } from "@skein/common/ids";
@@ -30,6 +31,7 @@ interface Fault {
 }
 
 const REPEATED = "its connection to the leader keeps closing: ";
+export const KEEPS_EXITING = "its worker keeps exiting: ";
 
 export class LinkFaultReporter {
   readonly #deps: Deps;
@@ -61,6 +63,19 @@ export class LinkFaultReporter {
       before !== undefined && withoutNumbers(before.reason) === withoutNumbers(reason);
     this.#faults.set(nodeId, { reason: isRepeated ? before.reason : reason, isRepeated, timer });
     this.nodeChanged(nodeId);
+  }
+
+  /** The node must have no session. Its tasks may still run, as those of a silent node. */
+  keepsExiting(nodeId: NodeId, reason: string): void {
+    const status = this.#deps.view.nodes.get(nodeId)?.status;
+    const message = KEEPS_EXITING + reason.slice(0, 500);
+    if (status?.session === undefined || status.message === message) return;
+    const { session, state, cause } = status;
+    const kept = state === "down" && cause !== undefined ? cause : "silent";
+    this.#deps.propose(
+      { kind: "set-node-state", nodeId, session, state: "down", message, cause: kept },
+      () => undefined,
+    );
   }
 
   /** Restores the fault message, which a new session or a state change may have replaced. */

@@ -23,7 +23,6 @@ import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
 import type { LogRequest } from "@skein/common/wire/log-messages";
 import type {
   FramedReport,
-  LimitReport,
   MessageFromDataPlane,
   MessageToDataPlane,
 } from "../dataplane/protocol.ts";
@@ -85,7 +84,8 @@ export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps, IngressStat
   readonly fatal: (reason: string) => void;
   /** Receives the leader's notices about this node's role, root certificates and removed nodes. */
   readonly trusted?: (notice: CaUpdate) => void;
-  readonly limitReported?: (report: LimitReport) => void;
+  /** The agent dials no manager before `openSession` is called. */
+  readonly holdsSession?: boolean;
 }
 
 type LinkAcceptors = Partial<Record<LinkPath, LinkAcceptor>>;
@@ -127,6 +127,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
   #listener: Listener | undefined;
   #left: (() => void) | undefined;
   #hasLeft = false;
+  /** The agent's latest dial, until `openSession` is called. */
+  #heldDial: (() => void) | undefined;
   /** True while the task database waits for disk space. */
   readonly cannotWrite = () => this.#database?.isBehind() === true;
   /** Makes the health path answer 503. Returns how long to wait before `leave`. */
@@ -136,6 +138,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     this.#deps = deps;
     const { config, clock, disk, log, metrics } = deps;
     this.#ingress = new IngressState(deps);
+    if (deps.holdsSession) this.#heldDial = () => undefined;
     const options: AgentOptions = {
       nodeId: config.nodeId,
       name: config.name,
@@ -206,6 +209,12 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
         this.#listen(extraPaths, done);
       });
     });
+  }
+
+  openSession(): void {
+    const dial = this.#heldDial;
+    this.#heldDial = undefined;
+    if (!this.#hasLeft) dial?.();
   }
 
   /** Begins a planned shutdown and calls `left` when it is complete (shutdown.ts). */
@@ -351,11 +360,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     const { log, metrics } = this.#deps;
     switch (effect.kind) {
       case "dial":
-        return this.#links.dial(
-          effect.link,
-          this.#gossip.moves.resolve(effect.address),
-          effect.handshakeTimeoutMs,
-        );
+        return this.#dial(effect);
       case "send":
         return this.#links.send(effect.link, this.#restarts.addFileRequests(effect.message));
       case "close":
@@ -402,6 +407,12 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       default:
         return unreachable(effect);
     }
+  }
+
+  #dial(effect: Extract<AgentEffect, { readonly kind: "dial" }>): void {
+    const { link, address, handshakeTimeoutMs } = effect;
+    if (this.#heldDial !== undefined) this.#heldDial = () => this.#dial(effect);
+    else this.#links.dial(link, this.#gossip.moves.resolve(address), handshakeTimeoutMs);
   }
 
   #learnFromManager(message: ManagerTable): void {
@@ -481,8 +492,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       case "unlistened":
       case "listen-failed":
         return this.#ingress.onPortReport(message);
-      case "limit":
-        return this.#deps.limitReported?.(message);
+      case "fault":
+        return undefined; // It reaches the leader in the node's description.
       default:
         return this.#driver.submit({ kind: "data-plane", message });
     }

@@ -267,6 +267,8 @@ export async function transferVolume(deps: ContainerDeps, request: RouteRequest)
     requireUnused();
     const lock = incoming.method === "GET" ? undefined : deps.volumes.inventory.findLock(name);
     if (lock !== undefined) throw new ApiException(409, "volume-in-use", lock);
+    const unmounted = deps.volumes.inventory.findMissingDisk(name);
+    if (unmounted !== undefined && incoming.method !== "DELETE") throw new Error(unmounted);
     const isGone = deps.volumes.inventory.hasOnlyMetadata(name);
     requireTransferable(request, isGone ? undefined : await deps.volumes.find(name));
     if (query.get("check") === "true") return empty(204);

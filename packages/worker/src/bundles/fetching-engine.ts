@@ -1,9 +1,18 @@
-/** Wraps an engine so that a task's bundles and image are fetched before the task is prepared. */
+/**
+ * Wraps an engine so that a task's bundles and image are fetched, and its disks are mounted, before
+ * the task is prepared.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { errorMessage } from "@skein/common/error-message";
 import type { TaskId } from "@skein/common/ids";
 import type { EngineEvent, RunSpec, TaskEngine } from "../engine/engine.ts";
 import { withFullDiskCause } from "../engine/node-failure.ts";
+import type { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import type { BundleCache } from "./bundle-cache.ts";
+
+/** How often a task checks for the disk that it waits for. */
+const DISK_POLL_MS = 500;
 
 type Needed = NonNullable<RunSpec["bundle"]> & { readonly isImage?: boolean };
 
@@ -17,8 +26,8 @@ function listNeeded({ bundle, image, mounts = [] }: RunSpec): readonly Needed[] 
 
 export function withBundleFetching(
   engine: TaskEngine,
-  cache: BundleCache,
-  images: NodeImageService,
+  { bundles: cache, images }: { readonly bundles: BundleCache; readonly images: NodeImageService },
+  volumes: VolumeStore,
   stateDir: string,
 ): TaskEngine {
   let emit: (event: EngineEvent) => void = () => undefined;
@@ -38,13 +47,24 @@ export function withBundleFetching(
       : await cache.open(digest, fetching);
     return problem === undefined ? undefined : `${what} cannot be fetched: ${problem}`;
   };
+  const awaitDisks = async ({ taskId, mounts }: RunSpec): Promise<undefined> => {
+    for (let known: string | undefined; waiting.has(taskId); await sleep(DISK_POLL_MS)) {
+      const message = await volumes.findMissingDisk(mounts);
+      if (message === undefined) break;
+      if (message !== known) emit({ kind: "fetching", taskId, message });
+      known = message;
+    }
+  };
   const prepare = async (spec: RunSpec): Promise<void> => {
     const { taskId } = spec;
     const needed = listNeeded(spec);
-    if (needed.length === 0) return engine.prepare(spec);
+    if (needed.length === 0 && spec.mounts === undefined) return engine.prepare(spec);
     waiting.add(taskId);
     let error: string | undefined;
     for (const one of needed) error ??= await fetchOne(taskId, one);
+    error ??= await awaitDisks(spec).catch(
+      (cause) => `cannot record its disk: ${errorMessage(cause)}`,
+    );
     if (!waiting.delete(taskId)) return;
     if (error === undefined) return engine.prepare(spec);
     emit(withFullDiskCause(stateDir, { kind: "rejected", taskId, error }));

@@ -170,6 +170,10 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     );
   }
 
+  findPortFailure(): string | undefined {
+    return this.#ports.findFailure() ?? this.#udpPorts.findFailure();
+  }
+
   step(now: Instant, input: DataPlaneInput | Wake): readonly DataPlaneEffect[] {
     switch (input.kind) {
       case "routes":

@@ -177,15 +177,16 @@ export type MessageToDataPlaneHost =
       readonly addresses: readonly (readonly [string, string])[];
     };
 
-/** The node leaves something unserved because of a limit, or no longer does. */
-export interface LimitReport {
-  readonly kind: "limit";
-  readonly name: "listen-addresses" | "virtual-ports";
-  readonly exceeded: boolean;
+/** The node leaves something unserved because of a limit or a taken port, or no longer does. */
+export interface FaultReport {
+  readonly kind: "fault";
+  readonly name: "listen-addresses" | "virtual-ports" | "dns" | "ports";
+  readonly isPresent: boolean;
+  readonly cause?: string | undefined;
 }
 
 export type MessageFromDataPlane =
-  | LimitReport
+  | FaultReport
   | { readonly kind: "ready" }
   | { readonly kind: "failed"; readonly error: string }
   /** The task serves its target ports, except `closedPorts`, which `warning` names. */

@@ -21,6 +21,19 @@ describe("published ports", () => {
     expect(formatEffects(ports.reconcile([]))).to.deep.equal(["close-port 8080 10.0.0.1"]);
   });
 
+  it("names a failed socket until it opens or is no longer published", () => {
+    const ports = onOneAddress();
+    ports.reconcile([80, 8080]);
+    expect(ports.findFailure()).to.equal(undefined);
+    for (const port of [80, 8080]) ports.failed(T0, at(port), "in use");
+    ports.wake(instant(LISTEN_RETRY_MS));
+    expect(ports.findFailure()).to.equal("80/tcp on 10.0.0.1 (in use)");
+    ports.opened(at(80));
+    expect(ports.findFailure()).to.equal("8080/tcp on 10.0.0.1 (in use)");
+    ports.reconcile([80]);
+    expect(ports.findFailure()).to.equal(undefined);
+  });
+
   it("decides nothing when nothing changed", () => {
     const ports = onOneAddress();
     ports.reconcile([80]);

@@ -119,10 +119,7 @@ export class PublishedPorts {
     sockets.set(host, { kind: "failed", reportedError: error, retryAt });
     this.#retryAt = earliest(this.#retryAt, retryAt);
     const reportedError = state.kind === "opening" ? state.reportedError : undefined;
-    const isShared = this.#loopback.has(port)
-      ? this.#sharesMachine && error.includes("EADDRINUSE")
-      : host === this.#sharedHost;
-    if (reportedError === error || isShared) return this.#report(port); // L2
+    if (reportedError === error || this.#isShared(port, host, error)) return this.#report(port); // L2
     const message: MessageFromDataPlane = { kind: "listen-failed", ...this.#name(port), error };
     return [...this.#report(port), { kind: "post", message }];
   }
@@ -150,6 +147,25 @@ export class PublishedPorts {
     const isOpen = ([port, host]: readonly [number, string]): boolean =>
       this.#ports.get(port)?.get(host)?.kind === "open";
     return this.#listening.size + [...this.#loopback].filter(isOpen).length;
+  }
+
+  /** The first port that should be open on an address and is not, with its error. */
+  findFailure(): string | undefined {
+    for (const [port, sockets] of this.#ports) {
+      for (const [host, state] of sockets) {
+        const error = state.kind === "open" ? undefined : state.reportedError;
+        if (error !== undefined && !this.#isShared(port, host, error))
+          return `${port}/${this.#transport.transport ?? "tcp"} on ${host} (${error})`;
+      }
+    }
+    return undefined;
+  }
+
+  /** Whether another node of this machine serves the socket that has failed. */
+  #isShared(port: number, host: string, error: string): boolean {
+    return this.#loopback.has(port)
+      ? this.#sharesMachine && error.includes("EADDRINUSE")
+      : host === this.#sharedHost;
   }
 
   #listHosts(port: number): readonly string[] {

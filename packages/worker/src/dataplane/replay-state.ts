@@ -55,7 +55,7 @@ function cacheKey(message: MessageToDataPlaneHost): string | undefined {
 export class DataPlaneReportCache {
   #startResult: MessageFromDataPlane | undefined;
   readonly #ports = new Map<string, MessageFromDataPlane>();
-  readonly #limits = new Map<string, MessageFromDataPlane>();
+  readonly #faults = new Map<string, MessageFromDataPlane>();
   readonly #tasks = new Map<TaskId, Map<string, MessageFromDataPlane>>();
   /** Tasks that a previous agent announced and the current one has not yet. */
   #unannounced = new Set<TaskId>();
@@ -66,8 +66,8 @@ export class DataPlaneReportCache {
     if (message.kind === "metrics" || message.kind === "unreachable") return;
     if (message.kind === "ready" || message.kind === "failed") {
       this.#startResult = message;
-    } else if (message.kind === "limit") {
-      this.#limits.set(message.name, message);
+    } else if (message.kind === "fault") {
+      this.#faults.set(message.name, message);
     } else if ("publishedPort" in message) {
       const port = `${message.publishedPort} ${message.transport ?? "tcp"}`;
       if (message.kind === "unlistened") this.#ports.delete(port);
@@ -89,7 +89,7 @@ export class DataPlaneReportCache {
   replayFor(message: MessageToDataPlaneHost): readonly MessageFromDataPlane[] {
     if (message.kind === "routes" && this.#isNewTable) {
       this.#isNewTable = false;
-      return [...this.#ports.values(), ...this.#limits.values()];
+      return [...this.#ports.values(), ...this.#faults.values()];
     }
     if (message.kind === "task-gone") {
       this.#tasks.delete(message.taskId);

@@ -3,7 +3,11 @@
  * events and the status of context.ts. running-node.ts starts and stops them.
  */
 
-import { MACHINE_FAULTS_MAX } from "@skein/common/model/machine-fault";
+import {
+  MACHINE_FAULTS_MAX,
+  type MachineFault,
+  PART_CHECK,
+} from "@skein/common/model/machine-fault";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
 import { inflateMessage } from "@skein/common/system/link/deflate";
@@ -26,23 +30,30 @@ import { StallReporter } from "../watchdog/stall-reports.ts";
 import { NodeDiagnosis } from "./check-node.ts";
 import { readWorkerOptions } from "./command-line.ts";
 import type { NodeContext } from "./context.ts";
+import { DataPlaneFaults } from "./data-plane-faults.ts";
 import { describeNode } from "./describe-node.ts";
+import type { ExitWatch } from "./exit-watch.ts";
 import { NodeRoleReconciler } from "./follow-role.ts";
 import { HostWatcher } from "./host-watcher.ts";
 import { readIngressFile, writeIngressFile } from "./ingress-file.ts";
 import { announcePorts } from "./launcher-channel.ts";
-import { LimitFaults } from "./limit-faults.ts";
-import { connectPeers, openPlanes } from "./networking.ts";
+import { connectPeers, openPlanes, type Planes } from "./networking.ts";
 import { WorkerApiListener } from "./node-api.ts";
 import { createOverlayAttachments, createStandaloneRuntime } from "./open-standalone.ts";
 import type { RunningNode } from "./running-node.ts";
 import type { SocketHolder } from "./socket-holder.ts";
-import { buildTaskDefaults, openContent, openTaskRuntime } from "./task-runtime.ts";
+import {
+  buildTaskDefaults,
+  openContent,
+  openTaskRuntime,
+  type TaskRuntime,
+} from "./task-runtime.ts";
 import { listVolumeCapabilities, NodeVolumeJobs } from "./volume-jobs.ts";
 
 /** What a node needs from the process that runs it. */
 export interface WorkerProcess {
   readonly socketHolder: SocketHolder;
+  readonly exits: ExitWatch;
   readonly leave: () => Promise<void>;
   /** Restarts the node at its new address. */
   readonly move: () => Promise<void>;
@@ -56,7 +67,7 @@ interface AllParts extends RunningNode {
   readonly overlays: OverlayAttachments | undefined;
   readonly defaults: TaskDefaults;
   readonly diagnosis: NodeDiagnosis;
-  readonly description: Pick<WorkerDeps, "describe" | "limitReported" | "restartsLocally">;
+  readonly description: Pick<WorkerDeps, "describe" | "restartsLocally">;
 }
 
 type Parts<Name extends keyof AllParts> = Pick<AllParts, Name>;
@@ -70,13 +81,23 @@ export async function assembleNode(
 
   const stalls = new StallReporter({ clock, log, metrics });
   stalls.onChange(changed);
-  const runtime = openTaskRuntime(context, stalls);
   const network = createTlsNetwork({ identity, host: config.address, config, clock, log, metrics });
+  await host.exits.report(network, config);
+  const runtime = openTaskRuntime(context, stalls);
   const content = openContent(context, network);
   const recording = openRecording(stateDir, "worker", log);
   const planes = openPlanes(context, stalls, host.fatal);
   const peers = connectPeers(context, network, planes.dataPlane, host.refuse);
-  const machine = new HostWatcher({ stateDir, config, log, metrics, changed, moved: host.move });
+  const machine = new HostWatcher({
+    stateDir,
+    config,
+    log,
+    metrics,
+    changed,
+    moved: host.move,
+    explain: (reason) => host.exits.explain(reason),
+    findFaults: watchParts(runtime, planes),
+  });
   const overlays = createOverlayAttachments(context, planes.plane);
   const defaults = buildTaskDefaults(context, content.bundles.directory);
   const standalone = createStandaloneRuntime(
@@ -114,7 +135,7 @@ export async function assembleNode(
 
   const closers = [watchUnnamedMounts(containers.deps, (mounts) => machine.setMounts(mounts))];
   const running = { runtime, content, planes, peers, machine, standalone, jobs, worker, api };
-  return { context, ...running, tunnel, manager, recording, closers };
+  return { context, ...running, tunnel, manager, recording, closers, exits: host.exits };
 }
 
 function subscribe(
@@ -140,17 +161,32 @@ function subscribe(
   });
 }
 
+/** Returns the function that lists what does not work, although the node runs. */
+function watchParts({ base }: TaskRuntime, { dataPlane, plane }: Planes): () => MachineFault[] {
+  const served = new DataPlaneFaults();
+  dataPlane.onMessage((message) => served.record(message));
+  return () => {
+    const cause = plane?.lastError?.split("\n")[0];
+    const problem = `it cannot configure the network of its tasks: ${cause}`;
+    const network = { check: PART_CHECK, problem, remedy: "Run on it: skein doctor" };
+    return [
+      ...base.volumes.inventory.disks.faults(),
+      ...served.list(),
+      ...(cause ? [network] : []),
+    ];
+  };
+}
+
 /** Collects what the parts know of the node, for the leader. */
 function createDescription(
-  { config, events }: NodeContext,
+  { config }: NodeContext,
   { runtime, peers, machine }: Parts<"runtime" | "peers" | "machine">,
   diagnosis: NodeDiagnosis,
 ): AllParts["description"] {
   const { base, cgroups, keptFiles } = runtime;
   const { reach, renewer, copies } = peers;
   const restartsLocally = keptFiles !== undefined;
-  const limits = new LimitFaults();
-  const faults = () => [...copies.faults(), ...diagnosis.faults(), ...limits.list()];
+  const faults = () => [...copies.faults(), ...machine.faults(), ...diagnosis.faults()];
   const capabilities = () => ({
     limits: cgroups.kinds(),
     namespaces: [...base.namespaces.kinds(), ...listVolumeCapabilities(cgroups)],
@@ -164,9 +200,6 @@ function createDescription(
         ...machine.describe(),
         tls: renewer.tls(),
       }),
-    limitReported: (report) => {
-      if (limits.record(report)) events.emit("described");
-    },
   };
 }
 
@@ -190,7 +223,7 @@ function createWorker(
   const { runtime, content, planes, peers, machine, overlays, jobs, recording } = parts;
   const { base, watchdog, keptFiles } = runtime;
   const { network, reach, renewer, access } = peers;
-  const engine = withBundleFetching(runtime.engine, content.bundles, content.images, stateDir);
+  const engine = withBundleFetching(runtime.engine, content, base.volumes, stateDir);
   // Without a session, a signer that is listed as a worker may have been promoted since.
   const isDenied = (node: string): boolean =>
     access.isRemoved(node) || (network.demoted.has(node) && status.session().connected);
@@ -200,6 +233,7 @@ function createWorker(
     log,
     metrics,
     recording,
+    holdsSession: true,
     random: systemRandom(),
     bootId: findBootId(),
     disk: createFileDisk(stateDir),

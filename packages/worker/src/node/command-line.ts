@@ -37,6 +37,7 @@ const PROGRAM: DaemonUsage = {
       value: "ADDRESS",
       about: "address for other nodes, if it has changed",
     },
+    { name: "--follow-any-interface", about: "if the address is gone, take one of any interface" },
     {
       name: "--api-port",
       value: "PORT",

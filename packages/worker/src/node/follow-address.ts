@@ -1,35 +1,57 @@
 /**
- * A node takes the new address of its machine, at its start and while it runs. A manager then
- * announces the address to the leader (docs/internals/membership.md).
+ * A node waits for its address, or takes a new one of the same interface. A manager then announces
+ * the address to the leader (docs/internals/membership.md).
  */
 
 import { createSocket } from "node:dgram";
 import { isIP } from "node:net";
 import os from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "@skein/common/io/log";
-import type { NodeConfig } from "@skein/common/model/node-config";
+import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { detectAdvertiseAddress, findLocalAddressFor, parseHostPort } from "./advertise.ts";
-import { isForeignAddress } from "./can-listen.ts";
+import { checkCanListen, isForeignAddress } from "./can-listen.ts";
+import { optionOrDefault } from "./command-line.ts";
+import { WorkerStartError } from "./context.ts";
 import { writeNodeConfig } from "./membership.ts";
+
+/** How often a node that cannot start checks for its address. */
+const ADDRESS_POLL_MS = 250;
+/** Bounds the other addresses of the interface that `node.json` remembers. */
+const OTHER_ADDRESSES_MAX = 32;
 
 export interface AddressChangeOptions {
   readonly stateDir: string;
-  /** `--advertise-addr`, or "". */
-  readonly advertise: string;
   readonly log: Log | undefined;
-  /** The interface that had the address when the node started. */
-  readonly device?: string | undefined;
 }
 
-/** Returns true if the node has a new address, which is then stored in `node.json`. */
-export async function handleAddressChange(options: AddressChangeOptions): Promise<boolean> {
-  const { stateDir, log } = options;
+/** Resolves when the machine has the node's address, or the node has taken a new one. */
+export async function waitForAddress(
+  options: AddressChangeOptions,
+  explain: (reason: string) => void,
+): Promise<void> {
+  for (let isFirst = true; ; isFirst = false) {
+    await handleAddressChange(options);
+    const config = readNodeConfigFile(options.stateDir);
+    if (config === undefined || config.local) return;
+    if (!(await isAddressGone(getListenHost(config)))) return;
+    if (isFirst) explain(logAddressWait(config, options.log));
+    await sleep(ADDRESS_POLL_MS);
+  }
+}
+
+/** Returns true if it has stored a new address. Throws if the node cannot listen there. */
+export async function handleAddressChange({ stateDir, log }: AddressChangeOptions) {
   const before = readNodeConfigFile(stateDir);
   if (before === undefined || before.local) return false;
-  const to = await wantedAddress(before, options);
+  const to = await findWantedAddress(before);
   if (to === undefined || to === before.address) return false;
   const listen = await keepListenAddress(before, to);
+  const ports = [before.managerPort, before.controlPort, before.dataPort];
+  const isTranslated = (listen.listenAddress ?? before.listenAddress) !== undefined;
+  const free = isTranslated ? undefined : await checkCanListen(to, ports);
+  if (free?.ok === false) throw new WorkerStartError(free.error);
   // The role may have changed during the search, or the node may have left.
   const config = readNodeConfigFile(stateDir);
   if (config?.nodeId !== before.nodeId) return false;
@@ -51,17 +73,12 @@ async function keepListenAddress(
   return (await isForeignAddress(address)) ? {} : { listenAddress: address };
 }
 
-export function findInterfaceByAddress(address: string): string | undefined {
-  const devices = Object.entries(os.networkInterfaces());
-  return devices.find(([, all]) => all?.some((info) => info.address === address))?.[0];
-}
-
 /**
- * Hostnames and NAT addresses cannot be checked and never count as gone. The test is a bind,
- * because the list of interfaces also omits one whose cable is unplugged.
+ * Hostnames cannot be checked and never count as gone. The test is a bind, because the list of
+ * interfaces also omits one whose cable is unplugged.
  */
-export function isAddressGone({ address, listenAddress }: NodeConfig): Promise<boolean> {
-  if (listenAddress !== undefined || isIP(address) === 0) return Promise.resolve(false);
+export function isAddressGone(address: string): Promise<boolean> {
+  if (isIP(address) === 0) return Promise.resolve(false);
   return new Promise((resolve) => {
     const socket = createSocket(isIP(address) === 4 ? "udp4" : "udp6");
     socket.on("error", (error: NodeJS.ErrnoException) => {
@@ -71,36 +88,62 @@ export function isAddressGone({ address, listenAddress }: NodeConfig): Promise<b
   });
 }
 
-async function wantedAddress(
-  config: NodeConfig,
-  { advertise, device }: AddressChangeOptions,
-): Promise<string | undefined> {
-  const { address, managers } = config;
-  if (advertise !== "") {
-    const wanted = parseHostPort(advertise, "advertise address");
-    if (!wanted.ok) return undefined;
-    // At startup, use the requested address. A running node only follows a named interface.
-    if (device === undefined) return wanted.value.host;
-    return advertise.split(":")[0] === device ? findNewAddress(device, address) : undefined;
-  }
-  if (!(await isAddressGone(config))) return undefined;
-  const successor = device === undefined ? undefined : findNewAddress(device, address);
-  if (successor !== undefined) return successor;
-  for (const manager of managers.filter((other) => !other.startsWith(`${address}:`))) {
-    const found = await findLocalAddressFor(manager);
-    if (found !== undefined) return found;
-  }
-  // Between two DHCP leases, the only address left may be that of a container bridge.
-  if (device !== undefined) return undefined;
-  const only = detectAdvertiseAddress();
-  return only.ok ? only.value : undefined;
+/** Returns the reason, with its remedy. */
+export function logAddressWait(config: NodeConfig, log: Log | undefined): string {
+  const reason =
+    `it waits for its address ${getListenHost(config)}\n` +
+    "To give it another, run: skein install -- --advertise-addr ADDRESS";
+  log?.write("warn", "waiting for the node's address", { reason });
+  return reason;
 }
 
-/** An address of the same family that is not link-local. */
-function findNewAddress(device: string, previous: string): string | undefined {
-  return os
-    .networkInterfaces()
-    [device]?.filter(({ internal }) => !internal)
-    .map(({ address }) => address)
-    .find((address) => isIP(address) === isIP(previous) && !/^(169\.254\.|fe80:)/.test(address));
+/** The address or interface of `--advertise-addr`, without a port. */
+export function findPinnedAddress(): string | undefined {
+  return /^\[(.+)\]|^[^:]+/.exec(optionOrDefault("--advertise-addr", "").trim())?.findLast(Boolean);
+}
+
+async function findWantedAddress(config: NodeConfig): Promise<string | undefined> {
+  const { address, listenAddress, managers, device } = config;
+  const pinned = findPinnedAddress();
+  if (pinned !== undefined && pinned !== device?.name) {
+    const wanted = parseHostPort(optionOrDefault("--advertise-addr", ""), "advertise address");
+    return wanted.ok ? wanted.value.host : undefined;
+  }
+  if (listenAddress !== undefined || !(await isAddressGone(address))) return undefined;
+  const successor = listAddresses(device?.name, address).find(
+    (other) => !device?.others.includes(other),
+  );
+  const roams = pinned === undefined && process.argv.includes("--follow-any-interface");
+  if (successor !== undefined || !roams) return successor;
+  for (const manager of managers.filter((other) => !other.startsWith(`${address}:`))) {
+    const found = await findLocalAddressFor(manager);
+    if (found !== undefined && isIP(found) === isIP(address)) return found;
+  }
+  const only = detectAdvertiseAddress();
+  return only.ok && isIP(only.value) === isIP(address) ? only.value : undefined;
+}
+
+/**
+ * The interface that has the node's address. Its other addresses are remembered because they are
+ * not new: at a boot, a public address may come before the private one beside it.
+ */
+export function findDevice({ address, device }: NodeConfig): NodeConfig["device"] {
+  const name = findInterfaceByAddress(address);
+  if (name === undefined) return device;
+  const known = name === device?.name ? device.others : [];
+  const others = new Set([...listAddresses(name, address), ...known]);
+  others.delete(address);
+  return { name, others: [...others].slice(0, OTHER_ADDRESSES_MAX) };
+}
+
+export function findInterfaceByAddress(address: string): string | undefined {
+  const devices = Object.entries(os.networkInterfaces());
+  return devices.find(([, all]) => all?.some((info) => info.address === address))?.[0];
+}
+
+/** The addresses of the same family as `own` that are not link-local. */
+function listAddresses(name: string | undefined, own: string): readonly string[] {
+  return (os.networkInterfaces()[name ?? ""] ?? [])
+    .flatMap(({ internal, address }) => (internal ? [] : address))
+    .filter((address) => isIP(address) === isIP(own) && !/^(169\.254\.|fe80:)/.test(address));
 }

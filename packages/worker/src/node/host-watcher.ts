@@ -1,7 +1,7 @@
 /**
  * Watches what can change under a running node: free space, address, hostname, the managers'
  * addresses and where ports are published. All but the first are kept in `node.json`. A write that
- * fails is retried later.
+ * fails is retried later. It also notices when a part of the node fails or recovers.
  */
 
 import { isIP } from "node:net";
@@ -9,15 +9,22 @@ import os from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
+import type { MachineFault } from "@skein/common/model/machine-fault";
 import type { NodeDescription, UnnamedMount } from "@skein/common/model/node";
-import type { NodeConfig } from "@skein/common/model/node-config";
+import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import type { PublishAddresses } from "@skein/common/model/publish-addresses";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { msUntilNextTick } from "@skein/common/system/system-clock";
 import { type DiskLevel, measureDiskSpace, rateDiskSpace } from "../engine/disk-space.ts";
 import { optionOrDefault } from "./command-line.ts";
-import { findInterfaceByAddress, handleAddressChange, isAddressGone } from "./follow-address.ts";
+import {
+  findDevice,
+  handleAddressChange,
+  isAddressGone,
+  logAddressWait,
+} from "./follow-address.ts";
 import { writeNodeConfig } from "./membership.ts";
+import { describeMove, findFormerAddress } from "./moved-address.ts";
 
 /** A node waits this long before it starts again on request, so that the response leaves first. */
 const RESTART_DELAY_MS = 500;
@@ -31,15 +38,21 @@ export interface HostWatcherOptions {
   readonly changed: () => void;
   /** `node.json` has a new address, and the node must start again to use it. */
   readonly moved: () => void;
+  /** Tells the machine's `skein` why the node does not work, or that it does again. */
+  readonly explain: (reason: string | undefined) => void;
+  readonly findFaults: () => readonly MachineFault[];
 }
 
 type Followed = Pick<NodeConfig, "name" | "followsHostname" | "managers"> & {
   readonly publishAddresses: PublishAddresses | undefined;
+  readonly device?: NodeConfig["device"] | undefined;
+  readonly formerAddress?: string | undefined;
 };
 
 export class HostWatcher {
   readonly #options: HostWatcherOptions;
-  #device: string | undefined;
+  #faults: readonly MachineFault[] = [];
+  #isAddressGone = false;
   #followed: Followed;
   #saved: Followed | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -59,7 +72,6 @@ export class HostWatcher {
       publishAddresses: options.config.publishAddresses,
     };
     this.#disk = this.#checkDisk();
-    this.#device = findInterfaceByAddress(options.config.address);
   }
 
   /** The part of the node's description that can change. */
@@ -70,6 +82,18 @@ export class HostWatcher {
       ...(this.#disk === "low" && { diskLow: true }),
       ...(this.#mounts.length > 0 && { mounts: this.#mounts }),
     };
+  }
+
+  faults(): readonly MachineFault[] {
+    return this.#faults;
+  }
+
+  /** Call once the node listens. The next start looks for a new address only on this interface. */
+  async recordInterface(isNew: boolean): Promise<void> {
+    const { config } = this.#options;
+    const formerAddress = isNew ? undefined : await findFormerAddress(config);
+    this.#followed = { ...this.#followed, device: findDevice(config), formerAddress };
+    this.#save();
   }
 
   /** `cannotWrite`: a write failed for lack of space. The free block count ignores quotas. */
@@ -114,16 +138,35 @@ export class HostWatcher {
   }
 
   async #poll(cannotWrite: boolean): Promise<void> {
-    const { stateDir, config, log, moved } = this.#options;
     this.#followSpace(cannotWrite);
-    if (config.local) return;
+    this.#followFaults();
+    if (this.#options.config.local) return;
     this.#followHostname();
     this.#save();
-    this.#device ??= findInterfaceByAddress(config.address);
-    if (!(await isAddressGone(config))) return;
-    const advertise = optionOrDefault("--advertise-addr", "");
-    const hasMoved = await handleAddressChange({ stateDir, advertise, log, device: this.#device });
-    if (hasMoved && !this.#isClosed) moved();
+    await this.#followAddress();
+  }
+
+  async #followAddress(): Promise<void> {
+    const { config, log, moved, explain } = this.#options;
+    const isGone = await isAddressGone(getListenHost(config));
+    const hasMoved = isGone && (await handleAddressChange(this.#options));
+    if (this.#isClosed) return;
+    if (hasMoved) return moved();
+    if (isGone === this.#isAddressGone) return;
+    this.#isAddressGone = isGone;
+    explain(isGone ? logAddressWait(config, log) : undefined);
+  }
+
+  #followFaults(): void {
+    const { config, findFaults, changed } = this.#options;
+    const { formerAddress } = this.#followed;
+    const faults = [
+      ...findFaults(),
+      ...(formerAddress ? [describeMove(config, formerAddress)] : []),
+    ];
+    if (isDeepStrictEqual(faults, this.#faults)) return;
+    this.#faults = faults;
+    changed();
   }
 
   #followSpace(cannotWrite: boolean): void {
@@ -159,8 +202,8 @@ export class HostWatcher {
     if (this.#isClosed || this.#options.config.local || this.#saved === this.#followed) return;
     const config = readNodeConfigFile(this.#options.stateDir);
     if (config === undefined) return;
-    const { publishAddresses, ...rest } = { ...config, ...this.#followed };
-    const next = publishAddresses === undefined ? rest : { ...rest, publishAddresses };
+    // JSON leaves out the fields that are undefined.
+    const next: NodeConfig = JSON.parse(JSON.stringify({ ...config, ...this.#followed }));
     try {
       if (!isDeepStrictEqual(next, config)) writeNodeConfig(this.#options.stateDir, next);
       this.#saved = this.#followed;

@@ -11,6 +11,7 @@ import type { TaskNamespaces } from "../engine/mounts/namespaces.ts";
 import { copyLocalImagesToCluster } from "../images/open-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
 import { type NodeContext, WorkerStartError } from "./context.ts";
+import type { ExitWatch } from "./exit-watch.ts";
 import { watchExpiry } from "./expired-node.ts";
 import type { NodeRoleReconciler } from "./follow-role.ts";
 import type { HostWatcher } from "./host-watcher.ts";
@@ -20,7 +21,7 @@ import { waitUntilConnected } from "./membership.ts";
 import type { Peers, Planes } from "./networking.ts";
 import type { WorkerApiListener } from "./node-api.ts";
 import { removeStandaloneFiles } from "./standalone-engine.ts";
-import type { Content, TaskRuntime } from "./task-runtime.ts";
+import { type Content, rememberDisks, type TaskRuntime } from "./task-runtime.ts";
 import type { NodeVolumeJobs } from "./volume-jobs.ts";
 import type { PendingSwarmRequest } from "./wait-for-cluster.ts";
 
@@ -57,6 +58,7 @@ export interface RunningNode {
   readonly machine: HostWatcher;
   readonly manager: NodeRoleReconciler;
   readonly api: WorkerApiListener;
+  readonly exits: ExitWatch;
   /** Each stops a background job of the node. */
   readonly closers: (() => void)[];
 }
@@ -77,6 +79,9 @@ export async function startNode(
   api.setExpiry(expiry);
   closers.push(expiry.close);
   if (config.role === "worker") await api.serve();
+  if (!config.local) await machine.recordInterface(pending?.isNew === true);
+  void node.exits.started().then(() => worker.openSession());
+  void rememberDisks(runtime.base.volumes, [...worker.tasks(), ...node.standalone.tasks()]);
   closers.push(startLogMaintenance(context, peers.reach.network, worker));
   closers.push(startBundleSweeper(content.bundles, content.images, worker));
   if (pending !== undefined) {

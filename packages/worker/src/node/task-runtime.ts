@@ -12,6 +12,8 @@ import { saveTasksCgroup } from "@skein/common/system/process/background";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
 import type { JsonLog } from "@skein/common/system/telemetry/json-log";
 import { getGatewayAddress } from "../agent/address.ts";
+import { toRunMount } from "../agent/run-mounts.ts";
+import type { AgentTask } from "../agent/task.ts";
 import type { TaskDefaults } from "../agent/task-defaults.ts";
 import { ImageBuilder } from "../builder/builder.ts";
 import { BundleCache } from "../bundles/bundle-cache.ts";
@@ -88,6 +90,19 @@ export function openTaskRuntime(
     engine: createProcessEngine({ ...base, directory, cgroups, secrets, stalls, prepareContainer }),
     watchdog: new GuardProcessWatchdog(directory, new URL("./guard.mjs", entry), log),
   };
+}
+
+/** Tasks that an earlier release has started need their disks at the next boot too. */
+export function rememberDisks(
+  volumes: VolumeStore,
+  tasks: readonly Pick<AgentTask, "assignment" | "status">[],
+): Promise<unknown> {
+  const mounts = tasks
+    .filter((task) => task.status().state === "running")
+    .flatMap((task) => task.assignment()?.spec.process.mounts ?? []);
+  return Promise.allSettled(
+    mounts.map((mount) => volumes.findMissingDisk([toRunMount(mount, {})])),
+  );
 }
 
 export function openContent(

@@ -114,9 +114,9 @@ class DataPlaneProgram {
     if (this.#early !== undefined) {
       this.#early.push(message);
       if (message.kind === "close" || canTakeOver(this.#early)) void this.#begin();
-      // The predecessor serves meanwhile. The certificates may have to come from this node's
-      // manager, which the worker starts only after this report.
-      else if (message.kind === "routes") this.#post({ kind: "ready" });
+      // The predecessor serves meanwhile. Routes and certificates may have to come from a session,
+      // which the worker opens only after this report.
+      else if (this.#early.length === 1) this.#post({ kind: "ready" });
       return;
     }
     if (message.kind === "way") {

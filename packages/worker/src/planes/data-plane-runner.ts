@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { Worker as Thread } from "node:worker_threads";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { killProcess } from "@skein/common/system/process/kill";
+import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import type { DataPlaneChannel } from "../agent/worker.ts";
 import type { MessageFromDataPlane, MessageToDataPlaneHost } from "../dataplane/protocol.ts";
 import { AgentMessageCache } from "../dataplane/replay-state.ts";
@@ -39,6 +40,13 @@ const DATA_PLANE_STABLE_MS = 10_000;
 const DATA_PLANE_CHECK_MS = 3000;
 /** Requests leave little garbage, so parallel GC threads cost more than they save. */
 export const DATA_PLANE_GC_FLAG = "--single-threaded-gc";
+/**
+ * The inodes and paths of Node.js and its shared libraries, before any is loaded on demand. A
+ * package update gives them new inodes, since a running data plane holds the old ones.
+ */
+const RUNTIME_FILES = readProcOrEmpty("/proc/self/maps")
+  .match(/(?<= r-xp \S+ \S+ )[1-9].*/g)
+  ?.toSorted();
 
 /** The worker's handle on its data plane. */
 export abstract class DataPlaneRunner implements DataPlaneChannel {
@@ -263,8 +271,8 @@ class DataPlaneProcess extends DataPlaneRunner {
     const { mtimeMs, size } = statSync(this.#program);
     // These change while a node runs, and are no reason to replace the process.
     const { managers: _managers, followsHostname: _follows, name: _name, ...rest } = config;
-    const { publishAddresses: _addresses, ...stable } = rest;
-    const fingerprint = JSON.stringify([process.version, mtimeMs, size, stable]);
+    const { publishAddresses: _addresses, device: _device, formerAddress: _was, ...stable } = rest;
+    const fingerprint = JSON.stringify([process.version, RUNTIME_FILES, mtimeMs, size, stable]);
     const version = createHash("sha256").update(fingerprint).digest("hex");
     this.#argument = { config, identityDirectory, version };
     this.#socketPath = openDataPlaneSocketPath(dirname(identityDirectory));
@@ -373,7 +381,7 @@ class DataPlaneProcess extends DataPlaneRunner {
       if (this.#closed === undefined) this.#backOff(String(reason));
     };
     // The only message on this channel says why the start failed.
-    child.on("message", (reason) => this.#failed(String(reason)));
+    child.on("message", (reason) => this.emit({ kind: "failed", error: String(reason) }));
     child.once("error", onExit);
     // Unlike "exit", "close" comes after the channel's last message.
     child.once("close", (code, signal) => onExit(signal ?? `exit ${code}`));

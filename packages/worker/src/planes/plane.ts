@@ -26,6 +26,8 @@ export interface TaskNamespaces {
 }
 
 export interface NetworkPlane extends FlowPlane {
+  /** Why the last attempt to configure the kernel has failed, if it has. */
+  readonly lastError?: string | undefined;
   /**
    * Called once, before anything else. Keeps the namespaces of the `running` tasks of a previous
    * agent. Returns the tasks whose namespace is gone, which cannot work any more.

@@ -16,7 +16,7 @@ import { getStartFailureExitCode } from "../engine/container/start-failure.ts";
 import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
 import { createStdinPipe } from "../engine/process/terminal.ts";
 import type { StandaloneOutput } from "./output.ts";
-import { TemporaryAttachError } from "./overlays.ts";
+import { TemporaryStartError } from "./overlays.ts";
 import { countNextRestart, RestartBackoff, shouldRestart } from "./restart-policy.ts";
 import type { StandaloneOptions } from "./run.ts";
 import { buildContainerAssignment, describeStandalone, prepareContainerRun } from "./run.ts";
@@ -165,12 +165,12 @@ export class StandaloneContainer {
     this.#restart?.cancel();
     this.#restarts = restarts ?? 0;
     const error = await this.#launch().catch((thrown: Error) => thrown);
-    if (restarts !== undefined && error instanceof TemporaryAttachError)
+    if (restarts !== undefined && error instanceof TemporaryStartError)
       return this.#postpone(error.message);
     return this.#finishStart(error instanceof Error ? error.message : error);
   }
 
-  /** After a reboot, a restart policy may run before the cluster has a leader. It tries again. */
+  /** After a reboot, a restart policy may run before there is a leader or a disk. It tries again. */
   #postpone(error: string): Checked<void> {
     this.#release();
     this.write({ status: this.#statusWith({ error: error.slice(0, 250) }) });

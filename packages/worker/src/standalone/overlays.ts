@@ -69,8 +69,8 @@ export interface OverlayListener {
 
 export type OverlayWish = Omit<AttachmentRequest, "id" | "address">;
 
-/** The attachment may succeed later, for example once there is a leader. */
-export class TemporaryAttachError extends Error {}
+/** The start may succeed later, for example once there is a leader. */
+export class TemporaryStartError extends Error {}
 
 export class OverlayAttachments {
   readonly client: AttachmentClient;
@@ -265,5 +265,5 @@ export class OverlayAttachments {
 
 function toError({ network }: OverlayWish, { reason, isTemporary }: AttachError): Error {
   const message = `Could not attach to network ${network}: ${reason}`;
-  return isTemporary ? new TemporaryAttachError(message) : new Error(message);
+  return isTemporary ? new TemporaryStartError(message) : new Error(message);
 }

@@ -18,6 +18,7 @@ import type { NodeImageService } from "../images/node-images.ts";
 import { buildLinkEnv, listLinkedHosts } from "./links.ts";
 import type { StandaloneNetwork } from "./network.ts";
 import type { BridgeNetworkStore } from "./network-store.ts";
+import { TemporaryStartError } from "./overlays.ts";
 import { shouldRestart } from "./restart-policy.ts";
 import type { ContainerRecord } from "./store.ts";
 
@@ -90,6 +91,8 @@ export async function prepareContainerRun(
   all: readonly ContainerRecord[],
 ): Promise<RunSpec> {
   const spec = toRunSpec(options, record);
+  const unmounted = await options.volumes.findMissingDisk(spec.mounts);
+  if (unmounted !== undefined) throw new TemporaryStartError(unmounted);
   if (record.image !== undefined) await options.images.unpack(record.image.digest);
   await clearLastRun(options.engine.directory(record.taskId));
   const network = await options.wiring.attach(record);

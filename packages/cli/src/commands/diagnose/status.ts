@@ -8,6 +8,7 @@ import {
   type StatusService,
 } from "@skein/common/api/status-response";
 import { formatHostPrefix } from "@skein/common/model/port-address";
+import { describeOwnNodeFailure } from "@skein/common/system/config/start-record";
 import { pollUntil } from "@skein/common/system/poll";
 import { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -31,6 +32,7 @@ import {
   type GlobalFlags,
   print,
   printJson,
+  printNotice,
   printTable,
   printText,
 } from "../shared/target.ts";
@@ -75,6 +77,10 @@ async function status(flags: StatusFlags): Promise<void> {
   const local = findLocalCluster(flags);
   try {
     const api = await connectApi(flags, what);
+    // A manager process may outlive a worker that keeps exiting, and respond as if all were well.
+    const [socket] = api.endpoints;
+    const failure = typeof socket === "string" ? describeOwnNodeFailure(socket) : undefined;
+    if (failure !== undefined) printNotice(`! ${failure}`);
     const response = await pollUntil(() => fetchBestStatus(api, local, what), {
       timeoutMs: flags.json || flags.watch ? 0 : ELECTION_WAIT_MS,
       intervalMs: READY_POLL_MS,

@@ -39,11 +39,10 @@ import {
   getInstalledSocketPath,
   getSupervisorFiles,
   getSystemdUnitPath,
-  isSystemWideInstall,
 } from "../../server/paths.ts";
+import { renderStartScript } from "../../server/start-script.ts";
 import { findSupervisor, stopSupervisor, writeSupervisorScript } from "../../server/supervisor.ts";
 import { ensureLingering, removeSystemdUnit, startSystemdUnit } from "../../server/systemd.ts";
-import { renderStartScript, renderSystemdUnit } from "../../server/unit-files.ts";
 import { checkFutureNode, formatMachineFindings } from "../diagnose/machine-checks.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import {
@@ -121,9 +120,7 @@ async function install(options: string[], flags: InstallFlags): Promise<void> {
   const checking = joins ? undefined : checkFutureNode(dataDir, settings.options);
   // A node that `skein join` started is restarted, under systemd if there is a unit now.
   const starts = (await stopSupervisor(installation)) || joins || unit !== undefined;
-  if (unit !== undefined) {
-    startSystemdUnit(unit, renderSystemdUnit(installation.runFile, dataDir, isSystemWideInstall()));
-  }
+  if (unit !== undefined) await startSystemdUnit(installation, settings, unit);
   if (starts) await startInstalledNode(installation, settings);
   const host = `unix://${socket}`;
   if (flags.json === true) printJson({ build, dataDir, host, unit, run: installation.runFile });
@@ -257,7 +254,8 @@ async function uninstall(flags: InstallFlags): Promise<void> {
   if (settings === undefined) throw new Error(`no installation found in ${installation.directory}`);
   await checkUnused(installation, settings);
   await stopSupervisor(installation);
-  if (settings.unit !== undefined && existsSync(settings.unit)) removeSystemdUnit(settings.unit);
+  if (settings.unit !== undefined && existsSync(settings.unit))
+    await removeSystemdUnit(settings.unit);
   const link = getCommandLinkPath(installation);
   const isLink = lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() === true;
   if (isLink && readlinkSync(link).startsWith(`${installation.directory}/`)) rmSync(link);

@@ -2,7 +2,9 @@
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { UPGRADE_READY_MS } from "@skein/common/limits";
+import { readStartRecord } from "@skein/common/system/config/start-record";
 import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
+import { SYSTEMD_UNIT_NAME, systemctl } from "@skein/common/system/install/systemd-units";
 import { pollUntil } from "@skein/common/system/poll";
 import { hasSystemd } from "@skein/common/system/process/systemd";
 import { getLogoutWarning } from "../../local/logout.ts";
@@ -15,7 +17,7 @@ import {
   startSupervisor,
   stopSupervisor,
 } from "../../server/supervisor.ts";
-import { getJournalCommand, resumeSystemdUnit } from "../../server/systemd.ts";
+import { getJournalCommand } from "../../server/systemd.ts";
 import { printNotice } from "../shared/target.ts";
 
 /** Waits until it is ready. With `isSupervised`, something else starts it. */
@@ -24,13 +26,16 @@ export async function startInstalledNode(
   settings: InstallSettings,
   isSupervised: boolean = installation.worker() !== undefined,
 ): Promise<void> {
-  if (settings.unit !== undefined) resumeSystemdUnit();
+  if (settings.unit !== undefined) await systemctl("start", SYSTEMD_UNIT_NAME);
   else if (!isSupervised) startSupervisor(installation, settings);
   const isReady = () => installation.readyWorker() !== undefined;
   if (await pollUntil(isReady, { timeoutMs: UPGRADE_READY_MS, intervalMs: MACHINE_POLL_MS }))
     return;
+  const reason = readStartRecord(settings.socket)?.reason;
   if (!isSupervised) await stopSupervisor(installation);
-  throw new Error(`the node did not start\nRun: ${formatLogCommand(settings)}`);
+  throw new Error(
+    `the node did not start${reason ? `: ${reason}` : ""}\nRun: ${formatLogCommand(settings)}`,
+  );
 }
 
 export function explainRunningNode(installation: Installation, settings: InstallSettings): void {

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { escapeJsonText } from "@skein/common/json";
 import { fail, ok, type Result } from "@skein/common/result";
+import { describeOwnNodeFailure } from "@skein/common/system/config/start-record";
 import type { InstallSettings } from "@skein/common/system/install/installation";
 import { pollUntil } from "@skein/common/system/poll";
 import { ApiClient } from "../../api/client.ts";
@@ -264,10 +265,13 @@ async function connectTarget(
 /** A node that is restarting gets a moment to come back. */
 async function connectInstalled({ socket }: InstallSettings): Promise<Result<ApiClient, string>> {
   const installation = findInstallation();
-  const isUp = async () => installation.worker() !== undefined || !(await isSocketStale(socket));
-  return (await pollUntil(isUp, { timeoutMs: RESTART_WAIT_MS, intervalMs: READY_POLL_MS }))
-    ? ok(new ApiClient([socket]))
-    : fail(`the node on this machine is not running\n${suggestNodeStart(installation)}`);
+  const isUp = async () =>
+    (installation.worker() !== undefined && !describeOwnNodeFailure(socket)) ||
+    !(await isSocketStale(socket));
+  if (await pollUntil(isUp, { timeoutMs: RESTART_WAIT_MS, intervalMs: READY_POLL_MS }))
+    return ok(new ApiClient([socket]));
+  const stopped = `the node on this machine is not running\n${suggestNodeStart(installation)}`;
+  return fail(describeOwnNodeFailure(socket) ?? stopped);
 }
 
 async function connectLocal(stateDir: string): Promise<Result<ApiClient, string>> {

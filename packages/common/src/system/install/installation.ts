@@ -7,6 +7,7 @@
  *   versions/BUILD/      one package each
  *   current, previous    links to versions
  *   trial-BOOT           a link that `run` prefers while an upgrade is not confirmed
+ *   units.json           the systemd units as they were last written
  *   upgrade.json         the state of the last upgrade
  *
  * Invariant I1: `current` changes only after the new version was ready. A trial is named after the

@@ -1,12 +1,19 @@
 /** Finds the cluster's problems. Each names the object, what is wrong and the remedy. */
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import { IDENTITY_CHECK, RECORDS_CHECK, STALL_CHECK } from "@skein/common/model/machine-fault";
+import {
+  DISK_CHECK,
+  IDENTITY_CHECK,
+  PART_CHECK,
+  RECORDS_CHECK,
+  STALL_CHECK,
+} from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { StoreTime } from "@skein/common/time";
 import { findDomainProblems } from "../../acme/problems.ts";
+import { KEEPS_EXITING } from "../../leader/link-faults.ts";
 import type { RaftMemberInfo } from "../../replication/status.ts";
 import { nodeName } from "../../store/node-name.ts";
 import { findOutages, type Outage } from "../../store/outage.ts";
@@ -191,6 +198,8 @@ function nodeProblems(
     return [
       ...faultProblems(node, IDENTITY_CHECK, "node-copied"),
       ...diskProblems(node, raft),
+      ...faultProblems(node, DISK_CHECK, "disk-unmounted"),
+      ...faultProblems(node, PART_CHECK, "node-degraded"),
       ...voteProblems(node, raft),
       ...linkProblems(node),
       ...faultProblems(node, RECORDS_CHECK, "record-unreadable"),
@@ -210,11 +219,14 @@ function nodeProblems(
     return [{ ...aboutNode("node-down", node), problem, remedy }];
   }
   const why = node.status.message === "" ? "" : `: ${node.status.message}`;
+  const first = node.status.message.startsWith(KEEPS_EXITING)
+    ? `run skein status on ${name}`
+    : suggestStart([name], isLocal);
   return [
     {
       ...aboutNode("node-down", node),
       problem: `${node.status.state}${why}${describeUnreachableTasks(view, node)}`,
-      remedy: `${suggestStart([name], isLocal)}, or remove it permanently: ${remove}`,
+      remedy: `${first}, or remove it permanently: ${remove}`,
     },
   ];
 }

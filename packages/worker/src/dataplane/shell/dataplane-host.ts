@@ -59,9 +59,19 @@ export interface DataPlaneOptions {
 }
 
 /** A running data plane. It receives messages through `handle` and reports through `post`. */
+/** The inputs after which a published port may have failed or recovered. */
+const PORT_INPUTS: ReadonlySet<DataPlaneInput["kind"]> = new Set([
+  "addresses",
+  "port-opened",
+  "port-failed",
+]);
+
 export class DataPlaneHost {
   readonly #options: DataPlaneOptions;
   readonly #driver: StateMachineDriver<DataPlaneInput, DataPlaneEffect>;
+  readonly #plane: DataPlane;
+  /** The next report of the ports, which waits for a burst of changes to end. */
+  #portReport: NodeJS.Immediate | undefined;
   readonly #ingress: Ingress;
   readonly #accessLogs: AccessLogs;
   readonly #streams: StreamServer;
@@ -83,9 +93,13 @@ export class DataPlaneHost {
         this.#lastId += 1;
         return this.#lastId;
       },
-      submit: (input: DataPlaneInput): void => this.#driver.submit(input),
+      submit: (input: DataPlaneInput): void => {
+        this.#driver.submit(input);
+        if (PORT_INPUTS.has(input.kind)) this.#reportPorts();
+      },
     };
     const plane = new DataPlane(config.nodeId);
+    this.#plane = plane;
     this.#dialer = new StreamDialer(network, clock, {
       liveness: (nodeId, responds) => {
         this.#driver.submit({ kind: responds ? "node-answers" : "node-silent", nodeId });
@@ -133,6 +147,15 @@ export class DataPlaneHost {
     this.#dialer.watch(message.suspectNodes ?? []);
     this.#driver.submit(message);
     this.#reportUnreachable();
+    this.#reportPorts();
+  }
+
+  #reportPorts(): void {
+    this.#portReport ??= setImmediate(() => {
+      this.#portReport = undefined;
+      const cause = this.#plane.findPortFailure();
+      this.#options.post({ kind: "fault", name: "ports", isPresent: cause !== undefined, cause });
+    });
   }
 
   #reportUnreachable(): void {

@@ -19,7 +19,7 @@ import {
 } from "@skein/common/model/publish-addresses";
 import { hasPublishedPorts } from "@skein/common/model/routes";
 import { untilTickMs } from "@skein/common/time";
-import type { LimitReport, MessageToDataPlane } from "../protocol.ts";
+import type { FaultReport, MessageToDataPlane } from "../protocol.ts";
 
 /** How often the host's addresses are read while a port is published on more than one. */
 const ADDRESS_POLL_MS = 1000;
@@ -40,7 +40,7 @@ export interface ListenAddressDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly changed: (hosts: readonly string[]) => void;
-  readonly post: (report: LimitReport) => void;
+  readonly post: (report: FaultReport) => void;
 }
 
 export class ListenAddressWatcher {
@@ -97,7 +97,7 @@ export class ListenAddressWatcher {
   #reportLimit(exceeded: boolean): void {
     if (exceeded === this.#isOverLimit) return;
     this.#isOverLimit = exceeded;
-    this.#deps.post({ kind: "limit", name: "listen-addresses", exceeded });
+    this.#deps.post({ kind: "fault", name: "listen-addresses", isPresent: exceeded });
   }
 
   #poll(): void {

@@ -69,6 +69,7 @@ describe("a DNS server whose port is in use", () => {
       await new Promise<void>((resolve) => {
         onWarning = resolve;
       });
+      expect(server.isFailing).to.equal(true);
       holder.close();
       // Time for several attempts, which must not happen.
       await sleep(1200);
@@ -77,6 +78,7 @@ describe("a DNS server whose port is in use", () => {
       const resolver = new Resolver();
       resolver.setServers([`127.0.0.1:${port}`]);
       expect(await resolver.resolve4("nope").catch(({ code }) => code)).to.equal("ENOTFOUND");
+      expect(server.isFailing).to.equal(false);
     } finally {
       server.close();
     }

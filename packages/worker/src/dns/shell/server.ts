@@ -38,17 +38,21 @@ export interface DnsServerOptions {
   readonly sockets?: DnsSockets | undefined;
   readonly log: Log;
   readonly count: (outcome: "answered" | "forwarded" | "refused" | "malformed") => void;
+  /** `isFailing` may have changed. */
+  readonly changed?: () => void;
 }
 
 export class DnsServer {
   readonly #options: DnsServerOptions;
   readonly #connections = new Set<Socket>();
   #udp: UdpSocket | undefined;
+  #isUdpBound = false;
   #tcp: Server | undefined;
   readonly #retries = new Set<NodeJS.Timeout>();
   /** Opens the sockets whose port another program holds. */
   readonly #blocked: (() => void)[] = [];
   #failures = 0;
+  #hasReported = false;
   #closed = false;
 
   constructor(options: DnsServerOptions) {
@@ -59,6 +63,11 @@ export class DnsServer {
       this.#openUdp();
       this.#openTcp();
     }
+  }
+
+  /** A socket cannot be opened, and that has been logged. */
+  get isFailing(): boolean {
+    return this.#hasReported && !(this.#isUdpBound && this.#tcp?.listening === true);
   }
 
   /**
@@ -85,6 +94,8 @@ export class DnsServer {
         udp.on("message", (bytes, from) => this.#datagram(udp, bytes, from));
         this.#tcp = tcp;
         tcp.on("connection", (socket) => this.#connection(socket));
+        this.#hasReported = false;
+        this.#options.changed?.();
       },
       (error: Error) => this.#retryLater(error, () => this.#openInNamespace(sockets)),
     );
@@ -97,10 +108,14 @@ export class DnsServer {
     socket.on("error", (error) => {
       socket.close();
       if (this.#udp === socket) this.#udp = undefined;
+      this.#isUdpBound = false;
       this.#bindFailed(error, tries, () => this.#openUdp(tries + 1));
     });
     socket.on("message", (bytes, from) => this.#datagram(socket, bytes, from));
-    socket.bind({ address, port, exclusive: true });
+    socket.bind({ address, port, exclusive: true }, () => {
+      this.#isUdpBound = true;
+      this.#options.changed?.();
+    });
   }
 
   #openTcp(tries = 1): void {
@@ -108,26 +123,30 @@ export class DnsServer {
     const server = createServer((socket) => this.#connection(socket));
     this.#tcp = server;
     server.on("error", (error) => this.#bindFailed(error, tries, () => this.#openTcp(tries + 1)));
-    server.listen({ ...claim({ host, port }), exclusive: true });
+    server.listen({ ...claim({ host, port }), exclusive: true }, this.#options.changed);
   }
 
   #bindFailed(error: NodeJS.ErrnoException, tries: number, open: () => void): void {
     if (error.code !== "EADDRINUSE" || tries < DNS_BUSY_TRIES_MAX) {
       return this.#retryLater(error, open);
     }
-    const { log, address, port } = this.#options;
-    log.write("warn", "cannot serve DNS: another program uses the port", { address, port });
+    this.#report("cannot serve DNS: another program uses the port", error);
     this.#blocked.push(open);
+  }
+
+  #report(message: string, error: Error): void {
+    const { log, address, port, changed } = this.#options;
+    log.write("warn", message, { address, port, error: error.message });
+    this.#hasReported = true;
+    changed?.();
   }
 
   #retryLater(error: NodeJS.ErrnoException, open: () => void): void {
     if (this.#closed) return;
-    const { log, address, port } = this.#options;
     const isBusy = error.code === "EADDRINUSE";
     if (!isBusy) this.#failures += 1;
     // The first UDP and TCP failures are not logged: the plane may still be adding the address.
-    const shouldLog = !isBusy && this.#failures === 3;
-    if (shouldLog) log.write("warn", "cannot serve DNS", { address, port, error: error.message });
+    if (!isBusy && this.#failures === 3) this.#report("cannot serve DNS", error);
     const isSlow = this.#failures > 4 && !isBusy;
     const timer = setTimeout(
       () => {

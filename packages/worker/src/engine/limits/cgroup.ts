@@ -520,6 +520,8 @@ function findParentCgroup(proc: string): string {
       throw new Error("run loginctl enable-linger, then start the node again");
   }
   scope ??= openSystemdTaskScope(own);
+  // The next worker joins the scope through this group, even if no controller is delegated.
+  mkdirSync(join(scope, AGENT_CGROUP), { recursive: true });
   return scope;
 }
 

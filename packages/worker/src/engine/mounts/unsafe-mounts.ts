@@ -45,7 +45,7 @@ export function findUnsafeMounts(
 }
 
 /** The format is that of proc_pid_mountinfo(5). */
-function readMounts(text: string): readonly Mount[] {
+export function readMounts(text: string): readonly Mount[] {
   const lines = text.split("\n").filter((line) => line !== "");
   return lines.map((line) => {
     const [, , device = "", source = "", target = "", options = "", ...rest] = line.split(" ");

@@ -10,7 +10,7 @@
 
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { setImmediate as yieldToLoop } from "node:timers/promises";
 import { NODE_VOLUMES_MAX } from "@skein/common/model/limits";
 import type { FoundVolume, VolumeReport } from "@skein/common/model/volume";
@@ -19,6 +19,7 @@ import { getVolumeStorage } from "@skein/common/model/volume-options";
 import { count, type Decoded, decodeJson, stringMap } from "@skein/common/schema";
 import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
+import { DataDisks } from "./data-disks.ts";
 import type { VolumeDisk } from "./disk.ts";
 import { VolumeLockFile } from "./lock-file.ts";
 
@@ -45,6 +46,7 @@ export function readIdentity(root: string, place: string): string | undefined {
 
 export class VolumeInventory implements VolumeDisk {
   readonly locks: VolumeLockFile;
+  readonly disks: DataDisks;
   readonly #root: string;
   readonly #removals: string;
   readonly #removedSinceScan = new Set<string>();
@@ -54,6 +56,7 @@ export class VolumeInventory implements VolumeDisk {
     this.#root = root;
     this.#removals = join(root, ".removed");
     this.locks = new VolumeLockFile(root);
+    this.disks = new DataDisks(dirname(root));
   }
 
   onChange(listener: () => void): void {
@@ -72,7 +75,7 @@ export class VolumeInventory implements VolumeDisk {
   inspect(name: string): FoundVolume | undefined {
     const directory = join(this.#root, name);
     if (validateVolumeName(name) !== undefined) return undefined;
-    if (!fs.existsSync(join(directory, "_data"))) return undefined;
+    if (!fs.existsSync(join(directory, "_data")) || this.findMissingDisk(name)) return undefined;
     const text = attempt(() => fs.readFileSync(join(directory, "volume.json"), "utf8"));
     if (text === undefined) return undefined;
     const { options } = decodeJson(volumeFileSchema, text) ?? {};
@@ -83,6 +86,11 @@ export class VolumeInventory implements VolumeDisk {
       () => readIdentity(this.#root, name) ?? this.#identify(join(directory, "identity")),
     );
     return { name, ...(identity && { identity }), ...(hasData && { hasData }) };
+  }
+
+  /** A bare mount point must not pass for an empty volume, in a report or in a snapshot. */
+  findMissingDisk(name: string): string | undefined {
+    return attempt(() => this.disks.check(fs.realpathSync(join(this.#root, name, "_data"))));
   }
 
   findLock(name: string): string | undefined {

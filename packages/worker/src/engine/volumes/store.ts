@@ -25,6 +25,7 @@ import { startBackground, waitForSuccess } from "@skein/common/system/process/ba
 import { canMapMultipleUids, wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
 import { HOST_TOOL_TIMEOUT_MS } from "../../limits.ts";
+import type { TaskMount } from "../engine.ts";
 import { thawRecordedGroups } from "../limits/freezer.ts";
 import { containsPath } from "../mounts/mount-plan.ts";
 import type { FileOwner } from "../mounts/secrets.ts";
@@ -138,6 +139,24 @@ export class VolumeStore {
     return ok({ ...file, name, path });
   }
 
+  /** Says which disk the mounts wait for, if any. It remembers the others (data-disks.ts). */
+  async findMissingDisk(mounts: readonly TaskMount[] = []): Promise<string | undefined> {
+    for (const mount of mounts) {
+      const path = await this.#locate(mount);
+      const reason = path && (await this.inventory.disks.resolveAndCheck(path));
+      if (reason) return reason;
+    }
+    return undefined;
+  }
+
+  async #locate(mount: TaskMount): Promise<string | undefined> {
+    if (mount.kind === "bind") return mount.bundle ? undefined : mount.source;
+    if (mount.kind !== "volume") return undefined;
+    const options = mount.options ?? (await this.find(mount.name))?.options;
+    if (options === undefined) return mount.name && join(this.root, mount.name, "_data");
+    return getVolumeStorage(options) === "bind" ? options["device"] : undefined;
+  }
+
   /** Returns the directory with the volume's files. It stays there until `release(user)`. */
   async acquire(volume: VolumeSource, user: string): Promise<Result<string, string>> {
     const { name, path, options } = volume;
@@ -234,6 +253,8 @@ export class VolumeStore {
     rmSync(join(directory, "volume.json"), { force: true });
     const isRecorded = isUnknown || this.inventory.recordRemoval(name);
     await removeTree(directory);
+    const real = join(await fs.realpath(this.root).catch(() => this.root), name);
+    for (const point of [real, join(real, "_data")]) this.inventory.disks.forget(point);
     if (!isRecorded) this.inventory.recordRemoval(name);
   }
 

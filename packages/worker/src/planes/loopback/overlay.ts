@@ -83,6 +83,7 @@ export class OverlayServices {
   #plainNetworks: ReadonlySet<NetworkId> = new Set();
   #bindsAll = false;
   #isOverLimit: boolean | undefined;
+  #lacksDns: boolean | undefined;
   readonly #vips = new VipTable({
     mapAddress: toLoopback,
     proxyAddresses: (backend) => this.#proxyAddresses(backend),
@@ -126,6 +127,7 @@ export class OverlayServices {
       forwarder,
       log,
       count: (outcome) => metrics.count("skein_dns_queries_total", 1, { outcome }),
+      changed: () => this.#reportDns(),
     };
     const own = new DnsServer({ ...shared, ...dns, allows: (source) => this.#mayQuery(source) });
     // Tasks with a network of their own know their node by an address that only they can reach.
@@ -147,6 +149,8 @@ export class OverlayServices {
     if (message.kind === "placed") return this.#place(message);
     this.#dnsSources.setRanges(message.dnsRanges);
     this.#bindsAll = message.bindsAll;
+    // A new agent sends this message, so a restart of the node tries a taken port again.
+    for (const server of this.#dns) server.retry();
     this.#listen();
   }
 
@@ -209,13 +213,22 @@ export class OverlayServices {
   }
 
   #listen(): void {
+    this.#reportDns();
     if (!this.#isShared) return;
     this.#server.reconcile(this.#vips.replace(this.#table));
     const exceeded = this.#vips.isOverLimit;
     // The first report also replaces that of a previous data plane.
     if (exceeded === this.#isOverLimit) return;
     this.#isOverLimit = exceeded;
-    this.#options.post({ kind: "limit", name: "virtual-ports", exceeded });
+    this.#options.post({ kind: "fault", name: "virtual-ports", isPresent: exceeded });
+  }
+
+  /** On the loopback plane, containers have another DNS server. */
+  #reportDns(): void {
+    const isNeeded = !this.#isShared || this.#plainNetworks.size > 0;
+    const isPresent = isNeeded && this.#dns.at(-1)?.isFailing === true;
+    if (isPresent !== this.#lacksDns) this.#options.post({ kind: "fault", name: "dns", isPresent });
+    this.#lacksDns = isPresent;
   }
 
   /** The node listens at 127.x.y.z for each task of its machine that has a network of its own. */

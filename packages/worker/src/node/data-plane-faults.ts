@@ -1,0 +1,56 @@
+/** What the data plane leaves unserved. It travels in the node's description. */
+import { PUBLISH_ADDRESSES_MAX } from "@skein/common/limits";
+import { LIMIT_CHECK, type MachineFault, PART_CHECK } from "@skein/common/model/machine-fault";
+import type { FaultReport, MessageFromDataPlane } from "../dataplane/protocol.ts";
+import { VIP_PORTS_MAX } from "../limits.ts";
+
+type FaultName = FaultReport["name"] | "start";
+
+const FREE_PORT = "If another program uses the port, stop it. The node keeps trying";
+
+const FAULTS: Readonly<Record<FaultName, MachineFault>> = {
+  "listen-addresses": {
+    check: LIMIT_CHECK,
+    problem:
+      `published ports listen on only ${PUBLISH_ADDRESSES_MAX} of its addresses, ` +
+      "which is the limit",
+    remedy: "Choose the addresses: skein swarm update --publish-addr LIST",
+  },
+  "virtual-ports": {
+    check: LIMIT_CHECK,
+    problem:
+      `its plain processes reach only ${VIP_PORTS_MAX} ports of other services, ` +
+      "which is the limit",
+    remedy: "Give them a network of their own: skein service update --own-network SERVICE",
+  },
+  dns: {
+    check: PART_CHECK,
+    problem: "its tasks cannot look up names, because its DNS server cannot listen",
+    remedy:
+      "Let the machine's other DNS server listen only on its own addresses " +
+      "(dnsmasq: bind-interfaces). Then restart the node",
+  },
+  ports: { check: PART_CHECK, problem: "it cannot serve a published port", remedy: FREE_PORT },
+  start: { check: PART_CHECK, problem: "its data plane cannot start", remedy: FREE_PORT },
+};
+
+export class DataPlaneFaults {
+  readonly #faults = new Map<FaultName, MachineFault>();
+
+  record(message: MessageFromDataPlane): void {
+    if (message.kind === "fault") this.#set(message.name, message.isPresent, message.cause);
+    else if (message.kind === "failed") this.#set("start", true, message.error);
+    else if (message.kind === "ready") this.#set("start", false);
+  }
+
+  list(): readonly MachineFault[] {
+    return [...this.#faults.values()];
+  }
+
+  #set(name: FaultName, isPresent: boolean, cause?: string): void {
+    const fault = FAULTS[name];
+    const problem = cause === undefined ? fault.problem : `${fault.problem}: ${cause}`;
+    if (isPresent) this.#faults.set(name, { ...fault, problem });
+    else this.#faults.delete(name);
+  }
+}
