@@ -96,7 +96,7 @@ describe("the start of a node", function nodeStart() {
     await until(DEADLINE_MS, "no problem", async () => !(await findProblem("node-degraded")));
   });
 
-  it("stops its tasks at a shutdown without a worker, and does not count them as complete", async () => {
+  it("stops its tasks at a shutdown without a worker, and does not complete them", async () => {
     await until(DEADLINE_MS, "the task", () => existsSync(notes));
     const stop = () =>
       execFileSync(process.execPath, [join(worker.root, STOP_TASKS_PATH), worker.directory]);
@@ -153,7 +153,8 @@ describe("the start of a node", function nodeStart() {
 
   /** A given address is added to the worker's interface first. */
   async function takePort(port: number, address?: string): Promise<ChildProcess> {
-    const script = `require("net").createServer().listen(${port}, "${address ?? "0.0.0.0"}", console.log)`;
+    const host = address ?? "0.0.0.0";
+    const script = `require("net").createServer().listen(${port}, "${host}", console.log)`;
     if (address !== undefined) await hosts.addAddress(2, address);
     const [program = "", ...args] = [...hosts.inside(2), process.execPath, "-e", script];
     const holder = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });

@@ -24,6 +24,25 @@ function listNeeded({ bundle, image, mounts = [] }: RunSpec): readonly Needed[] 
   ];
 }
 
+/** Reports each new reason to wait. Resolves to the reason to reject the task, if there is one. */
+async function awaitDisks(
+  volumes: VolumeStore,
+  { taskId, mounts }: RunSpec,
+  waiting: ReadonlySet<TaskId>,
+  emit: (event: EngineEvent) => void,
+): Promise<string | undefined> {
+  try {
+    for (let known = ""; ; await sleep(DISK_POLL_MS)) {
+      const message = await volumes.findMissingDisk(mounts);
+      if (message === undefined || !waiting.has(taskId)) return undefined;
+      if (message !== known) emit({ kind: "fetching", taskId, message });
+      known = message;
+    }
+  } catch (error) {
+    return `cannot record its disk: ${errorMessage(error)}`;
+  }
+}
+
 export function withBundleFetching(
   engine: TaskEngine,
   { bundles: cache, images }: { readonly bundles: BundleCache; readonly images: NodeImageService },
@@ -47,14 +66,6 @@ export function withBundleFetching(
       : await cache.open(digest, fetching);
     return problem === undefined ? undefined : `${what} cannot be fetched: ${problem}`;
   };
-  const awaitDisks = async ({ taskId, mounts }: RunSpec): Promise<undefined> => {
-    for (let known: string | undefined; waiting.has(taskId); await sleep(DISK_POLL_MS)) {
-      const message = await volumes.findMissingDisk(mounts);
-      if (message === undefined) break;
-      if (message !== known) emit({ kind: "fetching", taskId, message });
-      known = message;
-    }
-  };
   const prepare = async (spec: RunSpec): Promise<void> => {
     const { taskId } = spec;
     const needed = listNeeded(spec);
@@ -62,9 +73,7 @@ export function withBundleFetching(
     waiting.add(taskId);
     let error: string | undefined;
     for (const one of needed) error ??= await fetchOne(taskId, one);
-    error ??= await awaitDisks(spec).catch(
-      (cause) => `cannot record its disk: ${errorMessage(cause)}`,
-    );
+    error ??= await awaitDisks(volumes, spec, waiting, emit);
     if (!waiting.delete(taskId)) return;
     if (error === undefined) return engine.prepare(spec);
     emit(withFullDiskCause(stateDir, { kind: "rejected", taskId, error }));

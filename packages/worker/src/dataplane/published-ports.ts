@@ -119,7 +119,8 @@ export class PublishedPorts {
     sockets.set(host, { kind: "failed", reportedError: error, retryAt });
     this.#retryAt = earliest(this.#retryAt, retryAt);
     const reportedError = state.kind === "opening" ? state.reportedError : undefined;
-    if (reportedError === error || this.#isShared(port, host, error)) return this.#report(port); // L2
+    const isShared = this.#isShared(port, host, error);
+    if (reportedError === error || isShared) return this.#report(port); // L2
     const message: MessageFromDataPlane = { kind: "listen-failed", ...this.#name(port), error };
     return [...this.#report(port), { kind: "post", message }];
   }

@@ -3,11 +3,7 @@
  * events and the status of context.ts. running-node.ts starts and stops them.
  */
 
-import {
-  MACHINE_FAULTS_MAX,
-  type MachineFault,
-  PART_CHECK,
-} from "@skein/common/model/machine-fault";
+import { MACHINE_FAULTS_MAX } from "@skein/common/model/machine-fault";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
 import { inflateMessage } from "@skein/common/system/link/deflate";
@@ -37,17 +33,12 @@ import { NodeRoleReconciler } from "./follow-role.ts";
 import { HostWatcher } from "./host-watcher.ts";
 import { readIngressFile, writeIngressFile } from "./ingress-file.ts";
 import { announcePorts } from "./launcher-channel.ts";
-import { connectPeers, openPlanes, type Planes } from "./networking.ts";
+import { connectPeers, openPlanes } from "./networking.ts";
 import { WorkerApiListener } from "./node-api.ts";
 import { createOverlayAttachments, createStandaloneRuntime } from "./open-standalone.ts";
 import type { RunningNode } from "./running-node.ts";
 import type { SocketHolder } from "./socket-holder.ts";
-import {
-  buildTaskDefaults,
-  openContent,
-  openTaskRuntime,
-  type TaskRuntime,
-} from "./task-runtime.ts";
+import { buildTaskDefaults, openContent, openTaskRuntime } from "./task-runtime.ts";
 import { listVolumeCapabilities, NodeVolumeJobs } from "./volume-jobs.ts";
 
 /** What a node needs from the process that runs it. */
@@ -77,10 +68,9 @@ export async function assembleNode(
   host: WorkerProcess,
 ): Promise<RunningNode> {
   const { stateDir, config, identity, clock, log, metrics, events } = context;
-  const changed = () => events.emit("described");
 
   const stalls = new StallReporter({ clock, log, metrics });
-  stalls.onChange(changed);
+  stalls.onChange(() => events.emit("described"));
   const network = createTlsNetwork({ identity, host: config.address, config, clock, log, metrics });
   await host.exits.report(network, config);
   const runtime = openTaskRuntime(context, stalls);
@@ -88,16 +78,7 @@ export async function assembleNode(
   const recording = openRecording(stateDir, "worker", log);
   const planes = openPlanes(context, stalls, host.fatal);
   const peers = connectPeers(context, network, planes.dataPlane, host.refuse);
-  const machine = new HostWatcher({
-    stateDir,
-    config,
-    log,
-    metrics,
-    changed,
-    moved: host.move,
-    explain: (reason) => host.exits.explain(reason),
-    findFaults: watchParts(runtime, planes),
-  });
+  const machine = watchHost(context, { runtime, planes }, host);
   const overlays = createOverlayAttachments(context, planes.plane);
   const defaults = buildTaskDefaults(context, content.bundles.directory);
   const standalone = createStandaloneRuntime(
@@ -161,20 +142,24 @@ function subscribe(
   });
 }
 
-/** Returns the function that lists what does not work, although the node runs. */
-function watchParts({ base }: TaskRuntime, { dataPlane, plane }: Planes): () => MachineFault[] {
+function watchHost(
+  { stateDir, config, log, metrics, events }: NodeContext,
+  { runtime, planes }: Parts<"runtime" | "planes">,
+  { move, exits }: WorkerProcess,
+): HostWatcher {
   const served = new DataPlaneFaults();
-  dataPlane.onMessage((message) => served.record(message));
-  return () => {
-    const cause = plane?.lastError?.split("\n")[0];
-    const problem = `it cannot configure the network of its tasks: ${cause}`;
-    const network = { check: PART_CHECK, problem, remedy: "Run on it: skein doctor" };
-    return [
-      ...base.volumes.inventory.disks.faults(),
-      ...served.list(),
-      ...(cause ? [network] : []),
-    ];
-  };
+  planes.dataPlane.onMessage((message) => served.record(message));
+  const { disks } = runtime.base.volumes.inventory;
+  return new HostWatcher({
+    stateDir,
+    config,
+    log,
+    metrics,
+    changed: () => events.emit("described"),
+    moved: move,
+    explain: (reason) => exits.explain(reason),
+    findFaults: () => [...disks.faults(), ...served.list(planes.plane?.lastError)],
+  });
 }
 
 /** Collects what the parts know of the node, for the leader. */

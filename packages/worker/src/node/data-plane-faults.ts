@@ -1,10 +1,11 @@
 /** What the data plane leaves unserved. It travels in the node's description. */
 import { PUBLISH_ADDRESSES_MAX } from "@skein/common/limits";
 import { LIMIT_CHECK, type MachineFault, PART_CHECK } from "@skein/common/model/machine-fault";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import type { FaultReport, MessageFromDataPlane } from "../dataplane/protocol.ts";
 import { VIP_PORTS_MAX } from "../limits.ts";
 
-type FaultName = FaultReport["name"] | "start";
+type FaultName = FaultReport["name"] | "start" | "network";
 
 const FREE_PORT = "If another program uses the port, stop it. The node keeps trying";
 
@@ -31,6 +32,11 @@ const FAULTS: Readonly<Record<FaultName, MachineFault>> = {
       "(dnsmasq: bind-interfaces). Then restart the node",
   },
   ports: { check: PART_CHECK, problem: "it cannot serve a published port", remedy: FREE_PORT },
+  network: {
+    check: PART_CHECK,
+    problem: "it cannot configure the network of its tasks",
+    remedy: "Run on it: skein doctor",
+  },
   start: { check: PART_CHECK, problem: "its data plane cannot start", remedy: FREE_PORT },
 };
 
@@ -43,14 +49,16 @@ export class DataPlaneFaults {
     else if (message.kind === "ready") this.#set("start", false);
   }
 
-  list(): readonly MachineFault[] {
+  /** `planeError` is why the plane has failed to configure the kernel, if it has. */
+  list(planeError?: string): readonly MachineFault[] {
+    this.#set("network", planeError !== undefined, planeError?.split("\n")[0]);
     return [...this.#faults.values()];
   }
 
   #set(name: FaultName, isPresent: boolean, cause?: string): void {
     const fault = FAULTS[name];
     const problem = cause === undefined ? fault.problem : `${fault.problem}: ${cause}`;
-    if (isPresent) this.#faults.set(name, { ...fault, problem });
+    if (isPresent) this.#faults.set(name, { ...fault, problem: problem.slice(0, SHORT_TEXT_MAX) });
     else this.#faults.delete(name);
   }
 }

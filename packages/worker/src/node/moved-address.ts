@@ -25,7 +25,7 @@ export async function findFormerAddress(config: NodeConfig): Promise<string | un
 export function describeMove({ address }: NodeConfig, former: string): MachineFault {
   return {
     check: PART_CHECK,
-    problem: `it may have moved from ${former} to ${address} at a boot, and has its ports open there`,
+    problem: `it may have moved from ${former} to ${address} at a boot, and listens there`,
     remedy:
       "Pin the right one of the two. To move it back, run on it: " +
       `skein install -- --advertise-addr ${former}`,

@@ -170,7 +170,7 @@ export class StandaloneContainer {
     return this.#finishStart(error instanceof Error ? error.message : error);
   }
 
-  /** After a reboot, a restart policy may run before there is a leader or a disk. It tries again. */
+  /** After a reboot, a restart policy may run before there is a leader or a disk. It retries. */
   #postpone(error: string): Checked<void> {
     this.#release();
     this.write({ status: this.#statusWith({ error: error.slice(0, 250) }) });

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { fstatSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
@@ -17,6 +17,28 @@ function collect(level: LogLevel = "debug") {
 }
 
 describe("createJsonLog", () => {
+  it("gives lines a priority only if its output is the journal's stream", () => {
+    const start = (stream: string) => {
+      const lines: unknown[] = [];
+      const { write } = process.stdout;
+      const inherited = process.env["JOURNAL_STREAM"];
+      process.env["JOURNAL_STREAM"] = stream;
+      process.stdout.write = (line) => lines.push(line) > 0;
+      try {
+        const log = createJsonLog({ node: "n1", role: "worker", level: "info" });
+        for (const level of ["info", "warn", "error"] as const) log.write(level, "text");
+      } finally {
+        process.stdout.write = write;
+        if (inherited === undefined) delete process.env["JOURNAL_STREAM"];
+        else process.env["JOURNAL_STREAM"] = inherited;
+      }
+      return lines.map((line) => String(line).split("{")[0]);
+    };
+    const { dev, ino } = fstatSync(1);
+    expect(start(`${dev}:${ino}`)).to.deep.equal(["<6>", "<4>", "<3>"]);
+    expect(start(`${dev}:${ino + 1}`)).to.deep.equal(["", "", ""]);
+  });
+
   it("writes one line with node, role, term and fields", () => {
     const { log, last, lines } = collect();
     log.setTerm(7);

@@ -9,6 +9,7 @@ import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { DISK_CHECK, type MachineFault } from "@skein/common/model/machine-fault";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
 import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import { containsPath } from "../mounts/mount-plan.ts";
@@ -36,7 +37,8 @@ export class DataDisks {
     const missing = parents.find((point) => this.#isMissing(point));
     if (missing !== undefined) {
       this.#awaited.add(missing);
-      return `waiting for the disk at ${missing}; if its data has moved, run: rm ${this.#locate(missing)}`;
+      const record = this.#locate(missing);
+      return `waiting for the disk at ${missing}; if its data has moved, run: rm ${record}`;
     }
     const holder = parents.find((point) => this.#isMounted(point));
     if (holder !== undefined && !fs.existsSync(this.#locate(holder))) this.#remember(holder);
@@ -60,7 +62,10 @@ export class DataDisks {
     for (const point of this.#awaited) if (!this.#isMissing(point)) this.#awaited.delete(point);
     return [...this.#awaited].map((point) => ({
       check: DISK_CHECK,
-      problem: `nothing is mounted at ${point}, which has held data: tasks that use it wait`,
+      problem: `tasks wait for their data, because nothing is mounted at ${point}`.slice(
+        0,
+        SHORT_TEXT_MAX,
+      ),
       remedy: `Mount the disk. If the data has moved, run on that node: rm ${this.#locate(point)}`,
     }));
   }
