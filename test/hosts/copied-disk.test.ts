@@ -22,12 +22,8 @@ describe("a copy of a server's disk", function () {
   async function startCluster(roles: readonly string[]): Promise<void> {
     await hosts.make();
     servers = roles.map((_, index) => new Server(`server-${index + 1}`, hosts, index + 1));
-    await Promise.all(
-      servers.map(async (server) => {
-        await server.sh(`${findPackageRoot()}/packages/cli/bin/skein install`);
-        await server.startNode();
-      }),
-    );
+    const install = `${findPackageRoot()}/packages/cli/bin/skein install`;
+    await Promise.all(servers.map((server) => server.sh(install)));
     const [first, ...others] = servers as [Server, ...Server[]];
     await first.sh(`skein swarm init --advertise-addr ${first.address}`);
     for (const other of others) {

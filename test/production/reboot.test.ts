@@ -1,4 +1,7 @@
-/** Three installed servers whose workers and machines go away separately. */
+/**
+ * Three installed servers whose workers and machines go away separately. The third has no unit,
+ * and uses the scripts for other init systems.
+ */
 import { once } from "node:events";
 import { request } from "node:http";
 import { text } from "node:stream/consumers";
@@ -46,8 +49,10 @@ describe("failover follows the machine", function () {
     for (const at of [1, 2, 3]) servers.push(new Server(`s${at}`, hosts, at));
     [first, second, third] = servers as [Server, Server, Server];
     const install = `mkdir -m 777 /var/lib/notes
-      ${findPackageRoot()}/packages/cli/bin/skein install --no-service`;
-    await Promise.all(servers.map((one) => one.sh(install).then(() => one.startNode())));
+      ${findPackageRoot()}/packages/cli/bin/skein install`;
+    const byScript = `${install} --no-service; ${INSTALLATION}/start`;
+    await Promise.all(servers.map((one) => one.sh(one === third ? byScript : install)));
+    await third.waitForNode();
     await first.sh(`docker swarm init --advertise-addr ${first.address}`);
     const token = (await first.sh("docker swarm join-token -q manager")).trim();
     for (const server of [second, third])
@@ -96,9 +101,7 @@ describe("failover follows the machine", function () {
         loads.push(slow.then((response) => void responses.add(response)));
         return first.sh("grep slow /var/lib/notes/web");
       });
-      await first.sh(`touch /run/shutdown; ${INSTALLATION}/shutdown`);
-      expect(await first.sh("tail -n 1 /var/lib/notes/web")).to.equal("stopped\n");
-      await first.cutPower();
+      await first.shutDown();
       await until(DEADLINE_MS, "another leader", async () => {
         const { leader } = await third.readStatus();
         return leader !== null && leader.name !== first.name;
@@ -113,6 +116,7 @@ describe("failover follows the machine", function () {
 
   it("starts the stopped task and container at the next boot, and counts no failure", async () => {
     await first.boot();
+    expect(await first.sh("tail -n 1 /var/lib/notes/web")).to.equal("stopped\n");
     await until(DEADLINE_MS, "two replicas", async () => (await countRunning()) === 2);
     expect(await third.sh("docker service ps web")).not.to.include("Failed");
     await until(DEADLINE_MS, "the container runs", () => first.sh("docker ps | grep alone"));
@@ -129,5 +133,14 @@ describe("failover follows the machine", function () {
     expect(await countRunning()).to.equal(2);
     await second.cutPower();
     await until(FAILOVER_MS, "one replica", async () => (await countRunning()) === 1);
+  });
+
+  it("stops the containers and the node with the script for other init systems", async () => {
+    await third.sh(`docker run -d --name alone host sh -c '${ALONE}'`);
+    await until(DEADLINE_MS, "it wrote", () => third.sh("cat /var/lib/notes/alone"));
+    await third.sh(`${INSTALLATION}/shutdown`);
+    expect(await third.sh("cat /var/lib/notes/alone")).to.equal("started\nstopped\n");
+    const loopOrWorker = `${INSTALLATION}/[r]un|skein-[w]orker`;
+    expect(await third.sh(`pgrep -af '${loopOrWorker}' || true`)).to.equal("");
   });
 });

@@ -137,7 +137,7 @@ export class Site {
     for (const at of ALL) {
       const server = new Server(`server-${at}`, this.hosts, at);
       this.servers.push(server);
-      await server.addStartupCommand(`mount --bind ${home}/hosts /etc/hosts
+      await server.addStartupCommand(`cp ${home}/hosts /etc/hosts
         mkdir -p /run/sshd; /usr/sbin/sshd -f /dev/null ${login} ${keys}`);
     }
   }
@@ -193,19 +193,14 @@ export class Site {
     return output;
   }
 
-  /** A built checkout stands in for the unpacked package, and `startNode` for systemd. */
+  /** A built checkout stands in for the unpacked package. */
   async #install(checkout: string, commands: string): Promise<string> {
     const [first, ...others] = this.servers as [Server, ...Server[]];
     const [, install] = readBlocks("Create the cluster").join("").split("\n");
     await first.sh(`cd /run; ln -s ${checkout} package; ${install}`);
-    await first.startNode();
     const output = await first.sh(this.#withAddresses(commands));
-    const line = [...output.matchAll(/\(cd .*\)/g)].at(-1)?.[0].replace(/\)$/, " --no-service)");
-    for (const server of others) {
-      const [, join = ""] = /then run: (.*)/.exec(await server.sh(`! ${line}`)) ?? [];
-      await server.startNode();
-      expect(await server.sh(join)).to.include("joined as a manager");
-    }
+    const line = [...output.matchAll(/\(cd .*\)/g)].at(-1)?.[0] ?? "";
+    for (const server of others) expect(await server.sh(line)).to.include("joined as a manager");
     return output;
   }
 

@@ -1,6 +1,6 @@
 /**
- * A server with root's installation, and sshd on its loopback address. Its /etc is a copy, with
- * users, groups and sudoers of its own. The client runs there too.
+ * A server with root's installation, and sshd on its loopback address. It has users, groups and
+ * sudoers of its own. The client runs there too.
  */
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { BridgedHosts } from "../hosts/network.ts";
@@ -78,8 +78,7 @@ until [ -e /run/signed-in ]; do sleep 0.1; done
 exec ssh -W 127.0.0.1:2200 open`,
 };
 
-const SET_UP = `cp -a /etc /run/etc; mount --bind /run/etc /etc
-mkdir -p /run/sshd /run/keys /run/old /run/no-node /run/noisy
+const SET_UP = `mkdir -p /run/sshd /run/keys /run/old /run/no-node /run/noisy
 ${Object.entries(FILES)
   .map(([path, text]) => `cat >${path} <<'END'\n${text}\nEND\nchmod 755 ${path}`)
   .join("\n")}
@@ -94,7 +93,7 @@ ${Object.entries(KEYS)
 echo "server $(cat /run/keys/default.pub)" >/run/known_hosts
 cat >/etc/passwd <<END
 root:x:0:0::/run:/bin/bash
-sshd:x:101:65534::/run/sshd:/bin/false
+sshd:x:2005:65534::/run/sshd:/bin/false
 member:x:2001:2001::/run:/bin/sh
 deploy:x:2002:2002::/run:/bin/sh
 guest:x:2003:2003::/run:/bin/sh
@@ -107,7 +106,7 @@ echo "127.0.0.1 localhost server" >/etc/hosts
 printf 'deploy ALL=(root) NOPASSWD: ${RELAY}\\nguest ALL=(root) ALL\\n' >/etc/sudoers
 chmod 440 /etc/sudoers
 /usr/sbin/sshd -f /run/sshd_config -E /run/sshd.log
-${findPackageRoot()}/packages/cli/bin/skein install --no-service`;
+${findPackageRoot()}/packages/cli/bin/skein install`;
 
 export interface SshResult {
   readonly code: number;
@@ -129,7 +128,6 @@ export class SshServer {
   async start(): Promise<void> {
     await this.#hosts.make();
     await this.server.sh(SET_UP);
-    await this.server.startNode();
     await this.server.sh("skein swarm init --advertise-addr 127.0.0.1 --api-port 2376");
   }
 

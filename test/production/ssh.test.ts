@@ -168,10 +168,10 @@ describe("ssh://", function () {
   });
 
   it("keeps the group over a reinstall and a restart, and refuses unknown ones", async () => {
-    const unknown = await rig.run("skein install --no-service -- --api-group nobody-has-it");
+    const unknown = await rig.run("skein install -- --api-group nobody-has-it");
     expect(unknown.err).to.include("group not found");
     expect(await expectFailure("ssh://member@open")).to.include("--api-group");
-    await sh("skein install --no-service -- --api-group skein; skein install --no-service");
+    await sh("skein install -- --api-group skein; skein install");
     await rig.server.stopNode();
     expect(await expectFailure("ssh://open")).to.include("Skein is not running");
     await rig.server.startNode();

@@ -116,7 +116,7 @@ class Servers {
     await this.hosts.make();
     for (let at = 1; at <= count; at += 1) this.#all.push(new Server(`s${at}`, this.hosts, at));
     const install = `${findPackageRoot()}/packages/cli/bin/skein install -- --plane ${plane}`;
-    await Promise.all(this.#all.map((one) => one.sh(install).then(() => one.startNode())));
+    await Promise.all(this.#all.map((one) => one.sh(install)));
     const first = this.server(1);
     await first.sh(`docker swarm init --advertise-addr ${first.address}\n${IMAGE}\n${FILES}`);
     for (const one of this.#all.slice(1)) {

@@ -135,7 +135,6 @@ describe("Traefik and Prometheus on two servers", function () {
     for (const server of servers) {
       const output = await server.sh(`${join(findPackageRoot(), CLI_SCRIPT_PATH)} install`);
       expect(output).to.include("Linked /var/run/docker.sock");
-      await server.startNode();
       expect(await server.sh("stat -L -c %a /var/run/docker.sock")).to.equal("600\n");
     }
     await manager.sh(`docker swarm init --advertise-addr ${manager.address}`);

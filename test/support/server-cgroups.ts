@@ -1,6 +1,6 @@
 /**
- * The control groups of a simulated server. Its node creates its own below them, so a copy of the
- * server shares none with the original, and a power cut can remove them all.
+ * The control groups of a simulated server. Its systemd sees the one of version 2 as the root, so a
+ * copy of the server shares no group with the original, and a power cut can remove them all.
  */
 import {
   existsSync,
@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { must } from "@skein/common/assert";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { until } from "./wait.ts";
 
@@ -21,18 +22,17 @@ const ENTER = 'for group in $0; do echo $$ >"$group/cgroup.procs"; done; exec "$
 
 export class ServerCgroups {
   readonly #directories: string[] = [];
+  readonly #unified: string;
 
   constructor(name: string) {
-    const parents = (["", "cpu", "memory", "pids"] as const).map((kind) =>
-      findCgroupDirectory(kind),
+    const unified = must(
+      findCgroupDirectory(""),
+      "cgroup version 2, which a server's systemd needs",
     );
-    for (const parent of new Set(parents.filter((path) => path !== undefined))) {
+    this.#unified = join(unified, name);
+    for (const parent of new Set([unified, findCgroupDirectory("cpu") ?? unified])) {
       const directory = join(parent, name);
-      try {
-        mkdirSync(directory);
-      } catch {
-        continue; // The hierarchy is read-only, so the node creates no group there either.
-      }
+      mkdirSync(directory);
       this.#directories.push(directory);
       const shares = join(directory, "cpu.shares");
       if (existsSync(shares)) writeFileSync(shares, String(CPU_SHARES));
@@ -44,10 +44,17 @@ export class ServerCgroups {
     return ["sh", "-ec", ENTER, this.#directories.join(" ")];
   }
 
-  /** Runs `work` while no process of the groups runs. Needs cgroup version 2. */
+  /** The same once systemd runs, which keeps its root group empty. */
+  get enterBesideSystemd(): readonly string[] {
+    const groups = this.#directories.map((path) =>
+      path === this.#unified ? join(path, "init.scope") : path,
+    );
+    return ["sh", "-ec", ENTER, groups.join(" ")];
+  }
+
+  /** Runs `work` while no process of the groups runs. */
   async freezeDuring(work: () => Promise<unknown>): Promise<void> {
-    const group = this.#directories.find((path) => existsSync(join(path, "cgroup.freeze")));
-    if (group === undefined) throw new Error("cannot freeze a server without cgroup version 2");
+    const group = this.#unified;
     writeFileSync(join(group, "cgroup.freeze"), "1");
     try {
       await until(DEADLINE_MS, "the server is frozen", () =>

@@ -1,54 +1,29 @@
 /**
- * A server without Docker, on which root can run a plain `skein install`. It has its own processes,
- * control groups, boot ID, /run and /dev/shm, which last for one boot. Its disk holds
- * /var/lib, /var/cache and its changes to /usr. It shares all other files.
+ * A server without Docker and with systemd as process 1, on which root can run a plain
+ * `skein install`. It has its own processes, control groups, boot ID, /run and /dev, which last for
+ * one boot. Its disk holds /var, /mnt, /srv, and its changes to the machine's /usr and /etc.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { constants } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
-import { BOOT_ID_FILE, Installation } from "@skein/common/system/install/installation";
 import type { BridgedHosts } from "../hosts/network.ts";
 import { requestApi } from "./api-client.ts";
 import { ServerCgroups } from "./server-cgroups.ts";
 import { DirectoryDisk, type ServerDisk } from "./server-disk.ts";
-import { until } from "./wait.ts";
+import { BOOTED, DROP_CAPABILITIES, listInitCommand, STARTUP_DIRECTORY } from "./server-init.ts";
+import { until, within } from "./wait.ts";
 
 const exec = promisify(execFile);
-const { runFile, pidFile } = new Installation("/usr/local/lib/skein");
 const DEADLINE_MS = 120_000;
 /** A long test keeps only the end of a server's output. */
 const LOG_LENGTH_MAX = 4_000_000;
-const SIGUSR2_BIT = 1n << BigInt(constants.signals.SIGUSR2 - 1);
 const ENV = { PATH: `/usr/local/bin:${process.env["PATH"]}`, HOME: "/run" };
-/** The node runs while this file exists. It holds the node's environment. */
-const ENABLED = "/var/lib/enabled";
-/** Process 1. It restarts the node, as systemd would. */
-const INIT = `set -e
-hostname "$0"
-[ -e upper ] || first=yes
-mkdir -p upper work lib cache
-mount -t overlay -o lowerdir=/usr,upperdir=upper,workdir=work overlay /usr
-mount --bind lib /var/lib
-mount --bind cache /var/cache
-mount -t tmpfs tmpfs /run
-mount -t tmpfs tmpfs /dev/shm
-cat /proc/sys/kernel/random/uuid >/run/boot_id
-mount --bind /run/boot_id ${BOOT_ID_FILE}
-if [ "$first" ]; then
-  rm -f /usr/bin/dockerd /usr/sbin/dockerd /usr/local/bin/dockerd /usr/local/bin/skein
-  rm -rf /usr/local/lib/skein
-fi
-for script in startup/*; do [ ! -e "$script" ] || sh -e "$script"; done
-echo booted
-set +e
-while :; do
-  [ -e ${ENABLED} -a ! -e /run/shutdown ] && (set -a; . ${ENABLED}; exec ${runFile})
-  sleep 0.5
-done`;
+/** In a namespace, reboot(2) ends process 1 as if by these signals. */
+const HALT_SIGNALS = { reboot: "SIGHUP", poweroff: "SIGINT" } as const;
 
 /** What lasts from a boot to the next power cut. */
 interface Boot {
@@ -62,7 +37,7 @@ export class Server {
   readonly name: string;
   /** Its number among the hosts. */
   readonly at: number;
-  /** The output of the node, over all boots. */
+  /** The messages of the journal, over all boots. */
   log = "";
   readonly #hosts: BridgedHosts;
   readonly #disk: ServerDisk;
@@ -92,14 +67,12 @@ export class Server {
 
   /** Runs a shell command on this server, and returns its stdout and stderr. */
   async sh(line: string): Promise<string> {
-    const boot = this.#boot;
-    if (boot === undefined) throw new Error(`${this.name} is off`);
-    // Before that, the command would change the real machine.
-    await until(DEADLINE_MS, `${this.name} has booted`, () => boot.isComplete);
-    const { pid } = boot.unshare;
-    const enter = [`--target=${pid}`, "--mount", "--uts", "--net"];
-    const nsenter = ["nsenter", ...enter, `--pid=/proc/${pid}/ns/pid_for_children`];
-    const [program = "", ...args] = [...boot.cgroups.enter, ...nsenter, "sh", "-ec", line];
+    const { unshare, cgroups } = await this.#waitForBoot();
+    const namespaces = ["--mount", "--uts", "--ipc", "--net", "--cgroup"];
+    const processes = `--pid=/proc/${unshare.pid}/ns/pid_for_children`;
+    const nsenter = ["nsenter", `--target=${unshare.pid}`, ...namespaces, processes];
+    const prefix = [...cgroups.enterBesideSystemd, ...nsenter, ...DROP_CAPABILITIES];
+    const [program = "", ...args] = [...prefix, "sh", "-ec", line];
     const { stdout, stderr } = await exec(program, args, { env: ENV }).catch((error) => {
       error.message = `${this.name}: ${line}\n${error.stdout}${error.stderr}`;
       throw error;
@@ -124,15 +97,13 @@ export class Server {
   /** Runs a shell command now, and at every later boot before the node starts. */
   async addStartupCommand(line: string): Promise<void> {
     await this.sh(line);
-    const directory = join(this.#disk.path, "startup");
-    mkdirSync(directory, { recursive: true });
-    writeFileSync(join(directory, String(Date.now())), line, { flush: true });
+    const script = join(this.#disk.path, "root", STARTUP_DIRECTORY, String(Date.now()));
+    writeFileSync(script, `#!/bin/sh -e\n${line}`, { mode: 0o755, flush: true });
   }
 
-  /** Starts the installed node, now and at every boot. `env` is a line such as `A=1 B=2`. */
-  async startNode(env = ""): Promise<void> {
-    const enable = `sync ${ENABLED}.new; mv ${ENABLED}.new ${ENABLED}; sync /var/lib`;
-    await this.sh(`cat >${ENABLED}.new <<'END'\n${env}\nEND\n${enable}`);
+  /** Starts the unit that `skein install` wrote, unless it runs already. */
+  async startNode(): Promise<void> {
+    await this.sh("systemctl start skein");
     await this.waitForNode();
   }
 
@@ -140,16 +111,16 @@ export class Server {
     await until(DEADLINE_MS, `the node of ${this.name} serves`, () => this.get("/version"));
   }
 
-  /** Tasks keep running, as they do under systemd. */
+  /** Tasks keep running. */
   async stopNode(): Promise<void> {
-    const pid = (await this.sh(`cat ${pidFile}`)).trim();
-    await this.sh(`rm ${ENABLED}; kill ${pid}`);
-    await until(DEADLINE_MS, "the node ends", () => this.sh(`test ! -e /proc/${pid}`));
+    await this.sh("systemctl stop skein");
   }
 
-  /** Kills every process in the server's namespace but its init, tasks included. */
+  /** Kills the node and its tasks. They stay away until `startNode` or the next boot. */
   async crash(): Promise<void> {
-    await this.sh(`rm ${ENABLED}; kill -9 -1`);
+    await this.sh(`cd /sys/fs/cgroup/system.slice
+      for unit in skein.service skein-tasks.scope; do echo 1 >$unit/cgroup.kill; done
+      systemctl stop skein`);
   }
 
   /**
@@ -175,16 +146,22 @@ export class Server {
     await this.#disk.remount();
   }
 
-  /** Tells the node that the machine shuts down, waits for it, ends the rest, and switches off. */
-  async shutDown(): Promise<void> {
-    await this.waitForNode();
-    const pid = (await this.sh(`touch /run/shutdown; cat ${pidFile}`)).trim();
-    // Releases up to 0.5.0 have no handler for the shutdown signal.
-    const caught = BigInt(`0x${(await this.sh(`ps -o caught= ${pid}`)).trim()}`);
-    await this.sh(`kill -${(caught & SIGUSR2_BIT) === 0n ? "TERM" : "USR2"} ${pid}`);
-    await until(DEADLINE_MS, "the node ends", () => this.sh(`test ! -e /proc/${pid}`));
-    await this.sh("kill -TERM -1 || true; sleep 0.2; kill -KILL -1 || true; sleep 0.1");
+  /** Runs `systemctl poweroff`, and waits until the server is off. */
+  shutDown(): Promise<void> {
+    return this.#halt("poweroff");
+  }
+
+  async #halt(verb: keyof typeof HALT_SIGNALS): Promise<void> {
+    const { unshare, closed } = await this.#waitForBoot();
+    // The shutdown may end the command itself.
+    const output = await this.sh(`systemctl ${verb}`).catch(String);
+    await within(DEADLINE_MS, `${this.name} halts: ${output}`, closed);
     await this.#switchOff();
+    if (unshare.signalCode !== HALT_SIGNALS[verb]) {
+      throw new Error(
+        `systemd of ${this.name} ended with ${unshare.signalCode ?? unshare.exitCode}`,
+      );
+    }
   }
 
   /** Switches the server on. It does not wait for the node. */
@@ -192,11 +169,11 @@ export class Server {
     if (this.isOn) throw new Error(`${this.name} is on`);
     await this.#hosts.reset(this.at);
     this.#startInit();
-    await this.sh("true");
+    await this.#waitForBoot();
   }
 
   async reboot(): Promise<void> {
-    await this.shutDown();
+    await this.#halt("reboot");
     await this.boot();
   }
 
@@ -222,23 +199,28 @@ export class Server {
     }
   }
 
+  /** Before that, a command would change the real machine. */
+  async #waitForBoot(): Promise<Boot> {
+    const boot = this.#boot;
+    if (boot === undefined) throw new Error(`${this.name} is off`);
+    const hasEnded = () => (boot.unshare.exitCode ?? boot.unshare.signalCode) !== null;
+    await until(DEADLINE_MS, `${this.name} has booted`, () => boot.isComplete || hasEnded());
+    if (hasEnded()) throw new Error(`${this.name} has halted:\n${this.log.slice(-1000)}`);
+    return boot;
+  }
+
   #startInit(): void {
     const cgroups = new ServerCgroups(this.#disk.name);
-    const unshare = "unshare --mount --uts --pid --mount-proc --kill-child".split(" ");
-    const prefix = [
-      ...cgroups.enter,
-      ...this.#hosts.inside(this.at),
-      ...this.#disk.enter,
-      ...unshare,
-    ];
-    const [program = "", ...args] = [...prefix, "sh", "-c", INIT, this.name];
+    const prefix = [...cgroups.enter, ...this.#hosts.inside(this.at), ...this.#disk.enter];
+    const init = listInitCommand(this.name, this.#hosts.address(254));
+    const [program = "", ...args] = [...prefix, ...init];
     const child = spawn(program, args, { env: ENV, detached: true });
     const boot = { unshare: child, cgroups, closed: once(child, "close"), isComplete: false };
     this.#boot = boot;
     for (const stream of [child.stdout, child.stderr]) {
-      stream.on("data", (chunk) => {
-        boot.isComplete ||= /^booted$/m.test(String(chunk));
-        this.log += chunk;
+      createInterface(stream).on("line", (line) => {
+        boot.isComplete ||= line === BOOTED;
+        this.log += `${line}\n`;
         if (this.log.length > 2 * LOG_LENGTH_MAX) this.log = this.log.slice(-LOG_LENGTH_MAX);
       });
     }
