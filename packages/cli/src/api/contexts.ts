@@ -7,6 +7,7 @@ import { basename, dirname, isAbsolute, join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import { fail, ok, type Result } from "@skein/common/result";
 import { decodeWith, shortText, strings } from "@skein/common/schema";
+import { replaceFile } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
 import { findHomeDirectory } from "./home.ts";
 
@@ -49,9 +50,9 @@ export function writeClientContext(context: ClientContext, files?: ClientCertFil
   const { directory, name, hosts } = context;
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   for (const [kind, pem] of Object.entries(files ?? {})) {
-    writeFileSync(join(directory, `${kind}.pem`), pem, { mode: 0o600 });
+    writeFileSync(join(directory, `${kind}.pem`), pem, { mode: 0o600, flush: true });
   }
-  writeFileSync(join(directory, "context.json"), `${JSON.stringify({ name, hosts })}\n`);
+  replaceFile(join(directory, "context.json"), `${JSON.stringify({ name, hosts })}\n`);
 }
 
 export function removeClientContext({ directory }: Pick<ClientContext, "directory">): void {

@@ -127,7 +127,7 @@ function createError(
 export function writeClusterFile(stateDir: string, file: ClusterFile): void {
   const path = clusterFilePath(stateDir);
   const temporary = `${path}.new-${process.pid}`;
-  writeFileSync(temporary, `${JSON.stringify(file, null, 2)}\n`, { mode: 0o600 });
+  writeFileSync(temporary, `${JSON.stringify(file, null, 2)}\n`, { mode: 0o600, flush: true });
   renameSync(temporary, path);
 }
 

@@ -51,14 +51,18 @@ const MTAB = `[ -L rootfs/etc ] || [ -L rootfs/etc/mtab ] || {
   ln -sfT /proc/mounts rootfs/etc/mtab
 } 2>/dev/null`;
 
-/** Fills an empty volume. Symlinks must not lead out of the image, and replicas may race. */
+/**
+ * Fills an empty volume. Symlinks must not lead out of the image, and replicas may race. Files that
+ * a power cut left empty would never be filled again.
+ */
 const FILL = `fill() (
   root=$(pwd -P)/rootfs
   cd -P "$root$2" 2>/dev/null || exit 0
   case $PWD/ in "$root"/*) ;; *) exit 0 ;; esac
   exec 8<"$3/.."
   flock 8
-  [ -n "$(ls -A "$1")" ] || cp -a . "$1"
+  [ -z "$(ls -A "$1")" ] || exit 0
+  cp -a . "$1" && { [ -z "$(ls -A)" ] || sync -f "$1"; }
 )`;
 
 /** KIND ID. The kernel would only say "invalid argument". */

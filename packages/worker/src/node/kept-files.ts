@@ -6,11 +6,12 @@
  * A file is a checksum of the rest, a byte that marks a template, and the value. One that a crash
  * has cut off counts as missing.
  */
-import { mkdirSync, promises, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { Log } from "@skein/common/io/log";
 import type { TaskFile } from "@skein/common/model/secret";
+import { syncPath } from "@skein/common/system/fs/replace-file";
 import { maybeCreateSecretRoot } from "@skein/common/system/fs/secret-directories";
 import { crc32 } from "@skein/common/wire/crc32";
 import type { TaskFileValue } from "../agent/file-values.ts";
@@ -109,9 +110,5 @@ function listKeptFiles(directory: string | undefined): readonly string[] {
 
 /** In the background, so that a slow disk delays no heartbeat. A lost file counts as missing. */
 async function syncPaths(paths: readonly string[]): Promise<void> {
-  for (const path of paths) {
-    const file = await promises.open(path, "r").catch(() => undefined);
-    await file?.sync().catch(() => undefined);
-    await file?.close();
-  }
+  for (const path of paths) await syncPath(path).catch(() => undefined);
 }

@@ -24,7 +24,7 @@ import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { forgetUnlockKey } from "@skein/common/system/crypto/autolock";
 import { generateStoreKey, storeKeyFromJson } from "@skein/common/system/crypto/store-key";
 import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
-import { replaceFile } from "@skein/common/system/fs/replace-file";
+import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
 import { pollUntil } from "@skein/common/system/poll";
 import { systemClock } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
@@ -308,6 +308,7 @@ export function removeClusterState(options: WorkerProcessOptions): void {
     removeTreeSync(join(options.stateDir, name));
     rmSync(join(options.stateDir, name), { recursive: true, force: true });
   }
+  syncDirectory(options.stateDir);
 }
 
 /**

@@ -168,7 +168,9 @@ function planSettings(
     throw new Error(`${dataDir} is inside the installation directory\nChoose another --state-dir.`);
   }
   const { directory } = installation;
-  if (previous === undefined && existsSync(directory) && readdirSync(directory).length > 0) {
+  // A power cut during the first install may have left the temporary file of the settings.
+  const found = existsSync(directory) ? readdirSync(directory) : [];
+  if (previous === undefined && found.some((name) => name !== "installation.json.new")) {
     throw new Error(`${directory} is not empty\nChoose another --prefix.`);
   }
   const holder = findLockHolder(dataDir);
@@ -222,6 +224,8 @@ async function writeFiles(installation: Installation, settings: InstallSettings)
   chmodSync(installation.runFile, 0o755);
   writeSupervisorScript(installation, settings);
   linkCommand(installation);
+  // For the modes, the command's link and the new directories.
+  spawnSync("sync", ["-f", installation.directory, settings.dataDir]);
   return program.build;
 }
 

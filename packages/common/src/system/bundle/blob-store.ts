@@ -13,6 +13,7 @@ import { BUNDLE_ARCHIVE_BYTES_MAX } from "../../bundle/limits.ts";
 import { errorMessage } from "../../error-message.ts";
 import { IMAGE_BYTES_MAX } from "../../image/limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
+import { syncPath } from "../fs/replace-file.ts";
 import { afterFsyncDelay } from "../fs/slow-disk.ts";
 import { ImageError } from "../image/image-error.ts";
 import type { BlobInfo } from "./pack.ts";
@@ -150,7 +151,8 @@ export class BlobStore {
       const written = await this.#write(path, source, bytesMax);
       await check(path, written.digest);
       await fs.rename(path, this.path(written.digest));
-      await syncDirectory(this.#directory);
+      await syncPath(this.#directory);
+      await new Promise<void>(afterFsyncDelay);
       this.#bytes.set(written.digest, written.bytes);
       return written;
     } finally {
@@ -212,14 +214,4 @@ export async function checkFreeSpace(directory: string, bytes: number): Promise<
     507,
     `this node's disk has less than ${mebibytes} MiB free; free up space in ${directory}`,
   );
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await fs.open(path, "r");
-  try {
-    await directory.sync();
-    await new Promise<void>(afterFsyncDelay);
-  } finally {
-    await directory.close();
-  }
 }

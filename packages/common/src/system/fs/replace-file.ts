@@ -1,5 +1,6 @@
 /** Replaces files atomically and durably. A power loss leaves the old or the new content. */
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { blockForFsyncDelay } from "./slow-disk.ts";
 
@@ -30,4 +31,10 @@ export function syncDirectory(path: string): void {
   } finally {
     closeSync(directory);
   }
+}
+
+/** Syncs a file or a directory without blocking the event loop. */
+export async function syncPath(path: string): Promise<void> {
+  const handle = await open(path);
+  await handle.sync().finally(() => handle.close());
 }

@@ -146,7 +146,10 @@ export class Installation {
     for (const build of readdirSync(this.versionPath(""))) {
       const path = this.versionPath(build);
       if (retained.includes(build) || statSync(path).mtimeMs > bootMs) continue;
-      rmSync(path, { recursive: true });
+      // `add` takes a directory with a build's name for complete.
+      const partial = this.versionPath(`partial-${randomUUID()}`);
+      renameSync(path, partial);
+      rmSync(partial, { recursive: true });
     }
   }
 

@@ -1,10 +1,11 @@
 /** Skein's npm package as a value: read from a directory, and written to one. */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { mkdir, open, writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as v from "valibot";
+import { syncPath } from "../fs/replace-file.ts";
 
 export interface SkeinPackage {
   /**
@@ -61,8 +62,7 @@ export async function writePackage({ files }: SkeinPackage, root: string): Promi
     for (let at = dirname(path); at !== "."; at = dirname(at)) directories.add(join(root, at));
   }
   for (const path of [...[...files.keys()].map((file) => join(root, file)), ...directories]) {
-    const handle = await open(path);
-    await handle.sync().finally(() => handle.close());
+    await syncPath(path);
   }
 }
 

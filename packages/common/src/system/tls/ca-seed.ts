@@ -3,9 +3,10 @@
  * creation of the cluster until the store has a sealed copy. Then every manager deletes its file.
  */
 
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { SwarmSettings } from "../../api/swarm-spec.ts";
+import { replaceFile } from "../fs/replace-file.ts";
 import type { RootCa } from "./certificates.ts";
 
 const FILE = "ca.key";
@@ -14,7 +15,7 @@ const FILE = "ca.key";
 export type CaBootstrap = RootCa & Partial<SwarmSettings>;
 
 export function writeCaBootstrap(directory: string, seed: CaBootstrap): void {
-  writeFileSync(join(directory, FILE), `${JSON.stringify(seed)}\n`, { mode: 0o600 });
+  replaceFile(join(directory, FILE), `${JSON.stringify(seed)}\n`);
 }
 
 /** Returns undefined if the store already has the key, or if this manager joined later. */

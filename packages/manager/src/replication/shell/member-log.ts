@@ -12,6 +12,7 @@ import type { Random } from "@skein/common/io/random";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Result } from "@skein/common/result";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
+import { syncDirectory } from "@skein/common/system/fs/replace-file";
 import { forceNewCluster } from "../../raft/force-new-cluster.ts";
 import { type OpenedRaftStorage, openRaftStorage } from "../../wal/open-storage.ts";
 import type { StorageError } from "../../wal/storage-error.ts";
@@ -115,6 +116,7 @@ async function forceIfRequested(
   });
   if (error !== undefined) throw new ManagerStartError(`Cannot force a new cluster: ${error}`);
   rmSync(marker, { force: true });
+  syncDirectory(stateDir);
   log.write("warn", "forced a new cluster with only this manager", { removed, keptTo });
   return { ...opened, recovered: forced.recovered };
 }

@@ -1,8 +1,8 @@
 /** Requests to the parent worker process, for `swarm leave` and `--force-new-cluster`. */
 
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { decodeWith } from "@skein/common/schema";
+import { replaceFile } from "@skein/common/system/fs/replace-file";
 import { fromLauncherSchema } from "@skein/common/wire/local-messages";
 import { FORCE_NEW_CLUSTER } from "./member-log.ts";
 
@@ -46,7 +46,7 @@ const FORCE_NEW_CLUSTER_EXIT_DELAY_MS = 200;
  */
 export async function restartAsNewCluster(stateDir: string): Promise<boolean> {
   if (!(await requestFromWorker("restart"))) return false;
-  writeFileSync(join(stateDir, FORCE_NEW_CLUSTER), "", { mode: 0o600 });
+  replaceFile(join(stateDir, FORCE_NEW_CLUSTER), "");
   // No clean shutdown is needed, because the log is crash-safe.
   setTimeout(() => process.exit(1), FORCE_NEW_CLUSTER_EXIT_DELAY_MS);
   return true;

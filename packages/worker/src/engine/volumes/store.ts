@@ -21,6 +21,7 @@ import {
 import { fail, ok, type Result } from "@skein/common/result";
 import { decodeJson } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { syncPath } from "@skein/common/system/fs/replace-file";
 import { startBackground, waitForSuccess } from "@skein/common/system/process/background";
 import { canMapMultipleUids, wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
@@ -135,6 +136,7 @@ export class VolumeStore {
     const unique = join(directory, `.${process.hrtime.bigint()}`);
     await fs.writeFile(unique, JSON.stringify(file), { mode: 0o600, flush: true });
     await fs.rename(unique, join(directory, "volume.json"));
+    for (const parent of [directory, this.root]) await syncPath(parent);
     this.inventory.changed();
     return ok({ ...file, name, path });
   }
@@ -256,6 +258,8 @@ export class VolumeStore {
     const real = join(await fs.realpath(this.root).catch(() => this.root), name);
     for (const point of [real, join(real, "_data")]) this.inventory.disks.forget(point);
     if (!isRecorded) this.inventory.recordRemoval(name);
+    // Otherwise a power cut would give the old files to the next volume of this name.
+    if (existsSync(this.root)) await syncPath(this.root);
   }
 
   /** Closed to other users, because a container may leave setuid programs in a volume. */

@@ -8,6 +8,7 @@ import { dirname, join } from "node:path";
 import type { Log } from "@skein/common/io/log";
 import type { Result } from "@skein/common/result";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { syncPath } from "@skein/common/system/fs/replace-file";
 import { INCOMING } from "../../engine/volumes/store.ts";
 import type { VolumeCopier } from "../copy/interfaces.ts";
 
@@ -35,11 +36,6 @@ export function unwrap<Value>(result: Result<Value, string>): Value {
 export function joinId(directory: string, id: string): string {
   if (/^[\w-][\w.:-]*$/.test(id)) return join(directory, id);
   throw new Error(`${JSON.stringify(id)} is not a valid ID`);
-}
-
-export async function syncPath(path: string): Promise<void> {
-  const handle = await fs.open(path, "r");
-  await handle.sync().finally(() => handle.close());
 }
 
 export async function writeDurably(path: string, content: string): Promise<void> {

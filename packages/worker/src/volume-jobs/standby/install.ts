@@ -12,15 +12,10 @@ import { existsSync, promises as fs, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { VolumeDirectory, VolumeJobOf } from "@skein/common/model/volume-job";
 import { validateVolumeName } from "@skein/common/model/volume-name";
+import { syncPath } from "@skein/common/system/fs/replace-file";
 import { IDENTITY, RETIRED, readIdentity } from "../../engine/volumes/inventory.ts";
 import { checkUnpackedVolume } from "../../engine/volumes/store.ts";
-import {
-  createDirectory,
-  type StandbyDeps,
-  syncPath,
-  withTemporaryPath,
-  writeDurably,
-} from "./files.ts";
+import { createDirectory, type StandbyDeps, withTemporaryPath, writeDurably } from "./files.ts";
 import { sealStandby } from "./rules.ts";
 import type { Standby } from "./standby.ts";
 

@@ -3,17 +3,11 @@ import { createReadStream, existsSync, promises as fs } from "node:fs";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { errorMessage } from "@skein/common/error-message";
+import { syncPath } from "@skein/common/system/fs/replace-file";
 import { getLowBytes, measureDiskSpace } from "../../engine/disk-space.ts";
 import type { CopyOptions, PatchSummary } from "../copy/interfaces.ts";
 import type { MessageOf, TransferChannel } from "./channel.ts";
-import {
-  createDirectory,
-  requireRoom,
-  saveFile,
-  syncPath,
-  unwrap,
-  withTemporaryPath,
-} from "./files.ts";
+import { createDirectory, requireRoom, saveFile, unwrap, withTemporaryPath } from "./files.ts";
 import {
   getHeldSequences,
   getNextSequence,

@@ -15,6 +15,7 @@ import { dirname, join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { Snapshot } from "@skein/common/model/volume-set";
 import { decodeJson } from "@skein/common/schema";
+import { syncPath } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
 import { flushFileSystem } from "../../engine/volumes/store.ts";
 import type { CopyOptions } from "../copy/interfaces.ts";
@@ -23,7 +24,6 @@ import {
   joinId,
   requireRoom,
   type StandbyDeps,
-  syncPath,
   unwrap,
   withTemporaryPath,
   writeDurably,
