@@ -117,6 +117,7 @@ const ONLY_LONG = [
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
   "test/machines/expired-certificates.test.ts", // the file of that name in test/integration
   "test/machines/releases.test.ts", // test/released
+  "test/production/one-server.test.ts", // test/production/boot.test.ts, and test/released
   "test/released/backups.test.ts", // test/machines/disaster.test.ts
   "test/released/basic-auth.test.ts", // service-http-labels.test.ts, and ingress-labels.test.ts
 ];
@@ -145,6 +146,7 @@ const MATRICES = [
   "test/images/networks.test.ts",
   "test/kernel/flows.test.ts",
   "test/kernel/planes.test.ts",
+  "test/production/boot.test.ts",
   "test/production/ssh.test.ts",
   "test/production/without-leader.test.ts",
   "test/machines/disaster.test.ts",
@@ -224,7 +226,7 @@ const FULL: readonly Definition[] = [
     name: "production",
     ...REAL,
     mocha: ["test/production/*.test.ts"],
-    except: [LONG_DRILL],
+    except: [LONG_DRILL, ...ONLY_LONG],
     needs: ["root", "namespaces", "docker"],
   },
   { name: "machines", ...REAL, mocha: ["test/machines/*.test.ts"], except: ONLY_LONG },

@@ -6,15 +6,13 @@ import { fieldAt, listAt, textAt } from "@skein/cli/api/json-path";
 import { type NodeIdentity, readNodeIdentity } from "@skein/common/system/tls/identity";
 import { isValidAt } from "@skein/common/trust/expiry";
 import { expect } from "chai";
+import { FAKETIME_LIBRARY, listFaketimeVariables } from "../support/faketime.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
 import { eventually, until } from "../support/wait.ts";
 
 const DEADLINE_MS = 60_000;
 const DAY_MS = 86_400_000;
-const LIBRARY = readdirSync("/usr/lib")
-  .map((name) => `/usr/lib/${name}/faketime/libfaketimeMT.so.1`)
-  .find(existsSync);
 
 /** One clock for all machines of a case. A running process follows it within a second. */
 class Calendar {
@@ -22,14 +20,7 @@ class Calendar {
   readonly #file = join(this.#directory, "offset");
   readonly #machines: Machine[] = [];
   #days = 0;
-  readonly inside = [
-    "env",
-    `LD_PRELOAD=${LIBRARY}`,
-    `FAKETIME_TIMESTAMP_FILE=${this.#file}`,
-    "FAKETIME_CACHE_DURATION=1",
-    "FAKETIME_DONT_FAKE_MONOTONIC=1",
-    "NO_FAKE_STAT=1",
-  ];
+  readonly inside = ["env", ...listFaketimeVariables(this.#file)];
 
   constructor() {
     this.set(0);
@@ -114,7 +105,7 @@ describe("a cluster that was off for a year", function () {
   let calendar: Calendar;
 
   before(function () {
-    if (LIBRARY === undefined) this.skip();
+    if (FAKETIME_LIBRARY === undefined) this.skip();
   });
   beforeEach(() => {
     calendar = new Calendar();

@@ -2,11 +2,11 @@
  * The script that assembles a server's files in new namespaces, and then becomes its systemd.
  *
  * That systemd is the machine's own, and runs as root. These keep it from changing the machine:
- *   - Its root directory is on the server's disk. Only the temporary directory is shared for writing.
+ *   - Its root directory is on the server's disk. It shares only the temporary one for writing.
  *   - /sys and /proc/sys are read-only, apart from its own network and control groups.
  *   - /dev has no disk, console or kernel log.
  *   - It lacks the capabilities for the clock, modules and audit rules.
- *   - It knows that it is in a container, so its shutdown leaves mounts, swap and loop devices alone.
+ *   - It is told that it is in a container, so it leaves mounts, swap and loop devices at its end.
  *   - None of the machine's units is enabled, so nothing cleans /tmp or applies kernel settings.
  */
 import { existsSync } from "node:fs";
@@ -75,7 +75,8 @@ const FIRST_BOOT = `
 if [ ! -e /var/lib/prepared ]; then
   rm -rf /usr/bin/dockerd /usr/sbin/dockerd /usr/local/bin/dockerd /usr/local/bin/skein \\
     /usr/local/lib/skein /usr/local/lib/systemd /etc/systemd/* /usr/lib/systemd/system/*.wants \\
-    /usr/lib/systemd/system-shutdown /etc/fstab /etc/hostname /etc/hosts /etc/machine-id /etc/resolv.conf
+    /usr/lib/systemd/system-shutdown /etc/fstab \\
+    /etc/hostname /etc/hosts /etc/machine-id /etc/resolv.conf
   find /usr/lib/systemd/system-generators -mindepth 1 ! -name systemd-fstab-generator -delete
   mkdir -p /etc/systemd/system ${STARTUP_DIRECTORY}
   tr -d - </run/boot_id >/etc/machine-id
@@ -89,7 +90,7 @@ fi`;
 
 const WRITE_UNITS = `
 mkdir -p /run/systemd/journald.conf.d /run/systemd/system/multi-user.target.wants
-printf '[Journal]\\nRateLimitBurst=0\\nRuntimeMaxUse=64M\\n' >/run/systemd/journald.conf.d/server.conf
+printf '[Journal]\\nRateLimitBurst=0\\nRuntimeMaxUse=64M\\n' >/run/systemd/journald.conf.d/own.conf
 cd /run/systemd/system
 for name in logind remount-fs; do ln -s /dev/null systemd-$name.service; done
 cat >startup.service <<'END'
@@ -109,7 +110,9 @@ cd /`;
 /** systemd closes its own output, so a child of it passes on the journal. */
 const START_SYSTEMD = `
 {
-  until [ -S /run/dbus/system_bus_socket -a -s /run/log/journal/*/system.journal ]; do sleep 0.05; done
+  until [ -S /run/dbus/system_bus_socket -a -s /run/log/journal/*/system.journal ]; do
+    sleep 0.05
+  done
   exec journalctl --follow --lines=all --output=cat
 } &
 exec ${DROP_CAPABILITIES.join(" ")} env -i container=other ${SYSTEMD} --unit=multi-user.target`;

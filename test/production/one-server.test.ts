@@ -1,0 +1,137 @@
+/** One installed server with a taken DNS port, a replaced Node.js, a restart, and an upgrade. */
+import { must } from "@skein/common/assert";
+import { findPackageRoot } from "@skein/common/system/install/program-package";
+import { expect } from "chai";
+import { BridgedHosts } from "../hosts/network.ts";
+import { needContainerNetworks } from "../images/busybox.ts";
+import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
+import { Server } from "../support/server.ts";
+import { until } from "../support/wait.ts";
+import * as late from "./boot/late-server.ts";
+
+const DEADLINE_MS = 120_000;
+const CLI = "packages/cli/bin/skein";
+const UNIT = "/etc/systemd/system/skein.service";
+/** It moves to another interface if its own is late, and its unit is older than today's. */
+const OLD_RELEASE = must(
+  RELEASES.find(({ commandVersion }) => commandVersion === 12),
+  "a release",
+);
+
+describe("one server", function () {
+  this.timeout(5 * DEADLINE_MS);
+  const hosts = new BridgedHosts(1);
+  let server: Server;
+  let release: BuiltRelease | undefined;
+
+  const init = () => server.sh(`docker swarm init --advertise-addr ${server.address}`);
+  const readAddress = async () =>
+    JSON.parse(await server.sh("cat /var/lib/skein/node.json")).address;
+  const waitForDegraded = () =>
+    until(DEADLINE_MS, "a problem", async () =>
+      (await server.readStatus()).problems.find(({ kind }) => kind === "node-degraded"),
+    );
+  const waitForHealth = () =>
+    until(DEADLINE_MS, "no problem", async () => {
+      const { problems, nodes } = await server.readStatus();
+      if (problems.length > 0) throw new Error(JSON.stringify(problems));
+      return nodes[0]?.state === "ready";
+    });
+
+  before(function () {
+    needContainerNetworks(this);
+  });
+  beforeEach(async () => {
+    await hosts.make();
+    server = new Server("server", hosts, 1);
+  });
+  afterEach(async function () {
+    if (this.currentTest?.state === "failed") console.log(server.log.slice(-6000));
+    await server.remove();
+    await hosts.remove();
+    release?.remove();
+  });
+
+  it("reports that its DNS port is taken on the kernel plane, and keeps its task", async () => {
+    const { cause = "", end } = late.lackPort(53);
+    await server.sh(`${cause}; ${findPackageRoot()}/${CLI} install -- --plane kernel`);
+    await init();
+    await server.sh(`${late.IMPORT_BOX}; docker network create -d overlay back
+      docker service create -qd --name db --network back box sleep 9999`);
+    const task = await until(DEADLINE_MS, "a task", () => server.sh("docker ps -q | grep ."));
+    expect((await waitForDegraded()).problem).to.include("DNS");
+    expect(await server.sh("skein status || true")).to.match(/^server .*\bready\b[^]*^! .*DNS/m);
+    await server.sh(`${end}; systemctl restart skein`);
+    await waitForHealth();
+    await until(DEADLINE_MS, "a lookup", () => server.sh("skein exec db nslookup -type=a db."));
+    expect(await server.sh("docker ps -q")).to.equal(task);
+  });
+
+  it("replaces its data plane at a restart only if Node.js was replaced", async () => {
+    const node = "/usr/local/bin/node";
+    const replaceNode = `cp ${process.execPath} ${node}.new; mv ${node}.new ${node}`;
+    await server.sh(`${replaceNode}; ${findPackageRoot()}/${CLI} install`);
+    await init();
+    await server.sh("docker service create -qd --name web -p 8080:80 host sleep 9999");
+    const findPlane = () => server.sh("pgrep --newest --full 'data-?[p]lane'");
+    const restart = () => server.sh("systemctl restart skein").then(waitForHealth);
+    const first = await until(DEADLINE_MS, "a data plane", findPlane);
+    await restart();
+    expect(await findPlane()).to.equal(first);
+    await server.sh(replaceNode);
+    await restart();
+    await until(DEADLINE_MS, "another data plane", async () => (await findPlane()) !== first);
+    expect(await server.sh(`readlink /proc/${(await findPlane()).trim()}/exe`)).to.equal(
+      `${node}\n`,
+    );
+  });
+
+  it("starts tasks in their scope also after a restart", async () => {
+    await server.sh(`${findPackageRoot()}/${CLI} install`);
+    await init();
+    await server.sh("docker service create -qd --name before host sleep 7771");
+    await until(DEADLINE_MS, "a task", () => server.sh("pgrep -f '^[^ ]*sleep 7771'"));
+    await server.sh("systemctl restart skein");
+    await waitForHealth();
+    await server.sh("docker service create -qd --name after host sleep 7772");
+    for (const seconds of [7771, 7772]) {
+      const groups = await until(DEADLINE_MS, "a task", () =>
+        server.sh(`cat /proc/$(pgrep -f '^[^ ]*sleep ${seconds}' || echo none)/cgroup`),
+      );
+      expect(groups).to.match(/^0::\/system\.slice\/skein-tasks\.scope\//m);
+    }
+  });
+
+  it("gets a new unit by an upgrade, keeps a drop-in, and reports an old move", async function () {
+    if (!hasRelease(OLD_RELEASE)) this.skip();
+    release = buildRelease(OLD_RELEASE);
+    await server.sh(`${release.root}/${CLI} install; mkdir ${UNIT}.d
+      printf '[Service]\\nEnvironment=OPERATOR=kept\\n' >${UNIT}.d/override.conf`);
+    await init();
+    await late.prepareLateBoots(server);
+    const { cause = "", end } = late.lackAddress(hosts, server, false);
+    await late.runAtNextBoot(server, cause);
+    await server.reboot();
+    await waitForHealth();
+    expect(await readAddress()).to.equal(late.getPublicAddress(server));
+    await server.sh(end);
+
+    const show = "systemctl show skein -p After -p Environment -p NeedDaemonReload";
+    expect(await server.sh(show)).not.to.include("remote-fs.target");
+    await server.sh(`skein upgrade ${findPackageRoot()}`);
+    await until(DEADLINE_MS, "the new units", () =>
+      server.sh("systemctl is-active skein-shutdown"),
+    );
+    const shown = await server.sh(show);
+    for (const part of ["remote-fs.target", "OPERATOR=kept", "NeedDaemonReload=no"]) {
+      expect(shown).to.include(part);
+    }
+
+    const { problem, remedy = "" } = await waitForDegraded();
+    expect(problem).to.include(`from ${server.address} to ${late.getPublicAddress(server)}`);
+    await server.sh(/skein install .*/.exec(remedy)?.[0] ?? expect.fail(remedy));
+    await waitForHealth();
+    expect(await readAddress()).to.equal(server.address);
+    expect(await server.sh("ss -Hlntu")).not.to.include(late.getPublicAddress(server));
+  });
+});
