@@ -6,7 +6,7 @@ import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";
 import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
 import { Server } from "../support/server.ts";
-import { until } from "../support/wait.ts";
+import { eventually, until } from "../support/wait.ts";
 import * as late from "./boot/late-server.ts";
 
 const DEADLINE_MS = 120_000;
@@ -132,6 +132,9 @@ describe("one server", function () {
     await server.sh(/skein install .*/.exec(remedy)?.[0] ?? expect.fail(remedy));
     await waitForHealth();
     expect(await readAddress()).to.equal(server.address);
-    expect(await server.sh("ss -Hlntu")).not.to.include(late.getPublicAddress(server));
+    // The previous data plane drains first.
+    await eventually(DEADLINE_MS, "the public ports close", async () => {
+      expect(await server.sh("ss -Hlntup")).not.to.include(late.getPublicAddress(server));
+    });
   });
 });
