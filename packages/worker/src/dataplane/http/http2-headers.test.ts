@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { parseRequestHeadText, parseResponseHeadText } from "./http-head.ts";
-import { translateRequest, translateResponse } from "./http2-headers.ts";
+import { copyHeaders, translateRequest, translateResponse } from "./http2-headers.ts";
 
 const PSEUDO = [":method", "POST", ":path", "/x", ":authority", "shop.example"];
 
@@ -47,6 +47,21 @@ describe("a response in HTTP/2", () => {
       ["constructor", "a"],
       ["__proto__", "b, c"],
     ]);
+  });
+});
+
+describe("trailers between HTTP/1.1 and HTTP/2", () => {
+  it("are not announced in either direction, because they are dropped", () => {
+    const request = translateRequest([...PSEUDO, "trailer", "digest", "a", "1"], true);
+    expect(request?.text).to.include("a: 1").and.not.include("digest");
+    const lines = "Trailer: Digest\r\nA: 1\r\nTransfer-Encoding: chunked\r\n";
+    const parsed = parseResponseHeadText(`HTTP/1.1 200 OK\r\n${lines}`, "GET");
+    const headers = parsed.kind === "head" && translateResponse(parsed.head);
+    expect(headers).to.deep.equal({ ":status": "200", a: "1" });
+  });
+
+  it("stay announced in a gRPC response, which keeps them", () => {
+    expect(copyHeaders(["trailer", "grpc-status"])).to.deep.equal({ trailer: "grpc-status" });
   });
 });
 

@@ -73,7 +73,8 @@ export function translateRequest(
     const value = raw[at + 1] ?? "";
     if (LINE_END.test(name) || LINE_END.test(value)) return undefined;
     if (name === "cookie") cookies = cookies === undefined ? value : `${cookies}; ${value}`;
-    else if (!name.startsWith(":") && !NOT_IN_HTTP2.has(name)) lines += `${name}: ${value}\r\n`;
+    else if (!name.startsWith(":") && !NOT_IN_HTTP2.has(name) && name !== "trailer")
+      lines += `${name}: ${value}\r\n`;
     noteField(known, name, value);
   }
   const { method = "", path = "", authority = known.host ?? "", length, type = "" } = known;
@@ -101,7 +102,8 @@ export function translateResponse({ status, fields }: ResponseHead): Http2Header
   const hasLength = status >= 200 && status !== 204;
   let isRepeated = false;
   for (const { lower, value } of fields.list) {
-    if (hasLength || lower !== "content-length") {
+    // Trailers are dropped, so they must not be announced.
+    if (lower !== "trailer" && (hasLength || lower !== "content-length")) {
       isRepeated = addField(headers, lower, value) || isRepeated;
     }
   }
