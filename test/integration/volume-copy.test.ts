@@ -208,6 +208,27 @@ for name in ["system.posix_acl_default", "system.posix_acl_access", "user.a"]:
     expect(getError(await fixture.copier.verifyPatch(fixture.patch))).to.contain("incomplete");
   });
 
+  it("says why it cloned no file, if the pause is too short for a large one", async () => {
+    // The mutant's clone fails with this code, and from then on no pause is long enough.
+    for (const [code, cause] of [
+      ["EXDEV", "reflinks need Linux 5.18"],
+      ["ENOTSUP", "this file system made no reflink"],
+    ]) {
+      fixture.copier = await buildMutant(
+        fixture.scratch,
+        "capture.ts",
+        "fs.copyFileSync(",
+        `let late = performance.now(); performance.now = () => (late += 1e6);
+        if (path) throw Object.assign(new Error(), { code: "${code}" }); fs.copyFileSync(`,
+      );
+      write("file", "");
+      const rewrite = () => fs.writeFileSync(join(fixture.data, "file"), randomBytes(2 * MIB));
+      const freeze = createFreeze(rewrite, () => undefined);
+      const error = getError(await fixture.capture({ freeze }));
+      expect(error).to.include(`max-pause. Large files are not cloned, because ${cause}`);
+    }
+  });
+
   it("takes no snapshot without a pause, and repeats a pause that ended early", async () => {
     const refuse = async () => fail("no freezer");
     expect(getError(await fixture.capture({ freeze: refuse }))).to.contain("no freezer");

@@ -71,7 +71,7 @@ class RunningCapture {
   readonly #fault: string | undefined;
   #hasOtherDevice = false;
   #hasTimedOut = false;
-  #canClone = true;
+  #cloneError: string | undefined;
   #clonedBytes = 0;
   #clones: { readonly path: string; read(clone: number, pass: Pass): void }[] = [];
 
@@ -171,15 +171,19 @@ class RunningCapture {
   }
 
   readonly #defer: NonNullable<Pass["defer"]> = (fd, size, read) => {
-    if (!this.#canClone || size < CLONE_BYTES_MIN) return false;
+    if (this.#cloneError || size < CLONE_BYTES_MIN) return false;
     const { workDirectory, reserveBytes } = this.#parts.order;
     // The tasks may rewrite the whole file while the clone exists.
     if (getFreeBytes(workDirectory) - this.#clonedBytes - size < reserveBytes) return false;
     const path = join(workDirectory, `clone-${this.#clones.length}`);
     try {
       fs.copyFileSync(getHandlePath(fd), path, fs.constants.COPYFILE_FICLONE_FORCE);
-    } catch {
-      this.#canClone = false;
+    } catch (error) {
+      // Before Linux 5.18 a clone cannot cross mounts, and the sandbox has one for each directory.
+      this.#cloneError =
+        Reflect.get(Object(error), "code") === "EXDEV"
+          ? "reflinks need Linux 5.18, and XFS or Btrfs shared with the data directory"
+          : "this file system made no reflink";
       return false;
     }
     this.#clones.push({ path, read });
@@ -207,10 +211,13 @@ class RunningCapture {
       this.#fault ?? (this.#hasOtherDevice ? "it is not that of the data directory" : undefined);
     const why =
       fault === undefined ? "" : `. All files on this file system must be read, because ${fault}`;
+    const clones = this.#cloneError
+      ? `. Large files are not cloned, because ${this.#cloneError}`
+      : "";
     return (
       `the files that are being written could not be read within the pause of ` +
       `${this.#parts.order.maxPauseMs} ms (it read ${Math.floor(readBytes / 2 ** 20)} MiB); ` +
-      `raise the service's label skein.snapshot.max-pause${why}`
+      `raise the service's label skein.snapshot.max-pause${why}${clones}`
     );
   }
 }
