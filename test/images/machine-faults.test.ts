@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { textAt } from "@skein/cli/api/json-path";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { expect } from "chai";
 import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
 import { makeImage } from "../support/image.ts";
@@ -72,6 +73,27 @@ describe("a machine with faults", function () {
     const mounted = `mount -t tmpfs none "$0" && ${script}`;
     const { stdout } = await exec("unshare", ["--mount", "sh", "-c", mounted, base, ...skein]);
     expect(stdout).to.match(/"check":"overlay","problem":"[^"]*on overlayfs[^}]*--state-dir/);
+  });
+
+  it("names conntrack on the kernel plane, if the kernel does not list connections", async () => {
+    const module = join(REPOSITORY, "packages/common/src/system/preflight/check-machine.ts");
+    const program = `import(${JSON.stringify(module)}).then(async ({ checkSurroundings }) => {
+      const list = async (isKernelPlane) => (await checkSurroundings({ isKernelPlane })).notes
+        .filter(({ check }) => check === "conntrack").map(({ remedy }) => remedy);
+      const without = [await list(true), await list(false)];
+      require("fs").writeFileSync(process.env.PATH.split(":")[0] + "/conntrack", "", { mode: 0o755 });
+      console.log(JSON.stringify([...without, await list(true)]));
+    })`;
+    // The mounts hide the kernel's list, and a program that this machine may have.
+    const script = `mount -t tmpfs none /proc/$$/net &&
+      { [ -z "$1" ] || mount --bind /dev/null "$1"; } && PATH=$0:$PATH && shift && exec "$@"`;
+    const programs = mkdtempSync(join(scratch, "programs-"));
+    const node = [process.execPath, "--import", "tsx", "-e", program];
+    const args = ["--net", "--mount", "sh", "-c", script, programs, findHostTool("conntrack")];
+    const { stdout } = await exec("unshare", [...args, ...node], { cwd: REPOSITORY });
+    const [missing, ...others] = JSON.parse(stdout);
+    expect(missing.join()).to.match(/install conntrack/i);
+    expect(others).to.deep.equal([[], []]);
   });
 
   it("notices a firewall that drops the DNS queries of tasks", async () => {

@@ -25,6 +25,7 @@ export type MachineCheck =
   | "crun"
   | "overlay"
   | "nftables"
+  | "conntrack"
   | "cgroups"
   | "low-ports"
   | "security-module"

@@ -58,7 +58,7 @@ export function asRoot({ uid }: HostFacts, command: string): string {
   return uid === 0 ? command : `sudo ${command}`;
 }
 
-export type HostProgram = "crun" | "ip" | "nft" | "newuidmap" | "restic" | "unshare";
+export type HostProgram = "conntrack" | "crun" | "ip" | "nft" | "newuidmap" | "restic" | "unshare";
 
 interface PackageManager {
   readonly install: string;
@@ -66,13 +66,17 @@ interface PackageManager {
 }
 
 const COMMON_PACKAGES = {
+  conntrack: "conntrack-tools",
   crun: "crun",
   ip: "iproute2",
   nft: "nftables",
   restic: "restic",
   unshare: "util-linux",
 };
-const APT = { install: "apt install", packages: { ...COMMON_PACKAGES, newuidmap: "uidmap" } };
+const APT = {
+  install: "apt install",
+  packages: { ...COMMON_PACKAGES, conntrack: "conntrack", newuidmap: "uidmap" },
+};
 const DNF = {
   install: "dnf install",
   packages: { ...COMMON_PACKAGES, ip: "iproute", newuidmap: "shadow-utils" },

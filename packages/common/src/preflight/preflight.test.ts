@@ -21,7 +21,7 @@ import {
   type Firewall,
   parseNftFirewall,
 } from "./firewall.ts";
-import { HOST_SYSCTLS, type HostFacts, parseOsRelease } from "./host.ts";
+import { HOST_SYSCTLS, type HostFacts, parseOsRelease, suggestInstall } from "./host.ts";
 
 const RELEASES = {
   debian: 'VERSION_ID="12"\nID=debian\n',
@@ -55,6 +55,8 @@ describe("preflight: missing programs", () => {
     expect(remedy(host("rocky"))).to.equal("Run: sudo dnf install iproute nftables");
     expect(remedy(host("arch"))).to.equal("Run: sudo pacman -S iproute2 nftables");
     expect(remedy(host("unknown"))).to.match(/^Install ip and nft with/);
+    expect(suggestInstall(host("noble"), ["conntrack"])).to.match(/apt install conntrack$/);
+    expect(suggestInstall(host("fedora"), ["conntrack"])).to.match(/dnf install conntrack-tools$/);
   });
 });
 

@@ -11,6 +11,7 @@ import {
 import { findFirewall, probeTaskTraffic } from "./firewall-probe.ts";
 import {
   probeClock,
+  probeConntrack,
   probeCrun,
   probeLowPorts,
   probeNamespaces,
@@ -72,6 +73,7 @@ export async function checkSurroundings(options: SurroundingsOptions): Promise<M
     notes: present([
       unreachable && explainUnreachable(host, firewall, unreachable),
       untriedPorts && firewall && explainFirewall(host, firewall, untriedPorts),
+      isKernelPlane ? probeConntrack() : undefined,
       lowPorts,
       clock,
       explainSecurityModule(host),

@@ -21,7 +21,7 @@ import {
   explainUnchecked,
   type OnUnchecked,
 } from "../../preflight/findings.ts";
-import { createFault, isWsl } from "../../preflight/host.ts";
+import { createFault, isWsl, suggestInstall } from "../../preflight/host.ts";
 import { probeCgroupSupport } from "../process/cgroups.ts";
 import { findHostTool } from "../process/host-tool.ts";
 import { canMapMultipleUids } from "../process/id-map.ts";
@@ -72,6 +72,13 @@ export function probeNetworkTools(): Probed {
   const missing = (["ip", "nft"] as const).filter((name) => findHostTool(name) === "");
   if (missing.length === 0) return undefined;
   return explainMissingPrograms(readHostFacts(), "nftables", missing);
+}
+
+/** The kernel plane reads the list of connections from the file, or else from the program. */
+export function probeConntrack(): Probed {
+  if (existsSync("/proc/net/nf_conntrack") || findHostTool("conntrack") !== "") return undefined;
+  const problem = "without conntrack, idle clients of a task that died are not disconnected";
+  return createFault("conntrack", problem, suggestInstall(readHostFacts(), ["conntrack"]));
 }
 
 /** What the network of every container needs of the kernel. */
