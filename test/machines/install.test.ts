@@ -1,10 +1,11 @@
 /** Takes two installed machines from join to uninstall. test/systemd also covers systemd. */
 import { once } from "node:events";
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { Agent, request } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { CLI_SCRIPT_PATH, findPackageRoot } from "@skein/common/system/install/program-package";
+import { findHostTool } from "@skein/common/system/process/host-tool";
 import { expect } from "chai";
 import { buildTarball, CRASHES } from "../support/builds.ts";
 import { InstalledMachine } from "../support/installed-machine.ts";
@@ -72,6 +73,15 @@ describe("installed machines", function () {
     expect(await worker.shFails(line.replace(/"\w{64}/, `"${"0".repeat(64)}`))).to.include(
       "FAILED",
     );
+    for (const missing of ["node", "curl", "tar"]) {
+      const path = join(worker.prefix, `without-${missing}`);
+      mkdirSync(path, { recursive: true });
+      for (const name of ["mktemp", "node", "curl", "tar"].filter((other) => other !== missing))
+        symlinkSync(findHostTool(name), join(path, name));
+      expect(await worker.shFails(`PATH=${path}; ${line}`)).to.include(
+        `Cannot join: ${missing} is missing. Install nodejs >=20.19, curl and tar.`,
+      );
+    }
     expect(worker.installation.settings()).to.equal(undefined);
     const next = /then run: (.*)/.exec(await worker.shFails(line))?.[1];
     await worker.start();

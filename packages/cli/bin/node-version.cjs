@@ -10,5 +10,6 @@ if (has[0] < needs[0] || (has[0] === needs[0] && has[1] < needs[1])) {
   process.stderr.write(
     "Cannot run Skein: it needs Node.js " + wanted + " or newer, found " + process.version + "\n",
   );
+  process.stderr.write("Get a newer one from https://nodejs.org/en/download\n");
   process.exit(1);
 }

@@ -9,6 +9,7 @@ export const API_VERSION = "1.50";
 export const API_VERSION_MIN = "1.24";
 /** The root package.json is the only place that states the version. The build inlines it. */
 export const SKEIN_VERSION: string = manifest.version;
+export const NODE_VERSION_RANGE: string = manifest.engines.node;
 /**
  * Tools compare the engine's version with Docker's numbers, so it is the Docker release that
  * introduced `API_VERSION`. The suffix is build metadata, as in Debian's "20.10.24+dfsg1".

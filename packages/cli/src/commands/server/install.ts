@@ -43,7 +43,11 @@ import {
 import { renderStartScript } from "../../server/start-script.ts";
 import { findSupervisor, stopSupervisor, writeSupervisorScript } from "../../server/supervisor.ts";
 import { ensureLingering, removeSystemdUnit, startSystemdUnit } from "../../server/systemd.ts";
-import { checkFutureNode, formatMachineFindings } from "../diagnose/machine-checks.ts";
+import {
+  checkFutureNode,
+  checkThisMachine,
+  formatMachineFindings,
+} from "../diagnose/machine-checks.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import {
   CommandError,
@@ -113,10 +117,11 @@ async function install(options: string[], flags: InstallFlags): Promise<void> {
   const installation = findInstallation(flags.prefix);
   const settings = planSettings(installation, options, flags);
   const { dataDir, socket, unit } = settings;
-  if (unit !== undefined) ensureLingering();
-  const build = await writeFiles(installation, settings);
   // A node that joins checks its machine itself, with its ports.
   const joins = remote !== undefined && (unit !== undefined || flags.service);
+  if (joins) await warnBeforeJoin(dataDir);
+  if (unit !== undefined) ensureLingering();
+  const build = await writeFiles(installation, settings);
   const checking = joins ? undefined : checkFutureNode(dataDir, settings.options);
   // A node that `skein join` started is restarted, under systemd if there is a unit now.
   const starts = (await stopSupervisor(installation)) || joins || unit !== undefined;
@@ -137,6 +142,13 @@ async function install(options: string[], flags: InstallFlags): Promise<void> {
     await requestJoin(api, remote, flags);
     await reportJoined(api, flags, formatOwnCommand(installation));
   } else if (!isMember(settings)) printNotice("Next, run skein swarm init or skein swarm join.");
+}
+
+/** Plain programs need none of this, so the join goes on. Lingering may still bring cgroups. */
+async function warnBeforeJoin(dataDir: string): Promise<void> {
+  const checked = await checkThisMachine(dataDir, { isKernelPlane: false });
+  const findings = checked.findings.filter(({ check }) => check !== "cgroups");
+  formatMachineFindings({ findings, notes: [] }).forEach(printNotice);
 }
 
 /** Installs the program, and starts nothing. */

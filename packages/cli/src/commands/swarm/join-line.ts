@@ -1,4 +1,5 @@
 /** Prints the line that joins another machine to the cluster. */
+import { NODE_VERSION_RANGE } from "@skein/common/api/api-version";
 import { PACKAGE_DOWNLOAD_PATH } from "@skein/common/api/machine-info";
 import { type PortMap, toMappedAddress } from "@skein/common/model/port-map";
 import { CLI_SCRIPT_PATH } from "@skein/common/system/install/program-package";
@@ -64,8 +65,10 @@ async function printDownloadLine(api: ApiClient, remote: string, command: string
   const served = await tryCallRoute(api, "GET /skein/v1/package");
   // An older manager serves no package.
   if (!served.ok) return;
+  const missing = `Cannot join: $p is missing. Install nodejs ${NODE_VERSION_RANGE}, curl and tar.`;
   const steps = [
     'cd "$(mktemp -d)"',
+    `for p in node curl tar; do command -v $p >/dev/null || { echo "${missing}" >&2; exit 1; }; done`,
     `curl -fsSkO https://${remote}${PACKAGE_DOWNLOAD_PATH}`,
     `echo "${served.value.sha256}  skein.tgz" | sha256sum -c`,
     "tar xzf skein.tgz",
