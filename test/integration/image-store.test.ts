@@ -256,6 +256,21 @@ describe("an image store", function () {
       ]);
     });
 
+    it("names the platform of a single manifest in a lookup, before and after its pull", async () => {
+      const other = asRegistry(tinyImage([base], "aarch64"));
+      for (const [key, bytes] of [...other.blobs, ...other.manifests])
+        registry.stored.set(key, bytes);
+      registry.stored.set("v1", [...other.manifests.values()].at(-1) ?? base);
+      await loadImages(store, tinyArchive(tinyImage([base], "s390x"), "loaded:v1"), tell);
+      const lookUp = async (subject: string) =>
+        JSON.stringify(await imageDigestReply(store, { subject, headers: {} }));
+      expect(await lookUp(name())).to.include("arm64");
+      await pull();
+      expect((await row(name())).variants[0]?.platform).to.equal("linux/arm64");
+      expect(await lookUp(name())).to.include("arm64");
+      expect(await lookUp("loaded:v1")).to.include("s390x");
+    });
+
     it("reports why the tag of a stored image cannot be looked up", async () => {
       await pull();
       await load([await tinyLayer({ name: "loaded" })], name("loaded"));

@@ -5,6 +5,7 @@
 import * as v from "valibot";
 import type { Decoded } from "../schema.ts";
 import { IMAGE_LAYERS_MAX } from "./limits.ts";
+import { formatPlatform } from "./manifest.ts";
 
 const stringList = v.nullish(v.array(v.string()), []);
 const optionalString = v.nullish(v.string(), "");
@@ -92,7 +93,7 @@ export function exposesPort({ config }: ImageConfig, port: string | undefined): 
 
 /** "linux/amd64" */
 export function getImagePlatform({ os, architecture }: ImageConfig): string {
-  return `${os || "linux"}/${architecture || "amd64"}`;
+  return formatPlatform({ os: os || "linux", architecture: architecture || "amd64" });
 }
 
 /** Converts Node's `process.arch` to the architecture name that images use. */

@@ -3,6 +3,7 @@ import { nextForceUpdate } from "@skein/common/api/force-update";
 import { formatGoJson } from "@skein/common/api/go-json";
 import type { ApiService } from "@skein/common/api/objects";
 import { parseBundleReference } from "@skein/common/bundle/reference";
+import { isContainerImage } from "@skein/common/image/reference";
 import { type ApiClient } from "../../api/client.ts";
 import { type BundlePushOptions, pushBundle } from "../image/push-bundle.ts";
 import { addResolveImageFlags, prepareServiceImage } from "../image/resolve-image.ts";
@@ -224,6 +225,9 @@ export function applyUpdateFlags(service: unknown, flags: UpdateFlags): SpecJson
   const container = getContainerSpec(spec);
   if (flags.args !== undefined) container["Args"] = flags.args.split(/\s+/).filter((arg) => arg);
   if (flags.image !== undefined) container["Image"] = flags.image;
+  // The docker CLI lists the old image's platforms here.
+  if (isContainerImage(flags.image ?? "") && Spec.TaskTemplate?.Placement)
+    delete ensureObjectAt(spec, "TaskTemplate", "Placement")["Platforms"];
   // A working directory on the node does not exist inside a bundle.
   if (parseBundleReference(flags.image ?? "") !== undefined && flags.workdir === undefined) {
     delete container["Dir"];

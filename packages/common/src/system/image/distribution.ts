@@ -1,14 +1,20 @@
 /** `GET /distribution`: the digest that a name refers to. Clients pin it in a service. */
 import type { IncomingHttpHeaders } from "node:http";
 import { findImage } from "../../image/catalog.ts";
-import { manifestsByPlatform } from "../../image/manifest.ts";
+import { getImagePlatform } from "../../image/config.ts";
+import { type BlobDescriptor, manifestsByPlatform } from "../../image/manifest.ts";
 import { formatRepository } from "../../image/reference.ts";
 import { errorReply, json, type Reply } from "../http/reply.ts";
-import { computeBlobDigest, decodeManifestOrIndex, readImageDocument } from "./documents.ts";
+import {
+  computeBlobDigest,
+  decodeImageConfig,
+  decodeManifestOrIndex,
+  readImageDocument,
+} from "./documents.ts";
 import { ImageError } from "./image-error.ts";
 import type { ImageStore } from "./image-store.ts";
 import { requireImageName, requireImageReference } from "./pull-push.ts";
-import { lookupRemoteImage, RegistryRefusal } from "./registry.ts";
+import { lookupRemoteImage, type RegistryClient, RegistryRefusal } from "./registry.ts";
 import { findRegistryLogin, type RegistryLogin } from "./registry-login.ts";
 
 /** How long a registry is asked whether the tag of a stored image has moved. */
@@ -23,18 +29,18 @@ async function resolveRootManifest(
   store: ImageStore,
   name: string,
   login: RegistryLogin | undefined,
-): Promise<Buffer> {
+): Promise<{ readonly root: Buffer; readonly registry?: RegistryClient }> {
   requireImageName(name); // `host` and bundles are never looked up.
   const reference = requireImageReference(name);
   const { images, registries: settings } = await store.read();
   const found = findImage(images, name);
-  if (found === undefined) return (await lookupRemoteImage(reference, { settings, login })).root;
+  if (found === undefined) return lookupRemoteImage(reference, { settings, login });
   const stored = await readImageDocument(store.blob(found.id));
   if (reference.digest !== undefined || !found.origins.includes(formatRepository(reference)))
-    return stored;
+    return { root: stored };
   const signal = AbortSignal.timeout(REGISTRY_CHECK_TIMEOUT_MS);
   try {
-    return (await lookupRemoteImage(reference, { settings, login, signal }, stored)).root;
+    return await lookupRemoteImage(reference, { settings, login, signal }, stored);
   } catch (error) {
     if (error instanceof RegistryRefusal) {
       const remedy =
@@ -52,9 +58,19 @@ export async function imageDigestReply(
   { subject, headers }: { readonly subject: string; readonly headers: IncomingHttpHeaders },
 ): Promise<Reply> {
   try {
-    const bytes = await resolveRootManifest(store, subject, findRegistryLogin(headers, subject));
+    const login = findRegistryLogin(headers, subject);
+    const { root: bytes, registry } = await resolveRootManifest(store, subject, login);
     const root = decodeManifestOrIndex(bytes);
-    const platforms = "manifests" in root ? [...manifestsByPlatform(root).keys()] : [];
+    // Given no platform, the docker CLI would keep those of the service's old image.
+    const readPlatform = async (config: BlobDescriptor) => {
+      const isRemote = registry && !store.files.sizes.has(config.digest);
+      const blob = isRemote ? registry.blob(config) : store.blob(config.digest);
+      return getImagePlatform(decodeImageConfig(await readImageDocument(blob, config.digest)));
+    };
+    const platforms =
+      "manifests" in root
+        ? [...manifestsByPlatform(root).keys()]
+        : [await readPlatform(root.config)];
     return json({
       Descriptor: {
         mediaType: root.mediaType,

@@ -19,6 +19,7 @@ import { isDeepEqual } from "../../store/compare.ts";
 import { forceUpdateToEngine } from "../engine/force-update.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
 import { createNetworkResolver } from "../networks.ts";
+import { findPlatformError } from "../service-platforms.ts";
 import { listServiceWarnings } from "../service-warnings.ts";
 import {
   buildServiceCreate,
@@ -75,7 +76,9 @@ export function planStackServices(
   const wanted: Planned[] = [];
   const failures: Failure[] = [];
   for (const service of services) {
-    const planned = planKeepingNetworks(service, input, names);
+    const built = planKeepingNetworks(service, input, names);
+    const unfit = built.ok && findPlatformError(context.view, built.value.command.spec);
+    const planned = unfit ? badRequest(unfit) : built;
     if (planned.ok) wanted.push(planned.value);
     else failures.push({ key: service.key, error: planned.error });
   }

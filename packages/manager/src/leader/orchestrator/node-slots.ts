@@ -5,7 +5,7 @@ import type { Service } from "@skein/common/model/service";
 import type { ClusterView } from "../../store/view.ts";
 import { acceptsNewTask, isExcludedByReservation } from "../scheduler/availability.ts";
 import { findUnmetConstraint } from "../scheduler/constraint.ts";
-import { hasPlatform } from "../scheduler/filter.ts";
+import { mayHavePlatform } from "../scheduler/filter.ts";
 import type { SlotState } from "./slot-state.ts";
 
 /** The eligible nodes that are ready, accept the task and have no slot yet, sorted by id. */
@@ -46,7 +46,6 @@ export function findIneligibleSlots(
 
 /** Whether the node has the platform and meets the constraints, whatever its availability. */
 export function isNodeEligible({ spec }: Service, node: Node): boolean {
-  // A node that has not joined since a restore has no platform yet, and keeps its slot.
-  if (node.description.os !== "" && !hasPlatform(node, spec.task.platforms)) return false;
+  if (!mayHavePlatform(node, spec.task.platforms)) return false;
   return findUnmetConstraint(spec.task.constraints, node) === undefined;
 }

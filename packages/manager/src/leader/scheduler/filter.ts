@@ -157,6 +157,10 @@ export function hasPlatform(
   return platforms?.some((wanted) => matchesPlatform(wanted, formatPlatform(description))) ?? true;
 }
 
+/** A node that has not joined since a restore has no platform yet. */
+export const mayHavePlatform: typeof hasPlatform = (node, platforms) =>
+  node.description.os === "" || hasPlatform(node, platforms);
+
 /** The node's operating system and architecture must match one of the task's platforms. */
 export const platformsFilter: NodeFilter = {
   name: "platforms",

@@ -1,5 +1,6 @@
 /** /services: create, list, inspect, update and rollback, remove. */
 
+import { badRequest } from "@skein/common/api/api-error";
 import { parseBoolParameter, parseObjectVersion } from "@skein/common/api/query";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Service } from "@skein/common/model/service";
@@ -12,6 +13,7 @@ import { validatePortsStayPrivate } from "../../engine/service-port-addresses.ts
 import type { ServiceSpecContext } from "../../engine/service-spec.ts";
 import { adaptDirectUpdate } from "../../held-changes.ts";
 import { resolveService } from "../../resolve.ts";
+import { findPlatformError } from "../../service-platforms.ts";
 import { listServiceWarnings } from "../../service-warnings.ts";
 import {
   buildServiceCreate,
@@ -113,6 +115,8 @@ function writeService(
   const { command, newPorts } = write;
   const { spec, serviceId } = command;
   const what = `Cannot ${verb} service ${spec.name}`;
+  const unfit = findPlatformError(backend.view, spec);
+  if (unfit) orThrow(badRequest(`${what}: ${unfit}`));
   const service = backend.view.services.get(serviceId);
   // The first attempt of a retried request may have made the change already.
   const isDone = service && backend.findResult(request.requestId)?.ok;

@@ -1,5 +1,6 @@
 import { nodeId } from "@skein/common/ids";
 import { expect } from "chai";
+import { joinNode } from "../../../store/testing.ts";
 import { listAssignments } from "../../dispatcher/assignments.ts";
 import { JOB, mounting, VolumeCluster } from "../cluster.test.ts";
 import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.test.ts";
@@ -7,7 +8,7 @@ import { reconcileVolumeSets } from "./controller.ts";
 import { explainNoCoverage } from "./groups.ts";
 import { planBackup, planDiscard, planMove, planPromote, planSnapshot } from "./requests.ts";
 import { createSet, writeSets } from "./rows.ts";
-import { STANDBY_DOWN_MS_MAX } from "./standbys.ts";
+import { explainUnpromotable, STANDBY_DOWN_MS_MAX } from "./standbys.ts";
 
 const HOUR = 60 * MINUTE;
 const listSets = ({ view }: SetCluster): readonly string[] =>
@@ -174,6 +175,26 @@ describe("a standby's node", () => {
     expect(cluster.work().set().standby?.nodeId).to.equal("w3");
     cluster.change("db", { task: { constraints: ["node.hostname==w1"] } });
     expect(cluster.work().set().standby?.nodeId).to.equal("w3");
+  });
+
+  it("has the platform of the service's image if one does, and is otherwise reported", () => {
+    const cluster = new SetCluster().start("w1", "db", "data", SNAPSHOTS);
+    const setArchitecture = (name: string) => {
+      const { id, description, status } = cluster.node(name);
+      cluster.apply({
+        ...joinNode(name, status.session),
+        nodeId: id,
+        description: { ...description, architecture: "aarch64" },
+      });
+    };
+    setArchitecture("w2");
+    cluster.change("db", { task: { platforms: ["linux/amd64"] } });
+    expect(cluster.work().set().standby?.nodeId).to.equal("w3");
+    expect(explainUnpromotable(cluster.view, cluster.set())).to.equal(undefined);
+    setArchitecture("w3");
+    expect(explainUnpromotable(cluster.view, cluster.work().set())).to.equal(
+      "the image lacks the platform of w3\nRun: skein service update --image IMAGE db",
+    );
   });
 
   it("is the owner while it is alone, until a new node has a snapshot", () => {

@@ -12,6 +12,7 @@ import { nodeName } from "../../../store/node-name.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { isCopyWanted } from "../../../store/volumes/copies.ts";
 import { isExcludedByReservation } from "../../scheduler/availability.ts";
+import { mayHavePlatform } from "../../scheduler/filter.ts";
 import { getOffsitePlan, isSetScheduled } from "./coverage.ts";
 import { findSetFault, listSetServices } from "./members.ts";
 import {
@@ -134,6 +135,9 @@ function explainBarred(view: ClusterView, set: VolumeSet, node: Node): string | 
     isExcludedByReservation(view, node, spec.task.constraints),
   );
   const name = nodeName(node);
+  const unfit = services.find(({ spec }) => !mayHavePlatform(node, spec.task.platforms))?.spec.name;
+  if (unfit)
+    return `the image lacks the platform of ${name}\nRun: skein service update --image IMAGE ${unfit}`;
   const reserved = `node ${name} is reserved\nRun: skein node update --availability active ${name}`;
   return explainUnmetConstraint(services, node) ?? (isReserved ? reserved : undefined);
 }
