@@ -180,8 +180,8 @@ describe("the npm package", () => {
     expect(startOn("20.19.0")).to.deep.equal({ said: "", code: undefined });
     expect(startOn("26.0.0")).to.deep.equal({ said: "", code: undefined });
     for (const version of ["4.9.1", "18.20.5", "20.18.3"]) {
-      const output = `Cannot run Skein: it needs Node.js 20.19 or newer, found v${version}\n${remedy}`;
-      expect(startOn(version)).to.deep.equal({ said: output, code: 1 });
+      const output = `Cannot run Skein: it needs Node.js 20.19 or newer, found v${version}\n`;
+      expect(startOn(version)).to.deep.equal({ said: output + remedy, code: 1 });
     }
   });
 });

@@ -103,8 +103,8 @@ describe("the platforms of images", () => {
     for (const Mode of modes) {
       expect(await create(spec("s390", { Mode, UpdateConfig: undefined }))).to.equal(
         "Cannot create service web: its image is for linux/s390x, but the nodes that can take it " +
-          "are linux/amd64, linux/arm64\nUse an image for their platform, or wait for other nodes " +
-          "with a constraint on node.platform.arch.",
+          "are linux/amd64, linux/arm64\nUse an image for their platform, or wait for other " +
+          "nodes with a constraint on node.platform.arch.",
       );
     }
     expect(cluster.store.view.services.list()).to.deep.equal([]);

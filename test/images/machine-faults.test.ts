@@ -81,7 +81,8 @@ describe("a machine with faults", function () {
       const list = async (isKernelPlane) => (await checkSurroundings({ isKernelPlane })).notes
         .filter(({ check }) => check === "conntrack").map(({ remedy }) => remedy);
       const without = [await list(true), await list(false)];
-      require("fs").writeFileSync(process.env.PATH.split(":")[0] + "/conntrack", "", { mode: 0o755 });
+      const path = process.env.PATH.split(":")[0] + "/conntrack";
+      require("fs").writeFileSync(path, "", { mode: 0o755 });
       console.log(JSON.stringify([...without, await list(true)]));
     })`;
     // The mounts hide the kernel's list, and a program that this machine may have.

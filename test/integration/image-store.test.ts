@@ -256,7 +256,7 @@ describe("an image store", function () {
       ]);
     });
 
-    it("names the platform of a single manifest in a lookup, before and after its pull", async () => {
+    it("names the platform of a single manifest in a lookup, also after a pull", async () => {
       const other = asRegistry(tinyImage([base], "aarch64"));
       for (const [key, bytes] of [...other.blobs, ...other.manifests])
         registry.stored.set(key, bytes);

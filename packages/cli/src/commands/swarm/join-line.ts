@@ -65,10 +65,11 @@ async function printDownloadLine(api: ApiClient, remote: string, command: string
   const served = await tryCallRoute(api, "GET /skein/v1/package");
   // An older manager serves no package.
   if (!served.ok) return;
-  const missing = `Cannot join: $p is missing. Install nodejs ${NODE_VERSION_RANGE}, curl and tar.`;
+  const remedy = `Install nodejs ${NODE_VERSION_RANGE}, curl and tar.`;
+  const stop = `echo "Cannot join: $p is missing. ${remedy}" >&2; exit 1`;
   const steps = [
     'cd "$(mktemp -d)"',
-    `for p in node curl tar; do command -v $p >/dev/null || { echo "${missing}" >&2; exit 1; }; done`,
+    `for p in node curl tar; do command -v $p >/dev/null || { ${stop}; }; done`,
     `curl -fsSkO https://${remote}${PACKAGE_DOWNLOAD_PATH}`,
     `echo "${served.value.sha256}  skein.tgz" | sha256sum -c`,
     "tar xzf skein.tgz",

@@ -136,8 +136,8 @@ function explainBarred(view: ClusterView, set: VolumeSet, node: Node): string | 
   );
   const name = nodeName(node);
   const unfit = services.find(({ spec }) => !mayHavePlatform(node, spec.task.platforms))?.spec.name;
-  if (unfit)
-    return `the image lacks the platform of ${name}\nRun: skein service update --image IMAGE ${unfit}`;
+  const update = `skein service update --image IMAGE ${unfit}`;
+  if (unfit) return `the image lacks the platform of ${name}\nRun: ${update}`;
   const reserved = `node ${name} is reserved\nRun: skein node update --availability active ${name}`;
   return explainUnmetConstraint(services, node) ?? (isReserved ? reserved : undefined);
 }
