@@ -78,7 +78,7 @@ describe("installed machines", function () {
       mkdirSync(path, { recursive: true });
       for (const name of ["mktemp", "node", "curl", "tar"].filter((other) => other !== missing))
         symlinkSync(findHostTool(name), join(path, name));
-      expect(await worker.shFails(`PATH=${path}; ${line}`)).to.include(
+      expect(await worker.shFails(`(PATH=${path}; ${line})`)).to.include(
         `Cannot join: ${missing} is missing. Install nodejs >=20.19, curl and tar.`,
       );
     }
