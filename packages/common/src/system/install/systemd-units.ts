@@ -60,6 +60,10 @@ function locateStamp({ directory }: Installation): string {
   return join(directory, "units.json");
 }
 
+/**
+ * No unit may name the scope of the tasks. systemd would load it before it has `Delegate=yes`, give
+ * it `OOMPolicy=stop`, and so end all tasks when one runs out of memory.
+ */
 export function renderUnits({ directory, runFile }: Installation, settings: InstallSettings) {
   // A user's systemd has no such targets. The node waits for its address, and tasks for disks.
   const needs = isSystem()
@@ -75,9 +79,8 @@ RequiresMountsFor=${quoteForUnit(settings.dataDir)} ${quoteForUnit(runFile)}
     [SHUTDOWN_UNIT_NAME]: `# Written by skein install. Change it with: systemctl edit skein-shutdown
 [Unit]
 Description=Skein tasks at shutdown
-# It stops after the node, and before systemd ends the tasks that the node has left.
+# It stops after the node. The scope of the tasks orders itself to stop later still.
 Before=${SYSTEMD_UNIT_NAME}
-After=skein-tasks.scope
 ${needs}
 [Service]
 Type=oneshot

@@ -7,6 +7,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import type { Socket } from "node:net";
 import { basename } from "node:path";
+import { SHUTDOWN_UNIT_NAME } from "@skein/common/system/install/systemd-units";
 import { AGENT_CGROUP, findCgroupDirectory } from "@skein/common/system/process/cgroups";
 
 /** Pause between checks that systemd has started the scope of the tasks. */
@@ -60,7 +61,7 @@ function startScope(pid: number, ownUnit: string): string | undefined {
     ["TasksMax", "t", String(2n ** 64n - 1n)],
     ["CollectMode", "s", "inactive-or-failed"],
     // At shutdown the agent stops first, or it would replace the tasks that systemd stops.
-    ...(ownUnit.endsWith(".service") ? [["Before", "as", "1", ownUnit]] : []),
+    ...(ownUnit.endsWith(".service") ? [["Before", "as", "2", ownUnit, SHUTDOWN_UNIT_NAME]] : []),
   ];
   const values = [SCOPE, "fail", String(properties.length), ...properties.flat(), "0"];
   return callSystemd(["StartTransientUnit", "ssa(sv)a(sa(sv))", ...values]);
