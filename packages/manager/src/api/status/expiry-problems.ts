@@ -7,6 +7,7 @@ import {
   describeInvalidPeriod,
   findOwnExpiryProblems,
   formatRejoinRemedy,
+  isValidAt,
   type ValidityPeriod,
 } from "@skein/common/trust/expiry";
 import { nodeName } from "../../store/node-name.ts";
@@ -75,7 +76,9 @@ function explainOwnExpiry({ remedy }: ClusterProblem, { config, expiry }: Expiry
 }
 
 function describeExpiry(node: Node, { view, expiry, wall = 0 }: ExpiryInput): string | undefined {
-  const refused = expiry?.refused.get(node.id);
+  const last = expiry?.refused.get(node.id);
+  // This manager's own clock may have been wrong when it refused the certificate.
+  const refused = last?.period !== undefined && isValidAt(last.period, wall) ? undefined : last;
   // After a cold start a node counts as ready for a while. A manager needs that time to renew.
   const isManager = node.spec.role === "manager";
   if (node.status.state === "ready" && (isManager || refused === undefined)) return undefined;
