@@ -127,6 +127,13 @@ function testIsolation(engine: GuestEngine): void {
     expect(said).to.match(/Read-only.*Read-only.*\n33554432$/s);
   });
 
+  it("have a filter of system calls", async () => {
+    const script = "unshare -U true; chroot / true && grep Seccomp: /proc/self/status";
+    expect(await engine.run("filtered", `(${script}) 2>&1`)).to.match(
+      /not permitted\nSeccomp:\s2$/,
+    );
+  });
+
   it("open no device of an image, a volume, a bind mount or mknod", async () => {
     const script = `mknod /dev/disk b $(tr : ' ' </sys/block/vda/dev) 2>/dev/null
       for at in /data/zero /bind/zero /dev/disk /dev/vda /dev/zero; do

@@ -1,23 +1,66 @@
 #!/bin/sh
-# make-disk.sh DIRECTORY SUITE: a Debian machine with its defaults, as disk, kernel and initrd.
-# Its files stay in DIRECTORY/root, for test/userland. It is made again if the packages change.
+# make-disk.sh DIRECTORY SUITE amd64|arm64: the machine of make-root.sh as disk, kernel and initrd,
+# in DIRECTORY/amd64 or DIRECTORY/arm64. They are made again if this script changes.
+#
+# No arm64 program runs here, since emulating dpkg takes many minutes. The files of the arm64
+# packages replace those of the x86 ones. What their scripts configured suits both.
 set -eu
-mkdir -p "$1"
+architecture=$3
+version=$(cksum <"$0")
+sh "$(dirname "$0")/make-root.sh" "$1" "$2"
 cd "$1"
-packages=systemd-sysv,udev,dbus,dbus-user-session,libpam-systemd,linux-image-cloud-amd64
-packages=$packages,zstd,iproute2,nftables,curl,procps,libatomic1,login
-packages=$packages,crun,uidmap,busybox-static,catatonit
-[ "$(cat packages 2>/dev/null)" != "$packages" ] || exit 0
-rm -rf --one-file-system root packages
-unshare --mount debootstrap --variant=minbase --include=$packages "$2" root
-echo guest >root/etc/hostname
-chroot root useradd --create-home ada
+[ "$(cat "$architecture/version" 2>/dev/null)" != "$version" ] || exit 0
+rm -rf --one-file-system "$architecture"
+mkdir "$architecture"
+cd "$architecture"
+cp -a ../root root
+mkdir root/debs
 
-# The tests' way in: a line of base64 on the second serial port is run, and answered by one line.
+chroot root sh -es "$architecture" <<'END'
+apt="-qq -o APT::Architecture=$1 -o APT::Architectures=$1 -o APT::Sandbox::User=root"
+apt="$apt -o Acquire::Languages=none -o Dir::State::status=/dev/null"
+apt-get $apt update
+kernel=$(apt-cache $apt show "linux-image-cloud-$1" | sed -n 's/^Depends: \([^ ,]*\).*/\1/p')
+foreign=$(dpkg-query -W -f '${Package} ${Architecture}\n' | grep -v -e ' all$' -e " $1$" | cut -d' ' -f1)
+cd /debs
+apt-get $apt download $kernel $foreign
+END
+[ "$architecture" = amd64 ] || rm -r root/usr/lib/x86_64-linux-gnu root/etc/ld.so.cache
+for package in root/debs/*.deb; do
+  dpkg-deb --fsys-tarfile "$package" | tar x -C root --keep-directory-symlink
+done
+rm -r root/debs root/var/lib/apt/lists
+mv root/boot/vmlinuz-* kernel
+
+# The initrd only mounts the disk. Its files are listed by the x86 programs of ../root.
+release=$(ls root/lib/modules)
+mkdir -p start/bin start/dev start/root
+cp root/bin/busybox start/bin
+unshare --mount sh -es "$release" <<'END'
+mount --rbind . ../root/mnt
+chroot ../root depmod -b /mnt/root "$1"
+chroot ../root modprobe -d /mnt/root -S "$1" --show-depends -a virtio_pci virtio_blk virtio_console ext4 |
+  awk '$1 == "insmod" && !seen[$2]++ { sub("/mnt/", "", $2); print $2 }' |
+  while read -r module; do
+    name=$(basename "$module" .xz)
+    xz -dcf "$module" >"start/$name"
+    echo "$name" >>start/modules
+  done
+END
+cat >start/init <<'END'
+#!/bin/busybox sh
+busybox mount -t devtmpfs none /dev
+for module in $(busybox cat /modules); do busybox insmod "/$module"; done
+busybox mount -t ext4 /dev/vda /root
+exec busybox switch_root /root /sbin/init
+END
+chmod +x start/init
+(cd start && find . | ../../root/bin/busybox cpio -o -H newc) >initrd
+
+# The tests' way in: a line of base64 on a virtio port is run, and answered by one line.
 cat >root/usr/local/bin/test-shell <<'END'
 #!/bin/sh
-exec </dev/ttyS1 >/dev/ttyS1
-stty raw -echo
+exec <>"$(echo /dev/vport*)" >&0
 echo booted
 while read -r line; do
   sh -ec "$(echo "$line" | base64 -d)" </dev/null >/run/test-output 2>&1
@@ -32,12 +75,9 @@ After=systemd-logind.service systemd-user-sessions.service
 [Service]
 ExecStart=/usr/local/bin/test-shell
 Environment=HOME=/root
-[Install]
-WantedBy=multi-user.target
 END
-chroot root systemctl enable test-shell.service
+ln -s ../test-shell.service root/etc/systemd/system/multi-user.target.wants
 
-cp root/boot/vmlinuz-* kernel
-cp root/boot/initrd.img-* initrd
 mke2fs -q -F -t ext4 -d root disk 3G
-echo "$packages" >packages
+rm -r --one-file-system root start
+echo "$version" >version

@@ -59,7 +59,7 @@ scratch=$(mktemp -d)
 trap 'rm -rf --one-file-system "$scratch"' EXIT
 failed=
 for suite in ${SKEIN_GUEST_SUITE:-bookworm trixie}; do
-  sh "$repository/test/systemd/make-disk.sh" "$guests/$suite" "$suite"
+  sh "$repository/test/systemd/make-root.sh" "$guests/$suite" "$suite"
   for user in ${SKEIN_GUEST_USER:-root ada nobody}; do
     printf '\n== %s, as %s\n' "$suite" "$user"
     unshare --mount --net --pid --kill-child sh "$0" --enter "$guests/$suite/root" \
