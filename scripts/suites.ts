@@ -324,6 +324,14 @@ const LONG: readonly Definition[] = [
     needs: ["root", "namespaces"],
     env: LONG_ENV,
   },
+  {
+    name: "power cuts",
+    ...REAL,
+    mocha: ["test/production/power-cut.test.ts"],
+    parts: ["right after each step", "during each step", "finds the missing sync"],
+    needs: ["root", "namespaces", "docker"],
+    env: LONG_ENV,
+  },
   { name: "drill", ...REAL, mocha: [LONG_DRILL], needs: ["root", "namespaces", "docker"] },
   {
     name: "more rows",

@@ -56,6 +56,12 @@ describe("a server's loop disk", function loopDisk() {
     }
   });
 
+  it("counts the flushes of a sync", () => {
+    const before = disk.countFlushes();
+    writeFileSync(at("synced"), "data", { flush: true });
+    expect(disk.countFlushes()).to.be.above(before);
+  });
+
   it("keeps every write without a cut", async () => {
     writeFileSync(at("unsynced"), "data");
     await disk.remount();

@@ -1,9 +1,10 @@
 /** The drill starts on the last release, and lasts `SKEIN_DRILL_SECONDS`. */
 import { must } from "@skein/common/assert";
 import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
+import { canUseLoopDisks, LoopDisk } from "../support/server-disk.ts";
 import { Drill } from "./drill/drill.ts";
 import { CHOSEN_STEPS, DRILL_SEED } from "./drill/plan.ts";
-import { DEADLINE_MS, useSite } from "./site.ts";
+import { DEADLINE_MS, Site, useSite } from "./site.ts";
 
 const SECONDS = Number(process.env["SKEIN_DRILL_SECONDS"] ?? 300);
 const LAST_RELEASE = must(RELEASES.at(-1), "a release");
@@ -12,7 +13,10 @@ const CERTIFICATE_SECONDS = 900;
 
 describe("the drill", function () {
   this.timeout(SECONDS * 1000 + 10 * DEADLINE_MS);
-  const site = useSite(CERTIFICATE_SECONDS);
+  before("needs loop devices", function () {
+    if (!canUseLoopDisks()) this.skip();
+  });
+  const site = useSite(CERTIFICATE_SECONDS, new Site(LoopDisk.create));
   let release: BuiltRelease | undefined;
   after(() => release?.remove());
 

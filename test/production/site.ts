@@ -20,6 +20,7 @@ import { needContainerNetworks } from "../images/busybox.ts";
 import { HAS_PEBBLE, Pebble } from "../support/pebble.ts";
 import { hasRestic, hasS3Server, type S3Server, startS3Server } from "../support/s3-server.ts";
 import { Server } from "../support/server.ts";
+import { DirectoryDisk, type ServerDisk } from "../support/server-disk.ts";
 import { pause, until } from "../support/wait.ts";
 import * as materials from "./materials.ts";
 import { KEY_EXCHANGE } from "./ssh-server.ts";
@@ -59,8 +60,7 @@ export function poll<T>(
 }
 
 /** Adds the hooks that create and remove a site to the enclosing suite. */
-export function useSite(certificateSeconds: number): Site {
-  const site = new Site();
+export function useSite(certificateSeconds: number, site = new Site()): Site {
   before("three servers and a laptop", async function () {
     needContainerNetworks(this);
     if (!HAS_PEBBLE || !materials.HAS_POSTGRES || !existsSync("/usr/sbin/sshd") || !hasRestic()) {
@@ -91,6 +91,7 @@ export class Site {
   onValidation: (() => Promise<unknown>) | undefined;
   #pebble: Pebble | undefined;
   #bucket: S3Server | undefined;
+  readonly #createDisk: () => Promise<ServerDisk>;
 
   readonly #relay = createServer({ allowHalfOpen: true }, (client) => {
     client.on("error", () => undefined);
@@ -99,6 +100,10 @@ export class Site {
       client.pipe(node).pipe(client);
     });
   });
+
+  constructor(createDisk = async (): Promise<ServerDisk> => new DirectoryDisk()) {
+    this.#createDisk = createDisk;
+  }
 
   /** The app's directory on the laptop. */
   get app(): string {
@@ -135,7 +140,7 @@ export class Site {
     // With another home, the login shell does not run this machine's startup files.
     const login = `-o UsePAM=no -o SetEnv=HOME=/run -o ${KEY_EXCHANGE}`;
     for (const at of ALL) {
-      const server = new Server(`server-${at}`, this.hosts, at);
+      const server = new Server(`server-${at}`, this.hosts, at, await this.#createDisk());
       this.servers.push(server);
       await server.addStartupCommand(`cp ${home}/hosts /etc/hosts
         mkdir -p /run/sshd; /usr/sbin/sshd -f /dev/null ${login} ${keys}`);

@@ -9,7 +9,10 @@ import { asRegistry, computeDigest, type TestImage } from "./image.ts";
 type Fault = (request: IncomingMessage, response: ServerResponse, bytes: Buffer) => boolean;
 
 /** Serves `image` as `team/tools:v1`. Without an image, the registry is empty. */
-export async function serveRegistry(image?: Pick<TestImage, "config" | "layers">) {
+export async function serveRegistry(
+  image?: Pick<TestImage, "config" | "layers">,
+  address = "127.0.0.1",
+) {
   const { blobs = [], manifests = [] } = image === undefined ? {} : asRegistry(image);
   const stored = new Map<string, Buffer>([...blobs, ...manifests]);
   let fault: Fault = () => false;
@@ -42,10 +45,10 @@ export async function serveRegistry(image?: Pick<TestImage, "config" | "layers">
     response.setHeader("Docker-Content-Digest", computeDigest(found));
     return response.writeHead(from > 0 ? 206 : 200).end(found.subarray(from));
   });
-  await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
+  await new Promise<void>((done) => server.listen(0, address, done));
   const { port } = server.address() as AddressInfo;
   return {
-    address: `127.0.0.1:${port}`,
+    address: `${address}:${port}`,
     /** Manifests and blobs, by tag or digest. */
     stored,
     /** "GET /v2/… Bearer t1", for every request so far. */

@@ -16,6 +16,7 @@ import {
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { promisify } from "node:util";
+import { must } from "@skein/common/assert";
 import { until } from "./wait.ts";
 
 const exec = promisify(execFile);
@@ -24,6 +25,8 @@ const DEADLINE_MS = 120_000;
 const IMAGE_SIZE = "16G";
 const ROOT_INODE = 2n;
 const LOOP_MAJOR = 7n;
+/** In the `stat` file of a block device. */
+const FLUSHES_FIELD = 15;
 /**
  * Nothing reaches the disk unasked: the journal has no timer to speak of, and ext4 does not rescue
  * a program that renames a file before it has synced it.
@@ -77,6 +80,8 @@ export class LoopDisk implements ServerDisk {
   readonly name = basename(this.#directory);
   #holder: { readonly process: ChildProcess; readonly closed: Promise<unknown> } | undefined;
 
+  #device = "";
+
   private constructor() {}
 
   static async create(): Promise<LoopDisk> {
@@ -105,6 +110,12 @@ export class LoopDisk implements ServerDisk {
     const pid = this.#holder?.process.pid;
     if (pid === undefined) throw new Error(`${this.name} is not mounted`);
     return pid;
+  }
+
+  /** How often the file system has flushed the device's cache, as a sync does. */
+  countFlushes(): number {
+    const fields = readFileSync(join(this.#device, "stat"), "utf8").trim().split(/ +/);
+    return Number(fields[FLUSHES_FIELD]);
   }
 
   /** From now on every write and every sync fails, until `remount`. */
@@ -145,7 +156,10 @@ export class LoopDisk implements ServerDisk {
       errors += chunk;
     });
     const isMounted = await Promise.race([once(child.stdout, "data"), closed.then(() => false)]);
-    if (isMounted) return;
+    if (isMounted) {
+      this.#device = must(findLoopDevice(this.image), "the loop device");
+      return;
+    }
     this.#holder = undefined;
     throw new Error(`cannot mount ${this.image}: ${errors}`);
   }
@@ -175,7 +189,12 @@ export function checkIsRootOfImage(descriptor: number, image: string): void {
 }
 
 export function hasLoopDevice(image: string): boolean {
-  return readdirSync("/sys/block").some((name) => readBackingFile(`/sys/block/${name}`) === image);
+  return findLoopDevice(image) !== undefined;
+}
+
+function findLoopDevice(image: string): string | undefined {
+  const devices = readdirSync("/sys/block").map((name) => `/sys/block/${name}`);
+  return devices.find((device) => readBackingFile(device) === image);
 }
 
 /** A container may have neither loop devices nor the right to mount them. */

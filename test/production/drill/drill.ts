@@ -38,6 +38,8 @@ export class Drill {
     const checker = this.#checker;
     this.#steps.isOnLastRelease = options.startsOnLastRelease;
     await this.#steps.deploy();
+    // Unlike the published image, this one does not sync the database that it creates.
+    await this.#site.server(DATABASE_AT).sh("sync -f /var/lib/skein");
     try {
       await this.#startClients();
       await this.#showProcesses("at the start");
