@@ -147,6 +147,7 @@ export const RELEASES: readonly Release[] = [
       "reports of an older disk, of lost backups and of data outside named volumes",
     ],
   },
+  { version: "0.12.0", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

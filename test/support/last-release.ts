@@ -52,6 +52,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "a4ce477ede3b5debf8977c4ba240016a7b305495", commandVersion: 11, carriesPackets: true },
   LAST_WITHOUT_PASSWORD_PATHS,
   { commit: "dd31aa8b75291880980ada654dd6ff8e197934d5", commandVersion: 12, carriesPackets: true },
+  { commit: "c9747a79bf3022dfe3df25ddfea1b2d566abf961", commandVersion: 13, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
