@@ -136,6 +136,12 @@ describe("servers that boot", function () {
     expect(output.includes(RESOLVED_ADDRESS), output).to.equal(hasNames);
   }
 
+  /** With the policy `stop`, one task that runs out of memory would end all the others. */
+  async function expectTasksToDieAlone(): Promise<void> {
+    const shown = await worker.sh("systemctl show -p ActiveState -p OOMPolicy skein-tasks.scope");
+    expect(shown).to.include("ActiveState=active").and.not.to.include("OOMPolicy=stop");
+  }
+
   async function waitForHealth(): Promise<void> {
     await until(DEADLINE_MS, "all runs, without a problem", async () => {
       const { problems, nodes, services } = await manager.readStatus();
@@ -169,6 +175,7 @@ describe("servers that boot", function () {
     await worker.sh(`${late.IMPORT_BOX}; docker run -d --pull never ${alone}`);
     await waitForContainer();
     await waitForHealth();
+    await expectTasksToDieAlone();
     for (const server of servers) await late.giveOwnClock(server);
   });
   afterEach(function () {
@@ -216,6 +223,7 @@ describe("servers that boot", function () {
       await waitForContainer();
       await waitForHealth();
       await expectNoHarm(missing);
+      await expectTasksToDieAlone();
       const after = await readAllNotes();
       expect(after).to.deep.equal(before.map((notes) => `${notes}stopped\nstarted\n`));
       if (IS_LONG) return;
