@@ -27,6 +27,7 @@ import type { JobList } from "@skein/common/wire/volume-messages";
 import type { AccessResolver } from "../replication/dependencies.ts";
 import type { ProposalCallback } from "../replication/proposals.ts";
 import type { ReadCallback } from "../replication/reads.ts";
+import { createNoopLinkReceiver } from "../replication/redirect.ts";
 import type { StoreClock } from "../replication/store-clock.ts";
 import type { Command } from "../store/command.ts";
 import type { SecretDecryptor } from "../store/open-secret.ts";
@@ -157,7 +158,7 @@ export class LeaderRuntime {
       // With a session, the report is late or comes from a copy of the node.
       const isLinked = [...this.#links.values()].some((link) => link.nodeId === nodeId);
       if (!isLinked) this.#faults.keepsExiting(nodeId, exits);
-      return "reported";
+      return createNoopLinkReceiver;
     }
     return {
       opened: (link) => {

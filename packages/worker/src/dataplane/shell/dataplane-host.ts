@@ -70,8 +70,8 @@ export class DataPlaneHost {
   readonly #options: DataPlaneOptions;
   readonly #driver: StateMachineDriver<DataPlaneInput, DataPlaneEffect>;
   readonly #plane: DataPlane;
-  /** The next report of the ports, which waits for a burst of changes to end. */
-  #portReport: NodeJS.Immediate | undefined;
+  /** A report of the ports waits for a burst of changes to end. */
+  #isPortReportDue = false;
   readonly #ingress: Ingress;
   readonly #accessLogs: AccessLogs;
   readonly #streams: StreamServer;
@@ -151,8 +151,10 @@ export class DataPlaneHost {
   }
 
   #reportPorts(): void {
-    this.#portReport ??= setImmediate(() => {
-      this.#portReport = undefined;
+    if (this.#isPortReportDue) return;
+    this.#isPortReportDue = true;
+    setImmediate(() => {
+      this.#isPortReportDue = false;
       const cause = this.#plane.findPortFailure();
       this.#options.post({ kind: "fault", name: "ports", isPresent: cause !== undefined, cause });
     });
