@@ -84,10 +84,15 @@ describe("a server's loop disk", function loopDisk() {
     expect(outcomes).to.deep.include(["", "data", "missing", "missing"]);
   });
 
-  it("frees its device when the test is killed", async () => {
+  it("frees its device when the test is killed, also under a server", async () => {
     const module = new URL("../support/server-disk.ts", import.meta.url).href;
-    const script = `import("${module}")
-      .then(async ({ LoopDisk }) => console.log((await LoopDisk.create()).image))`;
+    const script = `import("${module}").then(async ({ LoopDisk }) => {
+      const disk = await LoopDisk.create();
+      const [program, ...args] = [...disk.enter, "unshare", "--mount", "--pid", "--kill-child"];
+      const line = ["sh", "-c", "echo; exec sleep 60"];
+      const server = child_process.spawn(program, [...args, ...line], { detached: true });
+      server.stdout.once("data", () => console.log(disk.image));
+    })`;
     const child = spawn(process.execPath, ["--import", "tsx", "-e", script]);
     const image = String(await once(child.stdout, "data")).trim();
     try {

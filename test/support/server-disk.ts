@@ -103,7 +103,9 @@ export class LoopDisk implements ServerDisk {
   }
 
   get enter(): readonly string[] {
-    return ["nsenter", `--target=${this.#holderPid}`, "--mount", "--wd"];
+    // A server that outlived a killed test would keep the device.
+    const endWithTest = ["setpriv", "--pdeathsig", "KILL"];
+    return ["nsenter", `--target=${this.#holderPid}`, "--mount", "--wd", ...endWithTest];
   }
 
   get #holderPid(): number {
