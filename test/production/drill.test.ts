@@ -16,7 +16,7 @@ describe("the drill", function () {
   before("needs loop devices", function () {
     if (!canUseLoopDisks()) this.skip();
   });
-  const site = useSite(CERTIFICATE_SECONDS, new Site(LoopDisk.create));
+  const site = useSite(CERTIFICATE_SECONDS, new Site(() => LoopDisk.create({ flushes: false })));
   let release: BuiltRelease | undefined;
   after(() => release?.remove());
 

@@ -33,7 +33,7 @@ const FLUSHES_FIELD = 15;
  */
 const MOUNT_OPTIONS = "loop,commit=3600,noauto_da_alloc,noinit_itable";
 /** It ends when its input closes, so also when the test is killed. */
-const HOLD_MOUNT = `mount -t ext4 -o ${MOUNT_OPTIONS} "$0" "$1"; cd "$1"; echo mounted; read -r _`;
+const HOLD_MOUNT = `mount -t ext4 -o "$2" "$0" "$1"; cd "$1"; echo mounted; read -r _`;
 /** FS_IOC_SHUTDOWN with FS_SHUTDOWN_FLAGS_NOLOGFLUSH, on the standard input. */
 const SHUT_DOWN = 'my $flags = pack("L", 2); ioctl(STDIN, 0x8004587d, $flags) or die "$!\\n"';
 
@@ -82,10 +82,18 @@ export class LoopDisk implements ServerDisk {
 
   #device = "";
 
-  private constructor() {}
+  readonly #options: string;
 
-  static async create(): Promise<LoopDisk> {
-    const disk = new LoopDisk();
+  private constructor(options: string) {
+    this.#options = options;
+  }
+
+  /**
+   * A flush syncs the image on the machine's busy disk, which no cut touches. So a disk without
+   * `flushes` loses the same writes and is faster, but `countFlushes` stands still.
+   */
+  static async create({ flushes = true } = {}): Promise<LoopDisk> {
+    const disk = new LoopDisk(flushes ? MOUNT_OPTIONS : `${MOUNT_OPTIONS},nobarrier`);
     try {
       mkdirSync(disk.#mountPoint);
       const lazy = "lazy_itable_init=1,lazy_journal_init=1";
@@ -149,7 +157,7 @@ export class LoopDisk implements ServerDisk {
   }
 
   async #mount(): Promise<void> {
-    const args = ["--mount", "sh", "-ec", HOLD_MOUNT, this.image, this.#mountPoint];
+    const args = ["--mount", "sh", "-ec", HOLD_MOUNT, this.image, this.#mountPoint, this.#options];
     const child = spawn("unshare", args);
     const closed = once(child, "close");
     this.#holder = { process: child, closed };

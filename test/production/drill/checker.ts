@@ -102,12 +102,13 @@ export class Checker {
   /** Stops the clients, and checks the table and the arrivals against their record. */
   async finish(): Promise<void> {
     for (const at of ALL) this.leave(at);
-    const arrivals = readNumbers(getArrivalsFile(this.#site));
-    this.#expectNone("POSTs arrived twice", listRepeated(arrivals));
-    const rows = await readRows(this.#site);
-    this.#expectNone("rows were inserted twice", listRepeated(rows));
     const acknowledged = this.posts.all.filter(({ replica }) => replica !== undefined);
     const numbers = acknowledged.map(({ number }) => number);
+    // A POST may still be on its way. It arrives before its row exists, so the rows come first.
+    const rows = await readRows(this.#site);
+    const arrivals = readNumbers(getArrivalsFile(this.#site));
+    this.#expectNone("POSTs arrived twice", listRepeated(arrivals));
+    this.#expectNone("rows were inserted twice", listRepeated(rows));
     this.#expectNone("acknowledged rows are lost", listMissing(numbers, rows));
     this.#expectNone("rows have no record of their arrival", listMissing(rows, arrivals));
     const { kept, closed } = this.sockets.counts;
