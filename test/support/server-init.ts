@@ -6,7 +6,7 @@
  *   - /sys and /proc/sys are read-only, apart from its own network and control groups.
  *   - /dev has no disk, console or kernel log.
  *   - It lacks the capabilities for the clock, modules and audit rules.
- *   - It is told that it is in a container, so it leaves mounts, swap and loop devices at its end.
+ *   - It runs in container mode, so it leaves mounts, swap and loop devices at its end.
  *   - None of the machine's units is enabled, so nothing cleans /tmp or applies kernel settings.
  */
 import { existsSync } from "node:fs";
