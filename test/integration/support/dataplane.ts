@@ -60,7 +60,16 @@ export async function makeIdentity(authority: RootCa, name: string): Promise<Nod
 const accessDirectories: string[] = [];
 // Remove these at exit, because a node still writes its access log while it closes.
 process.once("exit", () => {
-  for (const path of accessDirectories) rmSync(path, { recursive: true, force: true });
+  for (const path of accessDirectories) {
+    const remove = () => rmSync(path, { recursive: true, force: true });
+    try {
+      remove();
+    } catch {
+      // The thread pool created a file meanwhile. A node has at most one write in flight, and
+      // starts no other now. `maxRetries` does not help: Node.js 20 lists the directory only once.
+      remove();
+    }
+  }
 });
 
 export class TestNode {
