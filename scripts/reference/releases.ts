@@ -147,7 +147,11 @@ export const RELEASES: readonly Release[] = [
       "reports of an older disk, of lost backups and of data outside named volumes",
     ],
   },
-  { version: "0.12.0", formats: {}, features: [] },
+  {
+    version: "0.12.0",
+    formats: { COMMAND_VERSION: 14 },
+    features: ["The defaults of new services"],
+  },
 ];
 
 /** The formats of the last of these releases. */

@@ -108,6 +108,9 @@ export const FEATURES = {
 
   /** `skein.backup.coverage`, and what nodes find out about volumes, standbys and repositories. */
   backupChecks: 13,
+
+  /** New services get the defaults of Compose and of common proxies. */
+  realPrograms: 14,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
