@@ -109,7 +109,7 @@ export const FEATURES = {
   /** `skein.backup.coverage`, and what nodes find out about volumes, standbys and repositories. */
   backupChecks: 13,
 
-  /** New services get the defaults of Compose and of common proxies. */
+  /** A new service gets `programDefaults`, and a failed update has its `reason`. */
   realPrograms: 14,
 } as const;
 

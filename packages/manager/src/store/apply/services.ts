@@ -53,6 +53,7 @@ export const applyCreateService: CommandHandler<"create-service"> = (draft, comm
     ...(hasFeature(view.cluster, "dockerDefaults") && { dockerDefaults: true }),
     ...(hasFeature(view.cluster, "composeDefaults") &&
       STACK_LABEL in spec.labels && { composeDefaults: true }),
+    ...(hasFeature(view.cluster, "realPrograms") && { programDefaults: true }),
   };
   draft.services.put(withIngressAddress(draft, service));
   return draft.accept(serviceId);
