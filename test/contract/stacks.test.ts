@@ -95,6 +95,21 @@ describe("stacks", () => {
     expect((await requestApi(socket, "GET /skein/v1/stacks/four")).status).to.equal(404);
   });
 
+  it("refuse a taken port in a dry run too, before a client fills volumes", async () => {
+    const compose = (port: number) => ({ services: { web: web({ ports: [`${port}:80`] }) } });
+    await deploy("holder", compose(8471));
+    cluster.busyPorts.set(8472, { code: "in-use", message: "in use by another program" });
+    for (const [port, reason] of [
+      [8471, "by service 'holder_web'"],
+      [8472, "by another program"],
+    ] as const) {
+      const message = await deployError("late?dry-run=1", { Compose: compose(port) });
+      expect(message).to.include(reason);
+    }
+    await deploy("late?dry-run=1", compose(8473));
+    expect((await requestApi(socket, "GET /services/late_web")).status).to.equal(404);
+  });
+
   it("touch nothing that is not theirs", async () => {
     const spec = {
       Name: "five_web",

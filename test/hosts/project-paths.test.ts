@@ -68,6 +68,23 @@ describe("paths beside a Compose file, on remote nodes", function projectPaths()
     }
   });
 
+  it("fill no volume if the store refuses the stack", async () => {
+    const taken = "x-: &port { ports: ['8471:80'] }\n";
+    const compose = COMPOSE.replaceAll("<<: *box", "<<: [*box, *port]");
+    write({ "refused.yml": `${taken}${compose}` });
+    const file = join(checkouts, "first/refused.yml");
+    const { code, text } = await manager.skein(
+      "deploy",
+      "--resolve-image",
+      "never",
+      "-c",
+      file,
+      "app",
+    );
+    expect([code, text.includes("8471")], text).to.deep.equal([1, true]);
+    expect(await skein("volume", "ls")).not.to.include("app_");
+  });
+
   it("reach the tasks, which share the data", async () => {
     const output = await deploy("first");
     expect(output).to.include("./site.conf: config").and.include("1 key file");
@@ -101,6 +118,25 @@ describe("paths beside a Compose file, on remote nodes", function projectPaths()
     });
     expect(await deploy("first")).to.include("./data was not sent");
     expect(await readAll()).to.equal("two code-2 key-2 seed marker rows");
+  });
+
+  it("give their label when a task cannot write to them", async () => {
+    const web = {
+      image: "tools:v1",
+      command: ["sh", "-c", "echo > /site.conf"],
+      volumes: ["./site.conf:/site.conf"],
+    };
+    write({ "writer.yml": JSON.stringify({ services: { web } }) });
+    const file = join(checkouts, "first/writer.yml");
+    const { code, text } = await manager.skein(
+      "deploy",
+      "--resolve-image",
+      "never",
+      "-c",
+      file,
+      "w",
+    );
+    expect([code, text.includes("skein.paths=./site.conf=volume")], text).to.deep.equal([1, true]);
   });
 
   function write(files: Readonly<Record<string, string>>): void {

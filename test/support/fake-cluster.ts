@@ -226,6 +226,7 @@ export class FakeCluster {
       wall: () => Date.now(),
       metricsText: () => "skein_term 1\n",
       checkPort: (port) => Promise.resolve(this.busyPorts.get(port)),
+      rehearse: (command) => store.rehearse(command),
       findResult: (request) => store.requests.find(request),
       snapshot: () => store.snapshotSlices(),
       changes: () => store.changes(),

@@ -21,7 +21,7 @@ import type { DecodeError } from "@skein/common/schema";
 import { storeTime } from "@skein/common/time";
 import type { CommandHandlers, HandlerException } from "./apply/handlers.ts";
 import { COMMAND_HANDLERS, dispatchCommand } from "./apply/handlers.ts";
-import type { CommandEnvelope, CommandError, CommandResult } from "./command.ts";
+import type { CommandEnvelope, CommandError, CommandOf, CommandResult } from "./command.ts";
 import { COMMAND_VERSION, requiredCommandVersion } from "./command-version.ts";
 import { computeStateDigest } from "./digest.ts";
 import type { AppliedCommand, ApplyContext } from "./draft.ts";
@@ -47,6 +47,8 @@ export interface Store {
   apply(index: LogIndex, envelope: CommandEnvelope): Result<CommandResult, CommandError>;
   /** Like `apply`, but takes a log entry's bytes and rejects an entry that does not decode. */
   applyEntry(index: LogIndex, bytes: Uint8Array): Result<CommandResult, CommandError>;
+  /** Returns the error that the command would get now, if any. Changes nothing. */
+  rehearse(command: CommandOf<"write-stack">): CommandError | undefined;
   /** Calls the listener after each change and restore. Returns a function that unsubscribes. */
   onChange(listener: (changes: readonly RowChange[]) => void): () => void;
   /** The changes after `index`. Undefined if it is too old: the caller must reread everything. */
@@ -113,6 +115,19 @@ class ReplicatedStore implements Store {
     const result = this.apply(index, envelope.value);
     this.#history.recordSize(index, bytes.length);
     return result;
+  }
+
+  rehearse(command: CommandOf<"write-stack">): CommandError | undefined {
+    const { index, time, cluster } = this.#tables;
+    const ctx = {
+      index,
+      time,
+      wall: 0,
+      commandVersion: cluster?.clusterVersion ?? COMMAND_VERSION,
+    };
+    const run = { ctx, handlers: this.#handlers, caught: () => undefined };
+    const outcome = applyStackSteps(this.#tables, run, command);
+    return outcome.ok ? undefined : outcome.error;
   }
 
   onChange(listener: (changes: readonly RowChange[]) => void): () => void {

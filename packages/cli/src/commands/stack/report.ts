@@ -4,6 +4,7 @@ import type { DeployedStack, StackChanges } from "@skein/common/api/skein-respon
 import { STACK_LABEL } from "@skein/common/model/stack";
 import type { ApiClient } from "../../api/client.ts";
 import { plural } from "../../output/text.ts";
+import { adviseOnReadOnlyPaths, type PathPlan } from "../../stack/project-paths/plan.ts";
 import { DETACH_OPTION, TIMEOUT_OPTION } from "../service/finish.ts";
 import { ConvergeError, withInterruptNotice } from "../service/wait.ts";
 import type { SkeinCommand } from "../shared/command.ts";
@@ -23,6 +24,8 @@ export type ReportFlags = GlobalFlags & {
   readonly plan?: boolean;
   readonly detach?: boolean;
   readonly timeout?: number;
+  /** The paths beside the file, if this command sent them. */
+  readonly paths?: PathPlan["paths"] | undefined;
 };
 
 export function addWaitFlags(command: SkeinCommand): SkeinCommand {
@@ -54,10 +57,12 @@ export async function reportAndWait(
   } catch (error) {
     if (!(error instanceof ConvergeError)) throw error;
     const services = await fetchStackServices(api, stack, `watch stack ${stack}`).catch(() => []);
-    const advice = adviseOnStoppedRelease(stack, error.failed.name, services);
-    if (advice !== undefined) throw new CommandError(`${error.reason}\n${advice}`);
-    if (names.length === 1) throw error;
-    throw new CommandError(`${error.message}\nThe rollouts of the stack's other services go on.`);
+    const { name, output } = error.failed;
+    const advice = adviseOnStoppedRelease(stack, name, services);
+    const others = names.length === 1 ? "" : "\nThe rollouts of the stack's other services go on.";
+    const message = advice ? `${error.reason}\n${advice}` : `${error.message}${others}`;
+    const paths = adviseOnReadOnlyPaths(flags.paths ?? [], name.slice(stack.length + 1), output);
+    throw new CommandError(`${message}${paths}`);
   }
 }
 

@@ -274,7 +274,15 @@ export async function deployWithPaths(
   const { Fills: fills = [] } = checked;
   if (!isPlan) {
     createMissingSources(prepared, session.what);
-    await uploadProjectPaths(session, prepared, fills);
+    await pushPathBundles(session, prepared);
+    // The store cannot check a service without its bundles, and a refusal must fill no volume.
+    if (fills.length > 0 && prepared.bundles.length > 0) await send(true);
+    for (const fill of fills) {
+      await fillVolume(session, fill, {
+        parts: plan.fills.get(fill.Volume) ?? [],
+        stack: facts.stack,
+      });
+    }
   }
   const response = isPlan ? checked : await send(false);
   const filled = new Map<string, readonly string[]>();
@@ -290,24 +298,13 @@ export async function deployWithPaths(
   };
 }
 
-/** `fills` is the manager's answer to a dry run. */
-async function uploadProjectPaths(
-  session: PathSession,
-  { bundles, plan, stack }: PreparedPaths,
-  fills: NonNullable<DeployedStack["Fills"]>,
-): Promise<void> {
+async function pushPathBundles(session: PathSession, { bundles, stack }: PreparedPaths) {
   const { api, what } = session;
   for (const { path, directory, entries, image } of bundles) {
     const options = { name: getBundleName(path, stack.name), directory, entries };
     const pushed = await pushBundle(api, options, what);
     if (pushed.image === image) continue;
     throw new CommandError(`Cannot ${what}: ${path.key} changed while it was sent\nDeploy again.`);
-  }
-  for (const fill of fills) {
-    await fillVolume(session, fill, {
-      parts: plan.fills.get(fill.Volume) ?? [],
-      stack: stack.name,
-    });
   }
 }
 

@@ -251,7 +251,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   const response = await (paths ? deployWithPaths(session, paths, { send, isPlan }) : send(isPlan));
   const ignored = response.Ignored.map((row) => ({ path: row.Path, reason: row.Reason }));
   for (const line of formatIgnoredKeys(ignored)) printNotice(line);
-  await reportAndWait(api, name, response, flags);
+  await reportAndWait(api, name, response, { ...flags, paths: paths?.plan.paths });
 }
 
 /** Adds file and line to the cluster's error, which names only a service and a key. */

@@ -74,7 +74,7 @@ function hasData([root, other]: readonly PathEntry[], uid: number | undefined): 
 }
 
 /** Leaves out owners and modes, which differ between checkouts. */
-function digestEntries({ place }: DecidedPath, entries: readonly PathEntry[]): string {
+export function digestEntries({ place }: DecidedPath, entries: readonly PathEntry[]): string {
   const hash = createHash("sha256");
   for (const entry of entries) {
     const isSecret = entry.isKey && place.kind !== "volume";
@@ -107,7 +107,8 @@ function checkEntries(path: DecidedPath, { entries }: PathScan): string | undefi
   if (entry === undefined) return undefined;
   const name = nameEntry(path, entry);
   if (entry.kind === "unreadable") {
-    return `${name} cannot be read (${entry.detail})\nDeploy as a user who can read it.`;
+    const remedy = entry.detail === "EACCES" ? "\nDeploy as a user who can read it." : "";
+    return `${name} cannot be read (${entry.detail})${remedy}`;
   }
   const remedy =
     entry.path === ""

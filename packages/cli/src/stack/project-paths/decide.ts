@@ -47,7 +47,7 @@ export interface PathFacts {
 }
 
 export interface DecidedPath extends ProjectPath {
-  readonly place: Omit<StoredPath, "digest">;
+  readonly place: Omit<StoredPath, "digest" | "tracked">;
 }
 type Place = DecidedPath["place"];
 
@@ -124,7 +124,7 @@ function decidePlace(path: ProjectPath, others: Others, facts: PathFacts): Resul
 
 /** P1 and P3. */
 function findKnownPlace(path: ProjectPath, others: Others, facts: PathFacts): Place | undefined {
-  const { digest: _digest, ...stored } = facts.stored.get(path.key) ?? {};
+  const { digest: _digest, tracked: _tracked, ...stored } = facts.stored.get(path.key) ?? {};
   const place = "kind" in stored ? stored : findDeployedBind(path, facts);
   if (place === undefined) return findVolume(path, others, facts);
   // A project that moved on the nodes is followed. Another checkout on this machine is not.
@@ -216,5 +216,5 @@ export function listHolders(source: string, { nodes }: PathFacts): readonly Node
 
 /** Completes a sentence of a remedy. */
 export function suggestKind({ key }: Pick<ProjectPath, "key">, kind: PathKind): string {
-  return `add skein.paths=${escapeListItem(key)}=${kind} to the service's deploy.labels`;
+  return `add skein.paths=${escapeListItem(key)}=${kind} to the service's labels`;
 }

@@ -19,4 +19,6 @@ export interface PathScan {
   readonly entries: readonly PathEntry[];
   /** The scan stopped, because the path has more than a volume may be filled with. */
   readonly isTruncated: boolean;
+  /** The paths that git tracks. Undefined if git cannot tell. */
+  readonly tracked?: ReadonlySet<string> | undefined;
 }

@@ -1,6 +1,7 @@
 /**
- * Guesses a path's kind from its files and its mounts. When in doubt it is data: a volume that
- * should have been a config misses an update and says so, but the reverse would lose writes.
+ * Guesses a path's kind from its files and its mounts. In doubt, what git tracks is code and the
+ * rest is data: a volume that should have been a config stops the deployment of an edit, but the
+ * reverse would lose writes.
  */
 import { posix } from "node:path";
 import type { PathKind } from "@skein/common/compose/path-record";
@@ -19,8 +20,8 @@ const TEMPLATE_NAME = new RegExp(`\\.${anyOf(TEMPLATES)}$`);
 const SETTINGS = anyOf(`conf cnf cfg ini toml ya?ml xml properties hcl vcl ${TEMPLATES}`);
 const CONFIG_NAME = new RegExp(`\\.(?:${CODE}|${SETTINGS})$|^(?:Caddy|Core|Docker)file|^crontab$`);
 /** Files that say nothing about their directory. */
-const NEUTRAL_NAME = /^[^.]+$|\.(?:md|txt|json|html|css|pyc|example|sample|dist)$|^\.\w+ignore$/;
-const PLACEHOLDER_NAME = /^\.(?:gitkeep|keep|gitignore|empty|DS_Store)$/;
+const NEUTRAL_NAME = /^[^.]+$|\.(?:md|txt|json|html|css|example|sample|dist)$|^\.\w+ignore$/;
+export const PLACEHOLDER_NAME = /^\.(?:gitkeep|keep|gitignore|empty|DS_Store)$/;
 const DATA_FILE = /\.(?:db|sqlite3?|rdb|aof|mdb|ibd|wal|log|dump)$|^(?:PG_VERSION|acme\.json)$/;
 const DATA_WORDS =
   "(?:pg)?data db database storage state uploads? media backups? dumps? logs? cache";
@@ -61,8 +62,8 @@ export function guessPathKind(path: ProjectPath, scan: PathScan): Exclude<PathKi
   // An explicit `rw` says that the program writes there.
   if (path.uses.some(({ access }) => access === "rw")) return "volume";
   if (countBytes(scan.entries) > PATH_BUNDLE_BYTES_MAX) return "volume";
-  if (root.kind === "directory") return isCodeDirectory(path, scan.entries) ? "bundle" : "volume";
-  if (root.kind !== "file" || !isConfigFile(path, root)) return "volume";
+  if (root.kind === "directory") return isCodeDirectory(path, scan) ? "bundle" : "volume";
+  if (root.kind !== "file" || !isConfigFile(path, root, scan)) return "volume";
   if (root.isKey) return "secret";
   return root.bytes > CONFIG_BYTES_MAX ? "bundle" : "config";
 }
@@ -71,38 +72,40 @@ export function countBytes(entries: readonly PathEntry[]): number {
   return entries.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-function isConfigFile(path: ProjectPath, { bytes, isKey }: PathEntry): boolean {
+function isConfigFile(path: ProjectPath, { bytes, isKey }: PathEntry, scan: PathScan): boolean {
   const names = listNames(path);
   if (names.some((name) => DATA_FILE.test(name))) return false;
   if (!isWritablePath(path)) return true;
   // An empty file is there for the program to fill.
   if (bytes === 0) return false;
   if (names.some((name) => CONFIG_NAME.test(name) || /\.(?:pem|crt)$/.test(name))) return true;
-  return (isKey && !names.some((name) => name.endsWith(".json"))) || hasConfigTarget(path);
+  if (hasConfigTarget(path)) return true;
+  if (isKey) return !names.some((name) => name.endsWith(".json"));
+  return scan.tracked?.has("") === true && !names.some((name) => DATA_NAME.test(name));
 }
 
-function isCodeDirectory(path: ProjectPath, entries: readonly PathEntry[]): boolean {
+function isCodeDirectory(path: ProjectPath, { entries, tracked }: PathScan): boolean {
   const files = entries
     .filter(({ kind }) => kind !== "directory")
-    .map(({ path: own, isKey }) => ({ name: posix.basename(own), isKey }))
+    .map(({ path: own, isKey }) => ({ own, name: posix.basename(own), isKey }))
     .filter(({ name }) => !PLACEHOLDER_NAME.test(name));
   if (files.length === 0 || files.some(({ name }) => DATA_FILE.test(name))) return false;
   const isInitScripts = path.uses.every(({ target }) => target.startsWith("/docker-entrypoint"));
   if (!isInitScripts && listNames(path).some((name) => DATA_NAME.test(name))) return false;
   if (!isWritablePath(path)) return true;
+  // A program that has keys in a writable directory usually makes and renews them itself.
+  if (files.some(({ name, isKey }) => isKey && !name.startsWith(".env"))) return false;
+  // Running the code here leaves Python's caches beside it, and may need an `.env`.
+  const sources = files.filter(({ name, isKey }) => !isKey && !name.endsWith(".pyc"));
+  if (sources.length > 0 && sources.every(({ own }) => tracked?.has(own))) return true;
   // A program may write what it makes of a template beside it.
   const isOnlyTemplates = listNames(path).includes("templates");
   if (!isOnlyTemplates && files.some(({ name }) => TEMPLATE_NAME.test(name))) return false;
-  // A program that has keys in a writable directory usually makes and renews them itself.
   return (
     (hasConfigTarget(path) || listNames(path).some((name) => CODE_DIRECTORY.test(name))) &&
     files.some(({ name }) => CONFIG_NAME.test(name) || name.endsWith(".json")) &&
-    files.every(({ name, isKey }) => (isKey ? name.startsWith(".env") : isCodeName(name)))
+    sources.every(({ name }) => CONFIG_NAME.test(name) || NEUTRAL_NAME.test(name))
   );
-}
-
-function isCodeName(name: string): boolean {
-  return CONFIG_NAME.test(name) || NEUTRAL_NAME.test(name);
 }
 
 function hasConfigTarget({ uses }: ProjectPath): boolean {

@@ -1,4 +1,4 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -11,7 +11,7 @@ import { expect } from "chai";
 import { loadStack } from "../load.ts";
 import { toBundleEntries } from "./contents.ts";
 import { derivePathName, type PathFacts } from "./decide.ts";
-import { planProjectPaths, reportPaths } from "./plan.ts";
+import { adviseOnReadOnlyPaths, planProjectPaths, reportPaths } from "./plan.ts";
 import { needsBundle, rewriteComposePaths } from "./rewrite.ts";
 import { createPathScanner } from "./scan.ts";
 import { listProjectPaths } from "./uses.ts";
@@ -36,6 +36,18 @@ function write(files: Readonly<Record<string, string>>): void {
     fs.mkdirSync(dirname(join(root, name)), { recursive: true });
     fs.writeFileSync(join(root, name), text, { mode: 0o644 });
   }
+}
+
+function git(directory: string, ...args: readonly string[]): void {
+  const user = ["-c", "user.name=a", "-c", "user.email=a@example.com"];
+  const env = { PATH: process.env["PATH"] };
+  execFileSync("git", [...user, ...args], { cwd: join(root, directory), env, stdio: "pipe" });
+}
+
+function track(files: Readonly<Record<string, string>>): void {
+  write(files);
+  git(".", "init");
+  git(".", "add", ".");
 }
 
 function node(Hostname: string, found: readonly string[] = [], error?: string) {
@@ -129,12 +141,105 @@ describe("paths beside a Compose file", () => {
     expect(second.warnings.join()).not.to.include("skein.paths");
   });
 
+  describe("in a repository", () => {
+    before(function needGit() {
+      if (spawnSync("git", ["--version"]).status !== 0) this.skip();
+    });
+
+    it("are code if git tracks their files, unless a mount, a key or a name says otherwise", async () => {
+      const code = { "html/a.png": "", "app/a.go": "", "app/lib/b.go": "", "index.htm": "hi" };
+      const data = {
+        "rw/a": "",
+        "data/a": "",
+        "keys/a.key": "k",
+        "kept/.gitkeep": "",
+        "mixed/a": "",
+      };
+      write({ ...code, ...data, "state.db": "1" });
+      git("app/lib", "init");
+      git("app/lib", "add", ".");
+      git("app/lib", "commit", "-m", "first");
+      git(".", "init");
+      git(".", "submodule", "add", "./app/lib", "app/lib");
+      git(".", "add", ".");
+      write({ "mixed/b": "", "app/a.pyc": "", "app/.env": "A=1" });
+      const names = "html app index.htm data keys kept mixed state.db".split(" ");
+      const { kinds } = await deploy({
+        web: [...names.map((at) => `./${at}:/${at}`), "./rw:/rw:rw"],
+      });
+      const sent = Object.entries(kinds).filter(([, kind]) => kind !== "volume");
+      expect(sent.join(" ")).to.equal("./app,bundle ./html,bundle ./index.htm,config");
+    });
+
+    it("ask git in another user's checkout, and run no program of its config", async () => {
+      track({ "html/a.png": "" });
+      git(".", "config", "core.fsmonitor", `touch ${join(root, "ran")}`);
+      if (process.getuid?.() === 0) execFileSync("chown", ["-R", "65534", root]);
+      expect((await deploy({ web: ["./html:/html"] })).kinds["./html"]).to.equal("bundle");
+      expect(fs.existsSync(join(root, "ran"))).to.equal(false);
+    });
+
+    it("stop an edit of tracked files in a volume, until a label decides", async () => {
+      const files = { "site/a": "1", "site/.env": "A=1", "site/big": "x".repeat(5 * 2 ** 20) };
+      const web = ["./site:/site:rw"];
+      track(files);
+      const { after, tree } = await deploy({ web });
+      checkOut();
+      track(files);
+      write({ "site/untracked": "1" });
+      expect((await deploy({ web }, after)).tree).to.deep.equal(tree);
+      for (const edit of [{ "site/a": "2" }, { "site/big": "y".repeat(5 * 2 ** 20) }]) {
+        write({ ...files, ...edit });
+        expect(await refusal(deploy({ web }, after))).to.match(/site=bundle.*\n.*site=volume/);
+      }
+      const accepted = await deploy({ web: labelled(web, "./site=volume") }, after);
+      expect(accepted.plan.fills.size).to.equal(0);
+      expect(accepted.warnings.join()).to.include("local changes");
+      expect(await refusal(deploy({ web }, { volumes: after.volumes }))).to.include("may differ");
+      execFileSync("mkfifo", [join(root, "site/pipe")]);
+      expect(await refusal(deploy({ web }, after))).to.include("has edits");
+    });
+
+    it("only warn of edits in a volume that an earlier release deployed", async () => {
+      track({ "html/index.html": "hi" });
+      const place = { kind: "volume", name: volumeOf("./html"), digest: "old" } as const;
+      const known = { stored: new Map([["./html", place]]), volumes: new Set([place.name]) };
+      const { plan, warnings } = await deploy({ web: ["./html:/html"] }, known);
+      expect(plan.record).to.deep.equal(known.stored);
+      expect(warnings.join()).to.include("skein.paths=./html=bundle");
+    });
+
+    it("stop an edit of a doubtful path where git cannot tell", async () => {
+      track({ "html/index.html": "1" });
+      const { PATH = "" } = process.env;
+      process.env["PATH"] = root;
+      const first = await deploy({ web: ["./html:/html"] }).finally(
+        () => (process.env["PATH"] = PATH),
+      );
+      expect(first.kinds["./html"]).to.equal("volume");
+      checkOut({ "html/index.html": "1" });
+      expect((await deploy({ web: ["./html:/html"] }, first.after)).warnings).to.deep.equal([]);
+      write({ "html/index.html": "2" });
+      expect(await refusal(deploy({ web: ["./html:/html"] }, first.after))).to.include("has edits");
+    });
+  });
+
+  it("give their label to a task that cannot write to them", async () => {
+    write({ "s.conf": "a", "b.conf": "b" });
+    const { paths } = (await deploy({ a: ["./s.conf:/s.conf", "./b.conf:/b.conf:ro"] })).plan;
+    const output = ["Sentinel config file /s.conf is not writable: Read-only file system."];
+    expect(adviseOnReadOnlyPaths(paths, "a", output)).to.match(/^\n.*s\.conf=volume.*$/);
+    expect(adviseOnReadOnlyPaths(paths, "other", output)).to.equal("");
+    expect(adviseOnReadOnlyPaths(paths, "a", ["syntax error"])).to.equal("");
+  });
+
   it("keep their kinds until a label changes them", async () => {
     const first = await deploy({ web: ["./www:/www:ro"] });
     write({ "www/index.html": "hi" });
     const nodes = [node("n1", ["www"])];
-    const second = await deploy({ web: ["./www:/www:ro"] }, { ...first.after, nodes });
-    expect(second.kinds).to.deep.equal({ "./www": "volume" });
+    const known = { ...first.after, nodes };
+    expect(await refusal(deploy({ web: ["./www:/www:ro"] }, known))).to.include("./www=bundle");
+    const second = await deploy({ web: labelled(["./www:/www:ro"], "volume") }, known);
     expect(second.warnings.join()).to.include("skein.paths=./www=bundle");
     const third = await deploy({ web: labelled(["./www:/www:ro"], "./www=bundle") }, second.after);
     expect(third.warnings.join()).to.include(`no longer a volume ${volumeOf("./www")}`);
@@ -284,13 +389,17 @@ describe("paths beside a Compose file", () => {
     const long = "n".repeat(150);
     write({ [`data/${long}`]: "text", "data/empty": "" });
     fs.chmodSync(join(root, "data"), 0o700);
+    // macOS refuses a name that is not UTF-8.
+    const latin = process.platform === "linux" ? "caf\xe9" : "cafe";
+    fs.writeFileSync(Buffer.from(join(root, "data", latin), "latin1"), "latin");
     fs.symlinkSync("/run/db.sock", join(root, "data/link"));
     const { plan } = await deploy({ a: ["./data:/data"], b: ["./data/new/sub:/sub"] });
     const input = await buffer(packVolumePaths(plan.fills.get(volumeOf("./data")) ?? [], {}));
     execFileSync("tar", ["-C", root, "-xpf", "-"], { input });
     const at = (path: string): string => join(root, "_data", path);
     expect(fs.statSync(at("")).mode & 0o777).to.equal(0o700);
-    expect(fs.readdirSync(at(""))).to.have.members([long, "empty", "link", "new"]);
+    const names = [long, latin, "empty", "link", "new"];
+    expect(fs.readdirSync(at(""), "latin1")).to.have.members(names);
     expect(fs.readFileSync(at(long), "utf8")).to.equal("text");
     expect(fs.readlinkSync(at("link"))).to.equal("/run/db.sock");
     expect(fs.statSync(at("new/sub")).isDirectory()).to.equal(true);

@@ -1,17 +1,20 @@
 /**
  * Plans the paths beside a Compose file, and says what each became (docs/internals/stacks.md).
  *
- * Invariant P7: a volume is offered its files only before its first deployment, or while the
- * cluster has no copy of it. The node refuses them if it has one.
+ * Invariants:
+ *   P7. A volume is offered its files only before its first deployment, or while the cluster has no
+ *       copy of it. The node refuses them if it has one.
+ *   P8. A plan that would leave an edit out of a volume is refused, unless a label accepts that.
  */
+import { posix } from "node:path";
 import type { PathKind, PathRecord, StoredPath } from "@skein/common/compose/path-record";
 import { fail, ok, type Result } from "@skein/common/result";
 import { plural } from "../../output/text.ts";
-import { isSecretEntry, type PlannedPath, planPathContents } from "./contents.ts";
+import { digestEntries, isSecretEntry, type PlannedPath, planPathContents } from "./contents.ts";
 import { decidePaths, listHolders, type PathError, type PathFacts, suggestKind } from "./decide.ts";
-import { guessPathKind } from "./guess.ts";
+import { guessPathKind, PLACEHOLDER_NAME } from "./guess.ts";
 import { listLackingNodes } from "./rewrite.ts";
-import { isWritablePath, type ProjectPath } from "./uses.ts";
+import { findSubpath, isWritablePath, type ProjectPath } from "./uses.ts";
 
 export interface PathPlan {
   readonly paths: readonly PlannedPath[];
@@ -29,17 +32,68 @@ export function planProjectPaths(
   const paths = decided.value.map((path) => planPathContents(path, decided.value, facts));
   const errors = paths.flatMap((path) => {
     const isFilled = path.place.kind === "volume" && facts.volumes.has(path.place.name);
-    return path.problem === undefined || isFilled ? [] : [{ path, reason: path.problem }];
+    const reason = isFilled ? checkEdits(path, facts) : path.problem;
+    return reason === undefined ? [] : [{ path, reason }];
   });
   if (errors.length > 0) return fail(errors);
   const record = new Map(paths.map((path) => [path.key, toStoredPath(path, facts)]));
   return ok({ paths, record, fills: listFills(paths, facts) });
 }
 
-/** A volume's digest stays that of the files that filled it. */
+/** A volume's digests stay those of the files that filled it. */
 function toStoredPath(path: PlannedPath, facts: PathFacts): StoredPath {
-  const { digest } = findFilledRecord(path, facts) ?? path;
-  return { ...path.place, ...(digest !== undefined && { digest }) };
+  const { place, digest } = path;
+  const tracked = place.kind === "volume" && { tracked: digestTrackedFiles(path, facts) };
+  return findFilledRecord(path, facts) ?? { ...place, ...(digest && { digest }), ...tracked };
+}
+
+/** P8, for a volume that exists. */
+function checkEdits(path: PlannedPath, facts: PathFacts): string | undefined {
+  const { key, place, label, uses, digest } = path;
+  const filled = findFilledRecord(path, facts);
+  if (label || uses.length === 0 || (digest && digest === filled?.digest)) return undefined;
+  const now = digestTrackedFiles(path, facts, filled !== undefined);
+  // A path that an earlier release deployed only warns. So does a new part of a known volume.
+  const isKnown = [...facts.stored.values()].some(({ name }) => name === place.name);
+  if (now === "" || (isKnown && now === (filled?.tracked ?? now))) return undefined;
+  const cause = filled
+    ? "has edits that would not be sent"
+    : "may differ from an earlier deployment";
+  const [root] = path.entries;
+  const other = root?.isKey ? "secret" : "bundle";
+  return (
+    `${key} ${cause}: volume ${place.name} exists, and is never overwritten\n` +
+    `To send the files, read-only, ${suggestKind(path, guessReadOnly(path, facts) ?? other)}.\n` +
+    `To keep the volume as it is, ${suggestKind(path, "volume")}.`
+  );
+}
+
+/**
+ * Returns "" if git tracks only placeholders. Where git cannot tell, `mayGuess` counts all files that
+ * could be code. It leaves out times, which are new in each checkout. A key file adds its size (P5).
+ */
+function digestTrackedFiles(path: PlannedPath, facts: PathFacts, mayGuess = true): string {
+  const { source, inner } = path;
+  const emptied = inner.flatMap((other) => findSubpath(source, other.source) ?? []);
+  const scan = facts.scan(source, { emptied, isBundle: false });
+  const all = new Set(scan.entries.map((entry) => entry.path));
+  const isDoubtful = mayGuess && guessPathKind(path, { ...scan, tracked: all }) !== "volume";
+  const only = [...(scan.tracked ?? (isDoubtful ? all : []))]
+    .filter((name) => !emptied.some((other) => `${name}/`.startsWith(`${other}/`)))
+    .filter((name) => !PLACEHOLDER_NAME.test(posix.basename(name)));
+  const files = facts
+    .scan(source, { emptied, isBundle: false, only: only.sort() })
+    .entries.filter(({ kind }) => kind === "file" || kind === "link")
+    .map((entry) => (entry.isKey ? { ...entry, detail: String(entry.bytes) } : entry));
+  return files.length === 0 ? "" : digestEntries(path, files);
+}
+
+/** Nothing that looks like data is suggested for a config or a bundle, which are not encrypted. */
+function guessReadOnly(path: PlannedPath, facts: PathFacts): PathKind | undefined {
+  const uses = path.uses.map((use) => ({ ...use, access: "ro" as const }));
+  const scan = facts.scan(path.source, { emptied: [], isBundle: true });
+  const kind = guessPathKind({ ...path, uses }, scan);
+  return kind === "volume" ? undefined : kind;
 }
 
 function findFilledRecord({ key, place }: PlannedPath, facts: PathFacts): StoredPath | undefined {
@@ -138,18 +192,15 @@ function warnOfNewKind({ key, source, place }: PlannedPath, facts: PathFacts): r
 }
 
 function warnOfUnsentData(path: PlannedPath, facts: PathFacts): readonly string[] {
-  const { key, source, place, digest, problem } = path;
+  const { key, place, digest, problem } = path;
   if (problem !== undefined) {
     return [`${key} was not compared with volume ${place.name}: ${problem.split("\n")[0]}`];
   }
   const filled = findFilledRecord(path, facts);
   if (digest === undefined || digest === filled?.digest) return [];
-  // Nothing that looks like data is suggested for a config or a bundle, which are not encrypted.
-  const uses = path.uses.map((use) => ({ ...use, access: "ro" as const }));
-  const scan = facts.scan(source, { emptied: [], isBundle: true });
-  const kind = guessPathKind({ ...path, uses }, scan);
+  const kind = guessReadOnly(path, facts);
   const remedy =
-    kind === "volume"
+    kind === undefined
       ? ""
       : `\nIf it is configuration or code that no service writes to, ${suggestKind(path, kind)}.`;
   const cause = filled === undefined ? "was not sent" : "has local changes that were not sent";
@@ -166,4 +217,24 @@ function warnOfBind(path: PlannedPath, facts: PathFacts): readonly string[] {
     `${key} stays a bind mount, but no node has ${place.name}\nCreate it on the nodes.` +
       (canSend ? ` To send it as a ${guess} instead, ${suggestKind(path, guess)}.` : ""),
   ];
+}
+
+/** What programs print when they cannot write a file, or replace one that is mounted. */
+const WRITE_ERROR =
+  /read.?only|EROFS|EACCES|EBUSY|permission denied|resource busy|writ(?:e?able|e)/i;
+
+/** Gives the label for each path that became read-only, if a failed task seems to write there. */
+export function adviseOnReadOnlyPaths(
+  paths: PathPlan["paths"],
+  service: string,
+  output: readonly string[],
+): string {
+  const lines = paths.flatMap((path) => {
+    const { key, place, uses } = path;
+    const use = uses.find((other) => other.service === service && other.access !== "ro");
+    if (use === undefined || place.kind === "volume" || place.kind === "bind") return [];
+    const remedy = `If the program writes there, ${suggestKind(path, "volume")}.`;
+    return `\n${key} is a ${place.kind}, so ${use.target} is read-only. ${remedy}`;
+  });
+  return WRITE_ERROR.test(output.join()) ? lines.join("") : "";
 }

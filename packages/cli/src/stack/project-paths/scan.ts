@@ -4,7 +4,9 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
 import { readBundleIgnoreFile } from "@skein/common/system/bundle/list-directory";
+import { decodeFileName, encodeFileName, readLinkTarget } from "@skein/common/system/fs/file-names";
 import type { PathEntry, PathScan } from "./entries.ts";
+import { listTrackedFiles } from "./git.ts";
 import { isKeyFile } from "./guess.ts";
 import { PATH_ENTRIES_MAX, PATH_VOLUME_BYTES_MAX, SCANNED_FILE_BYTES_MAX } from "./limits.ts";
 
@@ -13,6 +15,8 @@ export interface ScanOptions {
   readonly emptied: readonly string[];
   /** Leaves out `.git` and what `.skeinignore` names. */
   readonly isBundle: boolean;
+  /** Reads only these subpaths, and hashes them whatever their size. */
+  readonly only?: readonly string[];
 }
 
 export type PathScanner = (source: string, options: ScanOptions) => PathScan;
@@ -28,13 +32,12 @@ export async function createPathScanner(
     await Promise.all(sources.map(async (at) => [at, await readBundleIgnoreFile(at)] as const)),
   );
   const scans = new Map<string, PathScan>();
-  return (source, { emptied, isBundle }) => {
-    const id = JSON.stringify([source, emptied, isBundle]);
-    const ignored = isBundle ? rules.get(source) : undefined;
+  return (source, options) => {
+    const id = JSON.stringify([source, options]);
+    const ignored = options.isBundle ? rules.get(source) : undefined;
     const isIgnored = (path: string): boolean =>
       ignored?.ok === true && ignored.value.ignores(path);
-    const scan =
-      scans.get(id) ?? scanPath(source, { emptied: new Set(emptied), isIgnored, keyFiles });
+    const scan = scans.get(id) ?? scanPath(source, { ...options, isIgnored, keyFiles });
     scans.set(id, scan);
     const [root] = scan.entries;
     if (ignored?.ok !== false || root?.kind !== "directory") return scan;
@@ -43,55 +46,79 @@ export async function createPathScanner(
   };
 }
 
-interface ScanRules {
-  readonly emptied: ReadonlySet<string>;
+interface ScanRules extends ScanOptions {
   readonly isIgnored: (path: string) => boolean;
   /** The files of the Compose file's own secrets, whatever their names. */
   readonly keyFiles: ReadonlySet<unknown>;
 }
 
-function scanPath(source: string, { emptied, isIgnored, keyFiles }: ScanRules): PathScan {
+function scanPath(source: string, rules: ScanRules): PathScan {
   const entries: PathEntry[] = [];
-  const pending = [""];
+  const unlisted: PathEntry[] = [];
+  const paths = rules.only ?? listPaths(source, rules, unlisted);
+  let isTruncated = paths.length > PATH_ENTRIES_MAX;
   let bytes = 0;
-  for (let path = pending.pop(); path !== undefined; path = pending.pop()) {
-    if (entries.length > PATH_ENTRIES_MAX) return { entries, isTruncated: true };
-    const absolute = join(source, path);
+  for (const path of paths) {
     try {
-      // A bind mount follows a link that is its source.
-      const stats = path === "" ? fs.statSync(absolute) : fs.lstatSync(absolute);
-      if (path !== "" && isIgnored(stats.isDirectory() ? `${path}/` : path)) continue;
-      const isEmptied = emptied.has(path);
-      const names = stats.isDirectory() && !isEmptied ? fs.readdirSync(absolute) : [];
-      const entry = readEntry(absolute, stats, { path, isEmptied, isKey: keyFiles.has(absolute) });
+      const entry = readEntry(source, path, rules);
       entries.push(entry);
       bytes += entry.bytes;
-      if (bytes > PATH_VOLUME_BYTES_MAX) return { entries, isTruncated: true };
-      for (const name of names.sort().reverse()) pending.push(join(path, name));
     } catch (error) {
-      const code = String(Reflect.get(Object(error), "code"));
-      if (path !== "" || code !== "ENOENT") entries.push(toUnreadable(path, code));
+      const entry = toUnreadable(path, Object(error).code);
+      if (path === "" && entry.detail === "ENOENT") return { entries, isTruncated };
+      entries.push(entry);
     }
+    isTruncated ||= bytes > PATH_VOLUME_BYTES_MAX;
+    if (isTruncated) break;
   }
-  return { entries, isTruncated: false };
+  const tracked = rules.only ? undefined : listTrackedFiles(source, entries[0]?.kind === "file");
+  return { entries: [...entries, ...unlisted], isTruncated, tracked };
 }
 
-function readEntry(
-  absolute: string,
-  stats: fs.Stats,
-  known: { readonly path: string; readonly isEmptied: boolean; readonly isKey: boolean },
-): PathEntry {
-  const { path, isEmptied } = known;
+/** Reads only names, so too many files are refused quickly. Adds its failures to `unlisted`. */
+function listPaths(source: string, rules: ScanRules, unlisted: PathEntry[]): readonly string[] {
+  const paths: string[] = [];
+  const visit = (path: string, isDirectory: boolean): void => {
+    if (paths.push(path) > PATH_ENTRIES_MAX || !isDirectory || rules.emptied.includes(path)) return;
+    try {
+      const found = fs
+        .readdirSync(encodeFileName(join(source, path)), {
+          withFileTypes: true,
+          encoding: "buffer",
+        })
+        .map((entry) => ({ entry, name: decodeFileName(entry.name) }))
+        .sort((a, b) => (a.name < b.name ? -1 : 1));
+      for (const { entry, name } of found) {
+        const inner = join(path, name);
+        if (!rules.isIgnored(entry.isDirectory() ? `${inner}/` : inner)) {
+          visit(inner, entry.isDirectory());
+        }
+      }
+    } catch (error) {
+      const { code } = Object(error);
+      if (code !== "ENOTDIR") unlisted.push(toUnreadable(path, code));
+    }
+  };
+  visit("", true);
+  return paths;
+}
+
+function readEntry(source: string, path: string, rules: ScanRules): PathEntry {
+  const absolute = join(source, path);
+  const encoded = encodeFileName(absolute);
+  // A bind mount follows a link that is its source.
+  const stats = path === "" ? fs.statSync(encoded) : fs.lstatSync(encoded);
   const { uid, gid, size, mtimeMs: modifiedMs } = stats;
   const plain = { path, mode: stats.mode & 0o7777, uid, gid, modifiedMs };
   const empty = { ...plain, bytes: 0, isKey: false, detail: "" };
   if (stats.isDirectory()) return { ...empty, kind: "directory" };
-  if (stats.isSymbolicLink()) return { ...empty, kind: "link", detail: fs.readlinkSync(absolute) };
-  if (isEmptied) return { ...empty, kind: "file" };
+  if (stats.isSymbolicLink()) return { ...empty, kind: "link", detail: readLinkTarget(absolute) };
+  if (rules.emptied.includes(path)) return { ...empty, kind: "file" };
   if (!stats.isFile()) return { ...empty, kind: "special" };
-  fs.accessSync(absolute, fs.constants.R_OK);
-  const data = size > SCANNED_FILE_BYTES_MAX ? undefined : fs.readFileSync(absolute);
-  const isKey = known.isKey || isKeyFile(absolute, data?.toString("latin1") ?? "");
+  fs.accessSync(encoded, fs.constants.R_OK);
+  const data = size > SCANNED_FILE_BYTES_MAX && !rules.only ? undefined : fs.readFileSync(encoded);
+  const text = data?.toString("latin1", 0, SCANNED_FILE_BYTES_MAX) ?? "";
+  const isKey = rules.keyFiles.has(absolute) || isKeyFile(absolute, text);
   // The fingerprint reaches the revision, where a hash would let a reader test guessed passwords.
   const detail =
     data === undefined || (isKey && size > 0)

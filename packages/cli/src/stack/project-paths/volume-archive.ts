@@ -1,8 +1,9 @@
 /** Packs the paths of a volume as the archive that `skein volume restore` sends. */
 import { createReadStream } from "node:fs";
 import { posix } from "node:path";
-import { pipeline } from "node:stream/promises";
 import { createTarStream } from "@skein/common/system/bundle/pack";
+import { encodeFileName } from "@skein/common/system/fs/file-names";
+import { addTarEntry } from "@skein/common/system/fs/tar-entry";
 import type { PlannedPath } from "./contents.ts";
 import type { PathEntry } from "./entries.ts";
 
@@ -18,27 +19,22 @@ export function packVolumePaths(
 ): AsyncIterable<Uint8Array> {
   const createdAt = Date.now();
   return createTarStream(async (pack) => {
-    const append = (header: Parameters<typeof pack.entry>[0], data = "") =>
-      new Promise<void>((resolve, reject) => {
-        pack.entry(header, data, (error) => (error ? reject(error) : resolve()));
-      });
     for (const [name, { entry, source }] of listArchiveEntries(parts, createdAt)) {
-      const { kind, mode, uid, gid, bytes, detail } = entry;
-      const header = { name, mode, uid, gid, mtime: new Date(entry.modifiedMs) };
-      if (kind === "directory") await append({ ...header, type: "directory" });
-      else if (kind === "link") await append({ ...header, type: "symlink", linkname: detail });
-      else if (bytes === 0) await append(header);
-      else await pipeline(readWhole(source, bytes), pack.entry({ ...header, size: bytes }));
+      const { kind, mode, uid, gid, bytes: size, detail: linkname } = entry;
+      const header = { name, mode, uid, gid, size, mtime: new Date(entry.modifiedMs) };
+      if (kind === "directory") await addTarEntry(pack, { ...header, type: "directory" });
+      else if (kind === "link") await addTarEntry(pack, { ...header, type: "symlink", linkname });
+      else await addTarEntry(pack, header, size === 0 ? [] : readWhole(source, size));
     }
     // It comes last, because a node takes an archive that has it for complete.
-    await append({ name: "volume.json", mode: 0o600 }, JSON.stringify({ createdAt, labels }));
+    pack.entry({ name: "volume.json", mode: 0o600 }, JSON.stringify({ createdAt, labels }));
   });
 }
 
 /** A file that grows or shrinks ends the stream with the reason. */
 async function* readWhole(source: string, bytes: number): AsyncIterable<Uint8Array> {
   let count = 0;
-  for await (const chunk of createReadStream(source)) {
+  for await (const chunk of createReadStream(encodeFileName(source))) {
     count += chunk.length;
     if (count > bytes) break;
     yield chunk;

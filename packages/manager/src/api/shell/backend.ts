@@ -17,6 +17,7 @@ import type { ReplicationError } from "../../replication/errors.ts";
 import type { ReplicationAccess } from "../../replication/shell/access.ts";
 import type { UnavailablePort } from "../../replication/shell/port-check.ts";
 import type { CommandError, CommandResult } from "../../store/command.ts";
+import type { Store } from "../../store/store.ts";
 import type { RowChange } from "../../store/view.ts";
 import type { CaServer } from "../../trust/ca-server.ts";
 import type { OwnIdentity } from "../../trust/own-identity.ts";
@@ -65,6 +66,7 @@ export interface ApiBackend extends ReplicationAccess {
   checkPort(port: number, hostAddress?: string): Promise<UnavailablePort | undefined>;
   /** The store's earlier result for this request, if it is still remembered (`Store.requests`). */
   findResult(request: RequestId): Result<CommandResult, CommandError> | undefined;
+  readonly rehearse: Store["rehearse"];
   /** The store's state as of this call, serialized lazily (`Store.snapshotSlices`). */
   snapshot(): Iterable<Uint8Array>;
   /** The changes this manager remembers, oldest first. */

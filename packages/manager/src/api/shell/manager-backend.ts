@@ -64,6 +64,7 @@ export function createApiBackend(options: ApiBackendOptions): ApiBackend {
     },
     checkPort: (port, hostAddress) =>
       checkPortIsFree(config, manager.view.cluster?.publishAddresses, { port, hostAddress }),
+    rehearse: (command) => manager.store.rehearse(command),
     findResult: (request) => manager.store.requests.find(request),
     snapshot: () => manager.store.snapshotSlices(),
     changes: () => manager.store.changes(),

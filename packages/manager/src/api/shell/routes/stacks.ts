@@ -10,7 +10,6 @@ import { json, orThrow, type Reply, typedJson } from "@skein/common/system/http/
 import { encode } from "@skein/common/wire/codec";
 import type { CommandOf } from "../../../store/command.ts";
 import { listWrittenSpecs } from "../../../store/command-version.ts";
-import { listPortWrites, validatePortLimit } from "../../port-limit.ts";
 import { listDeployedDigests } from "../../spec-digests.ts";
 import { planStackDeployment, planStackRemoval, type StackDeployment } from "../../stack/deploy.ts";
 import { listStacks, stackToJson } from "../../stack/list.ts";
@@ -25,6 +24,7 @@ import { readImageVolumeWarnings } from "../../volumes/shell/image-warnings.ts";
 import type { ApiBackend } from "../backend.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { withAdmittedPorts } from "../port-admission.ts";
+import { requestFailureReply } from "../reply.ts";
 import { type ApiRequest, getParameter, jsonBody } from "../request.ts";
 import { validateServiceSecrets } from "../service-secrets.ts";
 import { createSecretCipher, getKeyring } from "./secrets.ts";
@@ -137,12 +137,14 @@ async function deploy(
   };
   if (command === undefined) return done();
 
-  if (dry) {
-    orThrow(validatePortLimit(backend.view, { what, writes: listPortWrites(command) }));
-    return done();
-  }
   return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
     const operation = `deployment of stack ${stackRequest.name}`;
+    if (dry) {
+      const refusal = backend.rehearse(command);
+      // The client pushes the bundles of its paths only after a dry run.
+      const isRefused = refusal !== undefined && refusal.code !== "bundle-not-found";
+      return isRefused ? requestFailureReply(refusal, request, operation) : done();
+    }
     const ahead = await writeFilesAhead(backend, request, { command, operation });
     if (!ahead.ok) return ahead.error;
     // If configs and secrets were written in advance, plan again: they now match by their contents.

@@ -1,0 +1,29 @@
+/** Asks git which files it tracks. It reads only the index, so a shallow clone is enough. */
+import { spawnSync } from "node:child_process";
+import { basename, dirname } from "node:path";
+import { decodeFileName } from "@skein/common/system/fs/file-names";
+
+/**
+ * Returns paths relative to `source`, which is itself "" if it is a file. Returns undefined if git
+ * cannot tell: it is not installed, or the path is in no repository.
+ *
+ * The repository's config must not run programs. `ls-files` could start a file system monitor, or
+ * a transport that fetches a missing object, so both are turned off. That also makes it safe to
+ * read the checkout of another user, as a CI job in a container must.
+ */
+export function listTrackedFiles(source: string, isFile: boolean): ReadonlySet<string> | undefined {
+  const [directory, name] = isFile ? [dirname(source), basename(source)] : [source, "."];
+  const options = ["-c", "core.fsmonitor=", "-c", "safe.directory=*", "--literal-pathspecs"];
+  const args = ["-C", directory, ...options, "ls-files", "-z", "--recurse-submodules", "--", name];
+  // A git hook that deploys has variables that would select another repository or index.
+  const env = { PATH: process.env["PATH"], HOME: process.env["HOME"], GIT_ALLOW_PROTOCOL: "" };
+  const { status, stdout } = spawnSync("git", args, { env, maxBuffer: Infinity });
+  if (status !== 0) return undefined;
+  const paths = stdout.toString("latin1").split("\0").slice(0, -1);
+  return new Set(paths.map((path) => (isFile ? "" : decodePath(path))));
+}
+
+/** A scan decodes each name on its own. */
+function decodePath(latin1: string): string {
+  return latin1.replaceAll(/[^/]+/g, (name) => decodeFileName(Buffer.from(name, "latin1")));
+}
