@@ -106,6 +106,18 @@ for (const uid of selectRows({ full: [NOBODY], long: [undefined] })) {
       expect(await eventually("client.1", wget(...names))).to.equal("2\n2\n2\n");
     });
 
+    it("lets members reach each other by service name before they are healthy", async () => {
+      const member = (name: string, node: string, peer: string) => {
+        const check = [`--health-cmd=${wget(peer)}`, "--health-interval=300ms"];
+        const patience = ["--health-start-period=5m", "--health-start-interval=300ms"];
+        return create(name, node, ...check, ...patience, ...IMAGE, "sh", "-c", WEB);
+      };
+      await Promise.all([member("m1", "worker-1", "m2"), member("m2", "worker-2", "m1")]);
+      // These names resolve only to healthy tasks.
+      expect(await eventually("client.1", wget("tasks.m1", "tasks.m2"))).to.equal("1\n1\n");
+      await cluster.skein("service", "rm", "m1", "m2");
+    });
+
     it("answers at 127.0.0.11 over UDP and TCP, beside a program on port 53", async () => {
       const script = `require("dgram").createSocket("udp4").bind(53).unref();
         require("net").createServer().listen(53).unref();

@@ -37,6 +37,8 @@ export const backendSchema = v.object({
   closedPorts: v.exactOptional(v.array(count)),
   /** On the loopback plane: frames reach the task. Each node adds this from gossip. */
   framed: v.exactOptional(v.literal(true)),
+  /** An expected task that has never been in rotation. Each node adds this from gossip. */
+  starting: v.exactOptional(v.literal(true)),
 });
 
 /** A service's attachment to an overlay network, which decides what its names resolve to. */

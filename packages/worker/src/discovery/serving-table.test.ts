@@ -164,6 +164,7 @@ describe("tasks on overlay networks in the serving table", () => {
     const served = serve(member({ "task/t3": "[0,0]" }));
     expect(served?.backends).to.deep.equal(t1);
     expect(served?.expected?.map((backend) => backend.taskId)).to.deep.equal(["t2", "t3"]);
+    expect(served?.expected?.map((backend) => backend.starting)).to.deep.equal([true, undefined]);
   });
 
   for (const [hosts, framed] of [

@@ -14,7 +14,8 @@
  *       only while this node's own data plane cannot reach that node.
  *   V5. This node's host-mode routes are served whichever table wins.
  *   V6. A listed task on an overlay network that is not served stays in `expected`, so that its
- *       address has a route. Members of a cluster must meet before they are healthy.
+ *       address has a route. It is marked `starting` if it has never been in rotation and its node is
+ *       up. Members of a cluster must meet before they are healthy.
  *   V7. A task is `framed` only if its node says so, and if the IPv4 addresses of that node and of
  *       this one identify them. A frame names its two hosts by address.
  */
@@ -129,9 +130,11 @@ function toServedRoute(
   const serve = (task: RouteBackend, serveUnknown: boolean): readonly RouteBackend[] => {
     const listed = markFramed(clearOwnSuspicion(gossip, task));
     const backend = applyGossip(gossip, listed, serveUnknown);
-    if (backend === undefined && listed.networks !== undefined) unserved.push(listed); // V6
-    if (backend === undefined) return [];
     const isDown = listed.suspect === "node" || members.get(listed.nodeId)?.state === "dead";
+    if (backend === undefined || backend.starting) {
+      if (listed.networks !== undefined) unserved.push(isDown ? listed : (backend ?? listed)); // V6
+      return [];
+    }
     if (!isDown) return [backend];
     return isReachable(backend) ? [suspected(backend, "node")] : [];
   };
@@ -195,7 +198,7 @@ function applyGossip(
 ): RouteBackend | undefined {
   const { spaces } = gossip.inspect();
   const endpoint = decodeTaskEndpoint((key) => spaces.value(backend.nodeId, key), backend.taskId);
-  if (endpoint === undefined) return serveUnknown ? backend : undefined;
+  if (endpoint === undefined) return serveUnknown ? backend : { ...backend, starting: true };
   const { state, draining, listens, closedPorts } = endpoint;
   if (state === "out" || draining) return undefined;
   const known = {

@@ -1,9 +1,9 @@
 /**
  * Round robin in the kernel: nftables chains and maps that list the tasks behind each virtual
  * address and port, and behind each published port. On a port that no task is known to listen on,
- * a virtual address leads to all tasks, so the port works as soon as it is open. A published port
- * that needs more than plain forwarding, or has no tasks, is left to the node's listener
- * (docs/internals/ingress.md).
+ * a virtual address leads to all tasks, so the port works as soon as it is open. Without a task
+ * that serves, it leads to those that start. A published port that needs more than plain
+ * forwarding, or has no tasks, is left to the node's listener (docs/internals/ingress.md).
  */
 import type { NetworkId } from "@skein/common/ids";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
@@ -67,7 +67,11 @@ export class NftBalancingChains {
     return tasks.some((task) => task.taskId === backend.taskId && !task.draining);
   }
 
-  #addVirtual({ names }: ServiceRoute, backends: readonly RouteBackend[]): void {
+  #addVirtual({ names, expected = [] }: ServiceRoute, backends: readonly RouteBackend[]): void {
+    const starting =
+      backends.length > 0
+        ? []
+        : this.#listDirect(expected.filter((task) => task.starting && this.#isServing(task)));
     for (const { networkId, vip } of names?.attachments ?? []) {
       if (vip === undefined || !this.#networks.has(networkId)) continue;
       this.#vips.push(vip);
@@ -82,14 +86,25 @@ export class NftBalancingChains {
         const chosen = selectPreferredBackends(
           backends.filter(({ listens = [] }) => listens.includes(port)),
         );
+        // The node's process chooses among the relayed tasks.
         const direct = this.#listDirect(chosen);
-        const chain = this.#chain("tcp", at(direct), chosen.length - direct.length);
+        const relayed = chosen.length - direct.length;
+        const share = `numgen inc mod ${chosen.length} < ${relayed} ${RELAY_RULE} accept`;
+        const chain = this.#chain("tcp", at(direct), relayed > 0 ? [share] : []);
         this.#virtual.push(`${vip} . tcp . ${port} : goto ${chain}`);
         this.#listened.push(`${vip} . ${port}`);
       }
-      const all = at(selectPreferredBackends(this.#listDirect(backends)));
+      const all = at([...selectPreferredBackends(this.#listDirect(backends)), ...starting]);
+      // A starting task that looks for peers to join must not find itself (R6 in resolve.ts).
+      const seekers = at(
+        starting.filter(({ nodeId }) => all.length > 1 && nodeId === this.#input.node.id),
+      );
       for (const protocol of all.length === 0 ? [] : ["tcp", "udp"]) {
-        this.#anyPort.push(`${vip} . ${protocol} : goto ${this.#chain(protocol, all)}`);
+        const first = seekers.map((own) => {
+          const others = all.filter((address) => address !== own);
+          return `ip saddr ${own} goto ${this.#chain(protocol, others)}`;
+        });
+        this.#anyPort.push(`${vip} . ${protocol} : goto ${this.#chain(protocol, all, first)}`);
       }
     }
   }
@@ -117,17 +132,13 @@ export class NftBalancingChains {
     }
   }
 
-  /**
-   * Returns a round-robin chain over `targets` and a number of `relayed` tasks, among which the
-   * node's process chooses. Equal chains are shared.
-   */
-  #chain(protocol: string, targets: readonly string[], relayed = 0): string {
+  /** Returns a round-robin chain over `targets`, after the rules `first`. Equal chains are shared. */
+  #chain(protocol: string, targets: readonly string[], first: readonly string[] = []): string {
     const entries = targets.map((target, index) => `${index} : ${target}`).join(", ");
     const isHasty = protocol === "tcp" && this.#input.hasCtTimeout === true;
-    const share = `numgen inc mod ${targets.length + relayed} < ${relayed}`;
     const choice = `numgen inc mod ${targets.length} map { ${entries} }`;
     const rules = [
-      ...(relayed > 0 ? [`${share} ${RELAY_RULE} accept`] : []),
+      ...first,
       ...(isHasty ? ['ct timeout set "hasty"'] : []),
       `meta l4proto ${protocol} dnat ip to ${choice}`,
     ];

@@ -166,6 +166,18 @@ describe("rules of the kernel plane", () => {
     expect(elements("anyport", { routes })).to.deep.equal([]);
   });
 
+  it("lead a virtual address to starting tasks if none serves, and no task to itself", () => {
+    const expected = API.backends.map((backend) => ({ ...backend, starting: true as const }));
+    const routes = [{ ...API, backends: [], expected }];
+    expect(elements("anyport", { routes })).to.deep.equal(toAnyPort("10.65.130.2 or 10.65.130.3"));
+    expect(elements("published", { routes })).to.deep.equal([]);
+    const text = buildNftRules({ ...INPUT, routes });
+    const [, chain] = /ip saddr 10\.65\.130\.2 goto (\w+)/.exec(text) ?? [];
+    expect(text).to.match(new RegExp(`chain ${chain} \\{[^{]*\\{ 0 : 10.65.130.3 \\}`));
+    const mixed = [{ ...API, backends: API.backends.slice(1), expected: expected.slice(0, 1) }];
+    expect(elements("anyport", { routes: mixed })).to.deep.equal(toAnyPort("10.65.130.3"));
+  });
+
   it("use `ct timeout` only if the kernel has it", () => {
     expect(buildNftRules(INPUT)).to.not.include("ct timeout");
     expect(buildNftRules({ ...INPUT, hasCtTimeout: true })).to.include('ct timeout set "hasty"');
