@@ -72,7 +72,7 @@ describe("a deployment beside a service with a volume", () => {
 
   it("says once that each node has its own copy", () => {
     const causes = {
-      "a has several replicas": { replicas: 2, ...SHARED },
+      "a has several replicas": { replicas: 2, ...SHARED, task: { maxReplicasPerNode: 1 } },
       "a runs on every node": { mode: { kind: "global" } },
       "no node meets the constraints of a and db": on("w2"),
     } as const;
@@ -82,6 +82,12 @@ describe("a deployment beside a service with a volume", () => {
       ]);
     }
     expect(warn([mounting("web", "files", { replicas: 2 })])).to.deep.equal([]);
+  });
+
+  it("gives the label that keeps replicas with one copy, and its risk", () => {
+    const [warning] = warn([mounting("a", "uploads", { replicas: 2 })]);
+    expect(warning).to.match(/separate directory.*volumes=shared.*unsafe for databases/);
+    expect(warn([mounting("a", "uploads", { replicas: 2, ...SHARED })])).to.deep.equal([]);
   });
 
   it("warns of a second copy of the same program", () => {

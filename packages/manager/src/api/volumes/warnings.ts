@@ -3,6 +3,7 @@ import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import { findUnmetConstraint } from "../../leader/scheduler/constraint.ts";
+import { keepsReplicasTogether, mayShareCopies } from "../../leader/volumes/select-copies.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ClusterView } from "../../store/view.ts";
 import {
@@ -10,10 +11,17 @@ import {
   listWritableSources,
   withServiceName,
 } from "../../store/volumes/mounts.ts";
-import { needsExclusiveVolumes, overlapsOnVolumes } from "../../store/volumes/policy.ts";
+import {
+  isPinnedToVolumes,
+  needsExclusiveVolumes,
+  overlapsOnVolumes,
+} from "../../store/volumes/policy.ts";
 import { listSnapshotWarnings } from "./snapshot-rules.ts";
 
 const ALLOW = "If that is safe for its files, add the service label skein.update.volumes=shared";
+const SHARE =
+  ". To keep them with one copy, add the service label skein.update.volumes=shared before you " +
+  "add replicas. That is unsafe for databases";
 
 export function describeOverlap({ update, rollback, task }: ServiceSpec): string {
   const isUpdate = update !== undefined && update.order !== "stop-first";
@@ -87,7 +95,10 @@ export function explainSeveralCopies(
   for (const [at, spec] of users.entries()) {
     if (eligible[at]?.size === 1 && spec.task.constraints.length > 0) continue;
     if (spec.mode.kind.startsWith("global")) return `${spec.name} runs on every node`;
-    if (countReplicas(spec) > 1) return `${spec.name} has several replicas`;
+    if (countReplicas(spec) <= 1) continue;
+    const mayShare = isPinnedToVolumes(spec) && mayShareCopies(view, spec);
+    if (!mayShare || !keepsReplicasTogether(view, spec))
+      return `${spec.name} has several replicas${mayShare ? SHARE : ""}`;
   }
   const [first, ...others] = eligible.filter(({ size }) => size > 0);
   if (!first || [...first].some((node) => others.every((nodes) => nodes.has(node)))) {

@@ -21,7 +21,7 @@ import {
   getVolumeSlot,
   listCopies,
 } from "../../store/volumes/copies.ts";
-import { needsExclusiveVolumes } from "../../store/volumes/policy.ts";
+import { findOwnerSpec, needsExclusiveVolumes } from "../../store/volumes/policy.ts";
 import { addSlots } from "../../store/volumes/writes.ts";
 import { explainNodeRejection } from "../scheduler/explain-node.ts";
 import type { NodeCandidate } from "../scheduler/filter.ts";
@@ -34,7 +34,12 @@ import {
 import type { PlacementTracker, TaskPlacement } from "../scheduler/placement-tracker.ts";
 import { listBindPreferences, type NodeTest } from "./bind-preferences.ts";
 import type { CopyChoices, CopyLookup } from "./select-copies.ts";
-import { listCommonNodes, listNodePreferences, selectCopies } from "./select-copies.ts";
+import {
+  keepsReplicasTogether,
+  listCommonNodes,
+  listNodePreferences,
+  selectCopies,
+} from "./select-copies.ts";
 
 const STILL_STOPPING = "the previous task is still stopping there";
 
@@ -60,6 +65,9 @@ export class VolumePlacer {
   ): readonly TaskPlacement[] {
     const view = this.#view;
     if (listPinningData(view, group.first).length === 0) return this.#record(placeFreely(group));
+    // The first replica creates the copy that the others follow.
+    if (group.tasks.length > 1 && keepsReplicasTogether(view, findOwnerSpec(view, group.first)))
+      return group.tasks.flatMap((task) => this.place({ ...group, tasks: [task] }, placeFreely));
     const pipeline = buildPipeline(view, group.first);
     const nodes = new Map(this.#tracker.candidates(group.first).map((row) => [row.info.id, row]));
     const placements: TaskPlacement[] = [];

@@ -63,3 +63,39 @@ describe("the choice among a volume's copies", () => {
     expect(requiredVolumes).to.deep.equal([{ name: "data", identity: "new" }]);
   });
 });
+
+describe("replicas that share their files", () => {
+  const labels = { "skein.update.volumes": "shared" };
+  const countNodes = (cluster: VolumeCluster) =>
+    new Set([1, 2, 3].map((slot) => cluster.where("web", slot))).size;
+
+  it("start on one node, and stay there when they are scaled", () => {
+    const cluster = new VolumeCluster();
+    cluster.add("web", "uploads cache", { labels, replicas: 2 });
+    const node = cluster.where("web");
+    cluster.change("web", { replicas: 3 });
+    expect([2, 3].map((slot) => cluster.where("web", slot))).to.deep.equal([node, node]);
+  });
+
+  it("wait for the node with the files instead of starting on an empty copy", () => {
+    const cluster = new VolumeCluster();
+    cluster.runOn("w2", "web", "uploads", { labels });
+    cluster.down("w2");
+    cluster.change("web", { replicas: 2 });
+    expect(cluster.where("web", 2)).to.match(/^waiting for volume uploads on w2/);
+  });
+
+  it("spread if their placement says so, or if an earlier release created the service", () => {
+    for (const [version, volume, shape] of [
+      [13, "uploads", { labels }],
+      [undefined, "uploads{{.Task.Slot}}", { labels }],
+      [undefined, "uploads", { labels, task: { maxReplicasPerNode: 1 } }],
+      [undefined, "uploads", { labels: { ...labels, "skein.placement.strategy": "spread" } }],
+      [undefined, "uploads", { labels: { ...labels, "skein.placement.volumes": "failover" } }],
+    ] as const) {
+      const cluster = new VolumeCluster(version);
+      cluster.add("web", volume, { ...shape, replicas: 3 });
+      expect(countNodes(cluster), JSON.stringify([version, volume, shape])).to.equal(3);
+    }
+  });
+});

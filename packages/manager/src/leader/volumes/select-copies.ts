@@ -2,11 +2,12 @@
  * Decides which copies a task must use (docs/internals/volumes.md).
  *
  * Invariant V4: a task gets a new copy of a volume that has data only if the specs ask for several
- * nodes: it is global, its service's other replicas have the existing copies, or its constraints
- * rule out a copy that another service uses.
+ * nodes: it is global, its service's other replicas have the existing copies and do not share them,
+ * or its constraints rule out a copy that another service uses.
  */
 import type { NodeId } from "@skein/common/ids";
 import { isBindName } from "@skein/common/model/bind-label";
+import { hasFeature } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
@@ -64,25 +65,49 @@ export function listCommonNodes([first = [], ...rest]: CopyChoices): readonly No
     .filter((id) => rest.every((copies) => copies.some(({ nodeId }) => nodeId === id)));
 }
 
+/**
+ * True if the service's replicas share one copy of each volume, as those of Docker Compose do. A
+ * placement that spreads them wins, and so does a port that only one task per node can have.
+ */
+export function keepsReplicasTogether(view: ClusterView, spec: ServiceSpec | undefined): boolean {
+  return spec?.labels["skein.update.volumes"] === "shared" && mayShareCopies(view, spec);
+}
+
+/** True if the label would have that effect. The service may not be stored yet. */
+export function mayShareCopies(view: ClusterView, spec: ServiceSpec): boolean {
+  const { name, mode, task, ports, labels } = spec;
+  const service = view.serviceByName(name);
+  const isNew = service ? service.programDefaults : hasFeature(view.cluster, "realPrograms");
+  const spreads = task.spread.length > 0 || labels["skein.placement.strategy"] === "spread";
+  const needsOwnNode =
+    task.maxReplicasPerNode || task.hostNetwork || ports.some((port) => port.mode === "host");
+  return isNew === true && mode.kind === "replicated" && !spreads && !needsOwnNode;
+}
+
 /** True if several replicas mount this very name, and so cannot all follow one copy. */
 function isSpread(view: ClusterView, task: Task, name: string): boolean {
-  const mode = findOwnerSpec(view, task)?.mode;
-  const hasReplicas = mode?.kind === "replicated" && mode.replicas > 1;
+  const spec = findOwnerSpec(view, task);
+  if (spec?.mode.kind !== "replicated" || keepsReplicasTogether(view, spec)) return false;
+  const hasReplicas = spec.mode.replicas > 1;
   return hasReplicas && (isBindName(name) || listVolumeSources(task.spec).includes(name));
 }
 
 /** The copies that a slot without one of its own should take, in groups, best first (V4). */
 function rankCopies(view: ClusterView, task: Task, copies: readonly VolumeCopy[]): CopyChoices {
-  const owner = findOwnerSpec(view, task)?.name ?? "";
-  const isTaken = (copy: VolumeCopy): boolean => getSlotServices(copy).has(owner);
+  const owner = findOwnerSpec(view, task);
+  const isTaken = (copy: VolumeCopy): boolean => getSlotServices(copy).has(owner?.name ?? "");
+  const { constraints } = getPlacementSpec(view, task);
+  const isAllowed = ({ nodeId }: VolumeCopy): boolean =>
+    admits(constraints, view.nodes.get(nodeId));
+  const shared = keepsReplicasTogether(view, owner) ? copies.filter(isTaken).filter(isAllowed) : [];
+  if (shared.length > 0) return [shared];
   const ranks = new Map(copies.map((copy) => [copy, rankCopy(view, task, copy)]));
   const hasCopy = copies.some(isTaken);
   const free = copies.filter((copy) => {
     const rank = ranks.get(copy);
     return rank === "renamed" || (!isTaken(copy) && !(hasCopy && rank === "lost"));
   });
-  const { constraints } = getPlacementSpec(view, task);
-  const allowed = free.filter(({ nodeId }) => admits(constraints, view.nodes.get(nodeId)));
+  const allowed = free.filter(isAllowed);
   const isAbandoned = (copy: VolumeCopy): boolean => !isUsedByOther(view, task, copy);
   // A renamed replica takes no other copy in place of its own: the one that was used last.
   const renamed = free.filter((copy) => ranks.get(copy) === "renamed");
