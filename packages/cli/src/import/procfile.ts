@@ -45,6 +45,6 @@ function toService(name: string, command: string, waits: boolean): YamlMap {
     env_file: [{ path: ".env", required: false }],
     ...(name === "web" ? { ports: [`\${PORT:-${WEB_PORT}}:${WEB_PORT}`] } : {}),
     ...(waits ? { depends_on: after } : {}),
-    ...(name === RELEASE ? { deploy: job } : {}),
+    ...(name === RELEASE ? { deploy: job } : { restart: "always" }),
   };
 }

@@ -7,6 +7,8 @@ import { scalarText } from "./tree.ts";
 import { parseDecimal, parseNanoCpus } from "./units.ts";
 
 export interface ComposeDeploy {
+  /** The service has no `deploy`, so it was written for Docker Compose. */
+  readonly isAbsent: boolean;
   readonly mode: SpecFields;
   readonly labels: Readonly<Record<string, string>>;
   readonly endpointMode: string | undefined;
@@ -24,6 +26,8 @@ export function readComposeDeploy(service: ComposeField): ComposeDeploy {
   const field = service.at("deploy");
   field.onlyKeys(listDeployKeys(""), "deploy");
   return {
+    // The command line adds a `deploy` for the placement of bind mounts.
+    isAbsent: field.isAbsent || field.at("x-generated").tree === true,
     mode: readMode(service),
     labels: readKeyValueMap(field.at("labels")),
     endpointMode: field.at("endpoint_mode").oneOf(["vip", "dnsrr"]),

@@ -106,7 +106,7 @@ export const COMPOSE_SERVICE_KEYS: Readonly<Record<string, ComposeKeySupport>> =
   pull_refresh_after: ignored(PULLED),
   read_only: yes(MOUNTS),
   restart: limited(
-    "no, on-failure[:N], always, unless-stopped; deploy.restart_policy takes precedence",
+    "no, on-failure[:N], always, unless-stopped; deploy.restart_policy takes precedence. Default: on-failure without deploy, else always",
   ),
   runtime: no("images are run by crun"),
   scale: limited("the same as deploy.replicas"),

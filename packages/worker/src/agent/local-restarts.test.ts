@@ -455,6 +455,23 @@ describe("a node that boots without a leader", () => {
     expect(states).to.deep.equal(["running", "shutdown"]);
   });
 
+  it("completes no service by an exit with 0 that a shutdown may have caused", () => {
+    const onFailure = { condition: "on-failure" } as const;
+    const states = [true, false].flatMap((restartable) => {
+      const published = assignment("t1", { address: "10.65.0.5", ports: [80] });
+      const task = service(onFailure, { ports: published.ports, restartable });
+      const draining = new Node(task);
+      draining.feed({ kind: "data-plane", message: { kind: "in-rotation", taskId: T1 } });
+      draining.feed({ kind: "leave", keepTasks: false, backWithinMs: 0, machineStops: true });
+      draining.exit(0);
+      return [draining.state(), rebooted(new Node(task), [{ ...LOST, exitCode: 0 }]).state()];
+    });
+    expect(states).to.deep.equal(["shutdown", "running", "complete", "complete"]);
+    const seed = new Node(service(onFailure));
+    seed.exit(0);
+    expect(rebooted(seed, [{ ...LOST, exitCode: 0 }]).state()).to.equal("complete");
+  });
+
   it("counts no failure for a task that crashes while its machine shuts down", () => {
     const node = new Node(
       service(undefined, assignment("t1", { address: "10.65.0.5", ports: [80] })),

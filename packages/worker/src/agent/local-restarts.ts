@@ -79,7 +79,8 @@ export class LocalRestarts {
       if (!task.isTerminal()) delete state.endedEarlier;
       if (!task.isTerminal()) clearRestartCause(state);
       else if (restart.cause === undefined) {
-        updateRestartRecord(state, { cause: process?.isLost === true ? "reboot" : "exit" });
+        const isLost = process?.isLost === true && task.status().state !== "complete";
+        updateRestartRecord(state, { cause: isLost ? "reboot" : "exit" });
       }
       state.isUnconfirmed = task.status().state === "assigned";
       this.setVolumes(taskId, restart.volumes === undefined ? process?.volumes : undefined);

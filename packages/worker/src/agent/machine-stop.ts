@@ -2,6 +2,7 @@
 import { isSingleton } from "@skein/common/model/singleton";
 import { TASK_STATES, type TaskState } from "@skein/common/model/task-state";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
+import type { ProcessEnd } from "./task-status.ts";
 
 /** At a shutdown of its machine, a task waits at most this long for its open requests. */
 const SHUTDOWN_DRAIN_MS_MAX = 10_000;
@@ -21,4 +22,13 @@ export function waitsForBoot(assignment: Assignment | undefined, state: TaskStat
   if (assignment?.spec.restart?.condition !== "none") return false;
   const isWanted = assignment.desired === "ready" || assignment.desired === "running";
   return isWanted && TASK_STATES[state] < TASK_STATES.starting;
+}
+
+/**
+ * True if this end would complete a service's task. During a shutdown it must not: the system may
+ * have sent the stop signal, on which many servers exit with 0. A job must not run twice instead.
+ */
+export function mayEndForGood(assignment: Assignment | undefined, end: ProcessEnd): boolean {
+  const { spec, restartable } = assignment ?? {};
+  return end.exitCode === 0 && restartable === true && spec?.restart?.condition === "on-failure";
 }

@@ -34,7 +34,7 @@ import { toHostAddress } from "./address.ts";
 import { buildHealthCheckSpec } from "./check-spec.ts";
 import type { TaskFileValue } from "./file-values.ts";
 import { HealthMonitor } from "./health.ts";
-import { getShutdownDrainMs, waitsForBoot } from "./machine-stop.ts";
+import { getShutdownDrainMs, mayEndForGood, waitsForBoot } from "./machine-stop.ts";
 import type { AgentContext } from "./protocol.ts";
 import { buildRunSpec, listTargetPorts } from "./run-spec.ts";
 import type { TaskStartLimiter } from "./start-limiter.ts";
@@ -412,7 +412,9 @@ export class AgentTask {
   private ended(end: ProcessEnd, wasStopped: boolean, ctx: TaskContext): void {
     const unhealthy = this.health?.state === "unhealthy" ? this.health.reason : undefined;
     // The program may have failed only because what it depends on was stopped first.
-    const stopped = wasStopped || (this.machineStops && end.exitCode !== 0);
+    const isCutShort = this.machineStops && end.exitCode !== 0;
+    const isInShutdown = this.leaving || end.isLost === true;
+    const stopped = wasStopped || isCutShort || (isInShutdown && mayEndForGood(this.assigned, end));
     const context = { stopped, unhealthy, assignment: this.assigned, message: this.latest.message };
     const { state, ...details } = buildFinalStatus(end, context);
     this.move(state, ctx, details);

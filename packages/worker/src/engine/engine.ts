@@ -270,7 +270,7 @@ export interface AdoptedTask {
   readonly isStarting?: true;
   readonly pid?: number;
   readonly exitCode?: number;
-  /** It ran when the machine went down. */
+  /** It ran when the machine went down, or exited with 0 before that, perhaps on its signal. */
   readonly isLost?: true;
   /** As in the event `prepared`, for a running task. */
   readonly volumes?: RequiredVolume[];

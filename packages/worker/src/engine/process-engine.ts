@@ -461,7 +461,7 @@ export class ProcessEngine implements TaskEngine {
     await this.#destroy(tree);
     const exitCode = await this.#deps.files.readStatus(taskId);
     const end = { exitCode: exitCode ?? KILLED, ...this.#deps.cgroups.readExitCause(taskId) };
-    const isLost = exitCode === undefined && bootId !== this.#bootId;
+    const isLost = !exitCode && bootId !== this.#bootId;
     const directory = this.directory(taskId);
     // A machine crash may have lost the file that proves the start.
     const hasStarted = bootId !== this.#bootId || hasContainerStarted(directory, record);

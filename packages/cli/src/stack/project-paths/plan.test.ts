@@ -349,7 +349,7 @@ describe("paths beside a Compose file", () => {
     for (const { kinds, service } of [existing, ...others]) {
       expect(Object.values(kinds)).to.deep.equal(["bind", "bind"]);
       const labels = { "skein.placement.binds": join(root, "a%2Cb") };
-      expect(service("db")["deploy"]).to.deep.equal({ labels });
+      expect(service("db")["deploy"]).to.deep.equal({ "x-generated": true, labels });
     }
     expect(existing.service("db")["volumes"]).to.include("/old/checkout/c:/c:ro");
     checkOut();
@@ -360,7 +360,8 @@ describe("paths beside a Compose file", () => {
     const services = { a: ["./data:/data:ro"], b: ["./data/b:/b"], c: ["./data/c:/c:ro"] };
     const { service } = await deploy(services, { isLocal: true });
     const labels = { "skein.placement.binds": join(root, "data") };
-    for (const key of ["a", "b", "c"]) expect(service(key)["deploy"]).to.deep.equal({ labels });
+    for (const key of ["a", "b", "c"])
+      expect(service(key)["deploy"]).to.deep.equal({ "x-generated": true, labels });
   });
 
   it("stay bind mounts on the nodes that have them", async () => {
@@ -370,7 +371,7 @@ describe("paths beside a Compose file", () => {
     const { kinds, service } = await deploy(services, { nodes });
     expect(Object.values(kinds)).to.deep.equal(["bind", "bind"]);
     const placement = { constraints: ["node.id not in (n2)"] };
-    expect(service("web")["deploy"]).to.deep.equal({ placement });
+    expect(service("web")["deploy"]).to.deep.equal({ "x-generated": true, placement });
     const forced = await deploy({ db: labelled(["./data:/data"], "volume") }, { nodes });
     expect(forced.warnings.join()).to.include("no longer a bind mount");
     const onNode = await deploy(services, { nodes, hostname: "n1" });

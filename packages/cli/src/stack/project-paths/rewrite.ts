@@ -171,6 +171,7 @@ function withBindPlacement(
     ...service,
     deploy: {
       ...deploy,
+      ...(!service["deploy"] && { "x-generated": true }),
       ...(sources.length > 0 && { labels }),
       ...(lacking.length > 0 && { placement: { ...placement, constraints } }),
     },

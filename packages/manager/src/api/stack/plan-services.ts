@@ -11,6 +11,7 @@ import { type StackNameResolver, toServiceSpec } from "@skein/common/compose/eng
 import { isComposeJob } from "@skein/common/compose/jobs";
 import type { StackService } from "@skein/common/compose/service";
 import type { NetworkId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { Labels } from "@skein/common/model/labels/row";
 import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
@@ -163,12 +164,12 @@ function planService(
   names: StackNameResolver,
 ): Checked<Planned> {
   const name = `${request.name}_${service.key}`;
-  const body = toServiceSpec(service, names);
+  const found = context.view.serviceByName(name);
+  const body = toServiceSpec(withDefaultRestart(service, found, context), names);
   const { defaultDirectory, userIn } = context;
   const defaults = { defaultDirectory, userIn };
   const network = createResolver(known.network, context);
   const specNames = { ...allowPathBundles(createNameResolvers(context.view), request), network };
-  const found = context.view.serviceByName(name);
   if (found === undefined) {
     const created = buildServiceCreate(body, {
       newId: context.newId(),
@@ -194,6 +195,23 @@ function planService(
     const Labels = isDeepEqual(merged, current) ? current : merged;
     return buildServiceUpdate(found, { ...update, body: { ...body, Labels, TaskTemplate } });
   });
+}
+
+/**
+ * Docker Compose runs a program that exits with 0 only once. An existing service without a restart
+ * policy keeps Swarm's default, so that its tasks are not replaced (K1).
+ */
+function withDefaultRestart(
+  service: StackService,
+  found: Service | undefined,
+  { view }: StackContext,
+): StackService {
+  const { deploy } = service;
+  const isNew = found
+    ? found.programDefaults && found.spec.task.restart
+    : hasFeature(view.cluster, "realPrograms");
+  if (!isNew || !deploy.isAbsent || deploy.restart) return service;
+  return { ...service, deploy: { ...deploy, restart: { Condition: "on-failure" } } };
 }
 
 /** Refuses a file that is valid only without the kept protections (K5). */

@@ -7,11 +7,15 @@ import { buildServiceUpdate, createNameResolvers } from "../services.ts";
 import { planStackDeployment } from "./deploy.ts";
 
 describe("a stack that is deployed again", () => {
-  function createStack() {
+  function createStack(version: number = COMMAND_VERSION) {
     const { store, say } = createCluster();
     const { view } = store;
-    say({ kind: "raise-version", version: COMMAND_VERSION });
-    const envelope = { version: COMMAND_VERSION };
+    const envelope = { version };
+    const raise = (to: number) => {
+      say({ kind: "raise-version", version: to });
+      envelope.version = to;
+    };
+    raise(version);
     let ids = 0;
     const secrets = { seal: () => fail("unused"), hasValue: () => fail("unused") };
     const context = { view, newId: () => `id${(ids += 1)}`, secrets, defaultDirectory: "/" };
@@ -34,8 +38,31 @@ describe("a stack that is deployed again", () => {
       if (!update.ok) throw new Error(update.error.message);
       expect(say(update.value.command, envelope)).to.equal("accepted");
     };
-    return { deploy, force, web };
+    return { deploy, force, web, raise };
   }
+
+  it("restarts a new service without restart and deploy only after a failure", () => {
+    const conditions = [
+      [null, {}],
+      [{ "x-generated": true }, {}],
+      [null, { restart: "always" }],
+      [{ replicas: 1 }, {}],
+    ].map(([written, keys]) => {
+      const { deploy, web } = createStack();
+      deploy(written as YamlTree, keys as YamlMap);
+      expect(deploy(written as YamlTree, keys as YamlMap).command).to.equal(undefined);
+      return web().spec.task.restart?.condition ?? "any";
+    });
+    expect(conditions).to.deep.equal(["on-failure", "on-failure", "any", "any"]);
+  });
+
+  it("keeps restarting such a service if an earlier release created it", () => {
+    const { deploy, web, raise } = createStack(13);
+    deploy(null);
+    raise(COMMAND_VERSION);
+    expect(deploy(null).command).to.equal(undefined);
+    expect(web().spec.task.restart?.condition ?? "any").to.equal("any");
+  });
 
   for (const value of [1, 2n ** 60n + 1n]) {
     it(`keeps its tasks after a forced update to ${value}`, () => {

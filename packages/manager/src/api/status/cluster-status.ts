@@ -124,7 +124,7 @@ function serviceRow(view: ClusterView, service: Service, wall = 0): StatusServic
     name: service.spec.name,
     running,
     desired,
-    ...(isJob(service.spec.mode) ? { completed } : {}),
+    ...(isJob(service.spec.mode) || completed > 0 ? { completed } : {}),
     ...describeJob(view, service, wall),
     ...(held === undefined ? {} : { held: held.text }),
     ports: service.ports.map(portToEngine),
