@@ -40,6 +40,9 @@ const RELEASED: Record<MessageCode, readonly string[]> = {
     "web.1 listens on 0.0.0.0:8000, not on 127.65.0.5:3000: use $HOST and $PORT",
     ...["0.0.0.0", "8000", "127.65.0.5", "3000"],
   ],
+  "port-taken": [
+    "127.65.0.5:3000 is served by a process other than web.1: it listens on port 3000 on all addresses",
+  ],
   "volume-missing": ["Cannot move volume data: worker-1: there is no such volume"],
   "volume-in-use": [
     "Cannot move volume data: worker-1: it is in use; scale its service to 0 first",

@@ -37,6 +37,7 @@ const PATTERNS = {
   "not-listening": / yet$/,
   "partly-listening": / serves its other ports, but does not listen on (.*)/,
   "wrong-address": /listens on (\S+):(\d+), not on (\S+):(\d+): /,
+  "port-taken": / is served by a process other than /,
   // Nodes and their links.
   "disk-full": /^its disk is full/,
   silent: /^silent for |: no answer$/,
@@ -46,10 +47,10 @@ const PATTERNS = {
 
 export type MessageCode = keyof typeof PATTERNS;
 
-/** The codes of a task's warning. An update waits longer only for the first two. */
+/** The codes of a task's warning. `busy` is for a task that has served (probe.ts). */
 export type WarningCode =
-  | Extract<MessageCode, "not-listening" | "partly-listening" | "wrong-address">
-  | "port-taken"
+  | Extract<MessageCode, "not-listening" | "partly-listening" | "wrong-address" | "port-taken">
+  | "busy"
   | "out-of-rotation"
   | "engine";
 

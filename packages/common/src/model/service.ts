@@ -211,6 +211,8 @@ export const updateStatusSchema = v.object({
   message: shortText,
   /** The task whose failure paused the update or started its rollback. Since command version 6. */
   failedTask: v.exactOptional(id<TaskId>()),
+  /** Why it failed. The task may recover, or be deleted. Since command version 14. */
+  reason: v.exactOptional(shortText),
 });
 export type UpdateStatus = Decoded<typeof updateStatusSchema>;
 

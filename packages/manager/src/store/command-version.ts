@@ -146,9 +146,10 @@ export function stripNewerFields(command: Command, version: number): Command {
   if (command.kind === "explain-tasks" && version < FEATURES.messageCodes) {
     return { ...command, items: command.items.map(({ taskId, error }) => ({ taskId, error })) };
   }
-  if (command.kind === "set-update-status" && version < FEATURES.failedTask) {
-    const { failedTask: _failedTask, ...status } = command.status;
-    return { ...command, status };
+  if (command.kind === "set-update-status" && version < FEATURES.realPrograms) {
+    const { reason: _reason, ...named } = command.status;
+    const { failedTask: _failedTask, ...status } = named;
+    return { ...command, status: version < FEATURES.failedTask ? status : named };
   }
   if (command.kind === "set-node-state" && version < FEATURES.fallbacks) {
     const { cause: _cause, ...known } = command;

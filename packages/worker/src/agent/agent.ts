@@ -506,5 +506,8 @@ function applyDataPlaneReport(
   } else if (message.kind === "warning") {
     task.updateRotation(toWarning(message.message, message.code, message.ports));
   } else if (message.kind === "listens") task.updateRotation({ listens: message.ports });
-  else task.updateRotation({ inRotation: false, ...toWarning(message.reason, "out-of-rotation") });
+  else {
+    const code = message.hasServed ? "busy" : "out-of-rotation";
+    task.updateRotation({ inRotation: false, ...toWarning(message.reason, code) });
+  }
 }

@@ -13,7 +13,7 @@ import type { PortProbeReading } from "./target-port.ts";
 
 const WEB = taskId("web1");
 const OWN = { address: "127.65.0.5", port: 3000, inode: 1, waiting: 0 };
-const OPEN = { state: "open" } as const;
+const OPEN = { state: "open", waiting: 0 } as const;
 const CLOSED = { state: "closed" } as const;
 const PARTLY = "web.1 serves its other ports, but does not listen on 127.65.0.5:443 yet";
 
@@ -138,6 +138,18 @@ describe("prober: a busy task (P5)", () => {
     }
   });
 
+  it("has served if it holds a connection, or if its queue has moved before", () => {
+    const stalled = { ...OPEN, waiting: 2 };
+    const kinds = (probes: Probes, time: number) =>
+      probes.until(time).map((line) => line.split(" ")[1]);
+    const booting = new Probes({}, OPEN);
+    expect(kinds(booting.with(stalled), 3000)).to.deep.equal(["in", "busy"]);
+    expect(kinds(booting.with(OPEN), 4000)).to.deep.equal(["in"]);
+    expect(kinds(booting.with(stalled), 7000)).to.deep.equal(["served"]);
+    const working = new Probes({}, OPEN).with({ ...stalled, hasClient: true });
+    expect(kinds(working, 3000)).to.deep.equal(["in", "served"]);
+  });
+
   it("is one whose probe connections time out five times", () => {
     const probes = inRotation().with({ state: "silent" });
     expect(probes.until(2000)).to.deep.equal(["1400: busy 127.65.0.5:3000 does not respond"]);
@@ -244,7 +256,7 @@ function formatPost({ message }: Extract<ProbeEffect, { kind: "post" }>): string
   if (message.kind === "warning")
     return `${[message.code, ...(message.ports ?? [])].join(" ")} ${message.message}`;
   if (message.kind === "out-of-rotation")
-    return `${message.busy ? "busy" : "out"} ${message.reason}`;
+    return `${message.hasServed ? "served" : message.busy ? "busy" : "out"} ${message.reason}`;
   if (message.kind !== "in-rotation") return message.kind;
   return message.closedPorts ? `in without ${message.closedPorts.join()} ${message.warning}` : "in";
 }

@@ -288,7 +288,8 @@ function buildReport(
       stalled === undefined || stopped
         ? `${name} is stopped by a signal`
         : formatStalledPort(address, stalled.port, stalled.waiting());
-    return { kind: "out-of-rotation", taskId, reason, busy: true, ...closed };
+    const served = !stopped && stalled?.hasAccepted === true && { hasServed: true as const };
+    return { kind: "out-of-rotation", taskId, reason, busy: true, ...served, ...closed };
   }
   if (first === undefined) return { kind: "in-rotation", taskId };
   const warning = formatClosedPorts(name, address, closedPorts);

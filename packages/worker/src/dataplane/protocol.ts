@@ -202,6 +202,8 @@ export type MessageFromDataPlane =
       readonly taskId: TaskId;
       readonly reason: string;
       readonly busy?: true;
+      /** The busy program has accepted connections before, so it does not hang in its start. */
+      readonly hasServed?: true;
       readonly closedPorts?: readonly number[];
     }
   /** Whether a draining task has open HTTP requests, on any node, while another task serves. */

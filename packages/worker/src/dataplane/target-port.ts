@@ -27,6 +27,8 @@ export interface PortProbeReading {
   readonly waiting?: number;
   /** The client addresses of all queued connections. Absent if they are not known. */
   readonly peers?: readonly string[];
+  /** The program holds a connection on this port. Known only when `peers` was asked for. */
+  readonly hasClient?: true;
 }
 
 /** An accept queue that has made no progress since `since`. */
@@ -40,6 +42,8 @@ export class TargetPortState {
   readonly port: number;
   /** A client was refused, so the socket table alone is not trusted. */
   needsConnection = false;
+  /** The program has been seen to accept a connection. Without a socket table it is assumed. */
+  hasAccepted = false;
   #isOpen = false;
   #misses = 0;
   #silences = 0;
@@ -54,7 +58,11 @@ export class TargetPortState {
     this.#silences = state === "silent" ? this.#silences + 1 : 0;
     this.#misses = state === "open" || state === "silent" ? 0 : this.#misses + 1;
     this.#isOpen = state === "open" || (this.#isOpen && this.#misses < PROBE_REFUSALS_MAX); // O1
-    this.#backlog = nextBacklog(now, this.#backlog, reading);
+    const previous = this.#backlog;
+    this.#backlog = nextBacklog(now, previous, reading);
+    const hasMoved = previous !== undefined && previous.since !== this.#backlog?.since;
+    if (state === "open" && (hasMoved || reading.hasClient || reading.waiting === undefined))
+      this.hasAccepted = true;
   }
 
   isOpen(): boolean {

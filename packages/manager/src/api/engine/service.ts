@@ -136,14 +136,15 @@ function virtualIps(
 }
 
 function updateStatus(status: UpdateStatus, hasCodes = false): ApiUpdateStatus {
-  const FailedTask = hasCodes ? findFailedTask(status) : undefined;
+  const failed = findFailedTask(status);
+  const FailedTask = hasCodes ? failed : undefined;
   return {
     State: status.state,
     StartedAt: formatWallTime(status.startedAt),
     ...(status.completedAt === undefined
       ? {}
       : { CompletedAt: formatWallTime(status.completedAt) }),
-    Message: status.message,
+    Message: failed && status.reason ? `${status.message}: ${status.reason}` : status.message,
     ...(FailedTask === undefined ? {} : { FailedTask }),
   };
 }

@@ -21,10 +21,10 @@ export function findPastFailures(
 }
 
 function findRollback(view: ClusterView, service: Service): readonly ClusterProblem[] {
-  const { state, failedTask } = service.updateStatus ?? {};
+  const { state, failedTask, reason } = service.updateStatus ?? {};
   if (state !== "rollback_completed" || failedTask === undefined) return [];
   const { name } = service.spec;
-  const error = view.tasks.get(failedTask)?.status.error;
+  const error = reason ?? view.tasks.get(failedTask)?.status.error;
   return [
     {
       ...classifyProblem("update-failed", name),

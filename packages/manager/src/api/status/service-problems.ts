@@ -4,7 +4,6 @@
  */
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import { taskId } from "@skein/common/ids";
 import { RESTART_STABLE_MS } from "@skein/common/limits";
 import {
   HTTPS_PORT,
@@ -29,6 +28,7 @@ import {
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
 import { getRestartCondition } from "../../leader/orchestrator/restart-policy.ts";
+import { findFailureReason } from "../../leader/orchestrator/rollout-spec.ts";
 import { listensOnWrongAddress } from "../../leader/orchestrator/update-phase.ts";
 import { getDisplayError } from "../../store/display-text.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -223,6 +223,6 @@ function mergeByRemedy(issues: readonly Issue[]): readonly Issue[] {
 export function describeUpdateStatus(view: ClusterView, status: UpdateStatus): string {
   const { message } = status;
   const id = findFailedTask(status);
-  const error = id === undefined ? undefined : view.tasks.get(taskId(id))?.status.error;
-  return error === undefined ? message : `${message}: ${error}`;
+  const error = id && findFailureReason(view, status, id);
+  return error ? `${message}: ${error}` : message;
 }

@@ -10,7 +10,7 @@ import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot, getNodeWaitDeadline, type SlotDecision } from "./slot-decision.ts";
-import { isServing, isTaskWanted, isUnhealthy, type SlotState } from "./slot-state.ts";
+import { isServingOrBusy, isTaskWanted, isUnhealthy, type SlotState } from "./slot-state.ts";
 import { getUpdatePhase, listensOnWrongAddress } from "./update-phase.ts";
 
 /** A rollout has failed after this many failures of one slot in a row. More would not help. */
@@ -98,7 +98,7 @@ function checkRunning(view: ClusterView, service: Service, at: SlotState, task: 
     const isLooping = failures > 0 && generation > FAILURES_MAX;
     return isLooping ? checkFailures(service, at, task, failures) : SLOT_IN_PROGRESS;
   }
-  if (isServing(task)) {
+  if (isServingOrBusy(task)) {
     const isProven = ports.length > 0 || spec.process.health !== undefined;
     const steadyMs = isProven ? STEADY_PROVEN_MS : STEADY_MS;
     const steadyAt = runningSince + (failures >= FAILURES_MAX ? RESTART_STABLE_MS : steadyMs);
@@ -147,7 +147,8 @@ function describeFailures(last: Task, count: number): string {
   const name = taskName(last);
   if (state === "rejected") return `${name} was rejected (${error})`;
   if (state !== "complete") return `${name} failed ${formatTimes(count)} (${error})`;
-  const hint = "use --mode replicated-job for a program that exits";
+  const hint =
+    "use --mode replicated-job for a program that exits, or restart: on-failure in a Compose file";
   return `${name} ended ${formatTimes(count)} with exit code 0 but should keep running (${hint})`;
 }
 

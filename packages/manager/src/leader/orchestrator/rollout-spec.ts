@@ -22,7 +22,7 @@ import {
   SLOT_IN_PROGRESS,
   type SlotRollout,
 } from "./rollout-slot.ts";
-import { isServing, listSlotStates, type SlotState } from "./slot-state.ts";
+import { isServingOrBusy, listSlotStates, type SlotState } from "./slot-state.ts";
 
 export interface SlotsRollout {
   readonly rollout: SpecRollout;
@@ -108,7 +108,7 @@ function createSpecTest(view: ClusterView, service: Service): (task: Task) => bo
     if (task.taskIndex === service.taskIndex) return true;
     const known = isEqual.get(task.taskIndex) ?? isTaskUpToDate(view, service, task);
     isEqual.set(task.taskIndex, known);
-    return known && isServing(task);
+    return known && isServingOrBusy(task);
   };
 }
 
@@ -169,14 +169,23 @@ function combineSlots(slots: readonly SlotRollout[], counts: Counts): SlotsRollo
   return { rollout: { state: "complete", ...counts }, steadyAt };
 }
 
-/** Adds the error of the task that stopped an update to the update's message. */
+/** Adds why an update has failed to its message. */
 export function describeFailedUpdate(
   view: ClusterView,
   status: UpdateStatus,
 ): Omit<RolloutObstacle, "cause"> {
   const id = findFailedTask(status);
   if (id === undefined) return { reason: status.message };
-  const task = view.tasks.get(taskId(id));
-  const error = task && (getDisplayError(task.status) ?? task.status.warning);
-  return { reason: `${status.message}${error === undefined ? "" : ` (${error})`}`, taskId: id };
+  const reason = findFailureReason(view, status, id);
+  return { reason: `${status.message}${reason === undefined ? "" : ` (${reason})`}`, taskId: id };
+}
+
+/** Before command version 14, only the failed task has the reason. */
+export function findFailureReason(
+  view: ClusterView,
+  { reason }: UpdateStatus,
+  id: string,
+): string | undefined {
+  const status = view.tasks.get(taskId(id))?.status;
+  return reason ?? (status && (getDisplayError(status) ?? status.warning));
 }

@@ -110,6 +110,12 @@ export function isServing({ status }: Task): boolean {
   return status.state === "running" && status.inRotation === true && status.unhealthy !== true;
 }
 
+/** True if the task serves, or has served and is only too busy to accept connections now. */
+export function isServingOrBusy(task: Task): boolean {
+  const { state, warningCode } = task.status;
+  return isServing(task) || (state === "running" && warningCode === "busy" && !isUnhealthy(task));
+}
+
 /** True if the task runs and fails its health check. */
 export function isUnhealthy({ status }: Task): boolean {
   return status.state === "running" && status.unhealthy === true;

@@ -6,10 +6,10 @@
  * its update hangs forever if the new task cannot be placed.)
  */
 
-import type { TaskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import { hasWarningCode, type Task, type TaskStatus } from "@skein/common/model/task";
 import { isTerminal, TASK_STATES } from "@skein/common/model/task-state";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import {
   STOP_REPORT_MS_MAX,
@@ -18,11 +18,12 @@ import {
   UPDATE_START_MS_MAX,
 } from "../../limits.ts";
 import type { ControllerContext } from "../../store/decision.ts";
+import { getDisplayError } from "../../store/display-text.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot } from "./slot-decision.ts";
-import { isServing, isUnhealthy, type SlotState } from "./slot-state.ts";
+import { isServingOrBusy, isUnhealthy, type SlotState } from "./slot-state.ts";
 import { getUpdateConfig } from "./update-config.ts";
 
 /** An update's new task fails after this time if it listens elsewhere or its port is taken. */
@@ -37,7 +38,7 @@ export type SlotUpdatePhase =
   | { readonly kind: "moving" }
   /** The task has the current version but is not in rotation yet. It fails at `until`. */
   | { readonly kind: "waiting"; readonly until: StoreTime }
-  | { readonly kind: "failed"; readonly taskId: TaskId }
+  | { readonly kind: "failed"; readonly task: Task }
   /** The task entered rotation at `since`, or ended then without counting as a failure. */
   | { readonly kind: "settled"; readonly since: StoreTime };
 
@@ -52,16 +53,18 @@ export function getUpdatePhase(
   const isOld = task.taskIndex < service.taskIndex;
   // The replacement of an unhealthy task may be held back, and the update may be what fixes it.
   if (isOld && isMoving && !isUnhealthy(task)) return { kind: "moving" };
-  if (isOld && !(isServing(task) && isTaskUpToDate(view, service, task))) return { kind: "stale" };
+  if (isOld && !(isServingOrBusy(task) && isTaskUpToDate(view, service, task)))
+    return { kind: "stale" };
   const failed = earlyFailure(service, state);
-  if (failed !== undefined) return { kind: "failed", taskId: failed.id };
+  if (failed !== undefined) return { kind: "failed", task: failed };
   if (isMoving) return { kind: "moving" };
   const isOver = TASK_STATES[task.status.state] > TASK_STATES.running;
-  if (isOver || isServing(task)) return { kind: "settled", since: storeTime(task.stateSince) };
+  if (isOver || isServingOrBusy(task))
+    return { kind: "settled", since: storeTime(task.stateSince) };
   const until = storeTime(Math.max(getDeadline(service, task), getHeldDeadline(state, task)));
   if (until > now) return { kind: "waiting", until };
   // A task that got stuck in an earlier attempt is replaced when the user resends the update.
-  return isCurrentAttempt(service, task) ? { kind: "failed", taskId: task.id } : { kind: "stale" };
+  return isCurrentAttempt(service, task) ? { kind: "failed", task } : { kind: "stale" };
 }
 
 /** True if the task's row was last written after the spec (`specIndex`). */
@@ -127,11 +130,17 @@ function getTimeoutMs({ spec }: Service, { status, spec: { process } }: Task): n
   return listensOnWrongAddress(status) ? UPDATE_WRONG_PORT_MS_MAX : UPDATE_ROTATION_MS_MAX;
 }
 
-/**
- * True if the task's warning says that it listens on the wrong address or found its port taken. The
- * warning "does not listen yet" does not count, since that task may still succeed.
- */
+/** True if the task listens on the wrong address or found its port taken. Waiting will not help. */
 export function listensOnWrongAddress(status: TaskStatus): boolean {
-  if (status.warning === undefined) return false;
-  return !hasWarningCode(status, "not-listening") && !hasWarningCode(status, "partly-listening");
+  return hasWarningCode(status, "wrong-address") || hasWarningCode(status, "port-taken");
+}
+
+/** Why the task fails its update. */
+export function explainUpdateFailure({ status }: Task): string {
+  const { state, warning, output } = status;
+  if (state === "complete") return "it ended with exit code 0 but should keep running";
+  const waiting = state === "running" ? (warning ?? "not in rotation") : state;
+  const late = `at the update's deadline: ${waiting}${output ? ` (${output})` : ""}`;
+  const reason = getDisplayError(status) ?? (listensOnWrongAddress(status) ? waiting : late);
+  return reason.slice(0, SHORT_TEXT_MAX);
 }

@@ -2,6 +2,7 @@ import { must } from "@skein/common/assert";
 import { configId } from "@skein/common/ids";
 import type { UpdateConfig } from "@skein/common/model/service";
 import { expect } from "chai";
+import { getRollout } from "./rollout.ts";
 import { SmallCluster } from "./small-cluster.test.ts";
 import { superviseUpdates } from "./update.ts";
 
@@ -392,7 +393,7 @@ describe("update", () => {
       name: "listens elsewhere",
       waitMs: 10_000,
       act: (cluster: SmallCluster) => {
-        const warning = "web.1 listens on 0.0.0.0:4000, not on 127.65.0.1:3000";
+        const warning = "web.1 listens on 0.0.0.0:4000, not on 127.65.0.1:3000: use $HOST";
         cluster.report(cluster.task("web", 1).id, { state: "running", warning });
       },
     },
@@ -413,6 +414,65 @@ describe("update", () => {
       expect(status(cluster)).to.match(/^paused: update paused due to failure/);
     });
   }
+
+  const QUEUED = "127.65.0.1:3000 is not accepting connections (1 queued)";
+  const stall = (cluster: SmallCluster, warningCode: string) => {
+    const status = { state: "running", inRotation: false, warning: QUEUED, warningCode } as const;
+    cluster.report(cluster.task("web", 1).id, status);
+    cluster.settle();
+  };
+
+  it("goes on while a task that has served is busy, however long ago it started", () => {
+    const cluster = deployed({ delayMs: 600_000 }, 2);
+    force(cluster);
+    cluster.converge();
+    cluster.advance(599_000);
+    stall(cluster, "busy");
+    for (const ms of [1000, 5000]) {
+      cluster.advance(ms);
+      cluster.converge();
+    }
+    expect(status(cluster)).to.equal("completed: update completed");
+    const rollout = getRollout(cluster.view, cluster.service("web"), cluster.context.now);
+    expect(rollout).to.include({ state: "complete", ready: 2 });
+  });
+
+  for (const code of ["out-of-rotation", "engine"]) {
+    it(`waits until the deadline for a task with the warning ${code}, and keeps the reason`, () => {
+      const cluster = deployed({}, 1);
+      force(cluster);
+      cluster.converge();
+      stall(cluster, code);
+      cluster.advance(299_999);
+      cluster.settle();
+      expect(status(cluster)).to.equal("updating: update in progress");
+      cluster.advance(1);
+      cluster.settle();
+      cluster.report(cluster.task("web", 1).id, { state: "running", inRotation: true });
+      const { state, reason } = getRollout(
+        cluster.view,
+        cluster.service("web"),
+        cluster.context.now,
+      );
+      expect(state).to.equal("failed");
+      expect(reason).to.include(`(at the update's deadline: ${QUEUED})`);
+    });
+  }
+
+  it("knows why it rolled back after the failed task is deleted", () => {
+    const cluster = deployed({ failureAction: "rollback" }, 1, 0);
+    force(cluster);
+    cluster.converge();
+    const id = failNew(cluster, 1);
+    for (let step = 0; step < 3; step += 1) {
+      cluster.converge();
+      cluster.advance(60_000);
+    }
+    expect(status(cluster)).to.equal("rollback_completed: rollback completed");
+    expect(cluster.tasks("web").map((task) => task.id)).to.not.include(id);
+    const { reason } = getRollout(cluster.view, cluster.service("web"), cluster.context.now);
+    expect(reason).to.include("(task: non-zero exit (1))");
+  });
 
   it("gives a stuck task a successor when the user sends the update again", () => {
     const cluster = deployed({ order: "start-first" }, 2);

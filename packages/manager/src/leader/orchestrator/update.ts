@@ -21,10 +21,11 @@
  *        and never to a set with no task in rotation.
  */
 
-import { type TaskId, taskId } from "@skein/common/ids";
+import { taskId } from "@skein/common/ids";
 import { getLabelDefault } from "@skein/common/model/labels/read";
 import type { Service, UpdateStatus } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
+import type { Task } from "@skein/common/model/task";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import type { Command, CommandOf } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
@@ -32,10 +33,10 @@ import { batchCommands } from "../../store/in-batches.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import { isServiceHeldBySet } from "../volumes/sets/holds.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
-import { earlierDeadline, isServing, listSlotStates, type SlotState } from "./slot-state.ts";
+import { earlierDeadline, isServingOrBusy, listSlotStates, type SlotState } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
 import { getUpdateConfig, isRollback } from "./update-config.ts";
-import { getUpdatePhase, type SlotUpdatePhase } from "./update-phase.ts";
+import { explainUpdateFailure, getUpdatePhase, type SlotUpdatePhase } from "./update-phase.ts";
 
 /** How long a blue-green update keeps the old tasks on standby, unless the service sets it. */
 const UPDATE_STANDBY_MS_DEFAULT = getLabelDefault("skein.update.standby");
@@ -74,7 +75,7 @@ function proceed(
   service: Service,
   slots: readonly SlotProgress[],
 ): ControllerDecision {
-  const failed = slots.flatMap(({ phase }) => (phase.kind === "failed" ? [phase.taskId] : []));
+  const failed = slots.flatMap(({ phase }) => (phase.kind === "failed" ? [phase.task] : []));
   const action = failureAction(service, { failed, slotCount: slots.length });
   if (action !== undefined) return { commands: [action] };
   return slots.some(({ phase }) => isUnfinished(phase))
@@ -169,7 +170,7 @@ function finish(
 /** Performs the blue-green cutover, or pauses the update if no new task is in rotation (O16). */
 function cutOver(service: Service, slots: readonly SlotProgress[]): Command {
   const action = isRollback(service) ? "rollback" : "update";
-  const isServed = slots.some(({ state: { task } }) => task !== undefined && isServing(task));
+  const isServed = slots.some(({ state: { task } }) => task !== undefined && isServingOrBusy(task));
   if (!isServed) {
     const state = isRollback(service) ? "rollback_paused" : "paused";
     const message = `${action} paused: none of the new tasks is in rotation`;
@@ -182,18 +183,18 @@ function cutOver(service: Service, slots: readonly SlotProgress[]): Command {
 }
 
 interface Failures {
-  readonly failed: readonly TaskId[];
+  readonly failed: readonly Task[];
   readonly slotCount: number;
 }
 
 /** Returns undefined if failures are within the ratio or the action is `continue` (O10). */
 function failureAction(service: Service, { failed, slotCount }: Failures): Command | undefined {
   const { failureAction: action, maxFailureRatioMilli } = getUpdateConfig(service);
-  const [taskId] = failed;
-  if (taskId === undefined || action === "continue") return undefined;
+  const [task] = failed;
+  if (task === undefined || action === "continue") return undefined;
   if (failed.length * 1000 <= maxFailureRatioMilli * slotCount) return undefined;
-  const because = `due to failure or early termination of task ${taskId}`;
-  const status = { ...keepStart(service), failedTask: taskId };
+  const because = `due to failure or early termination of task ${task.id}`;
+  const status = { ...keepStart(service), failedTask: task.id, reason: explainUpdateFailure(task) };
   if (isRollback(service)) {
     const message = `rollback paused ${because}`;
     return setStatus(service, { ...status, state: "rollback_paused", message });
@@ -206,9 +207,9 @@ function failureAction(service: Service, { failed, slotCount }: Failures): Comma
   return setStatus(service, { ...status, state: "paused", message });
 }
 
-function keepStart(service: Service): Pick<UpdateStatus, "startedAt" | "failedTask"> {
-  const { startedAt = 0, failedTask } = service.updateStatus ?? {};
-  return failedTask === undefined ? { startedAt } : { startedAt, failedTask };
+function keepStart(service: Service): Omit<UpdateStatus, "state" | "message"> {
+  const { startedAt = 0, failedTask, reason } = service.updateStatus ?? {};
+  return { startedAt, ...(failedTask && { failedTask }), ...(reason && { reason }) };
 }
 
 function setStatus(

@@ -6,7 +6,7 @@
 
 import { readdir, readFile, readlink } from "node:fs/promises";
 import type { TaskId } from "@skein/common/ids";
-import { parseSocketInode } from "@skein/common/proc-net";
+import { parseSocketInode, type TcpEndpoint } from "@skein/common/proc-net";
 import { type ProcessStat, parsePids, parseProcessStat, selectPids } from "@skein/common/proc-stat";
 import { isFreezeRequested, listFreezerGroups } from "../../engine/limits/freezer.ts";
 import { type ListenSocket, type ListenSocketScan, listGroupProcesses } from "../listeners.ts";
@@ -103,12 +103,16 @@ export class PortProbes {
     // The queue of a task that is paused for a snapshot says nothing about its program.
     if (listFreezerGroups(probe.taskId, probe.pid).some(isFreezeRequested))
       return { ...reading, waiting: 0 };
-    const queued = (await tables.queued()).filter((entry) => entry.port === port);
-    const peers = queued
-      .filter((entry) => entry.address === address)
-      .map(({ peer }) => `${peer.address}:${peer.port}`);
+    const isOwn = (entry: TcpEndpoint): boolean => entry.port === port && entry.address === address;
+    const queued = (await tables.connections("queued")).filter(isOwn);
+    const peers = queued.map(({ peer }) => `${peer.address}:${peer.port}`);
+    const hasClient = (await tables.connections("connected")).some(isOwn);
     // The list is incomplete if the table is long, or if a client has reset its connection.
-    return peers.length >= waiting ? { ...reading, peers } : reading;
+    return {
+      ...reading,
+      ...(hasClient && { hasClient }),
+      ...(peers.length >= waiting && { peers }),
+    };
   }
 
   /** Searches for the holders again only if the sockets have changed or a holder has exited. */

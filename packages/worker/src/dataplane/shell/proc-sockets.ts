@@ -17,7 +17,8 @@ type Table = "tcp" | "tcp6";
 export class SocketTables {
   readonly #directory: string;
   readonly #listening = new Map<Table, Promise<readonly ListenSocket[] | undefined>>();
-  #queued: Promise<readonly TcpRow[]> | undefined;
+  #texts: Promise<readonly (string | undefined)[]> | undefined;
+  readonly #connections = new Map<string, readonly TcpRow[]>();
 
   /** `directory` is the `net` directory of a process in the namespace. */
   constructor(directory: string) {
@@ -49,13 +50,15 @@ export class SocketTables {
     return (await this.listening("tcp6"))?.filter(reaches) ?? [];
   }
 
-  /** The connections in accept queues, as far as the first PROBE_TABLE_BYTES_MAX list them. */
-  queued(): Promise<readonly TcpRow[]> {
+  /** The connections of one kind, as far as the first PROBE_TABLE_BYTES_MAX list them. */
+  async connections(kind: "queued" | "connected"): Promise<readonly TcpRow[]> {
     const isEnough = (text: string): boolean => text.length >= PROBE_TABLE_BYTES_MAX;
-    this.#queued ??= Promise.all([this.#read("tcp", isEnough), this.#read("tcp6", isEnough)]).then(
-      (texts) => texts.flatMap((text) => parseTcpTable(text ?? "", "queued")),
-    );
-    return this.#queued;
+    this.#texts ??= Promise.all([this.#read("tcp", isEnough), this.#read("tcp6", isEnough)]);
+    const texts = await this.#texts;
+    const rows =
+      this.#connections.get(kind) ?? texts.flatMap((text) => parseTcpTable(text ?? "", kind));
+    this.#connections.set(kind, rows);
+    return rows;
   }
 
   async #read(table: Table, isEnough: (text: string) => boolean): Promise<string | undefined> {
