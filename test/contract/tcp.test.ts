@@ -103,6 +103,22 @@ describe("tcp", () => {
         expect(recorder.closed?.error).to.be.a("string");
       });
 
+      for (const hasEnded of [false, true]) {
+        it(`reads on after a write has met a reset (ended: ${hasEnded})`, async () => {
+          const { conn, client, recorder } = await pair();
+          conn.resume();
+          await new Promise(setImmediate);
+          // All in one turn, so that the write is the first to see the reset.
+          client.write("refused");
+          if (hasEnded) client.destroy();
+          else client.resetAndDestroy();
+          for (let count = 0; count < 3; count += 1) conn.write(Buffer.from("more"));
+          await recorder.until(() => recorder.closed !== undefined);
+          expect(recorder).to.include({ text: "refused", ended: hasEnded });
+          expect(recorder.closed?.error).to.be.a("string");
+        });
+      }
+
       itWritesAndCloses(pair);
 
       it("signals backpressure, and then drain", async () => {

@@ -27,7 +27,7 @@ import type { Random } from "@skein/common/io/random";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { expect } from "chai";
-import { READ_BUFFER_BYTES } from "../../packages/worker/src/limits.ts";
+import { HTTP_REPLAY_BYTES_MAX, READ_BUFFER_BYTES } from "../../packages/worker/src/limits.ts";
 import { seededRandom } from "../sim/seeded-random.ts";
 import { createSelfSigned } from "../support/tls.ts";
 import { eventually, within } from "../support/wait.ts";
@@ -129,6 +129,8 @@ function listCases(random: Random): readonly Case[] {
     // Those that take longest start first.
     rank: (kind.node === LOST ? 0 : 1000) + random.below(kind.behaviour === "stalled" ? 500 : 1000),
   }));
+  // A run waits for its task within the upload, but a small body of known length is read first.
+  for (const it of cases) it.hasUploadLength &&= it.upload.length > HTTP_REPLAY_BYTES_MAX;
   return cases.sort((a, b) => a.rank - b.rank);
 }
 

@@ -182,7 +182,7 @@ describe("ingress with slow clients", function () {
         [size, "Connection: close"],
         [size, "Connection: keep-alive"],
         [size + 400 * KIB, "Connection: close"],
-        [3 * size, "Connection: close\r\nContent-Length: 1"],
+        [3 * size, "Connection: close\r\nContent-Length: 100000"],
       ] as const;
       const clients = requests.map(([bytes, fields]) => get(site, bytes, { isTls, fields }));
       await untilQuiet(site);

@@ -122,6 +122,7 @@ export class TestNode {
       ...ports,
       ...(this.extension && { extension: this.extension }),
       accessDirectory: this.accessDirectory,
+      bodyDirectory: this.accessDirectory,
       passwordProgram: PASSWORD_PROGRAM,
       ended: () => {
         this.hasEnded = true;

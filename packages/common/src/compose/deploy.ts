@@ -1,10 +1,10 @@
 /** `deploy`: how many tasks, where, with what resources, and how they are replaced. */
 import { parseConstraint } from "../model/constraint.ts";
+import { parseDecimal, parseNanoCpus } from "../units.ts";
 import { DEPLOY_KEYS, listDeployKeys } from "./deploy-keys.ts";
 import type { ComposeField, SpecFields } from "./findings.ts";
 import { readKeyValueMap } from "./pairs.ts";
 import { scalarText } from "./tree.ts";
-import { parseDecimal, parseNanoCpus } from "./units.ts";
 
 export interface ComposeDeploy {
   /** The service has no `deploy`, so it was written for Docker Compose. */

@@ -2,6 +2,7 @@
 
 import { parseDuration } from "../duration.ts";
 import { countEdits } from "../edit-distance.ts";
+import { parseSize } from "../units.ts";
 import type { ComposeDiagnostic, YamlMap, YamlTree } from "./tree.ts";
 import {
   describeYamlValue,
@@ -11,7 +12,6 @@ import {
   parseYamlBoolean,
   scalarText,
 } from "./tree.ts";
-import { parseComposeSize } from "./units.ts";
 
 /**
  * Errors beyond this many are dropped. They are usually caused by the first ones, or the file is
@@ -109,7 +109,7 @@ export class ComposeField {
   size(): number | undefined {
     const found = this.text();
     if (found === undefined) return undefined;
-    const value = parseComposeSize(found);
+    const value = parseSize(found);
     return value ?? this.reject(`must be a size such as 50M or 1g, not ${found}`);
   }
 

@@ -1,6 +1,6 @@
 import { expect } from "chai";
+import { parseNanoCpus, parseSize } from "../units.ts";
 import { splitShellWords } from "./shell-words.ts";
-import { parseComposeSize, parseNanoCpus } from "./units.ts";
 
 describe("compose units", () => {
   const sizes: readonly (readonly [string, number | undefined])[] = [
@@ -16,7 +16,7 @@ describe("compose units", () => {
     ["1e9g", undefined],
   ];
   for (const [text, expected] of sizes) {
-    it(`size ${text}`, () => expect(parseComposeSize(text)).to.equal(expected));
+    it(`size ${text}`, () => expect(parseSize(text)).to.equal(expected));
   }
 
   it("counts CPUs in billionths", () => {

@@ -39,6 +39,8 @@ describe("ingress options", () => {
     ["skein.http.sticky", "a b", "the name of a cookie"],
     ["skein.http.host", "a_b", "a host name"],
     ["skein.http.path", "cart", "a path that begins with"],
+    ["skein.http.buffer-body", "true", "a size such as 100MB, or off"],
+    ["skein.http.buffer-body", "0", "a size such as 100MB, or off"],
     ["skein.tls", "", "names of secrets"],
     ["skein.http.constructor", "x", ""],
   ];
@@ -51,6 +53,14 @@ describe("ingress options", () => {
       );
     });
   }
+
+  it("makes a port speak only HTTP if it buffers bodies", () => {
+    const read = (size: string) => parseIngressOptions({ "skein.http.buffer-body": size });
+    expect(read("1.5MB")).to.deep.include({
+      value: { ...DEFAULT_INGRESS, protocol: "http", bufferBodyBytes: 1_572_864 },
+    });
+    expect(read("off")).to.deep.include({ value: { ...DEFAULT_INGRESS, bufferBodyBytes: 0 } });
+  });
 
   it("refuses rules for requests on a port that is not http", () => {
     const options = parseIngressOptions({

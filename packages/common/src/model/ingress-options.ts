@@ -39,6 +39,8 @@ export const ingressOptionsSchema = v.object({
   path: v.exactOptional(shortText),
   /** Names of secrets that each hold a certificate and its key. If set, the ports use TLS. */
   certificates: v.exactOptional(strings),
+  /** The largest request body, which is buffered. 0: no body is buffered, or has a timeout. */
+  bufferBodyBytes: v.exactOptional(count),
   /** How long a task may be silent after its HTTP/1 client has half-closed; 0: no limit. */
   halfCloseTimeoutMs: v.exactOptional(count),
   /** Present if a label of http-labels.ts has an effect. */
@@ -65,7 +67,8 @@ export function parseIngressOptions(labels: Labels): Result<IngressOptions, stri
   if (!http.ok) return http;
   const options = readOptions(labels);
   const hasHttpOptions = Object.keys(http.value).length > 0;
-  if (!hasHttpOptions && (options.host ?? options.path) === undefined) return ok(options);
+  const isRouted = (options.host ?? options.path) !== undefined;
+  if (!hasHttpOptions && !isRouted && !options.bufferBodyBytes) return ok(options);
   if (options.protocol === "tcp") {
     return fail("label skein.protocol is tcp, but the labels below skein.http need http");
   }
@@ -87,6 +90,7 @@ function readOptions(labels: Labels): IngressOptions {
       host: labels["skein.http.host"]?.toLowerCase(),
       path: labels["skein.http.path"],
       certificates: readIngressLabel(labels, "skein.tls"),
+      bufferBodyBytes: readIngressLabel(labels, "skein.http.buffer-body"),
     }),
   };
 }

@@ -115,7 +115,7 @@ export interface ServingPlan {
   readonly certificates: ReadonlyMap<number, readonly string[]>;
   /** The ports that have domains or redirects, each with all its routing rules. */
   readonly domains: ReadonlyMap<number, PortRules>;
-  /** The ports on which a service has `options.http`, each with all its routing rules. */
+  /** The ports on which a service has `http` or `bufferBodyBytes`, each with all its rules. */
   readonly gated: ReadonlyMap<number, readonly PortRoute[]>;
   /** Host-mode ports that pass bytes untouched. Their tasks should see the client's address. */
   readonly transparent: Readonly<Record<Transport, ReadonlySet<number>>>;
@@ -419,6 +419,9 @@ function buildServingPlan(routes: readonly PortRoute[]): ServingPlan {
 
 function indexGatedPorts(routes: readonly PortRoute[]): ServingPlan["gated"] {
   const tcp = routes.filter(({ transport }) => transport === "tcp");
-  const ports = new Set(tcp.flatMap(({ port, options }) => (options.http ? port : [])));
+  const gated = tcp.filter(
+    ({ options }) => (options.http ?? options.bufferBodyBytes) !== undefined,
+  );
+  const ports = new Set(gated.map(({ port }) => port));
   return new Map([...ports].map((port) => [port, tcp.filter((route) => route.port === port)]));
 }

@@ -1,6 +1,7 @@
 /** Decides how a node serves the host-mode ports of a service. */
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import { omitUndefined } from "@skein/common/omit-undefined";
 
 const UNTOUCHED: IngressOptions = { ...DEFAULT_INGRESS, protocol: "tcp" };
 
@@ -11,9 +12,16 @@ const UNTOUCHED: IngressOptions = { ...DEFAULT_INGRESS, protocol: "tcp" };
  */
 export function resolveHostModeOptions(service: ServiceRoute | undefined): IngressOptions {
   if (service === undefined) return DEFAULT_INGRESS;
-  const { protocol, certificates, trustForwarded, accessLog, answerWithinMs, halfCloseTimeoutMs } =
-    service.ingress ?? DEFAULT_INGRESS;
+  const {
+    protocol,
+    certificates,
+    trustForwarded,
+    accessLog,
+    answerWithinMs,
+    halfCloseTimeoutMs,
+    bufferBodyBytes,
+  } = service.ingress ?? DEFAULT_INGRESS;
   if (protocol !== "http" && certificates === undefined) return UNTOUCHED;
-  const halfClose = halfCloseTimeoutMs === undefined ? {} : { halfCloseTimeoutMs };
-  return { ...DEFAULT_INGRESS, trustForwarded, accessLog, answerWithinMs, ...halfClose };
+  const optional = omitUndefined({ halfCloseTimeoutMs, bufferBodyBytes });
+  return { ...DEFAULT_INGRESS, trustForwarded, accessLog, answerWithinMs, ...optional };
 }

@@ -73,7 +73,6 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     managers: () => reach?.managers ?? config.managers,
     isUnreachable: () => reach?.isShut === true,
   });
-  const accessDirectory = join(dirname(identityDirectory), ACCESS_LOG_DIRECTORY);
   const backend = chooseTcpBackend();
   const tcp: TcpBackend = { ...backend, listen: (at, events) => backend.listen(claim(at), events) };
   const deps = { config, network: relayNetwork, tcp, clock, log, metrics, post };
@@ -83,7 +82,8 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     extension,
     // DNS and virtual addresses need more than one address, so they are disabled.
     ...(usesSharedLoopback(config) && { tcp: createOneAddressTcp(deps.tcp), extension: {} }),
-    accessDirectory,
+    accessDirectory: join(dirname(identityDirectory), ACCESS_LOG_DIRECTORY),
+    bodyDirectory: dirname(identityDirectory),
     // The shared round-robin counter files lie next to a local cluster's node directories.
     ...(config.local && { roundRobinPath: join(dirname(dirname(identityDirectory)), "turns-") }),
     ended: () => {

@@ -9,6 +9,7 @@ import {
   INGRESS_DURATION,
   matching,
   oneOf,
+  parseBodySize,
   parseCertificateNames,
   parseHeaderValue,
   SECRET_NAME_IN_LABEL,
@@ -57,6 +58,7 @@ export const INGRESS_LABELS = {
     parse: oneOf(...ACCESS_LOG_FORMATS),
     default: "combined",
   },
+  "skein.http.buffer-body": { on: "service", parse: parseBodySize, needs: "realPrograms" },
   "skein.http.strip-prefix": {
     on: "service",
     parse: matching(/^(true|false)$/, "true or false: the prefix is that of skein.http.path"),

@@ -1,6 +1,8 @@
 /** Parsers of the values in the table of labels. An error completes "invalid label NAME: ". */
+
 import { parseDuration } from "../../duration.ts";
 import { fail, ok, type Result } from "../../result.ts";
+import { parseSize } from "../../units.ts";
 import { INGRESS_DURATION_FORM, readStoredDuration, toStoredDuration } from "../duration-label.ts";
 import { RESPONSE_HEADER_VALUE_BYTES_MAX, SERVICE_CERTIFICATES_MAX } from "../limits.ts";
 
@@ -68,6 +70,12 @@ export function parseCertificateNames(text: string): Result<string[], string> {
   return fail(
     `it must be names of secrets with commas between, at most ${SERVICE_CERTIFICATES_MAX}`,
   );
+}
+
+/** `off` is 0. That size itself is refused, because nginx takes it for no limit. */
+export function parseBodySize(text: string): Result<number, string> {
+  const bytes = parseSize(text) ?? 0;
+  return bytes > 0 || text === "off" ? ok(bytes) : fail("it must be a size such as 100MB, or off");
 }
 
 export function parseHeaderValue(text: string): Result<string, string> {

@@ -61,6 +61,11 @@ export function wantsUpgrade({ fields, minor }: RequestHead): boolean {
   return minor === 1 && fields.upgrade !== undefined && fields.connection.includes("upgrade");
 }
 
+/** `100-continue` is the only expectation, and HTTP/1.0 has none (RFC 9110, 10.1.1). */
+export function expectsContinue({ fields, minor }: RequestHead): boolean {
+  return minor === 1 && fields.list.some(({ lower }) => lower === "expect");
+}
+
 /** HTTP/1.0 connections are always closed: keeping one open would need a keep-alive header. */
 export function isKeepAlive(head: RequestHead): boolean {
   return head.minor === 1 && !head.fields.connection.includes("close");
@@ -115,6 +120,7 @@ const REASONS: Readonly<Record<number, string>> = {
   401: "Unauthorized",
   404: "Not Found",
   408: "Request Timeout",
+  413: "Content Too Large",
   414: "URI Too Long",
   431: "Request Header Fields Too Large",
   501: "Not Implemented",
@@ -128,6 +134,7 @@ const TCP_HINT = "To forward connections unchanged, set the service label skein.
 /** Each response names the label that changes it. */
 const HINTS: Readonly<Record<number, string>> = {
   404: "The service labels skein.http.host and skein.http.path select the service.",
+  413: "The service label skein.http.buffer-body sets the limit.",
   504: "To wait longer, set the service label skein.http.answer-within.",
 };
 
@@ -147,10 +154,13 @@ export function describeStatus(status: number): string {
   return `${status} ${REASONS[status] ?? "Error"}`;
 }
 
-export function buildErrorResponse(status: number, cause: string): OwnResponse {
+export function buildErrorResponse(
+  status: number,
+  cause: string,
+  remedy = HINTS[status] ?? TCP_HINT,
+): OwnResponse {
   const fields = status === 503 ? "Retry-After: 1\r\n" : "";
-  const advice = { cause, remedy: HINTS[status] ?? TCP_HINT };
-  return { status, fields, body: `${describeStatus(status)}\n`, advice };
+  return { status, fields, body: `${describeStatus(status)}\n`, advice: { cause, remedy } };
 }
 
 /** `close` ends the connection, because later bytes might belong to the refused request. */

@@ -4,6 +4,7 @@
  */
 import type { HttpOptions } from "@skein/common/model/http-labels";
 import type { RequestHead } from "./http-head.ts";
+import { expectsContinue } from "./http-rewrite.ts";
 import type { Http2Headers } from "./http2-headers.ts";
 
 type Headers = NonNullable<HttpOptions["responseHeaders"]>;
@@ -35,6 +36,15 @@ export function removeIdentity(head: RequestHead, hasPassword: boolean): Request
   return setRequestFields({ ...head, fields: { ...fields, upgrade } }, [
     { name: "X-Forwarded-User", value: "" },
     ...(hasPassword ? [{ name: "Authorization", value: "" }] : []),
+  ]);
+}
+
+/** The head of a request whose whole body follows at once, without chunks or trailers. */
+export function setBodyLength(head: RequestHead, bytes: number): RequestHead {
+  if (head.framing.kind === "length" && !expectsContinue(head)) return head;
+  return setRequestFields(head, [
+    ...["Transfer-Encoding", "Trailer", "Expect"].map((name) => ({ name, value: "" })),
+    { name: "Content-Length", value: String(bytes) },
   ]);
 }
 

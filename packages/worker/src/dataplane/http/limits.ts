@@ -4,6 +4,16 @@ import { getLabelDefault } from "@skein/common/model/labels/read";
 /** Size of a request's headers. Node.js cannot decode a single field that is larger than this. */
 export const HTTP2_HEAD_BYTES_MAX = 64 * 1024;
 
+/** Bodies that a node buffers while they arrive. Each costs 64 KiB, and may have a file. */
+export const HTTP_BUFFERED_BODIES_MAX = 4000;
+/** Longest pause of a client within a request's body, as in nginx. */
+export const HTTP_BODY_PAUSE_MS_MAX = 60_000;
+/**
+ * Further time for a client to finish a body that has its response already, as in nginx. Many read
+ * only after their last write, and a close would reset them before that.
+ */
+export const HTTP_BODY_LINGER_MS = 30_000;
+
 /** By default, a client's connection without a request is closed after this long. */
 export const HTTP_IDLE_MS = getLabelDefault("skein.ingress.idle-timeout");
 /** Size of a PROXY header from a trusted proxy, with its extensions. */

@@ -29,7 +29,7 @@ import { dialUdp } from "./udp-conn.ts";
 
 /** The old data plane serves its open connections this long, with routes that grow stale. */
 const RETIRED_DRAIN_MS = 60_000;
-/** It stays this long after it last saw a download in progress, up to `RETIRED_DRAIN_MS_MAX`. */
+/** It stays this long after it last saw a transfer in progress, up to `RETIRED_DRAIN_MS_MAX`. */
 const RETIRED_DOWNLOAD_MS = 10_000;
 const RETIRED_DRAIN_MS_MAX = 60 * 60_000;
 /**
@@ -46,6 +46,8 @@ export interface DataPlaneOptions {
   readonly extension?: DataPlaneExtension;
   /** Where access logs are written. */
   readonly accessDirectory: string;
+  /** See `IngressDeps`. */
+  readonly bodyDirectory: string;
   /** See `IngressDeps`. */
   readonly roundRobinPath?: string;
   /** See `PasswordThread`. */
@@ -117,9 +119,16 @@ export class DataPlaneHost {
     const files = { accessLogs: this.#accessLogs, log, metrics, clock };
     const passwords = new PasswordThread(files, options.passwordProgram);
     const backends = { tcp, connectUdp, dialer: this.#dialer, passwords };
-    const { roundRobinPath } = options;
+    const { roundRobinPath, bodyDirectory } = options;
     const sharedCounter = roundRobinPath === undefined ? {} : { roundRobinPath };
-    this.#ingress = new Ingress({ address, ...backends, ...files, ...shared, ...sharedCounter });
+    this.#ingress = new Ingress({
+      address,
+      bodyDirectory,
+      ...backends,
+      ...files,
+      ...shared,
+      ...sharedCounter,
+    });
     const acceptsRequests = plane.acceptsRequests.bind(plane);
     this.#streams = new StreamServer({ tcp, connectUdp, clock, acceptsRequests, ...shared });
     this.#metrics = new DataPlaneMetrics(metrics);

@@ -11,6 +11,7 @@ import {
 } from "../http/http-rewrite.ts";
 import { selectOwnResponseHeaders, setResponseHeaders } from "../http/label-rewrite.ts";
 import { HeadBuffer, HeadReservation } from "../http/large-heads.ts";
+import { HTTP_BODY_LINGER_MS, HTTP_BODY_PAUSE_MS_MAX } from "../http/limits.ts";
 import { getLingerMs } from "../http/linger.ts";
 import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import type { Conn, ConnEvents } from "./conn.ts";
@@ -45,6 +46,8 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   #since: number;
   #ended = false;
   #closing = false;
+  /** Added to the wait for the client's close. */
+  #bodyLingerMs = 0;
   #closed = false;
   /** The connection to the task after an upgrade. */
   #tunnel: Conn | undefined;
@@ -86,12 +89,17 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     this.#service = service;
   }
 
+  restartTimeout(): void {
+    this.#since = this.context.now();
+  }
+
   done(keep: boolean): void {
     const exchange = this.#exchange;
     this.#exchange = undefined;
-    this.#since = this.context.now();
+    this.restartTimeout();
     if (this.#isQueued()) this.#sending = exchange;
     else this.#log(exchange);
+    if (exchange?.wantsBody() === true) this.#bodyLingerMs = HTTP_BODY_LINGER_MS;
     if (!keep) this.#closeGracefully();
     else if (this.#sending === undefined) this.#resume();
   }
@@ -129,7 +137,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const waited = now - this.#since;
     if (this.#exchange !== undefined) this.#tickRequest(this.#exchange, now);
     else if (this.#closing) {
-      if (waited > getLingerMs(this.#lastResponseBytes)) this.conn.destroy();
+      if (waited > getLingerMs(this.#lastResponseBytes) + this.#bodyLingerMs) this.conn.destroy();
     } else if (this.#unread.length === 0) {
       if (waited > this.context.policy.idleTimeoutMs) this.#closeGracefully();
     } else if (waited > HTTP_HEAD_WITHIN_MS) this.#reject(408, "timed out reading the request");
@@ -137,9 +145,12 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
 
   #tickRequest(exchange: HttpExchange, now: number): void {
     if (this.#ended && this.#hasClientLeft(exchange, now)) return this.conn.reset();
+    const { answerWithinMs, bufferBodyBytes } = this.context.options(exchange.service);
+    const waited = now - this.#since;
+    const isStalled = exchange.awaitsBody() && waited > HTTP_BODY_PAUSE_MS_MAX;
+    if (isStalled && bufferBodyBytes !== 0) return exchange.timedOut();
     if (exchange.wantsBody() || !exchange.awaitsResponse()) return;
-    const timeoutMs = this.context.options(exchange.service).answerWithinMs;
-    if (timeoutMs > 0 && now - this.#since > timeoutMs) exchange.timedOut();
+    if (answerWithinMs > 0 && waited > answerWithinMs) exchange.timedOut();
     else exchange.hedgeIfSilent();
   }
 
@@ -151,7 +162,10 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   }
 
   isSending(): boolean {
-    return this.#isQueued() || this.#closing || this.#exchange?.hasLength === true;
+    const exchange = this.#exchange;
+    return (
+      this.#isQueued() || this.#closing || (exchange?.hasLength || exchange?.isBuffered()) === true
+    );
   }
 
   reportBytes(): void {
@@ -183,7 +197,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const sent = this.#sending;
     if (sent === undefined) return;
     this.#sending = undefined;
-    this.#since = this.context.now();
+    this.restartTimeout();
     this.#log(sent);
     if (!this.#closing) this.#resume();
   }
@@ -192,7 +206,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     if (this.#closing) return;
     const exchange = this.#exchange;
     if (this.#isBetweenRequests()) {
-      if (this.#unread.length === 0) this.#since = this.context.now();
+      if (this.#unread.length === 0) this.restartTimeout();
       const unread = this.#unread;
       this.#unread =
         unread.length === 0
@@ -200,7 +214,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
           : (this.#partial?.append(bytes) ?? Buffer.concat([unread, bytes]));
       return this.#next();
     }
-    this.#since = this.context.now();
+    this.restartTimeout();
     const consumed = this.#unread.length > 0 ? 0 : (exchange?.body(bytes) ?? 0);
     if (consumed === bytes.length || this.#closing) return;
     this.#hold(Buffer.concat([this.#unread, bytes.subarray(consumed)]));
@@ -262,7 +276,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   #begin(head: RequestHead, rest: Buffer): void {
     const exchange = new HttpExchange(this, head);
     this.#exchange = exchange;
-    this.#since = this.context.now();
+    this.restartTimeout();
     const consumed = rest.length === 0 ? 0 : exchange.body(rest);
     this.#hold(bytesFrom(rest, consumed));
     if (!exchange.isOver()) exchange.begin();
@@ -279,7 +293,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     this.#closing = true;
     this.#unread = EMPTY;
     this.#partial = undefined;
-    this.#since = this.context.now();
+    this.restartTimeout();
     this.conn.resume();
     this.conn.end();
   }
@@ -289,7 +303,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const exchange = this.#exchange;
     if (this.#isBetweenRequests()) return this.#closeGracefully();
     if (exchange?.wantsBody() === true && !exchange.hasResponseBegun()) return this.conn.reset();
-    this.#since = this.context.now();
+    this.restartTimeout();
     this.#seenOut = this.conn.bytesWritten;
   }
 

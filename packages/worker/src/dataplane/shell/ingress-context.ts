@@ -13,6 +13,7 @@ import { LargeHeadBudget } from "../http/large-heads.ts";
 import type { RequestOrigin } from "../http/real-client.ts";
 import { IngressPolicy } from "../ingress-policy.ts";
 import type { AccessLogs } from "./access-logs.ts";
+import type { BodyBuffers } from "./body-buffer.ts";
 import type { TcpBackend } from "./conn.ts";
 import type { PasswordChecker } from "./password-thread.ts";
 import { RequestGate } from "./request-gate.ts";
@@ -32,6 +33,8 @@ export interface IngressDeps {
   readonly metrics: Metrics;
   readonly clock: Clock;
   readonly accessLogs: AccessLogs;
+  /** Where the bodies of requests are buffered. */
+  readonly bodyDirectory: string;
   /**
    * Path prefix of the `SharedRoundRobinCounter` files. Absent if this is the host's only node.
    */
@@ -47,7 +50,7 @@ export interface IngressClient extends ArraySetMember {
   reportBytes(): void;
   /** Called once a second to enforce timeouts. */
   tick(now: number): void;
-  /** True while bytes wait for the client, or a response with a known end is on its way. */
+  /** True while bytes wait for the client, or a buffered request or sized response is open. */
   isSending?(): boolean;
   /** True if its bytes pass unread to a service that now requires authentication. */
   isUnchecked?(): boolean;
@@ -83,6 +86,7 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   /** Idle HTTP/2 connections to tasks, for gRPC. */
   readonly sessions: HttpConnectionPool<TaskSession>;
   readonly largeHeads: LargeHeadBudget;
+  readonly bodies: BodyBuffers;
   readonly now: () => number;
   /** A request is complete. */
   finished(record: AccessLogRecord): void;

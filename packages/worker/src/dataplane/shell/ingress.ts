@@ -95,6 +95,7 @@ export class Ingress {
       pool: this.#pool,
       sessions: this.#sessions,
       largeHeads: new LargeHeadBudget(),
+      bodies: { directory: deps.bodyDirectory, arriving: new Set(), diskBytes: 0 },
       now: () => deps.clock.now(),
       finished: (record) => this.#finished(record),
       countBadRequest: (status) => {

@@ -1,6 +1,7 @@
 /**
- * Admits the requests of ports on which a service has authentication, a prefix to strip or response
- * headers. Whatever is missing or in doubt, a request for a protected path is refused.
+ * Admits the requests of ports on which a service has authentication, a prefix to strip, response
+ * headers or a setting for bodies. Whatever is missing or in doubt, a request for a protected path
+ * is refused.
  */
 import type { Log } from "@skein/common/io/log";
 import { HTPASSWD_REMEDY, parseHtpasswd } from "@skein/common/model/htpasswd";
@@ -146,18 +147,14 @@ function buildChallenge(service: string): OwnResponse {
   return { status: 401, fields, body: `${describeStatus(401)}\n` };
 }
 
-function buildRefusal(status: number, cause: string, remedy: string): OwnResponse {
-  return { ...buildErrorResponse(status, cause), advice: { cause, remedy } };
-}
-
-const AMBIGUOUS = buildRefusal(
+const AMBIGUOUS = buildErrorResponse(
   400,
   "a server could read this host or path as another",
   "Send it without dot segments, and spell its prefix as in the label skein.http.path.",
 );
-const NO_USERS = buildRefusal(
+const NO_USERS = buildErrorResponse(
   503,
   "this node has no valid secret for skein.http.basic-auth",
   "Run: skein status",
 );
-const BUSY = buildRefusal(503, "too many passwords wait to be checked", "Try again later.");
+const BUSY = buildErrorResponse(503, "too many passwords wait to be checked", "Try again later.");

@@ -1,7 +1,13 @@
 /** TCP over `net.Socket`: the fallback when raw handles are unavailable. */
 import { connect, createServer, type Socket } from "node:net";
 import { KEEP_ALIVE_AFTER_MS, LISTEN_BACKLOG_MAX, SPLICE_QUEUE_BYTES_MAX } from "../../limits.ts";
-import { type Conn, type ConnEvents, IGNORE_EVENTS, type TcpBackend } from "./conn.ts";
+import {
+  type Conn,
+  type ConnEvents,
+  IGNORE_EVENTS,
+  isPeerClosed,
+  type TcpBackend,
+} from "./conn.ts";
 
 export const socketTcp: TcpBackend = {
   connect: (host, port, done) => {
@@ -51,7 +57,11 @@ export class SocketConn implements Conn {
   constructor(socket: Socket, tcpSocket = socket) {
     this.#socket = socket;
     this.#tcpSocket = tcpSocket;
-    socket.on("end", () => this.#events.end());
+    this.#deferWriteErrors();
+    socket.on("end", () => {
+      if (this.#error !== "ECONNRESET") this.#events.end();
+      if (this.#error) socket.destroy();
+    });
     socket.on("drain", () => this.#events.drained());
     socket.on("error", (error) => {
       this.#error = error.message;
@@ -62,6 +72,24 @@ export class SocketConn implements Conn {
       this.#events = IGNORE_EVENTS;
       events.closed(this.#error ?? unread);
     });
+  }
+
+  /** A socket destroys itself when a write fails, and loses what it has not read. */
+  #deferWriteErrors(): void {
+    const socket = this.#socket;
+    const write = socket._write.bind(socket);
+    // Every write must pass `_write`.
+    Reflect.set(socket, "_writev", undefined);
+    socket._write = (bytes, encoding, done) =>
+      write(bytes, encoding, (error?: NodeJS.ErrnoException | null) => {
+        if (!isPeerClosed(error?.code) || this.#isUnread()) return done(error);
+        this.#error ??= error?.code;
+        done();
+      });
+  }
+
+  #isUnread(): boolean {
+    return this.#socket.isPaused() || this.#socket.readableEnded;
   }
 
   release(): Socket {
@@ -100,7 +128,7 @@ export class SocketConn implements Conn {
     this.bytesWritten += bytes.length;
     this.queuedBytes += bytes.length;
     this.#socket.write(bytes, (error) => {
-      if (error || this.#socket.destroyed) return;
+      if (error || this.#error || this.#socket.destroyed) return;
       this.queuedBytes -= bytes.length;
       if (this.queuedBytes === 0) this.#events.flushed?.();
     });
@@ -130,8 +158,7 @@ export class SocketConn implements Conn {
   /** An empty write fails on a connection that the kernel has lost. */
   closeIfBroken(): void {
     const socket = this.#socket;
-    const isUnread = socket.isPaused() || socket.readableEnded;
-    if (isUnread && socket.writable && socket.writableLength === 0) socket.write("");
+    if (this.#isUnread() && socket.writable && socket.writableLength === 0) socket.write("");
   }
 
   peer(): { readonly address: string; readonly port: number } {

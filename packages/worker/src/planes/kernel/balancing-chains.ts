@@ -167,6 +167,7 @@ function isPlain({ ingress }: ServiceRoute): boolean {
     accessLog: _accessLog,
     answerWithinMs: _within,
     halfCloseTimeoutMs: _halfClose,
+    bufferBodyBytes: _buffer,
     ...options
   } = ingress;
   return Object.entries(options).every(([name, value]) => PLAIN.get(name) === value);

@@ -1,4 +1,4 @@
-/** Parses amounts in Compose files into integers. Sizes follow Docker. */
+/** Parses amounts in Compose files and labels into integers. Sizes follow Docker. */
 
 /** As YAML writes it: 5, 0.5, .5, 1e3. */
 const DECIMAL = "(?:\\d+\\.?\\d*|\\.\\d+)(?:e[+-]?\\d+)?";
@@ -9,7 +9,7 @@ const POWERS: Readonly<Record<string, number>> = { "": 0, b: 0, k: 1, m: 2, g: 3
 const SIZE = new RegExp(`^(${DECIMAL})\\s*([bkmgtp]?)i?b?$`, "i");
 
 /** `512`, `50M`, `1.5gb`, `64MiB` -> bytes (powers of 1024, as Docker reads them all). */
-export function parseComposeSize(text: string): number | undefined {
+export function parseSize(text: string): number | undefined {
   const found = SIZE.exec(text.trim());
   if (found === null) return undefined;
   const power = POWERS[(found[2] ?? "").toLowerCase()];
