@@ -95,6 +95,7 @@ describe("ingress with HTTP", function () {
         host: "a.example",
         "x-a": "b",
         "x-forwarded-for": "127.0.0.1",
+        "x-real-ip": "127.0.0.1",
         "x-forwarded-proto": "http",
         "x-forwarded-host": "a.example",
       });

@@ -214,9 +214,28 @@ describe("ingress with HTTP/2", function () {
     }
     stream.end(LARGE);
     const { headers, trailers, text } = await outcome;
-    expect(headers["seen"]).to.equal("trailers https undefined");
+    expect(headers["seen"]).to.equal("trailers https 127.0.0.1");
     expect(text.length).to.equal(LARGE.length + 6);
     expect(trailers).to.include({ "grpc-status": "0" });
+  });
+
+  it("asks for the proxy address for a gRPC call, and for a request in HTTP/2", async () => {
+    const frames: string[] = [];
+    node(0).onSend = ({ kind }) => void frames.push(kind);
+    const web = (socket: Socket): void => {
+      socket.once("data", () => socket.end("HTTP/1.1 204 No Content\r\n\r\n"));
+    };
+    for (const [handler, headers] of [
+      [grpcTask(echo("a")), GRPC],
+      [web, { ":method": "PUT" }],
+    ] as const) {
+      await publish([handler], { usesProxyAddress: true });
+      await send(headers, "one");
+      client?.destroy();
+      for (const task of tasks) task.close();
+      expect(frames.splice(0).join()).to.include("accepted,open");
+    }
+    node(0).onSend = undefined;
   });
 
   it("passes on a gRPC response whose headers and message arrive together", async () => {

@@ -150,11 +150,11 @@ describe("ingress behind trusted proxies", function () {
 
   it("gives tasks and the access log the real client, and nothing that it forged", async () => {
     await publish(TRUSTED);
-    expect(await send(PROXY, GET)).to.include("[192.0.2.7 https shop -]");
-    expect(await send(STRANGER, GET)).to.include(`[${STRANGER} http shop -]`);
+    expect(await send(PROXY, GET)).to.include("[192.0.2.7 https shop 192.0.2.7]");
+    expect(await send(STRANGER, GET)).to.include(`[${STRANGER} http shop ${STRANGER}]`);
     const upgrade = "HTTP/1.1\r\nConnection: upgrade\r\nUpgrade: websocket";
     const answer = await send(PROXY, GET.replace("HTTP/1.0", upgrade));
-    expect(answer).to.match(/^HTTP\/1.1 101[^]*\[192.0.2.7 https shop -\]/);
+    expect(answer).to.match(/^HTTP\/1.1 101[^]*\[192.0.2.7 https shop 192.0.2.7\]/);
     const path = join(node.accessDirectory, `web${port}.log`);
     await until(30_000, "the log", () =>
       /^192.0.2.7 .*\n127.0.0.7 /.test(readFileSync(path, "utf8")),
@@ -162,13 +162,17 @@ describe("ingress behind trusted proxies", function () {
     route(TRUSTED, { trustForwarded: true });
     const chain = `[192.0.2.1, 192.0.2.7, ${PROXY} https other.example 192.0.2.1]`;
     expect(await send(PROXY, GET)).to.include(chain);
+    const unnamed = GET.replace("x-real-ip", "x_real_ip");
+    expect(await send(PROXY, unnamed)).to.include("other.example 192.0.2.7]");
   });
 
   it("finds the client of a gRPC call behind two proxies", async () => {
     await publish(WITH_HEADER, TLS, (socket) => void grpc.emit("connection", socket));
     const session = await openHttp2(Buffer.from(LINE.replace("192.0.2.7", PROXY)));
     const headers = { ":method": "POST", "content-type": "application/grpc", ...FORGED };
-    expect(await readText(session.request(headers).end())).to.equal("[192.0.2.7 https shop:443 -]");
+    expect(await readText(session.request(headers).end())).to.equal(
+      "[192.0.2.7 https shop:443 192.0.2.7]",
+    );
   });
 
   for (const [at, kind] of ["raw handles", "net.Socket"].entries()) {
@@ -185,16 +189,16 @@ describe("ingress behind trusted proxies", function () {
         rejectUnauthorized: false,
       });
       secured.write(GET);
-      expect(await readText(secured)).to.include("[2001:db8::7 https shop -]");
+      expect(await readText(secured)).to.include("[2001:db8::7 https shop 2001:db8::7]");
     });
 
     it(`requires the header of a proxy, and believes no other, with ${kind}`, async () => {
       await publish(WITH_HEADER, { protocol: "http" }, undefined, at);
       const split = [LINE.slice(0, 3), LINE.slice(3, -1), `\n${GET}`];
-      expect(await send(PROXY, ...split)).to.include("[192.0.2.7 http shop -]");
+      expect(await send(PROXY, ...split)).to.include("[192.0.2.7 http shop 192.0.2.7]");
       expect(await send(PROXY, GET)).to.equal("");
       expect(await send(STRANGER, LINE + GET)).to.match(/^HTTP\/1.1 400/);
-      expect(await send(STRANGER, GET)).to.include(`[${STRANGER} http shop -]`);
+      expect(await send(STRANGER, GET)).to.include(`[${STRANGER} http shop ${STRANGER}]`);
     });
   }
 

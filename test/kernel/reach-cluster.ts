@@ -76,7 +76,7 @@ export class ReachCluster {
   readonly #scratch = taskDirectory("reach");
   readonly #probes = new Map<string, Probe>();
   readonly #pids = new Map<string, number>();
-  readonly #addresses = new Map<string, string>();
+  readonly #addresses = new Map<string, readonly string[]>();
   #build: Promise<unknown> | undefined;
   /** An earlier release has no loopback ports, and no internal networks on the loopback plane. */
   #isEarlier = false;
@@ -146,9 +146,9 @@ export class ReachCluster {
     return this.#probes.get(name) ?? expect.fail(`no probe in ${name}`);
   }
 
-  /** A container's address on its last network. */
-  address(name: string): string {
-    return this.#addresses.get(name) ?? expect.fail(`no address of ${name}`);
+  /** A container's address: by default on its last network, and at 0 its primary one. */
+  address(name: string, at = -1): string {
+    return this.#addresses.get(name)?.at(at) ?? expect.fail(`no address of ${name}`);
   }
 
   /** Runs a shell script on a host. */
@@ -345,6 +345,6 @@ export class ReachCluster {
     this.#pids.set(name, pid);
     this.#probes.set(name, new Probe(enter));
     const { stdout } = await exec("nsenter", [...enter.slice(1), "ip", "-4", "-o", "address"]);
-    this.#addresses.set(name, [...stdout.matchAll(/inet ([\d.]+)/g)].at(-1)?.[1] ?? "");
+    this.#addresses.set(name, stdout.match(/(?<=inet )(?!127\.)[\d.]+/g) ?? [""]);
   }
 }

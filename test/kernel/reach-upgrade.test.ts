@@ -4,6 +4,13 @@ import { needContainerNetworks } from "../images/busybox.ts";
 import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
 import { until } from "../support/wait.ts";
 import { DEADLINE_MS, HOSTS, PORTS, ReachCluster } from "./reach-cluster.ts";
+import {
+  createSourceService,
+  GATEWAY,
+  PROXY_ADDRESS,
+  REQUESTS,
+  readSource,
+} from "./reach-source.ts";
 
 /** The last release whose nodes were open to their neighbours. */
 const RELEASE = RELEASES.find(({ commandVersion }) => commandVersion === 7);
@@ -58,6 +65,44 @@ describe("who can reach whom beside a worker of an earlier release", function mi
       for (const number of [PORTS.private, 8082]) {
         await until(DEADLINE_MS, `port ${number}`, async () => (await listOld(number)).length > 0);
         for (const { address } of await listOld(number)) expect(address).to.equal("127.0.0.1");
+      }
+    });
+  }
+});
+
+describe("the proxy address beside a worker of an earlier release", function mixed() {
+  this.timeout(300_000);
+  let release: BuiltRelease | undefined;
+  let cluster: ReachCluster | undefined;
+
+  before("the release", function build() {
+    needContainerNetworks(this);
+    const wanted = RELEASES.find(({ commandVersion }) => commandVersion === 13);
+    if (wanted !== undefined && hasRelease(wanted)) release = buildRelease(wanted);
+    else this.skip();
+  });
+  afterEach("no trace", () => cluster?.remove());
+  after("no release", () => release?.remove());
+
+  for (const plane of ["loopback", "kernel"] as const) {
+    it(`is used on the ${plane} plane once the task's node is upgraded`, async () => {
+      cluster = new ReachCluster(plane);
+      const [first, second] = cluster.machines;
+      second.root = release?.root ?? "";
+      await cluster.start();
+      await createSourceService(cluster);
+      for (const machine of cluster.machines) {
+        for (const text of Object.values(REQUESTS)) {
+          expect(await readSource(machine, text), text).to.equal(GATEWAY);
+        }
+      }
+      await second.stopWorker();
+      second.root = first.root;
+      await second.start();
+      for (const machine of cluster.machines) {
+        await until(DEADLINE_MS, `the proxy address through ${machine.name}`, async () => {
+          return (await readSource(machine, REQUESTS.get)) === PROXY_ADDRESS;
+        });
       }
     });
   }

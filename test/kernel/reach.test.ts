@@ -1,11 +1,19 @@
 /** Who can reach whom, on every plane: each cell of the security page's table, over TCP and UDP. */
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
+import { toTaskAlias } from "../../packages/worker/src/dataplane/task-alias.ts";
 import { TUNNEL_PORT } from "../../packages/worker/src/planes/kernel/rules.ts";
 import { encodeDatagramFrame } from "../../packages/worker/src/planes/rootless/packet.ts";
 import { needContainerNetworks } from "../images/busybox.ts";
 import { until } from "../support/wait.ts";
 import { DEADLINE_MS, HOSTS, PORTS, ReachCluster } from "./reach-cluster.ts";
+import {
+  createSourceService,
+  GATEWAY,
+  PROXY_ADDRESS,
+  REQUESTS,
+  readSource,
+} from "./reach-source.ts";
 import { formatReachTable, type Plane } from "./reach-table.ts";
 import { whyNotRootless } from "./rootless.ts";
 
@@ -73,6 +81,44 @@ for (const plane of ["loopback", "rootless", "kernel"] as const) {
     it("answers DNS queries of other nodes", async () => {
       for (const transport of ["tcp", "udp"]) {
         await until(DEADLINE_MS, "a reply", () => cluster.reaches("second", "dns", transport));
+      }
+    });
+
+    it("lets no container or neighbour use the proxy address or a task's alias", async () => {
+      const alias = { host: toTaskAlias(cluster.address("local", 0)), port: PORTS.task };
+      const reaches = (source: string, to: object, timeoutMs = 1000): Promise<boolean> =>
+        cluster.probe(source).call("probe", { ...to, transport: "tcp", timeoutMs });
+      if (plane === "kernel") expect(await reaches("first", alias, DEADLINE_MS)).to.equal(true);
+      const paths = ["same", "other", "internal", "standalone", "neighbour"].flatMap((source) =>
+        [alias, { host: PROXY_ADDRESS, port: PORTS.open }].map(async (to) => {
+          return (await reaches(source, to)) ? [`${source} to ${to.host}`] : [];
+        }),
+      );
+      expect((await Promise.all(paths)).flat()).to.deep.equal([]);
+    });
+
+    it("sends only checked requests from the proxy address, unless a label forbids it", async () => {
+      await createSourceService(cluster);
+      const { get, post, websocket, h2c, either, tcp } = REQUESTS;
+      for (const machine of cluster.machines) {
+        // In turns, so that each kind finds pooled connections of the other.
+        for (const [checked, unchecked] of [
+          [get, h2c],
+          [post, tcp],
+          [websocket, either],
+        ] as const) {
+          expect(await readSource(machine, checked), checked).to.equal(PROXY_ADDRESS);
+          expect(await readSource(machine, unchecked), unchecked).to.equal(GATEWAY);
+        }
+        // A task is dialled for a silent client before its protocol is known.
+        expect(await readSource(machine, get, 100)).to.equal(PROXY_ADDRESS);
+      }
+      const update =
+        "service update --detach --label-add skein.http.proxy-address=link-local source";
+      const { code, text } = await cluster.machines[0].skein(...update.split(" "));
+      expect(code, text).to.equal(0);
+      for (const machine of cluster.machines) {
+        await until(DEADLINE_MS, GATEWAY, async () => (await readSource(machine, get)) === GATEWAY);
       }
     });
 

@@ -46,6 +46,8 @@ export const ingressOptionsSchema = v.object({
   /** Present if a label of http-labels.ts has an effect. */
   http: v.exactOptional(httpOptionsSchema),
   redirects: v.exactOptional(v.array(hostRedirectSchema)),
+  /** Requests reach a container from the proxy address, and not from its gateway. */
+  usesProxyAddress: v.exactOptional(v.literal(true)),
 });
 export type IngressOptions = Decoded<typeof ingressOptionsSchema>;
 

@@ -80,6 +80,8 @@ export type ConnectionEffect =
       readonly taskId: TaskId;
       readonly service: string;
       readonly target: ConnectTarget;
+      /** The task should see the proxy address as the source, and not its gateway. */
+      readonly asProxy: boolean;
     }
   | { readonly kind: "abort"; readonly id: number; readonly attempt: number }
   /** Relay bytes between the client and the backend that responded. */
@@ -105,6 +107,8 @@ export interface ClientRequest extends ClientInfo {
   readonly transport?: Transport;
   /** The host and path of an HTTP request. Absent for a plain connection. */
   readonly request?: RequestTarget;
+  /** The client can send the task no header that the ingress has not checked. */
+  readonly isChecked?: boolean;
 }
 
 interface Active {
@@ -333,7 +337,8 @@ export class ProxyConnections {
     pending.triedAt = now;
     this.#races.put(id, now);
     const { attempt } = pending;
-    return [{ kind: "connect", id, attempt, taskId, service: route.serviceName, target }];
+    const asProxy = pending.client.isChecked === true && route.options.usesProxyAddress === true;
+    return [{ kind: "connect", id, attempt, taskId, service: route.serviceName, target, asProxy }];
   }
 
   #pick(

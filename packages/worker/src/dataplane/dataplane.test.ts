@@ -25,6 +25,7 @@ describe("data plane", () => {
         service: "web",
         taskId: LOCAL,
         target: { kind: "local", address: "127.65.0.5", port: 3000 },
+        asProxy: false,
       },
     ]);
     const [connect] = plane.client(2);

@@ -20,8 +20,9 @@ export function resolveHostModeOptions(service: ServiceRoute | undefined): Ingre
     answerWithinMs,
     halfCloseTimeoutMs,
     bufferBodyBytes,
+    usesProxyAddress,
   } = service.ingress ?? DEFAULT_INGRESS;
   if (protocol !== "http" && certificates === undefined) return UNTOUCHED;
-  const optional = omitUndefined({ halfCloseTimeoutMs, bufferBodyBytes });
+  const optional = omitUndefined({ halfCloseTimeoutMs, bufferBodyBytes, usesProxyAddress });
   return { ...DEFAULT_INGRESS, trustForwarded, accessLog, answerWithinMs, ...optional };
 }

@@ -81,6 +81,11 @@ export const INGRESS_LABELS = {
     partOf: "skein.http.basic-auth",
     isList: true,
   },
+  "skein.http.proxy-address": {
+    on: "service",
+    parse: oneOf("private", "link-local"),
+    needs: "realPrograms",
+  },
   "skein.http.redirect": { on: "service", parse: parseRedirectLabel, needs: "httpLabels" },
 } as const satisfies Record<string, LabelRow>;
 

@@ -1,3 +1,4 @@
+import { FEATURES } from "@skein/common/model/features";
 import { serviceRouteSchema } from "@skein/common/model/routes";
 import { expect } from "chai";
 import * as v from "valibot";
@@ -58,8 +59,21 @@ describe("options in a route", () => {
   }
 
   it("include the half-close timeout only if its label is set", () => {
-    expect(getOptions({})).to.equal(undefined);
+    expect(getOptions({})).to.not.have.property("halfCloseTimeoutMs");
     expect(getOptions({ "skein.half-close-timeout": "0s" })).to.include({ halfCloseTimeoutMs: 0 });
+  });
+
+  it("include the proxy address for a new service, unless its label decides", () => {
+    const LABEL = "skein.http.proxy-address";
+    expect(getOptions({})).to.include({ usesProxyAddress: true, protocol: "auto" });
+    expect(getOptions({ [LABEL]: "link-local" })).to.equal(undefined);
+
+    const cluster = new SmallCluster(5, FEATURES.realPrograms - 1);
+    cluster.create("web", { replicas: 1, ports: [PORT] });
+    cluster.apply({ kind: "raise-version", version: FEATURES.realPrograms });
+    expect(listRoutes(cluster.view)[0]).to.not.have.property("ingress");
+    cluster.change("web", { labels: { [LABEL]: "private" } });
+    expect(listRoutes(cluster.view)[0]?.ingress).to.include({ usesProxyAddress: true });
   });
 
   it("survive an invalid timeout, which an older manager accepts", () => {

@@ -136,9 +136,12 @@ function isOnReadyNode(view: ClusterView, { nodeId }: Task): boolean {
   return nodeId !== undefined && view.nodes.get(nodeId)?.status.state === "ready";
 }
 
-/** Omits the options if they are the defaults, as they are for most services. */
-function ingressField(service: Service): Pick<ServiceRoute, "ingress"> {
-  const ingress = readRouteOptions(service.spec.labels);
+/** Omits the options if they are the defaults. */
+function ingressField({ spec, ports, programDefaults }: Service): Pick<ServiceRoute, "ingress"> {
+  const ingress = readRouteOptions(spec.labels);
+  const source = readSetLabel(spec.labels, "skein.http.proxy-address");
+  const isPrivate = source === undefined ? programDefaults : source === "private";
+  if (isPrivate && ports.length > 0) return { ingress: { ...ingress, usesProxyAddress: true } };
   return isSame(ingress, DEFAULT_INGRESS) ? {} : { ingress };
 }
 

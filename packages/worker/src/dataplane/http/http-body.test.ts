@@ -37,6 +37,7 @@ describe("HTTP bodies", () => {
     ["a bare line feed", "1\na\n"],
     ["an endless extension", `1;${"x".repeat(300)}`],
     ["control character in trailer", "0\r\nA: \u0001\r\n\r\n"],
+    ["a forwarding header in a trailer", "0\r\nA: b\r\nX_Real_IP : 192.0.2.1\r\n\r\n"],
     ["an endless trailer", `0\r\n${"x".repeat(9000)}`],
   ];
   for (const [name, text] of bad) {

@@ -6,7 +6,7 @@
  * M1. `feed` never consumes a byte past the end. Those bytes belong to the next message.
  * M2. Nothing is consumed after `bad` or after the end.
  */
-import type { BodyFraming } from "./http-fields.ts";
+import { type BodyFraming, isForwardingHeader } from "./http-fields.ts";
 
 /** Size of a chunk's size line with its extensions, which have no legitimate use. */
 const HTTP_CHUNK_LINE_BYTES_MAX = 256;
@@ -40,8 +40,8 @@ export class HttpBodyReader {
   #digits = 0;
   #lineBytes = 0;
   #trailerBytes = 0;
-  /** Length of the trailer line so far. */
-  #trailerLine = 0;
+  /** The trailer line so far. */
+  #trailerLine = "";
   #trailerCr = false;
   #isComplete: boolean;
 
@@ -169,11 +169,14 @@ export class HttpBodyReader {
     if (this.#trailerCr) {
       if (byte !== LF) return "missing CRLF after trailer line";
       this.#trailerCr = false;
-      this.#isComplete = this.#trailerLine === 0;
-      this.#trailerLine = 0;
+      // Some servers add trailers to the headers, where these would pass for the ingress's own.
+      const [name = ""] = this.#trailerLine.toLowerCase().split(":");
+      if (isForwardingHeader(name.trim())) return "forwarding header in trailer";
+      this.#isComplete = this.#trailerLine === "";
+      this.#trailerLine = "";
     } else if (byte === CR) this.#trailerCr = true;
     else if (byte < 32 && byte !== 9) return "control character in trailer";
-    else this.#trailerLine += 1;
+    else this.#trailerLine += String.fromCharCode(byte);
     return undefined;
   }
 }

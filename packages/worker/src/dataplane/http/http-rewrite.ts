@@ -1,6 +1,6 @@
 /**
  * Writes the heads that the ingress sends: forwarded ones, without hop-by-hop fields and with the
- * X-Forwarded fields, and its own plain-text error responses.
+ * forwarding fields, and its own plain-text error responses.
  */
 import type { ProxyAddress } from "../proxy-header.ts";
 import { isForwardingHeader } from "./http-fields.ts";
@@ -28,7 +28,7 @@ export function formatUpstreamRequest(head: RequestHead, forwarding: ForwardingI
   const { client, proto, trusted } = forwarding;
   const added = trusted
     ? formatTrustedHeaders(head, forwarding)
-    : `X-Forwarded-For: ${client}\r\nX-Forwarded-Proto: ${proto}\r\nX-Forwarded-Host: ${host}\r\n`;
+    : `X-Forwarded-For: ${client}\r\nX-Real-IP: ${client}\r\nX-Forwarded-Proto: ${proto}\r\nX-Forwarded-Host: ${host}\r\n`;
   const { forwarded } = fields;
   const text = `${method} ${target} HTTP/1.${minor}\r\nHost: ${host}\r\n${forwarded}${added}`;
   if (wantsUpgrade(head)) {
@@ -64,6 +64,11 @@ export function wantsUpgrade({ fields, minor }: RequestHead): boolean {
 /** `100-continue` is the only expectation, and HTTP/1.0 has none (RFC 9110, 10.1.1). */
 export function expectsContinue({ fields, minor }: RequestHead): boolean {
   return minor === 1 && fields.list.some(({ lower }) => lower === "expect");
+}
+
+/** True for an upgrade that may carry requests which the ingress does not read, as h2c does. */
+export function mayHideRequests(head: RequestHead): boolean {
+  return wantsUpgrade(head) && head.fields.upgrade?.toLowerCase() !== "websocket";
 }
 
 /** HTTP/1.0 connections are always closed: keeping one open would need a keep-alive header. */
@@ -108,6 +113,9 @@ function formatTrustedHeaders(
     seen.add(lower);
   }
   text += `X-Forwarded-For: ${[...chain, client].join(", ")}\r\n`;
+  // The proxy's client is the address that it has appended.
+  const real = chain.join().split(",").at(-1)?.trim() || client;
+  if (!seen.has("x-real-ip")) text += `X-Real-IP: ${real}\r\n`;
   if (!seen.has("x-forwarded-proto")) text += `X-Forwarded-Proto: ${proto}\r\n`;
   if (!seen.has("x-forwarded-host")) text += `X-Forwarded-Host: ${host}\r\n`;
   return text;

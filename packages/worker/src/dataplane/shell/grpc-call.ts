@@ -108,7 +108,7 @@ export class GrpcCall implements BackendRequester {
   #requestBackend(): void {
     const { head, server } = this.#request;
     const source = this.#origin.client.address;
-    const client = { request: head, source, cookies: head.fields.cookies };
+    const client = { request: head, source, cookies: head.fields.cookies, isChecked: true };
     this.#context.submit({ kind: "asked", id: this.#id, publishedPort: server.port, ...client });
   }
 

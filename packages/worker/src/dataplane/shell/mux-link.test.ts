@@ -56,6 +56,23 @@ describe("MuxLink", () => {
     expect(answers).to.deep.equal([["t1", 3]]);
   });
 
+  it("marks one stream as the proxy's, before it knows what the peer understands", async () => {
+    const opened: unknown[] = [];
+    const dialler = await open();
+    const peer = await open({ open: (stream, _open, asProxy) => opened.push([stream, asProxy]) });
+    for (const stream of [1, 2, 3]) {
+      if (stream === 2) dialler.mux.markAsProxy(stream);
+      dialler.mux.send(stream, { kind: "open", taskId: taskId("t1"), port: 80, transport: "tcp" });
+    }
+    for (const bytes of [...dialler.announcement, ...(await dialler.sent())])
+      peer.mux.message(bytes);
+    expect(opened).to.deep.equal([
+      [1, false],
+      [2, true],
+      [3, false],
+    ]);
+  });
+
   it("counts a frame as a sign of life only in the turn in which it arrived", async () => {
     const { mux, sent } = await open();
     const alive: string[] = [];

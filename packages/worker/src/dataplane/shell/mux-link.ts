@@ -15,8 +15,8 @@ export interface StreamReceiver {
 }
 
 export interface MuxEvents {
-  /** The other side opens a stream. */
-  open(stream: number, request: Extract<StreamFrame, { kind: "open" }>): void;
+  /** The other side opens a stream. `asProxy`: it has called `markAsProxy`. */
+  open(stream: number, request: Extract<StreamFrame, { kind: "open" }>, asProxy: boolean): void;
   /** The last stream is gone. */
   idle(): void;
   /** A frame arrived, so the peer is alive. */
@@ -51,6 +51,8 @@ export class MuxLink {
   #isTurnEndScheduled = false;
   #hasReceivedThisTurn = false;
   #isClosed = false;
+  /** The stream of the latest `accepted`. */
+  #marked: number | undefined;
 
   constructor(link: Link, events: MuxEvents) {
     this.#link = link;
@@ -122,6 +124,14 @@ export class MuxLink {
     this.send(0, { kind: "refused", code: "draining", reason: task });
   }
 
+  /**
+   * Asks that the task of the stream, which opens next, sees the proxy address. Older nodes ignore
+   * a frame of an unknown stream. A new frame would have to wait for the peer's level.
+   */
+  markAsProxy(stream: number): void {
+    this.send(stream, { kind: "accepted" });
+  }
+
   close(reason: string): void {
     this.#isClosed = true;
     this.#flush();
@@ -148,7 +158,8 @@ export class MuxLink {
 
   #dispatch(stream: number, frame: StreamFrame): void {
     if (frame.kind === "data") this.#acknowledge(STREAM_HEAD_BYTES + frame.payload.length);
-    if (frame.kind === "open") this.#events.open(stream, frame);
+    else if (frame.kind === "accepted") this.#marked = stream;
+    if (frame.kind === "open") this.#events.open(stream, frame, stream === this.#marked);
     else if (frame.kind === "got") this.#onAck(frame.bytes);
     else if (frame.kind === "ping") this.send(0, { kind: "pong" });
     else if (frame.kind === "pong") this.#isPingPending = false;

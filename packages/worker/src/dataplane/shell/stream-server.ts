@@ -8,6 +8,7 @@ import type { Link, LinkAcceptor, LinkReceiver } from "@skein/common/io/network"
 import { CONNECT_HEDGE_DELAY_MS } from "../../limits.ts";
 import type { DataPlaneEffect, DataPlaneInput } from "../dataplane.ts";
 import type { StreamErrorCode, StreamFrame } from "../stream-frame.ts";
+import { toTaskAlias } from "../task-alias.ts";
 import { type Conn, IGNORE_EVENTS, type PendingDial, type TcpBackend } from "./conn.ts";
 import { MuxLink, type StreamReceiver } from "./mux-link.ts";
 import { wrapDatagramStream } from "./packets.ts";
@@ -85,7 +86,7 @@ export class StreamServer {
 
   #opened(id: number, link: Link): MuxLink {
     const mux: MuxLink = new MuxLink(link, {
-      open: (stream, request) => this.#open({ mux, link: id }, stream, request),
+      open: (stream, request, asProxy) => this.#open({ mux, link: id }, stream, request, asProxy),
       requests: (taskId, count) =>
         this.#options.submit({ kind: "link-requests", link: id, taskId, count }),
       idle: () => undefined,
@@ -99,6 +100,7 @@ export class StreamServer {
     { mux, link }: { readonly mux: MuxLink; readonly link: number },
     stream: number,
     { taskId, port, transport }: Extract<StreamFrame, { kind: "open" }>,
+    asProxy: boolean,
   ): void {
     if (mux.has(stream)) return mux.close("protocol: a stream opened twice");
     if (this.#isRefusing) {
@@ -110,7 +112,10 @@ export class StreamServer {
     };
     const acceptsRequests = (): boolean => this.#options.acceptsRequests(taskId);
     const { clock } = this.#options;
-    this.#streams.set(id, new ServedStream(mux, stream, { clock, ended, acceptsRequests }));
+    this.#streams.set(
+      id,
+      new ServedStream(mux, stream, { clock, ended, acceptsRequests, asProxy }),
+    );
     this.#options.submit({ kind: "stream", id, link, taskId, port, transport });
   }
 }
@@ -144,6 +149,8 @@ interface ServedStreamDeps {
   readonly clock: Clock;
   readonly ended: () => void;
   readonly acceptsRequests: () => boolean;
+  /** The other node checks every header that the stream carries. */
+  readonly asProxy: boolean;
 }
 
 /** A stream that waits for its task to accept. It is then spliced with the task's connection. */
@@ -166,12 +173,13 @@ class ServedStream implements StreamReceiver {
 
   /** `wrap` wraps the stream, for example to frame datagrams. */
   relay(
-    address: string,
+    task: string,
     port: number,
     connect: TcpBackend["connect"],
     wrap: (stream: Conn) => Conn,
   ): void {
     if (this.#over) return;
+    const address = this.#deps.asProxy ? toTaskAlias(task) : task;
     this.#dial = connect(address, port, (result) => {
       if ("error" in result) return this.reject("unreachable", result.error);
       if (this.#over) return result.destroy();

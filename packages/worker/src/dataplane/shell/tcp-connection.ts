@@ -195,8 +195,9 @@ export class TcpConnection implements BackendRequester, IngressClient {
     this.#release();
     if (upstream !== undefined) {
       upstream.conn.listen(IGNORE_EVENTS);
-      const { proxyProtocol } = this.#context.options(this.#service);
-      if (proxyProtocol) upstream.conn.destroy();
+      // With either option no request could use the connection, and it would hold the task's worker.
+      const { proxyProtocol, usesProxyAddress } = this.#context.options(this.#service);
+      if (proxyProtocol || usesProxyAddress) upstream.conn.destroy();
       else this.#context.pool.put(upstream.connect, upstream.conn);
     }
     new HttpConnection(this.#context, this.#conn, this.#server).start(early);

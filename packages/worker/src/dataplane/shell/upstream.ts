@@ -9,6 +9,7 @@ import type { Transport } from "@skein/common/model/routes";
 import type { ConnectionEffect, ConnectTarget } from "../connections.ts";
 import type { DataPlaneInput } from "../dataplane.ts";
 import type { StreamFrame } from "../stream-frame.ts";
+import { toTaskAlias } from "../task-alias.ts";
 import {
   type Conn,
   type ConnEvents,
@@ -103,8 +104,8 @@ export class ConnectAttempts<Pooled extends PooledConn = Conn> {
   }
 
   #dial(entry: Attempt<Pooled>): void {
-    const { id, attempt, target } = entry.connect;
-    entry.dial = dialUpstream(this.#deps, target, (result) => {
+    const { id, attempt } = entry.connect;
+    entry.dial = dialUpstream(this.#deps, entry.connect, (result) => {
       if ("error" in result) {
         this.#drop(attempt);
         return this.#submit({ kind: "connect-failed", id, attempt });
@@ -153,17 +154,24 @@ export interface UpstreamDeps {
 
 export function dialUpstream(
   { tcp, dialer, transport = "tcp", client }: UpstreamDeps,
-  target: ConnectTarget,
+  { target, asProxy }: Pick<ConnectEffect, "target" | "asProxy">,
   done: UpstreamCallback,
 ): PendingDial {
-  if (target.kind === "local") return tcp.connect(target.address, target.port, done, client);
-  if (transport === "tcp") return new StreamDial(dialer, { ...target, transport }, done);
-  return new StreamDial(dialer, { ...target, transport }, (result) => {
+  if (target.kind === "local") {
+    const address = asProxy ? toTaskAlias(target.address) : target.address;
+    return tcp.connect(address, target.port, done, client);
+  }
+  const remote = { transport, asProxy, ...target };
+  if (transport === "tcp") return new StreamDial(dialer, remote, done);
+  return new StreamDial(dialer, remote, (result) => {
     done("error" in result ? result : wrapDatagramStream(result));
   });
 }
 
-type RemoteTarget = Extract<ConnectTarget, { kind: "remote" }> & { readonly transport: Transport };
+type RemoteTarget = Extract<ConnectTarget, { kind: "remote" }> & {
+  readonly transport: Transport;
+  readonly asProxy: boolean;
+};
 
 /** A stream that waits for the peer's response. A `StreamConn` replaces it once it is accepted. */
 class StreamDial implements PendingDial, StreamReceiver {
@@ -211,11 +219,12 @@ class StreamDial implements PendingDial, StreamReceiver {
   }
 
   #claim(): void {
-    const { taskId, port, transport } = this.#target;
+    const { taskId, port, transport, asProxy } = this.#target;
     this.#unclaim = this.#dialer.claim(this.#target, {
       ready: (mux, stream) => {
         this.#opened = { mux, stream };
         mux.add(stream, this);
+        if (asProxy) mux.markAsProxy(stream);
         mux.send(stream, { kind: "open", taskId, port, transport });
       },
       failed: (reason) => this.#finish({ error: reason }),
@@ -262,8 +271,12 @@ export class HttpConnectionPool<Pooled extends PooledConn = Conn> {
    * `fresh` is for requests that must not be sent twice, and accepts only a connection that was
    * just used. A stream qualifies only if its other node can replace the task's connection.
    */
-  take({ taskId, target }: ConnectEffect, fresh: boolean): Pooled | undefined {
-    const last = this.#idle.get(taskId)?.findLast(({ port }) => port === target.port);
+  take({ taskId, target, asProxy }: ConnectEffect, fresh: boolean): Pooled | undefined {
+    const last = this.#idle
+      .get(taskId)
+      ?.findLast(
+        ({ connect }) => connect.target.port === target.port && connect.asProxy === asProxy,
+      );
     if (last === undefined) return undefined;
     if (fresh && this.#now() - last.since > POOL_FRESH_MS) return undefined;
     if (fresh && target.kind === "remote" && last.conn.reusable === undefined) return undefined;
@@ -272,7 +285,8 @@ export class HttpConnectionPool<Pooled extends PooledConn = Conn> {
     return last.conn;
   }
 
-  put({ taskId, target }: ConnectEffect, conn: Pooled): void {
+  put(connect: ConnectEffect, conn: Pooled): void {
+    const { taskId } = connect;
     let list = this.#idle.get(taskId);
     const isFull = list !== undefined && list.length >= POOL_PER_TASK_MAX;
     if (isFull || conn.isRetiring?.() === true || !this.#tasks.has(taskId)) return discard(conn);
@@ -280,7 +294,7 @@ export class HttpConnectionPool<Pooled extends PooledConn = Conn> {
       list = [];
       this.#idle.set(taskId, list);
     }
-    const idle = new Idle(conn, { taskId, port: target.port, since: this.#now() }, this.#evict);
+    const idle = new Idle(conn, connect, this.#now(), this.#evict);
     list.push(idle);
     conn.listen(idle);
     conn.resume();
@@ -289,7 +303,7 @@ export class HttpConnectionPool<Pooled extends PooledConn = Conn> {
   /** Closes connections to tasks that are not in rotation any more. */
   retain(tasks: ReadonlySet<TaskId>): void {
     this.#tasks = tasks;
-    this.#closeIf(({ taskId }) => !tasks.has(taskId));
+    this.#closeIf(({ connect }) => !tasks.has(connect.taskId));
   }
 
   /** Closes long-idle connections before the task does, which could race with a request. */
@@ -315,7 +329,7 @@ export class HttpConnectionPool<Pooled extends PooledConn = Conn> {
   };
 
   #drop(idle: Idle<Pooled>): void {
-    const list = this.#idle.get(idle.taskId);
+    const list = this.#idle.get(idle.connect.taskId);
     const at = list?.lastIndexOf(idle) ?? -1;
     if (at < 0 || list === undefined) return;
     if (at === list.length - 1) list.pop();
@@ -326,19 +340,19 @@ export class HttpConnectionPool<Pooled extends PooledConn = Conn> {
 /** A pooled connection. Any data, end or close while it is idle makes it unusable. */
 class Idle<Pooled> implements ConnEvents {
   readonly conn: Pooled;
-  readonly taskId: TaskId;
-  readonly port: number;
+  /** Its last use. A request must agree with it in task, port and source address. */
+  readonly connect: ConnectEffect;
   readonly since: number;
   readonly #evict: (idle: Idle<Pooled>) => void;
 
   constructor(
     conn: Pooled,
-    { taskId, port, since }: Pick<Idle<Pooled>, "taskId" | "port" | "since">,
+    connect: ConnectEffect,
+    since: number,
     evict: (idle: Idle<Pooled>) => void,
   ) {
     this.conn = conn;
-    this.taskId = taskId;
-    this.port = port;
+    this.connect = connect;
     this.since = since;
     this.#evict = evict;
   }

@@ -168,6 +168,7 @@ function isPlain({ ingress }: ServiceRoute): boolean {
     answerWithinMs: _within,
     halfCloseTimeoutMs: _halfClose,
     bufferBodyBytes: _buffer,
+    usesProxyAddress: _usesProxyAddress,
     ...options
   } = ingress;
   return Object.entries(options).every(([name, value]) => PLAIN.get(name) === value);

@@ -10,16 +10,13 @@
  *     connection reaches that alias's task.
  */
 import { parseAddress } from "@skein/common/ipv4";
+import { toTaskAlias } from "../../dataplane/task-alias.ts";
 import { formatNftSet } from "./sets.ts";
 
 const ALIAS_RANGE = "242.0.0.0/8";
 const ALIAS_TABLE = 242;
 /** After the main table, which has the routes to tasks that apply after the translation. */
 const ALIAS_RULE_PREFERENCE = 40_000;
-
-export function toTaskAlias(address: string): string {
-  return address.replace(/^\d+/, "242");
-}
 
 /** Each task's address by its alias. Tasks that would share an alias get none. */
 export function listTaskAliases(

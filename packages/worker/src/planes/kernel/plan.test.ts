@@ -31,13 +31,14 @@ const TASK: TaskNetworkConfig = {
 describe("links of the kernel plane", () => {
   const device = taskInterfaceName(SELF, TASK.taskId);
 
-  it("are a route to each address of a task of this node", () => {
+  it("are a route to each address of a task of this node, and to its alias", () => {
     expect(device.length).to.be.at.most(15);
     const own = `dev ${device} src 169.254.1.1 metric ${routeMetric(SELF)}`;
     expect(planKernelNetworkObjects(NODE, [TASK], []).map(({ add }) => add)).to.deep.equal([
       "addr add 169.254.1.1/32 dev lo label lo:skselfno",
       `route replace 10.65.0.2 ${own}`,
       `route replace 10.65.130.2 ${own}`,
+      `route replace 242.65.0.2 ${own}`,
     ]);
   });
 

@@ -18,6 +18,8 @@ import type { IngressSettings } from "@skein/common/model/ingress-settings";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import { IPV6_MTU_MIN } from "@skein/common/model/network-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import { isInSubnet } from "../../agent/address.ts";
+import { toTaskAlias } from "../../dataplane/task-alias.ts";
 import { listTaskAliases } from "./client-address.ts";
 import type { TaskOnlyForwarding } from "./forwarding.ts";
 import {
@@ -211,7 +213,9 @@ function localAddress(
 function taskRoutes(node: NodeNetworkConfig, task: TaskNetworkConfig): readonly KernelObject[] {
   const device = taskInterfaceName(node.id, task.taskId);
   const metric = routeMetric(node.id);
-  return listTaskAddresses(task).map((address) => ({
+  // A standalone container has no address from the pool, and the ingress never connects to it.
+  const alias = isInSubnet(task.address, node.pool) ? [toTaskAlias(task.address)] : [];
+  return [...listTaskAddresses(task), ...alias].map((address) => ({
     kind: "route",
     key: `${address} table main ${device}`,
     add: `route replace ${address} dev ${device} src ${node.gateway} metric ${metric}`,

@@ -202,6 +202,7 @@ describe("rules of the kernel plane", () => {
   for (const [what, ingress, expected] of [
     ["nothing", {}, both],
     ["bytes", { protocol: "tcp" }, both],
+    ["the proxy address", { usesProxyAddress: true }, both],
     ["HTTP", { protocol: "http" }, []],
     ["a cookie", { stickyCookie: "id" }, []],
     ["another policy", { policy: "least-connections" }, []],

@@ -55,6 +55,7 @@ import {
   type TaskNetworkConfig,
 } from "./plan.ts";
 import { buildNftProtectedChain } from "./protected-ports.ts";
+import { buildNftProxyChains } from "./proxy-address.ts";
 import { formatNftSet } from "./sets.ts";
 
 /** UDP port of the tunnel. */
@@ -73,6 +74,7 @@ export function buildNftRules(input: NftRulesInput): string {
   const tunnels = machines.length === 0 ? [] : [TUNNEL_GUARD, ENCRYPTED_GUARD];
   const guard = [GATEWAY_GUARD, ...tunnels].join("\n  ");
   const isRelaying = node.isRelaying === true;
+  const planeChains = node.isInner === true ? INNER_CHAINS : ENCRYPTED_CHAINS;
   const lines = [
     // The first line creates the table if it is missing, so that the delete never fails.
     table,
@@ -101,7 +103,7 @@ export function buildNftRules(input: NftRulesInput): string {
     ...(node.isInner === true
       ? [...buildNftRelayedSet(input), ...buildNftAliasRules(input.tasks)]
       : []),
-    ...`${COMMON_CHAINS}${node.isInner === true ? INNER_CHAINS : ENCRYPTED_CHAINS}`
+    ...`${COMMON_CHAINS}${buildNftProxyChains(node.pool)}${planeChains}`
       .replaceAll("ARRIVE-GUARD", node.isInner === true ? INNER_GUARD : guard)
       .replaceAll("ADMIT-RELAYED", isRelaying ? admitRelayed(node.pool) : "")
       .replaceAll("REFUSE-UNSERVED", isRelaying ? REFUSE_UNSERVED : "")

@@ -198,7 +198,7 @@ class VipClient {
       this.#dial?.cancel();
       this.#attempt();
     });
-    this.#dial = dialUpstream(this.#options, target, (result) => {
+    this.#dial = dialUpstream(this.#options, { target, asProxy: false }, (result) => {
       this.#timer?.cancel();
       this.#dial = undefined;
       if ("error" in result) return this.#attempt();

@@ -11,10 +11,11 @@ import { fileURLToPath } from "node:url";
 import type { PendingDial, TcpBackend } from "../../dataplane/shell/conn.ts";
 import { connectRaw, type TcpBinding, type TcpHandle } from "../../dataplane/shell/raw-tcp.ts";
 import { connectUdp } from "../../dataplane/shell/udp-conn.ts";
+import { toTaskAlias } from "../../dataplane/task-alias.ts";
 import { ProcessWatchdog } from "../../watchdog/shell/process-watchdog.ts";
 import { sampleThread } from "../../watchdog/shell/thread-sample.ts";
 import type { StallReporter } from "../../watchdog/stall-reports.ts";
-import { canPassClientAddress, toTaskAlias } from "../kernel/client-address.ts";
+import { canPassClientAddress } from "../kernel/client-address.ts";
 import { HOST_LINK_DEVICE } from "../kernel/names.ts";
 import { receiveUnacknowledged } from "./unacknowledged-handles.ts";
 

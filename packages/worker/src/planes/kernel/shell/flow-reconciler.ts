@@ -9,7 +9,7 @@ import { errorMessage } from "@skein/common/error-message";
 import type { Log } from "@skein/common/io/log";
 import { isInSubnet } from "../../../agent/address.ts";
 import type { EndedFlows, FlowTarget } from "../../../dataplane/protocol.ts";
-import { toTaskAlias } from "../client-address.ts";
+import { toTaskAlias } from "../../../dataplane/task-alias.ts";
 import {
   buildProbeRules,
   buildRebalanceRules,
@@ -153,8 +153,9 @@ export class FlowReconciler {
   async #listConnections(targets: readonly FlowTarget[]): Promise<readonly TcpConnection[]> {
     const { node, tools, listTasks } = this.#options;
     const addresses = targets.flatMap((target) => target.addresses);
-    const peers = new Set([...addresses, ...targets.flatMap(({ vips }) => vips)]);
-    const aliases = new Set(node.isInner === true ? addresses.map(toTaskAlias) : []);
+    const own = addresses.map(toTaskAlias);
+    const peers = new Set([...addresses, ...own, ...targets.flatMap(({ vips }) => vips)]);
+    const aliases = new Set(node.isInner === true ? own : []);
     const isShared = ({ subnet }: { readonly subnet?: string }): boolean =>
       subnet !== undefined && addresses.some((address) => isInSubnet(address, subnet));
     const places = listTasks()
