@@ -53,7 +53,8 @@ export async function createSourceService(cluster: ReachCluster): Promise<void> 
 
 /** The address from which the task gets these bytes. Undefined if it does not answer. */
 export async function readSource({ address }: Machine, text: string, pauseMs = 0) {
-  const socket = connect(PORT, address);
+  // A port without a task resets at once. The loop below then throws that error.
+  const socket = connect(PORT, address).on("error", () => undefined);
   try {
     await once(socket, "connect");
     await sleep(pauseMs);
