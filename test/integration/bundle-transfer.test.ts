@@ -202,7 +202,7 @@ describe("archive transfer", function () {
     expect(await Promise.all([open(), open()])).to.deep.equal([undefined, undefined]);
     expect(await open()).to.equal(undefined);
     expect(fetches, "two waited for one fetch").to.equal(2);
-    const path = join(root, "worker", digest.slice(7));
+    const path = join(root, "worker/mounted", digest.slice(7));
     expect(await fs.readFile(join(path, "server.js"), "utf8")).to.equal("one");
 
     await fs.chmod(join(path, "server.js"), 0o600);
@@ -236,15 +236,17 @@ describe("archive transfer", function () {
     });
     for (const { digest } of [used, idle]) {
       expect(await cache.open(digest, () => undefined)).to.equal(undefined);
+      expect(await cache.open(digest, () => undefined, true)).to.equal(undefined);
     }
     await fs.mkdir(join(directory, "preload"));
     const names = [used, idle].map(({ digest }) => digest.slice(7));
     aheadMs += 9 * MINUTE_MS;
     await cache.sweep(new Set([used.digest]));
-    expect(await fs.readdir(directory)).to.have.members([...names, "preload"]);
+    expect(await fs.readdir(directory)).to.have.members([...names, "mounted", "preload"]);
     aheadMs += 2 * MINUTE_MS;
     await cache.sweep(new Set([used.digest]));
-    expect(await fs.readdir(directory)).to.have.members([names[0], "preload"]);
+    expect(await fs.readdir(directory)).to.have.members([names[0], "mounted", "preload"]);
+    expect(await fs.readdir(join(directory, "mounted"))).to.deep.equal([names[0]]);
   });
 
   it("managers delete an archive that no bundle names any more", async () => {

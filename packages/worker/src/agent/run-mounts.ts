@@ -2,7 +2,7 @@
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import type { Mount } from "@skein/common/model/mount";
 import { deriveVolumeGid, type UidRange } from "@skein/common/model/service-user";
-import type { TaskMount } from "../engine/engine.ts";
+import { MOUNTED_BUNDLES, type TaskMount } from "../engine/engine.ts";
 
 interface MountDefaults {
   readonly users?: UidRange | undefined;
@@ -22,7 +22,12 @@ export function toRunMount(mount: Mount, { users, bundles = "" }: MountDefaults)
   if (kind === "image") {
     const { name = source, digest = "" } = parseBundleReference(source) ?? {};
     // No link leads out of a bundle, so the subpath needs no further check.
-    const path = [bundles, digest.replace("sha256:", ""), ...(subpath ? [subpath] : [])].join("/");
+    const path = [
+      bundles,
+      MOUNTED_BUNDLES,
+      digest.replace("sha256:", ""),
+      ...(subpath ? [subpath] : []),
+    ].join("/");
     return { kind: "bind", target, readOnly: true, source: path, bundle: { name, digest } };
   }
   return {

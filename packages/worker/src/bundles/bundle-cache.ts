@@ -6,10 +6,24 @@
  *   C1. A directory is complete before it is renamed to its digest. It is verified before a task
  *       starts in it: packing it again must give that digest.
  *   C2. Files that a task may be using are not deleted. A damaged copy is renamed instead.
+ *   C3. Other users can reach a bundle only if a plain process runs from it. A task reads a mounted
+ *       one through its mount, which does not pass through the closed directory above.
  */
 import { randomUUID } from "node:crypto";
-import { promises as fs } from "node:fs";
-import { join } from "node:path";
+import {
+  chmodSync,
+  existsSync,
+  promises as fs,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  symlinkSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
+import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import { errorMessage } from "@skein/common/error-message";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
@@ -20,13 +34,14 @@ import { listBundleDirectory } from "@skein/common/system/bundle/list-directory"
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
 import { removeTree, unpackBundleArchive } from "@skein/common/system/bundle/unpack";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
+import { MOUNTED_BUNDLES } from "../engine/engine.ts";
 
 /** An unpacked bundle that no task has used for this long is deleted: it can be fetched again. */
 const UNUSED_BUNDLE_RETENTION_MS = 10 * 60_000;
 /** Fetches of a bundle that arrive with the wrong digest, before its task is rejected. */
 const BUNDLE_TRIES_MAX = 3;
 /** Entries with other names in the directory are not bundles. */
-const DIGEST = /^[0-9a-f]{64}$/;
+const BUNDLE_NAME = /^[0-9a-f]{64}(?:\.|$)/;
 
 export interface BundleCacheOptions {
   /** Absolute path. Created with the first bundle. */
@@ -42,50 +57,53 @@ export interface BundleCacheOptions {
 export class BundleCache {
   readonly #options: BundleCacheOptions;
   readonly #opening = new Map<string, Promise<string | undefined>>();
-  /** By digest: a fingerprint of the bundle's file metadata when its contents were verified. */
+  /** By path: a fingerprint of the bundle's file metadata when its contents were verified. */
   readonly #stamps = new Map<string, string>();
   readonly #usedAt = new Map<string, number>();
   /** The start time, which stands in for the last use of bundles from a previous process. */
   readonly #since: number;
+  readonly #mounted: string;
   readonly directory: string;
 
   constructor(options: BundleCacheOptions) {
     this.#options = options;
     this.#since = options.clock.now();
     this.directory = options.directory;
+    this.#mounted = join(options.directory, MOUNTED_BUNDLES);
   }
 
   /**
    * Resolves to undefined once the bundle is unpacked, or to the reason why it failed. Concurrent
    * callers share one fetch. `fetching` is called if the caller has to wait for one.
    */
-  open(digest: string, fetching: () => void): Promise<string | undefined> {
+  open(digest: string, fetching: () => void, isProgram = false): Promise<string | undefined> {
     const key = digest.replace("sha256:", "");
     this.#usedAt.set(key, this.#options.clock.now());
-    const found = this.#opening.get(key);
+    const path = join(isProgram ? this.directory : this.#mounted, key);
+    const found = this.#opening.get(path);
     if (found !== undefined) {
       fetching();
       return found;
     }
-    const opening = this.#open(key, digest, fetching)
+    const opening = this.#open(path, digest, fetching)
       .catch((error: unknown) => errorMessage(error))
-      .finally(() => this.#opening.delete(key));
-    this.#opening.set(key, opening);
+      .finally(() => this.#opening.delete(path));
+    this.#opening.set(path, opening);
     return opening;
   }
 
   /** Deletes unused bundles. `used` has the digests that running or starting tasks need. */
   async sweep(used: ReadonlySet<string>): Promise<void> {
-    const { directory, log, clock } = this.#options;
+    const { log, clock } = this.#options;
     const now = clock.now();
     for (const digest of used) this.#usedAt.set(digest.replace("sha256:", ""), now);
-    for (const name of await fs.readdir(directory).catch(() => [])) {
-      const [key = ""] = name.split(".");
-      if (!DIGEST.test(key)) continue;
+    for (const path of [this.directory, this.#mounted].flatMap(listBundlePaths)) {
+      const [key = ""] = basename(path).split(".");
       const idle = now - (this.#usedAt.get(key) ?? this.#since);
-      if (idle < UNUSED_BUNDLE_RETENTION_MS || this.#opening.has(key)) continue;
-      this.#stamps.delete(key);
-      await removeTree(join(directory, name));
+      if (idle < UNUSED_BUNDLE_RETENTION_MS || this.#opening.has(join(dirname(path), key)))
+        continue;
+      this.#stamps.delete(path);
+      await removeTree(path);
       log.write("info", "an unused bundle was deleted", { digest: key });
     }
   }
@@ -102,20 +120,52 @@ export class BundleCache {
     });
   }
 
-  async #open(key: string, digest: string, fetching: () => void): Promise<string | undefined> {
+  /**
+   * C3, for the bundles that an earlier release unpacked. Call it before a task is prepared. Mounts
+   * survive the move, and a link keeps their sources valid for the worker. A plain process needs
+   * its path, so a bundle stays if it is a working directory, as it always is of a task's wrapper.
+   */
+  closeMountedBundles(): void {
+    try {
+      const paths = listBundlePaths(this.directory).filter((path) => lstatSync(path).isDirectory());
+      if (paths.length === 0 || process.platform !== "linux") return;
+      const working = readdirSync("/proc").map(readWorkingDirectory);
+      mkdirSync(this.#mounted, { recursive: true, mode: 0o700 });
+      for (const path of paths.filter((each) => !working.includes(realpathSync(each)))) {
+        const wanted = join(this.#mounted, basename(path));
+        const moved = existsSync(wanted) ? `${wanted}.${randomUUID()}` : wanted;
+        // Only root may move a read-only directory.
+        chmodSync(path, 0o755);
+        renameSync(path, moved);
+        symlinkSync(moved, path);
+      }
+    } catch (error) {
+      this.#options.log.write("error", "cannot close bundles to other users", {
+        error: String(error),
+      });
+    }
+  }
+
+  async #open(path: string, digest: string, fetching: () => void): Promise<string | undefined> {
     const { directory, log, metrics } = this.#options;
-    const path = join(directory, key);
-    if (await this.#verify(key, path, digest)) return undefined;
-    if (await exists(path)) {
+    // Removes only a link of `closeMountedBundles`, which a task's user could not follow.
+    await fs.unlink(path).catch(() => undefined);
+    if (await this.#verify(path, digest)) return undefined;
+    if (existsSync(path)) {
       log.write("warn", "a bundle was changed on this node: fetching it again", { digest });
       metrics.count("skein_bundles_damaged_total");
       await fs.rename(path, `${path}.damaged-${randomUUID()}`); // C2
     }
     fetching();
     makeSearchableDirectory(directory);
+    await fs.mkdir(dirname(path), { recursive: true, mode: 0o700 });
+    // A program's bundle may be here already, and no manager may be reachable.
+    const closed = join(this.#mounted, basename(path));
+    const local = await this.#verify(closed, digest);
     for (let tries = 1; tries <= BUNDLE_TRIES_MAX; tries += 1) {
       const incoming = `${path}.incoming-${randomUUID()}`;
-      const unpacked = await unpackBundleArchive(fetchArchive(this.#options, digest), incoming);
+      const archive = local ? packDirectory(closed, local) : fetchArchive(this.#options, digest);
+      const unpacked = await unpackBundleArchive(archive, incoming);
       const isIntact = unpacked.ok && unpacked.value.digest === digest;
       if (isIntact) await fs.rename(incoming, path);
       else await removeTree(incoming);
@@ -123,29 +173,38 @@ export class BundleCache {
       metrics.count("skein_bundles_fetched_total", 1, { result: isIntact ? "done" : "failed" });
       if (!isIntact) continue;
       const listing = await listBundleDirectory(path);
-      if (listing.ok) this.#stamps.set(key, listing.value.stamp);
+      if (listing.ok) this.#stamps.set(path, listing.value.stamp);
       return undefined;
     }
     return "the archive from the managers does not match its digest";
   }
 
-  /** C1: verifies all contents on first use, and whenever the listing has changed since. */
-  async #verify(key: string, path: string, digest: string): Promise<boolean> {
-    if (!(await exists(path))) return false;
-    const listing = await listBundleDirectory(path);
-    if (!listing.ok) return false;
+  /** C1: verifies all contents on first use, and after a change. Returns an intact one's entries. */
+  async #verify(path: string, digest: string): Promise<readonly BundleEntry[] | undefined> {
+    const listing = existsSync(path) ? await listBundleDirectory(path) : undefined;
+    if (!listing?.ok) return undefined;
     const { entries, stamp } = listing.value;
-    if (this.#stamps.get(key) === stamp) return true;
+    if (this.#stamps.get(path) === stamp) return entries;
     const info = await digestArchive(packDirectory(path, entries)).catch(() => undefined);
-    if (info?.digest !== digest) return false;
-    this.#stamps.set(key, stamp);
-    return true;
+    if (info?.digest !== digest) return undefined;
+    this.#stamps.set(path, stamp);
+    return entries;
   }
 }
 
-async function exists(path: string): Promise<boolean> {
-  return fs.lstat(path).then(
-    () => true,
-    () => false,
-  );
+function listBundlePaths(directory: string): readonly string[] {
+  try {
+    const names = readdirSync(directory).filter((name) => BUNDLE_NAME.test(name));
+    return names.map((name) => join(directory, name));
+  } catch {
+    return [];
+  }
+}
+
+function readWorkingDirectory(pid: string): string {
+  try {
+    return readlinkSync(`/proc/${pid}/cwd`);
+  } catch {
+    return "";
+  }
 }

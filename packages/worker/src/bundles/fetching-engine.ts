@@ -14,12 +14,15 @@ import type { BundleCache } from "./bundle-cache.ts";
 /** How often a task checks for the disk that it waits for. */
 const DISK_POLL_MS = 500;
 
-type Needed = NonNullable<RunSpec["bundle"]> & { readonly isImage?: boolean };
+type Needed = NonNullable<RunSpec["bundle"]> & {
+  readonly isImage?: boolean;
+  readonly isProgram?: boolean;
+};
 
 function listNeeded({ bundle, image, mounts = [] }: RunSpec): readonly Needed[] {
   const mounted = mounts.flatMap((mount) => (mount.kind === "bind" && mount.bundle) || []);
   return [
-    ...(bundle === undefined ? [] : [{ ...bundle, isImage: image !== undefined }]),
+    ...(bundle === undefined ? [] : [{ ...bundle, isImage: image !== undefined, isProgram: true }]),
     ...new Map(mounted.map((one) => [one.digest, one])).values(),
   ];
 }
@@ -53,7 +56,7 @@ export function withBundleFetching(
   /** Tasks that wait for a fetch. A task that is removed meanwhile is not prepared. */
   const waiting = new Set<TaskId>();
   /** Resolves to the reason to reject the task, if there is one. */
-  const fetchOne = async (taskId: TaskId, { name, digest, isImage }: Needed) => {
+  const fetchOne = async (taskId: TaskId, { name, digest, isImage, isProgram }: Needed) => {
     const what = `${isImage ? "image" : "bundle"} ${name}`;
     const message = `fetching ${what}`;
     const fetching = () =>
@@ -63,7 +66,7 @@ export function withBundleFetching(
           () => undefined,
           (error: Error) => error.message,
         )
-      : await cache.open(digest, fetching);
+      : await cache.open(digest, fetching, isProgram);
     return problem === undefined ? undefined : `${what} cannot be fetched: ${problem}`;
   };
   const prepare = async (spec: RunSpec): Promise<void> => {

@@ -302,3 +302,6 @@ export interface TaskEngine {
   /** Deletes files and output of an ended task. */
   remove(taskId: TaskId): void;
 }
+
+/** In the directory of the node's bundles: those that tasks mount. Only the worker may enter it. */
+export const MOUNTED_BUNDLES = "mounted";

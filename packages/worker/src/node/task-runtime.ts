@@ -113,6 +113,7 @@ export function openContent(
   const directory = resolveBundleDirectory(stateDir, config.nodeId);
   const common = { clock, log, metrics };
   const bundles = new BundleCache({ directory, network, managers, ...common });
+  bundles.closeMountedBundles();
   const cluster = { network, managers, managerSocket: () => findManagerSocket(stateDir) };
   const images = openNodeImageService({ stateDir, cacheDirectory: directory, cluster, ...common });
   return { bundles, images, builder: new ImageBuilder({ images, stateDir, entry, log }) };
