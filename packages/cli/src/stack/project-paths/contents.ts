@@ -151,6 +151,8 @@ function checkBundle(path: DecidedPath, entries: readonly PathEntry[]): string |
   }
   const large = keys.find(({ bytes }) => bytes > PATH_SECRET_BYTES_MAX);
   if (large !== undefined) return `${nameEntry(path, large)} is a key file too large for a secret`;
+  const odd = keys.find((key) => /\p{Surrogate}/u.test(key.path));
+  if (odd !== undefined) return `${nameEntry(path, odd)} is a key file, so its name must be UTF-8`;
   const checked = validateBundle(toBundleEntries(entries, ""));
   return checked.ok ? undefined : `${path.key}: ${checked.error}`;
 }

@@ -1,7 +1,7 @@
 /** Asks git which files it tracks. It reads only the index, so a shallow clone is enough. */
 import { spawnSync } from "node:child_process";
 import { basename, dirname } from "node:path";
-import { decodeFileName } from "@skein/common/system/fs/file-names";
+import { decodeFilePath } from "@skein/common/system/fs/file-names";
 
 /**
  * Returns paths relative to `source`, which is itself "" if it is a file. Returns undefined if git
@@ -19,11 +19,6 @@ export function listTrackedFiles(source: string, isFile: boolean): ReadonlySet<s
   const env = { PATH: process.env["PATH"], HOME: process.env["HOME"], GIT_ALLOW_PROTOCOL: "" };
   const { status, stdout } = spawnSync("git", args, { env, maxBuffer: Infinity });
   if (status !== 0) return undefined;
-  const paths = stdout.toString("latin1").split("\0").slice(0, -1);
-  return new Set(paths.map((path) => (isFile ? "" : decodePath(path))));
-}
-
-/** A scan decodes each name on its own. */
-function decodePath(latin1: string): string {
-  return latin1.replaceAll(/[^/]+/g, (name) => decodeFileName(Buffer.from(name, "latin1")));
+  const paths = decodeFilePath(stdout).split("\0").slice(0, -1);
+  return new Set(paths.map((path) => (isFile ? "" : path)));
 }

@@ -11,6 +11,7 @@ import { expect } from "chai";
 import { loadStack } from "../load.ts";
 import { toBundleEntries } from "./contents.ts";
 import { derivePathName, type PathFacts } from "./decide.ts";
+import { PATH_ENTRIES_MAX } from "./limits.ts";
 import { adviseOnReadOnlyPaths, planProjectPaths, reportPaths } from "./plan.ts";
 import { needsBundle, rewriteComposePaths } from "./rewrite.ts";
 import { createPathScanner } from "./scan.ts";
@@ -335,6 +336,20 @@ describe("paths beside a Compose file", () => {
     checkOut({ "data/big": "" });
     fs.truncateSync(join(root, "data/big"), 3 * 2 ** 30);
     expect(await refusal(deploy({ db: ["./data:/data"] }))).to.include("Copy it to");
+  });
+
+  it("are refused for too many files before any is read", async () => {
+    write({ "data/a": "" });
+    const { readdirSync } = fs;
+    const [entry] = readdirSync(join(root, "data"), { withFileTypes: true, encoding: "buffer" });
+    const scan = await createPathScanner([], {});
+    Object.assign(fs, { readdirSync: () => Array.from({ length: PATH_ENTRIES_MAX }, () => entry) });
+    try {
+      const { entries, isTruncated } = scan(join(root, "data"), { emptied: [], isBundle: false });
+      expect([entries.length, isTruncated]).to.deep.equal([1, true]);
+    } finally {
+      Object.assign(fs, { readdirSync });
+    }
   });
 
   it("stay bind mounts on this machine, for host programs and in an existing stack", async () => {

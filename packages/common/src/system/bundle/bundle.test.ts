@@ -51,6 +51,30 @@ describe("bundles on disk", () => {
     expect(await fs.readdir(root)).to.deep.equal(["source"]);
   });
 
+  it("keep names that are not UTF-8", async function latin() {
+    if (process.platform !== "linux") this.skip();
+    const at = (path: string): Buffer => Buffer.from(join(root, path), "latin1");
+    await fs.mkdir(at("source/d\xe9"), { recursive: true });
+    await fs.writeFile(at("source/d\xe9/caf\xe9"), "latin");
+    await fs.writeFile(at("source/d\xe9/caf\xc3\xa9"), "utf");
+    await fs.symlink(Buffer.from("d\xe9/caf\xc3\xa9", "latin1"), at("source/link"));
+    const [source, copy] = [join(root, "source"), join(root, "copy")];
+    expect(await checkBundleArchive(await buildArchive(source))).to.include({ ok: true });
+    await unpackBundleArchive(await buildArchive(source), copy);
+    expect(await fs.readFile(at("copy/d\xe9/caf\xe9"), "utf8")).to.equal("latin");
+    expect(await fs.readFile(at("copy/link"), "utf8")).to.equal("utf");
+    expect(await computeDigest(copy)).to.equal(await computeDigest(source));
+  });
+
+  it("refuse a link that leads out through a second spelling of another link", async () => {
+    const pack = tar.pack();
+    pack.entry({ name: "a", type: "symlink", linkname: "\uFFFD\xc3\uFFFD\xa9/.." });
+    pack.entry({ name: "\xe9", type: "symlink", linkname: "." });
+    pack.finalize();
+    const read = await readBundleArchive(pack, () => Promise.resolve());
+    expect(read).to.have.property("error").that.includes("points outside");
+  });
+
   it("leave out .git and the paths that .skeinignore lists", async () => {
     await plant(root, {
       ".git/config": "",

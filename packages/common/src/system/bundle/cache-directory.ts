@@ -1,16 +1,9 @@
 /** The location of a node's unpacked bundles. */
 import { spawnSync } from "node:child_process";
-import {
-  accessSync,
-  chmodSync,
-  constants,
-  existsSync,
-  lstatSync,
-  readdirSync,
-  rmSync,
-} from "node:fs";
+import { accessSync, chmodSync, constants, existsSync, lstatSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeId } from "../../ids.ts";
+import { encodeFileName, listFileNames } from "../fs/file-names.ts";
 import { hasSubordinateIds, wrapInUserNamespace } from "../process/id-map.ts";
 
 const SHARED = "/var/cache";
@@ -43,7 +36,8 @@ export function removeTreeSync(directory: string): void {
 }
 
 function makeWritable(directory: string): void {
-  if (!lstatSync(directory).isDirectory()) return;
-  chmodSync(directory, 0o700);
-  for (const name of readdirSync(directory)) makeWritable(join(directory, name));
+  const path = encodeFileName(directory);
+  if (!lstatSync(path).isDirectory()) return;
+  chmodSync(path, 0o700);
+  for (const name of listFileNames(directory)) makeWritable(join(directory, name));
 }

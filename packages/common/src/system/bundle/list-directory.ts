@@ -8,6 +8,7 @@ import { BundleArchiveValidator, type BundleEntry } from "../../bundle/archive-r
 import { BUNDLE_ENTRIES_MAX } from "../../bundle/limits.ts";
 import { decodeText } from "../../decode-text.ts";
 import { fail, ok, type Result } from "../../result.ts";
+import { decodeFileName, encodeFileName, readLinkTarget } from "../fs/file-names.ts";
 
 export const BUNDLE_IGNORE_FILE = ".skeinignore";
 
@@ -71,30 +72,32 @@ class Walk {
 
   /** Walks depth first, with names sorted by code unit, which is the archive order. */
   async into(directory: string): Promise<string | undefined> {
-    const names = (await fs.readdir(join(this.#root, directory))).sort();
+    const names = (await fs.readdir(encodeFileName(join(this.#root, directory)), "buffer"))
+      .map(decodeFileName)
+      .sort();
     const paths = names.map((name) => (directory === "" ? name : `${directory}/${name}`));
     const stats = await Promise.all(
-      paths.map((path) => fs.lstat(join(this.#root, path), { bigint: true })),
+      paths.map((path) => fs.lstat(encodeFileName(join(this.#root, path)), { bigint: true })),
     );
     for (const [at, path] of paths.entries()) {
       const stat = stats[at];
       if (stat === undefined || this.#isIgnored(path, stat)) continue;
       if (this.entries.length > BUNDLE_ENTRIES_MAX) return `${this.#root} has too many files`;
       this.#stamp.update(`${path}\0${stat.mode} ${stat.size} ${stat.ctimeNs} ${stat.ino}\0`);
-      await this.#add(path, stat);
+      this.#add(path, stat);
       const problem = stat.isDirectory() ? await this.into(path) : undefined;
       if (problem !== undefined) return problem;
     }
     return undefined;
   }
 
-  async #add(path: string, stat: BigIntStats): Promise<void> {
+  #add(path: string, stat: BigIntStats): void {
     if (stat.isDirectory()) this.entries.push({ kind: "directory", path });
     else if (stat.isFile()) {
       const isExecutable = (Number(stat.mode) & 0o100) !== 0;
       this.entries.push({ kind: "file", path, bytes: Number(stat.size), isExecutable });
     } else if (stat.isSymbolicLink()) {
-      const target = await fs.readlink(join(this.#root, path));
+      const target = readLinkTarget(join(this.#root, path));
       this.entries.push({ kind: "link", path, target });
     } else this.leftOut.push(path);
   }

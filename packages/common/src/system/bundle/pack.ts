@@ -7,6 +7,7 @@ import { pipeline } from "node:stream/promises";
 import type { Pack } from "tar-stream";
 import tar from "tar-stream";
 import type { BundleEntry } from "../../bundle/archive-rules.ts";
+import { decodeFilePath, encodeFileName } from "../fs/file-names.ts";
 
 /** Files of a bundle that are examined or written concurrently. */
 const BUNDLE_CONCURRENT_FILES_MAX = 16;
@@ -42,7 +43,7 @@ async function readContents(
   entry: BundleEntry | undefined,
 ): Promise<Uint8Array | Readable | undefined> {
   if (entry?.kind !== "file" || entry.bytes === 0) return undefined;
-  const path = join(root, entry.path);
+  const path = encodeFileName(join(root, entry.path));
   return entry.bytes > BUFFERED_FILE_BYTES_MAX ? createReadStream(path) : await fs.readFile(path);
 }
 
@@ -105,21 +106,22 @@ const PLAIN = 0o644;
 /** Omits what differs between machines: owner, time, and all mode bits except "executable". */
 function toTarHeader(entry: BundleEntry): TarHeader {
   const same = { uid: 0, gid: 0, mtime: new Date(0) } as const;
+  const name = escapeBytes(entry.path);
   switch (entry.kind) {
     case "directory":
-      return { ...same, name: `${entry.path}/`, type: "directory", mode: EXECUTABLE, size: 0 };
+      return { ...same, name: `${name}/`, type: "directory", mode: EXECUTABLE, size: 0 };
     case "link":
       return {
         ...same,
-        name: entry.path,
+        name,
         type: "symlink",
         mode: EXECUTABLE,
         size: 0,
-        linkname: entry.target,
+        linkname: escapeBytes(entry.target),
       };
     case "file": {
       const mode = entry.isExecutable ? EXECUTABLE : PLAIN;
-      return { ...same, name: entry.path, type: "file", mode, size: entry.bytes };
+      return { ...same, name, type: "file", mode, size: entry.bytes };
     }
   }
 }
@@ -132,15 +134,33 @@ export function parseTarHeader(header: {
   readonly type?: string | null | undefined;
   readonly linkname?: string | null | undefined;
 }): BundleEntry | undefined {
-  const { name, mode = 0, size = 0, type, linkname } = header;
+  const { mode = 0, size = 0, type, linkname } = header;
+  const name = unescapeBytes(header.name);
   switch (type) {
     case "directory":
       return { kind: "directory", path: name.replace(/\/$/, "") };
     case "symlink":
-      return { kind: "link", path: name, target: linkname ?? "" };
+      return { kind: "link", path: name, target: unescapeBytes(linkname ?? "") };
     case "file":
       return { kind: "file", path: name, bytes: size, isExecutable: (mode & 0o100) !== 0 };
     default:
       return undefined;
   }
+}
+
+/**
+ * The tar library reads names as UTF-8. So each high byte of another name is U+FFFD and that byte's
+ * Latin-1 character. Earlier releases refuse a name with U+FFFD, so none unpacks a wrong one.
+ */
+function escapeBytes(path: string): string {
+  return path.replaceAll(
+    /[\udc80-\udcff]/gu,
+    (byte) => `\uFFFD${encodeFileName(byte).toString("latin1")}`,
+  );
+}
+
+/** Decodes the bytes again, or a second spelling of a link's name could evade the rules (A3). */
+function unescapeBytes(text: string): string {
+  const toBytes = (part: string, at: number) => Buffer.from(part, at % 2 === 0 ? "utf8" : "latin1");
+  return decodeFilePath(Buffer.concat(text.split(/\uFFFD([\x80-\xff])/).map(toBytes)));
 }

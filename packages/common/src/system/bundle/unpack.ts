@@ -3,10 +3,11 @@
  * written through a link.
  */
 import { execFile } from "node:child_process";
-import { promises as fs } from "node:fs";
+import { promises as fs, type PathLike } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { fail, type Result } from "../../result.ts";
+import { decodeFileName, encodeFileName } from "../fs/file-names.ts";
 import { hasSubordinateIds, wrapInUserNamespace } from "../process/id-map.ts";
 import type { BlobInfo } from "./pack.ts";
 import { readBundleArchive } from "./read-archive.ts";
@@ -21,11 +22,11 @@ export async function unpackBundleArchive(
   source: AsyncIterable<Uint8Array>,
   root: string,
 ): Promise<Result<BlobInfo, string>> {
-  const directories = [root];
-  const links: { readonly path: string; readonly target: string }[] = [];
+  const directories: PathLike[] = [root];
+  const links: { readonly path: PathLike; readonly target: string }[] = [];
   await fs.mkdir(root, { mode: WRITABLE });
   const unpacked = await readBundleArchive(source, async (entry, contents) => {
-    const path = join(root, entry.path);
+    const path = encodeFileName(join(root, entry.path));
     if (entry.kind === "link") links.push({ path, target: entry.target });
     else if (entry.kind === "directory") {
       await fs.mkdir(path, { mode: WRITABLE });
@@ -34,7 +35,7 @@ export async function unpackBundleArchive(
   });
   if (!unpacked.ok) return unpacked;
   try {
-    for (const { path, target } of links) await fs.symlink(target, path);
+    for (const { path, target } of links) await fs.symlink(encodeFileName(target), path);
     for (const path of directories.reverse()) await fs.chmod(path, READ_EXECUTE);
   } catch (error) {
     return fail(String(error));
@@ -43,7 +44,7 @@ export async function unpackBundleArchive(
 }
 
 async function writeFile(
-  path: string,
+  path: PathLike,
   mode: number,
   contents: AsyncIterable<Uint8Array>,
 ): Promise<void> {
@@ -71,8 +72,9 @@ export async function removeTree(root: string): Promise<void> {
 }
 
 async function makeWritable(directory: string): Promise<void> {
-  await fs.chmod(directory, WRITABLE);
-  for (const entry of await fs.readdir(directory, { withFileTypes: true })) {
-    if (entry.isDirectory()) await makeWritable(join(directory, entry.name));
+  const path = encodeFileName(directory);
+  await fs.chmod(path, WRITABLE);
+  for (const entry of await fs.readdir(path, { withFileTypes: true, encoding: "buffer" })) {
+    if (entry.isDirectory()) await makeWritable(join(directory, decodeFileName(entry.name)));
   }
 }

@@ -16,6 +16,12 @@ export function decodeFileName(bytes: Buffer): string {
   ).join("");
 }
 
+/** Decodes each name on its own, as a listing of its directory does. */
+export function decodeFilePath(bytes: Buffer): string {
+  const decode = (name: string): string => decodeFileName(Buffer.from(name, "latin1"));
+  return bytes.toString("latin1").replaceAll(/[^/\0]+/g, decode);
+}
+
 export function encodeFileName(name: string): string | Buffer {
   if (!ESCAPED_BYTE.test(name)) return name;
   const parts = name.split(ESCAPED_BYTE);
@@ -32,5 +38,5 @@ export function listFileNames(directory: string): readonly string[] {
 }
 
 export function readLinkTarget(path: string): string {
-  return decodeFileName(readlinkSync(encodeFileName(path), "buffer"));
+  return decodeFilePath(readlinkSync(encodeFileName(path), "buffer"));
 }
