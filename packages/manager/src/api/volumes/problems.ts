@@ -33,17 +33,20 @@ export function findVolumeProblem(
   const all =
     task.nodeId === undefined ? selectCopies(view, task).flat() : listOwnCopies(view, task);
   const copies = all.filter(({ name }) => !isBindName(name));
-  const bind = all.find(({ name }) => isBindName(name));
+  const isUnavailable = ({ isMissing, nodeId }: VolumeCopy): boolean =>
+    isMissing || view.nodes.get(nodeId)?.status.state !== "ready";
+  const binds = all.filter(({ name }) => isBindName(name));
+  const bind = binds.find(isUnavailable) ?? binds[0];
   if (bind && copies.length === 0) return describeBindWait(view, task, bind);
-  const unavailable = copies.find(
-    ({ isMissing, nodeId }) => isMissing || view.nodes.get(nodeId)?.status.state !== "ready",
-  );
+  const unavailable = copies.find(isUnavailable);
   const node = task.nodeId && view.nodes.get(task.nodeId);
   const away = copies.find(({ nodeId }) => nodeId !== task.nodeId);
   if (node && away) return describeFailover(view, task, away, nodeName(node));
   // The node's own problem covers a global task, which never waits for anything else.
   if (task.pinnedTo !== undefined && !unavailable?.isMissing) return undefined;
   if (unavailable) return describeUnavailable({ view, wall }, task, unavailable);
+  // No move of a volume brings back a bind source.
+  if (bind && isUnavailable(bind)) return describeBindWait(view, task, bind);
   if (!away || !hasErrorCode(task.status, "volume-unavailable")) return undefined;
   return {
     problem: `${taskName(task)} is pending: ${task.status.error}`,

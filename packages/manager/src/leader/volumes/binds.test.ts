@@ -177,6 +177,23 @@ describe("a service with a labelled bind source", () => {
     expect(cluster.view.volumes.size).to.equal(0);
   });
 
+  it("is not told to move a volume when its bind source is lost", () => {
+    const node = runOnBusyNode();
+    const other = node === "w1" ? "w2" : "w1";
+    cluster.runOn(other, "seed", "files");
+    cluster.drop("seed");
+    cluster.down(node);
+    const { process } = withMount().task ?? {};
+    const mounts = [
+      ...(process?.mounts ?? []),
+      { kind: "volume", source: "files", target: "/f" } as const,
+    ];
+    cluster.change("app", { task: { process: { ...taskSpec().process, mounts } } });
+    cluster.converge();
+    const { remedy } = findVolumeProblem(cluster.view, cluster.task("app", 1)) ?? {};
+    expect(remedy).to.include(`copy ${DATA} to`);
+  });
+
   it("needs command version 10, also in a held change", () => {
     for (const shape of [binding(), withMount({ kind: "image" })]) {
       const spec = serviceSpec("app", shape);
