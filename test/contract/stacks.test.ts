@@ -278,6 +278,17 @@ describe("stacks", () => {
     expect((await requestApi(socket, "GET /services/theirs_web")).status).to.equal(404);
   });
 
+  it("take names with dots once every manager does", async () => {
+    const services = { php8: web({ depends_on: ["php8.1"] }), "php8.1": web() };
+    for (const name of ["dots", "dots?dry-run=1"]) {
+      expect(await deployError(name, { Compose: { services } })).to.include("upgrade all managers");
+    }
+    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
+    expect(actions(await deploy("dots", { services }))).to.include("create service dots_php8.1");
+    const Compose = { services: { "a..b": web() } };
+    expect(await deployError("dots", { Compose })).to.include("dots between them");
+  });
+
   it("keep the default order of a service with a domain, and are then unchanged", async () => {
     cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     const settings = { labels: { "skein.domain": "a.example" }, update_config: { delay: "1s" } };

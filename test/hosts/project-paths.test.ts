@@ -1,6 +1,7 @@
 /** Paths beside a Compose file, deployed to two nodes that do not have the project's directory. */
 
-import { cpSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect } from "chai";
@@ -24,7 +25,9 @@ services:
     <<: *box
     environment: [RELEASE]
     volumes: [./site.conf:/etc/site.conf, "./app:/app:ro", ./data:/data, ./db.sqlite:/db.sqlite]
-  worker:
+    depends_on: [web.1]
+  # It is named like a task of web.
+  web.1:
     <<: *box
     user: root
     volumes: [./data/inbox:/inbox]
@@ -48,11 +51,19 @@ describe("paths beside a Compose file, on remote nodes", function projectPaths()
     write({ "compose.yml": COMPOSE, ".env": "RELEASE=1", "site.conf": "one {{.Node}}\n" });
     write({ "app/main.sh": "code-1\n", "app/.env": "key-1\n", "data/seed": "seed\n" });
     write({ "db.sqlite": "rows\n" });
+    for (const name of ["app", "data"]) {
+      const file = Buffer.from(join(checkouts, "first", name, "caf\xe9"), "latin1");
+      writeFileSync(file, `latin-${name}\n`, { mode: name === "app" ? 0o600 : 0o644 });
+    }
     await hosts.make();
     await Promise.all([manager.start(), worker.start()]);
     expect((await manager.init()).status).to.equal(200);
     expect((await worker.join(manager, (await manager.tokens()).Worker)).status).to.equal(200);
-    await skein("image", "load", makeImage(join(scratch, "image")).archive);
+    await skein(
+      "image",
+      "load",
+      makeImage(join(scratch, "image"), { programs: ["getent"] }).archive,
+    );
   });
   after("no trace", async () => {
     await worker.remove();
@@ -88,12 +99,26 @@ describe("paths beside a Compose file, on remote nodes", function projectPaths()
   it("reach the tasks, which share the data", async () => {
     const output = await deploy("first");
     expect(output).to.include("./site.conf: config").and.include("1 key file");
-    await inside("worker", "echo marker > /inbox/marker");
+    await inside("web.1", "echo marker > /inbox/marker");
     expect(await readAll()).to.equal("one {{.Node}} code-1 key-1 seed marker rows");
   });
 
+  it("keep names that are not UTF-8, and hide a bundle from the node's users", async () => {
+    const script = 'name=$(printf "caf\\351"); cat /app/$name /data/$name /proc/self/mountinfo';
+    const output = await inside("web", script);
+    expect(output).to.include("latin-app\nlatin-data");
+    const [mounted = ""] = /\/skein\/\w+\/mounted(?=\/[0-9a-f]{64})/.exec(output) ?? [];
+    expect(statSync(`/var/cache${mounted}`).mode & 0o777, output).to.equal(0o700);
+  });
+
+  it("belong to a service with a dot in its name, which others can resolve", async () => {
+    expect(await inside("web", "getent hosts web.1")).to.match(/^[\d.]+\s+web\.1$/m);
+    expect(await skein("ps", "app_web.1")).to.include("app_web.1.1");
+    await skein("logs", "app_web.1");
+  });
+
   it("change nothing when another checkout deploys them", async () => {
-    cpSync(join(checkouts, "first"), join(checkouts, "second"), { recursive: true });
+    execFileSync("cp", ["-R", join(checkouts, "first"), join(checkouts, "second")]);
     expect(JSON.parse(await deploy("second", "--json"))).to.include({ Changed: false });
   });
 
@@ -124,6 +149,8 @@ describe("paths beside a Compose file, on remote nodes", function projectPaths()
     const web = {
       image: "tools:v1",
       command: ["sh", "-c", "echo > /site.conf"],
+      // Without a check, the task could count as running before it fails.
+      healthcheck: { test: ["CMD", "cat", "/missing"] },
       volumes: ["./site.conf:/site.conf"],
     };
     write({ "writer.yml": JSON.stringify({ services: { web } }) });

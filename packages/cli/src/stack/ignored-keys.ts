@@ -5,10 +5,15 @@ import type { ComposeDiagnostic } from "@skein/common/compose/tree";
 const NAMED_SERVICES_MAX = 3;
 
 /** One line for each key and reason, in the order of their first use. */
-export function formatIgnoredKeys(findings: readonly ComposeDiagnostic[]): readonly string[] {
+export function formatIgnoredKeys(
+  findings: readonly ComposeDiagnostic[],
+  names: readonly string[],
+): readonly string[] {
   const groups = new Map<string, ComposeDiagnostic & { key: string; services: string[] }>();
   for (const { path, reason } of findings) {
-    const [, service = "", key = path] = /^services\.([^.]+)\.(.+)$/.exec(path) ?? [];
+    // A name may contain dots, so the longest one wins.
+    const service = names.toSorted().findLast((name) => path.startsWith(`services.${name}.`)) ?? "";
+    const key = path.replace(`services.${service}.`, "");
     const id = JSON.stringify([key, reason]);
     const group = groups.get(id) ?? { path, reason, key, services: [] };
     group.services.push(service);

@@ -126,8 +126,11 @@ function readFiles(field: ComposeField): readonly StackSecretOrConfig[] {
 
 function checkNames(findings: ComposeDiagnostics, services: readonly StackService[]): void {
   for (const { key } of services) {
-    if (/^[a-zA-Z0-9][\w-]*$/.test(key)) continue;
-    findings.reject(`services.${key}`, "a name may contain only letters, digits, - and _");
+    if (/^[a-zA-Z0-9][\w-]*(?:\.[\w-]+)*$/.test(key)) continue;
+    findings.reject(
+      `services.${key}`,
+      "a name may contain only letters, digits, - and _, and dots between them",
+    );
   }
 }
 

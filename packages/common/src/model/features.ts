@@ -111,6 +111,8 @@ export const FEATURES = {
 
   /** A new service gets `programDefaults`, and a failed update has its `reason`. */
   realPrograms: 14,
+  /** Dots in a service's name. An older leader would refuse every update of that service. */
+  dottedNames: 14,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

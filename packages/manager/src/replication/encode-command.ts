@@ -53,11 +53,9 @@ export function encodeCommand(
  * the same.
  */
 export function versionToPropose(command: Command): number {
-  const needed = listWrittenSpecs(command).flatMap(({ labels }) =>
-    listLabelFeatures(labels, "service"),
-  );
-  return Math.max(
-    requiredCommandVersion(command),
-    ...needed.map(({ feature }) => FEATURES[feature]),
-  );
+  const needed = listWrittenSpecs(command).flatMap(({ name, labels }) => [
+    name.includes(".") ? FEATURES.dottedNames : 0,
+    ...listLabelFeatures(labels, "service").map(({ feature }) => FEATURES[feature]),
+  ]);
+  return Math.max(requiredCommandVersion(command), ...needed);
 }

@@ -49,7 +49,7 @@ async function explainUnknownName(
       `Run: skein kill ${replica}`
     );
   }
-  const [service = ""] = name.split(".");
+  const service = name.replace(/\.[^.]*$/, "");
   if (await isService(service, flags))
     return `it is not running on this machine\nRun: skein ps ${service}`;
   const nodes = file.nodes.map((node) => node.name).join(", ");

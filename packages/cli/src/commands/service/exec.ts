@@ -59,8 +59,6 @@ async function exec(task: string, args: readonly string[], flags: ExecFlags): Pr
 
 /** Maps a service's name to its first running task. Any other name is returned unchanged. */
 async function resolveTarget(api: ApiClient, name: string, what: string): Promise<string> {
-  // Task names contain a dot. Service names cannot.
-  if (name.includes(".")) return name;
   const service = await tryCallRoute(api, "GET /services/{id}", { id: name });
   if (!service.ok || getServiceName(service.value) !== name) return name;
   // A standalone container with exactly this name takes precedence.

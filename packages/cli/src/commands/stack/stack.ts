@@ -1,6 +1,7 @@
 /** `skein stack …` deploys, updates and rolls back the contents of a Compose file as a unit. */
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
 import { escapeDollars } from "@skein/common/compose/interpolate";
+import { mapAt } from "@skein/common/compose/tree";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
 import { Option } from "commander";
@@ -250,7 +251,8 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   const isPlan = flags.plan === true;
   const response = await (paths ? deployWithPaths(session, paths, { send, isPlan }) : send(isPlan));
   const ignored = response.Ignored.map((row) => ({ path: row.Path, reason: row.Reason }));
-  for (const line of formatIgnoredKeys(ignored)) printNotice(line);
+  for (const line of formatIgnoredKeys(ignored, Object.keys(mapAt(tree, "services"))))
+    printNotice(line);
   await reportAndWait(api, name, response, { ...flags, paths: paths?.plan.paths });
 }
 

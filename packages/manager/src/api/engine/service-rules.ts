@@ -129,7 +129,8 @@ function validateEndpointMode(spec: EngineServiceSpec): Invalid {
 }
 
 function validateName(name: string): Invalid {
-  if (!/^[a-zA-Z0-9](?:[-_a-zA-Z0-9]*[a-zA-Z0-9])?$/.test(name)) {
+  // Swarm allows no dots, but Compose does.
+  if (!/^[a-zA-Z0-9](?:[-_.a-zA-Z0-9]*[a-zA-Z0-9])?$/.test(name) || name.includes("..")) {
     return invalidArgument("name must be valid as a DNS name component");
   }
   // Swarm's limit: task names and DNS names are derived from this name.

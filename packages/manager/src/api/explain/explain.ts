@@ -67,7 +67,8 @@ export function explainObject(
   reference: string,
 ): Checked<ExplainResponse> {
   const { view } = context;
-  const named = currentTask(view, reference);
+  // A service may be named like another's task: "php8.2".
+  const named = view.serviceByName(reference) ? undefined : currentTask(view, reference);
   if (named !== undefined) return ok(explainTask(context, named));
   const service = resolveService(view, reference);
   if (service.ok) return ok(explainService(context, service.value));

@@ -8,8 +8,10 @@ import { requestId } from "@skein/common/ids";
 import { ok, type Result } from "@skein/common/result";
 import { json, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
 import { encode } from "@skein/common/wire/codec";
+import { versionToPropose } from "../../../replication/encode-command.ts";
 import type { CommandOf } from "../../../store/command.ts";
 import { listWrittenSpecs } from "../../../store/command-version.ts";
+import { unsupportedCommandVersion } from "../../../store/errors.ts";
 import { listDeployedDigests } from "../../spec-digests.ts";
 import { planStackDeployment, planStackRemoval, type StackDeployment } from "../../stack/deploy.ts";
 import { listStacks, stackToJson } from "../../stack/list.ts";
@@ -140,7 +142,12 @@ async function deploy(
   return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
     const operation = `deployment of stack ${stackRequest.name}`;
     if (dry) {
-      const refusal = backend.rehearse(command);
+      const needed = versionToPropose(command);
+      const version = backend.view.cluster?.clusterVersion ?? needed;
+      const refusal =
+        needed > version
+          ? unsupportedCommandVersion(needed, version).error
+          : backend.rehearse(command);
       // The client pushes the bundles of its paths only after a dry run.
       const isRefused = refusal !== undefined && refusal.code !== "bundle-not-found";
       return isRefused ? requestFailureReply(refusal, request, operation) : done();
