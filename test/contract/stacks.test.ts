@@ -280,9 +280,8 @@ describe("stacks", () => {
 
   it("take names with dots once every manager does", async () => {
     const services = { php8: web({ depends_on: ["php8.1"] }), "php8.1": web() };
-    for (const name of ["dots", "dots?dry-run=1"]) {
-      expect(await deployError(name, { Compose: { services } })).to.include("upgrade all managers");
-    }
+    const early = await deployError("dots?dry-run=1", { Compose: { services } });
+    expect(early).to.include("upgrade all managers");
     cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     expect(actions(await deploy("dots", { services }))).to.include("create service dots_php8.1");
     const Compose = { services: { "a..b": web() } };

@@ -102,6 +102,16 @@ export class BundleArchiveValidator {
   }
 }
 
+/** Returns the reason if a complete list of entries is refused. */
+export function checkBundleEntries(entries: readonly BundleEntry[]): string | undefined {
+  const rules = new BundleArchiveValidator();
+  for (const entry of entries) {
+    const invalid = rules.add(entry);
+    if (invalid !== undefined) return invalid;
+  }
+  return rules.end();
+}
+
 /** Orders paths part by part, by code unit. A directory comes before its contents (A2). */
 export function comparePathParts(a: readonly string[], b: readonly string[]): number {
   const shared = Math.min(a.length, b.length);

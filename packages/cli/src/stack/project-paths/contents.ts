@@ -7,8 +7,7 @@
  */
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
-import { BundleArchiveValidator, type BundleEntry } from "@skein/common/bundle/archive-rules";
-import { fail, ok, type Result } from "@skein/common/result";
+import { type BundleEntry, checkBundleEntries } from "@skein/common/bundle/archive-rules";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";
 import { formatSize } from "../../output/text.ts";
 import { type DecidedPath, type PathFacts, suggestKind } from "./decide.ts";
@@ -153,18 +152,8 @@ function checkBundle(path: DecidedPath, entries: readonly PathEntry[]): string |
   if (large !== undefined) return `${nameEntry(path, large)} is a key file too large for a secret`;
   const odd = keys.find((key) => /\p{Surrogate}/u.test(key.path));
   if (odd !== undefined) return `${nameEntry(path, odd)} is a key file, so its name must be UTF-8`;
-  const checked = validateBundle(toBundleEntries(entries, ""));
-  return checked.ok ? undefined : `${path.key}: ${checked.error}`;
-}
-
-function validateBundle(entries: readonly BundleEntry[]): Result<undefined, string> {
-  const rules = new BundleArchiveValidator();
-  for (const entry of entries) {
-    const invalid = rules.add(entry);
-    if (invalid !== undefined) return fail(invalid);
-  }
-  const invalid = rules.end();
-  return invalid === undefined ? ok(undefined) : fail(invalid);
+  const invalid = checkBundleEntries(toBundleEntries(entries, ""));
+  return invalid && `${path.key}: ${invalid}`;
 }
 
 /** An empty file has nothing to hide, and a secret cannot be empty. */

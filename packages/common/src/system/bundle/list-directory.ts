@@ -4,7 +4,7 @@ import { type BigIntStats, promises as fs } from "node:fs";
 import { join } from "node:path";
 import type { Ignore } from "ignore";
 import ignore from "ignore";
-import { BundleArchiveValidator, type BundleEntry } from "../../bundle/archive-rules.ts";
+import { type BundleEntry, checkBundleEntries } from "../../bundle/archive-rules.ts";
 import { BUNDLE_ENTRIES_MAX } from "../../bundle/limits.ts";
 import { decodeText } from "../../decode-text.ts";
 import { fail, ok, type Result } from "../../result.ts";
@@ -28,12 +28,7 @@ export async function listBundleDirectory(
   const walk = new Walk(root, ignored);
   const problem = await walk.into("");
   if (problem !== undefined) return fail(problem);
-  const rules = new BundleArchiveValidator();
-  for (const entry of walk.entries) {
-    const invalid = rules.add(entry);
-    if (invalid !== undefined) return fail(`${root}: ${invalid}`);
-  }
-  const invalid = rules.end();
+  const invalid = checkBundleEntries(walk.entries);
   if (invalid !== undefined) return fail(`${root}: ${invalid}`);
   return ok({ entries: walk.entries, leftOut: walk.leftOut, stamp: walk.stamp() });
 }
