@@ -52,7 +52,8 @@ export class BodyBuffer {
 
   constructor(
     shared: BodyBuffers,
-    { framing, bytesMax }: { readonly framing: BodyFraming; readonly bytesMax: number },
+    framing: BodyFraming,
+    bytesMax: number,
     events: BodyBufferEvents,
   ) {
     this.#shared = shared;

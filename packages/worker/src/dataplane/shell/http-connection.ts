@@ -14,7 +14,7 @@ import { HeadBuffer, HeadReservation } from "../http/large-heads.ts";
 import { HTTP_BODY_LINGER_MS, HTTP_BODY_PAUSE_MS_MAX } from "../http/limits.ts";
 import { getLingerMs } from "../http/linger.ts";
 import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
-import type { Conn, ConnEvents } from "./conn.ts";
+import { type Conn, type ConnEvents, EMPTY } from "./conn.ts";
 import { type ExchangeOwner, HttpExchange } from "./http-exchange.ts";
 import type { IngressClient, IngressContext } from "./ingress-context.ts";
 import { mayReachTask } from "./request-gate.ts";
@@ -27,7 +27,6 @@ const HTTP_HEAD_WITHIN_MS = 10_000;
  * cancelled once there was nothing to send to it for this long, unless its service sets a time.
  */
 const HTTP_HALF_CLOSED_MS = getLabelDefault("skein.half-close-timeout");
-const EMPTY = Buffer.alloc(0);
 
 export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents {
   readonly context: IngressContext;

@@ -12,6 +12,7 @@ import { translateRequest } from "../http/http2-headers.ts";
 import { HTTP_IDLE_MS, HTTP2_HEAD_BYTES_MAX } from "../http/limits.ts";
 import { getLingerMs } from "../http/linger.ts";
 import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
+import { toPeer } from "./conn.ts";
 import { GrpcCall } from "./grpc-call.ts";
 import { HttpConnection } from "./http-connection.ts";
 import { Http2StreamConn } from "./http2-stream-conn.ts";
@@ -53,9 +54,7 @@ export class Http2Connection implements IngressClient {
     this.#context = context;
     this.#socket = socket;
     this.#server = server;
-    const { remoteAddress = "", remotePort = 0 } = socket;
-    const address = remoteAddress.replace(/^::ffff:/, "");
-    this.#peer = server.header?.client ?? { address, port: remotePort };
+    this.#peer = server.header?.client ?? toPeer(socket.remoteAddress, socket.remotePort);
     this.#activeAt = context.now();
     // Only `tls.Server` clears this flag. The session would wait for the handshake forever.
     Reflect.set(socket, "secureConnecting", false);

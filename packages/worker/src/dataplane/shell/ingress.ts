@@ -16,7 +16,7 @@ import { IdMap } from "../id-map.ts";
 import { IngressPolicy } from "../ingress-policy.ts";
 import type { ServerAddress } from "../proxy-header.ts";
 import type { PublishedSocketId } from "../published-ports.ts";
-import type { Conn, TcpListener } from "./conn.ts";
+import { type Conn, EMPTY, type TcpListener } from "./conn.ts";
 import { HttpConnection } from "./http-connection.ts";
 import { Http2Connection } from "./http2-connection.ts";
 import type { IngressClient, IngressContext, IngressDeps } from "./ingress-context.ts";
@@ -29,7 +29,6 @@ import { TlsPorts } from "./tls-ports.ts";
 import { UdpPorts } from "./udp-ports.ts";
 import { type BackendRequester, HttpConnectionPool } from "./upstream.ts";
 
-const EMPTY = Buffer.alloc(0);
 const TICK_MS = 1000;
 
 export class Ingress {

@@ -2,10 +2,9 @@
  * Carries datagrams in a byte stream to another node, each with a two-byte length prefix. Datagrams
  * are dropped while the stream is full, as on any network, so senders never block.
  */
-import { type Conn, type ConnEvents, IGNORE_EVENTS } from "./conn.ts";
+import { type Conn, type ConnEvents, EMPTY, IGNORE_EVENTS, type Peer } from "./conn.ts";
 
 const LENGTH_BYTES = 2;
-const EMPTY = Buffer.alloc(0);
 
 /** Wraps a stream so that each write and each `data` event is one datagram. */
 export function wrapDatagramStream(stream: Conn): Conn {
@@ -68,7 +67,7 @@ class PacketConn implements Conn, ConnEvents {
     this.#stream.reset();
   }
 
-  peer(): { readonly address: string; readonly port: number } {
+  peer(): Peer {
     return this.#stream.peer();
   }
 

@@ -6,7 +6,9 @@ import {
   type ConnEvents,
   IGNORE_EVENTS,
   isPeerClosed,
+  type Peer,
   type TcpBackend,
+  toPeer,
 } from "./conn.ts";
 
 export const socketTcp: TcpBackend = {
@@ -161,8 +163,7 @@ export class SocketConn implements Conn {
     if (this.#isUnread() && socket.writable && socket.writableLength === 0) socket.write("");
   }
 
-  peer(): { readonly address: string; readonly port: number } {
-    const { remoteAddress = "", remotePort = 0 } = this.#socket;
-    return { address: remoteAddress.replace(/^::ffff:/, ""), port: remotePort };
+  peer(): Peer {
+    return toPeer(this.#socket.remoteAddress, this.#socket.remotePort);
   }
 }

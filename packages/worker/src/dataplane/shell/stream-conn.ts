@@ -6,7 +6,13 @@
 import { unreachable } from "@skein/common/assert";
 import { StreamFlow, type StreamFlowEffect } from "../stream-flow.ts";
 import type { StreamFrame, StreamPayload } from "../stream-frame.ts";
-import { type Conn, type ConnEvents, IGNORE_EVENTS, type ReusableStream } from "./conn.ts";
+import {
+  type Conn,
+  type ConnEvents,
+  IGNORE_EVENTS,
+  type Peer,
+  type ReusableStream,
+} from "./conn.ts";
 import type { MuxLink, StreamReceiver } from "./mux-link.ts";
 
 export class StreamConn implements Conn, ReusableStream, StreamReceiver {
@@ -120,7 +126,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
     this.#mux.checkAlive(onAlive);
   }
 
-  peer(): { readonly address: string; readonly port: number } {
+  peer(): Peer {
     return { address: "", port: 0 };
   }
 

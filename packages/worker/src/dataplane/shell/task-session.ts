@@ -4,7 +4,7 @@
  */
 import { type ClientHttp2Session, connect } from "node:http2";
 import { Duplex } from "node:stream";
-import { type Conn, type ConnEvents, IGNORE_EVENTS } from "./conn.ts";
+import { type Conn, type ConnEvents, discard, IGNORE_EVENTS } from "./conn.ts";
 import type { PooledConn } from "./upstream.ts";
 
 export class TaskSession implements PooledConn {
@@ -63,8 +63,7 @@ function toDuplex(conn: Conn): Duplex {
       else written = done;
     },
     destroy: (error, done) => {
-      conn.listen(IGNORE_EVENTS);
-      conn.destroy();
+      discard(conn);
       done(error);
     },
   });

@@ -8,7 +8,7 @@
 import { SPLICE_QUEUE_BYTES_MAX } from "../../limits.ts";
 import { looksLikeHttp } from "../http/http-head.ts";
 import { encodeProxyHeader, type ProxyAddress, type ServerAddress } from "../proxy-header.ts";
-import { type Conn, IGNORE_EVENTS } from "./conn.ts";
+import { type Conn, discard, EMPTY, IGNORE_EVENTS } from "./conn.ts";
 import { HttpConnection } from "./http-connection.ts";
 import type { IngressClient, IngressContext } from "./ingress-context.ts";
 import { mayReachTask } from "./request-gate.ts";
@@ -25,7 +25,6 @@ import {
 const SNIFF_MS = 20;
 /** Longest pause within a possible request line. After it the connection counts as plain TCP. */
 const SNIFF_PAUSE_MS = 1000;
-const EMPTY = Buffer.alloc(0);
 
 export class TcpConnection implements BackendRequester, IngressClient {
   readonly #context: IngressContext;
@@ -194,10 +193,9 @@ export class TcpConnection implements BackendRequester, IngressClient {
     this.#conn.listen(IGNORE_EVENTS);
     this.#release();
     if (upstream !== undefined) {
-      upstream.conn.listen(IGNORE_EVENTS);
       // With either option no request could use the connection, and it would hold the task's worker.
       const { proxyProtocol, usesProxyAddress } = this.#context.options(this.#service);
-      if (proxyProtocol || usesProxyAddress) upstream.conn.destroy();
+      if (proxyProtocol || usesProxyAddress) discard(upstream.conn);
       else this.#context.pool.put(upstream.connect, upstream.conn);
     }
     new HttpConnection(this.#context, this.#conn, this.#server).start(early);
@@ -206,7 +204,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
   #onClosed(): void {
     this.reportBytes();
     this.#release();
-    if (this.#upstream !== undefined) this.#upstream.conn.reset();
+    this.#upstream?.conn.reset();
   }
 
   #release(): void {

@@ -9,7 +9,15 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { getSystemErrorName } from "node:util";
 import { SPLICE_QUEUE_BYTES_MAX } from "../../limits.ts";
-import { type Conn, type ConnEvents, deliverSharedRead, IGNORE_EVENTS } from "./conn.ts";
+import {
+  type Conn,
+  type ConnEvents,
+  deliverSharedRead,
+  EMPTY,
+  IGNORE_EVENTS,
+  type Peer,
+  toPeer,
+} from "./conn.ts";
 import { DeferredText } from "./deferred-text.ts";
 import { END_OF_FILE, type TcpBinding, type TcpHandle } from "./raw-tcp.ts";
 import { SocketConn } from "./socket-tcp.ts";
@@ -20,8 +28,6 @@ export const TLS_EARLY_BYTES_MAX = 128 * 1024;
 export interface TlsHandle extends TcpHandle {
   onerror: (error: Error) => void;
 }
-
-const EMPTY = Buffer.alloc(0);
 
 /** Must be called in the "secure" event, because the client's first bytes may follow at once. */
 export function createTlsConn(
@@ -129,9 +135,8 @@ export class TlsConn implements Conn {
     this.#finish("reset");
   }
 
-  peer(): { readonly address: string; readonly port: number } {
-    const { remoteAddress = "", remotePort = 0 } = this.#secured;
-    return { address: remoteAddress.replace(/^::ffff:/, ""), port: remotePort };
+  peer(): Peer {
+    return toPeer(this.#secured.remoteAddress, this.#secured.remotePort);
   }
 
   closeIfBroken(): void {

@@ -5,8 +5,14 @@
 
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
-import type { Conn, ConnEvents, PendingDial, TcpBackend } from "./conn.ts";
-import { IGNORE_EVENTS } from "./conn.ts";
+import {
+  type Conn,
+  type ConnEvents,
+  IGNORE_EVENTS,
+  type Peer,
+  type PendingDial,
+  type TcpBackend,
+} from "./conn.ts";
 
 /** Success does not mean that the port is open. Only sending a datagram shows that. */
 export const dialUdp: TcpBackend["connect"] = (host, port, done) => {
@@ -94,7 +100,7 @@ class UdpConn implements Conn {
     this.#finish("reset");
   }
 
-  peer(): { readonly address: string; readonly port: number } {
+  peer(): Peer {
     return this.#closed ? { address: "", port: 0 } : this.#socket.remoteAddress();
   }
 

@@ -6,7 +6,7 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { UDP_CLIENTS_MAX } from "../../limits.ts";
-import { type Conn, IGNORE_EVENTS } from "./conn.ts";
+import { type Conn, discard } from "./conn.ts";
 import type { IngressClient, IngressContext } from "./ingress-context.ts";
 import {
   type BackendRequester,
@@ -239,8 +239,7 @@ class UdpSession implements BackendRequester, IngressClient {
     this.#over = true;
     this.reportBytes();
     this.#attempts.abortAll();
-    this.#upstream?.listen(IGNORE_EVENTS);
-    this.#upstream?.destroy();
+    discard(this.#upstream);
     this.#context.remove(this);
     this.#context.forget(this.#id);
     this.#context.submit({ kind: "closed", id: this.#id });

@@ -13,6 +13,7 @@ import { toTaskAlias } from "../task-alias.ts";
 import {
   type Conn,
   type ConnEvents,
+  discard,
   IGNORE_EVENTS,
   type PendingDial,
   type TcpBackend,
@@ -372,9 +373,4 @@ class Idle<Pooled> implements ConnEvents {
   closed(): void {
     this.#evict(this);
   }
-}
-
-function discard(conn: PooledConn): void {
-  conn.listen(IGNORE_EVENTS);
-  conn.destroy();
 }
