@@ -366,10 +366,10 @@ describe("ingress with uploads", function () {
     };
     for (const labels of [{}, BUFFERED]) {
       await publishTls(labels);
-      // The handshakes come first, because they have a timeout too.
-      await finish(begin("HTTP/2", {}), 0, 1);
       const uploads = VERSIONS.flatMap((it) => [begin(it, sized(100)), begin(it, sized(MIB))]);
       await Promise.all(uploads.map((it) => new Promise((done) => it.request.write("a", done))));
+      // After a later request, the ingress has read these heads, which have timeouts of their own.
+      await finish(begin("HTTP/1.1", {}), 0, 1);
       for (const { status } of await skipUntil(uploads)) expect(status).to.equal(408);
     }
   });
