@@ -334,6 +334,12 @@ const LONG: readonly Definition[] = [
   },
   { name: "drill", ...REAL, mocha: [LONG_DRILL], needs: ["root", "namespaces", "docker"] },
   {
+    name: "real programs",
+    ...REAL,
+    mocha: ["test/real-programs/stacks.test.ts"],
+    needs: ["root", "namespaces", "nftables", "docker"],
+  },
+  {
     name: "more rows",
     ...REAL,
     mocha: MATRICES,

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { BUSYBOX } from "../images/busybox.ts";
 
 export const { SKEIN_PROGRAMS_DIR: CACHE = "/var/cache/skein-real-programs" } = process.env;
+export const TRIPLET = `${process.arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu`;
 /** Other libraries come from the machine. */
 const PACKAGES = (
   "mariadb-server-core mariadb-client-core libaio1 liburing2 libnuma1 libedit2 libncurses6 " +
@@ -55,8 +56,7 @@ export function downloadPackages(names: readonly string[]): readonly string[] {
 }
 
 export function listLibraries(programs: readonly string[], unpacked: string): ReadonlySet<string> {
-  const triplet = `${process.arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu`;
-  const LD_LIBRARY_PATH = ["lib", "usr/lib"].map((lib) => join(unpacked, lib, triplet)).join(":");
+  const LD_LIBRARY_PATH = ["lib", "usr/lib"].map((lib) => join(unpacked, lib, TRIPLET)).join(":");
   const listed = String(
     execFileSync("ldd", programs, { env: { ...process.env, LD_LIBRARY_PATH } }),
   );

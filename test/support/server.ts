@@ -80,12 +80,16 @@ export class Server {
     return stdout + stderr;
   }
 
-  /** Reads from the node's API. Polls use it, because it starts no process. */
-  async get<T>(path: string): Promise<T> {
+  /** The path of the node's API socket, for a client outside the server. */
+  get socket(): string {
     // Before that, the path would lead to the real machine's socket.
     if (!this.#boot?.isComplete) throw new Error(`${this.name} has not booted`);
-    const socket = `/proc/${this.#boot.unshare.pid}/root/run/skein/skein.sock`;
-    const response = await requestApi(socket, `GET ${path}`, { timeoutMs: DEADLINE_MS });
+    return `/proc/${this.#boot.unshare.pid}/root/run/skein/skein.sock`;
+  }
+
+  /** Reads from the node's API. Polls use it, because it starts no process. */
+  async get<T>(path: string): Promise<T> {
+    const response = await requestApi(this.socket, `GET ${path}`, { timeoutMs: DEADLINE_MS });
     if (response.status !== 200) throw new Error(`${this.name}: ${path}: ${response.message}`);
     return response.body as T;
   }

@@ -1,0 +1,402 @@
+/**
+ * Deploys the Compose files in `projects` to three installed servers, and updates each under slow
+ * requests and uploads. The projects are git checkouts on a laptop, whose files no server sees.
+ */
+import { execFile, execFileSync } from "node:child_process";
+import { randomBytes, randomUUID } from "node:crypto";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { ApiService, ApiTask } from "@skein/common/api/objects";
+import { must } from "@skein/common/assert";
+import { CLI_SCRIPT_PATH, findPackageRoot } from "@skein/common/system/install/program-package";
+import { findHostTool } from "@skein/common/system/process/host-tool";
+import { expect } from "chai";
+import { BridgedHosts } from "../hosts/network.ts";
+import { needContainerNetworks } from "../images/busybox.ts";
+import { Server } from "../support/server.ts";
+import { pause, until } from "../support/wait.ts";
+import { buildStackImages } from "./stack-images.ts";
+import { readJson, send, slowly, upload, visitDuring } from "./visitors.ts";
+
+const DEADLINE_MS = 180_000;
+const POLL_MS = 500;
+const KB = 1024;
+const MB = 1024 * KB;
+const ALL = [1, 2, 3];
+const OS_RELEASE = "/etc/os-release";
+const SKEIN = join(findPackageRoot(), CLI_SCRIPT_PATH);
+const PROJECTS = join(findPackageRoot(), "test/real-programs/projects");
+
+describe("Compose files with Debian's programs, on three servers", function () {
+  this.timeout(4 * DEADLINE_MS);
+  const hosts = new BridgedHosts(ALL.length);
+  const servers: Server[] = [];
+  let manager: Server;
+  let scratch: string | undefined;
+  let laptop: string;
+  /** The name of the current project, and of its stack. */
+  let project: string;
+
+  const poll = <T>(what: string, check: () => Promise<T | false>) =>
+    until(DEADLINE_MS, what, () => pause(POLL_MS).then(check));
+
+  function run(...args: readonly string[]): Promise<{ code: unknown; output: string }> {
+    const env = { PATH: process.env["PATH"], HOME: laptop, SKEIN_HOST: `unix://${manager.socket}` };
+    const options = { env, cwd: join(laptop, project), timeout: DEADLINE_MS };
+    return new Promise((resolve) => {
+      execFile(SKEIN, args, options, (error, out, err) => {
+        resolve({ code: error === null ? 0 : (error.code ?? error.signal), output: out + err });
+      });
+    });
+  }
+
+  async function skein(args: string, expectedCode = 0): Promise<string> {
+    const { code, output } = await run(...args.split(" "));
+    expect(code, `skein ${args}\n${output}`).to.equal(expectedCode);
+    return output;
+  }
+
+  const deploy = (expectedCode = 0) => skein(`stack deploy ${project}`, expectedCode);
+
+  function edit(file: string, from: string | RegExp, to: string): void {
+    const path = join(laptop, project, file);
+    const before = fs.readFileSync(path, "utf8");
+    expect(before.replace(from, to), `the edit of ${file}`).not.to.equal(before);
+    fs.writeFileSync(path, before.replace(from, to));
+  }
+
+  async function listTasks(service: string): Promise<readonly ApiTask[]> {
+    const filters = JSON.stringify({ service: [`${project}_${service}`] });
+    return manager.get(`/tasks?filters=${encodeURIComponent(filters)}`);
+  }
+
+  /** Deploys a new release of these services. Exit code 0 must mean that it runs. */
+  async function release(number: number, ...services: readonly string[]): Promise<void> {
+    for (const name of services) {
+      edit("compose.yml", new RegExp(`RELEASE: ${name}-\\d`), `RELEASE: ${name}-${number}`);
+    }
+    await deploy();
+    for (const name of services) {
+      const running = (await listTasks(name)).filter(({ Status }) => Status.State === "running");
+      expect(running, name).to.have.length(1);
+      expect(running[0]?.Spec.ContainerSpec?.Env).to.include(`RELEASE=${name}-${number}`);
+    }
+  }
+
+  /** Adds the hooks that check out a project and remove its stack. */
+  function useProject(name: string): void {
+    before(`a checkout of ${name}`, () => {
+      project = name;
+      const cwd = join(laptop, name);
+      fs.cpSync(join(PROJECTS, name), cwd, { recursive: true });
+      const commit = "git -c user.name=test -c user.email=test@example.com commit -m first";
+      const env = { PATH: process.env["PATH"], HOME: laptop };
+      execFileSync("sh", ["-ec", `git init -b main; git add .; ${commit}`], { cwd, env });
+    });
+    after(`remove ${name}`, () => run("stack", "rm", name));
+  }
+
+  before("three servers with the images", async function () {
+    needContainerNetworks(this);
+    const system = fs.existsSync(OS_RELEASE) ? fs.readFileSync(OS_RELEASE, "utf8") : "";
+    if (!system.includes("VERSION_CODENAME=bookworm") || findHostTool("git") === "") {
+      console.log("    skipped: it needs git, and Debian 12 for the names of its packages");
+      this.skip();
+    }
+    scratch = fs.mkdtempSync(join(tmpdir(), "skein-stacks-"));
+    laptop = join(scratch, "laptop");
+    fs.mkdirSync(laptop);
+    const images = buildStackImages(scratch);
+    await hosts.make();
+    servers.push(...ALL.map((at) => new Server(`server-${at}`, hosts, at)));
+    manager = must(servers[0], "the first server");
+    for (const server of servers)
+      await server.sh(`mount -t tmpfs none ${laptop}; ${SKEIN} install`);
+    await manager.sh(`docker swarm init --advertise-addr ${manager.address}`);
+    const token = (await manager.sh("docker swarm join-token -q worker")).trim();
+    for (const worker of servers.slice(1)) {
+      await worker.sh(`docker swarm join --token ${token} ${manager.address}:2377`);
+    }
+    for (const { name, root, changes } of images) {
+      const options = changes.map((change) => `--change '${change}'`).join(" ");
+      await manager.sh(`tar -c -C ${root} . | docker import ${options} - ${name}`);
+    }
+  });
+  afterEach("logs of a failure", async function () {
+    if (this.currentTest?.state !== "failed") return;
+    for (const { log } of servers) console.log(log.match(/^\{.*/gm)?.slice(-10).join("\n"));
+    console.log((await run("stack", "ps", project)).output);
+    console.log((await run("logs", "--tail", "15", project)).output);
+  });
+  after(async () => {
+    for (const server of servers.toReversed()) await server.remove();
+    await hosts.remove();
+    if (scratch !== undefined) fs.rmSync(scratch, { recursive: true, force: true });
+  });
+
+  /** A deploy returns when the leader has the result. The other nodes get their routes later. */
+  async function waitForPort(port: number, path: string): Promise<void> {
+    for (const at of ALL) {
+      const url = `http://${hosts.address(at)}:${port}${path}`;
+      await poll(`${url} responds`, async () => (await send(url)).startsWith("200 "));
+    }
+  }
+
+  describe("gunicorn with Django: two replicas with two sync workers each", () => {
+    const url = (at: number, path = "/") => `http://${hosts.address(at)}:8000${path}`;
+    const slowRequests = ALL.map((at) => () => send(url(at, "/?seconds=2")));
+    useProject("django");
+
+    async function expectRelease(expected: string): Promise<void> {
+      for (const at of [...ALL, ...ALL]) expect(await send(url(at))).to.equal(`200 ${expected}`);
+    }
+
+    it("serves the code beside the file", async () => {
+      await deploy();
+      await waitForPort(8000, "/");
+      await expectRelease("release 1");
+    });
+
+    it("gets a chunked body whole", async () => {
+      for (const bytes of [100, 20 * MB])
+        await upload(url(2, "/upload"), bytes, { isChunked: true });
+    });
+
+    it("serves visitors while four uploads and four forms stand still", async () => {
+      // Only the visitors' responses let the uploads go on. Without buffering, each holds a worker.
+      const visited = pause(2000).then(() => expectRelease("release 1"));
+      const uploads = [2 * MB, 100].flatMap((bytes) =>
+        [1, 1, 2, 3].map((at) => upload(url(at, "/upload"), bytes, { pace: () => visited })),
+      );
+      await Promise.all([visited, ...uploads]);
+    });
+
+    it("is updated with exit code 0 while all its workers are busy", async () => {
+      const uploads = ALL.map((at) => async () => {
+        await upload(url(at, "/upload"), MB, { pace: slowly, isChunked: at === 1 });
+        return "uploaded";
+      });
+      edit("code/app.py", "release 1", "release 2");
+      // Six slow requests are open at all times, so some wait in gunicorn's listen queue.
+      const results = await visitDuring([...slowRequests, ...slowRequests, ...uploads], deploy);
+      expect(results).to.have.members(["200 release 1", "200 release 2", "uploaded"]);
+      await expectRelease("release 2");
+    });
+
+    it("keeps serving through a broken release, which exits with 1 and its reason", async () => {
+      edit("code/app.py", "import time", "import time, missing_module");
+      const results = await visitDuring(slowRequests, async () => {
+        // gunicorn exits with 3 if a worker cannot load the app.
+        expect(await deploy(1)).to.match(/exit\D{1,12}3\b/);
+        const { UpdateStatus } = await poll("the update is paused", async () => {
+          const service = await manager.get<ApiService>("/services/django_web");
+          return service.UpdateStatus?.State === "paused" && service;
+        });
+        expect(UpdateStatus?.Message).to.match(/exit\D{1,12}3\b/);
+        await skein("stack rollback django");
+      });
+      expect(results).to.deep.equal(["200 release 2"]);
+    });
+  });
+
+  describe("nginx with php-fpm: two replicas of each", () => {
+    const url = (at: number, path: string) => `http://${hosts.address(at)}:8080${path}`;
+    const uploaded: string[] = [];
+    useProject("php");
+
+    async function store(at: number): Promise<string> {
+      uploaded.push(await upload(url(at, "/upload.php"), 256 * KB, { pace: slowly }));
+      return "uploaded";
+    }
+
+    async function expectUploads(replicas: number): Promise<void> {
+      const seen = new Set<string>();
+      await poll(`${replicas} replicas of php-fpm respond`, async () => {
+        const { replica, digests } = await readJson<{ replica: string; digests: string[] }>(
+          url(1, "/uploads.php"),
+        );
+        expect(digests, `the uploads of ${replica}`).to.include.members(uploaded);
+        return seen.add(replica).size === replicas;
+      });
+    }
+
+    it("serves the pages beside the file", async () => {
+      await deploy();
+      await waitForPort(8080, "/index.php");
+      expect(await send(url(1, "/"))).to.equal("200 release 1");
+    });
+
+    it("sees the visitor's address, and not the one that the visitor claims", async () => {
+      const headers = { "x-forwarded-for": "192.0.2.1", "x-real-ip": "192.0.2.1" };
+      for (const path of ["/forwarded-for", "/real-ip"]) {
+        for (const at of [...ALL, ...ALL]) {
+          expect(await send(url(at, path), { headers }), path).to.equal(
+            `200 ${hosts.address(254)}`,
+          );
+        }
+      }
+    });
+
+    it("answers an upload that is too large with its own 413", async () => {
+      const body = Buffer.alloc(30 * MB);
+      for (const target of ALL.flatMap((at) => [url(at, "/upload.php"), url(at, "/abrupt")])) {
+        for (const sending of [{ body }, { body, isChunked: true }, { body, pace: slowly }]) {
+          expect(await send(target, sending), target).to.match(/^413 .*>nginx\//s);
+        }
+      }
+    });
+
+    it("has every upload in every replica, also in one that is added", async () => {
+      await Promise.all(ALL.map(store));
+      await expectUploads(2);
+      await skein("scale php_php=3");
+      await expectUploads(3);
+    });
+
+    it("is updated with exit code 0 after an edit of ./html", async () => {
+      const visits = ALL.flatMap((at) => [
+        () => send(url(at, "/index.php?seconds=2")),
+        () => store(at),
+      ]);
+      edit("html/index.html", "release 1", "release 2");
+      const results = await visitDuring(visits, deploy);
+      expect(results).to.have.members(["200 release 1", "200 release 2", "uploaded"]);
+      for (const at of [...ALL, ...ALL]) {
+        for (const path of ["/", "/index.php"]) {
+          expect(await send(url(at, path)), path).to.equal("200 release 2");
+        }
+      }
+      await expectUploads(2);
+    });
+  });
+
+  describe("etcd: three members that are healthy only once they have met", () => {
+    const written: string[] = [];
+    const encode = (text: string) => Buffer.from(text).toString("base64");
+    useProject("etcd");
+
+    /** Calls etcd's JSON gateway. Member 1 is reached through server 1, and so on. */
+    function call<T>(member: number, method: string, request: object, pace?: typeof slowly) {
+      const url = `http://${hosts.address(member)}:2379${member}/v3/kv/${method}`;
+      return readJson<T>(url, {
+        body: Buffer.from(JSON.stringify(request)),
+        ...(pace && { pace }),
+      });
+    }
+
+    /** As etcd's own client does, it turns to the next member if one fails. Each gets one try. */
+    async function put(first: number, bytes: number, pace?: typeof slowly): Promise<string> {
+      const pair = {
+        key: encode(`row/${randomUUID()}`),
+        value: randomBytes(bytes).toString("base64"),
+      };
+      const tryAt = (offset: number) => call(((first + offset) % 3) + 1, "put", pair, pace);
+      await tryAt(0)
+        .catch(() => tryAt(1))
+        .catch(() => tryAt(2));
+      written.push(pair.key);
+      return "written";
+    }
+
+    async function expectWrites(): Promise<void> {
+      const range = { key: encode("row/"), range_end: encode("row0"), keys_only: true };
+      for (const member of ALL) {
+        const { kvs = [] } = await poll(`e${member} serves reads`, () =>
+          call<{ kvs?: { key: string }[] }>(member, "range", range),
+        );
+        expect(kvs.map(({ key }) => key)).to.include.members(written);
+      }
+    }
+
+    it("forms a cluster", async () => {
+      await deploy();
+      await put(0, 10);
+      await expectWrites();
+    });
+
+    it("is updated one member at a time, and every write succeeds", async () => {
+      const writers = ALL.flatMap((at) => [() => put(at, 10), () => put(at, 96 * KB, slowly)]);
+      await visitDuring(writers, async () => {
+        for (const member of ALL) await release(2, `e${member}`);
+      });
+      await expectWrites();
+    });
+
+    it("meets again after an update of all members at once, and has every write", async () => {
+      await release(3, "e1", "e2", "e3");
+      await expectWrites();
+    });
+
+    it("has run its seed once, through all these deployments", async () => {
+      const tasks = await listTasks("seed");
+      expect(tasks.map(({ Status }) => Status.State)).to.deep.equal(["complete"]);
+      const request = { key: encode("seed") };
+      const { kvs } = await call<{ kvs: { version: string }[] }>(1, "range", request);
+      // The version of a key counts its writes.
+      expect(kvs.map(({ version }) => version)).to.deep.equal(["1"]);
+    });
+  });
+
+  describe("Redis: a master, a replica and three Sentinels", () => {
+    const url = (at: number, path: string) => `http://${hosts.address(at)}:8001${path}`;
+    const SENTINELS = ["s1", "s2", "s3"];
+    useProject("sentinel");
+
+    /** Returns the Sentinels' IDs, once each knows this master, its replica and both peers. */
+    function waitForMaster(name: string): Promise<readonly string[]> {
+      type View = { id: string; master: string; replicas: number; peers: number };
+      return poll(`all Sentinels follow ${name}`, async () => {
+        const views = await readJson<readonly View[]>(url(1, "/sentinels"));
+        if (
+          views.every((view) => view.master === name && view.replicas === 1 && view.peers === 2)
+        ) {
+          return views.map(({ id }) => id);
+        }
+        throw new Error(JSON.stringify(views));
+      });
+    }
+
+    it("exits with 1 while Sentinel cannot write its file, and gives the label", async () => {
+      const output = await deploy(1);
+      expect(output).to.include("is not writable");
+      expect(output).to.match(/skein\.paths\b.*\.\/s[123]=volume/);
+    });
+
+    it("starts with that label", async () => {
+      for (const name of SENTINELS) {
+        const label = `labels: { skein.paths: ./${name}=volume }`;
+        edit("compose.yml", `[./${name}:/etc/redis]`, `$&\n    ${label}`);
+      }
+      await deploy();
+      await waitForPort(8001, "/sentinels");
+      await waitForMaster("r1");
+    });
+
+    it("is updated around a failover, and a client that asks Sentinel loses nothing", async () => {
+      const ids = await waitForMaster("r1");
+      const uploaded: string[] = [];
+      const store = async (at: number) => {
+        uploaded.push(await upload(url(at, "/upload"), 96 * KB, { pace: slowly }));
+        return "uploaded";
+      };
+      const visits = ALL.flatMap((at) => [() => send(url(at, "/?seconds=2")), () => store(at)]);
+      const results = await visitDuring(visits, async () => {
+        await release(2, "r2");
+        // An upload succeeds only once the replica has it.
+        await store(1);
+        await poll("Sentinel accepts the failover", async () => {
+          const failover = "exec sentinel_s1 redis-cli -p 26379 sentinel failover main";
+          return (await skein(failover)).trim() === "OK";
+        });
+        await waitForMaster("r2");
+        await release(2, "r1");
+        for (const name of SENTINELS) await release(2, name);
+      });
+      expect(results).to.have.members(["200 waited", "uploaded"]);
+      expect(await readJson(url(1, "/uploads"))).to.include.members(uploaded);
+      // A Sentinel keeps its ID in the file that it rewrites.
+      expect(await waitForMaster("r2")).to.deep.equal(ids);
+    });
+  });
+});
