@@ -150,7 +150,12 @@ export const RELEASES: readonly Release[] = [
   {
     version: "0.12.0",
     formats: { COMMAND_VERSION: 14 },
-    features: ["The defaults of new services"],
+    features: [
+      "The defaults of new services",
+      "the labels for request bodies and the proxy address",
+      "dots in service names",
+      "the stored reason of a failed update",
+    ],
   },
 ];
 
