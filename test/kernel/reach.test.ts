@@ -97,7 +97,7 @@ for (const plane of ["loopback", "rootless", "kernel"] as const) {
       expect((await Promise.all(paths)).flat()).to.deep.equal([]);
     });
 
-    it("sends only checked requests from the proxy address, unless a label forbids it", async () => {
+    it("sends only checked requests from the proxy address, unless it is off", async () => {
       await createSourceService(cluster);
       const { get, post, websocket, h2c, either, tcp } = REQUESTS;
       for (const machine of cluster.machines) {

@@ -50,11 +50,10 @@ Values that Docker Compose interprets differently:
 | \`VERSION: 3.10\`, \`MASK: 022\`, \`BIG: 1e3\` | as it is written | 3.1, 18, 1000 |
 | \`DEBUG: True\` | True | true |
 | \`$2y$05$…\`, \`$apr1$…\`: a password hash | literal text | variables, mostly empty |
-| no \`restart\` | restarted after a failure or a reboot; with \`deploy\`, [after any exit](../guides/stacks.md#programs-that-exit) | never restarted |
+| no \`restart\` | [restarted](../guides/stacks.md#programs-that-exit) if it fails | never restarted |
 | \`replicas: 010\` | 10 | 8 |
 | \`KEY= # note\` in an env file | empty, with a comment | \`# note\` |
 | \`command: a x && b\`, or another shell operator | \`a\` gets it all | \`a\` gets only \`x\` |
-| a service named \`a.b\` | rejected, as in Swarm | accepted |
 | a \`container_name\` that is taken, or no DNS name | ignored, with a warning | used or rejected |
 | a network's \`driver: bridge\` | an overlay network | a bridge |
 | a cycle in \`depends_on\` | dependencies without a condition are ignored, as in Swarm | rejected |

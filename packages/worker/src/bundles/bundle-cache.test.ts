@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { BundleCache, type BundleCacheOptions } from "./bundle-cache.ts";
 
 describe("the cache of bundles", () => {
-  it("closes the bundles of an earlier release, unless a program runs in them", async function close() {
+  it("closes earlier bundles, unless a program runs in them", async function close() {
     if (process.platform !== "linux") this.skip();
     const directory = await fs.mkdtemp(join(tmpdir(), "skein-cache-"));
     const entries = [{ kind: "file", path: "a", bytes: 1, isExecutable: false }] as const;

@@ -179,7 +179,7 @@ export class BundleCache {
     return "the archive from the managers does not match its digest";
   }
 
-  /** C1: verifies all contents on first use, and after a change. Returns an intact one's entries. */
+  /** C1: verifies all contents on first use and after a change. Returns an intact one's entries. */
   async #verify(path: string, digest: string): Promise<readonly BundleEntry[] | undefined> {
     const listing = existsSync(path) ? await listBundleDirectory(path) : undefined;
     if (!listing?.ok) return undefined;

@@ -14,8 +14,8 @@
  *       only while this node's own data plane cannot reach that node.
  *   V5. This node's host-mode routes are served whichever table wins.
  *   V6. A listed task on an overlay network that is not served stays in `expected`, so that its
- *       address has a route. It is marked `starting` if it has never been in rotation and its node is
- *       up. Members of a cluster must meet before they are healthy.
+ *       address has a route. It is marked `starting` if it has never been in rotation and its node
+ *       is up. Members of a cluster must meet before they are healthy.
  *   V7. A task is `framed` only if its node says so, and if the IPv4 addresses of that node and of
  *       this one identify them. A frame names its two hosts by address.
  */

@@ -378,7 +378,7 @@ async function buildStackImages(
   flags: { readonly build?: boolean; readonly plan?: boolean },
 ): Promise<ResolvedStack> {
   const { builds, findings } = readStackBuilds(stack, stack.name);
-  for (const line of formatIgnoredKeys(findings.ignored)) printNotice(line);
+  for (const line of formatIgnoredKeys(findings.ignored, [...builds.keys()])) printNotice(line);
   const images = new Map<string, string>();
   for (const { build, services } of groupEqualBuilds(builds)) {
     const [name = ""] = build.tags;

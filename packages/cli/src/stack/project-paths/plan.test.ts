@@ -147,7 +147,7 @@ describe("paths beside a Compose file", () => {
       if (spawnSync("git", ["--version"]).status !== 0) this.skip();
     });
 
-    it("are code if git tracks their files, unless a mount, a key or a name says otherwise", async () => {
+    it("are code if git tracks their files, unless a mount, key or name decides", async () => {
       const code = { "html/a.png": "", "app/a.go": "", "app/lib/b.go": "", "index.htm": "hi" };
       const data = {
         "rw/a": "",

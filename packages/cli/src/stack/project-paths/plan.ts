@@ -69,8 +69,9 @@ function checkEdits(path: PlannedPath, facts: PathFacts): string | undefined {
 }
 
 /**
- * Returns "" if git tracks only placeholders. Where git cannot tell, `mayGuess` counts all files that
- * could be code. It leaves out times, which are new in each checkout. A key file adds its size (P5).
+ * Returns "" if git tracks only placeholders. Where git cannot tell, `mayGuess` counts all files
+ * that could be code. It leaves out times, which are new in each checkout. A key file adds its
+ * size (P5).
  */
 function digestTrackedFiles(path: PlannedPath, facts: PathFacts, mayGuess = true): string {
   const { source, inner } = path;

@@ -28,7 +28,8 @@ export function formatUpstreamRequest(head: RequestHead, forwarding: ForwardingI
   const { client, proto, trusted } = forwarding;
   const added = trusted
     ? formatTrustedHeaders(head, forwarding)
-    : `X-Forwarded-For: ${client}\r\nX-Real-IP: ${client}\r\nX-Forwarded-Proto: ${proto}\r\nX-Forwarded-Host: ${host}\r\n`;
+    : `X-Forwarded-For: ${client}\r\nX-Real-IP: ${client}\r\n` +
+      `X-Forwarded-Proto: ${proto}\r\nX-Forwarded-Host: ${host}\r\n`;
   const { forwarded } = fields;
   const text = `${method} ${target} HTTP/1.${minor}\r\nHost: ${host}\r\n${forwarded}${added}`;
   if (wantsUpgrade(head)) {

@@ -193,7 +193,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
     this.#conn.listen(IGNORE_EVENTS);
     this.#release();
     if (upstream !== undefined) {
-      // With either option no request could use the connection, and it would hold the task's worker.
+      // With either option no request could use the connection, which would hold a task's worker.
       const { proxyProtocol, usesProxyAddress } = this.#context.options(this.#service);
       if (proxyProtocol || usesProxyAddress) discard(upstream.conn);
       else this.#context.pool.put(upstream.connect, upstream.conn);

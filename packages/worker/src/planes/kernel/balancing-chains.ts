@@ -132,7 +132,7 @@ export class NftBalancingChains {
     }
   }
 
-  /** Returns a round-robin chain over `targets`, after the rules `first`. Equal chains are shared. */
+  /** Returns a round-robin chain over `targets`, after the rules `first`. Equal ones are shared. */
   #chain(protocol: string, targets: readonly string[], first: readonly string[] = []): string {
     const entries = targets.map((target, index) => `${index} : ${target}`).join(", ");
     const isHasty = protocol === "tcp" && this.#input.hasCtTimeout === true;
