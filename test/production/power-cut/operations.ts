@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { MachineInfo } from "@skein/common/api/machine-info";
 import { must } from "@skein/common/assert";
+import { MACHINE_LOST_SUFFIX } from "@skein/common/model/task";
 import { expect } from "chai";
 import { buildTarball } from "../../support/builds.ts";
 import { makeImage } from "../../support/image.ts";
@@ -221,6 +222,8 @@ export class Operations {
   async #checkFiles(what: string, server: Server, exec: string, files: Record<string, string>) {
     const found = await this.#cluster.waitFor(`${what} can be read`, async () => {
       for (const { object, problem, failures = 0 } of (await this.#first.readStatus()).problems) {
+        // Cuts that follow each other quickly count as failures in a row, too.
+        if (problem.includes(MACHINE_LOST_SUFFIX)) continue;
         expect(failures, `${object}: ${problem}`).to.be.at.most(FAILURES_MAX);
       }
       return server.sh(`${exec} ${printFiles(files)}`);
