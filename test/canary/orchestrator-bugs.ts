@@ -84,7 +84,7 @@ export const ORCHESTRATOR_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${ORCHESTRATOR}/rollout-spec.ts`,
-        from: "return known && isServing(task);",
+        from: "return known && isServingOrBusy(task);",
         to: "return isServing(task);",
       },
     ],

@@ -94,8 +94,9 @@ describe("a value of a service", () => {
       { restart: "" },
       { privileged: "false" },
       { pids_limit: -1 },
-      { deploy: { resources: { limits: { pids: -1 } } } },
     ];
+    const unlimited = { deploy: { resources: { limits: { pids: -1 } } } };
+    expect(parseService(unlimited)).to.deep.equal(parseService({ deploy: {} }));
     for (const service of defaults) expect(parseService(service)).to.deep.equal(parseService({}));
     expect(parseService({ ports: ["0:80"] })).to.deep.equal(parseService({ ports: ["80"] }));
   });
