@@ -23,6 +23,7 @@ import type {
   UpdateStatus,
 } from "@skein/common/model/service";
 import { findFailedTask } from "@skein/common/model/service";
+import { MISSED_DEADLINE_PREFIX } from "../../leader/orchestrator/update-phase.ts";
 import { hasIngressPort } from "../../store/ingress-address.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { addressesWithPrefix, ingressNetworkId, withPrefixLength } from "./network.ts";
@@ -144,7 +145,10 @@ function updateStatus(status: UpdateStatus, hasCodes = false): ApiUpdateStatus {
     ...(status.completedAt === undefined
       ? {}
       : { CompletedAt: formatWallTime(status.completedAt) }),
-    Message: failed && status.reason ? `${status.message}: ${status.reason}` : status.message,
+    Message:
+      failed && status.reason?.startsWith(MISSED_DEADLINE_PREFIX)
+        ? `${status.message}: ${status.reason}`
+        : status.message,
     ...(FailedTask === undefined ? {} : { FailedTask }),
   };
 }

@@ -135,12 +135,18 @@ export function listensOnWrongAddress(status: TaskStatus): boolean {
   return hasWarningCode(status, "wrong-address") || hasWarningCode(status, "port-taken");
 }
 
+/** Begins the reason of a failure that Swarm does not have, and that no task's error shows. */
+export const MISSED_DEADLINE_PREFIX = "at the update's deadline: ";
+
 /** Why the task fails its update. */
-export function explainUpdateFailure({ status }: Task): string {
-  const { state, warning, output } = status;
+export function explainUpdateFailure(task: Task): string {
+  const { state, warning, output } = task.status;
   if (state === "complete") return "it ended with exit code 0 but should keep running";
-  const waiting = state === "running" ? (warning ?? "not in rotation") : state;
-  const late = `at the update's deadline: ${waiting}${output ? ` (${output})` : ""}`;
-  const reason = getDisplayError(status) ?? (listensOnWrongAddress(status) ? waiting : late);
-  return reason.slice(0, SHORT_TEXT_MAX);
+  const error = getDisplayError(task.status);
+  if (isTerminal(state) || isUnhealthy(task)) return error ?? state;
+  const cause = error ?? (state === "running" ? (warning ?? "not in rotation") : state);
+  return `${MISSED_DEADLINE_PREFIX}${cause}${output ? ` (${output})` : ""}`.slice(
+    0,
+    SHORT_TEXT_MAX,
+  );
 }

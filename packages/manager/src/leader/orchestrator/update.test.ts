@@ -2,6 +2,7 @@ import { must } from "@skein/common/assert";
 import { configId } from "@skein/common/ids";
 import type { UpdateConfig } from "@skein/common/model/service";
 import { expect } from "chai";
+import { serviceToEngine } from "../../api/engine/service.ts";
 import { getRollout } from "./rollout.ts";
 import { SmallCluster } from "./small-cluster.test.ts";
 import { superviseUpdates } from "./update.ts";
@@ -456,6 +457,9 @@ describe("update", () => {
       );
       expect(state).to.equal("failed");
       expect(reason).to.include(`(at the update's deadline: ${QUEUED})`);
+      const how = { listed: false, insertDefaults: false, counts: undefined, view: cluster.view };
+      const { UpdateStatus } = serviceToEngine(cluster.service("web"), how);
+      expect(UpdateStatus?.Message).to.match(/^update paused due to .* task \w+: at .*queued\)$/);
     });
   }
 
