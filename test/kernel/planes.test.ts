@@ -309,7 +309,7 @@ for (const mode of selectRows({
       expect(ping("web.1", vip, 1)).to.equal(1);
     });
 
-    it("reaches a task that is not healthy yet by its address, from every machine", async () => {
+    it("reaches a task that is not healthy yet by both addresses, from every machine", async () => {
       const Healthcheck = { Test: ["CMD", "false"], StartPeriod: 3600e9 };
       await createService("member", ["front"], 1, { Healthcheck });
       for (const task of ["web.1", "web.2", "web.3"]) {
@@ -317,9 +317,11 @@ for (const mode of selectRows({
           const response = await fetchFrom(task, toUrl(await findTaskAddress("member")));
           return parseName(response) === "member.1";
         });
+        await until(DEADLINE_MS, `${task} reaches it by its virtual address`, async () => {
+          const response = await fetchFrom(task, toUrl(await findAddress("member")));
+          return parseName(response) === "member.1";
+        });
       }
-      const vip = await findAddress("member");
-      expect(await command("web.1", "reach", `${vip}:${PORT}`)).to.equal("ECONNREFUSED");
       await first.request("DELETE /services/member");
     });
 
