@@ -85,7 +85,7 @@ export const ORCHESTRATOR_BUGS: readonly PlantedBug[] = [
       {
         file: `${ORCHESTRATOR}/rollout-spec.ts`,
         from: "return known && isServingOrBusy(task);",
-        to: "return isServing(task);",
+        to: "return isServingOrBusy(task);",
       },
     ],
     why: "a deployment succeeds before its update has begun",

@@ -85,6 +85,16 @@ describe("replicas that share their files", () => {
     expect(cluster.where("web", 2)).to.match(/^waiting for volume uploads on w2/);
   });
 
+  it("take the copies that they had under the service's former name", () => {
+    const cluster = new VolumeCluster();
+    cluster.add("old", "uploads", { replicas: 3 });
+    const nodes = [1, 2, 3].map((slot) => cluster.where("old", slot));
+    cluster.drop("old");
+    cluster.converge();
+    cluster.add("web", "uploads", { labels, replicas: 3 });
+    expect([1, 2, 3].map((slot) => cluster.where("web", slot))).to.deep.equal(nodes);
+  });
+
   it("spread if their placement says so, or if an earlier release created the service", () => {
     for (const [version, volume, shape] of [
       [13, "uploads", { labels }],

@@ -99,8 +99,6 @@ function rankCopies(view: ClusterView, task: Task, copies: readonly VolumeCopy[]
   const { constraints } = getPlacementSpec(view, task);
   const isAllowed = ({ nodeId }: VolumeCopy): boolean =>
     admits(constraints, view.nodes.get(nodeId));
-  const shared = keepsReplicasTogether(view, owner) ? copies.filter(isTaken).filter(isAllowed) : [];
-  if (shared.length > 0) return [shared];
   const ranks = new Map(copies.map((copy) => [copy, rankCopy(view, task, copy)]));
   const hasCopy = copies.some(isTaken);
   const free = copies.filter((copy) => {
@@ -114,6 +112,8 @@ function rankCopies(view: ClusterView, task: Task, copies: readonly VolumeCopy[]
   const reachable = renamed.filter((copy) => allowed.includes(copy));
   const own = reachable.length > 0 ? reachable : renamed.filter(isAbandoned);
   if (own.length > 0) return own.toSorted((a, b) => b.version - a.version).map((copy) => [copy]);
+  const shared = keepsReplicasTogether(view, owner) ? copies.filter(isTaken).filter(isAllowed) : [];
+  if (shared.length > 0) return [shared];
   const wanted = allowed.length > 0 || hasCopy ? allowed : free.filter(isAbandoned);
   const groups = RANKS.map((rank) => wanted.filter((copy) => ranks.get(copy) === rank));
   return groups.filter((group) => group.length > 0);
