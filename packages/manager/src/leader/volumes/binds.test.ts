@@ -177,7 +177,7 @@ describe("a service with a labelled bind source", () => {
     expect(cluster.view.volumes.size).to.equal(0);
   });
 
-  it("is not told to move a volume when its bind source is lost", () => {
+  it("gets no advice to move a volume when its bind source is lost", () => {
     const node = runOnBusyNode();
     const other = node === "w1" ? "w2" : "w1";
     cluster.runOn(other, "seed", "files");
