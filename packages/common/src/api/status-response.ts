@@ -32,6 +32,8 @@ const nodeSchema = v.object({
   availability: v.string(),
   /** Set if the node runs only tasks whose constraints select it. */
   reserved: v.exactOptional(v.literal(true)),
+  /** Set if `skein up` runs the node. A manager of an earlier release omits it. */
+  local: v.exactOptional(v.literal(true)),
   state: v.string(),
   message: v.string(),
   address: v.string(),

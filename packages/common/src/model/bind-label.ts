@@ -4,9 +4,6 @@ import { fail, ok, type Result } from "../result.ts";
 /** Paths in one label. Each may become a row of the store for every node. */
 const LABELLED_BINDS_MAX = 100;
 
-/** Listed in the `namespaces` of a local cluster's own nodes, which share one file system. */
-export const LOCAL_FILES_CAPABILITY = "local-files";
-
 export function formatBindLabel(paths: readonly string[]): string {
   return paths.map((path) => path.replaceAll("%", "%25").replaceAll(",", "%2C")).join(",");
 }

@@ -35,6 +35,14 @@ export type NodeTls = Decoded<typeof nodeTlsSchema>;
 /** In `namespaces`: the worker is started again if it ends, and its data plane serves meanwhile. */
 export const LIVE_RESTORE_CAPABILITY = "live-restore";
 
+/** In `namespaces`: `skein up` runs the node. Such nodes share one machine and its files. */
+export const LOCAL_FILES_CAPABILITY = "local-files";
+
+/** False for a server, and for a machine that has joined a local cluster. */
+export function isLocalNode({ description }: Pick<Node, "description">): boolean {
+  return description.namespaces?.includes(LOCAL_FILES_CAPABILITY) === true;
+}
+
 /** Bounds the size of a node's description. */
 export const UNNAMED_MOUNTS_MAX = 200;
 

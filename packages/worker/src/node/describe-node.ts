@@ -2,11 +2,14 @@
 
 import os from "node:os";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
-import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
 import { HTTP_LABELS_CAPABILITY } from "@skein/common/model/http-labels";
 import { INGRESS_SETTINGS_CAPABILITY } from "@skein/common/model/ingress-settings";
 import { EXTENDED_MOUNTS_CAPABILITY } from "@skein/common/model/mount";
-import { LIVE_RESTORE_CAPABILITY, type NodeDescription } from "@skein/common/model/node";
+import {
+  LIVE_RESTORE_CAPABILITY,
+  LOCAL_FILES_CAPABILITY,
+  type NodeDescription,
+} from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { PASSWORD_PATHS_CAPABILITY } from "@skein/common/model/password-paths";
 import { LOOPBACK_PORTS_CAPABILITY } from "@skein/common/model/port-address";

@@ -8,7 +8,7 @@ import type {
   StatusNode,
   StatusService,
 } from "@skein/common/api/status-response";
-import { isNodeReserved, type Node } from "@skein/common/model/node";
+import { isLocalNode, isNodeReserved, type Node } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { resolvePublishAddresses } from "@skein/common/model/publish-addresses";
 import type { Service } from "@skein/common/model/service";
@@ -104,6 +104,7 @@ function nodeRow(node: Node, raft: RaftSummary, message: string): StatusNode {
     role: node.spec.role,
     availability: node.spec.availability,
     ...(isNodeReserved(node.spec) && { reserved: true }),
+    ...(isLocalNode(node) && { local: true }),
     state: node.status.state,
     message,
     address: node.description.address,

@@ -2,24 +2,22 @@
  * Before a service with a new bind source is written, the nodes are asked whether they have it.
  * Their answers become rows without data, so the first task avoids the nodes that lack the path.
  */
+
 import { type NodePaths, PATH_CHECK_PATHS_MAX } from "@skein/common/api/path-check";
 import { nodeId } from "@skein/common/ids";
 import { hasFeature } from "@skein/common/model/features";
+import { isLocalNode } from "@skein/common/model/node";
 import type { Command } from "../../store/command.ts";
 import { listWrittenSpecs } from "../../store/command-version.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { hasLocalFiles, listServiceBinds } from "../../store/volumes/binds.ts";
+import { listServiceBinds } from "../../store/volumes/binds.ts";
 import { planVolumeReport } from "../../store/volumes/commands.ts";
 import { isCopyWanted, listCopies } from "../../store/volumes/copies.ts";
 
 /** The command's bind sources that no task has been placed on. */
 export function listUnplacedBinds(view: ClusterView, command: Command): readonly string[] {
   const names = new Set(listWrittenSpecs(command).flatMap((spec) => listServiceBinds(spec)));
-  if (
-    names.size === 0 ||
-    !hasFeature(view.cluster, "binds") ||
-    view.nodes.list().some(hasLocalFiles)
-  )
+  if (names.size === 0 || !hasFeature(view.cluster, "binds") || view.nodes.list().some(isLocalNode))
     return [];
   const unplaced = [...names].filter((name) => !listCopies(view, name).some(isCopyWanted));
   return unplaced.slice(0, PATH_CHECK_PATHS_MAX);

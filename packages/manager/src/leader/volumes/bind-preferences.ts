@@ -1,10 +1,10 @@
 /** Where a task with bind sources should go while no copy ties it to a node. */
 import { isBindName } from "@skein/common/model/bind-label";
-import type { Node } from "@skein/common/model/node";
+import { isLocalNode, type Node } from "@skein/common/model/node";
 import type { Task } from "@skein/common/model/task";
 import { isActiveTask } from "../../store/task-writes.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { hasLocalFiles, listTaskBinds } from "../../store/volumes/binds.ts";
+import { listTaskBinds } from "../../store/volumes/binds.ts";
 import { listCopies } from "../../store/volumes/copies.ts";
 
 export type NodeTest = (node: Node) => boolean;
@@ -15,7 +15,7 @@ export type NodeTest = (node: Node) => boolean;
  */
 export function testBindSources(view: ClusterView, names: readonly string[]): NodeTest {
   const binds = names.filter(isBindName);
-  if (binds.length > 0 && view.nodes.list().some(hasLocalFiles)) return hasLocalFiles;
+  if (binds.length > 0 && view.nodes.list().some(isLocalNode)) return isLocalNode;
   const found = binds
     .map((name) => listCopies(view, name).filter((copy) => copy.identity && !copy.isRetired))
     .filter((copies) => copies.length > 0);
@@ -34,5 +34,5 @@ export function listBindPreferences(view: ClusterView, task: Task): readonly Nod
   if (!previous || isActiveTask(previous) || previous.status.state === "rejected") {
     return [hasSources];
   }
-  return [(node) => node.id === previous.nodeId && hasLocalFiles(node), hasSources];
+  return [(node) => node.id === previous.nodeId && isLocalNode(node), hasSources];
 }

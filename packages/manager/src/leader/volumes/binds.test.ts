@@ -1,6 +1,6 @@
 import { sessionId } from "@skein/common/ids";
-import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/bind-label";
 import { EXTENDED_MOUNTS_CAPABILITY, type Mount } from "@skein/common/model/mount";
+import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/node";
 import { expect } from "chai";
 import fc from "fast-check";
 import { buildVolumeList } from "../../api/volumes/listing.ts";

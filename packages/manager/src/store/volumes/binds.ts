@@ -2,9 +2,9 @@
  * Bind sources that hold data. They are rows of the table of volumes, named by their paths, and
  * place tasks by its rules (docs/internals/volumes.md). `apply` calls this code.
  */
-import { isBindName, LOCAL_FILES_CAPABILITY, parseBindLabel } from "@skein/common/model/bind-label";
+import { isBindName, parseBindLabel } from "@skein/common/model/bind-label";
 import { hasFeature } from "@skein/common/model/features";
-import type { Node } from "@skein/common/model/node";
+import { isLocalNode, type Node } from "@skein/common/model/node";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { VOLUME_NAME_MAX } from "@skein/common/model/volume";
 import type { ClusterView } from "../view.ts";
@@ -57,11 +57,7 @@ export function listPinningData(view: ClusterView, task: MountingTask): readonly
 
 /** Those of them that get a row on `node`. A local cluster's bind sources are on all its nodes. */
 export function listRecordedData(view: ClusterView, task: MountingTask, node: Node) {
-  return hasLocalFiles(node) ? listTaskVolumes(task) : listTaskData(view, task);
-}
-
-export function hasLocalFiles({ description }: Node): boolean {
-  return description.namespaces?.includes(LOCAL_FILES_CAPABILITY) === true;
+  return isLocalNode(node) ? listTaskVolumes(task) : listTaskData(view, task);
 }
 
 /** The specs of the services that use a volume or a bind source. */

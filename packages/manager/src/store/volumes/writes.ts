@@ -11,7 +11,7 @@
 import type { NodeId } from "@skein/common/ids";
 import { isBindName } from "@skein/common/model/bind-label";
 import { hasFeature } from "@skein/common/model/features";
-import type { Node } from "@skein/common/model/node";
+import { isLocalNode, type Node } from "@skein/common/model/node";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
@@ -25,7 +25,7 @@ import { isDeepEqual } from "../compare.ts";
 import type { StoreDraft } from "../draft.ts";
 import { VOLUME_CLAIMS_MAX } from "../limits.ts";
 import { nodeName } from "../node-name.ts";
-import { hasLocalFiles, listRecordedData, listServiceBinds, listTaskData } from "./binds.ts";
+import { listRecordedData, listServiceBinds, listTaskData } from "./binds.ts";
 import {
   createCopy,
   getVolumeSlot,
@@ -94,7 +94,7 @@ export function recordAddedBinds(draft: StoreDraft, service: Service, spec: Serv
   for (const task of newestFirst) {
     const node = task.nodeId && view.nodes.get(task.nodeId);
     const slot = getVolumeSlot(view, task);
-    if (!node || hasLocalFiles(node) || done.has(slot ?? node.id)) continue;
+    if (!node || isLocalNode(node) || done.has(slot ?? node.id)) continue;
     done.add(slot ?? node.id);
     for (const name of listServiceBinds(spec, task.spec).filter((one) => !before.includes(one))) {
       // The slot may have failed over since it last had the label.
