@@ -4,6 +4,7 @@ import { secretId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import { readAcmeSettings } from "@skein/common/model/acme-settings";
 import { getCertificateSecretName } from "@skein/common/model/domain";
+import { isLocalNode } from "@skein/common/model/node";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
 import { generateNodeKey } from "@skein/common/system/tls/certificates";
 import type { ReplicationAccess } from "../../replication/shell/access.ts";
@@ -100,7 +101,9 @@ export class CertificateIssuer {
 
   #context(): AcmeContext {
     const { view, config } = this.#backend;
-    const settings = readAcmeSettings(view.cluster?.labels ?? {}, config.local);
+    // The leader of a local cluster may be a machine that has joined it.
+    const isLocal = config.local || view.nodes.list().some(isLocalNode);
+    const settings = readAcmeSettings(view.cluster?.labels ?? {}, isLocal);
     return { view, settings, wall: this.#backend.wall() };
   }
 
