@@ -137,7 +137,7 @@ function findWidestGap(
       undefined,
     );
   const to = candidates
-    .filter((candidate) => passesFilters(pipeline, candidate))
+    .filter((candidate) => candidate.penalty === 0 && passesFilters(pipeline, candidate))
     .reduce<NodeCandidate | undefined>(
       (a, b) => (a && a.serviceTasks <= b.serviceTasks ? a : b),
       undefined,

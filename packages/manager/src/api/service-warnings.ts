@@ -8,6 +8,7 @@ import {
 import type { ServiceSpec } from "@skein/common/model/service";
 import { acceptsLoss, listReportedMounts } from "../backups/mount-list.ts";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
+import { listJoinedMachineWarnings } from "../leader/scheduler/joined-machines.ts";
 import { coversAll, getOffsitePlan } from "../leader/volumes/sets/coverage.ts";
 import { isDeepEqual } from "../store/compare.ts";
 import type { ClusterView } from "../store/view.ts";
@@ -47,7 +48,11 @@ export function listServiceWarnings(
       .map(formatLabelFault),
   ];
   // Clients print these lines as they are, among their progress.
-  return [...risks.map((text) => `warning: ${text}`), ...listSharingWarnings(view, specs, removed)];
+  return [
+    ...risks.map((text) => `warning: ${text}`),
+    ...listSharingWarnings(view, specs, removed),
+    ...listJoinedMachineWarnings(view, specs),
+  ];
 }
 
 function listDeletedData(

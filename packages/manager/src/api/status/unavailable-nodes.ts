@@ -34,7 +34,7 @@ export function explainUnavailableNodes(
   // Reserved nodes are meant to stay free. They are named only if no other node fits.
   const hasOthers = view.nodes
     .list()
-    .some((node) => !isNodeReserved(node.spec) && isNodeEligible(service, node));
+    .some((node) => !isNodeReserved(node.spec) && isNodeEligible(view, service, node));
   const nodes = listFittingNodes(view, service).filter(
     ({ spec }) => !hasOthers || !isNodeReserved(spec),
   );
@@ -51,7 +51,7 @@ export function explainUnavailableNodes(
 function listFittingNodes(view: ClusterView, service: Service): readonly Node[] {
   return view.nodes
     .list()
-    .filter((node) => node.status.state === "ready" && isNodeEligible(service, node));
+    .filter((node) => node.status.state === "ready" && isNodeEligible(view, service, node));
 }
 
 function hasAvailableNode(view: ClusterView, service: Service): boolean {

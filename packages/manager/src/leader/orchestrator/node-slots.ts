@@ -4,8 +4,8 @@ import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import type { ClusterView } from "../../store/view.ts";
 import { acceptsNewTask, isExcludedByReservation } from "../scheduler/availability.ts";
-import { findUnmetConstraint } from "../scheduler/constraint.ts";
-import { mayHavePlatform } from "../scheduler/filter.ts";
+import { matchesPlacement } from "../scheduler/filter.ts";
+import { listUnfitJoinedNodes } from "../scheduler/joined-machines.ts";
 import type { SlotState } from "./slot-state.ts";
 
 /** The eligible nodes that are ready, accept the task and have no slot yet, sorted by id. */
@@ -22,7 +22,7 @@ export function findNodesWithoutSlot(
         !taken.has(node.id) &&
         node.status.state === "ready" &&
         acceptsNewTask(view, node, service.spec.task.constraints) &&
-        isNodeEligible(service, node),
+        isNodeEligible(view, service, node),
     );
 }
 
@@ -40,12 +40,12 @@ export function findIneligibleSlots(
     const node = view.nodes.get(slot.pinnedTo);
     if (node === undefined || node.spec.availability === "drain") return true;
     const { constraints } = service.spec.task;
-    return isExcludedByReservation(view, node, constraints) || !isNodeEligible(service, node);
+    return isExcludedByReservation(view, node, constraints) || !isNodeEligible(view, service, node);
   });
 }
 
-/** Whether the node has the platform and meets the constraints, whatever its availability. */
-export function isNodeEligible({ spec }: Service, node: Node): boolean {
-  if (!mayHavePlatform(node, spec.task.platforms)) return false;
-  return findUnmetConstraint(spec.task.constraints, node) === undefined;
+/** Whether the service's tasks belong on the node, whatever its availability. */
+export function isNodeEligible(view: ClusterView, { spec }: Service, node: Node): boolean {
+  const isUnfit = listUnfitJoinedNodes(view, spec).some(({ id }) => id === node.id);
+  return !isUnfit && matchesPlacement(spec.task, node);
 }

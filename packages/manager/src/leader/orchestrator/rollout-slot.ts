@@ -8,8 +8,9 @@ import { storeTime } from "@skein/common/time";
 import { getDisplayError } from "../../store/display-text.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { countSpareRejections } from "../scheduler/joined-machines.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
-import { decideSlot, getNodeWaitDeadline, type SlotDecision } from "./slot-decision.ts";
+import { decideSlot, getNodeWaitDeadline } from "./slot-decision.ts";
 import { isServingOrBusy, isTaskWanted, isUnhealthy, type SlotState } from "./slot-state.ts";
 import { getUpdatePhase, listensOnWrongAddress } from "./update-phase.ts";
 
@@ -44,12 +45,11 @@ export const SLOT_IN_PROGRESS = { state: "progressing", until: Number.POSITIVE_I
 export function getSlotRollout(view: ClusterView, service: Service, at: SlotState): SlotRollout {
   const { slot, task } = at;
   if (task === undefined) return SLOT_IN_PROGRESS;
-  const decision = decideSlot(view, at);
-  if (isTerminal(task.status.state)) return checkEnded(service, at, task, decision);
+  if (isTerminal(task.status.state)) return checkEnded(view, service, at, task);
   const lost = checkNodeDown(view, task);
   if (lost !== undefined) return lost;
   if (isUnhealthy(task)) return blocked("not-serving", task, task.status.error ?? "unhealthy");
-  if (decision.kind !== "keep" || !isTaskWanted(task)) return SLOT_IN_PROGRESS;
+  if (decideSlot(view, at).kind !== "keep" || !isTaskWanted(task)) return SLOT_IN_PROGRESS;
   if (task.status.state === "running") return checkRunning(view, service, at, task);
   if (task.status.state === "pending" && task.status.error !== undefined) {
     const cause = hasErrorCode(task.status, "limits-unsupported")
@@ -57,7 +57,7 @@ export function getSlotRollout(view: ClusterView, service: Service, at: SlotStat
       : "no-node";
     return blocked(cause, task, getDisplayError(task.status) ?? "");
   }
-  if (slot.failures > 0) return checkFailures(service, at, task, slot.failures);
+  if (slot.failures > 0) return checkFailures(view, service, at, task, slot.failures);
   return { state: "progressing", until: getStartDeadline(view, service, at, task) };
 }
 
@@ -71,15 +71,11 @@ export function checkNodeDown(view: ClusterView, task: Task): SlotRollout | unde
   return until === undefined ? { state: "blocked", why } : { state: "progressing", until, why };
 }
 
-function checkEnded(
-  service: Service,
-  at: SlotState,
-  task: Task,
-  decision: SlotDecision,
-): SlotRollout {
+function checkEnded(view: ClusterView, service: Service, at: SlotState, task: Task): SlotRollout {
+  const decision = decideSlot(view, at);
   if (decision.kind === "replace") {
     const { retry } = decision;
-    return retry ? checkFailures(service, at, task, retry.failures) : SLOT_IN_PROGRESS;
+    return retry ? checkFailures(view, service, at, task, retry.failures) : SLOT_IN_PROGRESS;
   }
   const { state, error, message } = task.status;
   if (state === "complete" && getRestartCondition(task) !== "any") return { state: "completed" };
@@ -96,7 +92,7 @@ function checkRunning(view: ClusterView, service: Service, at: SlotState, task: 
   if (service.job !== undefined) {
     // Without a task history, only the generation shows that long attempts keep failing.
     const isLooping = failures > 0 && generation > FAILURES_MAX;
-    return isLooping ? checkFailures(service, at, task, failures) : SLOT_IN_PROGRESS;
+    return isLooping ? checkFailures(view, service, at, task, failures) : SLOT_IN_PROGRESS;
   }
   if (isServingOrBusy(task)) {
     const isProven = ports.length > 0 || spec.process.health !== undefined;
@@ -113,7 +109,13 @@ function checkRunning(view: ClusterView, service: Service, at: SlotState, task: 
 }
 
 /** `task` is the slot's current task: the last that failed, or its replacement. */
-function checkFailures(service: Service, at: SlotState, task: Task, inRow: number): SlotRollout {
+function checkFailures(
+  view: ClusterView,
+  service: Service,
+  at: SlotState,
+  task: Task,
+  inRow: number,
+): SlotRollout {
   const failed = listFailedTasks(at, task);
   const last = failed.at(-1);
   // An attempt that ran for a while resets the slot's count, but brings a job no closer to its end.
@@ -125,7 +127,10 @@ function checkFailures(service: Service, at: SlotState, task: Task, inRow: numbe
   const isAlive = task.status.state === "starting" || task.status.state === "running";
   // After a change, such as of the constraints, the slot gets another try.
   const isRecent = (last ?? at.slot).version > service.specIndex;
-  const countMax = last?.status.state === "rejected" ? REJECTIONS_MAX : FAILURES_MAX;
+  const countMax =
+    last?.status.state === "rejected"
+      ? REJECTIONS_MAX + countSpareRejections(view, last)
+      : FAILURES_MAX;
   const named = { reason, ...(last && { taskId: last.id }) };
   return count >= countMax && isRecent && !isAlive
     ? { state: "failed", why: { cause: "crash-loop", ...named } }

@@ -21,6 +21,8 @@ import type { ControllerContext } from "../../store/decision.ts";
 import { getDisplayError } from "../../store/display-text.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
+import type { ClusterView } from "../../store/view.ts";
+import { countSpareRejections } from "../scheduler/joined-machines.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot } from "./slot-decision.ts";
 import { isServingOrBusy, isUnhealthy, type SlotState } from "./slot-state.ts";
@@ -55,7 +57,7 @@ export function getUpdatePhase(
   if (isOld && isMoving && !isUnhealthy(task)) return { kind: "moving" };
   if (isOld && !(isServingOrBusy(task) && isTaskUpToDate(view, service, task)))
     return { kind: "stale" };
-  const failed = earlyFailure(service, state);
+  const failed = earlyFailure(view, service, state);
   if (failed !== undefined) return { kind: "failed", task: failed };
   if (isMoving) return { kind: "moving" };
   const isOver = TASK_STATES[task.status.state] > TASK_STATES.running;
@@ -74,15 +76,21 @@ function isCurrentAttempt({ specIndex }: Service, { version }: Task): boolean {
 
 /**
  * Finds a task of this version that is unhealthy, or that ended before its monitor period was over.
- * Failures from an earlier attempt at the same update do not count again.
+ * Failures from an earlier attempt at the same update do not count again. Nor does a joined
+ * machine's rejection, while the slot goes on to try other nodes.
  */
-function earlyFailure(service: Service, { task, others }: SlotState): Task | undefined {
+function earlyFailure(view: ClusterView, service: Service, state: SlotState): Task | undefined {
+  const { slot, task, others } = state;
   const tasks = task === undefined ? others() : [...others(), task];
+  const isRetried = (other: Task): boolean =>
+    countSpareRejections(view, other) >= Math.max(slot.failures, 1) &&
+    (other !== task || decideSlot(view, state).kind === "replace");
   return tasks.find(
     (other) =>
       other.taskIndex === service.taskIndex &&
       isCurrentAttempt(service, other) &&
-      (isUnhealthy(other) || (hasFailed(other) && isMonitored(service, other))),
+      (isUnhealthy(other) ||
+        (hasFailed(other) && isMonitored(service, other) && !isRetried(other))),
   );
 }
 

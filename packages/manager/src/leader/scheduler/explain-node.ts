@@ -15,9 +15,10 @@ export function explainNodeRejection(
 ): string | undefined {
   const failed = pipeline.filters.find((filter) => !filter.admits(pipeline.needs, candidate));
   if (failed === undefined) return undefined;
-  const detail = DETAILS[failed.name];
-  const reason = detail === undefined ? failed.explain(1) : detail(pipeline, candidate);
-  const cause = failed.findCause?.(pipeline.needs, candidate.info.node);
+  const { node } = candidate.info;
+  const detail = failed.need?.describe?.(node) ?? DETAILS[failed.name]?.(pipeline, candidate);
+  const reason = detail ?? failed.explain(1);
+  const cause = failed.need?.findCause?.(node);
   return cause === undefined ? reason : `${reason}: ${cause}`;
 }
 
@@ -51,14 +52,6 @@ const DETAILS: Readonly<Record<string, Detail>> = {
     const [kind = "", count = 0] = missing ?? [];
     return `has ${listFreeGenericResources(info, kind).length} of ${kind} free, needs ${count}`;
   },
-  limits: ({ needs }, { info }) => {
-    const missing = needs.limits.filter(
-      (kind) => info.node.description.limits?.includes(kind) !== true,
-    );
-    return `cannot enforce a limit of ${missing.join(" and ")} (no writable cgroup)`;
-  },
-  namespaces: ({ needs }) => `has no mount namespaces, which ${needs.mountFlag} requires`,
-  images: () => "cannot run images",
   platforms: ({ needs: { platforms } }, { info: { node } }) =>
     `is ${formatPlatform(node.description)}, and the task needs ${platforms?.join(" or ")}`,
   constraints: ({ constraintTexts }, { info }) =>

@@ -1,29 +1,12 @@
 /** The scheduler's filters. Each checks one reason why a node may not take a task. */
 
 import { formatPlatform, matchesPlatform } from "@skein/common/image/manifest";
-import { parsePinnedImage } from "@skein/common/image/reference";
 import type { Constraint } from "@skein/common/model/constraint";
-import {
-  findMachineFault,
-  formatMachineFault,
-  IMAGE_CHECKS,
-  type MachineCheck,
-} from "@skein/common/model/machine-fault";
-import { EXTENDED_MOUNTS_CAPABILITY, isExtendedMount } from "@skein/common/model/mount";
 import type { Node } from "@skein/common/model/node";
-import { LOOPBACK_PORTS_CAPABILITY } from "@skein/common/model/port-address";
-import { isSingleton, LEASES_CAPABILITY } from "@skein/common/model/singleton";
+import type { TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
-import {
-  INTERNAL_NETWORKS_CAPABILITY,
-  NOT_ISOLATED_TEXT,
-  wantsOwnNetwork,
-} from "@skein/common/model/task-network";
-import {
-  VOLUME_MOUNTS_CAPABILITY,
-  VOLUME_OPTIONS_CAPABILITY,
-} from "@skein/common/model/volume-options";
-import { meetsConstraint } from "./constraint.ts";
+import { findUnmetConstraint, meetsConstraint } from "./constraint.ts";
+import type { MachineNeed } from "./machine-needs.ts";
 import { listFreeGenericResources, type NodeInfo } from "./node-info.ts";
 
 /** What a group of identical tasks requires of a node. Computed once per group. */
@@ -36,12 +19,6 @@ export interface TaskRequirements {
   /** Undefined allows any platform. */
   readonly platforms?: readonly string[] | undefined;
   readonly hostPorts: readonly string[];
-  /** The task is only on internal networks, and the plane does not isolate every task. */
-  readonly needsIsolation: boolean;
-  /** The kinds of limit that the node must enforce: "cpu", "memory", "pids". */
-  readonly limits: readonly string[];
-  /** The first flag of the task that needs a mount namespace, such as "--mount", if any. */
-  readonly mountFlag: string | undefined;
   readonly generic: readonly (readonly [kind: string, count: number])[];
   /** The maximum number of the service's tasks on one node. 0 means unlimited. */
   readonly maxReplicas: number;
@@ -56,7 +33,7 @@ export interface NodeCandidate {
   leaving: number;
   /** True if the service uses the `binpack` strategy. */
   packs: boolean;
-  /** 1 if tasks of this version failed repeatedly on this node, which is then tried last. */
+  /** 1 if the node has rejected this version, or it failed there often. The node is tried last. */
   penalty: 0 | 1;
   /** Breaks ties between nodes. It differs per service, so one-task services do not pile up. */
   rank: number;
@@ -69,13 +46,8 @@ export interface NodeFilter {
   admits(needs: TaskRequirements, candidate: NodeCandidate): boolean;
   /** This filter's part of the message "no suitable node (…)", in Docker's wording. */
   explain(nodeCount: number): string;
-  /** Why a node that the filter refused lacks what the task needs, with the remedy, if known. */
-  findCause?(needs: TaskRequirements, node: Node): string | undefined;
-}
-
-function findReportedCause(node: Node, checks: readonly MachineCheck[]): string | undefined {
-  const fault = findMachineFault(node.description.faults, checks);
-  return fault && formatMachineFault(fault);
+  /** Set if the filter checks something that the task needs from a machine. */
+  readonly need?: MachineNeed;
 }
 
 /** "1 node", "3 nodes". */
@@ -106,48 +78,16 @@ const resourcesFilter: NodeFilter = {
   explain: (count) => `insufficient resources on ${formatNodeCount(count)}`,
 };
 
-/** The node must be able to enforce the task's resource limits. A limit is never ignored. */
-const limitsFilter: NodeFilter = {
-  name: "limits",
-  applies: ({ limits }) => limits.length > 0,
-  admits: ({ limits }, { info }) =>
-    limits.every((kind) => info.node.description.limits?.includes(kind) === true),
-  explain: (count) => `limits cannot be enforced on ${formatNodeCount(count)}`,
-  findCause: (_needs, node) => findReportedCause(node, ["cgroups"]),
-};
-
-/** A task that needs its own view of the file system needs a node with mount namespaces. */
-const namespacesFilter: NodeFilter = {
-  name: "namespaces",
-  applies: ({ mountFlag }) => mountFlag !== undefined,
-  admits: (_needs, { info }) => info.node.description.namespaces?.includes("mounts") === true,
-  explain: (count) => `mount namespaces not available on ${formatNodeCount(count)}`,
-  findCause: (_needs, node) => findReportedCause(node, ["namespaces"]),
-};
-
-/** A container has a network of its own, unless it asks for its node's. */
-function listImageChecks({ task: { spec } }: TaskRequirements): readonly MachineCheck[] {
-  const isShared = spec.hostNetwork === true || spec.process.labels["skein.network"] === "host";
-  return isShared ? IMAGE_CHECKS : [...IMAGE_CHECKS, "nftables"];
+function createMachineFilter(need: MachineNeed): NodeFilter {
+  const { name, lack, note } = need;
+  return {
+    name,
+    need,
+    applies: () => true,
+    admits: (_needs, { info }) => need.isMet(info.node),
+    explain: (count) => `${lack} on ${formatNodeCount(count)}${note ? `: ${note}` : ""}`,
+  };
 }
-
-/** A task with a container image needs a node that can run containers. */
-export const imagesFilter: NodeFilter = {
-  name: "images",
-  applies: ({ task }) => parsePinnedImage(task.spec.process.image) !== undefined,
-  admits: (needs, { info: { node } }) => {
-    const { namespaces, faults } = node.description;
-    if (namespaces?.includes("images") !== true) return false;
-    return faults === undefined || findMachineFault(faults, listImageChecks(needs)) === undefined;
-  },
-  explain: (count) => `images cannot run on ${formatNodeCount(count)}`,
-  // Earlier releases report no faults, and until all managers are upgraded none are stored.
-  findCause: (needs, node) =>
-    findReportedCause(node, listImageChecks(needs)) ??
-    (node.description.namespaces?.includes("mounts") === true
-      ? "crun is not installed, or cannot run there. Run skein doctor on that node."
-      : "user namespaces are not available. Run skein doctor on that node."),
-};
 
 /** Any node matches if `platforms` is undefined. */
 export function hasPlatform(
@@ -160,6 +100,11 @@ export function hasPlatform(
 /** A node that has not joined since a restore has no platform yet. */
 export const mayHavePlatform: typeof hasPlatform = (node, platforms) =>
   node.description.os === "" || hasPlatform(node, platforms);
+
+/** Whether the node has the platform and meets the constraints, whatever its availability. */
+export function matchesPlacement({ platforms, constraints }: TaskSpec, node: Node): boolean {
+  return mayHavePlatform(node, platforms) && findUnmetConstraint(constraints, node) === undefined;
+}
 
 /** The node's operating system and architecture must match one of the task's platforms. */
 export const platformsFilter: NodeFilter = {
@@ -198,89 +143,15 @@ const maxReplicasFilter: NodeFilter = {
   explain: () => "max replicas per node limit exceed",
 };
 
-/** A singleton task needs a worker that can stop the task when its lease expires. */
-const leasesFilter: NodeFilter = {
-  name: "leases",
-  applies: ({ task }) => isSingleton(task.spec),
-  admits: (_needs, { info }) =>
-    info.node.description.namespaces?.includes(LEASES_CAPABILITY) === true,
-  explain: (count) =>
-    `singletons not supported on ${formatNodeCount(count)}: they need Linux and a current Skein`,
-};
-
-/** An older worker would drop a volume's options, and give the task an empty directory. */
-const volumeOptionsFilter: NodeFilter = {
-  name: "volume-options",
-  applies: ({ task }) => task.spec.process.mounts?.some(({ storage }) => storage) === true,
-  admits: (_needs, { info }) =>
-    info.node.description.namespaces?.includes(VOLUME_OPTIONS_CAPABILITY) === true,
-  explain: (count) =>
-    `volume options not supported on ${formatNodeCount(count)}: they need a current Skein`,
-};
-
-/** Only root may mount a file system on the node. A bind needs no such mount. */
-const volumeMountsFilter: NodeFilter = {
-  name: "volume-mounts",
-  applies: ({ task }) =>
-    task.spec.process.mounts?.some(({ storage = "bind" }) => storage !== "bind") === true,
-  admits: (_needs, { info }) =>
-    info.node.description.namespaces?.includes(VOLUME_MOUNTS_CAPABILITY) === true,
-  explain: (count) =>
-    `a volume's file system cannot be mounted on ${formatNodeCount(count)}: that needs root`,
-};
-
-function hasOwnNetwork({ spec: { process } }: Task): boolean {
-  return wantsOwnNetwork(process.labels, parsePinnedImage(process.image) !== undefined);
+/** In Swarm's order. The machine's filters stand where Swarm checks a node's platform. */
+export function listNodeFilters(machineNeeds: readonly MachineNeed[]): readonly NodeFilter[] {
+  return [
+    readyFilter,
+    resourcesFilter,
+    constraintsFilter,
+    ...machineNeeds.map(createMachineFilter),
+    platformsFilter,
+    hostPortsFilter,
+    maxReplicasFilter,
+  ];
 }
-
-/** A task in its node's network would reach everything that the node does. */
-const internalNetworksFilter: NodeFilter = {
-  name: "internal-networks",
-  applies: ({ needsIsolation }) => needsIsolation,
-  admits: ({ task }, { info }) =>
-    hasOwnNetwork(task) &&
-    info.node.description.namespaces?.includes(INTERNAL_NETWORKS_CAPABILITY) === true,
-  explain: (count) => `internal networks cannot be enforced on ${formatNodeCount(count)}`,
-  findCause: ({ task }) =>
-    hasOwnNetwork(task) ? "that needs Linux and a current Skein." : NOT_ISOLATED_TEXT,
-};
-
-/** An older worker would not publish a host-mode port that has a loopback address. */
-const loopbackPortsFilter: NodeFilter = {
-  name: "loopback-ports",
-  applies: ({ task }) => task.ports.some(({ mode, hostAddress }) => mode === "host" && hostAddress),
-  admits: (_needs, { info }) =>
-    info.node.description.namespaces?.includes(LOOPBACK_PORTS_CAPABILITY) === true,
-  explain: (count) =>
-    `loopback ports not supported on ${formatNodeCount(count)}: they need a current Skein`,
-};
-
-/** An older worker would drop a subpath, and show the task the whole volume. */
-const extendedMountsFilter: NodeFilter = {
-  name: "extended-mounts",
-  applies: ({ task }) => task.spec.process.mounts?.some(isExtendedMount) === true,
-  admits: (_needs, { info }) =>
-    info.node.description.namespaces?.includes(EXTENDED_MOUNTS_CAPABILITY) === true,
-  explain: (count) =>
-    `subpaths, bundle mounts and tmpfs options not supported on ${formatNodeCount(count)}: ` +
-    "they need Skein 0.5.0",
-};
-
-/** In Swarm's order. */
-export const nodeFilters: readonly NodeFilter[] = [
-  readyFilter,
-  resourcesFilter,
-  limitsFilter,
-  namespacesFilter,
-  imagesFilter,
-  platformsFilter,
-  constraintsFilter,
-  hostPortsFilter,
-  maxReplicasFilter,
-  leasesFilter,
-  volumeOptionsFilter,
-  volumeMountsFilter,
-  extendedMountsFilter,
-  internalNetworksFilter,
-  loopbackPortsFilter,
-];

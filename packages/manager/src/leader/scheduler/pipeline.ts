@@ -4,14 +4,15 @@ import type { MessageCode } from "@skein/common/model/message-codes";
 import type { Node } from "@skein/common/model/node";
 import type { TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
-import { isInternalOnly } from "@skein/common/model/task-network";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { acceptsNewTask } from "./availability.ts";
 import { parseCachedConstraint } from "./constraint.ts";
 import type { NodeCandidate, NodeFilter, TaskRequirements } from "./filter.ts";
-import { nodeFilters } from "./filter.ts";
+import { listNodeFilters } from "./filter.ts";
+import { needLocalFiles } from "./joined-machines.ts";
+import { listMachineNeeds } from "./machine-needs.ts";
 import { hostPortKeys } from "./node-info.ts";
 
 export interface FilterPipeline {
@@ -31,34 +32,17 @@ export function buildPipeline(view: ClusterView, task: Task): FilterPipeline {
     mayUseReserved: (node) => acceptsNewTask(view, node, constraints),
     platforms: spec.platforms,
     hostPorts: hostPortKeys(task.ports),
-    needsIsolation: needsIsolation(view, task.spec),
-    limits: listLimits(task.spec),
-    mountFlag: findMountFlag(task.spec),
     generic: Object.entries(task.spec.generic ?? {}),
     maxReplicas,
   };
-  const applicable = nodeFilters.filter((filter) => filter.applies(needs));
-  return { needs, filters: applicable, constraintTexts: constraints };
-}
-
-function needsIsolation(view: ClusterView, { networks = [] }: TaskSpec): boolean {
-  const specs = networks.map(({ networkId }) => view.networks.get(networkId)?.spec ?? {});
-  return isInternalOnly(specs) && (view.cluster?.plane ?? "loopback") === "loopback";
-}
-
-function listLimits(spec: TaskSpec): readonly string[] {
-  return [
-    ...(spec.limitNanoCpus === undefined ? [] : ["cpu"]),
-    ...(spec.limitMemoryBytes === undefined ? [] : ["memory"]),
-    ...(spec.limitPids === undefined ? [] : ["pids"]),
-  ];
-}
-
-function findMountFlag({ process }: TaskSpec): string | undefined {
-  const { mounts, readOnly, hosts, dns, sysctls } = process;
-  const files = { "--mount": mounts, "--read-only": readOnly, "--host": hosts };
-  const flags = { ...files, "--dns": dns, "--sysctl": sysctls };
-  return Object.entries(flags).find(([, value]) => value !== undefined)?.[0];
+  const service = view.serviceByName(task.serviceName)?.spec;
+  const files = service && needLocalFiles(view, { ...service, task: spec });
+  const filters = listNodeFilters([...(files ? [files] : []), ...listMachineNeeds(view, task)]);
+  return {
+    needs,
+    filters: filters.filter((filter) => filter.applies(needs)),
+    constraintTexts: constraints,
+  };
 }
 
 export function passesFilters(pipeline: FilterPipeline, candidate: NodeCandidate): boolean {
@@ -79,23 +63,22 @@ export function explainFilters(
     rejections.set(filter, nodes);
   }
   // The sort is stable, so reasons with equal counts stay in filter order.
-  const ordered = nodeFilters
+  const ordered = pipeline.filters
     .map((filter) => ({ filter, nodes: rejections.get(filter) ?? [] }))
     .filter(({ nodes }) => nodes.length > 0)
     .sort((a, b) => b.nodes.length - a.nodes.length);
   if (ordered.length === 0) return { error: "no suitable node" };
   const reasons = ordered.map(({ filter, nodes }) => filter.explain(nodes.length));
-  const [cause = ""] = ordered.flatMap(({ filter, nodes }) => listCauses(pipeline, filter, nodes));
+  const [cause = ""] = ordered.flatMap(({ filter, nodes }) => listCauses(filter, nodes));
   const error = `no suitable node (${reasons.join("; ")})${cause}`.slice(0, SHORT_TEXT_MAX);
   const lacksLimits = ordered.some(({ filter }) => filter.name === "limits");
   return lacksLimits ? { error, errorCode: "limits-unsupported" } : { error };
 }
 
 /** The message ends with the first of these, so that its command can be copied. */
-function listCauses({ needs }: FilterPipeline, filter: NodeFilter, nodes: readonly Node[]) {
-  if (filter.findCause === undefined) return [];
+function listCauses({ need }: NodeFilter, nodes: readonly Node[]): readonly string[] {
   const causes = nodes.flatMap((node) => {
-    const cause = filter.findCause?.(needs, node);
+    const cause = need?.findCause?.(node);
     return cause === undefined ? [] : `: on ${nodeName(node)}, ${cause}`;
   });
   return causes.sort();

@@ -3,6 +3,7 @@
  * later placements in the run, across services.
  */
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
+import { isNodeFailure } from "@skein/common/model/restart-backoff";
 import { slotKey, type Task } from "@skein/common/model/task";
 import type { ControllerContext } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -135,12 +136,17 @@ interface ServiceCounts {
   readonly failed: Task[];
 }
 
-/** Only failures of this version count: a bad release does not blacklist nodes for the next one. */
+/**
+ * Only failures of this version count: a bad release does not blacklist nodes for the next one. A
+ * rejection is enough, because what the node lacks is still missing at the next attempt. The
+ * exceptions are a full disk, which the filters know, and a volume, which ties the task anyway.
+ */
 function failingNodes(failed: readonly Task[], taskIndex: number): ReadonlySet<NodeId> {
   const counts = new Map<NodeId, number>();
   for (const task of failed) {
     if (task.nodeId === undefined || task.taskIndex !== taskIndex) continue;
-    counts.set(task.nodeId, (counts.get(task.nodeId) ?? 0) + 1);
+    const willRepeat = task.status.state === "rejected" && !isNodeFailure(task.status);
+    counts.set(task.nodeId, (counts.get(task.nodeId) ?? 0) + (willRepeat ? NODE_FAILURES_MAX : 1));
   }
   const failing = [...counts].filter(([, count]) => count >= NODE_FAILURES_MAX);
   return new Set(failing.map(([id]) => id));

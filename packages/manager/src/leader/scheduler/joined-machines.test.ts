@@ -1,0 +1,214 @@
+import { must } from "@skein/common/assert";
+import { bundleId } from "@skein/common/ids";
+import { isTerminal } from "@skein/common/model/task-state";
+import { expect } from "chai";
+import { explainNodeEligibility } from "../../api/explain/placement.ts";
+import { explainUnavailableNodes } from "../../api/status/unavailable-nodes.ts";
+import { getRollout } from "../orchestrator/rollout.ts";
+import { SmallCluster, serviceSpec, taskSpec } from "../orchestrator/small-cluster.test.ts";
+import { listJoinedMachineWarnings } from "./joined-machines.ts";
+
+const DIGEST = `sha256:${"a".repeat(64)}`;
+const using = (process: object) => ({ process: { ...taskSpec().process, ...process } });
+const BUNDLE = { image: `bundle:web@${DIGEST}` };
+const IMAGE = { image: `nginx:latest@${DIGEST}` };
+const GLOBAL = { kind: "global" } as const;
+const SPREAD = { "skein.stay-local": "false" };
+const bind = (source: string) => ({ mounts: [{ kind: "bind", source, target: "/x" }] });
+
+function describeNode(state: SmallCluster, name: string, ...capabilities: readonly string[]): void {
+  const { id, description, status } = state.node(name);
+  state.apply({
+    kind: "describe-node",
+    nodeId: id,
+    session: must(status.session, "a session"),
+    description: { ...description, namespaces: ["mounts", ...capabilities] },
+  });
+}
+
+/** Its node `w1` runs images. The machines that join have only Node.js. */
+function laptop(...joined: readonly string[]): SmallCluster {
+  const state = new SmallCluster();
+  for (const name of ["w1", ...joined]) state.join(name);
+  describeNode(state, "w1", "local-files", "images");
+  state.apply({ kind: "put-bundle", bundleId: bundleId("web"), digest: DIGEST, bytes: 1, by: "" });
+  const variants = [{ platform: "linux/amd64", manifest: DIGEST, config: DIGEST, bytes: 1 }];
+  const image = { id: DIGEST, names: ["nginx:latest"], origins: [], variants, blobs: [] };
+  state.apply({ kind: "change-images", change: { action: "put", image } });
+  return state;
+}
+
+function runningOn(state: SmallCluster, name = "web"): string {
+  const running = state.tasks(name).filter(({ status }) => status.state === "running");
+  return running
+    .map(({ nodeId }) => nodeId)
+    .sort()
+    .join(" ");
+}
+
+/** Runs the cluster for a minute while these nodes reject every task. Returns the rollout states. */
+function runRejecting(state: SmallCluster, ...nodes: readonly string[]): readonly string[] {
+  const seen = new Set<string>();
+  for (let step = 0; step < 60; step += 1) {
+    state.settle();
+    for (const { id, nodeId = "", status, taskIndex } of state.tasks("web")) {
+      const isNew = taskIndex === state.service("web").taskIndex && !isTerminal(status.state);
+      if (isNew && nodes.includes(nodeId)) {
+        state.report(id, { state: "rejected", error: "no ruby", errorCode: "missing-program" });
+      }
+    }
+    seen.add(getRollout(state.view, state.service("web"), state.now).state);
+    state.oblige();
+    state.advance(1000);
+  }
+  return [...seen];
+}
+
+const countRejected = (state: SmallCluster) =>
+  state.tasks("web").filter(({ status }) => status.state === "rejected").length;
+
+describe("scheduler: machines that have joined a local cluster", () => {
+  for (const [what, process, nodes] of [
+    ["a program without a bundle", {}, "w1 w1"],
+    ["a bundle", BUNDLE, "pi w1"],
+    ["a bundle with a bind mount", { ...BUNDLE, ...bind("/home/me/data") }, "w1 w1"],
+    ["a bundle with a system path", { ...BUNDLE, ...bind("/proc") }, "pi w1"],
+    ["a bundle with a path that only begins like one", { ...BUNDLE, ...bind("/devel") }, "w1 w1"],
+  ] as const) {
+    it(`places ${what} on ${nodes}`, () => {
+      const state = laptop("pi");
+      state.create("web", { replicas: 2, task: using(process) });
+      state.converge();
+      expect(runningOn(state)).to.equal(nodes);
+    });
+  }
+
+  it("spreads a program without a bundle over servers", () => {
+    const state = laptop("pi");
+    describeNode(state, "w1");
+    state.create("web", { replicas: 2 });
+    state.converge();
+    expect(runningOn(state)).to.equal("pi w1");
+  });
+
+  it("waits for a local node, and says why", () => {
+    const state = laptop("pi");
+    state.setNode("w1", { availability: "drain" });
+    state.create("web");
+    state.converge();
+    const task = state.task("web", 1);
+    expect(task.status.error).to.match(/files are not available on 1 node\): on pi, .*--bundle/);
+    expect(explainNodeEligibility(state.view, task, state.now)[0]?.reason).to.match(
+      /^does not have its files/,
+    );
+    expect(explainUnavailableNodes(state.view, state.service("web"))?.problem).to.equal(
+      "w1 could run it, but is drained",
+    );
+  });
+
+  it("follows a constraint that leaves no local node", () => {
+    const state = laptop("pi");
+    state.join("m1", { role: "manager", availability: "pause" });
+    state.setNode("m1", { labels: { "skein.reserved": "true" } });
+    describeNode(state, "m1", "local-files");
+    state.create("web", { task: { constraints: ["node.hostname!=w1"] } });
+    state.converge();
+    expect(runningOn(state)).to.equal("pi");
+  });
+
+  it("spreads with the label, and keeps using a machine on which the service has run", () => {
+    const state = laptop("pi", "nuc");
+    state.create("web", { replicas: 2, labels: SPREAD, task: { constraints: ["node.id!=nuc"] } });
+    state.converge();
+    expect(runningOn(state)).to.equal("pi w1");
+    state.change("web", { replicas: 4, labels: {}, task: { constraints: [] } });
+    state.converge();
+    expect(runningOn(state)).to.equal("pi pi w1 w1");
+  });
+
+  for (const [what, process] of [
+    ["files", {}],
+    ["crun", IMAGE],
+  ] as const) {
+    it(`gives a global service no slot on a machine without its ${what}`, () => {
+      const state = laptop();
+      state.create("web", { mode: GLOBAL, task: using(process) });
+      state.converge();
+      state.join("pi");
+      state.converge();
+      expect(state.describe("web")).to.deep.equal(["web.1 w1 running"]);
+    });
+  }
+
+  it("gives it a slot once the machine can run it, and keeps the slot when a check fails", () => {
+    const state = laptop("pi");
+    state.create("web", { mode: GLOBAL, task: using(IMAGE) });
+    state.converge();
+    for (const capabilities of [["images"], []]) {
+      describeNode(state, "pi", ...capabilities);
+      state.converge();
+      expect(runningOn(state)).to.equal("pi w1");
+    }
+  });
+
+  it("tries a node last after one rejection", () => {
+    const state = laptop("pi", "nuc");
+    state.create("web", { replicas: 3, task: using(BUNDLE) });
+    expect(runRejecting(state, "pi", "nuc")).to.not.include("failed");
+    expect([runningOn(state), countRejected(state)]).to.deep.equal(["w1 w1 w1", 2]);
+  });
+
+  describe("an update of a service that worked", () => {
+    function update(task: object = {}): SmallCluster {
+      const state = laptop();
+      state.create("other", { task: using(BUNDLE) });
+      state.create("web", { task: { ...using(BUNDLE), ...task } });
+      state.converge();
+      state.join("pi");
+      state.join("nuc");
+      state.change("web", { task: { forceUpdate: 1 } });
+      return state;
+    }
+
+    it("completes although each joined machine rejects the task", () => {
+      const state = update();
+      expect(runRejecting(state, "pi", "nuc")).to.not.include("failed");
+      expect(state.service("web").updateStatus?.state).to.equal("completed");
+      expect([runningOn(state), countRejected(state)]).to.deep.equal(["w1", 2]);
+    });
+
+    it("fails if a local node rejects it too", () => {
+      const state = update();
+      runRejecting(state, "pi", "nuc", "w1");
+      expect(state.service("web").updateStatus?.state).to.equal("paused");
+    });
+
+    it("fails if only joined machines are left to try", () => {
+      const state = update();
+      state.change("web", { task: { constraints: ["node.id!=w1"] } });
+      runRejecting(state, "pi", "nuc");
+      expect(state.service("web").updateStatus?.state).to.equal("paused");
+    });
+
+    it("fails if the task is not restarted", () => {
+      const state = update({ restart: { condition: "none" } });
+      runRejecting(state, "pi", "nuc");
+      expect(state.service("web").updateStatus?.state).to.equal("paused");
+    });
+  });
+
+  it("warns once for all services that stay, and only if a machine has joined", () => {
+    const specs = [
+      serviceSpec("a", {}),
+      serviceSpec("b", { mode: GLOBAL }),
+      serviceSpec("c", { task: using(BUNDLE) }),
+      serviceSpec("d", { labels: SPREAD }),
+      serviceSpec("e", { mode: GLOBAL, task: using(IMAGE) }),
+    ];
+    expect(listJoinedMachineWarnings(laptop().view, specs)).to.deep.equal([]);
+    const [stay, unfit, ...rest] = listJoinedMachineWarnings(laptop("pi").view, specs);
+    expect(stay).to.match(/the files of a, b, so .*--bundle.*skein\.stay-local=false$/);
+    expect(unfit).to.match(/^e gets no task on pi/);
+    expect(rest).to.deep.equal([]);
+  });
+});

@@ -1,0 +1,112 @@
+/**
+ * A machine that joins a local cluster must not harm a service that worked there. It has none of
+ * the user's files, and may lack programs. A cluster of servers has no joined machine in this sense.
+ */
+
+import { parseBundleReference } from "@skein/common/bundle/reference";
+import { isContainerImage } from "@skein/common/image/reference";
+import { isLocalNode, type Node } from "@skein/common/model/node";
+import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
+import type { Task } from "@skein/common/model/task";
+import type { ClusterView } from "../../store/view.ts";
+import { isExcludedByReservation } from "./availability.ts";
+import { matchesPlacement } from "./filter.ts";
+import { listMachineNeeds, type MachineNeed } from "./machine-needs.ts";
+
+/** Bind sources that every machine has. */
+const SYSTEM_PATH = /^\/((dev|proc|sys|etc\/localtime|(var\/)?run\/docker\.sock)(\/|$)|$)/;
+
+/** Keyed by the list of nodes, which is replaced whenever a node changes. */
+const joinedByList = new WeakMap<readonly Node[], readonly Node[]>();
+
+export function listJoinedNodes(view: ClusterView): readonly Node[] {
+  const nodes = view.nodes.list();
+  const joined =
+    joinedByList.get(nodes) ??
+    (nodes.some(isLocalNode) ? nodes.filter((node) => !isLocalNode(node)) : []);
+  joinedByList.set(nodes, joined);
+  return joined;
+}
+
+/** True for a program without an image or a bundle, and for a bind mount of the user's files. */
+function usesNodeFiles({ process: { image, mounts = [] } }: TaskSpec): boolean {
+  return (
+    !(isContainerImage(image) || parseBundleReference(image)) ||
+    mounts.some(({ kind, source }) => kind === "bind" && !SYSTEM_PATH.test(source))
+  );
+}
+
+/**
+ * The joined machines that the service stays away from, among those that it would be placed on.
+ * That is none if its constraints leave no local node, and never one on which it has run.
+ */
+function listAvoidedNodes(view: ClusterView, { name, labels, task }: ServiceSpec): readonly Node[] {
+  const fits = (node: Node): boolean =>
+    matchesPlacement(task, node) && !isExcludedByReservation(view, node, task.constraints);
+  const joined = listJoinedNodes(view).filter(fits);
+  if (joined.length === 0 || labels["skein.stay-local"] === "false") return [];
+  if (!view.nodes.list().some((node) => isLocalNode(node) && fits(node))) return [];
+  const hasRun = ({ serviceName, runningSince, spec }: Task): boolean =>
+    serviceName === name &&
+    runningSince !== undefined &&
+    usesNodeFiles(spec) === usesNodeFiles(task);
+  return joined.filter(({ id }) => !view.tasksOfNode(id).some(hasRun));
+}
+
+/** Undefined if every node that fits the service may be expected to have its files. */
+export function needLocalFiles(view: ClusterView, spec: ServiceSpec): MachineNeed | undefined {
+  const avoided = listAvoidedNodes(view, spec);
+  if (avoided.length === 0 || !usesNodeFiles(spec.task)) return undefined;
+  return {
+    name: "local-files",
+    lack: "its files are not available",
+    isMet: ({ id }) => avoided.every((node) => node.id !== id),
+    describe: () => "does not have its files, which are on the machine of skein up",
+    findCause: () => `it needs ${SPREAD_REMEDY}`,
+  };
+}
+
+const SPREAD_REMEDY =
+  "an image or --bundle, and no bind mounts. " +
+  "If the same paths exist there, add the label skein.stay-local=false";
+
+/** The joined machines on which a global service gets no slot, because its task could not run. */
+export function listUnfitJoinedNodes(view: ClusterView, spec: ServiceSpec): readonly Node[] {
+  return listAvoidedNodes(view, spec).filter(
+    (node) =>
+      usesNodeFiles(spec.task) ||
+      listMachineNeeds(view, { spec: spec.task, ports: spec.ports }).some(
+        (need) => !need.isMet(node),
+      ),
+  );
+}
+
+/**
+ * How many more rejections a rollout accepts because a joined machine has rejected this task. Each
+ * machine may reject it once, and is then tried last. A local node's verdict always counts.
+ */
+export function countSpareRejections(view: ClusterView, { nodeId, status }: Task): number {
+  const joined = status.state === "rejected" ? listJoinedNodes(view) : [];
+  return joined.some(({ id }) => id === nodeId) ? joined.length : 0;
+}
+
+/** Tells the user which of these services leave a joined machine out, and how to change that. */
+export function listJoinedMachineWarnings(
+  view: ClusterView,
+  specs: readonly ServiceSpec[],
+): readonly string[] {
+  const staying = specs.filter((spec) => needLocalFiles(view, spec));
+  const names = staying.map(({ name }) => name).join(", ");
+  const unfit = specs
+    .filter((spec) => spec.mode.kind.startsWith("global") && !staying.includes(spec))
+    .flatMap((spec) =>
+      listUnfitJoinedNodes(view, spec).map(
+        ({ description: { hostname } }) =>
+          `${spec.name} gets no task on ${hostname}, which cannot run it. Run skein doctor there`,
+      ),
+    );
+  const stay =
+    `Only the machine of skein up has the files of ${names}, so the tasks stay there. ` +
+    `To spread to other machines, a service needs ${SPREAD_REMEDY}`;
+  return names === "" ? unfit : [stay, ...unfit];
+}

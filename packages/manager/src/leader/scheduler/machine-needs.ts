@@ -1,0 +1,185 @@
+/** Everything that a task needs from a machine, whatever else runs there. */
+
+import { parsePinnedImage } from "@skein/common/image/reference";
+import {
+  findMachineFault,
+  formatMachineFault,
+  IMAGE_CHECKS,
+  type MachineCheck,
+} from "@skein/common/model/machine-fault";
+import { EXTENDED_MOUNTS_CAPABILITY, isExtendedMount } from "@skein/common/model/mount";
+import { isLocalNode, type Node } from "@skein/common/model/node";
+import { LOOPBACK_PORTS_CAPABILITY } from "@skein/common/model/port-address";
+import type { ProcessSpec, TaskSpec } from "@skein/common/model/service";
+import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
+import { isSingleton, LEASES_CAPABILITY } from "@skein/common/model/singleton";
+import type { Task } from "@skein/common/model/task";
+import {
+  INTERNAL_NETWORKS_CAPABILITY,
+  isInternalOnly,
+  NOT_ISOLATED_TEXT,
+  wantsOwnNetwork,
+} from "@skein/common/model/task-network";
+import {
+  VOLUME_MOUNTS_CAPABILITY,
+  VOLUME_OPTIONS_CAPABILITY,
+} from "@skein/common/model/volume-options";
+import type { ClusterView } from "../../store/view.ts";
+
+export interface MachineNeed {
+  readonly name: string;
+  /** With `note`, a part of the message "no suitable node": "LACK on 2 nodes: NOTE". */
+  readonly lack: string;
+  readonly note?: string;
+  isMet(node: Node): boolean;
+  /** Replaces that text where one node is explained. */
+  describe?(node: Node): string;
+  /** Why the node lacks it, with the remedy, if known. */
+  findCause?(node: Node): string | undefined;
+}
+
+type NeedingTask = Pick<Task, "spec" | "ports">;
+
+const OLD_WORKER = "they need a current Skein";
+
+export function listMachineNeeds(view: ClusterView, task: NeedingTask): readonly MachineNeed[] {
+  const { spec } = task;
+  const isImage = parsePinnedImage(spec.process.image) !== undefined;
+  const hasOwnNetwork = !spec.hostNetwork && wantsOwnNetwork(spec.process.labels, isImage);
+  return [
+    needLimits(spec),
+    needMountNamespace(spec.process),
+    isImage ? needContainers(hasOwnNetwork) : hasOwnNetwork && OWN_NETWORK,
+    ...listCapabilityNeeds(task),
+    needIsolation(view, spec, hasOwnNetwork),
+  ].flatMap((need) => need || []);
+}
+
+function hasCapability({ description }: Node, capability: string): boolean {
+  return description.namespaces?.includes(capability) === true;
+}
+
+function findReportedCause(node: Node, checks: readonly MachineCheck[]): string | undefined {
+  const fault = findMachineFault(node.description.faults, checks);
+  return fault && formatMachineFault(fault);
+}
+
+/** A limit is never ignored. */
+function needLimits(spec: TaskSpec): MachineNeed | undefined {
+  const limits = { cpu: spec.limitNanoCpus, memory: spec.limitMemoryBytes, pids: spec.limitPids };
+  const kinds = listDefinedKeys(limits);
+  if (kinds.length === 0) return undefined;
+  const listMissing = ({ description }: Node): string[] =>
+    kinds.filter((kind) => !description.limits?.includes(kind));
+  return {
+    name: "limits",
+    lack: "limits cannot be enforced",
+    isMet: (node) => listMissing(node).length === 0,
+    describe: (node) =>
+      `cannot enforce a limit of ${listMissing(node).join(" and ")} (no writable cgroup)`,
+    findCause: (node) => findReportedCause(node, ["cgroups"]),
+  };
+}
+
+/** These settings give a task its own view of the file system. */
+function needMountNamespace(process: ProcessSpec): MachineNeed | undefined {
+  const { mounts: mount, readOnly, hosts: host, dns, sysctls: sysctl } = process;
+  const [flag] = listDefinedKeys({ mount, "read-only": readOnly, host, dns, sysctl });
+  if (flag === undefined) return undefined;
+  return {
+    name: "namespaces",
+    lack: "mount namespaces not available",
+    isMet: (node) => hasCapability(node, "mounts"),
+    describe: () => `has no mount namespaces, which --${flag} requires`,
+    findCause: (node) => findReportedCause(node, ["namespaces"]),
+  };
+}
+
+function listDefinedKeys(values: object): string[] {
+  return Object.entries(values).flatMap(([key, value]) => (value === undefined ? [] : key));
+}
+
+function needContainers(hasOwnNetwork: boolean): MachineNeed {
+  const checks: readonly MachineCheck[] = hasOwnNetwork
+    ? [...IMAGE_CHECKS, "nftables"]
+    : IMAGE_CHECKS;
+  return {
+    name: "images",
+    lack: "images cannot run",
+    isMet: (node) => hasCapability(node, "images") && !findReportedCause(node, checks),
+    describe: () => "cannot run images",
+    // Earlier releases report no faults, and until all managers are upgraded none are stored.
+    findCause: (node) =>
+      findReportedCause(node, checks) ??
+      (hasCapability(node, "mounts")
+        ? "crun is not installed, or cannot run there. Run skein doctor on that node."
+        : "user namespaces are not available. Run skein doctor on that node."),
+  };
+}
+
+const OWN_NETWORK: MachineNeed = {
+  name: "own-network",
+  lack: "tasks cannot have their own network",
+  // A node with only one loopback address runs such a task in its own network instead.
+  isMet: (node) =>
+    !findNetworkFault(node) ||
+    usesSharedLoopback({ local: isLocalNode(node), address: node.description.address }),
+  findCause: findNetworkFault,
+};
+
+function findNetworkFault(node: Node): string | undefined {
+  return findReportedCause(node, ["namespaces", "nftables"]);
+}
+
+function needCapability(name: string, lack: string, note = OLD_WORKER): MachineNeed {
+  return { name, lack, note, isMet: (node) => hasCapability(node, name) };
+}
+
+function listCapabilityNeeds({ spec, ports }: NeedingTask): readonly (MachineNeed | false)[] {
+  const { mounts = [] } = spec.process;
+  return [
+    // The worker must be able to stop the task when its lease expires.
+    isSingleton(spec) &&
+      needCapability(
+        LEASES_CAPABILITY,
+        "singletons not supported",
+        "they need Linux and a current Skein",
+      ),
+    // An older worker would drop a volume's options, and give the task an empty directory.
+    mounts.some(({ storage }) => storage) &&
+      needCapability(VOLUME_OPTIONS_CAPABILITY, "volume options not supported"),
+    mounts.some(({ storage = "bind" }) => storage !== "bind") &&
+      needCapability(
+        VOLUME_MOUNTS_CAPABILITY,
+        "a volume's file system cannot be mounted",
+        "that needs root",
+      ),
+    // An older worker would drop a subpath, and show the task the whole volume.
+    mounts.some(isExtendedMount) &&
+      needCapability(
+        EXTENDED_MOUNTS_CAPABILITY,
+        "subpaths, bundle mounts and tmpfs options not supported",
+        "they need Skein 0.5.0",
+      ),
+    // An older worker would not publish such a port.
+    ports.some(({ mode, hostAddress }) => mode === "host" && hostAddress) &&
+      needCapability(LOOPBACK_PORTS_CAPABILITY, "loopback ports not supported"),
+  ];
+}
+
+/** On the loopback plane, a task in its node's network reaches everything that the node does. */
+function needIsolation(
+  view: ClusterView,
+  { networks = [] }: TaskSpec,
+  hasOwnNetwork: boolean,
+): MachineNeed | undefined {
+  const specs = networks.map(({ networkId }) => view.networks.get(networkId)?.spec ?? {});
+  if (!isInternalOnly(specs) || (view.cluster?.plane ?? "loopback") !== "loopback")
+    return undefined;
+  return {
+    name: INTERNAL_NETWORKS_CAPABILITY,
+    lack: "internal networks cannot be enforced",
+    isMet: (node) => hasOwnNetwork && hasCapability(node, INTERNAL_NETWORKS_CAPABILITY),
+    findCause: () => (hasOwnNetwork ? "that needs Linux and a current Skein." : NOT_ISOLATED_TEXT),
+  };
+}
