@@ -110,7 +110,7 @@ describe("dashboard: a real cluster by clicks", function () {
     await page.getByRole("row", { name: "Created" }).getByRole("button").click();
     await waitForText(
       page.getByRole("dialog"),
-      /Replicas 4 → 3.*COLOUR removed.*ID, which is (\d+).*--to \1/,
+      /version 1 \(ID (\d+)\).*Replicas 4 → 3.*COLOUR removed.*--to \1/,
     );
     await confirm(page);
     await open("Overview");

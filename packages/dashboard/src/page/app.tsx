@@ -109,6 +109,7 @@ function TimelineScreen({ to }: ScreenProps) {
 function OperationsScreen({ to }: ScreenProps) {
   useLayoutEffect(showPresentState, []);
   const { name = "", tab } = "name" in to ? to : {};
+  const service = to.screen === "service" ? name : undefined;
   const Sidebar = tab === undefined ? SIDEBARS[to.screen] : undefined;
   return (
     <Fragment key={`${to.screen} ${name}`}>
@@ -119,8 +120,8 @@ function OperationsScreen({ to }: ScreenProps) {
       {Sidebar && (
         <aside tabIndex={0}>
           <Sidebar name={name} />
-          <ProblemsPanel />
-          <EventsPanel />
+          <ProblemsPanel service={service} />
+          <EventsPanel service={service} />
         </aside>
       )}
     </Fragment>

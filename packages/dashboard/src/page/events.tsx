@@ -38,9 +38,21 @@ export function RecoveryPanel() {
   );
 }
 
+interface PanelProps {
+  /** Leaves out what is about other services. The headline still counts their problems. */
+  readonly service?: string | undefined;
+}
+
+function concerns(shown: string | undefined, about: string | undefined): boolean {
+  return !shown || !about || shown === about;
+}
+
 /** The problems that the cluster reports, each with its remedy. */
-export function ProblemsPanel() {
-  const problems = shownState.value === undefined ? [] : listDashboardProblems(shownState.value);
+export function ProblemsPanel({ service }: PanelProps) {
+  const all = shownState.value === undefined ? [] : listDashboardProblems(shownState.value);
+  const problems = all.filter(({ subject }) =>
+    concerns(service, subject?.screen === "service" ? subject.name : undefined),
+  );
   if (problems.length === 0) return null;
   return (
     <section class="problems">
@@ -69,9 +81,12 @@ function Unbroken({ text }: { readonly text: string }) {
   return <>{parts.map((part, at) => (at % 2 === 0 ? part : <span key={at}>{part}</span>))}</>;
 }
 
-export function EventsPanel() {
+export function EventsPanel({ service }: PanelProps) {
   const loss = findRecentNodeFailure();
-  const all = shownState.value?.events.filter((event) => matters(event, loss)) ?? [];
+  const all =
+    shownState.value?.events.filter(
+      (event) => matters(event, loss) && concerns(service, event.service),
+    ) ?? [];
   // Only a service's last crash is listed. A crash loop would push out every other event.
   const crashes = new Map(
     all.filter(({ kind }) => kind === "crash").map((event) => [event.service, event]),

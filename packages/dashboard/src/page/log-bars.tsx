@@ -62,7 +62,11 @@ function UnobservedRow({ id, state }: { readonly id: string; readonly state: Das
         node={state.nodes[id]}
         text={isGone ? "unreachable" : role}
       />
-      <small>Log not shown: no connection to its API.</small>
+      <small>
+        {state.cluster.local && !state.nodes[id]?.local
+          ? "Its log is on another machine."
+          : "Log not shown: no connection to its API."}
+      </small>
       <div class="number">
         {match > 0 && (
           <b>

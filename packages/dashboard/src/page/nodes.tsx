@@ -92,10 +92,11 @@ export function NodesScreen({ state }: { readonly state: DashboardState }) {
       tasks: counts.get(node.id) ?? 0,
       isLeader: node.id === state.cluster.leader,
     }));
+  const here = all.filter(({ local }) => local).length;
   const summary = [
     formatCount(all.length, "node"),
     ...(unready.length > 0 ? [`${unready.length} not ready`] : []),
-    ...(state.cluster.local ? ["all on this machine"] : []),
+    ...(state.cluster.local ? [`${here === all.length ? "all" : here} on this machine`] : []),
   ].join(", ");
   return (
     <>

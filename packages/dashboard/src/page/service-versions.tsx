@@ -23,13 +23,13 @@ export function RollbackButton({
   return (
     <ConfirmButton
       action={rollbackToVersionAction(service, id)}
-      question={`Roll back ${service} to version ${number}?`}
+      question={`Roll back ${service} to version ${number} (ID ${id})?`}
     >
       <div>
         <Changes changes={changes} />
         {to.rollbackChanges?.length === 0 && "It has the same settings as the current version."}
       </div>
-      {id !== number && <small>The command takes this version's ID, which is {id}.</small>}
+      <small>The command takes the version's ID.</small>
     </ConfirmButton>
   );
 }
