@@ -1,6 +1,7 @@
 import { must } from "@skein/common/assert";
 import type { Experiment } from "@skein/dashboard/experiment";
 import { EXPERIMENTS } from "@skein/dashboard/experiments/index";
+import { listFaultActions, listRecoveryActions } from "@skein/dashboard/model/actions";
 import {
   advanceExperiment,
   checkExperimentRequirements,
@@ -16,7 +17,7 @@ import { type DashboardRoute, formatRoute, parseRoute } from "@skein/dashboard/m
 import { searchByName } from "@skein/dashboard/model/search";
 import { applyStateChange, withoutPrototypes } from "@skein/dashboard/model/tables";
 import { buildSmoothPath, buildTimelineChart } from "@skein/dashboard/model/timeline";
-import { DASHBOARD_LISTS_MAX } from "@skein/dashboard/protocol";
+import { DASHBOARD_LISTS_MAX, type DashboardState } from "@skein/dashboard/protocol";
 import { expect } from "chai";
 import { NOW } from "./scene.ts";
 import { stateAt } from "./state-at.ts";
@@ -238,7 +239,7 @@ describe("dashboard: experiments", () => {
     expect(checkExperimentRequirements(find("majority"), calm)).to.equal(undefined);
     const item = { ...calm, nodes: { m1: must(calm.nodes["m1"], "m1") } };
     expect(checkExperimentRequirements(find("majority"), item)).to.equal(
-      "It needs 3 running managers.",
+      "It needs 3 managers on this machine.\nRun: skein up --detach --managers 3",
     );
     expect(checkExperimentRequirements(find("odd-managers"), stateAt("many"))).to.match(
       /at most 3/,
@@ -248,5 +249,89 @@ describe("dashboard: experiments", () => {
     );
     const remote = { ...calm, cluster: { ...calm.cluster, local: false } };
     expect(checkExperimentRequirements(find("majority"), remote)).to.match(/skein up/);
+  });
+
+  it("end in a whole command if a service is missing or too small", () => {
+    const check = (services: DashboardState["services"]) =>
+      checkExperimentRequirements(find("rolling-update"), { ...calm, services });
+    expect(check({})).to.match(/\nRun: skein run --name learn .* -p \d+:3000 -- node -e ".+"$/);
+    const web = { ...must(calm.services["web"], "web"), running: 1, desired: 1 };
+    expect(check({ web })).to.match(/\nRun: skein service scale web=2$/);
+  });
+
+  describe("with joined machines", () => {
+    const { local: _local, ...worker } = must(calm.nodes["w1"], "w1");
+    const pi = { ...worker, id: "pi", name: "pi" };
+    const nuc = { ...worker, id: "nuc", name: "nuc", role: "manager" } as const;
+    const joined = { ...calm, nodes: { ...calm.nodes, pi, nuc } };
+    const listRemedies = (state: DashboardState) =>
+      Object.fromEntries(
+        EXPERIMENTS.flatMap((experiment) => {
+          const unmet = checkExperimentRequirements(experiment, state);
+          return unmet === undefined ? [] : [[experiment.name, unmet.split("\nRun: ")[1]]];
+        }),
+      );
+    const demote = "skein node demote nuc";
+
+    it("start unless they count the managers", () => {
+      expect(listRemedies(joined)).to.deep.equal({ "odd-managers": demote });
+    });
+
+    it("need a local leader, and every manager's vote, only to act on managers", () => {
+      const leads = { ...joined, cluster: { ...joined.cluster, leader: "nuc" } };
+      const down = { ...nuc, state: "down" } as const;
+      for (const state of [leads, { ...joined, nodes: { ...joined.nodes, nuc: down } }]) {
+        expect(listRemedies(state)).to.deep.equal({
+          majority: demote,
+          "odd-managers": demote,
+          partition: demote,
+          "stale-read": demote,
+        });
+      }
+    });
+
+    it("need most of the hosts here to show an outage", () => {
+      const nodes = { ...joined.nodes, pi2: { ...pi, id: "pi2", name: "pi2" } };
+      expect(listRemedies({ ...joined, nodes })).to.include({
+        "network-heals": "skein up --detach --workers 4",
+      });
+    });
+
+    it("need a task on this machine to act on a worker", () => {
+      const moved = Object.values(calm.tasks).map((task) => [task.key, { ...task, node: "pi" }]);
+      const remedies = listRemedies({ ...joined, tasks: Object.fromEntries(moved) });
+      expect(remedies["dead-or-slow"]).to.match(/^skein service scale \w+=\d+$/);
+      expect(remedies).not.to.have.property("rolling-update");
+    });
+
+    it("cut off and wait for the local nodes only", () => {
+      const steps = [
+        { act: "cut", on: "workers", text: "" },
+        { until: "all workers are down", text: "" },
+        { until: "all nodes run", text: "" },
+      ] as const;
+      const started = startExperiment({ ...find("network-heals"), steps }, joined);
+      expect(listStepActions(started, joined)[0]?.command).to.equal(
+        "skein partition worker-1,worker-2,worker-3 / rest",
+      );
+      const down = (...ids: string[]): DashboardState => {
+        const rows = ids.map((id) => [
+          id,
+          { ...(joined as DashboardState).nodes[id], state: "down" },
+        ]);
+        return { ...joined, nodes: { ...joined.nodes, ...Object.fromEntries(rows) } };
+      };
+      const cut = completeActionStep(started, joined, NOW);
+      expect(advanceExperiment(cut, down("w1", "w2", "pi"), NOW).at).to.equal(1);
+      const silent = advanceExperiment(cut, down("w1", "w2", "w3"), NOW);
+      expect(advanceExperiment(silent, down("w1"), NOW).at).to.equal(2);
+      expect(advanceExperiment(silent, down("pi"), NOW).at).to.equal(3);
+    });
+
+    it("offer no fault or recovery button for another machine", () => {
+      const down = { ...pi, state: "down" } as const;
+      expect([pi, down].flatMap(listFaultActions)).to.deep.equal([]);
+      expect(listRecoveryActions({ ...joined, nodes: { pi: down } })).to.deep.equal([]);
+    });
   });
 });

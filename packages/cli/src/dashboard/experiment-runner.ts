@@ -11,6 +11,7 @@ import { describeActionResult } from "@skein/dashboard/model/actions";
 import {
   advanceExperiment,
   checkExperimentRequirements,
+  checkLeader,
   completeActionStep,
   type ExperimentRun,
   listStepActions,
@@ -31,6 +32,8 @@ export interface ExperimentRunnerOptions {
   readonly ctx: DashboardContext;
   /** The lines that the user types. Undefined if there are no prompts. */
   readonly input: AsyncIterator<string> | undefined;
+  /** `skein` with the flags that chose the cluster. */
+  readonly self: string;
   readonly print: (line: string) => void;
 }
 
@@ -48,10 +51,7 @@ export class ExperimentRunner {
     const state = await this.#waitUntil("a manager lists the nodes", ({ nodes }) => {
       return Object.values(nodes).some(({ local }) => local !== undefined);
     });
-    const unmet = checkExperimentRequirements(experiment, state);
-    if (unmet !== undefined) {
-      throw new CommandError(`Cannot run the experiment: ${unmet.replace(/^It/, "it")}`);
-    }
+    this.#refuse(checkExperimentRequirements(experiment, state));
     print(colours.bold(experiment.question));
     let run = startExperiment(experiment, state);
     for (const step of experiment.steps) {
@@ -68,6 +68,11 @@ export class ExperimentRunner {
     return run;
   }
 
+  #refuse(unmet: string | undefined): void {
+    const reason = unmet?.replace(/^It/, "it").replace("Run: skein", `Run: ${this.#options.self}`);
+    if (reason) throw new CommandError(`Cannot run the experiment: ${reason}`);
+  }
+
   async #predict({ predict, choices }: PredictionStep): Promise<number> {
     const { print } = this.#options;
     print(`\n${predict}`);
@@ -80,11 +85,14 @@ export class ExperimentRunner {
     }
   }
 
-  async #act(run: ExperimentRun, { act, text }: ExperimentActionStep): Promise<ExperimentRun> {
+  async #act(run: ExperimentRun, step: ExperimentActionStep): Promise<ExperimentRun> {
+    const { act, text } = step;
     const { print, ctx } = this.#options;
     print(`\n${text}`);
     await this.#prompt("Press Enter to continue. ");
     const before = await this.#waitUntil(`there is something to ${act}`, (state) => {
+      // An earlier step may have let a joined manager win an election.
+      this.#refuse(checkLeader(step, state));
       return act === "restore" || listStepActions(run, state).length > 0;
     });
     const at = Date.now();

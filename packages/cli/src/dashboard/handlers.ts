@@ -6,6 +6,7 @@ import {
   type DashboardCall,
   forceUpdateAction,
   isolateWorkersActions,
+  listLocalWorkers,
   rebalanceAction,
   rollbackStackAction,
 } from "@skein/dashboard/model/actions";
@@ -241,25 +242,28 @@ async function actOnNode(
 async function cut(ctx: DashboardContext, id: string): Promise<EquivalentCommand> {
   const state = ctx.watch.state();
   const name = getNodeName(state, id);
-  const isAlone = (node: DashboardState["nodes"][string]): boolean =>
-    node.local === "cut" || node.id === id;
-  const nodes = Object.values(state.nodes);
-  const alone = nodes.filter(isAlone).map((node) => [node.name]);
-  const rest = nodes.filter((node) => !isAlone(node)).map((node) => node.name);
+  const alone = Object.values(state.nodes)
+    .filter((node) => node.local === "cut" || node.id === id)
+    .map((node) => [node.name]);
   ctx.watch.expectLoss(id);
-  await callLauncher(ctx, { do: "cut", groups: [...alone, rest] }, `cut off ${name}`);
+  await partition(ctx, alone, `cut off ${name}`);
   return { command: `skein partition ${[...alone, "rest"].join(" / ")}` };
 }
 
 async function cutWorkers(ctx: DashboardContext): Promise<EquivalentCommand> {
   const state = ctx.watch.state();
-  const namesByRole = (role: string): readonly string[] =>
-    Object.values(state.nodes).flatMap((node) => (node.role === role ? [node.name] : []));
-  const groups = [namesByRole("worker"), namesByRole("manager")];
   const [action] = isolateWorkersActions(state);
   if (action === undefined) throw new CommandError("Cannot cut off the workers: there are none");
-  await callLauncher(ctx, { do: "cut", groups }, "cut off the workers");
+  await partition(ctx, [listLocalWorkers(state).map(({ name }) => name)], "cut off the workers");
   return { command: action.command };
+}
+
+/** All other nodes form one more group, with the machines that have joined. */
+function partition(ctx: DashboardContext, apart: string[][], what: string): Promise<void> {
+  const nodes = Object.values(ctx.watch.state().nodes);
+  const rest = nodes.map(({ name }) => name).filter((name) => !apart.flat().includes(name));
+  const joined = nodes.filter(({ local }) => local === undefined);
+  return callLauncher(ctx, { do: "cut", groups: [...apart, rest], joined }, what);
 }
 
 function getNodeName({ nodes }: DashboardState, id: string): string {

@@ -6,6 +6,7 @@ import { EXPERIMENT_BYTES_MAX, type Experiment } from "@skein/dashboard/experime
 import { EXPERIMENTS } from "@skein/dashboard/experiments/index";
 import { listRecoveryActions } from "@skein/dashboard/model/actions";
 import type { Command } from "commander";
+import { formatSelfCommand } from "../commands/service/self-command.ts";
 import { formatExamples } from "../commands/shared/command.ts";
 import { callApi, connectApi } from "../commands/shared/requests.ts";
 import {
@@ -89,6 +90,7 @@ async function learn(experiment: Experiment, flags: LearnFlags): Promise<void> {
   const runner = new ExperimentRunner({
     ctx: { watch, cluster, access: "full" },
     input: input?.[Symbol.asyncIterator](),
+    self: formatSelfCommand(flags),
     print: flags.json === true ? printNotice : printText,
   });
   const { results, findings } = await runner.run(experiment).finally(cleanUp);

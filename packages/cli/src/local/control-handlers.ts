@@ -10,7 +10,7 @@ import { changeCluster } from "./change.ts";
 import { type ClusterFile, type LocalClusterNode, toSocketPath } from "./cluster-file.ts";
 import type { LauncherRequest, LauncherResponse } from "./control.ts";
 import type { Launcher, NodeNetworkPartition } from "./launcher.ts";
-import { getLocalNodeStates, getPartitionAddress } from "./node-state.ts";
+import { getLocalNodeStates, getPartitionAddress, type PartitionedNode } from "./node-state.ts";
 import { killNode, pauseNode, resumeNode } from "./nodes.ts";
 import { formatDelays, withDelays } from "./slow-nodes.ts";
 
@@ -54,7 +54,9 @@ export async function handleLauncherRequest(
     case "remedies":
       return success(JSON.stringify(listRemedies(launcher)));
     case "nodes":
-      return success(JSON.stringify(getLocalNodeStates(launcher.file, launcher.cuts)));
+      return success(
+        JSON.stringify(getLocalNodeStates(launcher.file, launcher.cuts, launcher.joinedManagers)),
+      );
     case "slowed": {
       const slowed = [...launcher.slowNodes].map(([name, delays]) => [name, formatDelays(delays)]);
       return success(JSON.stringify(Object.fromEntries(slowed)));
@@ -66,7 +68,7 @@ export async function handleLauncherRequest(
       return actOnNode(ctx, request.do, request.node);
     case "cut":
       if (request.groups.length === 0) return heal(launcher);
-      return cut(launcher, request.groups, request.oneWay === true);
+      return cut(launcher, request);
     case "slow": {
       const { do: _verb, nodes, ...change } = request;
       return slow(launcher, nodes, change);
@@ -128,15 +130,14 @@ async function waitUntilRegistered(file: ClusterFile, id: string): Promise<void>
 
 function cut(
   launcher: Launcher,
-  groups: readonly (readonly string[])[],
-  oneWay: boolean,
+  { groups, oneWay, joined = [] }: Extract<LauncherRequest, { readonly do: "cut" }>,
 ): LauncherResponse {
-  const { file } = launcher;
-  const unknown = groups.flat().find((name) => !file.nodes.some((node) => node.name === name));
+  // A joined machine is blocked by its id: its address may change.
+  const nodes = [...launcher.file.nodes, ...joined.map((node) => ({ ...node, address: node.id }))];
+  const unknown = groups.flat().find((name) => !nodes.some((node) => node.name === name));
   if (unknown !== undefined) return failure(`there is no node ${unknown}`);
-  launcher.cut(
-    oneWay ? buildOneWayPartition(file, groups) : buildPartitionBlocklists(file, groups),
-  );
+  launcher.joinedManagers = joined.filter(({ role }) => role === "manager").map(({ id }) => id);
+  launcher.cut((oneWay ? buildOneWayPartition : buildPartitionBlocklists)({ nodes }, groups));
   const [first = "", ...others] = groups.map((group) => group.join(","));
   if (oneWay)
     return success(`partitioned one way: nothing from ${first} reaches ${others.join(",")}`);
@@ -168,9 +169,11 @@ function heal(launcher: Launcher): LauncherResponse {
   return success(`healed: all nodes can reach each other${ended}`);
 }
 
+type PartitionedNodes = { readonly nodes: readonly PartitionedNode[] };
+
 /** A one-way partition: all other groups drop what the first group sends. */
 export function buildOneWayPartition(
-  file: Pick<ClusterFile, "nodes">,
+  file: PartitionedNodes,
   [first = [], ...others]: readonly (readonly string[])[],
 ): ReadonlyMap<string, NodeNetworkPartition> {
   const deafTo = listAddresses(file, first);
@@ -179,7 +182,7 @@ export function buildOneWayPartition(
 
 /** Maps each node to the addresses that it is cut off from: those of every other group. */
 export function buildPartitionBlocklists(
-  file: Pick<ClusterFile, "nodes">,
+  file: PartitionedNodes,
   groups: readonly (readonly string[])[],
 ): ReadonlyMap<string, NodeNetworkPartition> {
   const cuts = new Map<string, NodeNetworkPartition>();
@@ -191,10 +194,7 @@ export function buildPartitionBlocklists(
   return cuts;
 }
 
-function listAddresses(
-  { nodes }: Pick<ClusterFile, "nodes">,
-  names: readonly string[],
-): readonly string[] {
+function listAddresses({ nodes }: PartitionedNodes, names: readonly string[]): readonly string[] {
   return nodes
     .filter(({ name }) => names.includes(name))
     .map((node) => getPartitionAddress(node, nodes));

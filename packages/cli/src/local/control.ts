@@ -45,6 +45,10 @@ const requestSchema = v.variant("do", [
     do: v.literal("cut"),
     groups: v.array(strings),
     oneWay: v.exactOptional(v.boolean()),
+    /** The groups may name these machines too. Their links are cut at the local end. */
+    joined: v.exactOptional(
+      v.pipe(v.array(v.object({ id: text, name: text, role: text })), v.readonly()),
+    ),
   }),
   /** Sets the delays of these nodes. A delay that is not given stays as it is. */
   v.object({

@@ -56,6 +56,8 @@ export interface LauncherOptions {
 }
 
 export class Launcher {
+  /** The ids of the managers on other machines, as of the last partition. */
+  joinedManagers: readonly string[] = [];
   #options: LauncherOptions;
   #self: NonNullable<ClusterFile["launcher"]> = { pid: process.pid, build: readOwnBuild() };
   #lastChange: Promise<unknown> = Promise.resolve();

@@ -43,4 +43,18 @@ describe("what was done to local nodes", () => {
       expect(names.filter((name) => states[name] === "cut").join(" ")).to.equal(cut);
     });
   }
+
+  it("counts the votes of managers on other machines", () => {
+    const local = nodes.slice(2);
+    const joined = ["j1", "j2"];
+    const all = [...local, ...joined.map((id) => ({ id, name: id, address: id }))];
+    const cuts = buildPartitionBlocklists({ nodes: all }, [["m3"], ["w1", "w2", "w3", ...joined]]);
+    expect(cuts.get("m3")?.addresses).to.include.members(joined);
+    expect(getLocalNodeStates({ nodes: local }, cuts, joined)).to.deep.equal({
+      m3: "cut",
+      w1: "running",
+      w2: "running",
+      w3: "running",
+    });
+  });
 });

@@ -11,17 +11,16 @@ export type LocalNodeState = (typeof LOCAL_NODE_STATES)[number];
 export function getLocalNodeStates(
   { nodes }: Pick<ClusterFile, "nodes">,
   cuts: ReadonlyMap<string, NodeNetworkPartition>,
+  joinedManagers: readonly string[] = [],
 ): Readonly<Record<string, LocalNodeState>> {
   const blockedAt = ({ name }: LocalClusterNode): readonly string[] =>
     cuts.get(name)?.addresses ?? [];
   const managers = nodes.filter(isManager);
+  const voters = [...managers.map((node) => getPartitionAddress(node, nodes)), ...joinedManagers];
   const reachesQuorum = (node: LocalClusterNode): boolean =>
-    managers.filter((other) => !blockedAt(node).includes(getPartitionAddress(other, nodes)))
-      .length *
-      2 >
-    managers.length;
+    voters.filter((voter) => !blockedAt(node).includes(voter)).length * 2 > voters.length;
   // The side with a majority of the managers is the cluster. Without one, the larger side is.
-  const hasQuorum = managers.some(reachesQuorum);
+  const hasQuorum = joinedManagers.length * 2 > voters.length || managers.some(reachesQuorum);
   const getState = (node: LocalClusterNode): LocalNodeState => {
     const pid = node.pids[node.role];
     if (pid === undefined) return "killed";
@@ -32,10 +31,12 @@ export function getLocalNodeStates(
   return Object.fromEntries(nodes.map((node) => [node.name, getState(node)]));
 }
 
+export type PartitionedNode = Pick<LocalClusterNode, "id" | "name" | "address">;
+
 /** How a partition names a node: by its address, or by its id if other nodes have that address. */
 export function getPartitionAddress(
-  node: LocalClusterNode,
-  all: readonly LocalClusterNode[],
+  node: PartitionedNode,
+  all: readonly PartitionedNode[],
 ): string {
   const isShared = all.some(({ name, address }) => name !== node.name && address === node.address);
   return isShared ? node.id : node.address;

@@ -79,11 +79,18 @@ function isolateAction({ id, name }: DashboardNode): UserAction {
   };
 }
 
-/** The action that cuts all workers off from the managers. Empty if there is no worker. */
-export function isolateWorkersActions({ nodes }: DashboardState): readonly UserAction[] {
-  const workers = Object.values(nodes).filter(({ role }) => role === "worker");
+/** The workers of this machine, by name. Faults are never injected on one that has joined. */
+export function listLocalWorkers({ nodes }: DashboardState): readonly DashboardNode[] {
+  return Object.values(nodes)
+    .filter(({ role, local }) => role === "worker" && local)
+    .sort(compareByName);
+}
+
+/** The action that cuts this machine's workers off from all other nodes. Empty if it has none. */
+export function isolateWorkersActions(state: DashboardState): readonly UserAction[] {
+  const workers = listLocalWorkers(state);
   if (workers.length === 0) return [];
-  const names = workers.sort(compareByName).map(({ name }) => shellQuote(name));
+  const names = workers.map(({ name }) => shellQuote(name));
   const command = `skein partition ${names.join(",")} / rest`;
   const hint = "they keep running, but reach no manager";
   return [

@@ -7,6 +7,7 @@ import type {
   Experiment,
   ExperimentActionStep,
   ExperimentCondition,
+  ExperimentStep,
   ExperimentTarget,
 } from "../experiment.ts";
 import type {
@@ -19,11 +20,13 @@ import {
   forceUpdateAction,
   isolateWorkersActions,
   listFaultActions,
+  listLocalWorkers,
   listRecoveryActions,
   readFromManagerAction,
   rebalanceAction,
   rollbackAction,
   STOP_LOAD_TEST_ACTION,
+  shellQuote,
   startLoadTestAction,
   type UserAction,
 } from "./actions.ts";
@@ -123,41 +126,92 @@ export function advanceExperiment(
   return { ...completeStep(run, now - (run.actedAt ?? now)), findings };
 }
 
-/** Why this experiment cannot be done here; undefined when it can. */
+/** Needs no file, so it works in any directory. */
+const RUN_EXAMPLE =
+  "Run: skein run --name learn --replicas 3 -p 8801:3000 -- " +
+  `node -e "http.createServer((_, response) => response.end()).listen(3000)"`;
+
+/** Why this experiment cannot be done here, and the command that helps. Undefined when it can. */
 export function checkExperimentRequirements(
-  { needs, steps }: Experiment,
+  experiment: Experiment,
   state: DashboardState,
 ): string | undefined {
-  const nodes = Object.values(state.nodes);
-  const managers = nodes.filter((node) => node.role === "manager" && !isNodeDead(node)).length;
-  const workers = nodes.filter((node) => node.role === "worker" && !isNodeDead(node)).length;
-  const { running = 0, ports = [] } = findBusiestService(state) ?? {};
   const [broken] = listRecoveryActions(state).flat();
   if (!state.cluster.local) return "It needs a local cluster.\nRun: skein up";
   if (broken !== undefined) return `It needs all nodes to be running.\nRun: ${broken.command}`;
-  if (managers < (needs.managers ?? 0)) return `It needs ${needs.managers} running managers.`;
-  if (managers > (needs.managersMax ?? managers)) {
-    return `It needs at most ${needs.managersMax} managers.\nRun: skein node demote`;
+  return (
+    checkManagers(experiment, state) ??
+    experiment.steps.map((step) => checkLeader(step, state)).find(Boolean) ??
+    checkWorkers(experiment, state)
+  );
+}
+
+function checkManagers({ needs }: Experiment, { nodes }: DashboardState): string | undefined {
+  const managers = Object.values(nodes)
+    .filter(({ role }) => role === "manager")
+    .sort(compareByName);
+  const local = managers.filter((node) => node.local);
+  const joined = managers.filter((node) => !node.local);
+  const { managers: min = 0, managersMax: max = managers.length } = needs;
+  if (local.length < min) {
+    return `It needs ${min} managers on this machine.\nRun: skein up --detach --managers ${min}`;
   }
-  if (workers < (needs.workers ?? 0)) return `It needs ${needs.workers} running workers.`;
-  if (steps.some((step) => "act" in step && step.on === "workers") && !areMostlyWorkers(nodes)) {
-    return "It needs more workers than managers that are not drained.\nRun: skein node ls";
-  }
-  if (running < (needs.tasks ?? 0)) {
-    return (
-      `It needs a service with ${formatCount(needs.tasks ?? 0, "running task")}.\n` +
-      "Run: skein run"
-    );
-  }
-  if (ports.length === 0 && steps.some((step) => "act" in step && step.act === "load")) {
-    return "It needs a service that serves HTTP on a published port.\nRun: skein run -p";
-  }
+  const surplus = [...local, ...joined].slice(max);
+  if (surplus.length > 0) return `It needs at most ${max} managers.\n${suggestDemotion(surplus)}`;
+  // Such a manager's vote may be missing after a fault.
+  const down = joined.filter(isNodeDead);
+  if (min > 0 && down.length > 0) return `It needs all managers to run.\n${suggestDemotion(down)}`;
   return undefined;
 }
 
-function areMostlyWorkers(nodes: readonly DashboardNode[]): boolean {
-  const hosts = nodes.filter(({ availability, reserved }) => availability !== "drain" && !reserved);
-  return hosts.filter(({ role }) => role === "worker").length * 2 > hosts.length;
+/** Says why the step cannot act on the leader. A leader that is demoted hands over first. */
+export function checkLeader(
+  step: ExperimentStep,
+  { nodes, cluster }: DashboardState,
+): string | undefined {
+  const leader = nodes[cluster.leader ?? ""];
+  const isFault = "act" in step && ["kill", "freeze", "cut", "read"].includes(step.act);
+  if (!isFault || (step.on ?? "leader") !== "leader" || !leader || leader.local) return undefined;
+  return `It needs a leader on this machine, not ${leader.name}.\n${suggestDemotion([leader])}`;
+}
+
+function suggestDemotion(nodes: readonly DashboardNode[]): string {
+  return `Run: skein node demote ${nodes.map(({ name }) => shellQuote(name)).join(" ")}`;
+}
+
+function checkWorkers({ needs, steps }: Experiment, state: DashboardState): string | undefined {
+  const { tasks = 0 } = needs;
+  const actions = steps.filter((step) => "act" in step);
+  const workers = listLocalWorkers(state);
+  const hosts = Object.values(state.nodes).filter(
+    ({ availability, reserved }) => availability !== "drain" && !reserved,
+  );
+  const others = hosts.filter((node) => !workers.includes(node)).length;
+  // The leader suspects the network only if most of the nodes that take tasks go silent.
+  const forOutage = workers.length - hosts.length + 2 * others + 1;
+  const min = Math.max(
+    needs.workers ?? 0,
+    actions.some(({ on }) => on === "workers") ? forOutage : 0,
+  );
+  if (workers.length < min) {
+    return `It needs ${min} workers on this machine.\nRun: skein up --detach --workers ${min}`;
+  }
+  const { name = "", running = 0, desired = 0, ports = [], mode } = findBusiestService(state) ?? {};
+  const scale = `Run: skein service scale ${name}=`;
+  if (ports.length === 0 && actions.some(({ act }) => act === "load")) {
+    return `It needs a service that serves HTTP on a published port.\n${RUN_EXAMPLE}`;
+  }
+  if (running < tasks) {
+    const remedy = mode === "replicated" && desired < tasks ? scale + tasks : RUN_EXAMPLE;
+    return `It needs a service with ${formatCount(tasks, "running task")}.\n${remedy}`;
+  }
+  const isHere = ({ service, node = "" }: DashboardTask) =>
+    service === name && state.nodes[node]?.local;
+  if (min > 0 && tasks > 0 && !runningTasks(state).some(isHere)) {
+    // New tasks go to the nodes that have none of the service.
+    return `It needs a task of ${name} on this machine.\n${scale}${desired + others}`;
+  }
+  return undefined;
 }
 
 function completeStep(run: ExperimentRun, result: number): ExperimentRun {
@@ -235,9 +289,7 @@ const CONDITIONS: Readonly<
     return hosts.size > 1 && own.every(({ state }) => state === "running");
   },
   "requests are answered": ({ cluster }) => (cluster.load?.ok ?? 0) > 0,
-  "all workers are down": ({ nodes }) => {
-    return Object.values(nodes).every(({ role, state }) => role !== "worker" || state === "down");
-  },
+  "all workers are down": (state) => listLocalWorkers(state).every((node) => node.state === "down"),
   "status warns": (state) => clusterWarnings(state) !== "",
   "all tasks run": ({ services, tasks }) => {
     // A service counts a task that has returned a moment before that task gets its slot back.
@@ -245,8 +297,9 @@ const CONDITIONS: Readonly<
     return Object.values(services).every(({ running, desired }) => running >= desired);
   },
   "all nodes run": ({ nodes }) => {
+    // No step acts on a machine that has joined, which may well be switched off.
     return Object.values(nodes).every(
-      ({ local, state }) => local === "running" && state === "ready",
+      ({ local, state }) => !local || (local === "running" && state === "ready"),
     );
   },
 };

@@ -14,6 +14,7 @@ import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { REQUEST_RETRY_PAUSE_MS } from "../../limits.ts";
 import { type LocalClusterNode, readClusterFile } from "../../local/cluster-file.ts";
+import { isManager } from "../../local/node-state.ts";
 import { startNode } from "../../local/nodes.ts";
 import { listLiveNodePids } from "../../local/processes.ts";
 import { plural } from "../../output/text.ts";
@@ -32,7 +33,8 @@ import {
   printText,
   resolveStateDir,
 } from "../shared/target.ts";
-import { startLoadTest } from "./load-runner.ts";
+import { explainJoinedNode } from "./joined-nodes.ts";
+import { type LoadTest, startLoadTest } from "./load-runner.ts";
 
 /** `skein demo` gives up when a step takes longer. */
 const DEMO_STEP_MS = 30_000;
@@ -76,29 +78,36 @@ async function demo(flags: DemoFlags): Promise<void> {
   const step = (number: number, text: string): void => log(`${colours.bold(`${number}.`)} ${text}`);
   checkSize(it);
   await startAll(it);
-  step(1, `${REPLICAS} replicas of examples/hello on port ${it.port} of every node`);
-  await deploy(it);
-  const url = new URL(`http://127.0.0.1:${it.port}/`);
-  log(`   curl 127.0.0.1:${it.port} returns: ${await fetchFirstLine(url)}`);
-  const load = startLoadTest({ url, perSecond: 20, timeoutMs: REQUEST_TIMEOUT_MS });
-  step(2, "20 requests a second from now on; kill -9 of the leader's manager process");
-  const leader = await killLeader(it);
-  log(`   ${leader.killed} killed; a new leader accepted a write after ${leader.ms} ms`);
-  await sleep(SETTLE_MS);
-  step(3, "kill -9 of a worker process that runs a replica");
-  const worker = await killWorker(it);
-  log(`   ${worker.killed} killed; ${REPLICAS} replicas run elsewhere after ${worker.ms} ms`);
-  step(4, "restart both");
-  await startAll(it);
-  await sleep(LOAD_TAIL_MS);
-  const { ok, retried, failed } = await load.stop();
-  const done = ok + failed;
-  const outcome = failed === 0 ? colours.green("0 failed") : colours.red(`${failed} failed`);
-  log(`   ${plural(done, "request")}, ${retried} retried, ${outcome}`);
-  log("");
-  log(colours.dim(`The service keeps running. To remove it, run: skein service rm ${SERVICE}`));
-  if (flags.json === true) {
-    printJson({ leaderMs: leader.ms, workerMs: worker.ms, requests: done, retried, failed });
+  await checkMajority(it);
+  let load: LoadTest | undefined;
+  try {
+    step(1, `${REPLICAS} replicas of examples/hello on port ${it.port} of every node`);
+    await deploy(it);
+    const url = new URL(`http://127.0.0.1:${it.port}/`);
+    log(`   curl 127.0.0.1:${it.port} returns: ${await fetchFirstLine(url)}`);
+    load = startLoadTest({ url, perSecond: 20, timeoutMs: REQUEST_TIMEOUT_MS });
+    step(2, "20 requests a second from now on; kill -9 of the leader's manager process");
+    const leader = await killManager(it);
+    await sleep(SETTLE_MS);
+    step(3, "kill -9 of a worker process that runs a replica");
+    const worker = await killWorker(it);
+    log(`   ${worker.killed} killed; ${REPLICAS} replicas run elsewhere after ${worker.ms} ms`);
+    step(4, "restart both");
+    await startAll(it);
+    await sleep(LOAD_TAIL_MS);
+    const { ok, retried, failed } = await load.stop();
+    const done = ok + failed;
+    const outcome = failed === 0 ? colours.green("0 failed") : colours.red(`${failed} failed`);
+    log(`   ${plural(done, "request")}, ${retried} retried, ${outcome}`);
+    log("");
+    log(colours.dim(`The service keeps running. To remove it, run: skein service rm ${SERVICE}`));
+    if (flags.json === true) {
+      printJson({ leaderMs: leader.ms, workerMs: worker.ms, requests: done, retried, failed });
+    }
+  } catch (error) {
+    await load?.stop();
+    await it.api.call({ method: "DELETE", path: `/services/${SERVICE}` });
+    throw error;
   }
 }
 
@@ -110,6 +119,16 @@ function checkSize({ stateDir }: Demo): void {
   throw new CommandError(
     `Cannot ${WHAT}: it kills a manager and a worker, so it needs 3 managers and 2 workers\n` +
       "Run: skein up --cluster demo --detach && skein demo --cluster demo",
+  );
+}
+
+/** All local managers run by now, but those on other machines may not. */
+async function checkMajority({ api }: Demo): Promise<void> {
+  const managers = (await callRoute(api, "GET /nodes", WHAT)).filter((node) => node.ManagerStatus);
+  const left = managers.filter((node) => node.Status.State === "ready").length - 1;
+  if (left * 2 > managers.length) return;
+  throw new CommandError(
+    `Cannot ${WHAT}: it kills a manager, and too few others are running\nRun: skein status`,
   );
 }
 
@@ -130,7 +149,7 @@ async function startAll({ api, stateDir }: Demo): Promise<void> {
   await waitUntil("all nodes to be ready", async () => {
     const found = await tryCallRoute(api, "GET /nodes");
     const ready = found.ok ? found.value.filter((node) => node.Status.State === "ready") : [];
-    return ready.length >= nodes.length;
+    return nodes.every(({ id }) => ready.some(({ ID }) => ID === id));
   });
 }
 
@@ -175,18 +194,25 @@ interface Killed {
   readonly ms: number;
 }
 
-async function killLeader({ api, stateDir }: Demo): Promise<Killed> {
-  const nodes = await callRoute(api, "GET /nodes", "find the leader");
-  const killed = kill(stateDir, nodes.find(isLeaderNode)?.ID, "manager");
+/** Kills the leader, or a follower if the leader is on another machine. */
+async function killManager({ api, stateDir, log }: Demo): Promise<Killed> {
+  const leader = (await callRoute(api, "GET /nodes", "find the leader")).find(isLeaderNode);
+  const managers = localNodes(stateDir).filter(isManager);
+  const local = managers.find(({ id }) => id === leader?.ID);
+  if (leader && !local)
+    log(explainJoinedNode("kill", leader.Description.Hostname).replace(/^/gm, "   "));
+  const killed = kill(stateDir, (local ?? managers[0])?.id, "manager");
   const since = performance.now();
   const name = `demo-${Math.round(since)}-${process.pid}`;
   const body = { Name: name, Data: "ZGVtbw==" };
-  await waitUntil("a new leader to accept a write", async () => {
+  await waitUntil("a leader to accept a write", async () => {
     const response = await api.call({ method: "POST", path: "/configs/create", body });
     return response.ok || response.error.status === 409;
   });
   const ms = Math.round(performance.now() - since);
   await api.call({ method: "DELETE", path: `/configs/${name}` });
+  const result = local ? "killed; a new leader" : "killed instead, a follower; the leader";
+  log(`   ${killed} ${result} accepted a write after ${ms} ms`);
   return { killed, ms };
 }
 

@@ -1,21 +1,19 @@
 /** `skein kill|start|pause|resume|partition|slow|heal`: fault experiments on a local cluster. */
 
-import { isNonManagerStatus } from "@skein/common/api/status-response";
 import { fail, ok, type Result } from "@skein/common/result";
 import { InvalidArgumentError } from "commander";
-import { ApiClient } from "../../api/client.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
 import { CLUSTER_STOP_TIMEOUT_MS } from "../../limits.ts";
+import { readPortMap } from "../../local/advertise.ts";
 import type { ClusterFile, LocalClusterNode } from "../../local/cluster-file.ts";
-import { readClusterFile, toSocketPath } from "../../local/cluster-file.ts";
+import { readClusterFile } from "../../local/cluster-file.ts";
 import type { LauncherRequest } from "../../local/control.ts";
 import { MALFORMED_REQUEST_PREFIX, sendLauncherRequest } from "../../local/control.ts";
-import { getLocalNodeStates } from "../../local/node-state.ts";
 import { killNode, pauseNode, resumeNode, startNode, type TargetNode } from "../../local/nodes.ts";
 import { getLauncherSocketPath } from "../../local/paths.ts";
 import { listLiveNodePids } from "../../local/processes.ts";
 import { resolveSocketDirectory } from "../../local/state-directory.ts";
 import { printIncidentHint } from "../diagnose/incident.ts";
+import { mayBeOutOfDate } from "../diagnose/status-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseDurationFlag } from "../shared/flag-parsers.ts";
 import { callRoute, connectApi, isLeaderNode } from "../shared/requests.ts";
@@ -25,11 +23,23 @@ import {
   orFail,
   print,
   printJson,
+  printNotice,
   printText,
   resolveStateDir,
 } from "../shared/target.ts";
+import {
+  explainJoinedNode,
+  type FaultVerb,
+  fetchLocalStatus,
+  listJoinedNodes,
+} from "./joined-nodes.ts";
 import { describeKillRecovery, watchKillRecovery } from "./kill-recovery.ts";
-import { findLocalTasks, killLocalTask, type LocalTask } from "./kill-task.ts";
+import {
+  explainRemoteTask,
+  findLocalTasks,
+  killLocalTask,
+  type LocalTaskLookup,
+} from "./kill-task.ts";
 
 /**
  * The longest delay of `slow --disk`. A starting worker syncs several times within
@@ -42,7 +52,7 @@ const SLOW_LINK_MS_MAX = 5000;
 const START_CHECK_TIMEOUT_MS = 400;
 
 interface Verb {
-  readonly verb: string;
+  readonly verb: FaultVerb;
   readonly description: string;
   readonly examples: readonly string[];
   readonly act: (target: TargetNode) => Result<string, string> | Promise<Result<string, string>>;
@@ -156,25 +166,25 @@ async function slow(names: readonly string[], flags: SlowFlags): Promise<void> {
     );
   }
   const { stateDir, file } = loadCluster(flags, what);
-  const nodes = new Set<string>();
-  for (const name of names) nodes.add((await findNode(name, { file, flags, verb: "slow" })).name);
+  const nodes = (await findNodes(names, { stateDir, file, flags, verb: "slow" })).map(
+    ({ name }) => name,
+  );
+  if (nodes.length === 0) return;
   const delays = {
     ...(disk !== undefined && { diskMs: disk }),
     ...(link !== undefined && { linkMs: link }),
   };
-  const response = await callLauncher(stateDir, { do: "slow", nodes: [...nodes], ...delays }, what);
+  const response = await callLauncher(stateDir, { do: "slow", nodes, ...delays }, what);
   report(flags, response.split("\n"));
 }
 
 async function kill(names: readonly string[], flags: KillFlags): Promise<void> {
   const { stateDir, file } = loadCluster(flags, `kill ${names.join(", ")}`);
-  const killed: LocalClusterNode[] = [];
-  const tasks: LocalTask[] = [];
-  for (const name of new Set(names)) {
-    const isNode = name === "leader" || file.nodes.some((node) => hasName(node, name));
-    if (isNode) killed.push(await findNode(name, { file, flags, verb: "kill" }));
-    else tasks.push(...(await findLocalTasks(name, { stateDir, file, flags })));
-  }
+  const lookup = { stateDir, file, flags, verb: "kill" } as const;
+  const found = [...new Set(names)].map((name) => ({ name, tasks: findLocalTasks(name, lookup) }));
+  const others = found.flatMap(({ name, tasks }) => (tasks.length === 0 ? name : []));
+  const killed = await findNodes(others, lookup);
+  const tasks = found.flatMap(({ tasks }) => tasks);
   const messages = await Promise.all(tasks.map(killLocalTask));
   if (killed.length === 0) return report(flags, messages);
   const act = async (): Promise<void> => {
@@ -199,10 +209,8 @@ async function onNodes(
   flags: GlobalFlags,
 ): Promise<void> {
   const { stateDir, file } = loadCluster(flags, `${verb} ${names.join(", ")}`);
-  const targets: LocalClusterNode[] = [];
-  for (const name of names) targets.push(await findNode(name, { file, flags, verb }));
   const messages: string[] = [];
-  for (const node of targets) {
+  for (const node of await findNodes(names, { stateDir, file, flags, verb })) {
     messages.push(orFail(await act({ stateDir, node }), `${verb} ${node.name}`));
   }
   report(flags, messages);
@@ -218,9 +226,12 @@ async function start(names: readonly string[], flags: StartFlags): Promise<void>
     );
   }
   const { stateDir, file } = loadCluster(flags, `start ${names.join(", ") || "nodes"}`);
-  const named: LocalClusterNode[] = [];
-  for (const name of names) named.push(await findNode(name, { file, flags, verb: "start" }));
-  const members = await listMembers(file);
+  const named = await findNodes(names, { stateDir, file, flags, verb: "start" });
+  // A removed node would get no work and could not say why. If no manager knows, all nodes count.
+  const status = await fetchLocalStatus(file, START_CHECK_TIMEOUT_MS);
+  const members = file.nodes.filter(
+    ({ id }) => !status || mayBeOutOfDate(status) || status.nodes.some((node) => node.id === id),
+  );
   const removed = named.find((node) => !members.includes(node));
   if (removed !== undefined) {
     throw new CommandError(
@@ -235,30 +246,6 @@ async function start(names: readonly string[], flags: StartFlags): Promise<void>
   report(flags, messages);
 }
 
-/**
- * Leaves out the nodes that were removed: they would get no work and could not say why.
- * If no manager responds in time, all nodes count.
- */
-async function listMembers(file: ClusterFile): Promise<readonly LocalClusterNode[]> {
-  const states = getLocalNodeStates(file, new Map());
-  const managers = file.nodes.filter(
-    ({ name, role }) => role === "manager" && states[name] === "running",
-  );
-  const responses = await Promise.all(
-    managers.map(({ api }) =>
-      tryCallRoute(new ApiClient([toSocketPath(api)]), "GET /skein/v1/status", {
-        once: true,
-        timeoutMs: START_CHECK_TIMEOUT_MS,
-      }),
-    ),
-  );
-  const current = responses
-    .flatMap((response) => (response.ok ? response.value : []))
-    .find(({ stale }) => !stale);
-  if (current === undefined || isNonManagerStatus(current)) return file.nodes;
-  return file.nodes.filter(({ id }) => current.nodes.some((node) => node.id === id));
-}
-
 function loadCluster(
   flags: GlobalFlags,
   what: string,
@@ -269,33 +256,48 @@ function loadCluster(
   throw new CommandError(`Cannot ${what}: ${file.error.message}`);
 }
 
-interface NodeLookup {
-  readonly file: ClusterFile;
-  readonly flags: GlobalFlags;
-  readonly verb: string;
+interface NodeLookup extends LocalTaskLookup {
+  readonly verb: FaultVerb;
 }
 
-function hasName(node: LocalClusterNode, name: string): boolean {
-  return node.name === name || node.id === name;
-}
-
-/** Finds a node by name or id. "leader" means the current leader. */
-async function findNode(
-  name: string,
-  { file, flags, verb }: NodeLookup,
-): Promise<LocalClusterNode> {
-  const what = `${verb} ${name}`;
-  const known = file.nodes.find((node) => hasName(node, name));
-  if (known !== undefined) return known;
-  if (name === "leader") {
-    const nodes = await callRoute(await connectApi(flags, what), "GET /nodes", what);
-    const id = nodes.find(isLeaderNode)?.ID;
-    const leader = file.nodes.find((node) => node.id === id);
-    if (leader !== undefined) return leader;
-    throw new CommandError(`Cannot ${what}: there is no leader\nRun: skein status`);
+/**
+ * Finds local nodes by name or id. "leader" means the current leader. An unknown name ends the
+ * command. What runs on another machine makes it fail too, but the other names are still acted on.
+ */
+async function findNodes(
+  names: readonly string[],
+  lookup: NodeLookup,
+): Promise<readonly LocalClusterNode[]> {
+  const { file, flags, verb } = lookup;
+  const found = new Set<LocalClusterNode>();
+  for (const given of names) {
+    const what = `${verb} ${given}`;
+    const name = given === "leader" ? await findLeaderId(flags, what) : given;
+    const hasName = (node: Pick<LocalClusterNode, "id" | "name">) =>
+      node.name === name || node.id === name;
+    const local = file.nodes.find(hasName);
+    if (local !== undefined) {
+      found.add(local);
+      continue;
+    }
+    const joined = (await listJoinedNodes(file)).find(hasName);
+    if (joined === undefined && verb !== "kill") {
+      const choices = file.nodes.map((node) => node.name).join(", ");
+      throw new CommandError(`Cannot ${what}: no such node\nChoose one of ${choices}.`);
+    }
+    printNotice(
+      joined ? explainJoinedNode(verb, joined.name) : await explainRemoteTask(name, lookup),
+    );
+    process.exitCode = 1;
   }
-  const names = file.nodes.map((node) => node.name).join(", ");
-  throw new CommandError(`Cannot ${what}: no such node\nChoose one of ${names}.`);
+  return [...found];
+}
+
+async function findLeaderId(flags: GlobalFlags, what: string): Promise<string> {
+  const nodes = await callRoute(await connectApi(flags, what), "GET /nodes", what);
+  const leader = nodes.find(isLeaderNode);
+  if (leader !== undefined) return leader.ID;
+  throw new CommandError(`Cannot ${what}: there is no leader\nRun: skein status`);
 }
 
 type PartitionFlags = GlobalFlags & { readonly oneWay?: boolean };
@@ -303,14 +305,23 @@ type PartitionFlags = GlobalFlags & { readonly oneWay?: boolean };
 async function partition(args: readonly string[], flags: PartitionFlags): Promise<void> {
   const what = "partition the network";
   const { stateDir, file } = loadCluster(flags, what);
-  const all = file.nodes.map((node) => node.name);
-  const groups = orFail(parsePartitionGroups(args, all), what);
+  const joined = readPortMap(stateDir, file) ? await listJoinedNodes(file) : [];
+  const all = [...file.nodes, ...joined].map((node) => node.name);
+  const parsed = orFail(parsePartitionGroups(args, all), what);
+  const words = args.join(" ").split(/[\s,/]+/);
+  const named = joined.find(({ name }) => words.includes(name));
+  if (named !== undefined) throw new CommandError(explainJoinedNode("partition", named.name));
   const oneWay = flags.oneWay === true;
-  if (oneWay && groups.length > 2) {
+  if (oneWay && parsed.length > 2) {
     throw new CommandError(`Cannot ${what}: --one-way needs exactly two groups`);
   }
+  // A local node can drop both directions of a link. One direction only the receiver can drop.
+  const spared = joined.flatMap(({ name }) => (oneWay && parsed[1]?.includes(name) ? name : []));
+  const groups = parsed.map((group) => group.filter((name) => !spared.includes(name)));
+  const request = { do: "cut", groups, joined, ...(oneWay && { oneWay }) } as const;
   report(flags, [
-    await callLauncher(stateDir, { do: "cut", groups, ...(oneWay && { oneWay }) }, what),
+    await callLauncher(stateDir, request, what),
+    ...spared.map((name) => `${name} runs on another machine, and still receives everything`),
   ]);
   printIncidentHint();
 }

@@ -4,6 +4,7 @@
  */
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import type { EndpointResponse, TypedEndpoint } from "@skein/common/api/responses";
+import type { StatusNode } from "@skein/common/api/status-response";
 import { pollUntil } from "@skein/common/system/poll";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -20,6 +21,7 @@ import { formatTable } from "../../output/table.ts";
 import { diffTrafficSamples } from "../../output/traffic.ts";
 import { buildFilterQuery, isLeaderNode } from "../shared/requests.ts";
 import { type GlobalFlags, tryConnectApi } from "../shared/target.ts";
+import { listJoinedNodes } from "./joined-nodes.ts";
 
 /** `kill` watches the recovery for at most this long. Recovery takes about a second. */
 const RECOVERY_MS_MAX = 6000;
@@ -36,6 +38,8 @@ export interface KillReport {
 
 interface StateBefore {
   readonly leader: string | undefined;
+  /** The managers on other machines, whose logs cannot be read. */
+  readonly joined: readonly StatusNode[];
   /** The number of tasks that should be running on the nodes to be killed. */
   readonly tasks: number;
   readonly traffic: unknown;
@@ -108,8 +112,10 @@ class RecoveryProgress {
   }
 
   async check(lines: readonly NodeLogLine[]): Promise<void> {
-    const { killed } = this.#watched;
+    const { file, killed } = this.#watched;
     this.#hasLeader ||= findNewLeader(lines, this.#loss) !== undefined;
+    if (this.#before.joined.length > 0)
+      this.#hasLeader ||= (await listJoinedNodes(file)).some(({ leader }) => leader);
     this.#isDetected =
       listFailureObservers(lines, this.#loss).size >= killed.length * this.#living.length;
     if (this.#tasksAt !== undefined || !this.#hasLeader || !this.#hasQuorum()) return;
@@ -161,17 +167,20 @@ class RecoveryProgress {
 
   #hasQuorum(): boolean {
     const isManager = (node: LocalClusterNode): boolean => node.role === "manager";
-    const all = this.#watched.file.nodes.filter(isManager).length;
-    return this.#living.filter(isManager).length * 2 > all;
+    const { joined } = this.#before;
+    const all = this.#watched.file.nodes.filter(isManager).length + joined.length;
+    const ready = joined.filter(({ state }) => state === "ready");
+    return (this.#living.filter(isManager).length + ready.length) * 2 > all;
   }
 }
 
-async function readBefore({ killed, flags }: KilledNodes): Promise<StateBefore> {
+async function readBefore({ file, killed, flags }: KilledNodes): Promise<StateBefore> {
   const api = await tryConnect(flags);
   const nodes = await tryGet(api, "GET /nodes");
   const tasks = await listTasksOn(api, killed);
   const traffic = await tryGet(api, "GET /skein/v1/traffic");
-  return { leader: nodes?.find(isLeaderNode)?.ID, tasks: tasks?.length ?? 0, traffic };
+  const joined = (await listJoinedNodes(file)).filter(({ role }) => role === "manager");
+  return { leader: nodes?.find(isLeaderNode)?.ID, joined, tasks: tasks?.length ?? 0, traffic };
 }
 
 /** True when no task is wanted on the killed nodes, and every service runs all its tasks. */

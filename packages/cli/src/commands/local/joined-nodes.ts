@@ -1,0 +1,57 @@
+/** Faults happen on this machine only. For one that has joined, the user gets a command. */
+import { isNonManagerStatus, type ManagerStatusResponse } from "@skein/common/api/status-response";
+import { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
+import { type ClusterFile, toSocketPath } from "../../local/cluster-file.ts";
+import { getLocalNodeStates, isManager } from "../../local/node-state.ts";
+
+/** The wait for the managers when a fault command must know all nodes. */
+const MEMBERS_TIMEOUT_MS = 5000;
+
+/** `skein join` installs a node in ~/.local/lib/skein. Its supervisor leads a process group. */
+const OTHER_INSTALLS =
+  "\nFor root the directory is /usr/local/lib/skein. Under systemd, use systemctl instead.";
+const SHUTDOWN = `On *, run: ~/.local/lib/skein/shutdown${OTHER_INSTALLS}`;
+const PROCESSES = `-$(cat ~/.local/lib/skein/supervisor.pid)${OTHER_INSTALLS}`;
+
+/** `*` stands for the machine's name. */
+const REMEDIES = {
+  start: "On *, run: skein join",
+  kill: SHUTDOWN,
+  pause: `On *, run: kill -STOP ${PROCESSES}`,
+  resume: `On *, run: kill -CONT ${PROCESSES}`,
+  partition: `Name the local nodes only: rest includes *. You can also stop its node.\n${SHUTDOWN}`,
+  slow: "Only local nodes can be slowed. Their --link also delays what they send to *.",
+};
+export type FaultVerb = keyof typeof REMEDIES;
+
+export function explainJoinedNode(verb: FaultVerb, name: string): string {
+  return `Cannot ${verb} *: it runs on another machine\n${REMEDIES[verb]}`.split("*").join(name);
+}
+
+/** The newest status of a local manager. All are `stale` while a joined manager leads. */
+export async function fetchLocalStatus(
+  file: ClusterFile,
+  timeoutMs: number = MEMBERS_TIMEOUT_MS,
+): Promise<ManagerStatusResponse | undefined> {
+  const states = getLocalNodeStates(file, new Map());
+  const responses = await Promise.all(
+    file.nodes
+      .filter((node) => isManager(node) && states[node.name] === "running")
+      .map(({ api }) =>
+        tryCallRoute(new ApiClient([toSocketPath(api)]), "GET /skein/v1/status", {
+          once: true,
+          timeoutMs,
+        }),
+      ),
+  );
+  return responses
+    .flatMap((found) => (found.ok && !isNonManagerStatus(found.value) ? found.value : []))
+    .sort((a, b) => b.applied - a.applied)[0];
+}
+
+/** Goes by `cluster.json`, because older managers do not say which nodes are local. */
+export async function listJoinedNodes(file: ClusterFile): Promise<ManagerStatusResponse["nodes"]> {
+  const { nodes = [] } = (await fetchLocalStatus(file)) ?? {};
+  return nodes.filter(({ id }) => file.nodes.every((node) => node.id !== id));
+}
