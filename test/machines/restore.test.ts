@@ -3,7 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ManagerStatusResponse } from "@skein/cli/commands/diagnose/non-manager-status";
+import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { expect } from "chai";
 import { Machine } from "../support/machine.ts";
 import { eventually, until } from "../support/wait.ts";

@@ -1,4 +1,4 @@
-import { toMappedAddress } from "@skein/common/model/port-map";
+import { toDialledAddress, toMappedAddress } from "@skein/common/model/port-map";
 import { expect } from "chai";
 import { LOCAL_NODES_MAX } from "../limits.ts";
 import { resolveAdvertiseAddress } from "./advertise.ts";
@@ -42,6 +42,18 @@ describe("the advertised address of a local cluster", () => {
       for (const other of ["192.0.2.20:2377", `${map.firstNode.address}:8080`, "[::1]:2377", ""]) {
         expect(toMappedAddress(map, other)).to.equal(undefined);
       }
+    }
+  });
+
+  it("shows a joined machine the addresses that it dials, and a local node its own", () => {
+    for (const plan of [...NODE_PORT_CHOICES, "block" as const]) {
+      const firstNode = getNodeEndpoint(2, plan, 0);
+      const portMap = { address: "192.0.2.10", firstPort: 5000, firstNode };
+      const { address, managerPort } = getNodeEndpoint(2, plan, 1);
+      const given = [address, `${address}:${managerPort}`, "192.0.2.20", "192.0.2.20:2377", ""];
+      const show = (local: boolean) => given.map((at) => toDialledAddress({ local, portMap }, at));
+      expect(show(false)).to.deep.equal(["192.0.2.10", "192.0.2.10:5003", ...given.slice(2)]);
+      expect(show(true)).to.deep.equal(given);
     }
   });
 });

@@ -1,15 +1,13 @@
 /** Handles the requests that arrive on the launcher's socket. */
 
-import { isNonManagerStatus } from "@skein/common/api/status-response";
 import { pollUntil } from "@skein/common/system/poll";
 import type { InjectedDelays } from "@skein/common/wire/local-messages";
-import { ApiClient } from "../api/client.ts";
-import { tryCallRoute } from "../api/typed-call.ts";
 import { CLUSTER_READY_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
 import { changeCluster } from "./change.ts";
-import { type ClusterFile, type LocalClusterNode, toSocketPath } from "./cluster-file.ts";
+import type { ClusterFile, LocalClusterNode } from "./cluster-file.ts";
 import type { LauncherRequest, LauncherResponse } from "./control.ts";
 import type { Launcher, NodeNetworkPartition } from "./launcher.ts";
+import { fetchManagerStatus } from "./manager-status.ts";
 import { getLocalNodeStates, getPartitionAddress, type PartitionedNode } from "./node-state.ts";
 import { killNode, pauseNode, resumeNode } from "./nodes.ts";
 import { formatDelays, withDelays } from "./slow-nodes.ts";
@@ -110,16 +108,9 @@ async function start(launcher: Launcher, node: LocalClusterNode): Promise<Launch
 
 /** Waits until the managers report the node as ready, if they are able to. */
 async function waitUntilRegistered(file: ClusterFile, id: string): Promise<void> {
-  const client = new ApiClient([toSocketPath(file.api)]);
   const isSettled = async () => {
-    const response = await tryCallRoute(client, "GET /skein/v1/status", {
-      timeoutMs: 1000,
-      once: true,
-    });
-    if (!response.ok) return true;
-    if (isNonManagerStatus(response.value)) return false;
-    const { leader, nodes } = response.value;
-    return leader === null || nodes.some((node) => node.id === id && node.state === "ready");
+    const status = await fetchManagerStatus(file, 1000);
+    return !status?.leader || status.nodes.some((node) => node.id === id && node.state === "ready");
   };
   await pollUntil(isSettled, {
     timeoutMs: START_REGISTERED_MS,

@@ -7,27 +7,28 @@ import { type DirectoryLock, lockDirectory } from "@skein/common/system/fs/lock-
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import { CLUSTER_STOP_GRACE_MS, CLUSTER_STOP_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
-import type { ClusterFile } from "./cluster-file.ts";
-import { readClusterFile, toSocketPath, writeClusterFile } from "./cluster-file.ts";
-import { type LauncherResponse, sendLauncherRequest } from "./control.ts";
+import {
+  type ClusterFile,
+  readClusterFile,
+  toSocketPath,
+  writeClusterFile,
+} from "./cluster-file.ts";
+import { sendLauncherRequest } from "./control.ts";
 import { stopDashboard } from "./dashboard-process.ts";
 import { getLauncherSocketPath } from "./paths.ts";
 import { cleanUpNodeNetworking } from "./planes.ts";
 import {
   cleanUpTasks,
-  isPidAlive,
   killProcessTrees,
   listLiveClusterPids,
   listProcessTrees,
+  waitForProcessExit,
 } from "./processes.ts";
 import {
   isClusterDirectory,
   purgeStateDirectory,
   resolveSocketDirectory,
 } from "./state-directory.ts";
-
-/** How long `down` waits for the launcher to exit after its reply. That takes milliseconds. */
-const LAUNCHER_EXIT_MS = 5000;
 
 export interface ClusterStopResult {
   readonly name: string;
@@ -50,26 +51,24 @@ export async function stopLocalCluster(
   const sockets = resolveSocketDirectory(stateDir);
   const trees = listProcessTrees(file.ok ? listLiveClusterPids(stateDir, file.value) : []);
   const outcome = await requestStopOrLock(stateDir, sockets);
+  const pid = file.ok ? file.value.launcher?.pid : undefined;
   if ("error" in outcome) {
-    const pid = file.ok ? file.value.launcher?.pid : undefined;
     return fail(`${outcome.error}\nRun: kill -9 ${pid ?? "<pid>"} && skein down`);
   }
-  const response = "response" in outcome ? outcome.response : undefined;
-  if (response !== undefined && file.ok) await waitForLauncherExit(file.value.launcher?.pid);
-  const stopped =
-    "lock" in outcome && file.ok ? await stopWithoutLauncher(stateDir, file.value) : 0;
+  const { lock } = outcome;
+  // The launcher replies before it exits. Wait, so that no process is left when `down` returns.
+  if (!lock && pid !== undefined) await waitForProcessExit([pid]);
+  const stopped = lock && file.ok ? await stopWithoutLauncher(stateDir, file.value) : 0;
   await killProcessTrees(trees);
   await stopDashboard(stateDir);
-  if ("lock" in outcome) outcome.lock.release();
+  lock?.release();
   const left = purged ? purgeStateDirectory(stateDir, sockets) : [];
   const name = file.ok ? file.value.name : "";
-  return ok({ name, wasUp: response !== undefined || stopped > 0, purged, left });
+  return ok({ name, wasUp: !lock || stopped > 0, purged, left });
 }
 
-type StopOutcome =
-  | { readonly response: LauncherResponse }
-  | { readonly lock: DirectoryLock }
-  | { readonly error: string };
+/** Without `lock`, the launcher has stopped the cluster. */
+type StopOutcome = { readonly lock?: DirectoryLock } | { readonly error: string };
 
 /** Asks the launcher to take the cluster down. If there is no launcher, takes the state's lock. */
 async function requestStopOrLock(stateDir: string, sockets: string): Promise<StopOutcome> {
@@ -80,7 +79,7 @@ async function requestStopOrLock(stateDir: string, sockets: string): Promise<Sto
       { do: "down" },
       CLUSTER_STOP_TIMEOUT_MS,
     );
-    if (response !== undefined) return response.ok ? { response } : { error: response.message };
+    if (response !== undefined) return response.ok ? {} : { error: response.message };
     const lock = lockDirectory(stateDir);
     if (lock.ok) return { lock: lock.value };
     // A launcher that is just starting has no socket yet.
@@ -91,26 +90,22 @@ async function requestStopOrLock(stateDir: string, sockets: string): Promise<Sto
   }
 }
 
-/** The launcher replies before it exits. Wait, so that no process is left when `down` returns. */
-async function waitForLauncherExit(pid: number | undefined): Promise<void> {
-  await pollUntil(() => pid === undefined || !isPidAlive(pid), {
-    timeoutMs: LAUNCHER_EXIT_MS,
-    intervalMs: READY_POLL_MS,
-  });
-}
-
 /** Stops the nodes and tasks without a launcher. Returns how many processes there were. */
 async function stopWithoutLauncher(stateDir: string, file: ClusterFile): Promise<number> {
   const alive = (): readonly number[] => listLiveClusterPids(stateDir, file);
   const before = alive().length;
   // A paused process cannot shut down, so resume it first.
   for (const pid of alive()) killProcess(pid, "SIGCONT");
-  for (const name of ["SIGTERM", "SIGKILL"] as const) {
-    for (const pid of alive()) killProcess(pid, name);
-    await pollUntil(() => alive().length === 0, {
-      timeoutMs: CLUSTER_STOP_GRACE_MS,
-      intervalMs: READY_POLL_MS,
-    });
+  // Workers go first, so that the leader hears that they were stopped and did not fail.
+  const workers = () => alive().filter((pid) => file.nodes.some(({ pids }) => pids.worker === pid));
+  for (const list of [workers, alive]) {
+    for (const name of ["SIGTERM", "SIGKILL"] as const) {
+      for (const pid of list()) killProcess(pid, name);
+      await pollUntil(() => list().length === 0, {
+        timeoutMs: CLUSTER_STOP_GRACE_MS,
+        intervalMs: READY_POLL_MS,
+      });
+    }
   }
   const tasks = await cleanUpTasks(stateDir, file.nodes);
   cleanUpNodeNetworking(stateDir, file);

@@ -35,6 +35,19 @@ export function toMappedAddress(map: PortMap | undefined, address: string): stri
   return isMapped ? `${map.address}:${map.firstPort + offset}` : undefined;
 }
 
+/**
+ * The address, with or without a port, at which the node of `config` reaches a node. Show this one:
+ * a local node's own address means nothing on a machine that has joined.
+ */
+export function toDialledAddress(
+  { local, portMap }: { readonly local?: boolean; readonly portMap?: PortMap },
+  address: string,
+): string {
+  if (local || portMap === undefined) return address;
+  const isLocalHost = toMappedAddress(portMap, `${address}:${portMap.firstNode.managerPort}`);
+  return toMappedAddress(portMap, address) ?? (isLocalHost ? portMap.address : address);
+}
+
 function findPortOffset(
   first: PortMap["firstNode"],
   host: string,

@@ -221,8 +221,7 @@ describe("problems", () => {
 
   it("removes a node by its id when another has its name", () => {
     const small = new SmallCluster();
-    const remedy = () =>
-      findClusterProblems({ view: small.view, raft: healthy, isLocal: false })[0]?.remedy;
+    const remedy = () => findClusterProblems({ view: small.view, raft: healthy })[0]?.remedy;
     small.apply({ ...joinNode("old"), name: "host5", description: describeNode("host5") });
     small.down("old");
     expect(remedy()).to.match(/skein node rm --force host5$/);
@@ -248,7 +247,8 @@ describe("problems", () => {
     };
     expect(findClusterProblems({ view, raft })[0]).to.deep.include({
       problem: "no leader: 2 of 3 managers are electing one; missing: manager-1 (10.0.0.1)",
-      remedy: "if it takes more than a few seconds: skein start manager-1",
+      remedy:
+        "if it takes more than a few seconds: start manager-1, or check the network to 10.0.0.1",
     });
   });
 
@@ -262,7 +262,7 @@ describe("problems", () => {
     expect(findClusterProblems({ view, raft })[0]).to.deep.include({
       object: "cluster",
       problem: "no leader: changes are rejected until 2 of 3 managers are reachable",
-      remedy: "skein start manager-1",
+      remedy: "start manager-1",
     });
     const members = [
       {
@@ -281,14 +281,9 @@ describe("problems", () => {
         "no leader: changes are rejected until 2 of 3 managers are reachable; " +
         "missing: manager-1 (127.0.1.1:2377) for 12 s",
       remedy:
-        "skein start manager-1; " +
+        "start manager-1, or check the network to 127.0.1.1:2377; " +
         "if a majority is permanently lost: skein force-new-cluster on a survivor",
     });
-    const elsewhere = findClusterProblems({ view, raft: { ...raft, members }, isLocal: false });
-    expect(elsewhere[0]?.remedy).to.equal(
-      "start manager-1, or check the network to 127.0.1.1:2377; " +
-        "if a majority is permanently lost: skein force-new-cluster on a survivor",
-    );
     const weak = {
       ...healthy,
       reachable: new Map([["m1", false]]),

@@ -7,6 +7,7 @@ import type { RequestListener } from "node:http";
 import { NOT_A_MANAGER_MESSAGE } from "@skein/common/api/api-version";
 import type { ClusterProblem, NonManagerStatusResponse } from "@skein/common/api/status-response";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { toDialledAddress } from "@skein/common/model/port-map";
 import { empty, errorReply, json, type Reply } from "@skein/common/system/http/reply";
 import {
   createRouter,
@@ -92,7 +93,10 @@ async function serveInfo({ config, info, images, expiry }: WorkerApiDeps): Promi
     ControlAvailable: false,
     Error: connected ? "" : (expired?.problem ?? "no manager can be reached"),
     // Docker also gives the managers' ids, but a worker knows only their addresses.
-    RemoteManagers: managers.map((address) => ({ NodeID: "", Addr: address })),
+    RemoteManagers: managers.map((address) => ({
+      NodeID: "",
+      Addr: toDialledAddress(config, address),
+    })),
   };
   const { nodeId: id, name, plane } = config;
   const containers = { running, stopped: ended };
@@ -106,5 +110,6 @@ function buildStatus({ config, info, expiry }: WorkerApiDeps): NonManagerStatusR
   const node = { id: nodeId, name, role, address };
   const problems = expiry?.problems() ?? [];
   const known = problems.length > 0 && { problems: [...problems] };
-  return { node, stale: true, connected, managers, running, ...known };
+  const dialled = managers.map((manager) => toDialledAddress(config, manager));
+  return { node, stale: true, connected, managers: dialled, running, ...known };
 }

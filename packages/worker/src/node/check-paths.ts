@@ -4,7 +4,7 @@ import { nodeId } from "@skein/common/ids";
 import type { Link, Network } from "@skein/common/io/network";
 import type { MachineFault } from "@skein/common/model/machine-fault";
 import type { NodeConfig } from "@skein/common/model/node-config";
-import { toMappedAddress } from "@skein/common/model/port-map";
+import { toDialledAddress } from "@skein/common/model/port-map";
 import { createFault } from "@skein/common/preflight/host";
 import { isIpv4Address, parseNodeAddress } from "@skein/common/relay/node-address";
 import type { RelayedPeer } from "@skein/common/relay/relay-network";
@@ -87,7 +87,7 @@ async function checkPath(
   own: OwnInterface | undefined,
 ): Promise<readonly MachineFault[]> {
   const { address, via } = parseNodeAddress(peer.address);
-  const mapped = toMappedAddress(config.portMap, address) ?? address;
+  const mapped = toDialledAddress(config, address);
   const colon = mapped.lastIndexOf(":");
   const host = mapped.slice(0, colon).replace(/^\[|\]$/g, "");
   const target = { host, port: Number(mapped.slice(colon + 1)) };
@@ -96,7 +96,7 @@ async function checkPath(
     const path = await probeTcpPath(target);
     if (path.kind === "black-hole") return [describeBlackHole(peer, own, path.passes)];
     if (path.kind === "silent") {
-      return via === undefined && peer.state === "alive" ? [describeSilent(peer, address)] : [];
+      return via === undefined && peer.state === "alive" ? [describeSilent(peer, mapped)] : [];
     }
   }
   const usesVxlan = config.plane === "kernel" && own !== undefined && isIpv4Address(host);

@@ -2,8 +2,11 @@
 
 import { resolve } from "node:path";
 import { SELF_NODE_ID } from "@skein/common/api/machine-info";
-import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
-import { isNonManagerStatus } from "@skein/common/api/status-response";
+import {
+  type ClusterProblem,
+  isNonManagerStatus,
+  type ManagerStatusResponse,
+} from "@skein/common/api/status-response";
 import { explainEvenManagerCount, quorumSize } from "@skein/common/model/manager-count";
 import type { ApiClient } from "../../api/client.ts";
 import type { ClusterFile } from "../../local/cluster-file.ts";

@@ -6,12 +6,10 @@
 import { existsSync, readdirSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
-import { isNonManagerStatus } from "@skein/common/api/status-response";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import { ApiClient } from "../../api/client.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
 import { READY_POLL_MS } from "../../limits.ts";
 import {
   type ClusterFile,
@@ -19,10 +17,11 @@ import {
   type LocalClusterNode,
   toSocketPath,
 } from "../../local/cluster-file.ts";
+import { fetchManagerStatus } from "../../local/manager-status.ts";
 import { startNode, type TargetNode } from "../../local/nodes.ts";
 import { getNodeDirectory } from "../../local/paths.ts";
-import { listLiveNodePids } from "../../local/processes.ts";
-import { plural } from "../../output/text.ts";
+import { listLiveNodePids, waitForProcessExit } from "../../local/processes.ts";
+import { formatSize, plural } from "../../output/text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import {
   CommandError,
@@ -43,6 +42,7 @@ import {
   summarizeQuorum,
 } from "./doctor-remote.ts";
 import { applyLocalRemedies } from "./local-remedies.ts";
+import { followsJoinedLeader } from "./status-text.ts";
 
 /** `doctor` reports a manager as frozen or stuck if it does not respond in this time. */
 const DOCTOR_TIMEOUT_MS = 1000;
@@ -52,7 +52,6 @@ const DISK_FREE_BYTES_LOW = 512 * 1024 * 1024;
 interface Local {
   readonly stateDir: string;
   readonly file: ClusterFile;
-  readonly nodes: readonly LocalClusterNode[];
   readonly managers: readonly LocalClusterNode[];
 }
 
@@ -91,16 +90,17 @@ async function doctor(flags: DoctorFlags): Promise<void> {
   const probes = withoutRemovedManagers(
     await Promise.all(local.managers.map((node) => probeManager(local, node))),
   );
-  const quorum = quorumLine(probes);
-  const problems = await applyLocalRemedies(local.stateDir, [
-    ...findMissingManagers(probes),
+  const best = pickBestStatus(probes);
+  const quorum = best?.quorum.voters
+    ? summarizeQuorum(best, !best.stale)
+    : { hasQuorum: false, text: "No manager is responding." };
+  const problems = await applyLocalRemedies(local, flags, [
+    ...probes.flatMap((probe) => checkManager(probe, best)),
     ...probes.flatMap(({ status }) => (status === undefined ? [] : findMissingBundles(status))),
     ...probes.flatMap(({ node }) => storageFindings(local, node)),
     ...diskFindings(local),
-    ...findRemovedNodes(local, pickBestStatus(probes)),
-    ...(pickBestStatus(probes)?.problems ?? []).filter((problem) =>
-      isNotYetReported(local, problem),
-    ),
+    ...findRemovedNodes(local, best),
+    ...(best?.problems ?? []).filter((problem) => isNotYetReported(local, problem)),
   ]);
   const api = new ApiClient(local.managers.map((node) => toSocketPath(node.api)));
   await printDiagnosis(api, flags, { quorum, problems, machines: await checkLocalMachine(local) });
@@ -126,10 +126,9 @@ async function forceNewCluster(name: string | undefined, flags: GlobalFlags): Pr
       `Cannot ${what}: the cluster still has a quorum, led by ${leader}\n${other}`,
     );
   }
-  for (const pid of listLiveNodePids(local.stateDir, node)) {
-    if (pid === node.pids.manager) killProcess(pid, "SIGKILL");
-  }
-  await waitForExit(local, node);
+  const pids = listLiveNodePids(local.stateDir, node).filter((pid) => pid === node.pids.manager);
+  for (const pid of pids) killProcess(pid, "SIGKILL");
+  await waitForProcessExit(pids);
   // The manager process deletes this marker once it has written its new configuration.
   const marker = join(getNodeDirectory(local.stateDir, name), "force-new-cluster");
   writeFileSync(marker, "", { mode: 0o600 });
@@ -158,45 +157,19 @@ async function startWithMarker(marker: string, target: TargetNode, what: string)
   );
 }
 
-async function waitForExit(local: Local, node: LocalClusterNode): Promise<void> {
-  const { manager } = node.pids;
-  if (manager === undefined) return;
-  await pollUntil(() => !listLiveNodePids(local.stateDir, node).includes(manager), {
-    timeoutMs: DOCTOR_TIMEOUT_MS,
-    intervalMs: 20,
-    skipLateAttempt: true,
-  });
-}
-
 function findLocal(flags: GlobalFlags): Local | undefined {
   const local = findLocalCluster(flags);
   if (local === undefined) return undefined;
-  const nodes = [...local.file.nodes].sort(compareByRoleAndName);
-  return {
-    ...local,
-    nodes,
-    managers: nodes.filter((node) => node.role === "manager"),
-  };
+  const managers = local.file.nodes.filter((node) => node.role === "manager");
+  return { ...local, managers: managers.sort(compareByRoleAndName) };
 }
 
 async function probeManager(local: Local, node: LocalClusterNode): Promise<ManagerProbe> {
   const pid = node.pids.manager;
   const isRunning = pid !== undefined && listLiveNodePids(local.stateDir, node).includes(pid);
-  const api = new ApiClient([toSocketPath(node.api)]);
-  const response = await tryCallRoute(api, "GET /skein/v1/status", {
-    once: true,
-    timeoutMs: DOCTOR_TIMEOUT_MS,
-  });
-  const status = response.ok ? response.value : undefined;
-  return { node, isRunning, status: isNonManagerStatus(status) ? undefined : status };
-}
-
-function quorumLine(probes: readonly ManagerProbe[]) {
-  const best = pickBestStatus(probes);
-  if (best === undefined || best.quorum.voters === 0) {
-    return { hasQuorum: false, text: "No manager is responding." };
-  }
-  return summarizeQuorum(best, !best.stale);
+  const status = await fetchManagerStatus(node, DOCTOR_TIMEOUT_MS);
+  const isCurrent = status && followsJoinedLeader(status);
+  return { node, isRunning, status: isCurrent ? { ...status, stale: false } : status };
 }
 
 /** The status of a manager that is up to date, or else of the one that reaches most others. */
@@ -213,38 +186,26 @@ export function withoutRemovedManagers(probes: readonly ManagerProbe[]): readonl
   return probes.filter(({ node }) => best.nodes.some(({ id }) => id === node.id));
 }
 
-function findMissingManagers(probes: readonly ManagerProbe[]): readonly ClusterProblem[] {
-  const best = pickBestStatus(probes);
-  const known = probes.flatMap((probe): readonly ClusterProblem[] => {
-    const { node, isRunning, status } = probe;
-    const object = `manager ${node.name}`;
-    if (status !== undefined && isRunning) return [];
-    if (!isRunning) {
-      const problem = `its process is not running${formatSilence(best, node)}`;
-      return [{ object, problem, remedy: `skein start ${node.name}` }];
-    }
-    const problem = `its process is running but not responding${formatSilence(best, node)}`;
-    return [
-      { object, problem, remedy: `It may be paused or stuck. Run: skein resume ${node.name}` },
-    ];
-  });
-  if (best?.stale === false || known.length === 0) return known;
-  const remedy =
-    "If they are permanently lost, run skein force-new-cluster on the remaining manager.";
-  return [
-    ...known,
-    { object: "cluster", problem: "a majority of the managers is unreachable", remedy },
-  ];
+function checkManager(
+  { node, isRunning, status }: ManagerProbe,
+  best: ManagerStatusResponse | undefined,
+): readonly ClusterProblem[] {
+  if (status !== undefined && isRunning) return [];
+  const [state, remedy] = isRunning
+    ? ["running but not responding", `It may be paused or stuck. Run: skein resume ${node.name}`]
+    : ["not running", `skein start ${node.name}`];
+  const problem = `its process is ${state}${formatSilence(best, node)}`;
+  return [{ object: `manager ${node.name}`, problem, remedy }];
 }
 
 /** A removed node that still runs gets no work, and cannot report that itself. */
 function findRemovedNodes(
-  { stateDir, nodes }: Local,
+  { stateDir, file }: Local,
   best: ManagerStatusResponse | undefined,
 ): readonly ClusterProblem[] {
   if (best?.stale !== false) return [];
   const known = best.nodes.map((node) => node.id);
-  return nodes
+  return file.nodes
     .filter((node) => !known.includes(node.id) && listLiveNodePids(stateDir, node).length > 0)
     .map(({ name }) => ({
       object: `node ${name}`,
@@ -253,9 +214,9 @@ function findRemovedNodes(
     }));
 }
 
-/** Keeps problems of services and workers. The managers were examined directly. */
+/** The local managers were examined directly. A majority may depend on joined ones too. */
 function isNotYetReported({ managers }: Local, problem: ClusterProblem): boolean {
-  if (problem.kind === "process-stalled") return true;
+  if (problem.kind === "process-stalled" || problem.kind === "no-majority") return true;
   if (hasMessageCode({ code: problem.kind, message: problem.problem }, "disk-full")) return true;
   const [kind = "", name = ""] = problem.object.split(" ");
   return (
@@ -279,7 +240,7 @@ function storageFindings({ stateDir }: Local, node: LocalClusterNode): readonly 
   const aside = readdirSync(directory).filter((name) => name.startsWith("raft.lost-"));
   if (aside.length === 0) return [];
   const bytes = aside.reduce((sum, name) => sum + measureDirectory(join(directory, name)), 0);
-  const problem = `${plural(aside.length, "discarded Raft log")} on disk (${megabytes(bytes)})`;
+  const problem = `${plural(aside.length, "discarded Raft log")} on disk (${formatSize(bytes)})`;
   const remedy = `The cluster does not use them. Move ${directory}/raft.lost-* elsewhere.`;
   return [{ object, problem, remedy }];
 }
@@ -288,7 +249,7 @@ function diskFindings({ stateDir }: Local): readonly ClusterProblem[] {
   const { bavail, bsize } = statfsSync(stateDir);
   const free = bavail * bsize;
   if (free >= DISK_FREE_BYTES_LOW) return [];
-  const problem = `only ${megabytes(free)} free; managers cannot write their logs to a full disk`;
+  const problem = `only ${formatSize(free)} free; managers cannot write their logs to a full disk`;
   return [{ object: stateDir, problem, remedy: "Free some disk space." }];
 }
 
@@ -297,8 +258,4 @@ function measureDirectory(directory: string): number {
     (sum, name) => sum + statSync(join(directory, name)).size,
     0,
   );
-}
-
-function megabytes(bytes: number): string {
-  return `${Math.round(bytes / 2 ** 20)} MiB`;
 }

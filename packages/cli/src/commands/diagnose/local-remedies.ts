@@ -1,21 +1,34 @@
-/** Managers only know that a node is silent. The launcher knows whether an experiment caused it. */
+/**
+ * Managers only know that a node is silent. The machine of `skein up` knows whether an experiment
+ * caused it, or the loss of its address.
+ */
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { readPortMap } from "../../local/advertise.ts";
+import type { ClusterFile } from "../../local/cluster-file.ts";
 import { sendLauncherRequest } from "../../local/control.ts";
 import { getLauncherSocketPath } from "../../local/paths.ts";
 import { resolveSocketDirectory } from "../../local/state-directory.ts";
+import type { GlobalFlags } from "../shared/target.ts";
+import { explainClosedCluster } from "../swarm/join-line.ts";
 
 /** If the launcher does not respond in this time, the managers' advice is kept. */
 const LAUNCHER_TIMEOUT_MS = 2000;
 
-const START_COMMAND = /^skein start ([^,;]+)/;
+const START_COMMAND = /skein start ([^,;]+)/;
 
-/** Replaces `skein start` in the remedies with the command that ends the experiment. */
+/** Adds a lost address, and replaces `skein start` with the command that ends an experiment. */
 export async function applyLocalRemedies(
-  stateDir: string | undefined,
-  problems: readonly ClusterProblem[],
+  { stateDir, file }: { readonly stateDir: string; readonly file: ClusterFile },
+  flags: GlobalFlags,
+  reported: readonly ClusterProblem[],
 ): Promise<readonly ClusterProblem[]> {
-  if (stateDir === undefined || problems.length === 0) return problems;
+  const map = readPortMap(stateDir, file);
+  const [lost, remedy = ""] = (map && explainClosedCluster(map, flags))?.split("\n") ?? [];
+  const problems = lost
+    ? [{ object: "this machine", problem: lost, remedy }, ...reported]
+    : reported;
+  if (reported.length === 0) return problems;
   const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
   const response = await sendLauncherRequest(path, { do: "remedies" }, LAUNCHER_TIMEOUT_MS);
   if (response?.ok !== true) return problems;

@@ -4,8 +4,6 @@ import type { ClusterProblem, NonManagerStatusResponse } from "@skein/common/api
 import { escapeLine } from "../../output/terminal.ts";
 import { plural } from "../../output/text.ts";
 
-export type { ManagerStatusResponse } from "@skein/common/api/status-response";
-
 export function listOwnProblems(status: NonManagerStatusResponse): readonly ClusterProblem[] {
   return status.node === null ? [] : (status.problems ?? []);
 }

@@ -16,6 +16,11 @@ export function mayBeOutOfDate({
   return stale && (leader === null || quorum.contact * 2 <= quorum.voters);
 }
 
+/** A local cluster's managers are all followers then, so none has a status that is not `stale`. */
+export function followsJoinedLeader(status: ManagerStatusResponse): boolean {
+  return !mayBeOutOfDate(status) && status.nodes.some(({ leader, local }) => leader && !local);
+}
+
 export function describeServiceState(
   service: StatusService,
   isStale: boolean,

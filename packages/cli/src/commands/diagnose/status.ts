@@ -10,12 +10,12 @@ import {
 import { formatHostPrefix } from "@skein/common/model/port-address";
 import { describeOwnNodeFailure } from "@skein/common/system/config/start-record";
 import { pollUntil } from "@skein/common/system/poll";
-import { ApiClient } from "../../api/client.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
+import type { ApiClient } from "../../api/client.ts";
 import { READY_POLL_MS } from "../../limits.ts";
-import { type ClusterFile, compareByRoleAndName, toSocketPath } from "../../local/cluster-file.ts";
+import { type ClusterFile, compareByRoleAndName } from "../../local/cluster-file.ts";
 import { sendLauncherRequest } from "../../local/control.ts";
 import { findRunningDashboard } from "../../local/dashboard-process.ts";
+import { fetchManagerStatus } from "../../local/manager-status.ts";
 import { getLauncherSocketPath } from "../../local/paths.ts";
 import { listLiveClusterPids, listLiveNodePids } from "../../local/processes.ts";
 import { resolveSocketDirectory } from "../../local/state-directory.ts";
@@ -39,7 +39,12 @@ import {
 import { fetchLeaderlessTasks, printLeaderlessTasks } from "./leaderless-tasks.ts";
 import { applyLocalRemedies } from "./local-remedies.ts";
 import { formatNonManagerStatus, listOwnProblems } from "./non-manager-status.ts";
-import { describeServiceState, mayBeOutOfDate, reportsNoMajority } from "./status-text.ts";
+import {
+  describeServiceState,
+  followsJoinedLeader,
+  mayBeOutOfDate,
+  reportsNoMajority,
+} from "./status-text.ts";
 
 const PROBLEMS_TIMEOUT_MS = 40 * READY_POLL_MS;
 /** How long the summary waits for the result of an election, which usually takes under a second. */
@@ -98,7 +103,9 @@ async function status(flags: StatusFlags): Promise<void> {
       await printProblems(api, listOwnProblems(response));
       return printLeaderlessTasks(withoutLeader);
     }
-    const problems = await applyLocalRemedies(local?.stateDir, response.problems);
+    const problems = local
+      ? await applyLocalRemedies(local, flags, response.problems)
+      : response.problems;
     beginScreen(flags);
     showStatus(response, local !== undefined);
     printLeaderlessTasks(withoutLeader);
@@ -120,7 +127,8 @@ async function status(flags: StatusFlags): Promise<void> {
 
 /** In a local cluster every manager was queried, so a stale response means that none leads yet. */
 function isElecting(response: StatusResponse, local: Local | undefined): boolean {
-  if (isNonManagerStatus(response) || !response.stale) return false;
+  if (isNonManagerStatus(response) || !response.stale || followsJoinedLeader(response))
+    return false;
   const { leader, quorum } = response;
   return quorum.contact * 2 > quorum.voters && (leader === null || local !== undefined);
 }
@@ -134,12 +142,8 @@ async function fetchBestStatus(
   const first = await callRoute(api, "GET /skein/v1/status", what);
   if (!first.stale || local === undefined) return first;
   for (const node of local.file.nodes.filter((manager) => manager.role === "manager")) {
-    const other = new ApiClient([toSocketPath(node.api)]);
-    const response = await tryCallRoute(other, "GET /skein/v1/status", {
-      timeoutMs: PROBLEMS_TIMEOUT_MS,
-      once: true,
-    });
-    if (response.ok && !response.value.stale) return response.value;
+    const other = await fetchManagerStatus(node, PROBLEMS_TIMEOUT_MS);
+    if (other?.stale === false) return other;
   }
   return first;
 }
@@ -223,26 +227,18 @@ async function fetchLauncherNotices({ stateDir }: Local): Promise<readonly strin
 }
 
 function showWithoutManagers({ stateDir, file }: Local, flags: GlobalFlags): void {
-  const nodes = [...file.nodes].sort(compareByRoleAndName);
-  if (flags.json === true) {
-    const alive = nodes.map((node) => ({
-      ...node,
-      pids: Object.fromEntries(
-        Object.entries(node.pids).filter(([, pid]) =>
-          listLiveNodePids(stateDir, node).includes(pid),
-        ),
-      ),
-    }));
-    return printJson({ cluster: { name: file.name }, stale: true, leader: null, nodes: alive });
-  }
+  const nodes = file.nodes.toSorted(compareByRoleAndName).map((node) => {
+    const living = listLiveNodePids(stateDir, node);
+    const pids = Object.entries(node.pids).filter(([, pid]) => living.includes(pid));
+    return { ...node, pids: Object.fromEntries(pids) };
+  });
+  if (flags.json === true)
+    return printJson({ cluster: { name: file.name }, stale: true, leader: null, nodes });
   print(`Cluster ${colours.bold(file.name)}: ${colours.red("no manager is responding")}`);
   print("");
-  const rows = nodes.map((node) => {
-    const living = listLiveNodePids(stateDir, node);
-    const shown = (pid: number | undefined): string =>
-      pid !== undefined && living.includes(pid) ? `pid ${pid}` : "-";
-    const manager = node.role === "manager" ? shown(node.pids.manager) : "";
-    return [node.name, node.role, manager, shown(node.pids.worker), node.address];
+  const rows = nodes.map(({ name, role, pids, address }) => {
+    const shown = (kind: string): string => (pids[kind] ? `pid ${pids[kind]}` : "-");
+    return [name, role, role === "manager" ? shown("manager") : "", shown("worker"), address];
   });
   printTable(["NODE", "ROLE", "MANAGER", "WORKER", "ADDRESS"], rows);
   print("");

@@ -8,6 +8,7 @@ import { resolveAdvertiseAddress } from "../../local/advertise.ts";
 import { type ClusterFile, readClusterFile } from "../../local/cluster-file.ts";
 import { isBackgroundLauncher, sendToParent, startDetachedCluster } from "../../local/detached.ts";
 import { stopLocalCluster } from "../../local/down.ts";
+import { fetchJoinedNotice } from "../../local/joined-notice.ts";
 import { getLogoutWarning } from "../../local/logout.ts";
 import { hasMachineAddress, listMachineAddresses } from "../../local/machine-addresses.ts";
 import { getSocketDirectory } from "../../local/paths.ts";
@@ -35,6 +36,7 @@ import {
   print,
   printJson,
   printNotice,
+  printText,
   resolveNewStateDir,
   resolveStateDir,
 } from "../shared/target.ts";
@@ -164,11 +166,14 @@ async function runInForeground(flags: UpFlags, run: ForegroundRun): Promise<void
   process.on("SIGHUP", () => {
     hungUp = true;
   });
-  onStopSignal((reason) => {
-    if (!interrupted) note("Stopping … (data is preserved)");
+  onStopSignal(async (reason) => {
+    if (interrupted) return;
     interrupted = true;
+    note("Stopping … (data is preserved)");
     // Nothing is running yet: the process just ends.
     if (handle === undefined) process.exit(130);
+    const joined = await fetchJoinedNotice(stateDir);
+    if (joined !== undefined) note(joined);
     void handle.stop(reason);
   });
   const started = await startLocalCluster({
@@ -321,13 +326,15 @@ async function down(flags: DownFlags): Promise<void> {
   const progress = createProgressLine(process.stderr, flags.json !== true);
   progress.update("Stopping tasks and nodes …");
   const deletedVolumes = flags.purge === true ? listStoredVolumes(stateDir) : [];
+  const joined = await fetchJoinedNotice(stateDir);
   const done = await stopLocalCluster(stateDir, flags.purge === true);
   progress.done();
   const { name, wasUp, purged, left } = orFail(done, what);
   if (flags.json === true)
-    return printJson({ name, down: true, wasUp, purged, left, deletedVolumes });
+    return printJson({ name, down: true, wasUp, purged, left, deletedVolumes, notice: joined });
   const state = purged ? "its data is deleted" : `its data is in ${stateDir}`;
   print(`Cluster ${name} is ${wasUp ? "down" : "already down"}; ${state}.`);
   for (const volume of deletedVolumes) print(`Deleted volume ${volume.name} on ${volume.node}.`);
+  if (joined !== undefined) printText(joined);
   if (left.length > 0) printNotice(`Unrelated files remain in ${stateDir}: ${left.join(", ")}`);
 }

@@ -16,7 +16,7 @@ import { fetchMachineReport } from "../../server/machines.ts";
 import { findInstallation } from "../../server/paths.ts";
 import { endInstalledWorker, stopSupervisor } from "../../server/supervisor.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { callApi } from "../shared/requests.ts";
+import { unwrapResponse } from "../shared/requests.ts";
 import {
   findLocalCluster,
   type GlobalFlags,
@@ -46,7 +46,7 @@ export function addJoinCommands(program: SkeinCommand): void {
     .option("--token <token>", "Join token from skein swarm join-token")
     .option("--advertise-addr <host[:port]>", "Address that other nodes use to reach this node")
     .option("--prefix <dir>", PREFIX_HELP)
-    .examples("skein join --token SWMTKN-1-… 10.0.0.1:2377")
+    .examples("skein join --token SWMTKN-1-… 10.0.0.1:2377", "skein join")
     .run((address: string | undefined, flags: JoinFlags) =>
       joinCluster(address, flags).catch(rethrowAs(JOIN)),
     );
@@ -60,6 +60,15 @@ export function addJoinCommands(program: SkeinCommand): void {
 
 async function joinCluster(address: string | undefined, flags: JoinFlags): Promise<void> {
   checkNoOtherTarget(flags, "join");
+  const installation = findInstallation(flags.prefix);
+  const previous = installation.settings();
+  const member = previous && readNodeConfigFile(previous.dataDir);
+  // One command starts a node that has joined before, with or without a systemd unit.
+  if (previous && member && address === undefined) {
+    await startInstalledNode(installation, previous);
+    await waitForLeader(new ApiClient([previous.socket]), formatOwnCommand(installation));
+    return explainRunningNode(installation, previous);
+  }
   if (address === undefined || flags.token === undefined) {
     throw new Error(`it needs a token and a manager's address\n${GET_LINE}`);
   }
@@ -67,9 +76,6 @@ async function joinCluster(address: string | undefined, flags: JoinFlags): Promi
   const remote = orFail(parseManagerAddress(address), JOIN);
   checkOtherMachine(remote, flags);
   const root = await fetchClusterRoot(remote, flags.token);
-  const installation = findInstallation(flags.prefix);
-  const previous = installation.settings();
-  const member = previous && readNodeConfigFile(previous.dataDir);
   const wasRunning = installation.worker() !== undefined;
   const settings =
     previous !== undefined && (member !== undefined || wasRunning)
@@ -168,7 +174,8 @@ async function waitForLeader(api: ApiClient, skein: string): Promise<void> {
   if (await pollUntil(isConnected, options)) return;
   throw new Error(
     "the node runs, but has no contact with the leader\n" +
-      "Check that no firewall blocks the managers' ports. " +
+      "Check that most managers run, and that no firewall blocks their ports. " +
+      "If they have a new address, use the line from skein swarm join-token worker. " +
       `If the node was removed from the cluster, run: ${skein} leave`,
   );
 }
@@ -185,7 +192,14 @@ async function leaveCluster(flags: LeaveFlags): Promise<void> {
     // Only the node can stop its tasks, which may have outlived it.
     await startInstalledNode(installation, settings);
     const query: Record<string, string> = flags.force === true ? { force: "1" } : {};
-    await callApi(api, { method: "POST", path: "/swarm/leave", query }, LEAVE);
+    const left = await api.call({ method: "POST", path: "/swarm/leave", query });
+    if (!left.ok && left.error.code === "manager-leaves") {
+      throw new Error(
+        `this machine is a manager\nFirst run: skein node demote ${member.name}\n` +
+          "With --force the others keep counting its vote, and a last manager erases the cluster.",
+      );
+    }
+    unwrapResponse(left, LEAVE);
   }
   // A manager responds before it has left. This request waits for that.
   const running = await api.call({ method: "GET", path: "/containers/json", once: true });

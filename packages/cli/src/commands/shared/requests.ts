@@ -7,7 +7,14 @@ import type { Result } from "@skein/common/result";
 import type { ApiCallError, ApiClient, ApiRequest } from "../../api/client.ts";
 import { simplifyErrorMessage } from "../../api/client.ts";
 import { type RouteCallOptions, tryCallRoute } from "../../api/typed-call.ts";
-import { CommandError, type GlobalFlags, orFail, printJsonText, tryConnectApi } from "./target.ts";
+import {
+  CommandError,
+  createAddressMapper,
+  type GlobalFlags,
+  orFail,
+  printJsonText,
+  tryConnectApi,
+} from "./target.ts";
 
 /** The most attempts at an update that conflicts with concurrent changes. */
 const UPDATE_ATTEMPTS_MAX = 5;
@@ -50,7 +57,8 @@ export async function inspectObjects(
     const path = `/${noun}s/${encodeURIComponent(name)}`;
     found.push(await callApi(await connectApi(flags, what), { method: "GET", path, query }, what));
   }
-  printJsonText(JSON.stringify(found, null, 2));
+  const map = createAddressMapper(flags);
+  printJsonText(JSON.stringify(found, (key, value) => (key === "Addr" ? map(value) : value), 2));
 }
 
 export function unwrapResponse<T>(response: Result<T, ApiCallError>, what: string): T {

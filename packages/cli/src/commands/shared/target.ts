@@ -2,7 +2,9 @@
 
 import { existsSync } from "node:fs";
 import { escapeJsonText } from "@skein/common/json";
+import { toDialledAddress } from "@skein/common/model/port-map";
 import { fail, ok, type Result } from "@skein/common/result";
+import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { describeOwnNodeFailure } from "@skein/common/system/config/start-record";
 import type { InstallSettings } from "@skein/common/system/install/installation";
 import { pollUntil } from "@skein/common/system/poll";
@@ -178,6 +180,13 @@ const TRY_LOCALLY =
 
 function namesTarget(options: GlobalFlags): boolean {
   return namesApi(options) || (options.stateDir ?? options.cluster) !== undefined;
+}
+
+/** The leader lists a local node's loopback address. A joined machine is shown the one it dials. */
+export function createAddressMapper(flags: GlobalFlags): (address: string) => string {
+  const installed = findLocalCluster(flags) ? undefined : findInstalledSettings();
+  const config = installed && readNodeConfigFile(installed.dataDir);
+  return (address) => toDialledAddress(config ?? {}, address);
 }
 
 function findInstalledSettings(): InstallSettings | undefined {

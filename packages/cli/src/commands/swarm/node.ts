@@ -23,7 +23,14 @@ import {
   listAtTime,
   updateSpec,
 } from "../shared/requests.ts";
-import { type GlobalFlags, print, printJson, printNotice, printTable } from "../shared/target.ts";
+import {
+  createAddressMapper,
+  type GlobalFlags,
+  print,
+  printJson,
+  printNotice,
+  printTable,
+} from "../shared/target.ts";
 import { addListFlags, type ListFlags, printTasksByOwner } from "../shared/tasks.ts";
 
 interface UpdateFlags extends GlobalFlags {
@@ -179,6 +186,7 @@ async function listNodes(flags: ListFlags): Promise<void> {
   const nodes = [...found].sort(compareNodes);
   if (flags.json === true) return printJson(nodes);
   if (flags.quiet === true) return nodes.forEach((node) => print(node.ID));
+  const map = createAddressMapper(flags);
   const rows = nodes.map((node) => [
     node.ID.slice(0, 12),
     node.Description.Hostname,
@@ -187,7 +195,7 @@ async function listNodes(flags: ListFlags): Promise<void> {
       ? "reserved"
       : node.Spec.Availability,
     isLeaderNode(node) ? "leader" : (node.ManagerStatus?.Reachability ?? ""),
-    node.Status.Addr,
+    map(node.Status.Addr),
   ]);
   const headings = ["ID", "HOSTNAME", "STATUS", "AVAILABILITY", "MANAGER STATUS", "ADDRESS"];
   printTable(headings, rows);

@@ -10,6 +10,7 @@ import {
 } from "@skein/common/model/cluster";
 import type { Node } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { toDialledAddress } from "@skein/common/model/port-map";
 import { NETWORK_PREFIX_BITS } from "../../store/limits.ts";
 
 export interface SwarmInfoInput {
@@ -33,7 +34,7 @@ export function buildSwarmInfo(input: SwarmInfoInput): ApiInfo["Swarm"] {
     Error: input.error,
     RemoteManagers: managers.map((node) => ({
       NodeID: node.id,
-      Addr: node.manager?.address ?? "",
+      Addr: toDialledAddress(config, node.manager?.address ?? ""),
     })),
     Nodes: nodes.length,
     Managers: managers.length,

@@ -1,10 +1,12 @@
 /** The Engine API's view of a manager: `ApiBackend` over `Manager` and the real network. */
+
 import type { Duplex } from "node:stream";
 import { nodeId, raftId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { toDialledAddress } from "@skein/common/model/port-map";
 import type { RelayServer } from "@skein/common/relay/relay-server";
 import { fail, ok, type Result } from "@skein/common/result";
 import { dialLinkStream } from "@skein/common/system/link/link-duplex";
@@ -111,8 +113,14 @@ function listMembers(config: NodeConfig, manager: Manager): readonly RaftMemberI
     const inContact = peer?.contactAgeMs !== undefined && peer.contactAgeMs < PEER_REACHABLE_MS;
     const isOwn = member.nodeId === config.nodeId;
     const answers = isOwn || (raft.leading === undefined ? linked.includes(id) : inContact);
-    const { nodeId: node, address } = member;
-    const base = { raftId: key, nodeId: node, address, voter: voters.includes(id), answers };
+    const address = toDialledAddress(config, member.address);
+    const base = {
+      raftId: key,
+      nodeId: member.nodeId,
+      address,
+      voter: voters.includes(id),
+      answers,
+    };
     if (answers && full.includes(id)) return { ...base, diskFull: true };
     const silentMs = awayMs.get(id) ?? peer?.contactAgeMs;
     return answers || silentMs === undefined ? base : { ...base, silentMs };

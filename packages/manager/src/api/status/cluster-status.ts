@@ -10,6 +10,7 @@ import type {
 } from "@skein/common/api/status-response";
 import { isLocalNode, isNodeReserved, type Node } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { toDialledAddress } from "@skein/common/model/port-map";
 import { resolvePublishAddresses } from "@skein/common/model/publish-addresses";
 import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
@@ -61,7 +62,11 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
   const setting = view.cluster?.publishAddresses;
   const publishAddresses = local ? ["127.0.0.1"] : resolvePublishAddresses(setting, config);
   // A new cluster stores its settings together with its certificate authority.
-  const isUnset = !local && view.cluster?.trust !== undefined && setting === undefined;
+  const isUnset =
+    !local &&
+    !nodes.some(isLocalNode) &&
+    view.cluster?.trust !== undefined &&
+    setting === undefined;
   const problems = listClusterProblems(input);
   const worst = new Map(problems.toReversed().map(({ object, kind }) => [object, kind]));
   return {
@@ -71,13 +76,17 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
     leader:
       raft.leader === undefined
         ? null
-        : { ...raft.leader, name: leader === undefined ? "" : nodeName(leader) },
+        : {
+            ...raft.leader,
+            address: toDialledAddress(config, raft.leader.address),
+            name: leader === undefined ? "" : nodeName(leader),
+          },
     term: raft.term,
     commit: raft.commit,
     applied: raft.applied,
     quorum: raft.quorum,
     members: raft.members ?? [],
-    nodes: nodes.map((node) => nodeRow(node, raft, messages.get(node.id) ?? "")),
+    nodes: nodes.map((node) => nodeRow(node, input, messages.get(node.id) ?? "")),
     services: services.map((service) => {
       const problem = worst.get(`service ${service.spec.name}`);
       const rollout = getRollout(view, service, now);
@@ -90,11 +99,10 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
 }
 
 export function listClusterProblems(input: ClusterStatusInput): readonly ClusterProblem[] {
-  const { config, view, now = view.time } = input;
-  return withExpiryProblems(findClusterProblems({ ...input, isLocal: config.local, now }), input);
+  return withExpiryProblems(findClusterProblems(input), input);
 }
 
-function nodeRow(node: Node, raft: RaftSummary, message: string): StatusNode {
+function nodeRow(node: Node, { config, raft }: ClusterStatusInput, message: string): StatusNode {
   const reachable = raft.reachable.get(node.id);
   const reachability =
     reachable === undefined ? "unknown" : reachable ? "reachable" : "unreachable";
@@ -107,7 +115,7 @@ function nodeRow(node: Node, raft: RaftSummary, message: string): StatusNode {
     ...(isLocalNode(node) && { local: true }),
     state: node.status.state,
     message,
-    address: node.description.address,
+    address: toDialledAddress(config, node.description.address),
     leader: raft.leader?.nodeId === node.id,
     processes: {
       worker: node.status.state,

@@ -1,6 +1,6 @@
 /** Reports nodes that cannot connect because their certificates have expired. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import type { Node } from "@skein/common/model/node";
+import { isLocalNode, type Node } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import {
@@ -12,6 +12,7 @@ import {
 } from "@skein/common/trust/expiry";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { suggestLocalCommand } from "./node-remedies.ts";
 import { describeUnreachableTasks } from "./unreachable-tasks.ts";
 
 export interface ExpiryReport {
@@ -53,7 +54,9 @@ export function withExpiryProblems(
     // If another node has joined under its name, the usual advice is better.
     if (state === undefined || nodes.some((other) => other !== node && nodeName(other) === name))
       return [];
-    const rejoin = formatRejoinRemedy({ ...config, name, role: node.spec.role });
+    const local = isLocalNode(node);
+    const remedy = formatRejoinRemedy({ name, role: node.spec.role, local });
+    const rejoin = local ? suggestLocalCommand(view, remedy) : remedy;
     return {
       ...classifyProblem("node-down", name),
       object: `node ${name}`,

@@ -27,6 +27,7 @@ import { findSetProblems } from "../volumes/set-status/problems.ts";
 import { findBackupProblems } from "./backup-problems.ts";
 import { findLabelProblems } from "./label-problems.ts";
 import { findLimitProblems } from "./limit-problems.ts";
+import { suggestStart } from "./node-remedies.ts";
 import { findPastFailures } from "./past-failures.ts";
 import { findRehearsalProblems } from "./rehearsal-problems.ts";
 import { findServiceProblems } from "./service-problems.ts";
@@ -47,8 +48,6 @@ export interface RaftSummary {
 export interface ClusterProblemInput {
   readonly view: ClusterView;
   readonly raft: RaftSummary;
-  /** False if the nodes run on separate machines. */
-  readonly isLocal?: boolean;
   /** Defaults to the view's time. */
   readonly now?: StoreTime;
   /** For the ages of snapshots. */
@@ -155,27 +154,18 @@ function quorumProblems(
   return [{ ...aboutCluster(kind), problem, remedy: suggestRecovery(unreachable, input) }];
 }
 
-function suggestRecovery(
-  managers: readonly Node[],
-  { raft, isLocal = true }: ClusterProblemInput,
-): string {
+function suggestRecovery(managers: readonly Node[], { view, raft }: ClusterProblemInput): string {
   const full = managers.filter((node) => findMember(node, raft)?.diskFull);
   const silent = managers.filter((node) => !full.includes(node));
   const addresses = silent.flatMap((node) => findMember(node, raft)?.address ?? []).join(", ");
-  const network = isLocal || addresses === "" ? "" : `, or check the network to ${addresses}`;
   return [
-    ...(silent.length === 0 ? [] : [`${suggestStart(silent.map(nodeName), isLocal)}${network}`]),
+    ...(silent.length === 0 ? [] : [suggestStart(view, silent, addresses)]),
     ...(full.length === 0 ? [] : [`free some space on ${full.map(nodeName).join(", ")}`]),
   ].join("; ");
 }
 
 function findMember(node: Node, raft: RaftSummary): RaftMemberInfo | undefined {
   return raft.members?.find(({ nodeId }) => nodeId === node.id);
-}
-
-/** `skein start` works only in a local cluster. Separate machines are started by their owner. */
-function suggestStart(names: readonly string[], isLocal: boolean): string {
-  return isLocal ? `skein start ${names.join(" ")}` : `start ${names.join(", ")}`;
 }
 
 /** Lists the voters that do not respond: "; missing: manager-2 (127.0.1.2:2377) for 12 s, …" */
@@ -190,10 +180,7 @@ function missingMembers(nodes: readonly Node[], raft: RaftSummary): string {
   return `; missing: ${shown.join(", ")}`;
 }
 
-function nodeProblems(
-  node: Node,
-  { view, raft, isLocal = true }: ClusterProblemInput,
-): readonly ClusterProblem[] {
+function nodeProblems(node: Node, { view, raft }: ClusterProblemInput): readonly ClusterProblem[] {
   if (node.status.state === "ready")
     return [
       ...faultProblems(node, IDENTITY_CHECK, "node-copied"),
@@ -221,7 +208,7 @@ function nodeProblems(
   const why = node.status.message === "" ? "" : `: ${node.status.message}`;
   const first = node.status.message.startsWith(KEEPS_EXITING)
     ? `run skein status on ${name}`
-    : suggestStart([name], isLocal);
+    : suggestStart(view, [node]);
   return [
     {
       ...aboutNode("node-down", node),
@@ -292,7 +279,7 @@ export function findRotationProblems(view: ClusterView): readonly ClusterProblem
     {
       ...aboutCluster("root-rotation-blocked"),
       problem: `the old root certificate is trusted until certificates are renewed on ${names}`,
-      remedy: `start ${names}, or remove nodes that are permanently lost: docker node rm --force`,
+      remedy: `${suggestStart(view, down)}, or remove lost nodes: skein node rm --force NODE`,
     },
   ];
 }

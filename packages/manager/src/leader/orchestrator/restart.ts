@@ -22,6 +22,7 @@ import { DRAIN_OVERLAP_MS_MAX } from "../../limits.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import { findReplacementHoldDeadline } from "../../store/outage.ts";
+import { isStoppedLocally, LOCAL_STOP_REASON } from "../scheduler/local-stop.ts";
 import { findPreOutageTask } from "./fallback.ts";
 import type { FillSlotItem, SetDesiredStateItem } from "./fill-item.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
@@ -80,9 +81,15 @@ function planSuccessor(
   context: ControllerContext,
   service: Service,
   { slot, task, others }: SlotState,
-  { reason, retry, startFirst, suspicion }: Extract<SlotDecision, { readonly kind: "replace" }>,
+  {
+    reason: cause,
+    retry,
+    startFirst,
+    suspicion,
+  }: Extract<SlotDecision, { readonly kind: "replace" }>,
 ): FillSlotItem {
   const { view, now, newId } = context;
+  const reason = isStoppedLocally(view, task) ? LOCAL_STOP_REASON : cause;
   const successor = { taskId: taskId(newId()), failures: retry?.failures ?? 0, reason };
   if (startFirst) {
     const servesUntil = addStoreTime(now, DRAIN_OVERLAP_MS_MAX);

@@ -14,6 +14,7 @@
  */
 
 import { compareIds, type ServiceId } from "@skein/common/ids";
+import { isLocalNode, type Node } from "@skein/common/model/node";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
@@ -28,6 +29,7 @@ import { VolumePlacer } from "../volumes/placement.ts";
 import { explainSetHold } from "../volumes/sets/holds.ts";
 import { AwaitedNodes } from "./awaited-nodes.ts";
 import { explainDependencyWait } from "./dependencies.ts";
+import { awaitsLocalNode } from "./local-stop.ts";
 import { getNodeLoadCache } from "./node-cache.ts";
 import { isTaskActive } from "./node-info.ts";
 import { getPlacementSpec } from "./pipeline.ts";
@@ -118,13 +120,15 @@ function place(
   group: TaskGroup,
   leftOver: Map<string, TaskGroup>,
 ): readonly TaskPlacement[] {
-  const key = `${group.first.serviceId}/${group.first.taskIndex}`;
+  const staysLocal = awaitsLocalNode(tracker.view, group.first);
+  const admits = (node: Node): boolean => isLocalNode(node) && group.admits?.(node) !== false;
+  const key = `${group.first.serviceId}/${group.first.taskIndex}/${staysLocal}`;
   const known = leftOver.get(key);
   const isPinned = group.first.pinnedTo !== undefined;
   const isKnownFull = known !== undefined && !isPinned;
   const { placements, left } = isKnownFull
     ? { placements: [], left: group.tasks }
-    : scheduleTaskGroup(tracker, group);
+    : scheduleTaskGroup(tracker, staysLocal ? { ...group, admits } : group);
   if (left.length > 0) leftOver.set(key, { ...group, tasks: [...(known?.tasks ?? []), ...left] });
   return placements;
 }
@@ -153,7 +157,11 @@ function groupTasks({ view }: ControllerContext, pending: readonly Task[]): read
   for (const task of pending) {
     if (!isSchedulable(task)) continue;
     const groups = byService.get(task.serviceId);
-    const group = groups?.find(({ first }) => first.taskIndex === task.taskIndex);
+    const group = groups?.find(
+      ({ first }) =>
+        first.taskIndex === task.taskIndex &&
+        awaitsLocalNode(view, first) === awaitsLocalNode(view, task),
+    );
     if (group !== undefined) {
       group.tasks.push(task);
       if (task.stateSince < group.since) group.since = task.stateSince;

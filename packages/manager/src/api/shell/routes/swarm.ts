@@ -145,25 +145,34 @@ const storeKeyRotate = linearizable(async (backend) => {
   return errorReply(503, "store-key-kept", `Cannot replace the store key: ${rotated.error}`);
 });
 
-/** Docker's text, including the trailing space. */
+/** Docker's texts, including the trailing spaces. */
 const LEAVING_MANAGER =
   "You are attempting to leave the swarm on a node that is participating as a manager. ";
-const LAST_MANAGER = "Removing the last manager erases all current state of the swarm. ";
+const LAST_MANAGER =
+  "Removing the last manager erases all current state of the swarm. " +
+  "Use `--force` to ignore this message. ";
+const INACCESSIBLE = "Without a Raft quorum your swarm will be inaccessible. ";
+const LOST_CONSENSUS =
+  "The only way to restore a swarm that has lost consensus is to reinitialize it with " +
+  "`--force-new-cluster`. Use `--force` to suppress this message.";
 const swarmLeave: ApiHandler = async (backend, request) => {
   if (backend.config.local) {
     const reason = "this node belongs to a local cluster\nRun: skein down";
     return errorReply(501, "unsupported", `Cannot leave the swarm: ${reason}`);
   }
   if (!isTruthyParameter(getParameter(request, "force"))) {
-    const { voters } = backend.status().quorum;
-    const what = voters <= 1 ? LAST_MANAGER : quorumText(voters);
-    return errorReply(503, "manager-leaves", `${LEAVING_MANAGER}${what}${FORCE}`);
+    const { voters, contact } = backend.status().quorum;
+    // As in Docker, this warning is added only if the other managers are too few.
+    const loss =
+      contact > quorumSize(voters)
+        ? ""
+        : `Removing this node leaves ${contact - 1} managers out of ${voters}. ${INACCESSIBLE}`;
+    const what = voters <= 1 ? LAST_MANAGER : `${loss}${LOST_CONSENSUS}`;
+    return errorReply(503, "manager-leaves", `${LEAVING_MANAGER}${what}`);
   }
   if ((await backend.leave?.()) === true) return empty();
   return errorReply(503, "manager-alone", `Cannot leave the swarm: ${NOT_STARTED_HERE}`);
 };
-
-const FORCE = "Use `--force` to ignore this message. ";
 
 /** Only `--force-new-cluster` is accepted: the last resort when a majority of managers is lost. */
 const swarmInit: ApiHandler = async (backend, request) => {
@@ -201,15 +210,6 @@ const swarmInit: ApiHandler = async (backend, request) => {
 
 const NOT_STARTED_HERE =
   "this manager was not started by this node's worker\nRestart skein-worker first.";
-
-function quorumText(voters: number): string {
-  return (
-    `Removing this node leaves ${voters - 1} managers out of ${voters}. ` +
-    "Without a Raft quorum your swarm will be inaccessible. " +
-    "The only way to restore a swarm that has lost consensus is to reinitialize it with " +
-    "`--force-new-cluster`. "
-  );
-}
 
 /** Decides a `/ca` request that a follower passed on. The server admits only managers here. */
 const ca: ApiHandler = async (backend, request) => {

@@ -1,0 +1,31 @@
+/**
+ * Remedies that must run on a node's own machine. They depend on the node alone, not on the manager
+ * that responds: the reader may be on any machine.
+ */
+import { isLocalNode, type Node } from "@skein/common/model/node";
+import { nodeName } from "../../store/node-name.ts";
+import type { ClusterView } from "../../store/view.ts";
+
+/** Says where a command for local nodes runs, if the cluster has other machines. */
+export function suggestLocalCommand(view: ClusterView, command: string): string {
+  return view.nodes.list().every(isLocalNode)
+    ? command
+    : `on the machine of skein up, run: ${command}`;
+}
+
+/** `addresses` are where to check the network to servers, which their owner starts. */
+export function suggestStart(view: ClusterView, nodes: readonly Node[], addresses = ""): string {
+  const cluster = view.nodes.list().filter(isLocalNode);
+  if (cluster.length === 0) {
+    const network = addresses && `, or check the network to ${addresses}`;
+    return `start ${nodes.map(nodeName).join(", ")}${network}`;
+  }
+  const names = nodes.filter(isLocalNode).map(nodeName).join(" ");
+  // `skein start` fails after `skein down`.
+  const isDown = cluster.every(({ status }) => status.state === "down");
+  const local = suggestLocalCommand(view, isDown ? "skein up --detach" : `skein start ${names}`);
+  const joined = nodes
+    .filter((node) => !isLocalNode(node))
+    .map((node) => `on ${nodeName(node)}, check the network and run: skein join`);
+  return (names === "" ? joined : [local, ...joined]).join("; ");
+}

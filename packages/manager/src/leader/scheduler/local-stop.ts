@@ -1,0 +1,27 @@
+/**
+ * `skein down` starts nothing on the machines that have joined. The replacement of a task that a
+ * local node stopped goes only to a local node, so it is pending until the next `skein up`.
+ *
+ * The leader decides this, because it may be a joined manager that outlives the local nodes. Only
+ * the slot's reason records it, until the slot's next replacement. There is nothing to undo.
+ */
+import { isLocalNode } from "@skein/common/model/node";
+import { slotKey, type Task } from "@skein/common/model/task";
+import type { ClusterView } from "../../store/view.ts";
+
+/** Stored in slots. If the text changes, tasks that wait across an upgrade may go to any node. */
+export const LOCAL_STOP_REASON = "its local node was stopped";
+
+/** If no leader heard of the stop, the node reports later that it has shut a wanted task down. */
+export function isStoppedLocally(view: ClusterView, task: Task | undefined): boolean {
+  const node = task?.nodeId && view.nodes.get(task.nodeId);
+  if (!node || !isLocalNode(node)) return false;
+  const isShutDown = task.status.state === "shutdown" && task.desired === "running";
+  return isShutDown || node.status.cause === "stopped";
+}
+
+/** Removing all local nodes ends the wait, for example after `skein down --purge`. */
+export function awaitsLocalNode(view: ClusterView, { serviceId, slot }: Task): boolean {
+  const isStopped = view.slots.get(slotKey(serviceId, slot))?.reason === LOCAL_STOP_REASON;
+  return isStopped && view.nodes.list().some(isLocalNode);
+}
