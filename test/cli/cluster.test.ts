@@ -407,6 +407,7 @@ describe("a local cluster", function () {
     await done(["service", "update", "-d", "--env-add", "RUN=3", "dump"]);
     const all = /^dump\.\S+ +\| run 1\nupload\.\S+ +\| run 2\ndump\.\S+ +\| run 3\n$/;
     await shows(all, ["logs", "--since", "1h", "-i", "--grep", "^RUN", "nightly"]);
+    expect(await done(["ps", "nightly"])).to.match(/ dump\.[^]* upload\./);
     await done(["rm", "dump", "upload"]);
     await shows(/^run 1\nnoise\nrun 2\nnoise\n$/, [
       "logs",
@@ -455,6 +456,26 @@ describe("a local cluster", function () {
       await refused(args, new RegExp(`port ${port}: it is in use on .* by pid ${process.pid} \\(`));
       foreign.close();
     }
+  });
+
+  it("merges the access logs of the nodes by time", async () => {
+    const port = await findFreePort();
+    const flags = ["-p", `${port}:3000`, "--label", "skein.http.access-log=json"];
+    const program = ["--", "node", join(ROOT, "examples/hello/server.js")];
+    await done(["run", "--name", "visited", ...flags, ...program]);
+    const nodes = listAt(JSON.parse(await done(["node", "inspect", "manager-1", "worker-1"])));
+    const hosts = nodes.map((node) => textAt(node, "Status", "Addr"));
+    for (const [at, host] of [...hosts, ...hosts].entries()) {
+      await until(20_000, `${host} serves`, async () => {
+        const response = await fetch(`http://${host}:${port}/visit-${at}`).catch(() => undefined);
+        return (await response?.text())?.startsWith("Hello") || undefined;
+      });
+      // Two requests of one millisecond have no order.
+      const servedAt = Date.now();
+      await until(1000, "the clock moves", async () => Date.now() > servedAt || undefined);
+    }
+    await shows(/visit-0[^]*visit-1[^]*visit-2[^]*visit-3/, ["logs", "--access", "visited"]);
+    await remove("visited");
   });
 
   it("refuses names that are taken or unknown", async () => {

@@ -18,7 +18,7 @@ export const REQUEST_TIMEOUT_MS = 30_000;
 export const REQUEST_RETRY_PAUSE_MS = 50;
 /** The largest API response that is read into memory. A list of all tasks fits. */
 export const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
-/** How long to wait for a failed program's last output, to show it beside the failure. */
+/** How long `status`, `doctor` and `top` wait for a program's last output. */
 export const LOG_TAIL_TIMEOUT_MS = 2000;
 /** `skein load` gives a request this long before it counts as unanswered. */
 export const LOAD_TEST_TIMEOUT_MS = 10_000;

@@ -2,7 +2,13 @@ import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { expect } from "chai";
 import * as fc from "fast-check";
-import { LOG_FRAME_BYTES_MAX, parseLogLine, readLogLines, type TaskLogLine } from "./log-frames.ts";
+import {
+  LOG_FRAME_BYTES_MAX,
+  parseLogLine,
+  readLogLines,
+  type TaskLogLine,
+  withRequestTime,
+} from "./log-frames.ts";
 
 function frame(text: string, stream: 1 | 2 = 1): Buffer {
   const header = Buffer.alloc(8);
@@ -68,5 +74,21 @@ describe("frames of logs", () => {
   it("are dropped if truncated", async () => {
     const cut = frame("half a line\n").subarray(0, 12);
     expect(await read([frame("whole\n"), cut])).to.have.length(1);
+  });
+});
+
+describe("the time of an access log line", () => {
+  const READ_AT = "2027-01-01T00:00:00.000000000Z";
+  const timeOf = (text: string) => withRequestTime(parseLogLine(`${READ_AT} ${text}`, false)).time;
+
+  it("is that of the request, in both formats", () => {
+    const combined = '::1 - [a:b] [02/Nov/2026:23:30:01 +0000] "GET /[1:2] HTTP/1.1" 200 12';
+    expect(timeOf(combined)).to.equal("2026-11-02T23:30:01.000000000Z");
+    const json = '{"time":"2026-11-02T23:30:01.250Z","client":"::1"}';
+    expect(timeOf(json)).to.equal("2026-11-02T23:30:01.250000000Z");
+  });
+
+  it("stays if the line has none", () => {
+    for (const text of ["", "cut 200 12", '{"time":"x"}']) expect(timeOf(text)).to.equal(READ_AT);
   });
 });

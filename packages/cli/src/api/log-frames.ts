@@ -2,6 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import { unescape as unescapeQuery } from "node:querystring";
 import { DELETED_TASK_ATTRIBUTE } from "@skein/common/api/log-frame";
+import { formatNanoTime } from "@skein/common/api/time";
 import { fail, ok, type Result } from "@skein/common/result";
 
 /** The longest frame of a log stream. Nodes cut lines at 64 KiB, so a longer frame is invalid. */
@@ -84,4 +85,14 @@ export function parseLogLine(line: string, isError: boolean): TaskLogLine {
     ...(deletedTask && { deletedTask: unescapeQuery(deletedTask) }),
     text: text.replace(/\r?\n$/, ""),
   };
+}
+
+/** The time at the start of a JSON line, or after the client and user of a combined one. */
+const REQUEST_TIME = /^\{"time":"(.*?)"|^\S+ - \S+ \[(.*?):(.*?)\]/;
+
+/** A node stamps a line of its access log when it reads it. The request's time is in the text. */
+export function withRequestTime(line: TaskLogLine): TaskLogLine {
+  const [, iso, day, clock] = REQUEST_TIME.exec(line.text) ?? [];
+  const atMs = Date.parse(iso ?? `${day} ${clock}`);
+  return Number.isNaN(atMs) ? line : { ...line, time: formatNanoTime(`${atMs}000000`) };
 }

@@ -1,5 +1,9 @@
+import { Readable } from "node:stream";
+import { encodeStreamFrame } from "@skein/common/api/log-frame";
+import { fail, ok } from "@skein/common/result";
 import { expect } from "chai";
-import { pickErrorLine } from "./last-output.ts";
+import type { ApiClient } from "../../api/client.ts";
+import { pickErrorLine, waitForLastOutput } from "./last-output.ts";
 
 describe("the error line in a program's output", () => {
   const rows = {
@@ -39,4 +43,45 @@ describe("the error line in a program's output", () => {
   for (const [name, { output, line }] of Object.entries(rows)) {
     it(`is found for ${name}`, () => expect(pickErrorLine(output)).to.equal(line));
   }
+});
+
+describe("waiting for a task's last output", () => {
+  const respond = (stream: "stderr" | "system-error", text: string) => {
+    const frames = [Buffer.from(encodeStreamFrame(stream, Buffer.from(`${text}\n`)))];
+    return ok(Object.assign(Readable.from(frames), { statusCode: 200 }));
+  };
+  const output = () => respond("stderr", "com.docker.swarm.task.id=t Address already in use");
+  const silentNode = () =>
+    respond("system-error", "Error grabbing logs: for the following reasons: pi is silent");
+  const timeout = () => fail({ status: 0, message: "request timed out" });
+
+  async function read(...responses: unknown[]) {
+    const api = { call: async () => ok([]), stream: async () => responses.shift() };
+    const { write } = process.stderr;
+    let printed = "";
+    process.stderr.write = (text: string | Uint8Array) => {
+      printed += String(text);
+      return true;
+    };
+    try {
+      return { lines: await waitForLastOutput(api as unknown as ApiClient, "web", "t"), printed };
+    } finally {
+      process.stderr.write = write;
+    }
+  }
+
+  it("asks again if the manager or the node is too slow", async () => {
+    const expected = { lines: ["Address already in use"], printed: "" };
+    expect(await read(timeout(), silentNode(), output())).to.deep.equal(expected);
+  });
+
+  it("says that the log could not be read, and why", async () => {
+    expect(await read(timeout(), timeout(), silentNode())).to.deep.equal({
+      lines: [],
+      printed:
+        "The log could not be read: pi is silent\nTo see why the task ended, run: skein logs t\n",
+    });
+    const { printed } = await read(silentNode(), timeout(), timeout());
+    expect(printed).to.match(/^The log could not be read: .*\(request timed out\)\nTo see why/);
+  });
 });

@@ -1,24 +1,42 @@
 /** The last output of a failed program, to show beside the failure. Reading it never throws. */
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { errorMessage } from "@skein/common/error-message";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { LOG_TAIL_TIMEOUT_MS } from "../../limits.ts";
 import { removeColours } from "../../output/terminal.ts";
 import { listTasks } from "../shared/requests.ts";
-import { colours, print } from "../shared/target.ts";
-import { streamLogs } from "./logs.ts";
+import { colours, print, printNotice } from "../shared/target.ts";
+import { isNotice, streamLogs } from "./logs.ts";
 
 /** Enough for a Node.js error and its stack of ten calls. */
 const LINES = 20;
 
-/** Output of `task`, or else of the service's task that ended last, oldest line first. */
-export async function fetchLastOutput(
+/** A manager gives a silent node 5 s, which a machine under load can miss. So it is asked again. */
+const ATTEMPTS_MAX = 3;
+/** How long one such attempt waits for the manager. */
+const ATTEMPT_TIMEOUT_MS = 15_000;
+
+/** For a command whose next step depends on the output. Prints a notice if some is missing. */
+export async function waitForLastOutput(
   api: ApiClient,
   service: string,
   task?: string,
 ): Promise<readonly string[]> {
+  for (let attempt = 1; ; attempt += 1) {
+    const { lines, notice } = await fetchLastOutput(api, service, ATTEMPT_TIMEOUT_MS, task);
+    if (notice === "") return lines;
+    if (attempt < ATTEMPTS_MAX) continue;
+    printNotice(`${notice}\nTo see why the task ended, run: skein logs ${task ?? service}`);
+    return lines;
+  }
+}
+
+/** Output of `task`, or else of the service's task that ended last, oldest line first. */
+async function fetchLastOutput(api: ApiClient, service: string, timeoutMs: number, task?: string) {
   const lines: string[] = [];
+  let failure = "";
   const what = "read logs";
   try {
     const ended = (await listTasks(api, [`service=${service}`], what))
@@ -31,14 +49,16 @@ export async function fetchLastOutput(
       tail: String(LINES),
       ...(last && { deleted: "1" }),
     };
-    const options = { query, what, timeoutMs: LOG_TAIL_TIMEOUT_MS };
-    for await (const line of streamLogs(api, last ?? service, options)) {
-      lines.push(removeColours(line.text));
+    for await (const line of streamLogs(api, last ?? service, { query, what, timeoutMs })) {
+      if (isNotice(line)) failure = line.text;
+      else lines.push(removeColours(line.text));
     }
-  } catch {
-    // The failure is still reported, without the output.
+  } catch (error) {
+    failure = errorMessage(error);
   }
-  return lines.slice(-LINES);
+  // Only the cause is of use here, without the preamble and the remedy around it.
+  const cause = failure.replace(/^(Cannot read logs|.* following reasons): |\n.*/g, "");
+  return { lines: lines.slice(-LINES), notice: cause && `The log could not be read: ${cause}` };
 }
 
 /** With a task history of 1, an ended task is deleted as soon as it is replaced. */
@@ -70,7 +90,9 @@ export async function printProblems(
   const errorLines = await Promise.all(
     problems.map(async (problem) => {
       if (!problem.failures) return "";
-      return pickErrorLine(await fetchLastOutput(api, problem.object.replace("service ", "")));
+      const service = problem.object.replace("service ", "");
+      const { lines, notice } = await fetchLastOutput(api, service, LOG_TAIL_TIMEOUT_MS);
+      return pickErrorLine(lines) || notice;
     }),
   );
   for (const [index, problem] of problems.entries()) {

@@ -22,7 +22,7 @@ function addListVerbs(parent: SkeinCommand): void {
     .examples(`${self} ls`, `${self} ls --filter name=web`)
     .run(listServices);
   const wanted = isShort ? "[service...]" : "<service...>";
-  addListFlags(parent.subcommand(`ps ${wanted}`, "List the tasks of services"))
+  addListFlags(parent.subcommand(`ps ${wanted}`, "List the tasks of services or stacks"))
     .option("--no-trunc", "Do not truncate IDs")
     .examples(`${self} ps web`, `${self} ps --filter desired-state=running web`)
     .run((names: string[], flags: ListFlags) => printTasksByOwner("service", names, flags));

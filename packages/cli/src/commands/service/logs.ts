@@ -3,25 +3,16 @@ import { once, setMaxListeners } from "node:events";
 import { setFlagsFromString } from "node:v8";
 import { errorMessage } from "@skein/common/error-message";
 import { escapeJsonText } from "@skein/common/json";
-import { hasMessageCode } from "@skein/common/model/message-codes";
 import { InvalidArgumentError } from "commander";
 import { type ApiClient, parseErrorMessage } from "../../api/client.ts";
-import { readLogLines, type TaskLogLine } from "../../api/log-frames.ts";
+import { readLogLines, type TaskLogLine, withRequestTime } from "../../api/log-frames.ts";
 import { mergeLogs } from "../../api/merge-logs.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
 import { escapeLine, renderLine, renderProgramLine } from "../../output/terminal.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseCountFlag, parseTimeFlag } from "../shared/flag-parsers.ts";
-import {
-  buildFilterQuery,
-  callRoute,
-  connectApi,
-  getServiceName,
-  listTasks,
-  toCommandError,
-} from "../shared/requests.ts";
+import { connectApi, listTasks, toCommandError } from "../shared/requests.ts";
 import { CommandError, colours, type GlobalFlags, orFail } from "../shared/target.ts";
-import { fetchTaskNames } from "../shared/tasks.ts";
+import { expandStack, fetchTaskNames } from "../shared/tasks.ts";
 
 interface LogFlags extends GlobalFlags {
   readonly follow?: boolean;
@@ -84,7 +75,9 @@ export async function printLogs(given: string | readonly string[], flags: LogFla
   const query = buildLogQuery(flags, what);
   const api = await connectApi(flags, what);
   const names = new Set<string>();
-  for (const name of [given].flat()) for (const one of await expandStack(api, name)) names.add(one);
+  for (const name of [given].flat()) {
+    for (const one of await expandStack(api, name, what)) names.add(one);
+  }
   const show =
     flags.raw === true || flags.json === true || flags.access === true
       ? undefined
@@ -94,7 +87,8 @@ export async function printLogs(given: string | readonly string[], flags: LogFla
   setMaxListeners(0, stop.signal);
   const streams = [...names].map(async function* (name) {
     for await (const line of streamLogs(api, name, { query, what, signal: stop.signal })) {
-      if (isNotice(line) || pattern?.test(line.text) !== false) yield line;
+      if (!isNotice(line) && pattern?.test(line.text) === false) continue;
+      yield flags.access === true ? withRequestTime(line) : line;
     }
   });
   try {
@@ -126,22 +120,8 @@ function buildLogQuery(flags: LogFlags, what: string): Record<string, string> {
   };
 }
 
-/** Returns the services of the stack `name`, or else `name`. A service of that name wins. */
-async function expandStack(api: ApiClient, name: string): Promise<readonly string[]> {
-  const service = await tryCallRoute(api, "GET /services/{id}", { id: name });
-  if (!service.ok && (service.error.status === 0 || hasMessageCode(service.error, "no-leader"))) {
-    throw toCommandError(service.error, `show the logs of ${name}`);
-  }
-  if (service.ok ? getServiceName(service.value) === name : service.error.status !== 404) {
-    return [name];
-  }
-  const query = buildFilterQuery([`label=com.docker.stack.namespace=${name}`], "list services");
-  const services = await callRoute(api, "GET /services", `show the logs of ${name}`, { query });
-  return services.length === 0 ? [name] : services.map(getServiceName);
-}
-
 /** True for the manager's own report of missing output. */
-function isNotice({ taskId, time }: TaskLogLine): boolean {
+export function isNotice({ taskId, time }: TaskLogLine): boolean {
   return taskId === "" && time === "";
 }
 

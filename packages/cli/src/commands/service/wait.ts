@@ -13,7 +13,7 @@ import { callRoute, listTasks, toCommandError } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 import { type FailedService, type FailureCause, suggestRemedy } from "./advice.ts";
 import { waitForCertificates } from "./certificates.ts";
-import { fetchLastOutput } from "./last-output.ts";
+import { waitForLastOutput } from "./last-output.ts";
 import { PortHint } from "./port-hint.ts";
 import { type EstimateOptions, RolloutEstimator } from "./rollout-fallback.ts";
 import { RolloutWatch, type WatchOptions, type WatchResult } from "./rollout-watch.ts";
@@ -245,7 +245,7 @@ async function failWithOutput(
   const update = FAILED_UPDATES[code];
   const hasEnded = code === "crash-loop" || code === "task-ended";
   const hasOutput = update !== undefined || (hasEnded && task?.Status.State !== "rejected");
-  const output = hasOutput ? await fetchLastOutput(api, id, taskId) : [];
+  const output = hasOutput ? await waitForLastOutput(api, id, taskId) : [];
   const problem = code === "wrong-address" ? problems.find(({ isFinal }) => isFinal) : undefined;
   const own = problem === undefined ? text : formatPortProblem(problem);
   const failure = rollback && !isRestored ? `${rollback.reason}, and then ${own}` : own;

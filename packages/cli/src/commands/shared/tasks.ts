@@ -3,6 +3,7 @@
  * `\_`.
  */
 import type { ApiTask } from "@skein/common/api/objects";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -18,6 +19,7 @@ import {
   getTaskSlot,
   listAtTime,
   listTasks,
+  toCommandError,
 } from "./requests.ts";
 import { type GlobalFlags, print, printJson, printNotice, printTable } from "./target.ts";
 
@@ -54,10 +56,30 @@ export async function printTasksByOwner(
   const api = await connectApi(flags, what);
   const filters: string[] = [];
   for (const name of names) {
-    const found = await callRoute(api, `GET /${noun}s/{id}`, what, { id: name });
-    filters.push(`${noun}=${found.ID}`);
+    for (const id of noun === "service" ? await expandStack(api, name, what) : [name]) {
+      const found = await callRoute(api, `GET /${noun}s/{id}`, what, { id });
+      filters.push(`${noun}=${found.ID}`);
+    }
   }
   await printTaskTable(api, filters, flags);
+}
+
+/** Returns the services of the stack `name`, or else `name`. A service of that name wins. */
+export async function expandStack(
+  api: ApiClient,
+  name: string,
+  what: string,
+): Promise<readonly string[]> {
+  const service = await tryCallRoute(api, "GET /services/{id}", { id: name });
+  if (!service.ok && (service.error.status === 0 || hasMessageCode(service.error, "no-leader"))) {
+    throw toCommandError(service.error, what);
+  }
+  if (service.ok ? getServiceName(service.value) === name : service.error.status !== 404) {
+    return [name];
+  }
+  const query = buildFilterQuery([`label=com.docker.stack.namespace=${name}`], what);
+  const services = await callRoute(api, "GET /services", what, { query });
+  return services.length === 0 ? [name] : services.map(getServiceName);
 }
 
 /** `filters` holds words like "service=<id>" or "node=<id>". Those of `--filter` are added. */
