@@ -9,6 +9,12 @@ import { count, type Decoded, id, shortText, text } from "../schema.ts";
 /** Docker's CLI and ours put this label on the objects of a stack. */
 export const STACK_LABEL = "com.docker.stack.namespace";
 
+/** Returns why `name` cannot be the name of a stack. */
+export function validateStackName(name: string): string | undefined {
+  if (/^[a-z0-9][a-z0-9_-]{0,40}$/.test(name)) return undefined;
+  return "the name must be 1 to 41 lower-case letters, digits, - and _";
+}
+
 /** A config or secret that was made for a revision; it stays while a kept revision uses it. */
 export const stackFileSchema = v.object({
   kind: v.picklist(["configs", "secrets"]),

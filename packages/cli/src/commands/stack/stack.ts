@@ -2,7 +2,7 @@
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
 import { escapeDollars } from "@skein/common/compose/interpolate";
 import { mapAt } from "@skein/common/compose/tree";
-import { STACK_LABEL } from "@skein/common/model/stack";
+import { STACK_LABEL, validateStackName } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
 import { Option } from "commander";
 import { stringify } from "yaml";
@@ -222,6 +222,11 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   const loaded = load(flags, `deploy stack ${given ?? ""}`.trim());
   const name = given ?? loaded.name;
   const what = `deploy stack ${name}`;
+  const invalid = validateStackName(name);
+  if (invalid !== undefined) {
+    const remedy = "Give it a name, as in skein deploy myapp, or set name: in the Compose file.";
+    throw new CommandError(`Cannot ${what}: ${invalid}\n${remedy}`);
+  }
   const api = await connectApi(flags, what);
   const session = { api, flags, what };
   await checkAbsoluteBinds(session, { ...loaded, name }, flags.detach === true);

@@ -13,6 +13,7 @@ import { apiError, badRequest, type Checked } from "@skein/common/api/api-error"
 import { readComposeStack } from "@skein/common/compose/stack";
 import { type ComposeDiagnostic, isMap, type YamlTree } from "@skein/common/compose/tree";
 import { stackId } from "@skein/common/ids";
+import { validateStackName } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
 import type { CommandOf } from "../../store/command.ts";
 import { pinComposeImages } from "../find-image.ts";
@@ -42,9 +43,8 @@ export function planStackDeployment(
   context: StackContext,
 ): Checked<StackDeployment> {
   const what = `Cannot deploy stack ${request.name}`;
-  if (!/^[a-z0-9][a-z0-9_-]{0,40}$/.test(request.name)) {
-    return badRequest(`${what}: the name must be 1 to 41 lower-case letters, digits, - and _`);
-  }
+  const invalid = validateStackName(request.name);
+  if (invalid !== undefined) return badRequest(`${what}: ${invalid}`);
   const read = readComposeStack(request.compose);
   if (!read.ok) {
     const lines = read.error.map(({ path, reason }) => `\n  ${path}: ${reason}`);
