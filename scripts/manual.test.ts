@@ -1,6 +1,8 @@
 /** Checks the manual against the code. test/cli/full/manual.test.ts runs its examples. */
 import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { HELP_FOOTER } from "@skein/cli/commands/help/first-help";
+import { GUESSES } from "@skein/cli/commands/help/guesses";
 import { createProgram } from "@skein/cli/program";
 import { expect } from "chai";
 import { require as requireSource } from "tsx/cjs/api";
@@ -49,6 +51,14 @@ describe("the manual", () => {
       "ls has no option -z",
       "node has no command eject",
     ]);
+  });
+
+  it("finds only real commands in the first help and in the hints for guesses", () => {
+    // A hint with `$1` depends on the guess, and has its own tests.
+    const texts = [HELP_FOOTER, ...Object.values(GUESSES).filter((hint) => !hint.includes("$"))];
+    const lines = texts.join("\n").match(/skein [^,:\n]*?(?=[,:]|\.?$| &&)/gm) ?? [];
+    expect(lines.length).to.be.above(30);
+    expect(usageErrors(`\`\`\`sh\n${lines.join("\n")}\n\`\`\``)).to.deep.equal([]);
   });
 
   it("uses only commands and options that exist", () => {

@@ -34,6 +34,7 @@ export function findUsageError(program: Command, args: readonly string[]): strin
   for (let at = 0; at < args.length; at += 1) {
     const arg = args[at] ?? "";
     if (arg === "--" || arg === "--help") return undefined;
+    if (arg === "help" && args[at + 1] === "--all") return undefined;
     if (arg.startsWith("-")) {
       const options = findOptions(command, arg);
       if (options.includes(undefined)) return `${command.name()} has no option ${arg}`;

@@ -30,7 +30,7 @@ describe("a command line", function () {
     },
     {
       args: ["history", "web"],
-      reason: /'history'.*\nRun: skein service history\nRun: skein stack history$/,
+      reason: /'history'\nUse skein service history SERVICE, or skein stack history STACK\.$/,
     },
     {
       args: ["up", "--foo"],
@@ -40,8 +40,12 @@ describe("a command line", function () {
       args: ["volume", "create", "data"],
       reason: /'create'\nUse docker volume create on the volume's node\.$/,
     },
-    { args: ["--cluster", "two", "secret", "ps"], reason: /'ps'.*\nRun: skein secret --help$/ },
-    { args: ["up", "--manager", "3"], reason: /Did you mean --managers\?/ },
+    {
+      args: ["--cluster", "two", "secret", "ps"],
+      reason: /secret: unknown command 'ps'\nDid you mean ls\?$/,
+    },
+    { args: ["services"], reason: /'services'\nRun: skein ls$/ },
+    { args: ["up", "--manager", "3"], reason: /'--manager'\nDid you mean --managers\?$/ },
     {
       args: ["up", "--managers", "three"],
       reason: /'three' is invalid. it must be a non-negative integer/,
@@ -49,7 +53,10 @@ describe("a command line", function () {
     { args: ["up", "--restart-after", "10"], reason: /a duration such as 10s/ },
     { args: ["kill"], reason: /^Cannot run skein kill: missing required argument 'node\|task'/ },
     { args: ["run", "-p", "99999:1", "--", "x"], reason: /99999 is not a port/ },
-    { args: ["service", "update", "--env", "A=1", "web"], reason: /unknown option '--env'/ },
+    {
+      args: ["service", "update", "--env", "A=1", "web"],
+      reason: /unknown option '--env'\nUse --env-add <NAME=value>\.$/,
+    },
     { args: ["node", "update", "--availability", "gone", "x"], reason: /active, pause, drain/ },
     { args: ["status", "extra"], reason: /too many arguments/ },
   ];
@@ -82,6 +89,29 @@ describe("a command line", function () {
   for (const { args, reason } of refused) {
     it(`skein ${args.join(" ")}`, async () => expectError(await shell.skein(args), reason));
   }
+
+  for (const args of [[], ["help"], ["--help"]]) {
+    it(`${["skein", ...args].join(" ")} shows one screen of help`, async () => {
+      const { code, out } = await shell.skein(args);
+      const rows = out.trimEnd().split("\n");
+      expect(rows).to.have.length.at.most(40);
+      expect(rows.filter((row) => row.length > 80)).to.deep.equal([]);
+      expect(out).to.match(/^Examples.*\n {2}skein run \.\n[^]*^Add a machine/m);
+      expect(code).to.equal(0);
+    });
+  }
+
+  it("lists every command and global option with help --all", async () => {
+    const { code, out } = await shell.skein(["help", "--all"]);
+    expect(out).to.match(/--state-dir[^]*^ {2}force-new-cluster [^]*^Add a machine/m);
+    expect(code).to.equal(0);
+  });
+
+  it("says how to name a stack whose directory's name does not do", async () => {
+    const cwd = makeDirectory(shell.home, "가게");
+    writeFileSync(join(cwd, "compose.yml"), "services: {web: {image: host, command: [x]}}");
+    expectError(await shell.skein(["deploy"], { cwd }), /stack 가게: .*\n.*skein deploy myapp/);
+  });
 
   it("reports a missing cluster even without a home directory", async () => {
     const env = { HOME: "" };

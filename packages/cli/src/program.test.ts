@@ -1,5 +1,8 @@
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
+import { CommanderError } from "commander";
+import { HELP_LAYOUT } from "./commands/help/groups.ts";
+import { findHint } from "./commands/help/guesses.ts";
 import { flattenCommands, getCommandPath } from "./commands/shared/command.ts";
 import { createProgram } from "./program.ts";
 
@@ -43,10 +46,107 @@ describe("the skein program", () => {
     expect(undescribed).to.deep.equal([]);
   });
 
-  it("lists every command in a group, the common ones first", () => {
-    const headings = program.helpInformation().match(/^\S.*:$/gm);
+  it("lists every command in a group, the common ones first", async () => {
+    const help = (await createProgram()).configureHelp(HELP_LAYOUT).helpInformation();
+    const headings = help.match(/^\S.*:$/gm);
     expect(headings?.slice(0, 2)).to.deep.equal(["Options:", "Common commands:"]);
     expect(headings).not.to.include("Commands:");
+  });
+
+  it("has a first help of about 25 commands that exist", () => {
+    const rows = program.helpInformation().match(/^ {2}\S.*?(?= {2})/gm) ?? [];
+    const names = rows.flatMap((row) => row.trim().split(", "));
+    expect(names.length).to.be.within(20, 27);
+    expect(program.commands.map((command) => command.name())).to.include.members(names);
+  });
+
+  describe("the hint for a guess", () => {
+    /** Parses the line without running it. */
+    async function hintFor(line: string): Promise<string | undefined> {
+      const root = await createProgram(line.split(" "));
+      let command = root;
+      for (const parent of flattenCommands(root)) {
+        parent.hook("preSubcommand", (_parent, child) => {
+          command = child;
+        });
+      }
+      root.hook("preAction", () => expect.fail(`${line} is valid`));
+      const error = await root.parseAsync(line.split(" "), { from: "user" }).catch((e) => e);
+      expect(error, line).to.be.instanceOf(CommanderError);
+      return findHint(root, command, error.message.replace("error: ", ""));
+    }
+
+    const guesses: Readonly<Record<string, string>> = {
+      "skein swarm join-token worker": "token, node add, node join pi, swarm token, machine add",
+      "skein deploy": "compose, compose up -d, compose -f a.yml up, apply -f a.yml, up --build",
+      "skein stack rm STACK": "compose down -v, compose -f a.yml down, stack down shop",
+      "skein logs STACK": "compose logs -f",
+      "skein stack config": "compose config",
+      "skein exec --help": "compose exec web ls, service exec web",
+      "skein restart --help": "service restart web, rollout restart web",
+      "skein service run": "compose run web ls",
+      "skein ls": "services, list, get services, get deployments",
+      "skein ps": "get pods, container ls, tasks",
+      "skein node ls": "nodes, get nodes, get node, node list",
+      "skein image ls": "images",
+      "skein rm NAME": "delete all, remove web",
+      "skein secret rm NAME": "secret delete key",
+      "skein explain": "describe pod web, show web",
+      "--availability drain": "drain pi, node drain pi",
+      "--availability pause": "cordon pi",
+      "skein rollback": "rollout undo web",
+      "skein status": "info, rollout status web",
+      "skein top": "stats, monit",
+      "skein timeline": "events, get events",
+      "skein install": "save, startup",
+      "skein build": "push app",
+      "skein image pull": "pull nginx",
+      "skein node promote": "promote pi",
+      "skein service create": "create nginx, run --image nginx",
+      "skein exec -it": "ssh web, run -it ubuntu, run -dit ubuntu",
+      "skein run": "start app.js -i 4, update --build . web, service create --bundle . host",
+      "skein update for": "run --env-rm A x, run --force x",
+      "--env-add": "update -e A=1 web, update -eA=1 web, service update --env=A=1 web",
+      "--publish-add": "update -p 80:80 web, update web --publish 80:80",
+      "--label-add": "update -l a=b web, node update --label a=b pi",
+      "--mount-add": "update -v a:/a web",
+      "--compose-file": "deploy -f a.yml",
+      "--limit-memory": "run -m 1g x, service update --memory 1g web",
+      "--json": "ls -o json, node ls --format json",
+      "Omit it": "ps -a, rm -f web",
+    };
+    for (const [hint, lines] of Object.entries(guesses)) {
+      it(`is ${hint} for ${lines}`, async () => {
+        for (const line of lines.split(", ")) expect(await hintFor(line), line).to.include(hint);
+      });
+    }
+
+    it("leads from every option that only run or only update has to a real one", async () => {
+      const flags = (name: string) => findCommand(`skein ${name}`)?.options.map((o) => o.long);
+      for (const [used, other] of [
+        ["run", "update"],
+        ["update", "run"],
+      ] as const) {
+        const own = flags(used) ?? [];
+        for (const flag of flags(other)?.filter((long) => !own.includes(long)) ?? []) {
+          const twin =
+            flag === "--host-add"
+              ? "--add-host"
+              : own.find((long) => long === `${flag}-add` || `${long}-add` === flag);
+          const hint = await hintFor(`${used} ${flag} x`);
+          const expected = new RegExp(
+            twin ?? "skein (run|update|service create)|--mount-add|--host-add",
+          );
+          expect(hint, `${used} ${flag}`).to.match(expected);
+        }
+      }
+    });
+
+    it("is missing where nothing true can be said", async () => {
+      for (const line of ["frobnicate", "network prune", "swarm list", "rm -v web", "up --foo"]) {
+        expect(await hintFor(line), line).to.equal(undefined);
+      }
+    });
   });
 
   it("groups the options of services, the general ones first", () => {

@@ -3,6 +3,7 @@
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { type Command, Option } from "commander";
 import { addArgumentHelp } from "./commands/help/arguments.ts";
+import { FIRST_HELP, HELP_FOOTER } from "./commands/help/first-help.ts";
 import { assignHelpGroups, HELP_LAYOUT } from "./commands/help/groups.ts";
 import { SkeinCommand } from "./commands/shared/command.ts";
 
@@ -25,13 +26,9 @@ export async function createRootCommand(modules: readonly AddCommands[]): Promis
   addArgumentHelp(program);
   assignHelpGroups(program);
   addGlobalOptions(program);
-  program.examples(
-    "skein up --detach",
-    "skein run --name web --replicas 3 -p 8080:3000 -- node server.js",
-    "skein kill leader",
-    "skein down",
-  );
-  return program;
+  // The other commands have copied the layout by now, so this applies only to the root.
+  program.configureHelp({ ...HELP_LAYOUT, formatHelp: () => FIRST_HELP });
+  return program.addHelpText("after", HELP_FOOTER);
 }
 
 /** Every command accepts these flags, so that their position does not matter. */

@@ -2,6 +2,8 @@
 
 import { errorMessage } from "@skein/common/error-message";
 import { type Command, CommanderError } from "commander";
+import { HELP_LAYOUT } from "./commands/help/groups.ts";
+import { findHint } from "./commands/help/guesses.ts";
 import { getCommandPath } from "./commands/shared/command.ts";
 import { CommandError } from "./commands/shared/target.ts";
 import { renderText } from "./output/terminal.ts";
@@ -10,9 +12,6 @@ import { renderText } from "./output/terminal.ts";
 const FAILED = 1;
 const USAGE_ERROR = 2;
 const BUG = 70;
-
-/** Volumes belong to one node, whose Docker API has these commands. */
-const DOCKER_VOLUME_VERBS = ["create", "prune"];
 
 const args = process.argv.slice(2);
 let program: Command;
@@ -32,6 +31,9 @@ export async function runProgram(
   process.once("beforeExit", unfinished);
   try {
     if (args.length === 0) return program.outputHelp();
+    if (findCommand() === program && /(help|-h) (--all|all|-a)$/.test(args.join(" "))) {
+      return program.configureHelp(HELP_LAYOUT).outputHelp();
+    }
     checkWorkingDirectory();
     await program.parseAsync(args, { from: "user" });
   } catch (error) {
@@ -46,7 +48,7 @@ function checkWorkingDirectory(): void {
   try {
     process.cwd();
   } catch {
-    const name = findCommandName();
+    const name = getCommandPath(findCommand());
     throw new CommandError(
       `Cannot run ${name}: the working directory no longer exists\nChange to another directory.`,
     );
@@ -59,7 +61,7 @@ function report(error: unknown): number {
     process.stderr.write(`${renderText(error.message)}\n`);
     return FAILED;
   }
-  const command = findCommandName();
+  const command = getCommandPath(findCommand());
   const message = renderText(errorMessage(error));
   process.stderr.write(`Cannot finish ${command}: ${message} (this is a bug in Skein)\n`);
   if (process.env["SKEIN_DEBUG"] !== undefined && error instanceof Error) {
@@ -72,40 +74,19 @@ function report(error: unknown): number {
 function reportUsage(error: CommanderError): number {
   // --help and --version end up here, after their text is printed.
   if (error.exitCode === 0) return 0;
-  const name = findCommandName();
   if (error.code === "commander.help") return USAGE_ERROR;
-  const reason = error.message
-    .replace(/^error: /, "")
-    .replace(/\s*\n\s*/g, " ")
-    .replace(/\.$/, "");
-  const [, verb = ""] = /^unknown command '(.*?)'/.exec(reason) ?? [];
-  const suggestions = suggestionsFor(name, verb);
-  const remedy = suggestions.length === 0 ? `Run: ${name} --help` : suggestions.join("\n");
-  process.stderr.write(`Cannot run ${name}: ${reason}\n${remedy}\n`);
+  const command = findCommand();
+  const name = getCommandPath(command);
+  // The parser may add a similar name, which is the worse hint if there is another.
+  const [text = "", similar] = error.message.split(/\n\((Did you mean .*)\)$/);
+  const reason = text.replace(/^error: |\.$/g, "").replace(/\s*\n\s*/g, " ");
+  const hint = findHint(program, command, reason) ?? similar ?? `Run: ${name} --help`;
+  process.stderr.write(`Cannot run ${name}: ${reason}\n${hint}\n`);
   return USAGE_ERROR;
 }
 
-/** Never suggests the same verb of another noun: `image prune` is not `volume prune`. */
-function suggestionsFor(command: string, verb: string): readonly string[] {
-  if (command === program.name()) return findCommandsByVerb(verb);
-  const isNodeLocal = command === "skein volume" && DOCKER_VOLUME_VERBS.includes(verb);
-  return isNodeLocal ? [`Use docker volume ${verb} on the volume's node.`] : [];
-}
-
-/**
- * Suggests up to two full commands for a bare verb: `skein node promote` for `promote`. Those of
- * volumes come last, since fewer users need them.
- */
-function findCommandsByVerb(verb: string): readonly string[] {
-  return program.commands
-    .filter((noun) => noun.commands.some((child) => child.name() === verb))
-    .sort((a, b) => Number(a.name() === "volume") - Number(b.name() === "volume"))
-    .slice(0, 2)
-    .map((noun) => `Run: skein ${noun.name()} ${verb}`);
-}
-
-/** Returns the full name of the deepest command in the arguments. */
-function findCommandName(): string {
+/** Returns the deepest command in the arguments. */
+function findCommand(): Command {
   let command = program;
   for (const [at, arg] of args.entries()) {
     // The value of an option before the command, as in `skein --cluster two volume rm`.
@@ -117,5 +98,5 @@ function findCommandName(): string {
     }
     command = next;
   }
-  return getCommandPath(command);
+  return command;
 }

@@ -1,6 +1,6 @@
 /** Decides what can follow a partly typed command line. */
 import type { Argument, Command, Option } from "commander";
-import { getCommandPath } from "../shared/command.ts";
+import { findOption, getCommandPath } from "../shared/command.ts";
 
 /** The kinds of objects whose names the cluster can list. */
 export type CompletableKind = "service" | "node" | "stack" | "network" | "secret" | "config";
@@ -113,7 +113,7 @@ function advance(position: Position, word: string): void {
     position.isPassedThrough = true;
   } else if (word.startsWith("-")) {
     const [flag, value] = word.split(/=(.*)/s);
-    const option = command.options.find(({ long, short }) => flag === long || flag === short);
+    const option = findOption(command, flag);
     if (option?.required !== true) return;
     if (value === undefined) position.pending = option;
     else options[option.attributeName()] = value;

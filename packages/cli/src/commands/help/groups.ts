@@ -1,6 +1,6 @@
 /** The layout of `--help`: which group each command and option is in, and in what order. */
 import { type Command, Help, type HelpConfiguration, type Option } from "commander";
-import { flattenCommands } from "../shared/command.ts";
+import { flattenCommands, hasServiceOptions } from "../shared/command.ts";
 
 const COMMAND_GROUPS: Readonly<Record<string, string>> = {
   "Common commands:": "up down status run deploy ls ps logs exec dashboard",
@@ -54,7 +54,7 @@ export const HELP_LAYOUT: HelpConfiguration = {
 export function assignHelpGroups(program: Command): void {
   for (const command of flattenCommands(program)) {
     if (command.commands.length > 0) command.helpCommand("help [command]", "Show a command's help");
-    if (!command.options.some(({ long }) => long === "--replicas")) continue;
+    if (!hasServiceOptions(command)) continue;
     for (const option of command.options) {
       const heading = OPTION_ORDER.find((name) => OPTION_GROUPS[name]?.test(option.long ?? ""));
       if (heading !== undefined) option.helpGroup(heading);

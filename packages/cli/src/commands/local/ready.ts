@@ -2,12 +2,11 @@
 
 import { accessSync, constants, realpathSync } from "node:fs";
 import { createServer } from "node:net";
-import { delimiter, dirname, join, relative } from "node:path";
+import { delimiter, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { explainEvenManagerCount } from "@skein/common/model/manager-count";
 import { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
-import { readPortMap } from "../../local/advertise.ts";
 import { type ClusterFile, toSocketPath } from "../../local/cluster-file.ts";
 import {
   type DashboardReach,
@@ -25,12 +24,13 @@ import {
   print,
   printJson,
   printNotice,
+  printText,
 } from "../shared/target.ts";
 import { printExposure } from "./exposure.ts";
 
 /** Contains only `skein`, so putting it on the PATH shadows no other command. */
 export const SKEIN_BIN_DIRECTORY = fileURLToPath(new URL("../bin", import.meta.url));
-const EXAMPLE = fileURLToPath(new URL("../../../examples/hello/server.js", import.meta.url));
+const EXAMPLE = fileURLToPath(new URL("../../../examples/hello", import.meta.url));
 const PORTS = Array.from({ length: 20 }, (_, at) => 8080 + at);
 
 const LINE_COLUMNS = 80;
@@ -86,9 +86,8 @@ export async function printClusterReady(
     const isWide = line.length + why.length > (process.stdout.columns || LINE_COLUMNS);
     print(`${line}${isWide ? "" : colours.dim(why)}`);
   }
-  const isOpen = readPortMap(stateDir, file) !== undefined;
-  for (const line of await nextCommands({ ...file, nodes }, isOpen)) print(`  ${line}`);
-  print("");
+  for (const line of await nextCommands({ ...file, nodes })) print(`  ${line}`);
+  printText("\nTo run a project of your own, in its directory: skein run .\n");
 }
 
 function printDashboard(
@@ -101,13 +100,12 @@ function printDashboard(
 }
 
 /** Suggests up to five commands, based on running services, free ports and installed tools. */
-async function nextCommands(file: ClusterFile, isOpen: boolean): Promise<readonly string[]> {
+async function nextCommands(file: ClusterFile): Promise<readonly string[]> {
   const list = await tryCallRoute(new ApiClient([toSocketPath(file.api)]), "GET /services");
   const services = list.ok ? list.value.map(getServiceName) : [];
   const port = await freePort();
-  const program = isOpen
-    ? `--bundle ${shellQuote(pathFrom(dirname(EXAMPLE)) || ".")} -- node server.js`
-    : `-- node ${shellQuote(pathFrom(EXAMPLE))}`;
+  // A bundle also reaches the machines that join later.
+  const program = `--bundle ${shellQuote(pathFrom(EXAMPLE) || ".")} -- node server.js`;
   const first = services.includes("web")
     ? ["skein service ls"]
     : [

@@ -1,5 +1,5 @@
 /** The command class, and helpers for help texts. */
-import { Command } from "commander";
+import { Command, type Option } from "commander";
 
 export class SkeinCommand extends Command {
   override createCommand(name?: string): SkeinCommand {
@@ -34,4 +34,13 @@ export function getCommandPath(command: Command): string {
 /** Returns the command and all its subcommands, parents first. */
 export function flattenCommands(command: Command): readonly Command[] {
   return [command, ...command.commands.flatMap(flattenCommands)];
+}
+
+/** True for the commands that take the options of a service. */
+export function hasServiceOptions(command: Command): boolean {
+  return findOption(command, "--replicas") !== undefined;
+}
+
+export function findOption(command: Command | undefined, flag = ""): Option | undefined {
+  return command?.options.find(({ long, short }) => flag === long || flag === short);
 }

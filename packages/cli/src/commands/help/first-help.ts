@@ -1,0 +1,42 @@
+/** The help of `skein` itself. With its footer it must fit a screen of 40 lines and 80 columns. */
+
+export const FIRST_HELP = `Usage: skein [options] [command]
+
+A cluster orchestrator with Docker Swarm's model, without Docker or root
+
+Cluster:
+  up, down           Start or stop a local cluster on this machine
+  status, dashboard  Show nodes, services and problems, here or in a browser
+  doctor, explain    Find out what is wrong, and why
+  node               List, drain and remove nodes
+  join, leave        Add this machine to another cluster, or take it out
+
+Services:
+  run                Run a project or a program as a service
+  deploy             Create or update a stack from a Compose file
+  ls, ps             List services, or their tasks
+  logs, exec         Show the logs of tasks, or run a command in one
+  update, rollback   Change a service, or go back to an earlier version
+  scale, restart     Set the number of replicas, or replace them one by one
+  rm                 Remove services
+  service            Create a service from a container image, and more
+
+Failures, on a local cluster:
+  demo, learn        Watch a failover, or run guided experiments
+  kill, start        Crash a node, and start it again
+
+Every command and global option: skein help --all
+One command, with examples:      skein COMMAND --help
+`;
+
+/** Also ends the help that lists every command. */
+export const HELP_FOOTER = `
+Examples, after skein up --detach:
+  skein run .
+  skein run --name web --replicas 3 -p 8080:3000 --bundle . -- node server.js
+  skein kill leader
+
+Add a machine (IP is this machine's address; each prints a line to run there):
+  skein up --detach --advertise-addr IP                  # to a local cluster
+  skein install && skein swarm init --advertise-addr IP  # on a first server
+  skein swarm join-token worker                          # later, on either`;
