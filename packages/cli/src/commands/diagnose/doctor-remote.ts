@@ -9,7 +9,6 @@ import {
 } from "@skein/common/api/status-response";
 import { explainEvenManagerCount, quorumSize } from "@skein/common/model/manager-count";
 import type { ApiClient } from "../../api/client.ts";
-import type { ClusterFile } from "../../local/cluster-file.ts";
 import { escapeLine } from "../../output/terminal.ts";
 import { plural } from "../../output/text.ts";
 import { defaultDataDirectory, findInstallation } from "../../server/paths.ts";
@@ -30,6 +29,7 @@ import {
   type LeaderlessNode,
   printLeaderlessTasks,
 } from "./leaderless-tasks.ts";
+import type { LocalCluster } from "./local-remedies.ts";
 import {
   checkFutureNode,
   checkNodes,
@@ -125,10 +125,7 @@ export async function diagnoseMachine(flags: DoctorFlags): Promise<void> {
   else printMachineFindings(machine);
 }
 
-export function checkLocalMachine(local: {
-  readonly stateDir: string;
-  readonly file: ClusterFile;
-}): Promise<MachineFindings> {
+export function checkLocalMachine(local: LocalCluster): Promise<MachineFindings> {
   return checkThisMachine(local.stateDir, { isKernelPlane: local.file.plane === "kernel" });
 }
 

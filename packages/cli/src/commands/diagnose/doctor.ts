@@ -12,7 +12,6 @@ import { killProcess } from "@skein/common/system/process/kill";
 import { ApiClient } from "../../api/client.ts";
 import { READY_POLL_MS } from "../../limits.ts";
 import {
-  type ClusterFile,
   compareByRoleAndName,
   type LocalClusterNode,
   toSocketPath,
@@ -41,7 +40,7 @@ import {
   printDiagnosis,
   summarizeQuorum,
 } from "./doctor-remote.ts";
-import { applyLocalRemedies } from "./local-remedies.ts";
+import { applyLocalRemedies, type LocalCluster } from "./local-remedies.ts";
 import { followsJoinedLeader } from "./status-text.ts";
 
 /** `doctor` reports a manager as frozen or stuck if it does not respond in this time. */
@@ -49,9 +48,7 @@ const DOCTOR_TIMEOUT_MS = 1000;
 /** `doctor` warns below this free space: a few log segments and a snapshot for eight managers. */
 const DISK_FREE_BYTES_LOW = 512 * 1024 * 1024;
 
-interface Local {
-  readonly stateDir: string;
-  readonly file: ClusterFile;
+interface Local extends LocalCluster {
   readonly managers: readonly LocalClusterNode[];
 }
 

@@ -17,9 +17,14 @@ const LAUNCHER_TIMEOUT_MS = 2000;
 
 const START_COMMAND = /skein start ([^,;]+)/;
 
+export interface LocalCluster {
+  readonly stateDir: string;
+  readonly file: ClusterFile;
+}
+
 /** Adds a lost address, and replaces `skein start` with the command that ends an experiment. */
 export async function applyLocalRemedies(
-  { stateDir, file }: { readonly stateDir: string; readonly file: ClusterFile },
+  { stateDir, file }: LocalCluster,
   flags: GlobalFlags,
   reported: readonly ClusterProblem[],
 ): Promise<readonly ClusterProblem[]> {

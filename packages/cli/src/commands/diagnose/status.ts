@@ -12,7 +12,7 @@ import { describeOwnNodeFailure } from "@skein/common/system/config/start-record
 import { pollUntil } from "@skein/common/system/poll";
 import type { ApiClient } from "../../api/client.ts";
 import { READY_POLL_MS } from "../../limits.ts";
-import { type ClusterFile, compareByRoleAndName } from "../../local/cluster-file.ts";
+import { compareByRoleAndName } from "../../local/cluster-file.ts";
 import { sendLauncherRequest } from "../../local/control.ts";
 import { findRunningDashboard } from "../../local/dashboard-process.ts";
 import { fetchManagerStatus } from "../../local/manager-status.ts";
@@ -37,7 +37,7 @@ import {
   printText,
 } from "../shared/target.ts";
 import { fetchLeaderlessTasks, printLeaderlessTasks } from "./leaderless-tasks.ts";
-import { applyLocalRemedies } from "./local-remedies.ts";
+import { applyLocalRemedies, type LocalCluster } from "./local-remedies.ts";
 import { formatNonManagerStatus, listOwnProblems } from "./non-manager-status.ts";
 import {
   describeServiceState,
@@ -51,11 +51,6 @@ const PROBLEMS_TIMEOUT_MS = 40 * READY_POLL_MS;
 const ELECTION_WAIT_MS = 3000;
 
 type StatusResponse = ManagerStatusResponse | NonManagerStatusResponse;
-
-interface Local {
-  readonly stateDir: string;
-  readonly file: ClusterFile;
-}
 
 export function addStatusCommand(program: SkeinCommand): void {
   program
@@ -126,7 +121,7 @@ async function status(flags: StatusFlags): Promise<void> {
 }
 
 /** In a local cluster every manager was queried, so a stale response means that none leads yet. */
-function isElecting(response: StatusResponse, local: Local | undefined): boolean {
+function isElecting(response: StatusResponse, local: LocalCluster | undefined): boolean {
   if (isNonManagerStatus(response) || !response.stale || followsJoinedLeader(response))
     return false;
   const { leader, quorum } = response;
@@ -136,7 +131,7 @@ function isElecting(response: StatusResponse, local: Local | undefined): boolean
 /** If the first manager reports stale state, the other local managers are queried. */
 async function fetchBestStatus(
   api: ApiClient,
-  local: Local | undefined,
+  local: LocalCluster | undefined,
   what: string,
 ): Promise<StatusResponse> {
   const first = await callRoute(api, "GET /skein/v1/status", what);
@@ -215,7 +210,7 @@ function serviceRow(service: StatusService, isStale: boolean): readonly string[]
 }
 
 /** Returns the problems that the launcher reports, or a warning that it is not running. */
-async function fetchLauncherNotices({ stateDir }: Local): Promise<readonly string[]> {
+async function fetchLauncherNotices({ stateDir }: LocalCluster): Promise<readonly string[]> {
   const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
   const response = await sendLauncherRequest(path, { do: "problems" }, PROBLEMS_TIMEOUT_MS);
   if (response?.ok === false) return [response.message.replace("\n", "\n  ")];
@@ -226,7 +221,7 @@ async function fetchLauncherNotices({ stateDir }: Local): Promise<readonly strin
   ];
 }
 
-function showWithoutManagers({ stateDir, file }: Local, flags: GlobalFlags): void {
+function showWithoutManagers({ stateDir, file }: LocalCluster, flags: GlobalFlags): void {
   const nodes = file.nodes.toSorted(compareByRoleAndName).map((node) => {
     const living = listLiveNodePids(stateDir, node);
     const pids = Object.entries(node.pids).filter(([, pid]) => living.includes(pid));

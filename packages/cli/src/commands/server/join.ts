@@ -161,17 +161,18 @@ async function prepareReturn(
   return isExpired;
 }
 
+async function hasLeader(api: ApiClient): Promise<boolean> {
+  const report = await fetchMachineReport(api, SELF_NODE_ID);
+  return report.ok && report.value.connected;
+}
+
 async function waitForLeader(api: ApiClient, skein: string): Promise<void> {
-  const isConnected = async () => {
-    const report = await fetchMachineReport(api, SELF_NODE_ID);
-    return report.ok && report.value.connected;
-  };
   const options = {
     timeoutMs: CLUSTER_READY_TIMEOUT_MS,
     intervalMs: MACHINE_POLL_MS,
     skipLateAttempt: true,
   };
-  if (await pollUntil(isConnected, options)) return;
+  if (await pollUntil(() => hasLeader(api), options)) return;
   throw new Error(
     "the node runs, but has no contact with the leader\n" +
       "Check that most managers run, and that no firewall blocks their ports. " +
@@ -194,8 +195,11 @@ async function leaveCluster(flags: LeaveFlags): Promise<void> {
     const query: Record<string, string> = flags.force === true ? { force: "1" } : {};
     const left = await api.call({ method: "POST", path: "/swarm/leave", query });
     if (!left.ok && left.error.code === "manager-leaves") {
+      const remedy = (await hasLeader(api))
+        ? `First run: skein node demote ${member.name}`
+        : "It cannot be demoted without a leader. Start the others, or run: skein leave --force";
       throw new Error(
-        `this machine is a manager\nFirst run: skein node demote ${member.name}\n` +
+        `this machine is a manager\n${remedy}\n` +
           "With --force the others keep counting its vote, and a last manager erases the cluster.",
       );
     }

@@ -116,8 +116,6 @@ function aboutNode(kind: ProblemKind, node: Node) {
   return { ...classifyProblem(kind, nodeName(node)), object: `node ${nodeName(node)}` };
 }
 
-const FORCE = "skein force-new-cluster";
-
 function quorumProblems(
   nodes: readonly Node[],
   input: ClusterProblemInput,
@@ -142,7 +140,7 @@ function quorumProblems(
     const remedy =
       missing === ""
         ? start
-        : `${start}; if a majority is permanently lost: ${FORCE} on a survivor`;
+        : `${start}; if a majority is permanently lost: skein force-new-cluster on a survivor`;
     return [{ ...aboutCluster("no-majority"), problem: `${problem}${missing}`, remedy }];
   }
   if (names === "" || contact >= voters) return [];
