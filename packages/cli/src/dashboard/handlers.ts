@@ -12,13 +12,11 @@ import {
 } from "@skein/dashboard/model/actions";
 import type { DashboardState } from "@skein/dashboard/protocol";
 import { tryCallRoute } from "../api/typed-call.ts";
+import { callLauncher } from "../commands/local/target-cluster.ts";
 import { applyUpdateFlags } from "../commands/service/service.ts";
 import { callApi, callRoute, unwrapResponse, updateSpec } from "../commands/shared/requests.ts";
 import { CommandError, orFail } from "../commands/shared/target.ts";
-import { CLUSTER_READY_TIMEOUT_MS, CLUSTER_STOP_TIMEOUT_MS } from "../limits.ts";
-import { type LauncherRequest, sendLauncherRequest } from "../local/control.ts";
-import { getLauncherSocketPath } from "../local/paths.ts";
-import { resolveSocketDirectory } from "../local/state-directory.ts";
+import type { LauncherRequest } from "../local/control.ts";
 import { parseExperiment } from "./experiment-file.ts";
 import { DASHBOARD_READ_TIMEOUT_MS } from "./limits.ts";
 import { fetchNodeMetrics } from "./node-metrics.ts";
@@ -78,7 +76,7 @@ const HANDLERS: Handlers = {
   cut: ({ node }, ctx) => cut(ctx, node),
   cutWorkers: (_params, ctx) => cutWorkers(ctx),
   heal: async (_params, ctx) => {
-    await callLauncher(ctx, { do: "cut", groups: [] }, "heal the network");
+    await injectFault(ctx, { do: "cut", groups: [] }, "heal the network");
     return { command: "skein heal" };
   },
   read: async ({ node }, { watch }) => {
@@ -234,7 +232,7 @@ async function actOnNode(
 ): Promise<EquivalentCommand> {
   const node = getNodeName(ctx.watch.state(), id);
   if (verb === "kill" || verb === "pause") ctx.watch.expectLoss(id);
-  await callLauncher(ctx, { do: verb, node }, `${verb} ${node}`);
+  await injectFault(ctx, { do: verb, node }, `${verb} ${node}`);
   return { command: `skein ${verb} ${node}` };
 }
 
@@ -263,7 +261,7 @@ function partition(ctx: DashboardContext, apart: string[][], what: string): Prom
   const nodes = Object.values(ctx.watch.state().nodes);
   const rest = nodes.map(({ name }) => name).filter((name) => !apart.flat().includes(name));
   const joined = nodes.filter(({ local }) => local === undefined);
-  return callLauncher(ctx, { do: "cut", groups: [...apart, rest], joined }, what);
+  return injectFault(ctx, { do: "cut", groups: [...apart, rest], joined }, what);
 }
 
 function getNodeName({ nodes }: DashboardState, id: string): string {
@@ -274,7 +272,7 @@ function getNodeName({ nodes }: DashboardState, id: string): string {
   );
 }
 
-async function callLauncher(
+async function injectFault(
   { cluster, watch }: DashboardContext,
   request: LauncherRequest,
   what: string,
@@ -283,14 +281,5 @@ async function callLauncher(
     const reason = "the nodes run on other hosts\nDo this on the node's host.";
     throw new CommandError(`Cannot ${what}: ${reason}`);
   }
-  const path = getLauncherSocketPath(resolveSocketDirectory(cluster.stateDir));
-  const response = await sendLauncherRequest(
-    path,
-    request,
-    CLUSTER_READY_TIMEOUT_MS + CLUSTER_STOP_TIMEOUT_MS,
-  );
-  await watch.refresh();
-  if (response?.ok === true) return;
-  const none = "the cluster's launcher is not running\nRun: skein up --detach";
-  throw new CommandError(`Cannot ${what}: ${response?.message ?? none}`);
+  await callLauncher(cluster.stateDir, request, what).finally(() => watch.refresh());
 }

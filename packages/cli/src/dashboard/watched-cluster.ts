@@ -3,12 +3,10 @@ import { decodeWith } from "@skein/common/schema";
 import * as v from "valibot";
 import type { ApiAddress } from "../api/client.ts";
 import { type ClusterFile, readClusterFile, toSocketPath } from "../local/cluster-file.ts";
-import { sendLauncherRequest } from "../local/control.ts";
+import { askLauncher } from "../local/control.ts";
 import type { LocalNodeState } from "../local/node-state.ts";
 import { getLocalNodeStates, isManager, LOCAL_NODE_STATES } from "../local/node-state.ts";
-import { getLauncherSocketPath } from "../local/paths.ts";
 import { listLiveNodePids } from "../local/processes.ts";
-import { resolveSocketDirectory } from "../local/state-directory.ts";
 import { LOCAL_NODE_POLL_MS } from "./limits.ts";
 
 export interface WatchedCluster {
@@ -43,8 +41,7 @@ const slowedSchema = v.pipe(v.string(), v.parseJson(), v.record(v.string(), v.st
 
 /** Returns the delays of each slowed node as text, by node name. */
 export async function readSlowNodes(stateDir: string): Promise<Readonly<Record<string, string>>> {
-  const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
-  const response = await sendLauncherRequest(path, { do: "slowed" }, LOCAL_NODE_POLL_MS);
+  const response = await askLauncher(stateDir, { do: "slowed" }, LOCAL_NODE_POLL_MS);
   const slowed = decodeWith(slowedSchema, response?.message);
   return slowed.ok ? slowed.value : {};
 }
@@ -58,8 +55,7 @@ export async function readLocalNodeStates(
   const file = readClusterFile(stateDir);
   if (!file.ok) return {};
   const { nodes } = file.value;
-  const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
-  const response = await sendLauncherRequest(path, { do: "nodes" }, LOCAL_NODE_POLL_MS);
+  const response = await askLauncher(stateDir, { do: "nodes" }, LOCAL_NODE_POLL_MS);
   const reported = decodeWith(v.pipe(v.string(), v.parseJson(), statesSchema), response?.message);
   // Without a launcher, the processes themselves show whether they are killed or frozen.
   const states = reported.ok

@@ -9,7 +9,8 @@ import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { killProcess } from "@skein/common/system/process/kill";
 import { readProcessStat } from "@skein/common/system/process/process-stat";
 import * as v from "valibot";
-import { findStateDirectory } from "./paths.ts";
+import { findStateDirectory, getLauncherSocketPath } from "./paths.ts";
+import { resolveSocketDirectory } from "./state-directory.ts";
 
 /** The largest request to the launcher. A list of all node names fits many times over. */
 const CONTROL_REQUEST_BYTES_MAX = 64 * 1024;
@@ -103,6 +104,15 @@ function serveConnection(
       });
     }
   });
+}
+
+export function askLauncher(
+  stateDir: string,
+  request: LauncherRequest,
+  timeoutMs: number,
+): Promise<LauncherResponse | undefined> {
+  const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
+  return sendLauncherRequest(path, request, timeoutMs);
 }
 
 /** Resolves to undefined if there is no launcher. A timeout gives a reply with `ok: false`. */

@@ -8,10 +8,10 @@ import { killProcess } from "@skein/common/system/process/kill";
 import { readProcessStat } from "@skein/common/system/process/process-stat";
 import { CLUSTER_READY_TIMEOUT_MS, CLUSTER_STOP_TIMEOUT_MS } from "../limits.ts";
 import { type LocalClusterNode, readClusterFile, writeClusterFile } from "./cluster-file.ts";
-import { sendLauncherRequest } from "./control.ts";
+import { askLauncher } from "./control.ts";
 import { forkNodeProcess, parseNodeMessage } from "./node-process.ts";
 import { listNodeProcessKinds } from "./own-manager.ts";
-import { getLauncherSocketPath, getNodeDirectory } from "./paths.ts";
+import { getNodeDirectory } from "./paths.ts";
 import {
   isClusterProcess,
   killProcessTrees,
@@ -21,7 +21,6 @@ import {
   signalTasks,
   waitForProcessExit,
 } from "./processes.ts";
-import { resolveSocketDirectory } from "./state-directory.ts";
 
 /** A process that takes longer waits in the kernel, and stops before it runs again. */
 const PAUSE_WAIT_MS = 5000;
@@ -82,10 +81,9 @@ function signalNode(
 
 /** Asks the launcher. If it is gone, forks the node here, and the node cannot serve 127.0.0.1. */
 export async function startNode({ stateDir, node }: TargetNode): Promise<Result<string, string>> {
-  const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
   const request = { do: "start", node: node.name } as const;
-  const response = await sendLauncherRequest(
-    path,
+  const response = await askLauncher(
+    stateDir,
     request,
     CLUSTER_READY_TIMEOUT_MS + CLUSTER_STOP_TIMEOUT_MS,
   );

@@ -3,11 +3,10 @@ import type { ApiService } from "@skein/common/api/objects";
 import { SHARED_LOOPBACK } from "@skein/common/model/shared-loopback";
 import type { ApiClient } from "../api/client.ts";
 import { type ClusterFile, readClusterFile } from "./cluster-file.ts";
-import { sendLauncherRequest } from "./control.ts";
+import { askLauncher } from "./control.ts";
 import { getLocalNodeStates } from "./node-state.ts";
-import { findStateDirectory, getLauncherSocketPath } from "./paths.ts";
+import { findStateDirectory } from "./paths.ts";
 import { listLiveNodePids } from "./processes.ts";
-import { resolveSocketDirectory } from "./state-directory.ts";
 
 /** A launcher answers in milliseconds, unless the machine is overloaded. */
 const LAUNCHER_TIMEOUT_MS = 10_000;
@@ -56,8 +55,7 @@ async function checkLauncher(
   stateDir: string,
   ports: readonly number[],
 ): Promise<string | undefined> {
-  const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
-  const response = await sendLauncherRequest(path, { do: "problems" }, LAUNCHER_TIMEOUT_MS);
+  const response = await askLauncher(stateDir, { do: "problems" }, LAUNCHER_TIMEOUT_MS);
   if (response?.ok !== true) {
     return "The launcher is not running, so 127.0.0.1 serves no new port.\nRun: skein up --detach";
   }

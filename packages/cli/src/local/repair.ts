@@ -6,19 +6,17 @@ import { CLUSTER_READY_TIMEOUT_MS, LOCAL_NODES_MAX } from "../limits.ts";
 import { ADVERTISE_NONE } from "./advertise.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import {
+  askLauncher,
   type ClusterChange,
   type LauncherRequest,
   type LauncherResponse,
   MALFORMED_REQUEST_PREFIX,
-  sendLauncherRequest,
 } from "./control.ts";
 import { planNewNodes } from "./layout.ts";
 import { resumeNode } from "./nodes.ts";
 import { getReadyTimeoutMs, waitForNodesReady } from "./nodes-ready.ts";
 import { listNodeProcessKinds } from "./own-manager.ts";
-import { getLauncherSocketPath } from "./paths.ts";
 import { listLiveClusterPids, listLiveNodePids, waitForProcessExit } from "./processes.ts";
-import { resolveSocketDirectory } from "./state-directory.ts";
 
 export interface RepairOptions extends ClusterChange {
   readonly stateDir: string;
@@ -70,11 +68,10 @@ async function planRepairs(
 }
 
 async function ask(stateDir: string, request: LauncherRequest): Promise<LauncherResponse> {
-  const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
   // The launcher limits each step of a change itself.
   const timeoutMs =
     request.do === "change" ? getReadyTimeoutMs(LOCAL_NODES_MAX) : 2 * CLUSTER_READY_TIMEOUT_MS;
-  const response = await sendLauncherRequest(path, request, timeoutMs);
+  const response = await askLauncher(stateDir, request, timeoutMs);
   return response ?? { ok: false, message: "its launcher has exited\nRun: skein up" };
 }
 

@@ -13,7 +13,7 @@ import { killProcess } from "@skein/common/system/process/kill";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { REQUEST_RETRY_PAUSE_MS } from "../../limits.ts";
-import { type LocalClusterNode, readClusterFile } from "../../local/cluster-file.ts";
+import type { LocalClusterNode } from "../../local/cluster-file.ts";
 import { isManager } from "../../local/node-state.ts";
 import { startNode } from "../../local/nodes.ts";
 import { listLiveNodePids } from "../../local/processes.ts";
@@ -35,6 +35,7 @@ import {
 } from "../shared/target.ts";
 import { explainJoinedNode } from "./joined-nodes.ts";
 import { type LoadTest, startLoadTest } from "./load-runner.ts";
+import { loadCluster } from "./target-cluster.ts";
 
 /** `skein demo` gives up when a step takes longer. */
 const DEMO_STEP_MS = 30_000;
@@ -133,9 +134,7 @@ async function checkMajority({ api }: Demo): Promise<void> {
 }
 
 function localNodes(stateDir: string): readonly LocalClusterNode[] {
-  const file = readClusterFile(stateDir);
-  if (file.ok) return file.value.nodes;
-  throw new CommandError(`Cannot ${WHAT}: ${file.error.message}`);
+  return loadCluster({ stateDir }, WHAT).file.nodes;
 }
 
 /** Restarts nodes that an earlier run or an experiment killed, and waits until all are ready. */

@@ -2,16 +2,10 @@
 
 import { fail, ok, type Result } from "@skein/common/result";
 import { InvalidArgumentError } from "commander";
-import { CLUSTER_STOP_TIMEOUT_MS } from "../../limits.ts";
 import { readPortMap } from "../../local/advertise.ts";
 import type { ClusterFile, LocalClusterNode } from "../../local/cluster-file.ts";
-import { readClusterFile } from "../../local/cluster-file.ts";
-import type { LauncherRequest } from "../../local/control.ts";
-import { MALFORMED_REQUEST_PREFIX, sendLauncherRequest } from "../../local/control.ts";
-import { killNode, pauseNode, resumeNode, startNode, type TargetNode } from "../../local/nodes.ts";
-import { getLauncherSocketPath } from "../../local/paths.ts";
+import { killNode, pauseNode, resumeNode, startNode } from "../../local/nodes.ts";
 import { listLiveNodePids } from "../../local/processes.ts";
-import { resolveSocketDirectory } from "../../local/state-directory.ts";
 import { printIncidentHint } from "../diagnose/incident.ts";
 import { mayBeOutOfDate } from "../diagnose/status-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
@@ -25,7 +19,6 @@ import {
   printJson,
   printNotice,
   printText,
-  resolveStateDir,
 } from "../shared/target.ts";
 import {
   explainJoinedNode,
@@ -40,6 +33,7 @@ import {
   killLocalTask,
   type LocalTaskLookup,
 } from "./kill-task.ts";
+import { callLauncher, loadCluster } from "./target-cluster.ts";
 
 /**
  * The longest delay of `slow --disk`. A starting worker syncs several times within
@@ -50,28 +44,6 @@ const SLOW_DISK_MS_MAX = 10_000;
 const SLOW_LINK_MS_MAX = 5000;
 /** The timeout when `skein start` asks the managers whether a node was removed. */
 const START_CHECK_TIMEOUT_MS = 400;
-
-interface Verb {
-  readonly verb: FaultVerb;
-  readonly description: string;
-  readonly examples: readonly string[];
-  readonly act: (target: TargetNode) => Result<string, string> | Promise<Result<string, string>>;
-}
-
-const VERBS: readonly Verb[] = [
-  {
-    verb: "pause",
-    description: "Pause nodes and their tasks (SIGSTOP)",
-    examples: ["skein pause manager-2"],
-    act: pauseNode,
-  },
-  {
-    verb: "resume",
-    description: "Resume paused nodes (SIGCONT)",
-    examples: ["skein resume manager-2"],
-    act: resumeNode,
-  },
-];
 
 interface KillFlags extends GlobalFlags {
   /** By default, the timeline is shown only on a terminal. */
@@ -85,12 +57,14 @@ export function addFaultCommands(program: SkeinCommand): void {
     .option("-a, --all", "Start all stopped nodes")
     .examples("skein start worker-1", "skein start manager-1 worker-1", "skein start --all")
     .run(start);
-  for (const verb of VERBS) {
-    program
-      .subcommand(`${verb.verb} <node...>`, verb.description)
-      .examples(...verb.examples)
-      .run((names: string[], flags: GlobalFlags) => onNodes(verb, names, flags));
-  }
+  program
+    .subcommand("pause <node...>", "Pause nodes and their tasks (SIGSTOP)")
+    .examples("skein pause manager-2")
+    .run((names: string[], flags: GlobalFlags) => signalNodes("pause", names, flags));
+  program
+    .subcommand("resume <node...>", "Resume paused nodes (SIGCONT)")
+    .examples("skein resume manager-2")
+    .run((names: string[], flags: GlobalFlags) => signalNodes("resume", names, flags));
   program
     .subcommand("partition <nodes...>", "Partition the network between groups of nodes")
     .option("--one-way", "Drop only the traffic that the first group sends")
@@ -203,12 +177,13 @@ async function kill(names: readonly string[], flags: KillFlags): Promise<void> {
   printIncidentHint();
 }
 
-async function onNodes(
-  { verb, act }: Verb,
+async function signalNodes(
+  verb: "pause" | "resume",
   names: readonly string[],
   flags: GlobalFlags,
 ): Promise<void> {
   const { stateDir, file } = loadCluster(flags, `${verb} ${names.join(", ")}`);
+  const act = verb === "pause" ? pauseNode : resumeNode;
   const messages: string[] = [];
   for (const node of await findNodes(names, { stateDir, file, flags, verb })) {
     messages.push(orFail(await act({ stateDir, node }), `${verb} ${node.name}`));
@@ -244,16 +219,6 @@ async function start(names: readonly string[], flags: StartFlags): Promise<void>
     messages.push(orFail(await startNode({ stateDir, node }), `start ${node.name}`));
   }
   report(flags, messages);
-}
-
-function loadCluster(
-  flags: GlobalFlags,
-  what: string,
-): { readonly stateDir: string; readonly file: ClusterFile } {
-  const stateDir = resolveStateDir(flags, what);
-  const file = readClusterFile(stateDir);
-  if (file.ok) return { stateDir, file: file.value };
-  throw new CommandError(`Cannot ${what}: ${file.error.message}`);
 }
 
 interface NodeLookup extends LocalTaskLookup {
@@ -346,20 +311,6 @@ export function parsePartitionGroups(
   }
   const rest = all.filter((name) => !named.includes(name));
   return ok(groups.map((group) => group.flatMap((name) => (name === "rest" ? rest : [name]))));
-}
-
-async function callLauncher(
-  stateDir: string,
-  request: LauncherRequest,
-  what: string,
-): Promise<string> {
-  const path = getLauncherSocketPath(resolveSocketDirectory(stateDir));
-  const response = await sendLauncherRequest(path, request, CLUSTER_STOP_TIMEOUT_MS);
-  if (response?.ok === true) return response.message;
-  const none = "the cluster's launcher is not running\nRun: skein up --detach";
-  const older = "the cluster was started by an older version\nRun: skein down && skein up";
-  const reason = response?.message.startsWith(MALFORMED_REQUEST_PREFIX) ? older : response?.message;
-  throw new CommandError(`Cannot ${what}: ${reason ?? none}`);
 }
 
 function report(flags: GlobalFlags, messages: readonly string[]): void {

@@ -1,5 +1,9 @@
 /** Faults happen on this machine only. For one that has joined, the user gets a command. */
-import { isNonManagerStatus, type ManagerStatusResponse } from "@skein/common/api/status-response";
+import {
+  isNonManagerStatus,
+  type ManagerStatusResponse,
+  type StatusNode,
+} from "@skein/common/api/status-response";
 import { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { type ClusterFile, toSocketPath } from "../../local/cluster-file.ts";
@@ -51,7 +55,7 @@ export async function fetchLocalStatus(
 }
 
 /** Goes by `cluster.json`, because older managers do not say which nodes are local. */
-export async function listJoinedNodes(file: ClusterFile): Promise<ManagerStatusResponse["nodes"]> {
+export async function listJoinedNodes(file: ClusterFile): Promise<readonly StatusNode[]> {
   const { nodes = [] } = (await fetchLocalStatus(file)) ?? {};
   return nodes.filter(({ id }) => file.nodes.every((node) => node.id !== id));
 }
