@@ -88,11 +88,10 @@ async function demo(flags: DemoFlags): Promise<void> {
     log(`   curl 127.0.0.1:${it.port} returns: ${await fetchFirstLine(url)}`);
     load = startLoadTest({ url, perSecond: 20, timeoutMs: REQUEST_TIMEOUT_MS });
     step(2, "20 requests a second from now on; kill -9 of the leader's manager process");
-    const leader = await killManager(it);
+    const leaderMs = await killManager(it);
     await sleep(SETTLE_MS);
     step(3, "kill -9 of a worker process that runs a replica");
-    const worker = await killWorker(it);
-    log(`   ${worker.killed} killed; ${REPLICAS} replicas run elsewhere after ${worker.ms} ms`);
+    const workerMs = await killWorker(it);
     step(4, "restart both");
     await startAll(it);
     await sleep(LOAD_TAIL_MS);
@@ -103,7 +102,7 @@ async function demo(flags: DemoFlags): Promise<void> {
     log("");
     log(colours.dim(`The service keeps running. To remove it, run: skein service rm ${SERVICE}`));
     if (flags.json === true) {
-      printJson({ leaderMs: leader.ms, workerMs: worker.ms, requests: done, retried, failed });
+      printJson({ leaderMs, workerMs, requests: done, retried, failed });
     }
   } catch (error) {
     await load?.stop();
@@ -188,13 +187,8 @@ async function removePrevious(api: ApiClient): Promise<void> {
   });
 }
 
-interface Killed {
-  readonly killed: string;
-  readonly ms: number;
-}
-
-/** Kills the leader, or a follower if the leader is on another machine. */
-async function killManager({ api, stateDir, log }: Demo): Promise<Killed> {
+/** Returns the time of the failover. If the leader is on another machine, kills a follower. */
+async function killManager({ api, stateDir, log }: Demo): Promise<number | undefined> {
   const leader = (await callRoute(api, "GET /nodes", "find the leader")).find(isLeaderNode);
   const managers = localNodes(stateDir).filter(isManager);
   const local = managers.find(({ id }) => id === leader?.ID);
@@ -212,10 +206,10 @@ async function killManager({ api, stateDir, log }: Demo): Promise<Killed> {
   await api.call({ method: "DELETE", path: `/configs/${name}` });
   const result = local ? "killed; a new leader" : "killed instead, a follower; the leader";
   log(`   ${killed} ${result} accepted a write after ${ms} ms`);
-  return { killed, ms };
+  return local && ms;
 }
 
-async function killWorker({ api, stateDir }: Demo): Promise<Killed> {
+async function killWorker({ api, stateDir, log }: Demo): Promise<number> {
   const running = async (): Promise<readonly ApiTask[]> => {
     const filters = [`service=${SERVICE}`, "desired-state=running"];
     const tasks = await listTasks(api, filters, WHAT);
@@ -228,7 +222,9 @@ async function killWorker({ api, stateDir }: Demo): Promise<Killed> {
     const elsewhere = (await running()).filter((task) => task.NodeID !== victim);
     return elsewhere.length === REPLICAS;
   });
-  return { killed, ms: Math.round(performance.now() - since) };
+  const ms = Math.round(performance.now() - since);
+  log(`   ${killed} killed; ${REPLICAS} replicas run elsewhere after ${ms} ms`);
+  return ms;
 }
 
 /** Sends SIGKILL to one process without telling the cluster. */
