@@ -1,6 +1,8 @@
 import { expect } from "chai";
 import { buildOneWayPartition, buildPartitionBlocklists } from "../../local/control-handlers.ts";
+import { findInstallation, getSupervisorFiles } from "../../server/paths.ts";
 import { parsePartitionGroups } from "./faults.ts";
+import { explainJoinedNode } from "./joined-nodes.ts";
 
 const NODES = ["manager-1", "manager-2", "worker-1"];
 
@@ -59,4 +61,22 @@ describe("groups of a partition", () => {
     });
     expect(buildPartitionBlocklists({ nodes }, []).size).to.equal(0);
   });
+});
+
+describe("a fault for a joined machine", () => {
+  const { shutdownScript, pidFile } = getSupervisorFiles(findInstallation("/home/ada/.local"));
+  const commands = [
+    ["start", "skein join"],
+    ["kill", shutdownScript],
+    ["partition", shutdownScript],
+    ["pause", `kill -STOP -$(cat ${pidFile})`],
+    ["resume", `kill -CONT -$(cat ${pidFile})`],
+  ] as const;
+  for (const [verb, command] of commands) {
+    it(`${verb} names what to run there, with the files of its installation`, () => {
+      const lines = explainJoinedNode(verb, "pi").replace("~", "/home/ada").split("\n");
+      expect(lines[0]).to.equal(`Cannot ${verb} pi: it runs on another machine`);
+      expect(lines).to.include(`On pi, run: ${command}`);
+    });
+  }
 });

@@ -1,12 +1,7 @@
 /** Faults happen on this machine only. For one that has joined, the user gets a command. */
-import {
-  isNonManagerStatus,
-  type ManagerStatusResponse,
-  type StatusNode,
-} from "@skein/common/api/status-response";
-import { ApiClient } from "../../api/client.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
-import { type ClusterFile, toSocketPath } from "../../local/cluster-file.ts";
+import type { ManagerStatusResponse, StatusNode } from "@skein/common/api/status-response";
+import type { ClusterFile } from "../../local/cluster-file.ts";
+import { fetchManagerStatus } from "../../local/manager-status.ts";
 import { getLocalNodeStates, isManager } from "../../local/node-state.ts";
 
 /** The wait for the managers when a fault command must know all nodes. */
@@ -42,15 +37,10 @@ export async function fetchLocalStatus(
   const responses = await Promise.all(
     file.nodes
       .filter((node) => isManager(node) && states[node.name] === "running")
-      .map(({ api }) =>
-        tryCallRoute(new ApiClient([toSocketPath(api)]), "GET /skein/v1/status", {
-          once: true,
-          timeoutMs,
-        }),
-      ),
+      .map((node) => fetchManagerStatus(node, timeoutMs)),
   );
   return responses
-    .flatMap((found) => (found.ok && !isNonManagerStatus(found.value) ? found.value : []))
+    .filter((status) => status !== undefined)
     .sort((a, b) => b.applied - a.applied)[0];
 }
 
