@@ -3,7 +3,7 @@
 import { fail, ok, type Result } from "@skein/common/result";
 import { InvalidArgumentError } from "commander";
 import { readPortMap } from "../../local/advertise.ts";
-import type { ClusterFile, LocalClusterNode } from "../../local/cluster-file.ts";
+import type { LocalClusterNode } from "../../local/cluster-file.ts";
 import { killNode, pauseNode, resumeNode, startNode } from "../../local/nodes.ts";
 import { listLiveNodePids } from "../../local/processes.ts";
 import { printIncidentHint } from "../diagnose/incident.ts";
