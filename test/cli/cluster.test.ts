@@ -194,6 +194,40 @@ describe("a local cluster", function () {
     expect(lines(await done(["bundle", "ls"]))).to.have.length(1);
   });
 
+  it("runs the project in a directory, as does the command that it prints", async () => {
+    const cwd = makeDirectory(shell.home, "My Shop");
+    const write = (word: string): void => {
+      const body = `"${word} " + require("fs").readFileSync(".env")`;
+      const server = `require("http").createServer((_, r) => r.end(${body}))`;
+      writeFileSync(join(cwd, "server.js"), `${server}.listen(process.env.PORT)`);
+    };
+    await refused(["run", cwd], /it has no Dockerfile.*\nAdd one, .* --bundle '.*' -- PROGRAM$/);
+    expect(await done(["ls"])).not.to.include("My-Shop");
+    write("one");
+    writeFileSync(join(cwd, "package.json"), "{}");
+    writeFileSync(join(cwd, ".env"), "A=1");
+    mkdirSync(join(cwd, ".venv/bin"), { recursive: true });
+    writeFileSync(join(cwd, ".venv/pyvenv.cfg"), "");
+    symlinkSync("/usr/bin/python3", join(cwd, ".venv/bin/python"));
+    const typo = await skein(["run", ".", "--replica", "2"], { cwd });
+    expect([typo.code, typo.err.includes("unknown option '--replica'")]).to.deep.equal([2, true]);
+
+    const first = await skein(["run", "--update", ".", "--quiet", ...SHORT_MONITOR], { cwd });
+    expect(first.err).to.match(/^Warning: \.\/\.env .* unencrypted$/m);
+    expect(first.err).to.match(/^Warning: \.\/\.venv is left out/m);
+    const port = Number(/^My-Shop is running: .*:(\d+)\/$/m.exec(first.out)?.[1]);
+    expect(await curl(port), first.err).to.equal("one A=1");
+
+    write("two");
+    const [, printed] = /^Running: skein (.*)$/m.exec(first.err) ?? [];
+    const paste = ["sh", "-c", `"$0" "$1" ${printed}`, process.execPath, SKEIN];
+    const pasted = await shell.run(paste, { cwd });
+    expect(pasted.err).to.include("My-Shop exists: 1 setting changed");
+    expect(pasted.out).to.equal(first.out);
+    expect(await curl(port)).to.equal("two A=1");
+    await remove("My-Shop");
+  });
+
   it("runs a service of a bundle that was pushed by name", async () => {
     const app = makeDirectory(shell.home, "tick");
     writeFileSync(join(app, "tick.sh"), "#!/bin/sh\nwhile echo tick; do sleep 1; done");

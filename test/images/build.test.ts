@@ -198,6 +198,15 @@ describe(`a build${unsupported ? ` (needs ${unsupported})` : ""}`, function () {
       expect([diff.From.Number, diff.To.Number, diff.Lines]).to.deep.equal([1, 1, []]);
     });
 
+    it("runs a directory by its Dockerfile, and warns of a key file in it", async () => {
+      const context = from("EXPOSE 81\nSTOPSIGNAL KILL\nCMD sleep 999", { ".env": "A=1" });
+      const { code, err } = await bench.cluster.attempt("run", context, "-dq", "--name", "own");
+      expect(code, err).to.equal(0);
+      expect(err).to.match(/^Running: skein .* --name own -p 81 --build \S+$/m);
+      expect(err).to.match(/\.env may hold secrets.* unencrypted\n.*\.dockerignore/);
+      await bench.cluster.skein("service", "rm", "own");
+    });
+
     // The worker is killed last, because no build can run afterwards.
     for (const victim of ["client", "builder", "worker"] as const) {
       it(`leaves no process when its ${victim} is killed`, async () => {

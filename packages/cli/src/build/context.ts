@@ -5,8 +5,9 @@ import { decodeText } from "@skein/common/decode-text";
 import { type Dockerignore, parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import { BUILD_CONTEXT_BYTES_MAX } from "@skein/common/dockerfile/limits";
 import { UPLOADED_DOCKERFILE_NAME } from "@skein/common/dockerfile/request";
+import { createTarStream } from "@skein/common/system/bundle/pack";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
-import { type Pack, tar } from "@skein/common/system/fs/tar";
+import type { Pack } from "@skein/common/system/fs/tar";
 import { addTarEntry } from "@skein/common/system/fs/tar-entry";
 import { generateNodeDockerfile, NODE_APP_IGNORE_PATTERNS } from "./node-app.ts";
 
@@ -23,6 +24,8 @@ export interface BuildContext {
   /** The directory has no Dockerfile, and is built as a Node.js app. */
   readonly isGenerated: boolean;
   readonly bytes: number;
+  /** What the archive holds, relative to the directory. */
+  readonly names: readonly string[];
   archive(): AsyncIterable<Uint8Array>;
 }
 
@@ -53,17 +56,13 @@ export function readBuildContext({ directory, file, inline }: BuildContextSource
     const max = `${BUILD_CONTEXT_BYTES_MAX / 2 ** 30} GiB`;
     throw new Error(`${directory} is larger than ${max}\nExclude files with a .dockerignore.`);
   }
-  const archive = (): Pack => {
-    const pack = tar.pack();
-    addEntries(pack, directory, entries, Buffer.from(dockerfile)).catch((error: Error) =>
-      pack.destroy(error),
-    );
-    return pack;
-  };
-  return { dockerfile, isGenerated: written === undefined, bytes, archive };
+  const archive = () =>
+    createTarStream((pack) => addEntries(pack, directory, entries, Buffer.from(dockerfile)));
+  const names = entries.map(({ name }) => name);
+  return { dockerfile, isGenerated: written === undefined, bytes, names, archive };
 }
 
-function findDockerfile(directory: string): string | undefined {
+export function findDockerfile(directory: string): string | undefined {
   const usual = ["Dockerfile", "dockerfile", "Containerfile"].map((name) => join(directory, name));
   return usual.find(fs.existsSync);
 }
@@ -119,5 +118,4 @@ async function addEntries(
       stats.size === 0 ? [] : fs.createReadStream(encodeFileName(path), { end: stats.size - 1 });
     await addTarEntry(pack, { ...header, size: stats.size }, content);
   }
-  pack.finalize();
 }

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
+import { fail, ok, type Result } from "@skein/common/result";
 import * as v from "valibot";
 
 /** Files that are reinstalled or usually hold passwords. A .dockerignore can override this. */
@@ -43,12 +44,12 @@ export function generateNodeDockerfile(directory: string): string {
   if (!has("package.json") && !MAIN_FILES.some(has)) {
     throw new Error(`${directory} has neither a Dockerfile nor a package.json\nAdd one of them.`);
   }
-  const manifest = readManifest(
-    has("package.json") ? readFileSync(join(directory, "package.json"), "utf8") : "{}",
-  );
+  const read = readNodeManifest(directory);
+  if (!read.ok) throw new Error(read.error);
+  const manifest = read.value;
   // A range such as ">=18" pins no version, so this process's Node.js version is used.
   const [, pinned] = /^[~^v]?(\d+)[\d.x]*$/.exec(manifest.engines["node"] ?? "") ?? [];
-  const [program, ...args] = startCommand(manifest, has);
+  const [program, ...args] = findStartCommand(manifest, has) ?? ["node", "."];
   const isDirect = program === "node";
   const command = [program, ...(isDirect ? ["--require", STOP_SCRIPT] : []), ...args];
   const lines = [
@@ -68,11 +69,15 @@ export function generateNodeDockerfile(directory: string): string {
   return `${lines.join("\n")}\n`;
 }
 
-function readManifest(text: string): Manifest {
+/** Without a package.json, the manifest is empty. */
+export function readNodeManifest(directory: string): Result<Manifest, string> {
+  const path = join(directory, "package.json");
   try {
-    return v.parse(manifestSchema, JSON.parse(text));
+    // As for npm, a byte order mark is allowed.
+    const text = existsSync(path) ? readFileSync(path, "utf8").trimStart() : "{}";
+    return ok(v.parse(manifestSchema, JSON.parse(text)));
   } catch (error) {
-    throw new Error(`invalid package.json: ${errorMessage(error)}`);
+    return fail(`invalid package.json: ${errorMessage(error)}`);
   }
 }
 
@@ -106,12 +111,16 @@ function installSteps(manifest: Manifest, has: (name: string) => boolean): reado
 }
 
 /** Bypasses npm when the result is the same, so that signals reach the app. */
-function startCommand({ scripts, main }: Manifest, has: (name: string) => boolean): string[] {
+export function findStartCommand(
+  { scripts, main }: Manifest,
+  has: (name: string) => boolean,
+): string[] | undefined {
   const { start } = scripts;
   if (start !== undefined) {
     const isPlain = /^node [\w ./=-]+$/.test(start) && !("prestart" in scripts);
     return isPlain ? start.trim().split(/ +/) : ["npm", "start"];
   }
   const hasMain = main !== undefined && (has(main) || "build" in scripts);
-  return ["node", hasMain ? main : (MAIN_FILES.find(has) ?? ".")];
+  const file = hasMain ? main : MAIN_FILES.find(has);
+  return file === undefined ? undefined : ["node", file];
 }

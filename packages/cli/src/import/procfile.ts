@@ -7,8 +7,8 @@ import { ImportReport, type ImportResult, ServiceNameAllocator } from "./importe
 const WEB_PORT = 5000;
 const RELEASE = "release";
 
-export function importProcfile(text: string): ImportResult {
-  const report = new ImportReport();
+/** Returns the command of each process. Adds the lines that it cannot use to `report`. */
+export function parseProcfile(text: string, report: ImportReport): ReadonlyMap<string, string> {
   const processes = new Map<string, string>();
   for (const [index, line] of text.split(/\r?\n/).entries()) {
     if (line.trim() === "" || line.startsWith("#")) continue;
@@ -20,6 +20,12 @@ export function importProcfile(text: string): ImportResult {
     if (processes.has(name)) report.add("", name, "defined twice; the last definition is used");
     processes.set(name, command.trim());
   }
+  return processes;
+}
+
+export function importProcfile(text: string): ImportResult {
+  const report = new ImportReport();
+  const processes = parseProcfile(text, report);
   const names = new ServiceNameAllocator();
   const services = [...processes].map(([name, command]) => {
     const waits = name !== RELEASE && processes.has(RELEASE);

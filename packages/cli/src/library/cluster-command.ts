@@ -25,9 +25,11 @@ export class ClusterCommandRunner {
     this.#argv = argv;
   }
 
-  /** Returns the command's stdout. Throws its error output if it fails. */
+  /** Returns the command's stdout. Passes warnings on, and throws its error output if it fails. */
   async output(args: readonly string[], options: CommandRunOptions = {}): Promise<string> {
     const { code, out, err } = await this.attempt(args, options);
+    for (const [, warning = ""] of err.matchAll(/^Warning: (.*\n.*)/gm))
+      process.emitWarning(warning);
     if (code === 0) return out;
     throw new Error(`skein ${args.join(" ")}: exit ${code}: ${err || out}`);
   }

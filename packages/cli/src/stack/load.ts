@@ -25,7 +25,7 @@ import { toPathKey } from "./project-paths/uses.ts";
 import type { StackEnvironment, StackFileContent } from "./resolve.ts";
 import { isHostImage, resolveStack } from "./resolve.ts";
 
-const DEFAULT_COMPOSE_FILES = [
+export const DEFAULT_COMPOSE_FILES = [
   ...["compose.yaml", "compose.yml"],
   ...["docker-compose.yaml", "docker-compose.yml"],
 ];

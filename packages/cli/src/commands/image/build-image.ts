@@ -13,6 +13,8 @@ import { buildImageBuildPath, buildSecretHeaders } from "../../build/request.ts"
 import { createProgressLine } from "../../output/progress.ts";
 import { escapeControls } from "../../output/terminal.ts";
 import { formatSize } from "../../output/text.ts";
+import { suggestSecret, warnOfKeyFiles } from "../../stack/project-paths/contents.ts";
+import { readPathEntry } from "../../stack/project-paths/scan.ts";
 import { toCommandError } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 import { LoginHeaders } from "./login-headers.ts";
@@ -28,7 +30,9 @@ const QUIET_TAIL = 8000;
 
 export function prepareBuild(build: ImageBuildOptions) {
   try {
-    return { context: readBuildContext(build), headers: buildSecretHeaders(build) };
+    const context = readBuildContext(build);
+    const entries = context.names.map((name) => readPathEntry(build.directory, name));
+    return { context, entries, headers: buildSecretHeaders(build) };
   } catch (error) {
     throw new CommandError(`Cannot build ${build.tags[0]}: ${errorMessage(error)}`);
   }
@@ -40,7 +44,9 @@ export async function buildImage(
   flags: { readonly quiet?: boolean },
 ): Promise<BuiltImage> {
   const what = `build ${build.tags[0]}`;
-  const { context, headers } = prepareBuild(build);
+  const { context, entries, headers } = prepareBuild(build);
+  const remedy = `COPY puts it in the image. ${suggestSecret(build.directory, ".dockerignore")}`;
+  warnOfKeyFiles(build.directory, entries, remedy).forEach(printNotice);
   const isQuiet = flags.quiet === true;
   const how = context.isGenerated ? " as a Node.js app, because it has no Dockerfile" : "";
   if (!isQuiet)

@@ -7,10 +7,6 @@ import os from "node:os";
 import { basename, resolve } from "node:path";
 import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import { formatBundleReference } from "@skein/common/bundle/reference";
-import {
-  listBundleDirectory,
-  readBundleIgnoreFile,
-} from "@skein/common/system/bundle/list-directory";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
 import { readUserName } from "@skein/common/system/preflight/read-host";
 import type { ApiClient } from "../../api/client.ts";
@@ -18,8 +14,9 @@ import { checkResponse, tryCallRoute } from "../../api/typed-call.ts";
 import { formatSystemError } from "../../local/paths.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize, plural } from "../../output/text.ts";
+import { listBundleFiles } from "../../stack/project-paths/contents.ts";
 import { unwrapResponse } from "../shared/requests.ts";
-import { CommandError, orFail, printNotice } from "../shared/target.ts";
+import { CommandError, printNotice } from "../shared/target.ts";
 
 export interface BundlePushOptions {
   readonly name: string;
@@ -46,19 +43,17 @@ export async function pushBundle(
   options: BundlePushOptions,
   what: string,
 ): Promise<PushedBundle> {
-  const { name, directory, entries, quiet = false, isPersistent = false } = options;
+  const { name, directory, quiet = false, isPersistent = false } = options;
   const root = resolve(directory);
   if (statSync(root, { throwIfNoEntry: false })?.isDirectory() !== true) {
     throw new CommandError(`Cannot ${what}: ${root} is not a directory`);
   }
   const progress = createProgressLine(process.stderr, !quiet);
   try {
+    const entries = options.entries ?? listBundleFiles(directory, printNotice);
     progress.update(`Packing ${root}`);
-    const listing = entries ? { entries, leftOut: [] } : orFail(await list(root), what);
-    const pack = (): AsyncIterable<Uint8Array> => packDirectory(root, listing.entries);
+    const pack = (): AsyncIterable<Uint8Array> => packDirectory(root, entries);
     const { digest, bytes } = await digestArchive(pack());
-    for (const path of listing.leftOut)
-      printNotice(`Skipping ${path}: not a file, directory or link`);
     const by = `${readUserName() ?? process.getuid?.()}@${os.hostname()}`;
     const put = async (known: string) =>
       tryCallRoute(api, "POST /skein/v1/bundles/{id}", {
@@ -67,7 +62,7 @@ export async function pushBundle(
       });
     let response = await put(digest);
     if (!response.ok && response.error.status === 404) {
-      const size = `${plural(listing.entries.length, "entry", "entries")}, ${formatSize(bytes)}`;
+      const size = `${plural(entries.length, "entry", "entries")}, ${formatSize(bytes)}`;
       progress.update(`Uploading ${root} (${size})`);
       const content = { type: "application/x-tar", bytes, content: pack, isRepeatable: true };
       const sent = await api.upload("/skein/v1/bundles", content);
@@ -92,12 +87,7 @@ export async function pushBundle(
 }
 
 /** Makes a valid service name from the directory's name. */
-export function deriveNameFromDirectory(directory: string): string {
+export function deriveNameFromDirectory(directory: string, fallback = "bundle"): string {
   const name = basename(resolve(directory)).replaceAll(/[^a-zA-Z0-9]+/g, "-");
-  return name.replaceAll(/^-+|-+$/g, "").slice(0, 63) || "bundle";
-}
-
-async function list(root: string) {
-  const ignored = await readBundleIgnoreFile(root);
-  return ignored.ok ? listBundleDirectory(root, ignored.value) : ignored;
+  return name.replaceAll(/^-+|-+$/g, "").slice(0, 63) || fallback;
 }

@@ -34,6 +34,16 @@ function formatRunLine({ options, command, isLogged }: RunLine, before = ""): st
   return `\nRun: ${before}skein ${words.map(shellQuote).join(" ")}`;
 }
 
+/** Quotes words for a shell. For a log, the values of variables are left to that shell. */
+export function formatRunOptions({ options, isLogged }: RunLine): string {
+  const words = options.map((word, at) => {
+    const [, option = "", name] = /^(-e|--env=|--build-arg=)?(\w+)=/.exec(word) ?? [];
+    const isVariable = /^(-e|--env=?|--build-arg=?)$/.test(option || (options[at - 1] ?? ""));
+    return isLogged && name && isVariable ? `${option}${name}="\${${name}?}"` : shellQuote(word);
+  });
+  return words.join(" ");
+}
+
 function hasOption({ options }: RunLine, name: string): boolean {
   return options.some((word) => word === name || word.startsWith(`${name}=`));
 }

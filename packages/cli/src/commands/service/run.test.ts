@@ -1,8 +1,14 @@
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
 import type { ApiService } from "@skein/common/api/objects";
 import { expect } from "chai";
 import { fieldAt } from "../../api/json-path.ts";
 import { buildRedeploySpec } from "./run.ts";
+import { parseRunLine } from "./run-line.ts";
+import { namesProject, planProjectRun, type RunFlags } from "./run-project.ts";
 import { createServiceSpec } from "./spec.ts";
+import { watchDirectory } from "./watch.ts";
 
 describe("a service that is run again", () => {
   const found = {
@@ -20,5 +26,179 @@ describe("a service that is run again", () => {
     const next = buildRedeploySpec(found, spec, { replicas: 1, bundle: "." });
     expect(fieldAt(next, "Mode")).to.deep.equal({ Replicated: { Replicas: 1 } });
     expect(fieldAt(next, "TaskTemplate", "ForceUpdate")).to.equal(2);
+  });
+});
+
+describe("skein run DIRECTORY", () => {
+  type Files = Readonly<Record<string, string | object>>;
+  interface Given {
+    readonly name?: string;
+    readonly options?: readonly string[];
+    readonly command?: readonly string[];
+    readonly flags?: RunFlags & { readonly publish?: unknown };
+    readonly isLocal?: boolean;
+  }
+  let root = "";
+  beforeEach(() => {
+    root = fs.mkdtempSync(join(tmpdir(), "skein-project-"));
+  });
+  afterEach(() => fs.rmSync(root, { recursive: true }));
+
+  /** Returns what the command prints, with DIR for the directory. */
+  function plan(files: Files, given: Given = {}): string {
+    const { name = "shop", options = [], command = [], flags = {}, isLocal = true } = given;
+    const directory = join(root, name);
+    fs.rmSync(directory, { recursive: true, force: true });
+    fs.mkdirSync(directory);
+    for (const [path, data] of Object.entries(files)) {
+      fs.mkdirSync(dirname(join(directory, path)), { recursive: true });
+      fs.writeFileSync(
+        join(directory, path),
+        typeof data === "string" ? data : JSON.stringify(data),
+      );
+    }
+    const line = parseRunLine(["run", ...options, ...command], command, true);
+    try {
+      const { notice, fallback } = planProjectRun(directory, line, flags, isLocal);
+      return (notice + fallback).replaceAll(directory, "DIR");
+    } catch (error) {
+      return String(error).replaceAll(directory, "DIR");
+    }
+  }
+
+  const RUN = "Running: skein run --name shop";
+  const SERVER = { "package.json": {}, "server.js": "app.listen(process.env.PORT)" };
+  const EXPRESS = { ...SERVER, "package.json": { dependencies: { express: "5" } } };
+  const INSTALLED = { ...EXPRESS, "node_modules/express/index.js": "" };
+
+  for (const [title, files, expected] of [
+    ["a Dockerfile first", { ...SERVER, Dockerfile: "FROM a\nEXPOSE 80 443" }, "-p 80 --build DIR"],
+    [
+      "the first TCP port of the last stage",
+      {
+        Dockerfile: "\uFEFFFROM a\r\nEXPOSE 1\r\nfrom b\r\nEXPOSE 53/udp\r\nexpose 81\r\nEXPOSE 2",
+      },
+      "-p 81 --build DIR",
+    ],
+    [
+      "a port in a variable",
+      { Containerfile: "FROM a\nENV PORT=82\nEXPOSE $PORT" },
+      "-p 82 --build DIR",
+    ],
+    ["a server on $PORT", SERVER, "-p 3000 --bundle DIR -- node server.js"],
+    ["installed packages", INSTALLED, "-p 3000 --bundle DIR -- node server.js"],
+    [
+      "a start script and its fixed port",
+      {
+        "package.json": '\uFEFF{"scripts":{"start":"A=1 node src/a.js"}}\r\n',
+        "src/a.js": "const DB_PORT = 5432; app.listen(8123)",
+      },
+      "-p 8123 --bundle DIR -- npm start",
+    ],
+    [
+      "a Procfile before the package.json",
+      { ...EXPRESS, Procfile: "\uFEFF# app\r\nweb: gunicorn -b :$PORT 'a:b'\r\n" },
+      String.raw`-p 3000 --bundle DIR -- sh -c 'gunicorn -b :$PORT '\''a:b'\'''`,
+    ],
+  ] as const) {
+    it(`takes ${title}`, () => {
+      expect(plan(files)).to.equal(`${RUN} ${expected}`);
+    });
+  }
+
+  it("builds a Node.js app that cannot run as it is, and knows the way without an image", () => {
+    const built = `${RUN} -p 3000 --build DIR\n`;
+    expect(plan(EXPRESS))
+      .to.include(built)
+      .and.match(/--bundle DIR -- node server\.js$/);
+    expect(plan({ ...SERVER, "package.json": { scripts: { build: "tsc" } } })).to.include(built);
+    expect(plan({ ...EXPRESS, ".env": "A=1" })).to.include("The image leaves out .env");
+    expect(plan({ ...EXPRESS, Procfile: "web: node a" })).to.include("DIR -- sh -c 'node a'\n");
+  });
+
+  it("publishes no port on a remote cluster, nor for what is no server, and says how to", () => {
+    expect(plan(INSTALLED, { isLocal: false })).to.include(
+      `${RUN} -e PORT=3000 --build DIR\nNo port is published. To reach a server, add -p 8080:3000`,
+    );
+    expect(plan({ Procfile: "worker: ./work" })).to.include(
+      `${RUN} --bundle DIR -- sh -c ./work\nNo port is published`,
+    );
+  });
+
+  it("keeps the user's name, port and command", () => {
+    const options = ["--name", "a", "-p", "80:81"];
+    const given = { options, flags: { name: "a", publish: [] }, command: ["./go", "a b"] };
+    expect(plan({ "compose.yml": "" }, given)).to.equal(
+      "Running: skein run --name a -p 80:81 --bundle DIR -- ./go 'a b'",
+    );
+    expect(plan(SERVER, { options: ["-e", "PORT=81"] })).to.include(" -p 81 ");
+    expect(plan(SERVER, { flags: { mode: "ReplicatedJob" } })).not.to.include("-p");
+  });
+
+  it("puts no variable's value into a log", () => {
+    const options = ["-e", "A=x y", "-eB=x", "--env=C=x", "--build-arg", "D=x", "-l", "e=f"];
+    const hidden = ["-e A", "-eB", "--env=C", "--build-arg D"].map(
+      (word) => `${word}="\${${word.at(-1)}?}"`,
+    );
+    expect(plan(SERVER, { options })).to.include(`skein run ${hidden.join(" ")} -l e=f `);
+  });
+
+  it("makes a valid name, and another for each directory", () => {
+    const [spaced, one, other] = ["My Shop", "가게", "서점"].map(
+      (name) => /--name (\S+)/.exec(plan(SERVER, { name }))?.[1],
+    );
+    expect(spaced).to.equal("My-Shop");
+    expect(one)
+      .to.match(/^dir-[0-9a-f]{8}$/)
+      .and.not.to.equal(other);
+  });
+
+  it("leads from a stack to skein deploy, and names the way to run only the app", () => {
+    expect(plan({ "compose.yaml": "" }, { flags: { cluster: "two" } })).to.match(
+      /its compose\.yaml describes a stack.*\nRun: cd DIR && skein --cluster two deploy$/,
+    );
+    expect(plan({ "docker-compose.yml": "", Dockerfile: "FROM a" })).to.match(
+      /skein deploy\nTo run only the app: skein run --name shop --build DIR$/,
+    );
+    expect(plan({ "compose.yml": "" }, { name: "My App" })).to.match(/ deploy my-app$/);
+    expect(plan({ "compose.yml": "name: a" }, { name: "My App" })).to.match(/ deploy$/);
+    for (const Procfile of ["worker: b\nweb: a", "release: b\nweb: a", "web: a\nworker b"]) {
+      expect(plan({ Procfile })).to.match(
+        /skein import Procfile -o compose\.yml && skein deploy\n.* -- sh -c a$/,
+      );
+    }
+  });
+
+  it("gives the command to try for anything else", () => {
+    for (const [files, command] of [
+      [{}, "--bundle DIR -- PROGRAM"],
+      [{ "package.json": { scripts: { test: "mocha" } } }, "--bundle DIR -- PROGRAM"],
+      [{ "app.py": "PORT = 8000" }, "-p 8000 --bundle DIR -- python3 app.py"],
+      [{ "index.js": "" }, "--bundle DIR -- node index.js"],
+    ] as const) {
+      expect(plan(files))
+        .to.match(/Cannot run DIR: it has no /)
+        .and.include(`shop ${command}`);
+    }
+    expect(plan({ "package.json": "{" })).to.include("Cannot run DIR: invalid package.json");
+  });
+
+  it("is watched also if it has a link that leads outside", async () => {
+    fs.symlinkSync("/usr", join(root, "out"));
+    const edit = () => fs.promises.writeFile(join(root, "a.js"), "");
+    const act = () => Promise.reject(new Error("redeployed"));
+    const ended = await watchDirectory({ directory: root, ignored: [] }, edit, act).catch(String);
+    expect(ended).to.include("redeployed");
+  });
+
+  it("leaves programs and their arguments alone", () => {
+    const names = (word: string, flags: RunFlags = {}): boolean =>
+      namesProject(parseRunLine(["run", word], [word], false), { host: "unix:///none", ...flags });
+    expect([".", "..", root].map((word) => names(word))).to.deep.equal([true, true, true]);
+    const [folder = ""] = fs.readdirSync(".").filter((name) => fs.existsSync(`${name}/`));
+    for (const word of ["", folder, process.execPath, join(root, "none")])
+      expect(names(word), word).to.equal(false);
+    for (const flags of [{ entrypoint: ["ls"] }, { bundle: "." }, { build: "." }])
+      expect(names(".", flags)).to.equal(false);
   });
 });

@@ -24,7 +24,7 @@ import {
 } from "../shared/requests.ts";
 import { CommandError, findLocalCluster, printNotice } from "../shared/target.ts";
 import { printSpecChanges } from "./changes.ts";
-import type { ServiceCommandFlags, WrittenService } from "./finish.ts";
+import type { WrittenService } from "./finish.ts";
 import {
   BUNDLE_OPTION,
   DETACH_OPTION,
@@ -44,20 +44,12 @@ import {
   type RunLine,
   suggestRunUpdate,
 } from "./run-line.ts";
+import { namesProject, type RunFlags, runProject } from "./run-project.ts";
 import { formatSelfCommand } from "./self-command.ts";
 import { addShellPath } from "./shell-path.ts";
 import { createServiceSpec, ensureObjectAt, type SpecJson } from "./spec.ts";
 import { runAndPrintError, watchDirectory } from "./watch.ts";
 import { isProgramHere, withDefaultWorkdir } from "./workdir.ts";
-
-interface RunFlags extends ServiceCommandFlags {
-  readonly build?: string;
-  readonly buildArg?: readonly string[];
-  readonly update?: boolean;
-  readonly watchIgnore?: readonly string[];
-  readonly replicas?: number;
-  readonly entrypoint?: unknown;
-}
 
 interface Started extends WrittenService {
   /** The service is new, or none of its tasks served before. */
@@ -65,11 +57,17 @@ interface Started extends WrittenService {
 }
 
 export function addRunCommand(program: SkeinCommand): void {
+  let argv: readonly string[] = process.argv.slice(2);
+  const rerun = async (words: readonly string[]): Promise<void> => {
+    argv = words;
+    await program.parseAsync(words, { from: "user" });
+  };
   const command = program
     .command("run [command...]")
-    .summary("Run a program as a service")
+    .summary("Run a project or a program as a service")
     .description(
       "Run a program from the current directory as a service. " +
+        "Given a directory, run its project by its Dockerfile, Procfile or package.json. " +
         "To run a container image, use skein service create.",
     )
     .option("--name <name>", "Service name")
@@ -93,6 +91,7 @@ export function addRunCommand(program: SkeinCommand): void {
     .option(...QUIET_OPTION)
     .passThroughOptions()
     .examples(
+      "skein run .",
       "skein run --name web --replicas 3 -p 8080:3000 -- node server.js",
       "skein run --name web --bundle . -- node server.js",
       "skein run --build . -p 8080:3000",
@@ -107,7 +106,8 @@ export function addRunCommand(program: SkeinCommand): void {
           code: "commander.missingArgument",
         });
       }
-      return run(parseRunLine(process.argv.slice(2), args, process.stderr.isTTY !== true), flags);
+      const line = parseRunLine(argv, args, process.stderr.isTTY !== true);
+      return namesProject(line, flags) ? runProject(command, line, rerun) : run(line, flags);
     });
 }
 
@@ -152,22 +152,18 @@ async function startAndWarn(line: RunLine, flags: RunFlags): Promise<Started> {
 
 /** Runs from an image, a bundle or the working directory. */
 async function start(line: RunLine, flags: RunFlags): Promise<Started> {
-  const args = line.command;
-  if (flags.build !== undefined) return startBuilt(flags.build, line, flags);
-  if (flags.bundle === undefined)
-    return createOrUpdate("host", line, withDefaultWorkdir(flags, args));
-  const name = flags.name ?? deriveNameFromDirectory(flags.bundle);
-  const what = `run ${args[0] ?? ""} in a bundle`;
-  const api = await connectApi(flags, what);
-  const { image } = await pushBundle(api, { ...flags, name, directory: flags.bundle }, what);
-  return createOrUpdate(image, line, flags);
-}
-
-async function startBuilt(directory: string, line: RunLine, flags: RunFlags): Promise<Started> {
+  const directory = flags.build ?? flags.bundle;
+  if (directory === undefined)
+    return createOrUpdate("host", line, withDefaultWorkdir(flags, line.command));
   const name = flags.name ?? deriveNameFromDirectory(directory);
+  const what = flags.build ? `build ${name}` : `run ${line.command[0]} in a bundle`;
+  const api = await connectApi(flags, what);
+  if (flags.build === undefined) {
+    const { image } = await pushBundle(api, { ...flags, name, directory }, what);
+    return createOrUpdate(image, line, flags);
+  }
   const build = { directory, tags: [toImageName(name)], args: parseBuildArgs(flags.buildArg) };
-  const { Pinned } = await buildImage(await connectApi(flags, `build ${name}`), build, flags);
-  return createOrUpdate(Pinned, line, { ...flags, name });
+  return createOrUpdate((await buildImage(api, build, flags)).Pinned, line, { ...flags, name });
 }
 
 async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Promise<Started> {

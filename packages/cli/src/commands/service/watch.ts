@@ -1,10 +1,9 @@
 /** `skein run --watch`: new code is rolled out as soon as a file changes. For development. */
 
+import { lstatSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  listBundleDirectory,
-  readBundleIgnoreFile,
-} from "@skein/common/system/bundle/list-directory";
+import { encodeFileName } from "@skein/common/system/fs/file-names";
+import { listPaths } from "../../stack/project-paths/scan.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 
 /** `run --watch` scans its directory this often, and waits as long for further changes. */
@@ -25,12 +24,12 @@ export async function watchDirectory(
   first: () => Promise<void>,
   act: () => Promise<void>,
 ): Promise<never> {
-  let done = await readStamp(watched);
+  let done = readStamp(watched);
   let seen = done;
   await first();
   for (;;) {
     await sleep(WATCH_POLL_MS);
-    const now = await readStamp(watched);
+    const now = readStamp(watched);
     // An editor or a build writes several files, so wait until the changes stop.
     const isQuiet = now === seen;
     seen = now ?? seen;
@@ -49,16 +48,16 @@ export async function runAndPrintError(act: () => Promise<void>): Promise<void> 
   }
 }
 
-/** Returns undefined if the directory cannot be read, as when files vanish during the listing. */
-async function readStamp({ directory, ignored }: WatchedDirectory): Promise<string | undefined> {
+/** Returns undefined if files vanish during the listing. */
+function readStamp({ directory, ignored }: WatchedDirectory): string | undefined {
+  const { paths } = listPaths(directory, { isBundle: true }, ["node_modules", ...ignored]);
   try {
-    const rules = await readBundleIgnoreFile(directory);
-    if (!rules.ok) return undefined;
-    const listing = await listBundleDirectory(
-      directory,
-      rules.value.add(["node_modules", ...ignored]),
-    );
-    return listing.ok ? listing.value.stamp : undefined;
+    // A file's ctime changes with every edit. A directory's also changes with its ignored files.
+    const stamps = paths.map((path) => {
+      const stats = lstatSync(encodeFileName(`${directory}/${path}`));
+      return [path, stats.isDirectory() || stats.ctimeMs, stats.ino];
+    });
+    return stamps.join();
   } catch {
     return undefined;
   }

@@ -23,19 +23,13 @@ export function diffPathRecords(older: PathRecord, newer: PathRecord): readonly 
 }
 
 /** Compares the project on this machine with a revision. A secret has no digest to compare. */
-export async function listUnsentPaths(
-  project: LoadedStack,
-  record: PathRecord,
-): Promise<readonly string[]> {
+export function listUnsentPaths(project: LoadedStack, record: PathRecord): readonly string[] {
   const found = listProjectPaths(project.tree, project.pathKeys);
   const paths = (found.ok ? found.value : []).flatMap((path) => {
     const place = record.get(path.key);
     return place === undefined ? [] : [{ ...path, place }];
   });
-  const scan = await createPathScanner(
-    paths.map(({ source }) => source),
-    project.tree,
-  );
+  const scan = createPathScanner(project.tree);
   return paths.flatMap((path) => {
     const { key, place } = path;
     const { digest } = planPathContents(path, paths, { scan, uid: process.getuid?.() });

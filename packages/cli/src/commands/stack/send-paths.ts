@@ -183,7 +183,7 @@ async function gatherFacts(
     isLocal: isLocalCluster || nodes.every(isHere),
     hostname,
     uid: process.getuid?.(),
-    scan: await createPathScanner(sources, tree),
+    scan: createPathScanner(tree),
   };
 }
 

@@ -327,7 +327,7 @@ async function diff(
   flags: FileFlags,
 ): Promise<void> {
   const revisions = await fetchRevisions(name, flags);
-  await warnOfUnsentPaths(revisions.at(-1), flags);
+  warnOfUnsentPaths(revisions.at(-1), flags);
   const find = (wanted: string | undefined, fallback: number): Revision => {
     const found =
       wanted === undefined
@@ -356,14 +356,14 @@ async function diff(
 }
 
 /** The command works in any directory, so a project that was not named may fail to load. */
-async function warnOfUnsentPaths(revision: Revision | undefined, flags: FileFlags): Promise<void> {
+function warnOfUnsentPaths(revision: Revision | undefined, flags: FileFlags): void {
   const record = revision && readRevisionPaths(revision);
   if (record === undefined || record.size === 0) return;
   const project = flags.composeFile
     ? ok(load(flags, "load the Compose file"))
     : loadStack(toLoadOptions(flags));
   if (!project.ok) return;
-  for (const warning of await listUnsentPaths(project.value, record)) printNotice(warning);
+  for (const warning of listUnsentPaths(project.value, record)) printNotice(warning);
 }
 
 /** A revision does not hold the contents of its files, but other contents have another name. */

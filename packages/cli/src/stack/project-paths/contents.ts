@@ -1,5 +1,6 @@
 /**
- * Works out what must be sent for each path, and refuses what cannot be.
+ * Works out what must be sent for each path, and refuses what cannot be. `--bundle` and builds
+ * share its checks and warnings, in which `key` is the path as the user wrote it.
  *
  * Invariants:
  *   P5. No byte of a key file is in a config, a bundle or a digest.
@@ -20,6 +21,7 @@ import {
   PATH_SECRET_BYTES_MAX,
   PATH_VOLUME_BYTES_MAX,
 } from "./limits.ts";
+import { scanPath } from "./scan.ts";
 import { findSubpath } from "./uses.ts";
 
 export interface PlannedPath extends DecidedPath {
@@ -29,6 +31,8 @@ export interface PlannedPath extends DecidedPath {
   readonly entries: readonly PathEntry[];
   /** Undefined if there is nothing to send, for a secret, and with a `problem`. */
   readonly digest: string | undefined;
+  /** The virtual environments that its bundle leaves out. */
+  readonly environments?: PathScan["environments"];
   /** Why the files cannot be sent, with the remedy. */
   readonly problem: string | undefined;
 }
@@ -44,11 +48,12 @@ export function planPathContents(
   if (kind === "bind") return nothing;
   const emptied = inner.flatMap(({ source }) => findSubpath(path.source, source) ?? []);
   const scan = facts.scan(path.source, { emptied, isBundle: kind !== "volume" });
-  const { entries } = scan;
+  const { entries, environments } = scan;
   const problem = kind === "volume" ? checkData(path, scan) : checkCode(path, scan);
   if (problem !== undefined) return { ...nothing, problem };
   const isSent = kind === "volume" ? hasData(entries, facts.uid) : kind !== "secret";
-  return { ...nothing, entries, digest: isSent ? digestEntries(path, entries) : undefined };
+  const digest = isSent ? digestEntries(path, entries) : undefined;
+  return { ...nothing, entries, environments, digest };
 }
 
 function listInnerPaths(path: DecidedPath, all: readonly DecidedPath[]): readonly DecidedPath[] {
@@ -83,37 +88,14 @@ export function digestEntries({ place }: DecidedPath, entries: readonly PathEntr
   return hash.digest("hex").slice(0, 16);
 }
 
-export function isExecutableFile({ kind, mode }: PathEntry): boolean {
-  return kind === "file" && (mode & 0o100) !== 0;
-}
-
-function nameEntry({ key }: DecidedPath, { path }: PathEntry): string {
-  return path === "" ? key : `${key}/${path}`;
-}
-
 function checkData(path: DecidedPath, scan: PathScan): string | undefined {
-  if (!scan.isTruncated) return checkEntries(path, scan);
+  if (!scan.isTruncated) return checkEntries(path.key, scan.entries);
   const size = `${formatSize(PATH_VOLUME_BYTES_MAX)} or ${PATH_ENTRIES_MAX} files`;
   return `${path.key} has more than ${size}, the most that fills a volume\n${suggestCopy(path)}`;
 }
 
 function suggestCopy({ source }: DecidedPath): string {
   return `Copy it to ${source} on a node, where it then stays a bind mount.`;
-}
-
-function checkEntries(path: DecidedPath, { entries }: PathScan): string | undefined {
-  const entry = entries.find(({ kind }) => kind === "special" || kind === "unreadable");
-  if (entry === undefined) return undefined;
-  const name = nameEntry(path, entry);
-  if (entry.kind === "unreadable") {
-    const remedy = entry.detail === "EACCES" ? "\nDeploy as a user who can read it." : "";
-    return `${name} cannot be read (${entry.detail})${remedy}`;
-  }
-  const remedy =
-    entry.path === ""
-      ? "Use its absolute path on the nodes."
-      : "Stop the program that uses the directory, and remove that file if it remains.";
-  return `${name} is a socket, pipe or device, which cannot be sent\n${remedy}`;
 }
 
 function checkCode(path: DecidedPath, scan: PathScan): string | undefined {
@@ -124,7 +106,7 @@ function checkCode(path: DecidedPath, scan: PathScan): string | undefined {
   if (root === undefined) {
     return `${key} is sent as a ${place.kind}, and does not exist\nCreate it, or remove the mount.`;
   }
-  const unreadable = checkEntries(path, scan);
+  const unreadable = checkEntries(key, scan.entries);
   if (unreadable !== undefined) return unreadable;
   if (root.kind === "directory" && place.kind !== "bundle") {
     return `${key} is a directory, and cannot be a ${place.kind}\n${instead("bundle")}`;
@@ -138,22 +120,38 @@ function checkCode(path: DecidedPath, scan: PathScan): string | undefined {
     const other = place.kind === "config" ? "bundle" : "volume";
     return `${key} is too large for a ${place.kind}, which holds ${size}\n${instead(other)}`;
   }
-  const invalid = root.kind === "directory" ? checkBundle(path, scan.entries) : undefined;
-  if (invalid === undefined) return undefined;
-  return `${invalid}\nList what is not needed in ${key}/.skeinignore. ${instead("volume")}`;
+  const invalid = root.kind === "directory" ? checkBundle(key, scan.entries) : undefined;
+  return invalid && `${invalid}\n${suggestIgnoreFile(key)} ${instead("volume")}`;
 }
 
-function checkBundle(path: DecidedPath, entries: readonly PathEntry[]): string | undefined {
+function checkEntries(key: string, entries: readonly PathEntry[]): string | undefined {
+  const entry = entries.find(({ kind }) => kind === "special" || kind === "unreadable");
+  if (entry === undefined) return undefined;
+  const name = nameEntry(key, entry.path);
+  if (entry.kind === "unreadable") {
+    const remedy = entry.detail === "EACCES" ? "\nDeploy as a user who can read it." : "";
+    return `${name} cannot be read (${entry.detail})${remedy}`;
+  }
+  const remedy =
+    entry.path === ""
+      ? "Use its absolute path on the nodes."
+      : "Stop the program that uses the directory, and remove that file if it remains.";
+  return `${name} is a socket, pipe or device, which cannot be sent\n${remedy}`;
+}
+
+function checkBundle(key: string, entries: readonly PathEntry[]): string | undefined {
   const keys = entries.filter(isSecretEntry);
   if (keys.length > PATH_KEY_FILES_MAX) {
-    return `${path.key} has more than ${PATH_KEY_FILES_MAX} key files`;
+    return `${key} has more than ${PATH_KEY_FILES_MAX} key files`;
   }
   const large = keys.find(({ bytes }) => bytes > PATH_SECRET_BYTES_MAX);
-  if (large !== undefined) return `${nameEntry(path, large)} is a key file too large for a secret`;
-  const odd = keys.find((key) => /\p{Surrogate}/u.test(key.path));
-  if (odd !== undefined) return `${nameEntry(path, odd)} is a key file, so its name must be UTF-8`;
+  if (large !== undefined)
+    return `${nameEntry(key, large.path)} is a key file too large for a secret`;
+  const odd = keys.find(({ path }) => /\p{Surrogate}/u.test(path));
+  if (odd !== undefined)
+    return `${nameEntry(key, odd.path)} is a key file, so its name must be UTF-8`;
   const invalid = checkBundleEntries(toBundleEntries(entries, ""));
-  return invalid && `${path.key}: ${invalid}`;
+  return invalid && `${key}: ${invalid}`;
 }
 
 /** An empty file has nothing to hide, and a secret cannot be empty. */
@@ -173,4 +171,64 @@ export function toBundleEntries(
     const file = { bytes: isKey ? 0 : bytes, isExecutable: isExecutableFile(entry) };
     return [{ kind: "file", path: path || posix.basename(fileName), ...file }];
   });
+}
+
+export function isExecutableFile({ kind, mode }: PathEntry): boolean {
+  return kind === "file" && (mode & 0o100) !== 0;
+}
+
+function nameEntry(key: string, path: string): string {
+  return path === "" ? key : `${key.replace(/\/$/, "")}/${path}`;
+}
+
+function suggestIgnoreFile(key: string, file = ".skeinignore"): string {
+  return `List what is not needed in ${nameEntry(key, file)}.`;
+}
+
+export function suggestSecret(key: string, ignoreFile?: string): string {
+  return `${suggestIgnoreFile(key, ignoreFile)} Use skein secret create and --secret instead.`;
+}
+
+/** Key files that a warning names. Installed packages may bring dozens for their tests. */
+const NAMED_KEY_FILES_MAX = 5;
+
+/** For key files that do not travel as secrets. */
+export function warnOfKeyFiles(key: string, entries: readonly PathEntry[], remedy: string) {
+  // The project's own files come before those deep in its packages.
+  const names = entries
+    .filter((entry) => isSecretEntry(entry) && !/\.env\.(?:example|sample)$/.test(entry.path))
+    .map(({ path }) => nameEntry(key, path))
+    .sort((a, b) => a.split("/").length - b.split("/").length);
+  const more = names.splice(NAMED_KEY_FILES_MAX).length;
+  const all = `${names.join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+  return all ? [`Warning: ${all} may hold secrets, and will be stored unencrypted\n${remedy}`] : [];
+}
+
+export function warnOfEnvironments(key: string, environments: readonly string[] = []) {
+  return environments.map(
+    (path) =>
+      `Warning: ${nameEntry(key, path)} is left out: a virtual environment works only here\n` +
+      "To send packages, use pip install --target vendor, and set PYTHONPATH=vendor. " +
+      suggestIgnoreFile(key),
+  );
+}
+
+/**
+ * Lists the files of `--bundle`, or throws why they cannot be sent. Unlike a stack, it sends key
+ * files as they are, because a program may read them from its bundle.
+ */
+export function listBundleFiles(key: string, warn: (text: string) => void): readonly BundleEntry[] {
+  const { entries, environments, isTruncated } = scanPath(posix.resolve(key), { isBundle: true });
+  const sent = entries.flatMap((entry) => {
+    if (entry.kind !== "special") return { ...entry, isKey: false };
+    warn(`Skipping ${entry.path}: not a file, directory or link`);
+    return [];
+  });
+  const problem = isTruncated
+    ? `${key} is too large for a bundle`
+    : (checkEntries(key, sent) ?? checkBundle(key, sent));
+  if (problem !== undefined) throw new Error(`${problem}\n${suggestIgnoreFile(key)}`);
+  warnOfEnvironments(key, environments).forEach(warn);
+  warnOfKeyFiles(key, entries, suggestSecret(key)).forEach(warn);
+  return toBundleEntries(sent, "");
 }

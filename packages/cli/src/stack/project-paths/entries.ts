@@ -19,6 +19,8 @@ export interface PathScan {
   readonly entries: readonly PathEntry[];
   /** The scan stopped, because the path has more than a volume may be filled with. */
   readonly isTruncated: boolean;
+  /** Python's virtual environments, which a bundle leaves out. */
+  readonly environments?: readonly string[];
   /** The paths that git tracks. Undefined if git cannot tell. */
   readonly tracked?: ReadonlySet<string> | undefined;
 }

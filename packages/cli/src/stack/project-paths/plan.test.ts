@@ -6,10 +6,11 @@ import { buffer } from "node:stream/consumers";
 import { readPathRecord } from "@skein/common/compose/path-record";
 import { readComposeStack } from "@skein/common/compose/stack";
 import { mapAt, type YamlMap } from "@skein/common/compose/tree";
+import { listBundleDirectory } from "@skein/common/system/bundle/list-directory";
 import { packDirectory } from "@skein/common/system/bundle/pack";
 import { expect } from "chai";
 import { loadStack } from "../load.ts";
-import { toBundleEntries } from "./contents.ts";
+import { listBundleFiles, toBundleEntries } from "./contents.ts";
 import { derivePathName, type PathFacts } from "./decide.ts";
 import { PATH_ENTRIES_MAX } from "./limits.ts";
 import { adviseOnReadOnlyPaths, planProjectPaths, reportPaths } from "./plan.ts";
@@ -37,6 +38,11 @@ function write(files: Readonly<Record<string, string>>): void {
     fs.mkdirSync(dirname(join(root, name)), { recursive: true });
     fs.writeFileSync(join(root, name), text, { mode: 0o644 });
   }
+}
+
+function makeEnvironment(name: string): void {
+  write({ [`${name}/pyvenv.cfg`]: "home = /usr/bin", [`${name}/bin/activate`]: "" });
+  fs.symlinkSync("/usr/bin/python3", join(root, name, "bin/python"));
 }
 
 function git(directory: string, ...args: readonly string[]): void {
@@ -74,11 +80,10 @@ async function deploy(given: Services, known: Partial<PathFacts> = {}, more: Yam
   if (!loaded.ok) throw new Error(loaded.error.join("\n"));
   const found = listProjectPaths(loaded.value.tree, loaded.value.pathKeys);
   if (!found.ok) throw new Error(found.error.map(({ reason }) => reason).join("\n"));
-  const sources = found.value.map(({ source }) => source);
   const facts: PathFacts = {
     ...{ stack: "app", stored: new Map(), binds: [], volumes: new Set(), isLocal: false },
     ...{ nodes: [node("n1"), node("n2")], hostname: "laptop", uid: process.getuid?.() },
-    scan: await createPathScanner(sources, loaded.value.tree),
+    scan: createPathScanner(loaded.value.tree),
     ...known,
   };
   const planned = planProjectPaths(found.value, facts);
@@ -324,6 +329,23 @@ describe("paths beside a Compose file", () => {
     expect(web["volumes"]).to.deep.equal([{ type: "image", source: IMAGE, target: "/e" }]);
   });
 
+  it("leave a virtual environment out of a bundle, but not out of a volume", async () => {
+    write({ "app/main.py": "", "data/a": "a" });
+    for (const name of ["app/.venv", "data/.venv"]) makeEnvironment(name);
+    const { plan, warnings } = await deploy({ web: ["./app:/app:ro", "./data:/data"] });
+    const [app, data] = plan.paths.map(({ entries }) => entries.map(({ path }) => path));
+    expect(app).to.deep.equal(["", "main.py"]);
+    expect(data).to.include(".venv/bin/python");
+    expect(warnings).to.have.length(1);
+    expect(warnings[0]).to.match(/^Warning: \.\/app\/\.venv is left out.*\n.*pip install/);
+  });
+
+  it("name the key files that fill a volume", async () => {
+    write({ "data/.env": "A=1" });
+    const { warnings } = await deploy({ db: ["./data:/data"] });
+    expect(warnings.join()).to.match(/\.\/data\/\.env may hold secrets.* unencrypted/);
+  });
+
   it("refuse what cannot be sent, unless its volume exists", async () => {
     write({ "www/a": "a", "data/a": "a" });
     const { after } = await deploy({ db: ["./data:/data"] });
@@ -424,5 +446,73 @@ describe("paths beside a Compose file", () => {
       const packed = buffer(packVolumePaths(plan.fills.get(volumeOf("./data")) ?? [], {}));
       expect(await refusal(packed)).to.include("changed while it was read");
     }
+  });
+});
+
+describe("the files of --bundle", () => {
+  beforeEach(() => checkOut());
+  afterEach(() => fs.rmSync(scratch.pop() ?? root, { recursive: true }));
+
+  function list() {
+    const warnings: string[] = [];
+    const entries = listBundleFiles(root, (text) => warnings.push(text.replaceAll(root, ".")));
+    return { entries, paths: entries.map(({ path }) => path), warnings };
+  }
+
+  it("are those that a node finds in the unpacked bundle, key files included", async () => {
+    write({ ".env": "A=1", "a-b": "x", "a/b": "", "a.js": "", "Z/é": "" });
+    fs.chmodSync(join(root, "a.js"), 0o700);
+    fs.symlinkSync("a/b", join(root, "link"));
+    execFileSync("mkfifo", [join(root, "pipe")]);
+    const { entries, warnings } = list();
+    expect(await listBundleDirectory(root)).to.have.deep.nested.property("value.entries", entries);
+    expect(warnings[0]).to.equal("Skipping pipe: not a file, directory or link");
+  });
+
+  it("leave out .git and the paths that .skeinignore lists", () => {
+    write({ ".git/config": "", "a.log": "", "keep/b.log": "", "c.js": "", ".env": "A=1" });
+    write({ ".skeinignore": "*.log\n!keep/*.log\n.env" });
+    expect(list()).to.deep.include({ paths: ["c.js", "keep", "keep/b.log"], warnings: [] });
+  });
+
+  it("follow a .skeinignore that Windows PowerShell wrote, and refuse one in Latin-1", () => {
+    write({ ".env": "", "a.js": "", "tmp/x": "" });
+    const path = join(root, ".skeinignore");
+    fs.writeFileSync(path, "\uFEFF.env\r\ntmp/\r\n", "utf16le");
+    expect(list().paths).to.deep.equal(["a.js"]);
+    fs.writeFileSync(path, "größe\n", "latin1");
+    expect(list).to.throw(/\.skeinignore .*is not UTF-8 in line 1/);
+    fs.rmSync(path);
+    fs.mkdirSync(path);
+    expect(list).to.throw(/\.skeinignore cannot be read \(EISDIR\)/);
+  });
+
+  it("come with one warning for key files, which names the project's own first", () => {
+    write({ ".env.example": "A=", "empty.key": "" });
+    expect(list().warnings).to.deep.equal([]);
+    write({ ".env": "A=1", server: PEM });
+    for (const name of "abcde") write({ [`node_modules/${name}/test.key`]: "k" });
+    const { warnings } = list();
+    expect(warnings).to.have.length(1);
+    expect(warnings[0]).to.match(/^Warning: \.\/\.env, \.\/server, .* and 2 more .* unencrypted\n/);
+    expect(warnings[0]).to.match(/\.\/\.skeinignore.*--secret/);
+  });
+
+  it("leave out a virtual environment, unless it can be sent as it is", () => {
+    makeEnvironment("env");
+    expect(list().paths).to.deep.equal([]);
+    expect(list().warnings.join()).to.include("./env is left out");
+    write({ ".skeinignore": "env" });
+    expect(list()).to.deep.include({ paths: [], warnings: [] });
+    write({ ".skeinignore": "env/bin" });
+    expect(list()).to.deep.include({ paths: ["env", "env/pyvenv.cfg"], warnings: [] });
+    fs.rmSync(join(root, "env/bin/python"));
+    write({ ".skeinignore": "", "env/bin/python": "a copy" });
+    expect(list().paths).to.include("env/bin/python");
+  });
+
+  it("are refused with a remedy for another link that leads outside", () => {
+    fs.symlinkSync("..", join(root, "up"));
+    expect(list).to.throw(/up is a link that points outside the bundle\n.*\.skeinignore/);
   });
 });

@@ -10,7 +10,14 @@ import { posix } from "node:path";
 import type { PathKind, PathRecord, StoredPath } from "@skein/common/compose/path-record";
 import { fail, ok, type Result } from "@skein/common/result";
 import { plural } from "../../output/text.ts";
-import { digestEntries, isSecretEntry, type PlannedPath, planPathContents } from "./contents.ts";
+import {
+  digestEntries,
+  isSecretEntry,
+  type PlannedPath,
+  planPathContents,
+  warnOfEnvironments,
+  warnOfKeyFiles,
+} from "./contents.ts";
 import { decidePaths, listHolders, type PathError, type PathFacts, suggestKind } from "./decide.ts";
 import { guessPathKind, PLACEHOLDER_NAME } from "./guess.ts";
 import { listLackingNodes } from "./rewrite.ts";
@@ -142,6 +149,10 @@ export function reportPaths(
       kind === "volume" ? describeVolume(path, nodes, facts) : describeOther(path, facts);
     const warnings = [
       ...warnOfNewKind(path, facts),
+      ...warnOfEnvironments(path.key, path.environments),
+      ...(nodes.length > 0
+        ? warnOfKeyFiles(path.key, path.entries, "Use the Compose file's secrets.")
+        : []),
       ...(kind === "volume" && nodes.length === 0 ? warnOfUnsentData(path, facts) : []),
       ...(kind === "bind" ? warnOfBind(path, facts) : []),
     ];

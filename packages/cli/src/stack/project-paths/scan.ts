@@ -1,9 +1,12 @@
-/** Reads what a path on this machine holds. */
+/** Reads what a path on this machine holds: for stacks, `--bundle`, `--watch` and builds. */
 import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { join } from "node:path";
 import { isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
-import { readBundleIgnoreFile } from "@skein/common/system/bundle/list-directory";
+import {
+  BUNDLE_IGNORE_FILE,
+  readBundleIgnoreFile,
+} from "@skein/common/system/bundle/list-directory";
 import { decodeFileName, encodeFileName, readLinkTarget } from "@skein/common/system/fs/file-names";
 import type { PathEntry, PathScan } from "./entries.ts";
 import { listTrackedFiles } from "./git.ts";
@@ -12,55 +15,38 @@ import { PATH_ENTRIES_MAX, PATH_VOLUME_BYTES_MAX, SCANNED_FILE_BYTES_MAX } from 
 
 export interface ScanOptions {
   /** Subpaths that are listed as empty, because their files are stored elsewhere. */
-  readonly emptied: readonly string[];
-  /** Leaves out `.git` and what `.skeinignore` names. */
-  readonly isBundle: boolean;
+  readonly emptied?: readonly string[];
+  /** Leaves out `.git`, virtual environments and what `.skeinignore` names. */
+  readonly isBundle?: boolean;
   /** Reads only these subpaths, and hashes them whatever their size. */
   readonly only?: readonly string[];
+  /** The files of the Compose file's own secrets, whatever their names. */
+  readonly keyFiles?: ReadonlySet<unknown>;
 }
 
-export type PathScanner = (source: string, options: ScanOptions) => PathScan;
+export type PathScanner = typeof scanPath;
 
 /** The scanner reads nothing until it is called, and nothing twice. */
-export async function createPathScanner(
-  sources: readonly string[],
-  compose: YamlTree,
-): Promise<PathScanner> {
+export function createPathScanner(compose: YamlTree): PathScanner {
   const secrets = Object.values(mapAt(compose, "secrets"));
   const keyFiles = new Set(secrets.map((secret) => (isMap(secret) ? secret["file"] : undefined)));
-  const rules = new Map(
-    await Promise.all(sources.map(async (at) => [at, await readBundleIgnoreFile(at)] as const)),
-  );
   const scans = new Map<string, PathScan>();
   return (source, options) => {
     const id = JSON.stringify([source, options]);
-    const ignored = options.isBundle ? rules.get(source) : undefined;
-    const isIgnored = (path: string): boolean =>
-      ignored?.ok === true && ignored.value.ignores(path);
-    const scan = scans.get(id) ?? scanPath(source, { ...options, isIgnored, keyFiles });
+    const scan = scans.get(id) ?? scanPath(source, { ...options, keyFiles });
     scans.set(id, scan);
-    const [root] = scan.entries;
-    if (ignored?.ok !== false || root?.kind !== "directory") return scan;
-    // The files that an unreadable ignore file names may be secret.
-    return { ...scan, entries: [...scan.entries, toUnreadable(".skeinignore", ignored.error)] };
+    return scan;
   };
 }
 
-interface ScanRules extends ScanOptions {
-  readonly isIgnored: (path: string) => boolean;
-  /** The files of the Compose file's own secrets, whatever their names. */
-  readonly keyFiles: ReadonlySet<unknown>;
-}
-
-function scanPath(source: string, rules: ScanRules): PathScan {
+export function scanPath(source: string, rules: ScanOptions): PathScan {
   const entries: PathEntry[] = [];
-  const unlisted: PathEntry[] = [];
-  const paths = rules.only ?? listPaths(source, rules, unlisted);
+  const { paths, unlisted, environments } = listPaths(source, rules);
   let isTruncated = paths.length > PATH_ENTRIES_MAX;
   let bytes = 0;
   for (const path of paths) {
     try {
-      const entry = readEntry(source, path, rules);
+      const entry = readPathEntry(source, path, rules);
       entries.push(entry);
       bytes += entry.bytes;
     } catch (error) {
@@ -72,14 +58,31 @@ function scanPath(source: string, rules: ScanRules): PathScan {
     if (isTruncated) break;
   }
   const tracked = rules.only ? undefined : listTrackedFiles(source, entries[0]?.kind === "file");
-  return { entries: [...entries, ...unlisted], isTruncated, tracked };
+  return { entries: [...entries, ...unlisted], isTruncated, tracked, environments };
 }
 
-/** Reads only names, so too many files are refused quickly. Adds its failures to `unlisted`. */
-function listPaths(source: string, rules: ScanRules, unlisted: PathEntry[]): readonly string[] {
-  const paths: string[] = [];
+/**
+ * Reads only names, so too many files are refused quickly. `unlisted` has its failures. A bundle
+ * also leaves out the patterns in `more`.
+ */
+export function listPaths(source: string, rules: ScanOptions, more: readonly string[] = []) {
+  const paths = [...(rules.only ?? [])];
+  const unlisted: PathEntry[] = [];
+  const environments: string[] = [];
+  let ignored: ReturnType<typeof readBundleIgnoreFile> | undefined;
+  try {
+    if (rules.isBundle) ignored = readBundleIgnoreFile(source, more);
+  } catch (error) {
+    unlisted.push(toUnreadable(BUNDLE_IGNORE_FILE, Object(error).code ?? Object(error).message));
+  }
+  // One that has a copy of Python, or whose link to it is ignored, can be sent as it is.
+  const isEnvironment = (path: string): boolean =>
+    fs.existsSync(join(source, path, "pyvenv.cfg")) &&
+    ignored?.ignores(`${path}/bin/python`) === false &&
+    !fs.lstatSync(join(source, path, "bin/python"), { throwIfNoEntry: false })?.isFile();
   const visit = (path: string, isDirectory: boolean): void => {
-    if (paths.push(path) > PATH_ENTRIES_MAX || !isDirectory || rules.emptied.includes(path)) return;
+    if (paths.push(path) > PATH_ENTRIES_MAX || !isDirectory || rules.emptied?.includes(path))
+      return;
     try {
       const found = fs
         .readdirSync(encodeFileName(join(source, path)), {
@@ -90,20 +93,21 @@ function listPaths(source: string, rules: ScanRules, unlisted: PathEntry[]): rea
         .sort((a, b) => (a.name < b.name ? -1 : 1));
       for (const { entry, name } of found) {
         const inner = join(path, name);
-        if (!rules.isIgnored(entry.isDirectory() ? `${inner}/` : inner)) {
-          visit(inner, entry.isDirectory());
-        }
+        const hasFiles = entry.isDirectory();
+        if (ignored?.ignores(hasFiles ? `${inner}/` : inner)) continue;
+        if (hasFiles && isEnvironment(inner)) environments.push(inner);
+        else visit(inner, hasFiles);
       }
     } catch (error) {
       const { code } = Object(error);
       if (code !== "ENOTDIR") unlisted.push(toUnreadable(path, code));
     }
   };
-  visit("", true);
-  return paths;
+  if (rules.only === undefined) visit("", true);
+  return { paths, unlisted, environments };
 }
 
-function readEntry(source: string, path: string, rules: ScanRules): PathEntry {
+export function readPathEntry(source: string, path: string, rules: ScanOptions = {}): PathEntry {
   const absolute = join(source, path);
   const encoded = encodeFileName(absolute);
   // A bind mount follows a link that is its source.
@@ -113,12 +117,12 @@ function readEntry(source: string, path: string, rules: ScanRules): PathEntry {
   const empty = { ...plain, bytes: 0, isKey: false, detail: "" };
   if (stats.isDirectory()) return { ...empty, kind: "directory" };
   if (stats.isSymbolicLink()) return { ...empty, kind: "link", detail: readLinkTarget(absolute) };
-  if (rules.emptied.includes(path)) return { ...empty, kind: "file" };
+  if (rules.emptied?.includes(path)) return { ...empty, kind: "file" };
   if (!stats.isFile()) return { ...empty, kind: "special" };
   fs.accessSync(encoded, fs.constants.R_OK);
   const data = size > SCANNED_FILE_BYTES_MAX && !rules.only ? undefined : fs.readFileSync(encoded);
   const text = data?.toString("latin1", 0, SCANNED_FILE_BYTES_MAX) ?? "";
-  const isKey = rules.keyFiles.has(absolute) || isKeyFile(absolute, text);
+  const isKey = rules.keyFiles?.has(absolute) || isKeyFile(absolute, text);
   // The fingerprint reaches the revision, where a hash would let a reader test guessed passwords.
   const detail =
     data === undefined || (isKey && size > 0)

@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { expect } from "chai";
 import type { Headers } from "tar-stream";
 import tar from "tar-stream";
-import { listBundleDirectory, readBundleIgnoreFile } from "./list-directory.ts";
+import { listBundleDirectory } from "./list-directory.ts";
 import { digestArchive, packDirectory } from "./pack.ts";
 import { checkBundleArchive, readBundleArchive } from "./read-archive.ts";
 import { removeTree, unpackBundleArchive } from "./unpack.ts";
@@ -73,29 +73,6 @@ describe("bundles on disk", () => {
     pack.finalize();
     const read = await readBundleArchive(pack, () => Promise.resolve());
     expect(read).to.have.property("error").that.includes("points outside");
-  });
-
-  it("leave out .git and the paths that .skeinignore lists", async () => {
-    await plant(root, {
-      ".git/config": "",
-      "a.log": "",
-      "keep/b.log": "",
-      "c.js": "",
-      ".skeinignore": "*.log\n!keep/*.log\n",
-    });
-    expect(await pathsIn(root)).to.deep.equal(["c.js", "keep", "keep/b.log"]);
-  });
-
-  it("read a .skeinignore that Windows PowerShell wrote, and refuse one in Latin-1", async () => {
-    await plant(root, { ".env": "", "a.js": "", "tmp/x": "" });
-    const path = join(root, ".skeinignore");
-    await fs.writeFile(path, "\uFEFF.env\r\ntmp/\r\n", "utf16le");
-    expect(await pathsIn(root)).to.deep.equal(["a.js"]);
-    await fs.writeFile(path, "größe\n", "latin1");
-    expect(await pathsIn(root)).to.match(/\.skeinignore is not UTF-8 in line 1/);
-    await fs.rm(path);
-    await fs.mkdir(path);
-    expect(await pathsIn(root)).to.match(/\.skeinignore cannot be read \(EISDIR\)/);
   });
 
   it("refuse a link that leads out of the directory, by name", async () => {
@@ -242,12 +219,4 @@ async function buildArchive(root: string): Promise<AsyncIterable<Uint8Array>> {
 
 async function computeDigest(root: string): Promise<string> {
   return (await digestArchive(await buildArchive(root))).digest;
-}
-
-/** Returns the paths that would be packed, or the error. */
-async function pathsIn(root: string): Promise<readonly string[] | string> {
-  const ignored = await readBundleIgnoreFile(root);
-  if (!ignored.ok) return ignored.error;
-  const listing = await listBundleDirectory(root, ignored.value);
-  return listing.ok ? listing.value.entries.map(({ path }) => path) : listing.error;
 }

@@ -1,0 +1,161 @@
+/** `skein run DIRECTORY` prints the full command that it stands for, and then runs that command. */
+import { existsSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { validateStackName } from "@skein/common/model/stack";
+import type { Command } from "commander";
+import { findDockerfile, peekDockerfile } from "../../build/context.ts";
+import { findStartCommand, readNodeManifest } from "../../build/node-app.ts";
+import { ImportReport } from "../../import/imported.ts";
+import { parseProcfile } from "../../import/procfile.ts";
+import { shellQuote } from "../../output/text.ts";
+import { DEFAULT_COMPOSE_FILES } from "../../stack/load.ts";
+import { derivePathName } from "../../stack/project-paths/decide.ts";
+import { readTextFile } from "../../stack/read-text.ts";
+import { deriveNameFromDirectory } from "../image/push-bundle.ts";
+import { CommandError, findLocalCluster, orFail, printNotice } from "../shared/target.ts";
+import type { ServiceCommandFlags } from "./finish.ts";
+import { formatRunOptions, parseRunLine, type RunLine } from "./run-line.ts";
+import { formatSelfCommand } from "./self-command.ts";
+import { isProgramHere } from "./workdir.ts";
+
+export interface RunFlags extends ServiceCommandFlags {
+  readonly build?: string;
+  readonly buildArg?: readonly string[];
+  readonly update?: boolean;
+  readonly watchIgnore?: readonly string[];
+  readonly replicas?: number;
+  readonly entrypoint?: unknown;
+  readonly mode?: string;
+}
+
+/** With one of these, the user has decided how the service is reached. */
+const REACH_FLAGS = ["publish", "domain", "schedule", "endpointMode"];
+const DOCKERFILE_PORT = /^\s*(?:EXPOSE|(?:ENV|ARG)\s+PORT)[\s=]+(\d+)\b(?!\/udp)/im;
+const PORT_IN_CODE = /(?:\.listen\(|\bPORT|\bport ?=|--port|http\.server)\W*(\d{2,5})\b/;
+
+/** A name without a slash may be a program, also one that only a remote cluster's nodes have. */
+export function namesProject({ command: [word = ""], isSeparated }: RunLine, flags: RunFlags) {
+  if (flags.build ?? flags.bundle ?? flags.entrypoint) return false;
+  if (word === "" || !existsSync(`${word}/`) || isProgramHere(word, flags.workdir ?? "."))
+    return false;
+  return /^\.\.?$|\//.test(word) || (!isSeparated && findLocalCluster(flags) !== undefined);
+}
+
+/** `rerun` takes the words after `skein`. */
+export async function runProject(
+  parser: Command,
+  { options, command: [directory = "", ...rest], isLogged }: RunLine,
+  rerun: (words: readonly string[]) => Promise<void>,
+): Promise<void> {
+  const { operands, unknown } = parser.parseOptions(rest);
+  const flags = parser.optsWithGlobals<RunFlags>();
+  const given = [...options, ...rest];
+  // Without the directory, the parser reports an unknown option, or takes the user's own source.
+  if (unknown.length > 0 || (flags.build ?? flags.bundle)) return rerun(given);
+  const line = parseRunLine(given, operands, isLogged);
+  const plan = planProjectRun(directory, line, flags, findLocalCluster(flags) !== undefined);
+  printNotice(plan.notice);
+  return rerun(plan.words).catch((error: unknown) => {
+    throw error instanceof CommandError ? new CommandError(error.message + plan.fallback) : error;
+  });
+}
+
+/** Throws the command to try if the directory is not one service. `fallback` ends an error. */
+export function planProjectRun(
+  directory: string,
+  line: RunLine,
+  flags: RunFlags,
+  isLocal: boolean,
+) {
+  const has = (name: string): boolean => existsSync(join(directory, name));
+  const { kind, command, args, port, isStack } = readProject(directory, has, line.command, isLocal);
+  const folder = basename(resolve(directory));
+  // Directories without a Latin letter in their names must not share one service.
+  const name = deriveNameFromDirectory(directory, derivePathName("", folder));
+  const added = flags.name === undefined ? ["--name", name] : [];
+  let notes = "";
+  if (!REACH_FLAGS.some((flag) => flag in flags) && !flags.mode?.endsWith("Job")) {
+    const target = /\bPORT=(\d+)/.exec(line.options.join(" "))?.[1] ?? port;
+    // The nodes of a remote cluster may face the internet, so only the user opens a port there.
+    if (target && isLocal) added.push("-p", target);
+    else if (target && kind !== "dockerfile") added.push("-e", `PORT=${target}`);
+    if (!target || !isLocal)
+      notes += `\nNo port is published. To reach a server, add -p 8080:${target ?? "PORT"}.`;
+  }
+  const format = (words: readonly string[]): string =>
+    `skein ${formatRunOptions(line)} ${words.map(shellQuote).join(" ")}`;
+  const bundled = [...added, "--bundle", directory, "--", ...command];
+  const built = [...added, "--build", directory, ...(args.length > 0 ? ["--", ...args] : [])];
+  const words = kind === "dockerfile" || kind === "node" ? built : bundled;
+  const compose = line.command.length === 0 && DEFAULT_COMPOSE_FILES.find(has);
+  if (compose || isStack) {
+    const cd = directory === "." ? "" : `cd ${shellQuote(directory)} && `;
+    const convert = compose ? "" : "skein import Procfile -o compose.yml && ";
+    const isNamed =
+      compose && /^name:/m.test(orFail(readTextFile(join(directory, compose)), "run the project"));
+    const stack = !isNamed && validateStackName(folder) ? ` ${name.toLowerCase()}` : "";
+    throw new CommandError(
+      `Cannot run ${directory}: its ${compose || "Procfile"} describes a stack, not one service\n` +
+        `Run: ${cd}${convert}${formatSelfCommand(flags)} deploy${stack}` +
+        (kind === "guess" ? "" : `\nTo run only the app: ${format(words)}`),
+    );
+  }
+  if (kind === "guess") {
+    throw new CommandError(
+      `Cannot run ${directory}: it has no Dockerfile, Procfile, or package.json with a start ` +
+        `script\nAdd one, or name the program: ${format(words)}`,
+    );
+  }
+  if (kind === "node" && has(".env"))
+    notes += "\nThe image leaves out .env. Pass its values with --env-file or --secret.";
+  return {
+    words: [...line.options, ...words],
+    notice: `Running: ${format(words)}${notes}`,
+    fallback:
+      kind === "node"
+        ? `\nWithout an image, install and build here, then run: ${format(bundled)}`
+        : "",
+  };
+}
+
+/**
+ * The kind `node` is an image without a Dockerfile, and `guess` only a command to try. A bundle
+ * runs `command`, and an image gets `args`. `given` replaces the project's own command.
+ */
+function readProject(
+  directory: string,
+  has: (name: string) => boolean,
+  given: readonly string[],
+  isLocal: boolean,
+) {
+  if (findDockerfile(directory)) {
+    const stages = peekDockerfile({ directory }).split(/^\s*FROM\s/im);
+    const port = stages.map((stage) => DOCKERFILE_PORT.exec(stage)?.[1]).findLast(Boolean);
+    return { kind: "dockerfile", command: given, args: given, port };
+  }
+  const read = (name: string) => readTextFile(join(directory, name));
+  const what = `run ${directory}`;
+  const procfile = has("Procfile") && given.length === 0 ? orFail(read("Procfile"), what) : "";
+  const report = new ImportReport();
+  const processes = parseProcfile(procfile, report);
+  const [script] = processes.has("web") ? [processes.get("web")] : processes.values();
+  const args = script ? ["sh", "-c", script] : given;
+  const manifest = orFail(readNodeManifest(directory), what);
+  const python = ["app.py", "main.py", "server.py"].find(has);
+  const start = findStartCommand(manifest, has) ?? (python ? ["python3", python] : ["PROGRAM"]);
+  const command = args.length > 0 ? args : start;
+  // A Ruby or Python app may have a package.json for its assets.
+  const isNode = has("package.json") && /\b(?:node|npm|npx)\b/.test(command.join());
+  // The port shows in the command, or in a file that it names.
+  const words = [...command, isNode && manifest.scripts["start"]].join(" ").split(" ");
+  const code = [words, words.map(read).map((file) => file.ok && file.value)].flat().join(" ");
+  const isServer = processes.has("web") || /\.listen\(|\bPORT\b/.test(code);
+  const port = isServer ? (PORT_IN_CODE.exec(code)?.[1] ?? "3000") : undefined;
+  // Packages that are installed here may be compiled for another machine than a remote node.
+  const isReady =
+    !("build" in manifest.scripts) &&
+    Object.keys(manifest.dependencies).every((name) => isLocal && has(`node_modules/${name}`));
+  const kind = isNode ? (isReady ? "bundle" : "node") : args.length > 0 ? "bundle" : "guess";
+  const isStack = processes.size + report.findings.length > 1 || processes.has("release");
+  return { kind, command, args, port, isStack };
+}
