@@ -93,10 +93,7 @@ async function serveInfo({ config, info, images, expiry }: WorkerApiDeps): Promi
     ControlAvailable: false,
     Error: connected ? "" : (expired?.problem ?? "no manager can be reached"),
     // Docker also gives the managers' ids, but a worker knows only their addresses.
-    RemoteManagers: managers.map((address) => ({
-      NodeID: "",
-      Addr: toDialledAddress(config, address),
-    })),
+    RemoteManagers: listDialled(config, managers).map((Addr) => ({ NodeID: "", Addr })),
   };
   const { nodeId: id, name, plane } = config;
   const containers = { running, stopped: ended };
@@ -110,6 +107,17 @@ function buildStatus({ config, info, expiry }: WorkerApiDeps): NonManagerStatusR
   const node = { id: nodeId, name, role, address };
   const problems = expiry?.problems() ?? [];
   const known = problems.length > 0 && { problems: [...problems] };
-  const dialled = managers.map((manager) => toDialledAddress(config, manager));
-  return { node, stale: true, connected, managers: dialled, running, ...known };
+  return {
+    node,
+    stale: true,
+    connected,
+    managers: listDialled(config, managers),
+    running,
+    ...known,
+  };
+}
+
+/** The address that the node joined at may be one of the others, once they are mapped. */
+function listDialled(config: WorkerApiDeps["config"], managers: readonly string[]): string[] {
+  return [...new Set(managers.map((address) => toDialledAddress(config, address)))];
 }
