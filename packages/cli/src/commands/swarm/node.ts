@@ -7,6 +7,7 @@ import { explainEvenManagerCount } from "@skein/common/model/manager-count";
 import { isNodeReserved } from "@skein/common/model/node";
 import { Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
 import { compareNames } from "../../output/order.ts";
 import { describeDrain, describeLostCopies } from "../resource/volume-loss.ts";
 import { fetchVolumeSets } from "../resource/volume-sets.ts";
@@ -102,14 +103,18 @@ async function setRole(
   else if (before === role) print(`Node ${name} is already a ${role}.`);
   else {
     print(`Node ${name} ${verb}d in the swarm.`);
-    await warnIfEvenManagers(api, what);
+    await warnIfEvenManagers(api);
   }
 }
 
 /** Warns if the number of managers is now even, since that adds no fault tolerance. */
-async function warnIfEvenManagers(api: ApiClient, what: string): Promise<void> {
-  const nodes = await callRoute(api, "GET /nodes", what);
-  const even = explainEvenManagerCount(nodes.filter((node) => node.Spec.Role === "manager").length);
+async function warnIfEvenManagers(api: ApiClient): Promise<void> {
+  const nodes = await tryCallRoute(api, "GET /nodes");
+  // A manager that has demoted itself no longer lists the nodes.
+  if (!nodes.ok) return;
+  const even = explainEvenManagerCount(
+    nodes.value.filter(({ Spec }) => Spec.Role === "manager").length,
+  );
   if (even !== undefined) print(even);
 }
 
