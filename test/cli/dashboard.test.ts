@@ -16,6 +16,7 @@ import type { DashboardState } from "@skein/dashboard/protocol";
 import { expect } from "chai";
 import { WebSocket } from "ws";
 import { findFreePort } from "../support/free-port.ts";
+import { playExperiment } from "../support/lessons.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { until } from "../support/wait.ts";
 import { SHORT_MONITOR, Shell, SKEIN } from "./support/shell.ts";
@@ -307,10 +308,11 @@ describe("the dashboard of a local cluster", function () {
   });
 
   // SKEIN_LEARN=all plays every experiment, which takes about a minute.
-  for (const { name, lesson } of EXPERIMENTS) {
+  for (const experiment of EXPERIMENTS) {
+    const { name } = experiment;
     if (name !== "majority" && process.env["SKEIN_LEARN"] !== "all") continue;
     it(`skein learn plays the experiment ${name}`, async () => {
-      expect(await cluster.skein("learn", "--yes", name)).to.contain(lesson);
+      await playExperiment((...args) => cluster.skein(...args), experiment);
       await page.shows("all nodes run", ({ nodes }) =>
         Object.values(nodes).every(({ local }) => local === "running"),
       );

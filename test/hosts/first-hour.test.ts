@@ -6,7 +6,7 @@ import { HOST_CHECKOUT, type HostKind } from "../support/hosts.ts";
 import { IS_LONG } from "../support/tier.ts";
 import { isShownBy, type TranscriptStep } from "../support/transcript.ts";
 import { until } from "../support/wait.ts";
-import { connectReaders, FIRST_ADDRESS, Reader, readSections, SECOND_ADDRESS } from "./reader.ts";
+import { connectHosts, FIRST_ADDRESS, Reader, readSections, SECOND_ADDRESS } from "./reader.ts";
 
 const README = readSections("README.md");
 const TUTORIAL = readSections("docs/tutorial.md");
@@ -28,7 +28,7 @@ for (const kind of KINDS) {
 
     before(async () => {
       [first, second] = await Promise.all([Reader.start(kind), Reader.start("linux")]);
-      connectReaders(first, second);
+      connectHosts(first.host, second.host);
       hideDirectories(second, [HOST_CHECKOUT, first.host.home]);
       await first.type(CLONE);
     });

@@ -51,8 +51,12 @@ export class Reader {
 
   /** Runs `ip` as the machine's administrator. */
   ip(line: string): void {
-    execFileSync("nsenter", [`--net=${this.host.networkNamespace}`, "ip", ...line.split(" ")]);
+    runIp(this.host, line);
   }
+}
+
+function runIp(host: EmulatedHost, line: string): void {
+  execFileSync("nsenter", [`--net=${host.networkNamespace}`, "ip", ...line.split(" ")]);
 }
 
 /** The addresses in the README. They exist only between the two hosts. */
@@ -60,11 +64,11 @@ export const FIRST_ADDRESS = "192.0.2.10";
 export const SECOND_ADDRESS = "192.0.2.20";
 
 /** Connects two hosts with a cable. */
-export function connectReaders(first: Reader, second: Reader): void {
-  first.ip(`link add eth0 type veth peer name eth0 netns ${second.host.networkNamespace}`);
-  first.ip(`address add ${FIRST_ADDRESS}/24 dev eth0`);
-  second.ip(`address add ${SECOND_ADDRESS}/24 dev eth0`);
-  for (const reader of [first, second]) reader.ip("link set eth0 up");
+export function connectHosts(first: EmulatedHost, second: EmulatedHost): void {
+  runIp(first, `link add eth0 type veth peer name eth0 netns ${second.networkNamespace}`);
+  runIp(first, `address add ${FIRST_ADDRESS}/24 dev eth0`);
+  runIp(second, `address add ${SECOND_ADDRESS}/24 dev eth0`);
+  for (const host of [first, second]) runIp(host, "link set eth0 up");
 }
 
 /** The commands of a page, by the heading above them. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { HOST_CHECKOUT } from "../support/hosts.ts";
 import { until } from "../support/wait.ts";
-import { connectReaders, FIRST_ADDRESS, findAdvice, Reader, SECOND_ADDRESS } from "./reader.ts";
+import { connectHosts, FIRST_ADDRESS, findAdvice, Reader, SECOND_ADDRESS } from "./reader.ts";
 
 const WAIT_MS = 60_000;
 const HELLO = `--bundle ${HOST_CHECKOUT}/examples/hello -- node server.js`;
@@ -32,7 +32,7 @@ describe("skein up and skein join", function () {
 
   before(async () => {
     [first, second] = await Promise.all([Reader.start("linux"), Reader.start("linux")]);
-    connectReaders(first, second);
+    connectHosts(first.host, second.host);
     for (const each of [first, second])
       await each.type(`PATH=${HOST_CHECKOUT}/packages/cli/bin:$PATH`);
   });

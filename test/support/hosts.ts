@@ -3,6 +3,7 @@
  * all its processes end with it. Starting one needs root.
  *
  *   "linux"      an ordinary user without a passwd entry
+ *   "pi"         the same, on a machine of that name which has neither crun nor nft
  *   "container"  root with Docker's default capabilities, and no writable control groups
  *   "mac"        an ordinary user on what hosts/mac.sh emulates of macOS
  */
@@ -11,7 +12,7 @@ import { once } from "node:events";
 import { chownSync, mkdtempSync, rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-export type HostKind = "linux" | "container" | "mac";
+export type HostKind = "linux" | "pi" | "container" | "mac";
 
 export interface HostCommandOptions {
   /** The default is the home directory. */
@@ -27,6 +28,17 @@ export interface HostCommandResult {
 
 /** Where a host sees this checkout, read-only. Its real path may be closed to other users. */
 export const HOST_CHECKOUT = "/run/host/checkout";
+
+/**
+ * A script that copies Skein to ~/checkout and Node.js to ~/node. A task's own network hides /run,
+ * so a cluster that has such tasks must run from these.
+ */
+export const COPY_SKEIN = `set -e
+  mkdir ~/checkout
+  (cd ${HOST_CHECKOUT} && tar -c --exclude dist/types --exclude '*.map' package.json LICENSE \\
+    examples/hello packages/*/{package.json,dist} packages/{cli/bin,worker/preload}) |
+    tar -x -C ~/checkout
+  cp "$(command -v node)" ~`;
 
 const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
 const BOOT_SCRIPT = fileURLToPath(new URL("hosts/boot.sh", import.meta.url));
@@ -59,7 +71,7 @@ export class EmulatedHost {
     this.kind = kind;
     this.uid = kind === "container" ? 0 : USER_ID;
     chownSync(this.home, this.uid, this.uid);
-    const namespaces = ["--net", "--mount", "--pid", "--mount-proc", "--kill-child"];
+    const namespaces = ["--net", "--mount", "--uts", "--pid", "--mount-proc", "--kill-child"];
     const boot = ["sh", BOOT_SCRIPT, kind, CHECKOUT, process.execPath, this.home];
     this.#holder = spawn("unshare", [...namespaces, ...boot], {
       stdio: ["pipe", "pipe", "inherit"],
@@ -75,7 +87,8 @@ export class EmulatedHost {
   /** Returns the command line that runs `argv` on this host. `skein` and `node` are on its PATH. */
   wrap(argv: readonly string[], options: HostCommandOptions = {}): [string, ...string[]] {
     const { pid } = this.#holder;
-    const enter = [`--target=${pid}`, "--net", "--mount", `--pid=/proc/${pid}/ns/pid_for_children`];
+    const pids = `--pid=/proc/${pid}/ns/pid_for_children`;
+    const enter = [`--target=${pid}`, "--net", "--mount", "--uts", pids];
     const become =
       this.kind === "container"
         ? ["setpriv", `--bounding-set=-all,+${DOCKER_CAPABILITIES.replaceAll(" ", ",+")}`]

@@ -5,6 +5,7 @@ import { fieldAt, listAt, numberAt, textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { withoutRootNotice } from "../../support/closed-clone.ts";
 import { findFreePort } from "../../support/free-port.ts";
+import { playDemo } from "../../support/lessons.ts";
 import { until, within } from "../../support/wait.ts";
 import { type CommandResult, lines, listener, ROOT, Shell } from "../support/shell.ts";
 
@@ -139,13 +140,7 @@ describe("a cluster of three managers that loses nodes", function () {
   it("runs the demo twice, even with a node killed beforehand", async () => {
     await done("kill", "worker-2");
     const port = await findFreePort();
-    for (let run = 0; run < 2; run += 1) {
-      const counted: unknown = JSON.parse(await done("demo", "--json", "--publish", `${port}`));
-      expect(numberAt(counted, "failed"), JSON.stringify(counted)).to.equal(0);
-      expect(numberAt(counted, "requests")).to.be.above(20);
-    }
-    const nodes = listAt(await status(), "nodes");
-    expect(nodes.map((node) => textAt(node, "state"))).to.deep.equal(Array(5).fill("ready"));
+    for (let run = 0; run < 2; run += 1) await playDemo(done, { port, nodes: 5 });
     await done("service", "rm", "demo");
   });
 

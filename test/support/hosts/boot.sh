@@ -13,7 +13,14 @@ touch /run/host/bin/node
 mount --bind "$node" /run/host/bin/node
 chmod 755 "$home"
 
+hide_tools() {
+  for tool; do
+    if path=$(command -v "$tool"); then mount --bind /dev/null "$path"; fi
+  done
+}
+
 case $kind in
+pi) hostname pi; hide_tools crun nft ;;
 container) mount -t tmpfs -o ro none /sys/fs/cgroup ;;
 mac) . "$here/mac.sh" ;;
 esac

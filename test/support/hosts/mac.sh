@@ -68,7 +68,5 @@ ln -s fd/1 stdout
 ln -s fd/2 stderr
 mount --rbind . /dev
 
-for tool in crun fallocate flock ip nft nsenter prlimit setpriv setsid ss unshare; do
-  if path=$(command -v $tool); then mount --bind /dev/null "$path"; fi
-done
+hide_tools crun fallocate flock ip nft nsenter prlimit setpriv setsid ss unshare
 for directory in /sys /proc; do mount -t tmpfs -o ro none $directory; done

@@ -1,0 +1,174 @@
+/**
+ * A laptop's cluster after a machine has joined it: services, the demo, the experiments and the
+ * advice. The gate has a joined worker and one experiment.
+ */
+import type { Experiment } from "@skein/dashboard/experiment";
+import { EXPERIMENTS } from "@skein/dashboard/experiments/index";
+import { expect } from "chai";
+import { COPY_SKEIN } from "../support/hosts.ts";
+import { playDemo, playExperiment } from "../support/lessons.ts";
+import { IS_LONG, selectRows } from "../support/tier.ts";
+import { pause, until } from "../support/wait.ts";
+import { JOINED, JOINED_WORKER, Pi, STAYS_NOTICE } from "./pi.ts";
+import { FIRST_ADDRESS, findAdvice, Reader } from "./reader.ts";
+
+const WAIT_MS = 60_000;
+const HELLO = "~/checkout/examples/hello";
+const RUN = "skein run --update-monitor 1s";
+const NEW_ADDRESS = "192.0.2.11";
+/** It freezes a worker under load, and waits for all nodes. */
+const GATE_EXPERIMENT = "round-robin";
+
+for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
+  const isManager = layout.role === "manager";
+  /** With a worker, the long tier adds only the other experiments. */
+  const isWhole = isManager || !IS_LONG;
+
+  describe(`a local cluster ${layout.title}`, function () {
+    this.timeout(300_000);
+    this.bail(true);
+    let laptop: Reader;
+    let pi: Pi;
+    const skein = (...args: readonly string[]) => laptop.type(`skein ${args.join(" ")}`);
+    const waitFor = (reader: Reader, command: string, pattern: RegExp): Promise<string> =>
+      until(WAIT_MS, `${command} shows ${pattern}`, async () => {
+        const { out, err } = await reader.try(command);
+        if (pattern.test(out)) return out + err;
+        throw new Error(`it shows ${out}${err}`);
+      });
+    /** The nodes of all its tasks, also of those that have ended. */
+    const listNodes = async (service: string): Promise<readonly string[]> => {
+      const rows = await skein("service", "ps", service);
+      return [...new Set(rows.match(/(?<= )(pi|worker-\d|manager-\d)(?= )/g))].sort();
+    };
+
+    before(async () => {
+      laptop = await Reader.start("linux");
+      pi = await Pi.start(laptop.host);
+      await laptop.host.ok(COPY_SKEIN);
+      await laptop.type("PATH=~:~/checkout/packages/cli/bin:$PATH");
+      await laptop.type("skein up --detach --no-dashboard --workers 2");
+      if (isWhole)
+        await laptop.type(`${RUN} -d --name old --replicas 2 -p 8081:3000 node ${HELLO}/server.js`);
+      await pi.join(layout);
+    });
+    beforeEach(async () => {
+      if (isManager) await pi.lead();
+    });
+    after(() => Promise.all([laptop?.host.stop(), pi?.stop()]));
+
+    if (isWhole) {
+      it("updates a service without a bundle on the laptop's nodes, and says so once", async () => {
+        const said = await skein("update --env-add A=1 old 2>&1");
+        expect(said.match(STAYS_NOTICE), said).to.have.length(1);
+        expect(await listNodes("old")).to.deep.equal(["worker-1", "worker-2"]);
+        await waitFor(laptop, "curl -sS 127.0.0.1:8081", /^Hello from old/);
+      });
+
+      it("gives a Python server with a fixed port its own network, where nft is", async () => {
+        expect(await skein("explain pi"))
+          .to.include("nft")
+          .and.include("crun");
+        const run = `${RUN} --name site --replicas 3 -p 8000:8000 --bundle ${HELLO}`;
+        const said = await laptop.type(`${run} -- python3 -m http.server 2>&1`);
+        expect(said).to.include("--own-network").and.include("3 of 3 running");
+        await waitFor(laptop, "curl -sS 127.0.0.1:8000", /server\.js/);
+        await skein("rm old site");
+      });
+
+      it("runs the demo", async () => {
+        if (isManager) {
+          const said = await skein("demo 2>&1");
+          expect(said)
+            .to.match(/manager-\d .*killed instead/)
+            .and.include(" 0 failed");
+          await pi.follow(said);
+          await pi.revive();
+          await pi.stepDown();
+        }
+        await playDemo(skein, { port: 8800, nodes: 6 });
+        await skein("rm demo");
+      });
+    }
+
+    it("spreads a service with a bundle to pi", async () => {
+      const run = `${RUN} --name web --replicas 3 -p 8080:3000 --bundle ${HELLO}`;
+      expect(await laptop.type(`${run} -- node server.js 2>&1`)).to.not.match(STAYS_NOTICE);
+      await waitFor(laptop, "curl -sS 127.0.0.1:8080", / on pi /);
+    });
+
+    for (const experiment of EXPERIMENTS) {
+      const { name, needs } = experiment;
+      if (!isManager && (name === GATE_EXPERIMENT) === IS_LONG) continue;
+      it(`plays the experiment ${name} to its end`, async () => {
+        const isTooMany = isManager && needs.managersMax !== undefined;
+        if (isTooMany || (isManager && actsOnLeader(experiment))) {
+          const refusal = await laptop.fail(`skein learn --yes ${name}`);
+          expect(findAdvice(refusal)).to.equal("skein node demote pi");
+          await (isTooMany ? pi.follow(refusal) : pi.stepDown());
+        }
+        await playExperiment(skein, experiment);
+        if (isTooMany) await skein("node promote pi");
+        await waitFor(laptop, "skein status", /^(?!.*^!).*^web +3\/3/ms);
+      });
+    }
+
+    if (!isWhole) return;
+
+    /** The laptop's loopback addresses mean nothing there. */
+    async function expectNoLoopbackOnPi(status: RegExp): Promise<void> {
+      const said = await waitFor(pi.reader, "skein status", status);
+      const { out, err } = await pi.reader.try("skein doctor");
+      expect(out).to.not.equal("");
+      expect(said + out + err).to.not.match(/\b127\.\d/);
+    }
+
+    it("shows pi the laptop's network address", async () => {
+      await expectNoLoopbackOnPi(new RegExp(FIRST_ADDRESS));
+    });
+
+    it("says where to kill pi, and where to start it", async () => {
+      await pi.relay(`skein kill ${isManager ? "leader" : "pi"}`);
+      await pi.revive();
+    });
+
+    it("names the address that the laptop has lost, and leads pi to the new one", async () => {
+      laptop.ip(`address del ${FIRST_ADDRESS}/24 dev eth0`);
+      laptop.ip(`address add ${NEW_ADDRESS}/24 dev eth0`);
+      await pi.waitUntil("down");
+      await expectNoLoopbackOnPi(/not in contact|no leader/);
+      const lost = new RegExp(`^.*no longer has .*${FIRST_ADDRESS}.*\\n.*`, "m");
+      await waitFor(laptop, "skein doctor", lost);
+      const [problem = ""] = lost.exec(await waitFor(laptop, "skein status", lost)) ?? [];
+      const opened = await pi.follow(problem);
+      await pi.reader.type(/skein join .*/.exec(opened)?.[0] ?? "false");
+      await pi.waitUntil("ready");
+    });
+
+    it("starts no task on pi when it goes down, and says how pi leaves", async () => {
+      const listTasks = async () =>
+        (await pi.reader.type("ps -eo pid=,args=")).match(/^ *\d+ \S*node .*server\.js$/gm) ?? [];
+      await waitFor(laptop, "skein status", /^(?!.*^!).*^web +3\/3/ms);
+      await until(
+        WAIT_MS,
+        "pi's old task has stopped",
+        async () => (await listTasks()).length === 0,
+      );
+      const said = await skein("down 2>&1");
+      expect(said).to.match(/keep running.*\bpi\b/);
+      // A task that was assigned during the stop needs a moment to start.
+      await pause(2000);
+      expect(await listTasks()).to.deep.equal([]);
+      await expectNoLoopbackOnPi(/not in contact|no leader/);
+      const advised = findAdvice(said);
+      expect(advised).to.equal("skein leave");
+      // A manager does not leave unasked, and no majority is left that could demote it.
+      const leave = isManager ? findAdvice(await pi.reader.fail(advised)) : advised;
+      expect(await pi.reader.type(leave)).to.include("left the cluster");
+    });
+  });
+}
+
+function actsOnLeader({ steps }: Experiment): boolean {
+  return steps.some((step) => "act" in step && step.on === "leader");
+}
