@@ -157,6 +157,7 @@ export const RELEASES: readonly Release[] = [
       "the stored reason of a failed update",
     ],
   },
+  { version: "0.13.0", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

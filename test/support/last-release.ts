@@ -53,6 +53,7 @@ export const RELEASES: readonly Release[] = [
   LAST_WITHOUT_PASSWORD_PATHS,
   { commit: "dd31aa8b75291880980ada654dd6ff8e197934d5", commandVersion: 12, carriesPackets: true },
   { commit: "c9747a79bf3022dfe3df25ddfea1b2d566abf961", commandVersion: 13, carriesPackets: true },
+  { commit: "deb532f15ef1d1ca17273d3007a93d637e0f2cc0", commandVersion: 14, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
