@@ -364,7 +364,7 @@ describe("paths beside a Compose file", () => {
     write({ "data/a": "" });
     const { readdirSync } = fs;
     const [entry] = readdirSync(join(root, "data"), { withFileTypes: true, encoding: "buffer" });
-    const scan = await createPathScanner([], {});
+    const scan = createPathScanner({});
     Object.assign(fs, { readdirSync: () => Array.from({ length: PATH_ENTRIES_MAX }, () => entry) });
     try {
       const { entries, isTruncated } = scan(join(root, "data"), { emptied: [], isBundle: false });

@@ -1,5 +1,7 @@
 /** What one slot contributes to a rollout (rollout.ts). The result does not depend on the time. */
+
 import type { RolloutCause } from "@skein/common/api/rollout";
+import { must } from "@skein/common/assert";
 import { RESTART_STABLE_MS } from "@skein/common/limits";
 import type { Service } from "@skein/common/model/service";
 import { hasErrorCode, type Task, taskName } from "@skein/common/model/task";
@@ -57,7 +59,7 @@ export function getSlotRollout(view: ClusterView, service: Service, at: SlotStat
       : "no-node";
     return blocked(cause, task, getDisplayError(task.status) ?? "");
   }
-  if (slot.failures > 0) return checkFailures(view, service, at, task, slot.failures);
+  if (slot.failures > 0) return checkFailures(view, service, at, slot.failures);
   return { state: "progressing", until: getStartDeadline(view, service, at, task) };
 }
 
@@ -75,7 +77,7 @@ function checkEnded(view: ClusterView, service: Service, at: SlotState, task: Ta
   const decision = decideSlot(view, at);
   if (decision.kind === "replace") {
     const { retry } = decision;
-    return retry ? checkFailures(view, service, at, task, retry.failures) : SLOT_IN_PROGRESS;
+    return retry ? checkFailures(view, service, at, retry.failures) : SLOT_IN_PROGRESS;
   }
   const { state, error, message } = task.status;
   if (state === "complete" && getRestartCondition(task) !== "any") return { state: "completed" };
@@ -92,7 +94,7 @@ function checkRunning(view: ClusterView, service: Service, at: SlotState, task: 
   if (service.job !== undefined) {
     // Without a task history, only the generation shows that long attempts keep failing.
     const isLooping = failures > 0 && generation > FAILURES_MAX;
-    return isLooping ? checkFailures(view, service, at, task, failures) : SLOT_IN_PROGRESS;
+    return isLooping ? checkFailures(view, service, at, failures) : SLOT_IN_PROGRESS;
   }
   if (isServingOrBusy(task)) {
     const isProven = ports.length > 0 || spec.process.health !== undefined;
@@ -108,14 +110,14 @@ function checkRunning(view: ClusterView, service: Service, at: SlotState, task: 
   return { state: "progressing", until: getStartDeadline(view, service, at, task), why };
 }
 
-/** `task` is the slot's current task: the last that failed, or its replacement. */
+/** The slot's current task is the last that failed, or its replacement. */
 function checkFailures(
   view: ClusterView,
   service: Service,
   at: SlotState,
-  task: Task,
   inRow: number,
 ): SlotRollout {
+  const task = must(at.task, "the slot's task");
   const failed = listFailedTasks(at, task);
   const last = failed.at(-1);
   // An attempt that ran for a while resets the slot's count, but brings a job no closer to its end.

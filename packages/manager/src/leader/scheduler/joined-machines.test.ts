@@ -46,7 +46,7 @@ function runningOn(state: SmallCluster, name = "web"): string {
     .join(" ");
 }
 
-/** Runs the cluster for a minute while these nodes reject every task. Returns the rollout states. */
+/** Runs the cluster for a minute while these nodes reject every task. Returns the states seen. */
 function runRejecting(state: SmallCluster, ...nodes: readonly string[]): readonly string[] {
   const seen = new Set<string>();
   for (let step = 0; step < 60; step += 1) {

@@ -1,6 +1,6 @@
 /**
  * A machine that joins a local cluster must not harm a service that worked there. It has none of
- * the user's files, and may lack programs. A cluster of servers has no joined machine in this sense.
+ * the user's files, and may lack programs. No node of a cluster of servers counts as joined.
  */
 
 import { parseBundleReference } from "@skein/common/bundle/reference";

@@ -43,6 +43,7 @@ describe("a local cluster that is stopped", () => {
     cluster.advance(3_600_000);
     cluster.converge();
     expect(listNodes(cluster)).to.deep.equal(["none", "none"]);
+    expect(cluster.task("web", 1).status.error).to.include("stopped local nodes do not start on 1");
     for (const name of LOCAL) startLocal(cluster, name);
     cluster.converge();
     expect(listNodes(cluster)).to.deep.equal(LOCAL);
@@ -69,7 +70,8 @@ describe("a local cluster that is stopped", () => {
   it("gives its replicas up once its nodes are removed", () => {
     const cluster = createJoinedCluster();
     stopNodes(cluster, LOCAL);
-    for (const name of LOCAL) cluster.apply({ kind: "remove-node", nodeId: nodeId(name) });
+    for (const name of LOCAL)
+      cluster.apply({ kind: "remove-node", nodeId: nodeId(name), force: false });
     cluster.converge();
     expect(listNodes(cluster)).to.deep.equal(["pi", "pi"]);
   });

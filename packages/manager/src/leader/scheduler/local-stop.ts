@@ -8,6 +8,8 @@
 import { isLocalNode } from "@skein/common/model/node";
 import { slotKey, type Task } from "@skein/common/model/task";
 import type { ClusterView } from "../../store/view.ts";
+import { listOwnCopies } from "../../store/volumes/copies.ts";
+import type { MachineNeed } from "./machine-needs.ts";
 
 /** Stored in slots. If the text changes, tasks that wait across an upgrade may go to any node. */
 export const LOCAL_STOP_REASON = "its local node was stopped";
@@ -21,7 +23,18 @@ export function isStoppedLocally(view: ClusterView, task: Task | undefined): boo
 }
 
 /** Removing all local nodes ends the wait, for example after `skein down --purge`. */
-export function awaitsLocalNode(view: ClusterView, { serviceId, slot }: Task): boolean {
+export function awaitsLocalNode(view: ClusterView, { serviceId, slot, nodeId }: Task): boolean {
   const isStopped = view.slots.get(slotKey(serviceId, slot))?.reason === LOCAL_STOP_REASON;
-  return isStopped && view.nodes.list().some(isLocalNode);
+  return isStopped && nodeId === undefined && view.nodes.list().some(isLocalNode);
+}
+
+/** A task whose data has been moved to a joined machine follows its data. */
+export function needLocalNode(view: ClusterView, task: Task): MachineNeed | undefined {
+  if (!awaitsLocalNode(view, task)) return undefined;
+  return {
+    name: "local-stop",
+    lack: "the tasks of stopped local nodes do not start",
+    isMet: (node) =>
+      isLocalNode(node) || listOwnCopies(view, task).some(({ nodeId }) => nodeId === node.id),
+  };
 }

@@ -12,6 +12,7 @@ import { parseCachedConstraint } from "./constraint.ts";
 import type { NodeCandidate, NodeFilter, TaskRequirements } from "./filter.ts";
 import { listNodeFilters } from "./filter.ts";
 import { needLocalFiles } from "./joined-machines.ts";
+import { needLocalNode } from "./local-stop.ts";
 import { listMachineNeeds } from "./machine-needs.ts";
 import { hostPortKeys } from "./node-info.ts";
 
@@ -37,7 +38,8 @@ export function buildPipeline(view: ClusterView, task: Task): FilterPipeline {
   };
   const service = view.serviceByName(task.serviceName)?.spec;
   const files = service && needLocalFiles(view, { ...service, task: spec });
-  const filters = listNodeFilters([...(files ? [files] : []), ...listMachineNeeds(view, task)]);
+  const machineNeeds = [files, needLocalNode(view, task), ...listMachineNeeds(view, task)];
+  const filters = listNodeFilters(machineNeeds.filter((need) => need !== undefined));
   return {
     needs,
     filters: filters.filter((filter) => filter.applies(needs)),

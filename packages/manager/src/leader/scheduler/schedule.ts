@@ -14,7 +14,6 @@
  */
 
 import { compareIds, type ServiceId } from "@skein/common/ids";
-import { isLocalNode, type Node } from "@skein/common/model/node";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
@@ -120,15 +119,14 @@ function place(
   group: TaskGroup,
   leftOver: Map<string, TaskGroup>,
 ): readonly TaskPlacement[] {
-  const staysLocal = awaitsLocalNode(tracker.view, group.first);
-  const admits = (node: Node): boolean => isLocalNode(node) && group.admits?.(node) !== false;
-  const key = `${group.first.serviceId}/${group.first.taskIndex}/${staysLocal}`;
+  const { serviceId, taskIndex } = group.first;
+  const key = `${serviceId}/${taskIndex}/${awaitsLocalNode(tracker.view, group.first)}`;
   const known = leftOver.get(key);
   const isPinned = group.first.pinnedTo !== undefined;
   const isKnownFull = known !== undefined && !isPinned;
   const { placements, left } = isKnownFull
     ? { placements: [], left: group.tasks }
-    : scheduleTaskGroup(tracker, staysLocal ? { ...group, admits } : group);
+    : scheduleTaskGroup(tracker, group);
   if (left.length > 0) leftOver.set(key, { ...group, tasks: [...(known?.tasks ?? []), ...left] });
   return placements;
 }
