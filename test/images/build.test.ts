@@ -202,7 +202,7 @@ describe(`a build${unsupported ? ` (needs ${unsupported})` : ""}`, function () {
       const context = from("EXPOSE 81\nSTOPSIGNAL KILL\nCMD sleep 999", { ".env": "A=1" });
       const { code, err } = await bench.cluster.attempt("run", context, "-dq", "--name", "own");
       expect(code, err).to.equal(0);
-      expect(err).to.match(/^Running: skein .* --name own -p 81 --build \S+$/m);
+      expect(err).to.match(/^Running: skein .* --name own -p 127.0.0.1::81 --build \S+$/m);
       expect(err).to.match(/\.env may hold secrets.* unencrypted\n.*\.dockerignore/);
       await bench.cluster.skein("service", "rm", "own");
     });

@@ -76,8 +76,8 @@ export function planProjectRun(
   let notes = "";
   if (!REACH_FLAGS.some((flag) => flag in flags) && !flags.mode?.endsWith("Job")) {
     const target = /\bPORT=(\d+)/.exec(line.options.join(" "))?.[1] ?? port;
-    // The nodes of a remote cluster may face the internet, so only the user opens a port there.
-    if (target && isLocal) added.push("-p", target);
+    // Only the user opens a port to a network: on a remote cluster, or on a machine that joins.
+    if (target && isLocal) added.push("-p", `127.0.0.1::${target}`);
     else if (target && kind !== "dockerfile") added.push("-e", `PORT=${target}`);
     if (!target || !isLocal)
       notes += `\nNo port is published. To reach a server, add -p 8080:${target ?? "PORT"}.`;

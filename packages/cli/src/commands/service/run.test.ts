@@ -72,33 +72,37 @@ describe("skein run DIRECTORY", () => {
   const INSTALLED = { ...EXPRESS, "node_modules/express/index.js": "" };
 
   for (const [title, files, expected] of [
-    ["a Dockerfile first", { ...SERVER, Dockerfile: "FROM a\nEXPOSE 80 443" }, "-p 80 --build DIR"],
+    [
+      "a Dockerfile first",
+      { ...SERVER, Dockerfile: "FROM a\nEXPOSE 80 443" },
+      "-p 127.0.0.1::80 --build DIR",
+    ],
     [
       "the first TCP port of the last stage",
       {
         Dockerfile: "\uFEFFFROM a\r\nEXPOSE 1\r\nfrom b\r\nEXPOSE 53/udp\r\nexpose 81\r\nEXPOSE 2",
       },
-      "-p 81 --build DIR",
+      "-p 127.0.0.1::81 --build DIR",
     ],
     [
       "a port in a variable",
       { Containerfile: "FROM a\nENV PORT=82\nEXPOSE $PORT" },
-      "-p 82 --build DIR",
+      "-p 127.0.0.1::82 --build DIR",
     ],
-    ["a server on $PORT", SERVER, "-p 3000 --bundle DIR -- node server.js"],
-    ["installed packages", INSTALLED, "-p 3000 --bundle DIR -- node server.js"],
+    ["a server on $PORT", SERVER, "-p 127.0.0.1::3000 --bundle DIR -- node server.js"],
+    ["installed packages", INSTALLED, "-p 127.0.0.1::3000 --bundle DIR -- node server.js"],
     [
       "a start script and its fixed port",
       {
         "package.json": '\uFEFF{"scripts":{"start":"A=1 node src/a.js"}}\r\n',
         "src/a.js": "const DB_PORT = 5432; app.listen(8123)",
       },
-      "-p 8123 --bundle DIR -- npm start",
+      "-p 127.0.0.1::8123 --bundle DIR -- npm start",
     ],
     [
       "a Procfile before the package.json",
       { ...EXPRESS, Procfile: "\uFEFF# app\r\nweb: gunicorn -b :$PORT 'a:b'\r\n" },
-      String.raw`-p 3000 --bundle DIR -- sh -c 'gunicorn -b :$PORT '\''a:b'\'''`,
+      String.raw`-p 127.0.0.1::3000 --bundle DIR -- sh -c 'gunicorn -b :$PORT '\''a:b'\'''`,
     ],
   ] as const) {
     it(`takes ${title}`, () => {
@@ -107,7 +111,7 @@ describe("skein run DIRECTORY", () => {
   }
 
   it("builds a Node.js app that cannot run as it is, and knows the way without an image", () => {
-    const built = `${RUN} -p 3000 --build DIR\n`;
+    const built = `${RUN} -p 127.0.0.1::3000 --build DIR\n`;
     expect(plan(EXPRESS))
       .to.include(built)
       .and.match(/--bundle DIR -- node server\.js$/);
@@ -131,7 +135,7 @@ describe("skein run DIRECTORY", () => {
     expect(plan({ "compose.yml": "" }, given)).to.equal(
       "Running: skein run --name a -p 80:81 --bundle DIR -- ./go 'a b'",
     );
-    expect(plan(SERVER, { options: ["-e", "PORT=81"] })).to.include(" -p 81 ");
+    expect(plan(SERVER, { options: ["-e", "PORT=81"] })).to.include(" -p 127.0.0.1::81 ");
     expect(plan(SERVER, { flags: { mode: "ReplicatedJob" } })).not.to.include("-p");
   });
 
@@ -173,7 +177,7 @@ describe("skein run DIRECTORY", () => {
     for (const [files, command] of [
       [{}, "--bundle DIR -- PROGRAM"],
       [{ "package.json": { scripts: { test: "mocha" } } }, "--bundle DIR -- PROGRAM"],
-      [{ "app.py": "PORT = 8000" }, "-p 8000 --bundle DIR -- python3 app.py"],
+      [{ "app.py": "PORT = 8000" }, "-p 127.0.0.1::8000 --bundle DIR -- python3 app.py"],
       [{ "index.js": "" }, "--bundle DIR -- node index.js"],
     ] as const) {
       expect(plan(files))
