@@ -64,9 +64,9 @@ async function gossip(node: string | undefined, flags: GossipFlags): Promise<voi
 
 async function fetchViews(node: string | undefined, flags: GlobalFlags): Promise<Snapshot> {
   const local = findLocalCluster(flags);
-  return local === undefined
-    ? fetchRemoteViews(await connectApi(flags, WHAT), node)
-    : fetchLocalViews(local.file, node);
+  return local?.file.nodes.some(({ name }) => name === (node ?? name))
+    ? fetchLocalViews(local.file, node)
+    : fetchRemoteViews(await connectApi(flags, WHAT), node);
 }
 
 /** Picks the nodes to query: the first GOSSIP_MATRIX_MAX, plus the one that the user named. */
@@ -79,8 +79,6 @@ function selectNodes<Node extends { readonly name: string }>(
 
 /** In a local cluster, each node is queried directly. */
 async function fetchLocalViews(file: ClusterFile, wanted: string | undefined): Promise<Snapshot> {
-  const names = file.nodes.map(({ name }) => name);
-  if (wanted !== undefined && !names.includes(wanted)) throw noSuchNode(wanted, names);
   const selected = selectNodes(file.nodes, wanted);
   const responses = await Promise.all(
     selected.map(
@@ -108,11 +106,12 @@ async function fetchLocalViews(file: ClusterFile, wanted: string | undefined): P
   );
 }
 
-/** In a remote cluster, a manager queries the other nodes. A worker has only its own view. */
+/** A manager queries the nodes on other machines. A worker has only its own view. */
 async function fetchRemoteViews(api: ApiClient, wanted: string | undefined): Promise<Snapshot> {
   const first = await callRoute(api, ROUTE, WHAT);
-  const members = selectNodes(first.members, wanted);
   const self = first.node.id;
+  const isWorker = first.members.some(({ id, role }) => id === self && role === "worker");
+  const members = selectNodes(first.members, wanted).filter(({ id }) => id === self || !isWorker);
   const views = new Map(
     await Promise.all(
       members.map(
@@ -128,12 +127,10 @@ async function fetchRemoteViews(api: ApiClient, wanted: string | undefined): Pro
   if (wanted === undefined) return { own: first, views };
   const own = views.get(wanted);
   if (own !== undefined) return { own, views };
-  if (!views.has(wanted)) throw noSuchNode(wanted, [...views.keys()]);
-  throw new CommandError(`Cannot ${WHAT}: ${wanted} is not responding`);
-}
-
-function noSuchNode(wanted: string, names: readonly string[]): CommandError {
-  return new CommandError(
-    `Cannot ${WHAT}: node ${wanted} not found\nChoose one of ${names.join(", ")}.`,
-  );
+  if (views.has(wanted)) throw new CommandError(`Cannot ${WHAT}: ${wanted} is not responding`);
+  const names = [...views.keys()].join(", ");
+  const reason = isWorker
+    ? "a worker has only its own view\nRun this command on a manager."
+    : `node ${wanted} not found\nChoose one of ${names}.`;
+  throw new CommandError(`Cannot ${WHAT}: ${reason}`);
 }
