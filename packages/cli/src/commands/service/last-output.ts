@@ -76,10 +76,11 @@ export function pickErrorLine(output: readonly string[]): string {
   return (match ?? lines.at(-1) ?? "").trimEnd();
 }
 
-/** An alternative to a command gets its own line, so that the command can be pasted. */
+/** Each machine's command and each alternative gets its own line, so that it can be pasted. */
 function formatRemedy(remedy: string): readonly string[] {
-  if (!remedy.startsWith("skein ")) return [remedy];
-  return `Run: ${remedy}`.split("; if ").map((part, at) => (at === 0 ? part : `If ${part}`));
+  if (!/^(skein|on) /.test(remedy)) return [remedy];
+  const parts = remedy.replace(/^skein /, "Run: $&").split(/; (?=if |on )/);
+  return parts.map((part) => part.charAt(0).toUpperCase() + part.slice(1));
 }
 
 /** Prints each problem with its remedy and, for a failing program, its error line. */
