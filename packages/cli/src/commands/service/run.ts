@@ -46,7 +46,7 @@ import {
 } from "./run-line.ts";
 import { namesProject, type RunFlags, runProject } from "./run-project.ts";
 import { formatSelfCommand } from "./self-command.ts";
-import { addShellPath } from "./shell-path.ts";
+import { addShellPath, keepEnvironmentLocal } from "./shell-path.ts";
 import { createServiceSpec, ensureObjectAt, type SpecJson } from "./spec.ts";
 import { runAndPrintError, watchDirectory } from "./watch.ts";
 import { isProgramHere, withDefaultWorkdir } from "./workdir.ts";
@@ -171,7 +171,10 @@ async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Pr
   const api = await connectApi(flags, what);
   const spec = createServiceSpec(image, line.command, flags.name ?? "");
   applyCreateFlags(spec, flags);
-  if (flags.build === undefined && findLocalCluster(flags) !== undefined) addShellPath(spec);
+  if (flags.build === undefined && findLocalCluster(flags) !== undefined) {
+    addShellPath(spec);
+    if (flags.bundle !== undefined) keepEnvironmentLocal(spec, line.command[0] ?? "");
+  }
   (await resolveSecretConfigFlags(api, flags, what))(spec);
   const created = await tryCallRoute(api, "POST /services/create", { body: spec });
   if (created.ok) {

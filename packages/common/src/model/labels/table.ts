@@ -102,7 +102,7 @@ export const LABELS = {
   "skein.placement.wait": { on: "service", ...STORED_DURATION },
   "skein.placement.drain": { on: "service", parse: oneOf("move", "wait"), awaits: "volumeSets" },
   // Not below `skein.placement`, where older managers refuse what they do not know.
-  "skein.stay-local": { on: "service", ...choice("true", "false") },
+  "skein.stay-local": { on: "service", parse: oneOf("true", "false") },
   "skein.singleton": {
     on: "service",
     ...SWITCH,

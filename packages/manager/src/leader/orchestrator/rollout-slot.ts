@@ -10,7 +10,7 @@ import { storeTime } from "@skein/common/time";
 import { getDisplayError } from "../../store/display-text.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { countSpareRejections } from "../scheduler/joined-machines.ts";
+import { countSpareAttempts } from "../scheduler/joined-machines.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot, getNodeWaitDeadline } from "./slot-decision.ts";
 import { isServingOrBusy, isTaskWanted, isUnhealthy, type SlotState } from "./slot-state.ts";
@@ -129,10 +129,8 @@ function checkFailures(
   const isAlive = task.status.state === "starting" || task.status.state === "running";
   // After a change, such as of the constraints, the slot gets another try.
   const isRecent = (last ?? at.slot).version > service.specIndex;
-  const countMax =
-    last?.status.state === "rejected"
-      ? REJECTIONS_MAX + countSpareRejections(view, last)
-      : FAILURES_MAX;
+  const usual = last?.status.state === "rejected" ? REJECTIONS_MAX : FAILURES_MAX;
+  const countMax = usual + (last ? countSpareAttempts(view, last) : 0);
   const named = { reason, ...(last && { taskId: last.id }) };
   return count >= countMax && isRecent && !isAlive
     ? { state: "failed", why: { cause: "crash-loop", ...named } }

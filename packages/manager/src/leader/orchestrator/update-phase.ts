@@ -22,7 +22,7 @@ import { getDisplayError } from "../../store/display-text.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { countSpareRejections } from "../scheduler/joined-machines.ts";
+import { countSpareAttempts } from "../scheduler/joined-machines.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot } from "./slot-decision.ts";
 import { isServingOrBusy, isUnhealthy, type SlotState } from "./slot-state.ts";
@@ -76,14 +76,14 @@ function isCurrentAttempt({ specIndex }: Service, { version }: Task): boolean {
 
 /**
  * Finds a task of this version that is unhealthy, or that ended before its monitor period was over.
- * Failures from an earlier attempt at the same update do not count again. Nor does a joined
- * machine's rejection, while the slot goes on to try other nodes.
+ * Failures from an earlier attempt at the same update do not count again. Nor does a
+ * failure on a joined machine, while the slot goes on to try other nodes.
  */
 function earlyFailure(view: ClusterView, service: Service, state: SlotState): Task | undefined {
   const { slot, task, others } = state;
   const tasks = task === undefined ? others() : [...others(), task];
   const isRetried = (other: Task): boolean =>
-    countSpareRejections(view, other) >= Math.max(slot.failures, 1) &&
+    countSpareAttempts(view, other) >= Math.max(slot.failures, 1) &&
     (other !== task || decideSlot(view, state).kind === "replace");
   return tasks.find(
     (other) =>

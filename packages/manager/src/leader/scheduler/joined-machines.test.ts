@@ -46,16 +46,21 @@ function runningOn(state: SmallCluster, name = "web"): string {
     .join(" ");
 }
 
-/** Runs the cluster for a minute while these nodes reject every task. Returns the states seen. */
-function runRejecting(state: SmallCluster, ...nodes: readonly string[]): readonly string[] {
+const runRejecting = (state: SmallCluster, ...nodes: readonly string[]) =>
+  runFailing(state, { state: "rejected", error: "no ruby", errorCode: "missing-program" }, nodes);
+
+/** Runs the cluster for a minute while every task ends on these nodes. Returns the states seen. */
+function runFailing(
+  state: SmallCluster,
+  end: Parameters<SmallCluster["report"]>[1],
+  nodes: readonly string[],
+): readonly string[] {
   const seen = new Set<string>();
   for (let step = 0; step < 60; step += 1) {
     state.settle();
     for (const { id, nodeId = "", status, taskIndex } of state.tasks("web")) {
       const isNew = taskIndex === state.service("web").taskIndex && !isTerminal(status.state);
-      if (isNew && nodes.includes(nodeId)) {
-        state.report(id, { state: "rejected", error: "no ruby", errorCode: "missing-program" });
-      }
+      if (isNew && nodes.includes(nodeId)) state.report(id, end);
     }
     seen.add(getRollout(state.view, state.service("web"), state.now).state);
     state.oblige();
@@ -82,6 +87,17 @@ describe("scheduler: machines that have joined a local cluster", () => {
       expect(runningOn(state)).to.equal(nodes);
     });
   }
+
+  it("keeps a bundle with the label on the local nodes", () => {
+    const state = laptop("pi");
+    state.create("web", {
+      replicas: 2,
+      labels: { "skein.stay-local": "true" },
+      task: using(BUNDLE),
+    });
+    state.converge();
+    expect(runningOn(state)).to.equal("w1 w1");
+  });
 
   it("spreads a program without a bundle over servers", () => {
     const state = laptop("pi");
@@ -175,6 +191,17 @@ describe("scheduler: machines that have joined a local cluster", () => {
       expect(runRejecting(state, "pi", "nuc")).to.not.include("failed");
       expect(state.service("web").updateStatus?.state).to.equal("completed");
       expect([runningOn(state), countRejected(state)]).to.deep.equal(["w1", 2]);
+    });
+
+    it("completes although the program crashes there, and fails if it crashes everywhere", () => {
+      for (const [nodes, expected] of [
+        [["pi", "nuc"], "completed"],
+        [["pi", "nuc", "w1"], "paused"],
+      ] as const) {
+        const state = update();
+        runFailing(state, { state: "failed", error: "task: non-zero exit (1)" }, nodes);
+        expect(state.service("web").updateStatus?.state).to.equal(expected);
+      }
     });
 
     it("fails if a local node rejects it too", () => {

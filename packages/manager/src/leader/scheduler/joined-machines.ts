@@ -5,6 +5,7 @@
 
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { isContainerImage } from "@skein/common/image/reference";
+import { RESTART_STABLE_MS } from "@skein/common/limits";
 import { isLocalNode, type Node } from "@skein/common/model/node";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
@@ -36,6 +37,10 @@ function usesNodeFiles({ process: { image, mounts = [] } }: TaskSpec): boolean {
   );
 }
 
+function staysLocal({ labels, task }: ServiceSpec): boolean {
+  return labels["skein.stay-local"] === "true" || usesNodeFiles(task);
+}
+
 /**
  * The joined machines that the service stays away from, among those that it would be placed on.
  * That is none if its constraints leave no local node, and never one on which it has run.
@@ -56,7 +61,7 @@ function listAvoidedNodes(view: ClusterView, { name, labels, task }: ServiceSpec
 /** Undefined if every node that fits the service may be expected to have its files. */
 export function needLocalFiles(view: ClusterView, spec: ServiceSpec): MachineNeed | undefined {
   const avoided = listAvoidedNodes(view, spec);
-  if (avoided.length === 0 || !usesNodeFiles(spec.task)) return undefined;
+  if (avoided.length === 0 || !staysLocal(spec)) return undefined;
   return {
     name: "local-files",
     lack: "its files are not available",
@@ -74,7 +79,7 @@ const SPREAD_REMEDY =
 export function listUnfitJoinedNodes(view: ClusterView, spec: ServiceSpec): readonly Node[] {
   return listAvoidedNodes(view, spec).filter(
     (node) =>
-      usesNodeFiles(spec.task) ||
+      staysLocal(spec) ||
       listMachineNeeds(view, { spec: spec.task, ports: spec.ports }).some(
         (need) => !need.isMet(node),
       ),
@@ -82,11 +87,13 @@ export function listUnfitJoinedNodes(view: ClusterView, spec: ServiceSpec): read
 }
 
 /**
- * How many more rejections a rollout accepts because a joined machine has rejected this task. Each
- * machine may reject it once, and is then tried last. A local node's verdict always counts.
+ * How many more attempts a slot gets because this task did not start on a joined machine, which may
+ * lack a program or a library. That machine is then tried last. A failure on a local node counts.
  */
-export function countSpareRejections(view: ClusterView, { nodeId, status }: Task): number {
-  const joined = status.state === "rejected" ? listJoinedNodes(view) : [];
+export function countSpareAttempts(view: ClusterView, task: Task): number {
+  const { nodeId, status, stateSince, runningSince = stateSince } = task;
+  const isEarly = status.state === "failed" && stateSince - runningSince < RESTART_STABLE_MS;
+  const joined = isEarly || status.state === "rejected" ? listJoinedNodes(view) : [];
   return joined.some(({ id }) => id === nodeId) ? joined.length : 0;
 }
 

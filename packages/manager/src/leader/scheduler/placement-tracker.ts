@@ -8,6 +8,7 @@ import { slotKey, type Task } from "@skein/common/model/task";
 import type { ControllerContext } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { NodeCandidate } from "./filter.ts";
+import { countSpareAttempts } from "./joined-machines.ts";
 import { createNodeLoadCache, type NodeLoadCache } from "./node-cache.ts";
 import { chooseGenericUnits, isTaskActive } from "./node-info.ts";
 import { getPlacementSpec } from "./pipeline.ts";
@@ -48,7 +49,7 @@ export class PlacementTracker {
    */
   candidates(task: Task): readonly NodeCandidate[] {
     const { wanted, leaving, failed } = this.#getCounts(task.serviceId);
-    const failing = failingNodes(failed, task.taskIndex);
+    const failing = failingNodes(this.view, failed, task.taskIndex);
     const packs = getPlacementSpec(this.#context.view, task).strategy === "binpack";
     const { candidates } = this.#nodes;
     const nodeCount = candidates.length;
@@ -75,7 +76,7 @@ export class PlacementTracker {
     admissible: (candidate: NodeCandidate) => boolean,
   ): NodeCandidate | undefined {
     const { wanted, failed } = this.#getCounts(task.serviceId);
-    const failing = failingNodes(failed, task.taskIndex);
+    const failing = failingNodes(this.view, failed, task.taskIndex);
     const nodeCount = this.#nodes.candidates.length;
     const start =
       nodeCount === 0 ? 0 : (nodeCount - rotation(task.serviceId, nodeCount)) % nodeCount;
@@ -141,11 +142,17 @@ interface ServiceCounts {
  * rejection is enough, because what the node lacks is still missing at the next attempt. The
  * exceptions are a full disk, which the filters know, and a volume, which ties the task anyway.
  */
-function failingNodes(failed: readonly Task[], taskIndex: number): ReadonlySet<NodeId> {
+function failingNodes(
+  view: ClusterView,
+  failed: readonly Task[],
+  taskIndex: number,
+): ReadonlySet<NodeId> {
   const counts = new Map<NodeId, number>();
   for (const task of failed) {
     if (task.nodeId === undefined || task.taskIndex !== taskIndex) continue;
-    const willRepeat = task.status.state === "rejected" && !isNodeFailure(task.status);
+    const willRepeat =
+      (task.status.state === "rejected" || countSpareAttempts(view, task) > 0) &&
+      !isNodeFailure(task.status);
     counts.set(task.nodeId, (counts.get(task.nodeId) ?? 0) + (willRepeat ? NODE_FAILURES_MAX : 1));
   }
   const failing = [...counts].filter(([, count]) => count >= NODE_FAILURES_MAX);
