@@ -108,7 +108,6 @@ const ONLY_LONG = [
   "test/failures/upgrade.test.ts", // test/released
   "test/failures/volume-retired.test.ts", // test/failures/volume-commands.test.ts
   "test/failures/volume-standby.test.ts", // test/failures/volume-commands.test.ts
-  "test/hosts/advice.test.ts", // test/hosts/first-hour.test.ts, and scripts/remedies.test.ts
   "test/hosts/fixed-port-on-mac.test.ts", // test/hosts/one-address.test.ts, port-hint.test.ts
   "test/hosts/up-and-join.test.ts", // test/hosts/first-hour.test.ts
   "test/images/bad-cases.test.ts", // test/images/registry.test.ts, and image-store.test.ts
@@ -158,6 +157,12 @@ const MATRICES = [
  */
 const LONG_DRILL = "test/production/drill.test.ts";
 
+/** The gate has test/hosts/first-hour.test.ts, and scripts/remedies.test.ts. */
+const LONG_ADVICE = "test/hosts/advice.test.ts";
+
+/** The titles of the layouts in test/hosts/pi.ts. */
+const JOINED_LAYOUTS = ["with a joined worker", "with a joined manager"];
+
 /** These call `useSharedCluster`. */
 const SHARING = [
   "test/failures/agent-lost.test.ts",
@@ -173,7 +178,7 @@ const FULL: readonly Definition[] = [
     name: "five hosts",
     ...REAL,
     mocha: ["test/hosts/*.test.ts"],
-    except: ONLY_LONG,
+    except: [LONG_ADVICE, ...ONLY_LONG],
     needs: ["root", "namespaces"],
   },
   { name: "gossip of real processes", ...REAL, mocha: ["test/gossip/*.test.ts"] },
@@ -316,11 +321,23 @@ const LONG: readonly Definition[] = [
   {
     name: "more hosts",
     ...REAL,
-    mocha: [
-      "test/hosts/copied-disk.test.ts",
-      "test/hosts/fault-commands.test.ts",
-      "test/hosts/first-hour.test.ts",
-    ],
+    mocha: ["test/hosts/copied-disk.test.ts"],
+    needs: ["root", "namespaces"],
+    env: LONG_ENV,
+  },
+  {
+    name: "layouts: first steps",
+    ...REAL,
+    mocha: [LONG_ADVICE, "test/hosts/fault-commands.test.ts", "test/hosts/first-hour.test.ts"],
+    parts: ["on one machine", ...JOINED_LAYOUTS],
+    needs: ["root", "namespaces"],
+    env: LONG_ENV,
+  },
+  {
+    name: "layouts: joined machine",
+    ...REAL,
+    mocha: ["test/hosts/joined-machine.test.ts"],
+    parts: JOINED_LAYOUTS,
     needs: ["root", "namespaces"],
     env: LONG_ENV,
   },

@@ -31,7 +31,7 @@ describe("skein up and skein join", function () {
     );
 
   before(async () => {
-    [first, second] = await Promise.all([Reader.start("linux"), Reader.start("linux")]);
+    [first, second] = await Promise.all([Reader.start("linux"), Reader.start("pi")]);
     connectHosts(first.host, second.host);
     for (const each of [first, second])
       await each.type(`PATH=${HOST_CHECKOUT}/packages/cli/bin:$PATH`);
