@@ -485,7 +485,7 @@ export const PARITY: readonly ParitySection[] = [
     [
       "platforms",
       "yes",
-      "packages/manager/src/leader/scheduler/filter.test.ts",
+      "packages/manager/src/leader/scheduler/machine-needs.test.ts",
       "go only to nodes of their platforms",
     ],
   ]),
