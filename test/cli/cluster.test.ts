@@ -265,8 +265,9 @@ describe("a local cluster", function () {
   });
 
   it("shows the output of a program that keeps failing", async () => {
-    const program = 'console.error("no DB_URL"); process.exit(3)';
-    const result = await skein(["run", "--name", "crash", "--", "node", "-e", program]);
+    // Under load Node.js may take so long to start that the task counts as running.
+    const program = "echo no DB_URL >&2; exit 3";
+    const result = await skein(["run", "--name", "crash", "--", "sh", "-c", program]);
     expect(result.code).to.equal(1);
     expect(result.err).to.match(/^ {2}no DB_URL$/m);
     expect(result.err).to.match(

@@ -127,6 +127,11 @@ for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
       await expectNoLoopbackOnPi(new RegExp(FIRST_ADDRESS));
     });
 
+    it("shows pi's gossip on both machines, and calls no node silent", async () => {
+      await waitFor(laptop, "skein gossip pi", /^View of pi/);
+      await waitFor(pi.reader, "skein gossip", /^View of pi(?!.*not responding)/s);
+    });
+
     it("says where to kill pi, and where to start it", async () => {
       await pi.relay(`skein kill ${isManager ? "leader" : "pi"}`);
       await pi.revive();

@@ -67,6 +67,17 @@ describe("a local cluster that is stopped", () => {
     expect(listNodes(cluster, [1, 2, 3])).to.deep.equal(["none", "none", "pi"]);
   });
 
+  it("gives its replicas up for a forced update", () => {
+    const cluster = createJoinedCluster();
+    stopNodes(cluster, LOCAL);
+    cluster.change("web", { task: { forceUpdate: 1 } });
+    for (let step = 0; step < 3; step += 1) {
+      cluster.converge();
+      cluster.advance(10_000);
+    }
+    expect(listNodes(cluster)).to.deep.equal(["pi", "pi"]);
+  });
+
   it("gives its replicas up once its nodes are removed", () => {
     const cluster = createJoinedCluster();
     stopNodes(cluster, LOCAL);
