@@ -158,6 +158,11 @@ export const RELEASES: readonly Release[] = [
     ],
   },
   { version: "0.13.0", formats: {}, features: [] },
+  {
+    version: "0.14.0",
+    formats: { COMMAND_VERSION: 15 },
+    features: ["The balancing policy `prefer-local`"],
+  },
 ];
 
 /** The formats of the last of these releases. */

@@ -113,6 +113,9 @@ export const FEATURES = {
   realPrograms: 14,
   /** Dots in a service's name. An older leader would refuse every update of that service. */
   dottedNames: 14,
+
+  /** The balancing policy `prefer-local`. Older managers refuse it. */
+  preferLocal: 15,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -11,7 +11,7 @@ import type { TaskStatus } from "@skein/common/model/task";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. Raising it needs a new release. */
-export const COMMAND_VERSION = 14;
+export const COMMAND_VERSION = 15;
 /** The version that every binary supports. */
 export const COMMAND_VERSION_FIRST = 1;
 
