@@ -99,7 +99,7 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
   volumes: {
     measures: "Pause, downtime of a move and memory for a PostgreSQL of 0.7 and 7 GB, beside 0.6.0",
     shortForm: "0.7 GB only",
-    purpose: "Backs the [limits of volumes](../guides/volumes.md#limits)",
+    purpose: "Backs the [limits of volumes](volumes.md#snapshots)",
     argument: { counts: "moves", full: 3, short: 1, max: 10 },
     needs: ["root"],
     run: async (options) => (await import("./volumes.ts")).benchVolumes(options),

@@ -167,7 +167,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "mounts: image",
-      "limited: only [bundles](../guides/volumes.md#mount-a-part-of-a-volume-or-a-bundle)",
+      "limited: only [bundles](volumes.md#mount-a-part-of-a-volume-or-a-bundle)",
       "test/images/volume-options.test.ts",
       "gives a service a bundle with mounts below it",
     ],

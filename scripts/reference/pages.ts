@@ -8,7 +8,7 @@ import { updateReleaseTable } from "./releases-page.ts";
 import { updateRows } from "./table-page.ts";
 
 const LABELS_PAGE = "docs/reference/labels.md";
-const UPGRADE_PAGE = "docs/operations/upgrade.md";
+const VERSIONS_PAGE = "docs/operations/versions.md";
 
 const program = await createProgram();
 
@@ -21,7 +21,7 @@ export function generatePages(): ReadonlyMap<string, string> {
   };
   return new Map([
     ["docs/reference/cli.md", renderCliPage(program)],
-    [UPGRADE_PAGE, updateReleaseTable(readFileSync(UPGRADE_PAGE, "utf8"))],
+    [VERSIONS_PAGE, updateReleaseTable(readFileSync(VERSIONS_PAGE, "utf8"))],
     [LABELS_PAGE, updateLabelsPage(readFileSync(LABELS_PAGE, "utf8"))],
     tablePage("environment", findVariables(source)),
     tablePage("errors", findErrorCodes(source)),

@@ -1,4 +1,4 @@
-/** Runs the commands that docs/guides/database.md shows. */
+/** Runs the example of docs/guides/database.md, and backs up, moves and restores its data. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

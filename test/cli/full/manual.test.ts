@@ -7,15 +7,18 @@ import { ManualShell } from "../support/manual-shell.ts";
 /** This page changes the cluster's nodes, so it runs last. */
 const NODES = "docs/operations/nodes.md";
 
-/** This page starts a second cluster. In the full tier, backup.test.ts runs its commands. */
-const BACKUP = "docs/operations/backup.md";
+/**
+ * The second page restores the first one's file as another cluster. In the full tier,
+ * backup.test.ts runs their commands.
+ */
+const BACKUP = ["docs/operations/backup.md", "docs/operations/restore.md"];
 
 /** This page changes the cluster's settings, and has its own test (cdn-guide.test.ts). */
 const SEPARATE = "docs/guides/cdn.md";
 
 const SHARED = ["docs/guides", "docs/operations"]
   .flatMap((directory) => readdirSync(directory).map((name) => `${directory}/${name}`))
-  .filter((path) => ![NODES, BACKUP, SEPARATE].includes(path))
+  .filter((path) => ![NODES, ...BACKUP, SEPARATE].includes(path))
   .filter((path) => readFileSync(path, "utf8").includes("```console"));
 
 describe("the manual's examples", function () {
@@ -32,7 +35,7 @@ describe("the manual's examples", function () {
   describe("on a shared cluster", () => {
     let shell: ManualShell;
     const shared = selectRows({ full: SHARED, long: [] });
-    const last = selectRows({ full: [NODES], long: [BACKUP] });
+    const last = selectRows({ full: [NODES], long: BACKUP });
     const runs = new Map<string, Promise<void>>();
 
     before(async () => {

@@ -19,7 +19,7 @@ An unknown key is rejected with its location and a suggestion. \`x-…\` keys ar
 The supported top-level keys are
 \`name\`, \`services\`, \`networks\`, \`configs\`, \`secrets\`, \`include\`,
 \`version\` (ignored) and \`volumes\` (each node has its own, of the driver
-\`local\`, which takes [\`driver_opts\`](../guides/volumes.md#driver-options)).
+\`local\`, which takes [\`driver_opts\`](volumes.md#driver-options)).
 Configs and secrets come from a \`file\`, an \`environment\` variable or
 \`content\`, or are \`external\`. They support \`name\` and \`labels\`, but no drivers.
 A network may be \`internal\`. It may have \`enable_ipv6\`, except on the loopback plane.

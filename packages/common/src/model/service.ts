@@ -314,7 +314,7 @@ export const serviceSchema = v.object({
    * Docker then gets no `HOST` and `PORT` (listen-env.ts).
    */
   composeDefaults: v.exactOptional(v.literal(true)),
-  /** Set at creation, from command version 14. The upgrade page lists the defaults. */
+  /** Set at creation, from command version 14. The page of versions lists the defaults. */
   programDefaults: v.exactOptional(v.literal(true)),
   /**
    * Removed by the user; the row stays until its last task is gone, so that nothing is reused
