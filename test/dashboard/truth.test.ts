@@ -1,6 +1,11 @@
 /**
  * Holds the dashboard to the real state of simulated clusters. The expected values come from the
  * injected faults and the simulated processes, not from the managers.
+ *
+ * The clusters have jobs, crash loops, lost machines and partitions. Every 250 virtual ms, the page
+ * must agree with its manager's store at once, with `skein status` within 1.25 s, and with the
+ * injected faults within 8 s. A crash loop may stay for 16 s. Once settled, the page must show
+ * exactly those faults. `SKEIN_DASHBOARD_SEEDS` sets the number of seeds.
  */
 import { must } from "@skein/common/assert";
 import { layoutGrid } from "@skein/dashboard/model/grid";

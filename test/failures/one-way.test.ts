@@ -1,5 +1,5 @@
 /**
- * One-way links between managers (R13 and R14 in docs/internals/raft-scenarios.md). A leader that
+ * One-way links between managers (R13 and R14 in test/scenarios/README.md). A leader that
  * cannot send or cannot receive is replaced. A follower in that state disturbs nobody. Elections
  * terminate.
  */

@@ -1,6 +1,15 @@
 /**
  * A second machine for a laptop's local cluster. It has Node.js, but no Skein, crun or nft, and it
  * cannot see the laptop's files.
+ *
+ * The tests of a new user's steps run in three layouts: on one machine, with a joined worker, and
+ * with a joined manager. This machine joins right after `skein up`, by the printed line. In the
+ * long tier each file and layout is a job, and `npm run test:long -- layouts` runs them all.
+ *
+ * A joined manager leads before each step that depends on the leader. To elect it, the test
+ * partitions the laptop's three managers from each other. The demo must then kill a follower, and
+ * the experiments that act on the leader must refuse. They run once this machine follows, or has
+ * been demoted as advised.
  */
 import { execFileSync } from "node:child_process";
 import { numberAt, textAt } from "@skein/cli/api/json-path";

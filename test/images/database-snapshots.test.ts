@@ -1,6 +1,12 @@
 /**
  * Snapshots of databases under load, in containers of a real cluster. Each is copied from the
  * standby and recovered. SKEIN_SNAPSHOTS sets how many are taken of each database.
+ *
+ * Two clients of each database note every acknowledged commit outside the volume. A recovered
+ * snapshot must pass the database's own check, balance its accounts, and have every commit from
+ * before the request. A copy without a pause must fail. MariaDB uses `O_DIRECT`, and io_uring where
+ * the kernel allows it. The full tier takes 2 snapshots each of MariaDB and SQLite. The long tier
+ * takes 200, also of PostgreSQL and Redis.
  */
 import { execFile } from "node:child_process";
 import * as fs from "node:fs";

@@ -1,4 +1,17 @@
-/** A manager and a worker boot, and get their addresses, clocks, disks and DNS in any order. */
+/**
+ * A manager and a worker boot, and get their addresses, clocks, disks and DNS in any order.
+ *
+ * Both have a second interface, and one has an IPv6 address first. The worker's port 4789 is taken
+ * too. libfaketime sets the clock of Skein's processes. The gate runs one seed that reaches every
+ * check. The long tier runs four new seeds, and `SEED=N` repeats them.
+ *
+ * - At every step, no node stores or listens on another address, and nothing is written to a bare
+ *   mount point.
+ * - `skein status` names a missing address, a taken port and a missing disk. The tasks on the other
+ *   disks run.
+ * - At the end no problem is left, and names resolve. Each task and a standalone container have
+ *   stopped once and started once.
+ */
 import type { Socket } from "node:dgram";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { findPackageRoot } from "@skein/common/system/install/program-package";

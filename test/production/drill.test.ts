@@ -1,4 +1,11 @@
-/** The drill starts on the last release, and lasts `SKEIN_DRILL_SECONDS`. */
+/**
+ * The drill starts on the last release, and lasts `SKEIN_DRILL_SECONDS`.
+ *
+ * Its first round has each kind of step. After that one server stays on, and a partition replaces
+ * its power cut, so that the printed age, memory and descriptors of its processes show leaks.
+ * `SKEIN_DRILL_SEED` selects other steps. `SKEIN_DRILL_STEPS=reboot:1,power-cut:2` runs only these,
+ * on this version.
+ */
 import { must } from "@skein/common/assert";
 import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
 import { canUseLoopDisks, LoopDisk } from "../support/server-disk.ts";

@@ -1,4 +1,20 @@
-/** Power cuts that lose every unsynced write, during and right after what users do. */
+/**
+ * Power cuts that lose every unsynced write, during and right after what users do.
+ *
+ * After a cut every node must return without a command, with the result of every command that had
+ * succeeded and every file that the app had synced. An interrupted command must succeed when it is
+ * given again.
+ *
+ * The full tier cuts one server right after `swarm init`, a deploy and a snapshot. The long tier
+ * cuts three servers after each step, and during each step: a seed picks after how many flushes of
+ * the disk (`SKEIN_POWER_SEEDS=3,4`). It also runs copies of the package that lack one sync, for
+ * which the checks must fail.
+ *
+ * These tests cannot find every missing sync. On ext4 any `fsync` commits all earlier creations and
+ * renames, so a missing sync of a directory shows only if no other follows. Data also reaches the
+ * disk after about 30 s, or with a `sync -f`. A write is never torn or reordered: the simulators
+ * and the crash explorer do that to the Raft log.
+ */
 import {
   findPackageRoot,
   readPackageDirectory,

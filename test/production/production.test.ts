@@ -1,4 +1,12 @@
-/** Runs docs/operations/production.md on three servers, with sshd, PostgreSQL, Pebble and S3. */
+/**
+ * Runs docs/operations/production.md on three servers, with sshd, PostgreSQL, Pebble and S3.
+ *
+ * Two clients send requests that query the database, and none may fail. Meanwhile the leader is
+ * killed during a renewal, a migration fails, a server is lost and returns, and the database is
+ * restored from a dump and from the bucket. Then the database's server is lost, and then all
+ * servers. Each time, every row that was acknowledged before the snapshot that the command names
+ * must be there. The containers mount the machine's shared libraries, which keeps the image small.
+ */
 
 import { once } from "node:events";
 import { statSync } from "node:fs";

@@ -1,6 +1,9 @@
 /**
  * Programs from Debian's packages, as services on three machines with the default plane. Every
  * client runs on another machine than its server. Run it with `npm run test:real-programs`.
+ *
+ * `SKEIN_IDLE_SECONDS=20` shortens MariaDB's ten idle minutes. The packages are downloaded once, to
+ * `SKEIN_PROGRAMS_DIR` (default /var/cache/skein-real-programs), and are not installed.
  */
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,6 +1,11 @@
 /**
  * Deploys the Compose files in `projects` to three installed servers, and updates each under slow
  * requests and uploads. The projects are git checkouts on a laptop, whose files no server sees.
+ *
+ * No request may fail. After exit code 0, only the new release may run. etcd's update of all three
+ * members at once runs without clients. The app in front of Redis asks Sentinel for the master,
+ * confirms each write with `WAIT`, and retries for up to 45 s. So its requests do not fail, but
+ * writes wait while there is no replica.
  */
 import { execFile, execFileSync } from "node:child_process";
 import { randomBytes, randomUUID } from "node:crypto";

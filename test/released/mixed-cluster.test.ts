@@ -1,6 +1,10 @@
 /**
  * Upgrades a cluster of each release to this checkout, node by node and under load. The releases
  * are built from the repository's history. The full tier has the newest, the long tier the others.
+ *
+ * No request may fail, and no task may be replaced. In each mix of versions a service is updated,
+ * and the managers' digests must agree. The command version must rise only after the last manager.
+ * Add each new release to test/support/last-release.ts.
  */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -252,7 +256,7 @@ class MixedCluster {
 
   /**
    * Reaches every task through one node after the other. Otherwise the first load opens all links
-   * at once, and on a busy machine their handshakes time out (docs/internals/relay.md).
+   * at once, and on a busy machine their handshakes time out (docs/internals/gossip.md).
    */
   async openLinks(): Promise<void> {
     for (const port of this.#ports) {

@@ -1,4 +1,4 @@
-/** Checks that the tests and planted bugs named in docs/internals/raft-scenarios.md exist. */
+/** Checks that the tests and planted bugs named in test/scenarios/README.md exist. */
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { PLANTED_BUGS } from "../canary/bugs.ts";
@@ -11,7 +11,7 @@ interface Row {
   readonly bug: string;
 }
 
-const document = readFileSync("docs/internals/raft-scenarios.md", "utf8");
+const document = readFileSync("test/scenarios/README.md", "utf8");
 const rows: readonly Row[] = document
   .split("\n")
   .filter((line) => /^\| R\d\d \|/.test(line))

@@ -1,3 +1,15 @@
+/**
+ * Runs whole managers and workers under a virtual clock. Links break, slow down or are partitioned
+ * in one or both directions. Processes are killed and frozen. Disks fail, are lost, or lose
+ * unsynced data, also during a call. Meanwhile users deploy, roll back, scale, constrain and remove
+ * services, and drain nodes.
+ *
+ * - A slot must have one active task besides fallbacks.
+ * - No deadline may be missed, or restarted by a new leader.
+ * - Marking a node down must stop no task before its replacement serves (no-harm-checks.ts).
+ * - With syncs of 2 s, there must be a leader and all sessions within a minute (slow-disks.ts).
+ * - In the end the tasks must match the specs, or the reason must be shown.
+ */
 import { expect } from "chai";
 import { IS_LONG } from "../support/tier.ts";
 import type { SeedReport } from "./report.ts";

@@ -1,4 +1,6 @@
-/** A manager whose disk is full or stuck does not block the cluster (raft-scenarios.md, R67). */
+/**
+ * A manager whose disk is full or stuck does not block the cluster (test/scenarios/README.md, R67).
+ */
 import { configId } from "@skein/common/ids";
 import type { Result } from "@skein/common/result";
 import type { ReplicationError } from "@skein/manager/replication/errors";

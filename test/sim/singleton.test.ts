@@ -1,4 +1,8 @@
-/** A singleton never runs twice, under all faults of the simulator and with clocks that drift. */
+/**
+ * A singleton never runs twice, under all faults of the simulator and with clocks that drift.
+ *
+ * It counts the copies whenever a process starts. `SKEIN_SINGLETON_SEEDS` sets the number of seeds.
+ */
 import { must } from "@skein/common/assert";
 import { serviceId } from "@skein/common/ids";
 import type { ServiceSpec } from "@skein/common/model/service";

@@ -6,6 +6,11 @@
  *   "pi"         the same, on a machine of that name which has neither crun nor nft
  *   "container"  root with Docker's default capabilities, and no writable control groups
  *   "mac"        an ordinary user on what hosts/mac.sh emulates of macOS
+ *
+ * The container has no seccomp or AppArmor profile. The Mac has one loopback address, the platform
+ * name `darwin`, bash as `sh`, a long TMPDIR, and stand-ins for Apple's `ps`, `lsof`, `script` and
+ * `stty`. It has no /proc, /dev/shm, `unshare` or `fallocate`. It cannot show BSD's rules for
+ * binding ports, Apple's other tools, kqueue, `F_PUNCHHOLE` or `vm_stat`.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,12 @@
-/** The disk of a server: a plain directory, or a file system that a power cut can damage. */
+/**
+ * The disk of a server: a plain directory, or a file system that a power cut can damage.
+ *
+ * In a directory, a power cut keeps every write. The file system is ext4 on a loop device, and
+ * loses the writes that were not synced: the cut shuts it down without flushing its journal
+ * (`FS_IOC_SHUTDOWN`). First it checks that the open directory is the root of the disk's own
+ * device. The disk is mounted only in private namespaces, so the kernel frees the device when the
+ * test's processes have ended.
+ */
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {

@@ -2,6 +2,18 @@
  * A server without Docker and with systemd as process 1, on which root can run a plain
  * `skein install`. It has its own processes, control groups, boot ID, /run and /dev, which last for
  * one boot. Its disk holds /var, /mnt, /srv, and its changes to the machine's /usr and /etc.
+ *
+ * It boots the machine's own systemd in new namespaces, with journald and D-Bus, and really runs
+ * `systemctl reboot` and `poweroff`. That needs root, cgroup v2, and Debian's `systemd` and `dbus`.
+ * A power cut takes its link down and then ends its processes, so no peer sees a connection close.
+ * The checkout, /home, /opt and /root are the machine's and read-only. The temporary directory is
+ * the machine's and writable. /sys and /proc/sys are read-only, apart from its network and its
+ * control groups.
+ *
+ * Servers share the machine's kernel, clock and uptime. They have no logind, networkd, udev or
+ * disks in /dev, and cannot set the clock or load modules. Where the machine's controllers are in
+ * cgroup v1, they have the freezer but no limits. `npm run test:systemd` covers limits and the
+ * nodes of ordinary users.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";

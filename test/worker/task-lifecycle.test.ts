@@ -1,11 +1,11 @@
-/** Checks the task state transitions, and that docs/internals/task-lifecycle.md matches them. */
+/** Checks the task state transitions, and that docs/internals/orchestration.md matches them. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { TaskState, TransitionOwner } from "@skein/common/model/task-state";
 import { isTerminal, TASK_STATES, TASK_TRANSITIONS } from "@skein/common/model/task-state";
 import { expect } from "chai";
 
-const PAGE = fileURLToPath(new URL("../../docs/internals/task-lifecycle.md", import.meta.url));
+const PAGE = fileURLToPath(new URL("../../docs/internals/orchestration.md", import.meta.url));
 
 // The cast restores the key type, which `Object.keys` widens to string.
 const STATES = Object.keys(TASK_STATES) as TaskState[];

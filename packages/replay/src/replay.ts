@@ -1,5 +1,5 @@
 /**
- * An incident that one can step through (docs/internals/recording.md). Steps are numbered from 1,
+ * An incident that one can step through (docs/internals/api.md). Steps are numbered from 1,
  * over all machines of all nodes. The state at a step is the state after it.
  */
 import { must } from "@skein/common/assert";

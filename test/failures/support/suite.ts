@@ -1,6 +1,11 @@
 /**
  * Shared setup for the failure suites. It builds once, always takes clusters down, prints the tail
  * of each node's log when a test fails, and prints the figures at the end.
+ *
+ * The tests of this folder start clusters as a user does, and then kill, freeze and partition their
+ * processes. Meanwhile requests go to a published port, through 127.0.0.1 and every living node. A
+ * failed request fails the test, unless a process that was killed had accepted it. A run prints the
+ * recovery times that it saw; `npm run bench -- recovery` measures them.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";

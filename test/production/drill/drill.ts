@@ -1,6 +1,26 @@
 /**
  * Takes the production guide's cluster through seeded faults, deployments and an upgrade, under
- * load. docs/internals/testing.md lists what must hold.
+ * load.
+ *
+ * The database has no standby, so that it restarts without a leader. Clients send numbered POSTs to
+ * each server by HTTPS, and hold WebSockets. What must hold:
+ * - A deployment or an upgrade: no request fails.
+ * - An orderly reboot of a server without the database: no request fails at the other servers.
+ * - A power cut or partition of such a server: the app works at the others within 10 s.
+ * - A broken link between two servers: the app works at all servers within 10 s.
+ * - The end of a partition: the same. If the database was cut off for more than 8 s, the rest of
+ *   that time is added, because TCP's retransmissions back off.
+ * - A reboot or power cut of the database's server: the app works at all servers 10 s after
+ *   PostgreSQL accepts connections.
+ * - A lost majority, in which PostgreSQL is killed and then its server reboots: the app works there
+ *   each time, within the same 10 s.
+ * - Every step: `skein status` counts the nodes that are on and the replicas that clients reach. No
+ *   WebSocket hangs. None is closed, unless the step touched its task or its server.
+ * - The whole run: no acknowledged row is lost, and no POST arrives twice.
+ *
+ * A slow recovery counts as a timeout, and a lost row or a failed request as a wrong result.
+ * Replicas do not move back to a server that returns, so a deployment spreads them before a step
+ * that would leave none.
  */
 import { AssertionError } from "chai";
 import { WaitTimeoutError } from "../../support/wait.ts";

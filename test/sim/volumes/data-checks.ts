@@ -5,6 +5,23 @@
  *   2. One name is one directory, unless the specs ask for several nodes.
  *   3. A successor never overlaps its predecessor on a directory, unless a label allows it.
  *   4. Prune keeps what a service names, and retired copies.
+ *
+ * The checks do not read the table of volumes. They allow these cases:
+ * - A task misses files that no task wrote, or a directory that vanished, if no report listed them
+ *   before its placement. The cluster did not know them.
+ * - A task that was placed before its copy was given up writes to it. Its node may be cut off.
+ * - A machine joins again without a directory, and gets an empty one. It is a new node. Replicas
+ *   still wait for their own data.
+ * - A renamed replica takes a copy that another service has used. The cluster sees only a new
+ *   service.
+ * - A further copy where the spec asks for several nodes: for a global task; for a replica whose
+ *   sibling has the existing copy; where constraints rule that copy out, if the service has several
+ *   replicas or shares the volume; and for a task with two volumes, if a global task got the first
+ *   in the same log entry.
+ * - A further copy for one of several replicas, if it has two volumes or the existing copy's node
+ *   was removed. The replicas cannot all follow one copy.
+ * - Prune deletes a retired copy that was used again, was missing, or whose node was removed. It is
+ *   no longer retired.
  */
 import { assert } from "@skein/common/assert";
 import { labelTask, type Placement } from "./history.ts";

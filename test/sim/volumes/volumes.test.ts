@@ -1,3 +1,9 @@
+/**
+ * Adds a careless operator to the faults of the cluster simulator. The operator deploys, renames,
+ * scales and rolls back services, runs jobs, drains and removes nodes, and prunes, removes, forgets
+ * and restores volumes. Directories vanish and return, and some tasks are slow to stop. Each task
+ * appends a line to its volumes when it starts. data-checks.ts says what must hold.
+ */
 import { expect } from "chai";
 import { IS_LONG } from "../../support/tier.ts";
 import { describeCounts, type SeedReport, sumCounts, zeros } from "../report.ts";

@@ -1,5 +1,5 @@
 /**
- * `cluster.json` describes a local cluster to other programs (docs/internals/local-cluster.md). It
+ * `cluster.json` describes a local cluster to other programs (docs/internals/api.md). It
  * is replaced atomically whenever a process starts or exits; `pids` lists only live processes.
  */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";

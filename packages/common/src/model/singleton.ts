@@ -1,5 +1,6 @@
 /**
- * A singleton service runs at most one task at a time, under a lease (docs/internals/singleton.md).
+ * A singleton service runs at most one task at a time, under a lease
+ * (docs/internals/orchestration.md).
  */
 import { readStoredDuration } from "./duration-label.ts";
 import type { TaskSpec } from "./service.ts";

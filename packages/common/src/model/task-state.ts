@@ -1,6 +1,6 @@
 /**
  * Task states with Swarm's numbers (swarmkit api/types.proto). A task only moves forward. Code,
- * tests and docs/internals/task-lifecycle.md share the table below.
+ * tests and docs/internals/orchestration.md share the table below.
  */
 import * as v from "valibot";
 

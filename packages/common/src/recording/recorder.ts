@@ -1,6 +1,6 @@
 /**
  * Records the inputs of a process's machines, so that a replay can run them again
- * (docs/internals/recording.md). A step only adds to a list. A timer encodes the list and hands it
+ * (docs/internals/api.md). A step only adds to a list. A timer encodes the list and hands it
  * to the ring, which never makes anybody wait.
  *
  * Invariants:

@@ -1,7 +1,7 @@
 /**
  * Grants the leases of singleton tasks, which must never run twice at once, and marks a task
  * `orphaned` when its lease has expired. Like the dispatcher, it lives for one term and stores no
- * times. docs/internals/singleton.md explains why this is safe.
+ * times. docs/internals/orchestration.md explains why this is safe.
  *
  * Invariants:
  *   G1. A grant follows a linearizable read that began after the request arrived.

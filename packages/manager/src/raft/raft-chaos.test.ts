@@ -1,6 +1,11 @@
 /**
  * Runs seeded fault storms against the Raft core (testing/chaos.ts). `SKEIN_SEED=n` runs only that
  * seed. A failing seed prints its transcript.
+ *
+ * The faults are loss, duplication, reordering across elections, slow disks, crashes that keep a
+ * prefix of the write in flight, partitions (also one-way), paused processes, false `peer-gone`
+ * reports, forced elections against a live leader, and configuration changes. The invariants are
+ * checked at every step. At the end all faults are removed, and the cluster must serve requests.
  */
 import { expect } from "chai";
 import { runChaos } from "./testing/chaos.ts";

@@ -1,6 +1,6 @@
 /**
  * The Raft machine: one member of the cluster (Ongaro's thesis; overview in
- * docs/internals/raft.md).
+ * docs/internals/consensus.md).
  *
  * The machine is synchronous and pure: a step takes an input and the time, and returns effects. So
  * nothing can change the term between reading it and stamping an entry with it. Implementations

@@ -1,6 +1,6 @@
 /**
  * The layout shared by all log files: little-endian numbers, and a one-sector header with the
- * format version, the owner and six numbers. docs/internals/wal.md has a diagram.
+ * format version, the owner and six numbers. docs/internals/consensus.md has a diagram.
  *
  * The first 16 bytes (magic, version, their checksum) are the same in every format version, so an
  * unknown version can be told apart from damage.

@@ -1,6 +1,6 @@
 /**
  * Raft's durable state: a write-ahead log of batches, and the snapshots that precede it (thesis
- * 3.8, 5.1). docs/internals/wal.md describes the format.
+ * 3.8, 5.1). docs/internals/consensus.md describes the format.
  *
  * Invariants:
  *   W7. When `persist` calls `done` without an error, everything passed in so far is durable. The

@@ -1,5 +1,6 @@
 /**
- * An engine that runs singletons only under a lease from the leader (docs/internals/singleton.md).
+ * An engine that runs singletons only under a lease from the leader
+ * (docs/internals/orchestration.md).
  *
  * Invariants:
  *   H1. A lease counts from the moment it was requested, however late the response comes.

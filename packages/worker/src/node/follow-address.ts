@@ -1,6 +1,6 @@
 /**
  * A node waits for its address, or takes a new one of the same interface. A manager then announces
- * the address to the leader (docs/internals/membership.md).
+ * the address to the leader (docs/internals/consensus.md).
  */
 
 import { createSocket } from "node:dgram";

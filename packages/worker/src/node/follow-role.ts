@@ -1,7 +1,7 @@
 /**
  * Follows a change of this node's role, once its certificate shows it. Updates `node.json` and
  * starts or stops the manager process. How that manager joins or leaves the Raft group is described
- * in docs/internals/membership.md.
+ * in docs/internals/consensus.md.
  */
 import type { Log } from "@skein/common/io/log";
 import type { NodeConfig } from "@skein/common/model/node-config";

@@ -1,5 +1,6 @@
 /**
- * Plans the paths beside a Compose file, and says what each became (docs/internals/stacks.md).
+ * Plans the paths beside a Compose file, and says what each became
+ * (docs/internals/orchestration.md).
  *
  * Invariants:
  *   P7. A volume is offered its files only before its first deployment, or while the cluster has no

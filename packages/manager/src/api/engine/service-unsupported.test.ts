@@ -13,7 +13,7 @@ const ROWS: readonly (readonly [EngineContainerSpec, string])[] = [
 
 describe("flags of docker service create", () => {
   it("that are rejected are listed in the documentation", () => {
-    const page = readFileSync("docs/internals/engine-api.md", "utf8");
+    const page = readFileSync("docs/internals/api.md", "utf8");
     const listed = [...page.matchAll(/^- (.+) \(501\)$/gm)].map(([, feature]) => feature);
     expect(listed).to.deep.equal(UNSUPPORTED_FEATURES);
   });
