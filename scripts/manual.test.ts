@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { HELP_FOOTER } from "@skein/cli/commands/help/first-help";
 import { GUESSES } from "@skein/cli/commands/help/guesses";
 import { createProgram } from "@skein/cli/program";
+import { PROBLEM_SEVERITIES } from "@skein/common/model/problem-kinds";
 import { expect } from "chai";
 import { require as requireSource } from "tsx/cjs/api";
 import { findCommandLines, findUsageError } from "./manual/command-lines.ts";
@@ -80,6 +81,17 @@ describe("the manual", () => {
     const index = read("docs/README.md");
     const pages = findFiles("docs/**/*.md").map((path) => path.slice("docs/".length));
     expect(pages.filter((page) => !index.includes(`](${page})`))).to.deep.equal(["README.md"]);
+  });
+
+  it("lists each kind of problem once, under its severity", () => {
+    const sections = read("docs/reference/problems.md").split("\n## ");
+    const headings = { critical: "Critical problems", warning: "Warnings" };
+    const documented = Object.entries(headings).flatMap(([severity, heading]) => {
+      const section = sections.find((part) => part.startsWith(`${heading}\n`)) ?? "";
+      const firstCells = section.match(/^\| `[^|]+/gm) ?? [];
+      return (firstCells.join().match(/[a-z-]+/g) ?? []).map((kind) => [kind, severity]);
+    });
+    expect(documented).to.have.deep.members(Object.entries(PROBLEM_SEVERITIES));
   });
 
   it("gives the limits that the code has", () => {

@@ -6,7 +6,11 @@ import { formatWallTime } from "@skein/common/api/time";
 import type { AlertFormat } from "@skein/common/model/alert";
 import type { Alert, AlertMessage } from "./protocol.ts";
 
-/** Discord takes 2,000 characters, a Slack block 3,000 and ntfy 4,096 bytes. */
+/**
+ * Discord takes 2,000 characters (https://docs.discord.com/developers/resources/webhook), a Slack
+ * block 3,000 (https://github.com/slackapi/bolt-js/issues/2509) and ntfy 4,096 bytes
+ * (https://docs.ntfy.sh/publish/#limitations). Mattermost splits a long text into several posts.
+ */
 const MESSAGE_BYTES_MAX = 1900;
 /** Bounds each text of an alert, so that one alert fits in any receiver's message. */
 export const ALERT_TEXT_BYTES_MAX = 500;
