@@ -1,4 +1,4 @@
-/** A flow ends with its task and with nothing else, on every plane (docs/internals/flows.md). */
+/** A flow ends with its task and with nothing else, on every plane (docs/internals/overlay.md). */
 import { expect } from "chai";
 import { REPLACED_TASK_RESET_MS } from "../../packages/worker/src/discovery/limits.ts";
 import { OUTBOUND_TIMEOUT_MS } from "../../packages/worker/src/planes/rootless/limits.ts";

@@ -5,6 +5,9 @@
  *
  * A dial fails as on a real network. It gets `refused` only if the host is up and nothing listens.
  * A stopped process, a host that is down and a cut all look like silence and end in `timeout`.
+ *
+ * It does not model bandwidth shared between links, certificate expiry, or TCP's window: a one-way
+ * cut stops only that direction until the silence timeout.
  */
 import type {
   LinkAcceptor,

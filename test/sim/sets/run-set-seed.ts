@@ -1,4 +1,41 @@
-/** Runs one seed of the set simulator: an operator moves, promotes and restores between faults. */
+/**
+ * Runs one seed of the set simulator: an operator moves, promotes and restores between faults.
+ *
+ * Each task appends numbered writes to its volumes. Sometimes the operator says wrongly that an
+ * owner is off. Each seed ends with drills (drills.ts).
+ *
+ * What must hold:
+ * - A task's directory has every acknowledged write, except those that a restore replaced or that
+ *   came after the snapshot shown for a promotion.
+ * - No task writes to a directory that a switch has replaced, unless the operator was wrong.
+ * - Only a switch or its cancellation gives a set another machine, and raises the epoch. Only a
+ *   move begins by itself.
+ * - The leader gives up a standby with a snapshot only for another that has one.
+ * - A standby that takes a patch has the patch's base, and has taken none of a later epoch.
+ * - A node deletes what a task wrote only if the operator asked, and never the only copy of a write
+ *   that must survive.
+ * - If the status says `ok`, that snapshot has the volume and can be restored. After a request it
+ *   has every earlier write that must survive.
+ * - A snapshot that expires has answered no request in the last week.
+ * - A standby with the last copy of a write that an older disk lost is neither overwritten nor
+ *   deleted, unless the operator asked.
+ * - An older disk or lost history is reported only if that disk was put back, or that repository
+ *   was damaged.
+ * - After the faults, every volume that a protected task writes to is `ok`. Operations end, tasks
+ *   run, standbys have snapshots, and the leader stops writing. No lock, unlisted standby or
+ *   unlisted copy remains.
+ * - After an owner reboots alone, a task with a standby does not start.
+ *
+ * Exemptions:
+ * - Damage counts from the next request or check.
+ * - Writes that an older disk lost must survive only in a snapshot that the leader has recorded.
+ * - A task may wait for ever if its service mounts again a volume that stayed behind, or if its
+ *   node was removed before it reported a directory.
+ * - A machine that joins again may have copies that no set lists.
+ * - A retired copy may be gone if a cancelled install left it, or if its deletion was asked for.
+ * - `promote` may refuse a copy whose volumes have left the set or must move first, or whose node
+ *   has another volume of that name.
+ */
 import { assert } from "@skein/common/assert";
 import { secretId } from "@skein/common/ids";
 import { FEATURES } from "@skein/common/model/features";

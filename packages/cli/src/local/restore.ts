@@ -1,6 +1,6 @@
 /**
  * Makes a local cluster from a backup: a new cluster id, new nodes with certificates from the old
- * CA, and for each manager the initial state that its log builds on (docs/internals/backup.md). It
+ * CA, and for each manager the initial state that its log builds on (docs/internals/volumes.md). It
  * starts nothing. `skein up` does that.
  */
 import { writeFileSync } from "node:fs";

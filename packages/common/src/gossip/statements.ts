@@ -1,6 +1,9 @@
 /**
  * Handles statements about members: accepts them, refutes them, and declares suspects dead.
  *
+ * If the cluster remembers a later epoch of this member, because its clock was set back, the member
+ * raises its epoch above that.
+ *
  * Invariants:
  *   J1. A member that learns it is suspected or declared dead refutes at once with a later round.
  *   J2. A verdict names the epoch and round it judged, so it does not affect a member that has come

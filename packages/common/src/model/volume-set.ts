@@ -1,6 +1,6 @@
 /**
  * A set: the named volumes of one replica, which are captured, moved and restored together
- * (docs/internals/volume-sets.md). Its row outlives nodes and services.
+ * (docs/internals/volumes.md). Its row outlives nodes and services.
  */
 import * as v from "valibot";
 import type { NodeId } from "../ids.ts";

@@ -1,6 +1,6 @@
 /**
  * A worker asks a manager to check whether the worker can be dialled. While it cannot, the worker
- * keeps a link to every manager and receives calls on those links (docs/internals/relay.md).
+ * keeps a link to every manager and receives calls on those links (docs/internals/gossip.md).
  *
  * Invariants:
  *   Z1. `via` names a manager that the node is linked with, or was last linked with.

@@ -1,6 +1,6 @@
 /**
  * A `Network` for clusters in which some nodes cannot be dialled. It finds routes to those nodes
- * and answers relay calls. Reachable nodes are dialled directly (docs/internals/relay.md).
+ * and answers relay calls. Reachable nodes are dialled directly (docs/internals/gossip.md).
  *
  * Invariants:
  *   X1. A node that was never found silent is dialled only directly.

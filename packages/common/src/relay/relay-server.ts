@@ -1,7 +1,7 @@
 /**
  * The manager's side of the relay. Unreachable nodes keep a link to the manager, and other nodes
  * call them through it. The manager forwards the call, and joins the two links if neither node can
- * dial the other (docs/internals/relay.md). Any manager does this, even without a quorum.
+ * dial the other (docs/internals/gossip.md). Any manager does this, even without a quorum.
  *
  * Invariants:
  *   Y1. Only the called node can answer a call.

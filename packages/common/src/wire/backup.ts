@@ -1,6 +1,6 @@
 /**
  * The header of a backup, and the plan that a manager follows to start from a backup's state
- * (docs/internals/backup.md).
+ * (docs/internals/volumes.md).
  */
 
 import * as v from "valibot";

@@ -34,7 +34,7 @@ export type VolumeResponse = Decoded<typeof volumeResponseSchema>;
 
 /**
  * From a node, to a leader whose `welcome` has `volumeJobs`. The leader sends lists only after
- * `watch-volume-jobs`. See docs/internals/volume-sets.md.
+ * `watch-volume-jobs`. See docs/internals/volumes.md.
  */
 export const jobMessageSchema = variant("kind", [
   v.object({ kind: v.literal("watch-volume-jobs") }),

@@ -3,6 +3,9 @@
  * `next` returns a step, the shell performs it, and `finished` takes the result. An instance lasts
  * for one leadership. Whatever the next leader needs is in the store (records.ts).
  *
+ * A refused read, including a 404, is repeated until the order's deadline, because one of the
+ * authority's replicas may be behind.
+ *
  * Invariants:
  *   A1. No order is placed while another is in its first ten minutes.
  *   A2. An order's URL and key are stored before its challenge is accepted. Later steps follow from

@@ -1,6 +1,6 @@
 /**
  * Keeps a manager's archives in sync with the store and with the other managers
- * (docs/internals/bundles.md). Managers call each other on `/bundles?keep=…`. A manager that lacks
+ * (docs/internals/images.md). Managers call each other on `/bundles?keep=…`. A manager that lacks
  * the archive fetches it first, and replies once it is durable.
  */
 import { createHash } from "node:crypto";

@@ -1,6 +1,6 @@
 /**
  * A rehearsal is a restored cluster whose original may still run. It writes no backups, and holds
- * its jobs, alerts and certificate orders (docs/internals/backup.md).
+ * its jobs, alerts and certificate orders (docs/internals/volumes.md).
  */
 import type { ClusterView } from "./view.ts";
 

@@ -1,5 +1,5 @@
 /**
- * Decides when a node starts a task by itself, because it has no leader (docs/internals/agent.md).
+ * Decides when a node starts a task by itself, because it has no leader (docs/internals/node.md).
  * A task that ends becomes terminal as always. If no session begins in time, the agent asks its
  * host's gate, and then replaces the task with a new run under the same id.
  *

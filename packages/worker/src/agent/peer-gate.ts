@@ -3,6 +3,8 @@
  * gossiped routes. It goes on doing so for the tasks that it has let start, until a leader returns.
  * It also takes what the node lacks from a manager on the same node: secrets, the certificates of
  * published ports, and routes that are newer than the saved ones.
+ *
+ * The manager's routes matter because a node saves its own copy a second late.
  */
 import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";

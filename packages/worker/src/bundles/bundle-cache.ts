@@ -1,6 +1,6 @@
 /**
  * A node's bundles, unpacked and read-only, each in a directory named by its digest. A bundle is
- * fetched once and shared by all tasks that use it (docs/internals/bundles.md).
+ * fetched once and shared by all tasks that use it (docs/internals/images.md).
  *
  * Invariants:
  *   C1. A directory is complete before it is renamed to its digest. It is verified before a task

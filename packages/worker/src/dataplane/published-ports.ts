@@ -1,6 +1,9 @@
 /**
  * Keeps one listening socket open for each published port on each of the node's addresses.
  *
+ * The launcher's sockets arrive as descriptors, which the data plane owns from then on. The agent
+ * must keep the handle that came with one and never close it, or it would be closed twice.
+ *
  * Invariants:
  * L1. A socket is opened at most once at a time, and closed only if it was asked to open.
  * L2. A socket that fails to open is retried every 2 s while it is wanted. The error is reported

@@ -1,6 +1,6 @@
 /**
  * Decides when a task with a network of its own is known to have ended, so that this node ends its
- * flows (docs/internals/flows.md). The evidence is the list that the task's node gossips.
+ * flows (docs/internals/overlay.md). The evidence is the list that the task's node gossips.
  *
  * Invariants:
  * F1. A task has ended only if its node's complete list no longer has it, or its node was removed.

@@ -1,4 +1,8 @@
-/** Tells a failure of the node from a failure of a task. The first never counts against a task. */
+/**
+ * Tells a failure of the node from a failure of a task. The first never counts against a task.
+ *
+ * A failure of `crun exec` is not the node's, because the container's own limits can cause it.
+ */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DISK_FULL_REASON, isDiskFullError } from "@skein/common/system/fs/no-space";

@@ -1,7 +1,7 @@
 /**
  * The engine of plain processes. Each task is a wrapper shell with a process group of its own; the
  * engine starts it, watches it, stops the whole tree, and after a restart of the agent adopts what
- * still runs (docs/internals/process-engine.md).
+ * still runs (docs/internals/node.md).
  *
  * Invariants:
  *   E1. `exited` comes exactly once for each task that started or was adopted running, and only

@@ -1,6 +1,6 @@
 /**
  * `swarm init --from-backup`: this machine becomes the only manager of a new cluster that begins
- * with the state of a backup (docs/internals/backup.md).
+ * with the state of a backup (docs/internals/volumes.md).
  */
 
 import { statSync, writeFileSync } from "node:fs";

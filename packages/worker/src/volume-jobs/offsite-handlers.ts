@@ -1,5 +1,5 @@
 /**
- * The jobs that send a set to its restic repository, and bring it back (docs/internals/backup.md).
+ * The jobs that send a set to its restic repository, and bring it back (docs/internals/volumes.md).
  *
  * Invariants:
  *   O1. A snapshot counts only with the tag `complete`. It gets that after restic has read every

@@ -49,7 +49,7 @@ const SALT_BYTES = 16;
 const PREFIX_BYTES = 7;
 const TAG_BYTES = 16;
 const SUM_BYTES = 32;
-/** The offset of each header field. See docs/internals/backup.md. */
+/** The offset of each header field. See docs/internals/volumes.md. */
 const AT = { version: 8, logN: 12, r: 13, p: 14, salt: 16, prefix: 32, sum: 40, mac: 72 } as const;
 export const SEALED_FILE_HEADER_BYTES = AT.mac + SUM_BYTES;
 /** scrypt's usual block size and parallelism. */

@@ -1,6 +1,6 @@
 /**
  * The real network: WebSockets over mutual TLS 1.3. A peer's identity comes only from its
- * certificate (docs/internals/transport.md).
+ * certificate (docs/internals/trust.md).
  */
 
 import { createSecureContext, type SecureContext } from "node:tls";

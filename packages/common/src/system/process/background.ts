@@ -1,6 +1,14 @@
 /**
- * Starts background work: builds, restic and copies (docs/internals/process-engine.md). A shell
+ * Starts background work: builds, restic and copies (docs/internals/node.md). A shell
  * sets the priority and then becomes the program, so every thread and child inherits it.
+ *
+ * W2 has three limits:
+ * - A capture gets no nice value, because only root could take it back for the pause. With neither
+ *   a CPU cgroup nor autogroups, it keeps the agent's share.
+ * - A build's `RUN` step starts a new session. With autogroups and no CPU cgroup, it gets as much
+ *   as one task.
+ * - In a cluster, standalone containers have their own parent cgroup. Background work can get as
+ *   much as all of them together.
  *
  * Invariants:
  *   W1. When memory runs out, the kernel kills this work before a task.

@@ -1,4 +1,4 @@
-/** One backup of a set or the cluster: send, check, repair, expire (docs/internals/backup.md). */
+/** One backup of a set or the cluster: send, check, repair, expire (docs/internals/volumes.md). */
 import { randomBytes } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { errorMessage } from "../../error-message.ts";

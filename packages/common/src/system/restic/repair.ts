@@ -1,5 +1,5 @@
 /**
- * Finds and repairs damage in a repository (docs/internals/backup.md).
+ * Finds and repairs damage in a repository (docs/internals/volumes.md).
  *
  * Invariants:
  *   D1. Nothing is given up because it could not be read, only because it is missing or wrong.

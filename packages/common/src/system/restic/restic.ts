@@ -1,5 +1,5 @@
 /**
- * Runs restic, 0.14 or later, on one repository (docs/internals/backup.md).
+ * Runs restic, 0.14 or later, on one repository (docs/internals/volumes.md).
  *
  * Invariants:
  *   R1. A credential reaches restic through its environment or a descriptor, never through an

@@ -1,6 +1,6 @@
 /**
  * Sends each node its volume jobs, and turns their results into commands
- * (docs/internals/volume-sets.md). It lives for one term. Its messages bypass the dispatcher, so no
+ * (docs/internals/volumes.md). It lives for one term. Its messages bypass the dispatcher, so no
  * credential is recorded.
  *
  * Invariant L1: the first list on a link follows a linearizable read that began after the node

@@ -1,4 +1,4 @@
-/** What the cluster's settings say about off-site backups (docs/internals/backup.md). */
+/** What the cluster's settings say about off-site backups (docs/internals/volumes.md). */
 
 import { type CronSchedule, parseCron } from "@skein/common/cron";
 import { BACKUP_SCHEDULE_OFF, type OffsiteReport } from "@skein/common/model/backup-schedule";

@@ -1,6 +1,6 @@
 /**
  * The rules of scheduled backups: their settings, when one is due, and which files expire. Every
- * manager backs up its own replica to its own disk (docs/internals/backup.md).
+ * manager backs up its own replica to its own disk (docs/internals/volumes.md).
  *
  * Invariants:
  *   B1. A manager deletes only files that it wrote under its current node id.

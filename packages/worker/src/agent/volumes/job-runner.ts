@@ -1,5 +1,5 @@
 /**
- * Runs the jobs that the leader lists for this node (docs/internals/volume-sets.md). The end of a
+ * Runs the jobs that the leader lists for this node (docs/internals/volumes.md). The end of a
  * session changes nothing: jobs run on, and locks stay.
  *
  * Invariants:

@@ -1,6 +1,9 @@
 /**
  * Bounds what large heads cost. A head may have a mebibyte, but not on every connection at once,
  * and one that arrives a byte at a time must not be copied or searched again for each byte.
+ *
+ * The limit is the largest that a common server has, so the ingress rejects nothing that a task
+ * would accept. By default HAProxy and Node.js take 16 KiB, nginx 32 KiB, and Go and Traefik 1 MiB.
  */
 import { HTTP_HEAD_FREE_BYTES, HTTP_LARGE_HEADS_BYTES_MAX } from "../../limits.ts";
 

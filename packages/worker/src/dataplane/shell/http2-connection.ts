@@ -1,4 +1,9 @@
-/** One client of a TLS port that chose HTTP/2. Each of its streams is a request of its own. */
+/**
+ * One client of a TLS port that chose HTTP/2. Each of its streams is a request of its own.
+ *
+ * A client that has let the socket fill is not read, so its half-close or cancellation takes effect
+ * only after it reads again.
+ */
 
 import {
   performServerHandshake,

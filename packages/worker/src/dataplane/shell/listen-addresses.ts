@@ -3,6 +3,8 @@
  * wildcard socket would take the port from tasks and virtual IPs at 127.x.y.z, and could not reply
  * to a datagram from the address that it was sent to. Node.js has no netlink, so the host's
  * addresses are polled.
+ *
+ * Addresses that only a `local` route provides are not seen.
  */
 import { networkInterfaces } from "node:os";
 import type { Clock, Timer } from "@skein/common/io/clock";

@@ -2,6 +2,9 @@
  * An accepted stream as a `Conn`. It performs the effects that `StreamFlow` decides. Credit
  * replaces a socket's write queue: the connection is full while the stream has no credit or the
  * link's budget is used up.
+ *
+ * A socket that feeds a stream is read into the thread's shared buffer, and copied once, into its
+ * frame. V8 counts new buffers towards its next full collection, so one for each read is costly.
  */
 import { unreachable } from "@skein/common/assert";
 import { StreamFlow, type StreamFlowEffect } from "../stream-flow.ts";

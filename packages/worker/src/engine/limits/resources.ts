@@ -1,6 +1,9 @@
 /**
  * The cgroup settings that only a standalone container has: Swarm's API has no fields for them.
  * The rules and messages are Docker's.
+ *
+ * With cgroup v2, `--memory-reservation` is `memory.low`. Against pressure from outside, it holds
+ * only as far as that of the groups above.
  */
 import { count, type Decoded } from "@skein/common/schema";
 import * as v from "valibot";

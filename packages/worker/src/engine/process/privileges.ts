@@ -2,6 +2,10 @@
  * Sets a task's groups and capabilities with `setpriv` of util-linux. It starts with the worker's
  * privileges and switches to the task's user, keeping only the requested ones.
  *
+ * A task of another user than root has the added capabilities without needing a file capability.
+ * Docker gives it none. An unprivileged worker has none to drop, so there `--cap-drop` only keeps
+ * setuid programs from gaining any.
+ *
  * Invariants:
  *   N3. `setpriv` runs as root inside the task's mounts, so it must not execute or link a file from
  *       them. A task with a mount on a system directory cannot change its privileges.

@@ -2,6 +2,8 @@
  * Sends signals to a task's whole process tree: its process group, processes that left the group
  * but carry a mark of the task (task-marks.ts), and all their descendants.
  *
+ * A container's first process is signalled directly, because `crun` keeps some signals for itself.
+ *
  * Invariants:
  *   K1. A group is signalled only while its leader is proved to be ours (pid, start time, boot id).
  *   K2. Any other process is signalled only if it carries a mark of the task, is in the session of

@@ -1,6 +1,8 @@
 /**
  * Finds a task's program before anything starts, so that the task is rejected with the system's
  * error message instead of failing with exit code 127.
+ *
+ * The wrapper gets the absolute path, so a name is never mistaken for a shell builtin.
  */
 import { constants, promises as fs } from "node:fs";
 import { resolve } from "node:path";

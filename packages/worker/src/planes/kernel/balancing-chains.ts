@@ -3,7 +3,7 @@
  * address and port, and behind each published port. On a port that no task is known to listen on,
  * a virtual address leads to all tasks, so the port works as soon as it is open. Without a task
  * that serves, it leads to those that start. A published port that needs more than plain
- * forwarding, or has no tasks, is left to the node's listener (docs/internals/ingress.md).
+ * forwarding, or has no tasks, is left to the node's listener (docs/internals/data-plane.md).
  */
 import type { NetworkId } from "@skein/common/ids";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";

@@ -5,6 +5,10 @@
  * alias, which is local to the inner network. The node connects from that alias to the client's
  * address. NAT turns this into a connection from the client to the task, and reverses replies.
  *
+ * If the node cannot bind an alias, it connects from its own address. That happens while an
+ * upgraded agent has not loaded its rules yet, and for two standalone containers whose addresses
+ * differ only in the first byte. The task sees the node's source port, not the client's.
+ *
  * Invariant:
  * S1. An alias exists only after the rule that translates it. So if the node can bind an alias, the
  *     connection reaches that alias's task.

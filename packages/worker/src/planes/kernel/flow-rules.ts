@@ -1,5 +1,5 @@
 /**
- * The nftables table that ends the flows of ended tasks (docs/internals/flows.md). Its sets hold
+ * The nftables table that ends the flows of ended tasks (docs/internals/overlay.md). Its sets hold
  * state, so it is apart from the node's main table, which is replaced at every change.
  *
  * Invariants:

@@ -1,5 +1,5 @@
 /**
- * Copies a set's files by patches (docs/internals/snapshots.md). A *directory* holds `NAME/_data`
+ * Copies a set's files by patches (docs/internals/volumes.md). A *directory* holds `NAME/_data`
  * and `NAME/volume.json` for each volume. An *index* is a file that describes such a directory.
  * A *digest* names a directory's state, and is the same on every node.
  */

@@ -1,5 +1,5 @@
 /**
- * What a standby stores about itself, and which patches it accepts (docs/internals/snapshots.md).
+ * What a standby stores about itself, and which patches it accepts (docs/internals/volumes.md).
  *
  * Invariants:
  *   B1. Only the node and epoch of a listed `receive` job may send, and no epoch below `epochMin`.

@@ -4,6 +4,10 @@
  *   volumes/.indexes/<standby>/<sequence>.<epoch>.<boot>   what that standby has acknowledged
  *
  * An index only saves work. Without one that fits, the standby sends its own.
+ *
+ * A failure has `isStandbyFault` if the standby is unreachable, reports an error, or stalls. The
+ * exceptions are a refused sender or epoch, a reader that holds up the queue, and a stall while the
+ * owner has nothing to send. The leader moves a standby that keeps failing.
  */
 import { existsSync, promises as fs } from "node:fs";
 import { join } from "node:path";

@@ -2,6 +2,9 @@
  * The guard of a pause is a shell in a session of its own, which starts in a few milliseconds. It
  * freezes the groups itself, so nothing is frozen without it. It thaws them when the agent dies.
  * Its child does so at the limit, which covers an agent that is stopped or stalled.
+ *
+ * It repeats the request until every thread is frozen, because cgroup v1 can miss a process that
+ * forks.
  */
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { join } from "node:path";

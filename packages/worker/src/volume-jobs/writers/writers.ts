@@ -1,5 +1,5 @@
 /**
- * Controls who writes to a node's volumes (docs/internals/snapshots.md). A user is either a task or
+ * Controls who writes to a node's volumes (docs/internals/volumes.md). A user is either a task or
  * container that has processes, or work that access.ts has admitted.
  */
 import { setTimeout as sleep } from "node:timers/promises";

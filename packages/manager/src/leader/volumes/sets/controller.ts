@@ -1,5 +1,5 @@
 /**
- * The controller of volume sets (docs/internals/volume-sets.md). It runs after every change of the
+ * The controller of volume sets (docs/internals/volumes.md). It runs after every change of the
  * store, so it returns at once for a cluster without sets, and skips sets whose inputs are
  * unchanged.
  */

@@ -1,4 +1,9 @@
-/** Which sets get snapshots and when, and which ones go off site. */
+/**
+ * Which sets get snapshots and when, and which ones go off site.
+ *
+ * The leader does not know standalone containers, so it learns of such a `writer` from the first
+ * backup that meets one.
+ */
 
 import type { CronSchedule } from "@skein/common/cron";
 import { readLabel } from "@skein/common/model/labels/read";

@@ -1,5 +1,5 @@
 /**
- * Takes a move, a promotion or a restore through its phases (docs/internals/volume-sets.md).
+ * Takes a move, a promotion or a restore through its phases (docs/internals/volumes.md).
  *
  * Invariants:
  *   S8. The switch follows a fence: the owner has confirmed its lock, or it is not ready and cannot

@@ -1,5 +1,5 @@
 /**
- * Ends this node's side of the flows of ended tasks (docs/internals/flows.md). It loads the rules
+ * Ends this node's side of the flows of ended tasks (docs/internals/overlay.md). It loads the rules
  * that reset or rebalance them. A socket that only waits would never meet those rules, so it also
  * probes the sockets that may lead to such a task.
  */
