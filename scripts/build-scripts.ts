@@ -1,6 +1,9 @@
 /**
  * Bundles the programs whose start users wait for, each into one script. With V8's code cache, a
  * script starts much sooner than modules in chunks. `packages/cli/bin/script.cjs` runs them.
+ *
+ * The scripts are CommonJS, so their sources cannot use top-level `await`. Only the owner of an
+ * installation writes the caches, to `dist/code-cache`, which can be deleted at any time.
  */
 import { createHash } from "node:crypto";
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";

@@ -1,3 +1,8 @@
+/**
+ * Runs only Raft with its log, proposals, reads and clients, whose histories must be linearizable.
+ * The network loses, duplicates and reorders messages, and disks lose power during calls. Clocks
+ * run at half or double speed, and members join and leave.
+ */
 import { expect } from "chai";
 import type { SeedReport } from "../report.ts";
 import { describeCounts, OPERATIONS_MIN, sumCounts, VIRTUAL_MS_MIN, zeros } from "../report.ts";

@@ -1,6 +1,13 @@
 /**
  * Logs in to one server, and makes its API available at a local socket. The login runs the relay.
  * It also asks for a forwarded socket, which is used only if the server has no relay.
+ *
+ * The first reply selects what serves the local socket:
+ * - The relay's greeting: relay.ts. The relay is a process of its own, so the login outlasts a
+ *   restart of the node.
+ * - The path of a socket, from a server without the relay: ssh's `-L`.
+ * - An HTTP response, from a forced command that only copies bytes: one `ssh` for each connection.
+ * - An exit: a second `ssh -N -L`.
  */
 import { once } from "node:events";
 import { existsSync } from "node:fs";

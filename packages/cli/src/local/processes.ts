@@ -2,6 +2,10 @@
  * Finds a local cluster's processes. Each is identified before it is signalled, since pids get
  * reused. A task is the process that its agent recorded, with its session and descendants. Marks
  * (task-marks.ts) add the processes that left both, where the system lets us read marks.
+ *
+ * A daemon that has left both is missed where marks are hidden: in a container without
+ * CAP_SYS_PTRACE, and for the programs that come with macOS. There `skein pause` also misses `exec`
+ * commands.
  */
 
 import { resolve } from "node:path";

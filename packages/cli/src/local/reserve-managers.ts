@@ -1,6 +1,9 @@
 /**
  * Reserves the managers of a new local cluster for the services that ask for them. Other tasks stay
  * on the workers, so that killing the leader kills none of them.
+ *
+ * A cluster that resumes keeps its nodes as they are. So its managers stay drained if the first
+ * `skein up` was interrupted before this step.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ApiCallError, ApiClient, simplifyErrorMessage } from "../api/client.ts";

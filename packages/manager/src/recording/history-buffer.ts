@@ -1,6 +1,9 @@
 /**
  * One segment of the store's history. It keeps few objects alive, because the garbage collector
  * pays for each of them: commands share one buffer, and most old responses are released.
+ *
+ * Only the responses to repeated requests are kept, so a replay forgets one later than the real
+ * store did. If its request is repeated again after that, the replay reports a difference.
  */
 import { must } from "@skein/common/assert";
 import type { LogIndex, Term } from "@skein/common/ids";

@@ -1,4 +1,9 @@
-/** Sends requests about a volume's set to the leader, and follows them. */
+/**
+ * Sends requests about a volume's set to the leader, and follows them.
+ *
+ * The leader runs an operation, so it continues when the command is interrupted or gives up. A
+ * command that asks first sends its request as a dry run, so a refusal comes before the question.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ListedSet, VolumeSetList } from "@skein/common/api/volume-set-responses";
 import { OLD_MANAGER } from "@skein/common/model/features";
@@ -82,7 +87,10 @@ export function selectSet(
   throw refuseOperation(op, `there is no such volume${where}\nRun: skein volume ls`);
 }
 
-export function refuseOperation({ what }: VolumeOperation, reason: string): CommandError {
+export function refuseOperation(
+  { what }: Pick<VolumeOperation, "what">,
+  reason: string,
+): CommandError {
   return new CommandError(`Cannot ${what}: ${reason}`);
 }
 
@@ -113,7 +121,7 @@ export async function sendSetRequest(
 
 /** Prints the consequences, and asks. Without a terminal the answer is no. */
 export async function requireConsent(
-  op: VolumeOperation,
+  op: Pick<VolumeOperation, "what">,
   consequences: readonly string[],
   { yes }: SetFlags,
 ): Promise<void> {

@@ -1,4 +1,10 @@
-/** The Engine API's `ForceUpdate` <-> ours. The store holds it as two safe integers. */
+/**
+ * The Engine API's `ForceUpdate` <-> ours. The store holds it as two safe integers.
+ *
+ * It is the one number that may use all 64 bits, because Ansible sends a 17-digit timestamp.
+ * `JSON.parse` would round that, so it is read from the request's text as a bigint. The high bits
+ * need command version 5. Workers ignore both fields.
+ */
 import { type ForceUpdate, toForceUpdate } from "@skein/common/api/force-update";
 import type { TaskSpec } from "@skein/common/model/service";
 

@@ -1,6 +1,12 @@
 /**
  * The guard of one singleton: a process that kills the task when its lease runs out. It needs
  * nothing of the agent but the deadline, and ends with the task.
+ *
+ * Neither a scan of /proc nor the start of this process may lie on the way to the kill. With both,
+ * a task's last write came 5.5 and 6.2 s after the deadline; without them, 0.10 and 0.14 s. Those
+ * are two runs each on two cores, beside 30 busy loops and 600 idle processes, with a guard at
+ * normal priority and a lease of 3 s, whose margin is 2.3 s. The task wrote every 50 ms from a
+ * session of its own, and had no cgroup and no agent.
  */
 import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

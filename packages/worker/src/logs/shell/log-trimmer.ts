@@ -2,6 +2,8 @@
  * Limits the size of task output. It punches a hole over the oldest part of a long file, while the
  * task keeps writing at the end. On a file system without holes the file is truncated instead,
  * which loses all output so far. Tasks append, so they continue at the new end.
+ *
+ * Unlike truncation, a hole keeps the offsets of readers valid, and retains the newest output.
  */
 import { execFile } from "node:child_process";
 import { promises as fs } from "node:fs";
