@@ -1,6 +1,7 @@
 /**
  * An experiment is data: a question, steps, and what to learn from it. Whoever teaches can write
- * one in YAML (docs/guides/learn.md). The page and `skein learn` play it on the real cluster.
+ * one in YAML (docs/guides/fault-injection.md). The page and `skein learn` play it on the real
+ * cluster.
  */
 export interface Experiment {
   /** In its address: /learn/odd-managers */
