@@ -1,4 +1,9 @@
-/** Receives and unpacks the archives and files that a build takes in. */
+/**
+ * Receives and unpacks the archives and files that a build takes in.
+ *
+ * For `ADD`, an archive with sparse files is unpacked by GNU tar and then copied. Directories that
+ * exist in the image then keep their modes.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createReadStream, createWriteStream } from "node:fs";
 import { buffer } from "node:stream/consumers";

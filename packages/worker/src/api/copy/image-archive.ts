@@ -1,4 +1,4 @@
-/** `docker cp` for containers with an image. It reaches all their files, but none outside. */
+/** `docker cp` for containers with an image. It reaches no file outside the container. */
 
 import { once } from "node:events";
 import type { Stats } from "node:fs";

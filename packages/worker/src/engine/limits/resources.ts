@@ -2,6 +2,8 @@
  * The cgroup settings that only a standalone container has: Swarm's API has no fields for them.
  * The rules and messages are Docker's.
  *
+ * `--cpu-shares` weighs a container only against the node's other standalone containers.
+ *
  * With cgroup v2, `--memory-reservation` is `memory.low`. Against pressure from outside, it holds
  * only as far as that of the groups above.
  */
