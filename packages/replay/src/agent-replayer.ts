@@ -122,7 +122,7 @@ function describeInput(input: AgentInput | Wake): string {
       return `engine: ${input.event.taskId} ${input.event.kind}`;
     case "data-plane": {
       const { message } = input;
-      return `data plane: ${"taskId" in message ? `${message.taskId} ` : ""}${message.kind}`;
+      return `proxy: ${"taskId" in message ? `${message.taskId} ` : ""}${message.kind}`;
     }
     case "verdict":
       return `gossip: ${input.nodeId} is dead (${input.evidence})`;

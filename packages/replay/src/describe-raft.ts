@@ -29,11 +29,11 @@ export function describeRaftInput(input: RaftInput | Wake): string {
     case "peer-linked":
       return `its link to ${input.peer} is new`;
     case "compact":
-      return `its snapshot is saved: ${describeSnapshot(input.meta)}`;
+      return `its Raft snapshot is saved: ${describeSnapshot(input.meta)}`;
     case "snapshot-received":
-      return `from ${input.from}: snapshot ${describeSnapshot(input.meta)}`;
+      return `from ${input.from}: Raft snapshot ${describeSnapshot(input.meta)}`;
     case "snapshot-sent":
-      return `its snapshot ${input.delivered ? "reached" : "did not reach"} ${input.to}`;
+      return `its Raft snapshot ${input.delivered ? "reached" : "did not reach"} ${input.to}`;
     case "base-slack":
       return `the cluster's size sets a slack of ${input.slackMs} ms`;
     case "transfer":

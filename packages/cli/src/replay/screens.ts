@@ -81,7 +81,7 @@ export function formatRaftLogs(
     const contents = new Set<string>();
     const cells = members.map(({ status, log }) => {
       const entry = log.entries[index - log.baseIndex - 1];
-      if (entry === undefined) return index <= log.baseIndex ? "in snapshot" : "-";
+      if (entry === undefined) return index <= log.baseIndex ? "compacted" : "-";
       contents.add(replay.command(index, entry.term)?.text ?? entry.kind);
       const unsaved = index > status.durableIndex ? " not on disk" : "";
       return `t${entry.term}${index <= status.commit ? " committed" : unsaved}`;

@@ -8,7 +8,7 @@ import { registrySettingsSchema } from "./image.ts";
 import { HEARTBEAT_MS_DEFAULT } from "./limits.ts";
 import { removedNodeSchema, trustSchema } from "./trust.ts";
 
-/** The data plane: how task addresses are implemented. All nodes of a cluster use the same one. */
+/** The plane: how task addresses are implemented. All nodes of a cluster use the same one. */
 export const planeSchema = v.picklist(["loopback", "rootless", "kernel"]);
 export type PlaneName = Decoded<typeof planeSchema>;
 

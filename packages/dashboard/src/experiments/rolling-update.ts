@@ -30,6 +30,6 @@ export const rollingUpdateExperiment: Experiment = {
   ],
   lesson:
     "A rolling update needs no spare capacity, but clients see both versions for a while. " +
-    "Blue-green needs capacity for two sets. In return it never mixes them, and a rollback is " +
-    "one switch.",
+    "Blue-green needs capacity for both versions. In return it never mixes them, and a " +
+    "rollback is one switch.",
 };

@@ -101,7 +101,7 @@ export class MembershipController {
     }
     const node = view.nodes.get(peer.nodeId);
     if (node?.spec.role !== "manager") {
-      const what = node === undefined ? "is not known yet" : "is a worker: promote it first";
+      const what = node === undefined ? "is not known yet" : "is a worker: promote the node";
       return respond({ kind: "refused", reason: `node ${peer.nodeId} ${what}`, final: false });
     }
     if (node.manager?.raftId === raftId && node.manager.address === address) {

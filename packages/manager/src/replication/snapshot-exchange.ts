@@ -37,7 +37,7 @@ export class SnapshotExchange {
     storage.readSnapshot((result) => {
       if (this.#closed) return;
       if (!result.ok) {
-        log.write("error", "snapshot not readable", { reason: result.error.message });
+        log.write("error", "Raft snapshot not readable", { reason: result.error.message });
         delivered(false);
         return;
       }

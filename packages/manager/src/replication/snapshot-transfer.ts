@@ -112,7 +112,7 @@ export class SnapshotTransfers {
   readonly accept: LinkAcceptor = (identity, query) => {
     const from = raftId(query.get("from") ?? "");
     const member = this.#configuration?.addresses[from];
-    if (query.get("to") !== this.#options.self) return "the snapshot is for another Raft member";
+    if (query.get("to") !== this.#options.self) return "the Raft snapshot is for another member";
     // As on `/raft`, an unknown member is accepted because it may be the new leader.
     const isOther = member !== undefined && member.nodeId !== identity.nodeId;
     if (isOther) return `Raft member ${from} is another node`;
@@ -218,7 +218,7 @@ class SnapshotSender {
     if (this.#finished) return;
     this.#finished = true;
     this.#timer?.cancel();
-    this.#link?.close("snapshot transfer ended");
+    this.#link?.close("Raft snapshot transfer ended");
     this.#done(delivered);
   }
 }
@@ -244,7 +244,7 @@ class SnapshotReceiver {
     const message = decode(snapshotMessageSchema, frame);
     const problem = message.ok ? this.#take(message.value) : message.error.reason;
     if (problem === undefined) return;
-    this.#options.log.write("warn", "snapshot refused", { from: this.#from, reason: problem });
+    this.#options.log.write("warn", "Raft snapshot refused", { from: this.#from, reason: problem });
     this.#link?.close(problem);
   }
 
@@ -259,7 +259,7 @@ class SnapshotReceiver {
 
   #begin(header: Header): string | undefined {
     const { meta, totalBytes } = header;
-    if (totalBytes > SNAPSHOT_BYTES_MAX) return `snapshot of ${totalBytes} bytes`;
+    if (totalBytes > SNAPSHOT_BYTES_MAX) return `Raft snapshot of ${totalBytes} bytes`;
     this.#header = header;
     const prefix = this.#partial.claim(this, { ...meta, totalBytes });
     this.#link?.send(encode({ kind: "from", ...prefix }));

@@ -95,7 +95,7 @@ export class StoreStateMachine {
   replace(meta: SnapshotMeta, state: Uint8Array): void {
     const restored = this.store.restore(meta.index, state);
     if (!restored.ok) {
-      this.#options.fatal(`snapshot at ${meta.index} does not decode: ${restored.error.reason}`);
+      this.#options.fatal(`Raft snapshot ${meta.index} does not decode: ${restored.error.reason}`);
       return;
     }
     this.time.applied(this.store.view.time);
@@ -152,7 +152,7 @@ export class StoreStateMachine {
       this.#saving = false;
       this.#options.littered?.(state.length);
       if (error !== undefined) {
-        this.#options.log.write("error", "snapshot not saved", { reason: error });
+        this.#options.log.write("error", "Raft snapshot not saved", { reason: error });
         return;
       }
       this.#options.storage.compact(keepFrom);

@@ -67,14 +67,14 @@ export function planWalOpen(
   const { file, content, lastBatch } = tail;
   const reject = (reason: string) => fail(corruptLogError(file.path, reason));
   const snapshot = saved ?? findInitialSnapshot(fold);
-  if (snapshot === undefined) return reject("it has no readable snapshot to start from");
+  if (snapshot === undefined) return reject("it has no readable Raft snapshot to start from");
   if (fold.base > snapshot.index) {
-    return reject(`the log starts after ${fold.base}, the snapshot ends at ${snapshot.index}`);
+    return reject(`the log starts after ${fold.base}, the Raft snapshot ends at ${snapshot.index}`);
   }
   const { commit } = fold.hardState;
   const continues = reaches(fold, snapshot);
   if (!continues && commit >= snapshot.index) {
-    return reject(`its committed entry ${snapshot.index} is not the snapshot's`);
+    return reject(`its committed entry ${snapshot.index} is not the Raft snapshot's`);
   }
   const entries = continues ? fold.entriesAfter(snapshot.index) : [];
   const last = snapshot.index + entries.length;

@@ -245,6 +245,6 @@ function decodeMeta(
   record: WalRecord,
 ): Result<DecodedWalRecord, string> {
   const meta = decode(snapshotMetaSchema, record.payload);
-  if (!meta.ok) return fail(`the snapshot's metadata: ${meta.error.reason}`);
+  if (!meta.ok) return fail(`the Raft snapshot's metadata: ${meta.error.reason}`);
   return ok({ kind, meta: meta.value });
 }

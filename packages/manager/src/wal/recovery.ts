@@ -78,7 +78,7 @@ class Recoverer {
     readSnapshotFile(this.#files, candidate.name, (result) => {
       if (result.ok) return readLog(result.value);
       if (result.error.code !== "corrupt") return this.#done(result);
-      this.#options.log.write("error", "snapshot is damaged, trying the previous one", {
+      this.#options.log.write("error", "Raft snapshot is damaged, trying the previous one", {
         reason: result.error.message,
       });
       this.#options.metrics.count("skein_snapshots_damaged_total");
@@ -147,7 +147,7 @@ class Recoverer {
   #clean(names: readonly string[], recovery: WalRecovery): void {
     const temporary = names.filter((name) => name.endsWith(TEMPORARY_SUFFIX));
     this.#files.removeAll(temporary, (error) => {
-      if (error !== undefined) return this.#failed("remove an unfinished snapshot", error);
+      if (error !== undefined) return this.#failed("remove an unfinished Raft snapshot", error);
       this.#settle(recovery);
     });
   }

@@ -70,10 +70,10 @@ export class SnapshotStore {
   save(snapshot: SnapshotFile, done: SnapshotSaveCallback): void {
     const { length } = snapshot.state;
     if (length > SNAPSHOT_BYTES_MAX) {
-      return done(`the snapshot has ${length} bytes, the limit is ${SNAPSHOT_BYTES_MAX}`);
+      return done(`the Raft snapshot has ${length} bytes, the limit is ${SNAPSHOT_BYTES_MAX}`);
     }
     if (this.#saves.length >= SNAPSHOT_SAVES_MAX) {
-      return done(`${SNAPSHOT_SAVES_MAX} snapshots are waiting to be saved`);
+      return done(`${SNAPSHOT_SAVES_MAX} Raft snapshots wait to be saved`);
     }
     this.#saves.push({ snapshot, done });
     this.#next();
@@ -81,7 +81,7 @@ export class SnapshotStore {
 
   read(done: (result: Result<SnapshotFile, StorageError>) => void): void {
     if (this.#newest.index === 0) {
-      return done(fail({ code: "no-snapshot", message: "There is no snapshot yet" }));
+      return done(fail({ code: "no-snapshot", message: "There is no Raft snapshot yet" }));
     }
     readSnapshotFile(this.#options.files, formatSnapshotName(this.#newest).name, done);
   }
@@ -118,7 +118,7 @@ export class SnapshotStore {
 
   /** A full disk fails only this snapshot. Any other error fails the storage permanently. */
   #failed(error: DiskError): string {
-    const failure = toStorageError("save a snapshot", error);
+    const failure = toStorageError("save a Raft snapshot", error);
     if (failure.code !== "no-space") this.#options.poison(failure);
     return failure.message;
   }
@@ -134,7 +134,7 @@ export class SnapshotStore {
     const { files, log } = this.#options;
     const finish = (error: DiskError | undefined) => {
       if (error !== undefined) {
-        log.write("warn", "cannot remove old snapshots", { reason: error.message });
+        log.write("warn", "cannot remove old Raft snapshots", { reason: error.message });
       }
       this.#saving = false;
       this.#next();

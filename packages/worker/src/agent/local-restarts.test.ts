@@ -299,7 +299,7 @@ describe("a task that ends while its node has no leader", () => {
     const node = new Node(service());
     node.assign(guarded);
     expect(rebooted(node.disconnect()).startedAt).to.have.length(1);
-    expect(node.reasons()).to.deep.equal(["its volumes may have been promoted on another node"]);
+    expect(node.reasons()).to.deep.equal(["its standby may have been promoted on another node"]);
 
     const both = new Node(guarded).run(1000);
     both.exit();

@@ -88,7 +88,7 @@ export function findLeaderOnlyReason(
 ): string | undefined {
   // A crash under this agent is restarted: a machine that stayed up cannot be declared off.
   if (hasStandby && (saved.cause !== "exit" || endedEarlier)) {
-    return "its volumes may have been promoted on another node";
+    return "its standby may have been promoted on another node";
   }
   if (isSingleton(spec)) return "a singleton starts only under a leader's lease";
   if (restartable === false) return "only a leader starts a job's task";

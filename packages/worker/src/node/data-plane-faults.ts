@@ -37,7 +37,7 @@ const FAULTS: Readonly<Record<FaultName, MachineFault>> = {
     problem: "it cannot configure the network of its tasks",
     remedy: "Run on it: skein doctor",
   },
-  start: { check: PART_CHECK, problem: "its data plane cannot start", remedy: FREE_PORT },
+  start: { check: PART_CHECK, problem: "its proxy cannot start", remedy: FREE_PORT },
 };
 
 export class DataPlaneFaults {

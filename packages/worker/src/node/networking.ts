@@ -42,8 +42,8 @@ export function openPlanes(
     config,
     stalls,
     identityDirectory: join(directory, "identity"),
-    onCrash: (reason) => fatal(`the data plane exited: ${reason}`),
-    onRestart: (reason) => log.write("error", "data plane exited, restarting it", { reason }),
+    onCrash: (reason) => fatal(`the proxy exited: ${reason}`),
+    onRestart: (reason) => log.write("error", "proxy exited, restarting it", { reason }),
   });
   const post = dataPlane.post.bind(dataPlane);
   const sibling = join(directory, BRIDGES_DIRECTORY);

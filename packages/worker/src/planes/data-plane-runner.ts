@@ -217,7 +217,7 @@ class DataPlaneThread extends DataPlaneRunner {
     thread.on("error", (error) => onCrash(error.stack ?? error.message));
     thread.on("exit", (code) => {
       if (this.#isReplacing && !this.#closing) return void (this.#thread = this.#start());
-      this.#failed(`the data plane exited (exit ${code})`);
+      this.#failed(`the proxy exited (exit ${code})`);
       if (!this.#closing) onCrash(`exit ${code}`);
     });
     for (const message of this.#sent.all()) thread.postMessage(message);
@@ -377,7 +377,7 @@ class DataPlaneProcess extends DataPlaneRunner {
     child.channel?.unref();
     const onExit = (reason: unknown): void => {
       this.#child = undefined;
-      if (!this.#isReady) return this.#failed(`the data plane exited (${String(reason)})`);
+      if (!this.#isReady) return this.#failed(`the proxy exited (${String(reason)})`);
       if (this.#closed === undefined) this.#backOff(String(reason));
     };
     // The only message on this channel says why the start failed.

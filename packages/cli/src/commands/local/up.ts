@@ -58,7 +58,7 @@ export function addUpAndDownCommands(program: SkeinCommand): void {
     .option("--managers <n>", "Number of managers (default: 3)", parseCountFlag)
     .option("--workers <n>", "Number of workers (default: 3)", parseCountFlag)
     .addOption(
-      new Option("--plane <plane>", "Network mode of tasks, loopback by default").choices(
+      new Option("--plane <plane>", "Plane for task traffic, loopback by default").choices(
         PLANE_CHOICES,
       ),
     )

@@ -308,7 +308,7 @@ function describeDraining(view: ClusterView, task: Task, now: StoreTime): string
     const moving = findMovingSet(view, task);
     if (moving === undefined) return `${name} is about to be replaced`;
     if (moving.operation) return `${name} runs while ${describeOperation(moving)}`;
-    return `${name} runs until its volumes have moved; a drain moves one set at a time`;
+    return `${name} runs until its volumes have moved; a drain moves one volume set at a time`;
   }
   const left = formatShortDuration(Math.max(0, (slot?.servesUntil ?? 0) - now));
   const why = next.status.error === undefined ? "" : ` (${next.status.error})`;

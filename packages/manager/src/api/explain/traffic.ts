@@ -34,7 +34,7 @@ export function explainTraffic({ view, now }: Context, service: Service): readon
   if (standbyTasks.length === 0 || standbyUntil <= now) return [];
   const left = formatShortDuration(standbyUntil - now);
   return [
-    `${standbyTasks.length} tasks of the previous version stand by for ${left} more: ` +
+    `${standbyTasks.length} tasks of the previous version are kept for ${left} more: ` +
       `skein service rollback ${spec.name} switches traffic back immediately`,
   ];
 }

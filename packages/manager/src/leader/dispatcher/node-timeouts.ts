@@ -108,7 +108,7 @@ export class NodeTimeouts {
   /** The deadline of a node whose worker restarts, and whose data port responded at `heardAt`. */
   restarting(heardAt: Instant): NodeDeadline {
     const { at, reason } = silentFor(heardAt, this.reconnectMs());
-    return { at, reason: `data plane ${reason} while the worker was away` };
+    return { at, reason: `proxy ${reason} while the worker was away` };
   }
 
   /** Gossip's own timeouts stand for the default silence. A longer period adds the difference. */

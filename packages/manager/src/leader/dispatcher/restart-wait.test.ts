@@ -6,7 +6,7 @@ import { DispatcherHarness, hello } from "./harness.test.ts";
 const INSTALLED = { namespaces: [LIVE_RESTORE_CAPABILITY] };
 const RELAYED = { ...INSTALLED, dataAddress: "w1:4789 via m1:2377" };
 const OVERDUE = "down: did not reconnect after its restart";
-const SILENT = "down: data plane silent for 5 s while the worker was away";
+const SILENT = "down: proxy silent for 5 s while the worker was away";
 const EXITED = "down: worker process exited: connection refused";
 
 function join(stage: DispatcherHarness, connection: number, more: Partial<NodeDescription>): void {

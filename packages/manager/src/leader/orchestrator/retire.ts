@@ -130,6 +130,6 @@ function isOnDrained(view: ClusterView, { nodeId }: Task): boolean {
 }
 
 function stopReason(service: Service, old: Task, task: Task | undefined): string {
-  if (isOnStandby(service, old)) return "standby period expired";
+  if (isOnStandby(service, old)) return "no longer kept for a rollback";
   return task === undefined ? MOVED_ON : `replaced by task ${task.id}`;
 }

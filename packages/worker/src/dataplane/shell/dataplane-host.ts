@@ -201,7 +201,7 @@ export class DataPlaneHost {
       this.#ingress.shut();
       this.#streams.shut();
       this.#accessLogs.close();
-      log.write("info", "previous data plane drained", { connectionsCut: open });
+      log.write("info", "previous proxy drained", { connectionsCut: open });
       ended();
     });
   }

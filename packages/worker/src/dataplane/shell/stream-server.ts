@@ -80,7 +80,7 @@ export class StreamServer {
   }
 
   shut(): void {
-    for (const link of this.#links.values()) link.close("the data plane is shutting down");
+    for (const link of this.#links.values()) link.close("the proxy is shutting down");
     for (const stream of this.#streams.values()) stream.linkClosed("shut");
   }
 

@@ -15,5 +15,5 @@ export function findVolumeLock(
   if (named.length === 0) return undefined;
   const identity = inspect(name)?.identity;
   if (identity !== undefined && named.every((lock) => lock.identity !== identity)) return undefined;
-  return `volume ${name} is locked until its move, promotion or restore ends; see skein volume ls`;
+  return `volume ${name} is locked by a move, restore or standby promotion; see skein volume ls`;
 }

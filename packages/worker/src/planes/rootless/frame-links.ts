@@ -121,7 +121,7 @@ export class TunnelLinks {
   }
 
   shut(): void {
-    for (const link of this.#links.values()) link.close("the data plane is shutting down");
+    for (const link of this.#links.values()) link.close("the proxy is shutting down");
   }
 
   #dial(host: string): FrameLink | undefined {

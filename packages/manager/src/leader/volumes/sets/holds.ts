@@ -51,7 +51,7 @@ export function getHoldsRevision(view: ClusterView): string {
 }
 
 export function describeOperation({ volumes, operation }: VolumeSet): string {
-  const verbs = { move: "moved to", promote: "promoted on", restore: "restored on" } as const;
+  const verbs = { move: "moved to", promote: "switched to", restore: "restored on" } as const;
   const node = operation?.target?.nodeName;
   const what = operation && node !== undefined ? `${verbs[operation.kind]} ${node}` : "restored";
   return toShortText(`volume ${volumes.join(", ")} is being ${what}`);

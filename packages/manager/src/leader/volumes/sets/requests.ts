@@ -260,7 +260,7 @@ export function planCancel(context: SetContext, selector: SetSelector): Checked<
   const set = found.value;
   const { operation } = set;
   if (operation === undefined)
-    return refuse(`volume ${selector.name} is not being moved, promoted or restored`);
+    return refuse(`volume ${selector.name} has no move, restore or standby promotion`);
   if (operation.phase === "starting") {
     return refuse(
       `volume ${selector.name} is already in use on ${set.owner?.nodeName}; move it back instead`,
