@@ -8,7 +8,8 @@
  *   N3. A problem resolves only after it was absent, without a gap, for twice the delay. That time
  *       doubles whenever the problem returns soon after it was resolved.
  *   N4. At most one message is in flight. Failed attempts back off, for at least as long as
- *       the receiver asks.
+ *       the receiver asks. The pause is not stored, so a new leader does not keep it. It does not
+ *       delay a test message, or the other machine, which reports a lost majority.
  *   N5. At most `ALERTS_MAX` problems are tracked.
  */
 import { unreachable } from "@skein/common/assert";
