@@ -6,7 +6,7 @@ import { findFiles } from "./test/find-files.ts";
 const DELETE = String.raw`(?<!never |not )\b(?:delete|remove|wipe|erase|clear)`;
 const FILES = "(?:manager|volumes|backups)/|member.json";
 const STATE = `(?:(?:state|data) director|/var/lib/skein|${FILES})`;
-const PRUNE = "docker (?:system|volume|container) prune";
+const PRUNE = "(?:docker|skein) (?:system|volume|container) prune";
 const COMMAND = String.raw`(?:skein down[\w -]* --purge|${PRUNE}|rm -\w*r)`;
 const ADVICE = [
   new RegExp(String.raw`${DELETE} (?:[\w']+ ){0,3}${STATE}`, "gi"),

@@ -38,7 +38,7 @@ describe("a command line", function () {
     },
     {
       args: ["volume", "create", "data"],
-      reason: /'create'\nUse docker volume create on the volume's node\.$/,
+      reason: /'create'\nA task creates the volumes that it mounts\.$/,
     },
     {
       args: ["--cluster", "two", "secret", "ps"],

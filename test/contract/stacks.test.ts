@@ -219,11 +219,11 @@ describe("stacks", () => {
       secrets: { s: { external: true } },
     };
     expect(await deployError("ext", { Compose: compose })).to.match(
-      /config given is external and does not exist\nRun: docker config create given FILE/,
+      /config given is external and does not exist\nRun: skein config create given FILE/,
     );
     const body = { Name: "given", Data: "eA==" };
     expect((await requestApi(socket, "POST /configs/create", { body })).status).to.equal(201);
-    expect(await deployError("ext", { Compose: compose })).to.match(/docker secret create s FILE/);
+    expect(await deployError("ext", { Compose: compose })).to.match(/skein secret create s FILE/);
     await requestApi(socket, "POST /secrets/create", { body: { ...body, Name: "s" } });
     await deploy("ext", compose);
     expect(await readFiles("ext_web")).to.equal("s given");

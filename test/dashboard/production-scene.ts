@@ -99,7 +99,7 @@ function listProblems(unreachable: readonly DashboardTask[]): readonly Dashboard
       "disk-low",
       "node worker-2",
       "its disk is nearly full",
-      "free some space in its state directory; docker system df there shows its use",
+      "free some space in its state directory; skein system df shows its use",
     ],
     [
       "node-down",

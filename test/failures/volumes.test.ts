@@ -205,6 +205,37 @@ describe("a service with a local volume", function volumes() {
     }
   });
 
+  it("prunes unused volumes on all nodes, but only with consent", async () => {
+    const create = (node: string, Name: string) =>
+      cluster().request("POST /volumes/create", { ...on(node), body: { Name } });
+    await Promise.all([create("worker-1", "one"), create("worker-2", "two")]);
+    const anonymous = textAt((await create("worker-2", "")).body, "Name");
+    expect(await cluster().skein("volume", "prune", "--yes")).to.contain(`Deleted: ${anonymous}`);
+    const asked = await refusal("prune", "--all");
+    expect(asked.match(/deletes .* for/g)).to.deep.equal([
+      "deletes one on worker-1 for",
+      "deletes two on worker-2 for",
+    ]);
+    expect(asked).to.contain("To confirm, add --yes.");
+
+    const late = await create("worker-1", "late");
+    const path = `/skein/v1/machines/self/prune?name=late&filters={"all":["1"]}`;
+    const { body } = await cluster().request(`POST ${path}`, on("worker-1"));
+    expect(body, late.message).to.deep.include({ VolumesDeleted: ["late"] });
+    const other = await cluster().request("POST /skein/v1/machines/other/prune", on("worker-1"));
+    expect(other.status).to.equal(503);
+
+    const pruned = await cluster().skein("volume", "prune", "--all", "--yes", "--json");
+    expect(JSON.parse(pruned)).to.deep.equal({ removed: ["one", "two"] });
+    expect(await cluster().skein("volume", "prune", "--all")).to.contain("Deleted: nothing");
+  });
+
+  it("shows the size of each node's volumes", async () => {
+    expect(await cluster().skein("system", "df")).to.match(
+      /^NAME +TASKS +CONTAINERS +VOLUMES .* FREE\n[^]*^worker-2 +\d+ kB +\d+ kB +2\d MB /m,
+    );
+  });
+
   it("removes only the copy that is named, and none in use", async () => {
     expect(await refusal("rm", "cachedata")).to.contain("it is on worker-1 (retired), worker-2");
     expect(await refusal("rm", "-f", "--node", "worker-2", "cachedata")).to.contain("it is in use");

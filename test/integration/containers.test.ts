@@ -218,7 +218,7 @@ describe("containers", () => {
     };
     expect((await requestApi(socket, `POST /containers/${id}/start`)).status).to.equal(304);
     expect(await output(`POST /containers/${id}/update`)).to.match(
-      /^501 .*a task is immutable\nUse docker service update/,
+      /^501 .*a task is immutable\nUse skein service update/,
     );
     expect(await output(`DELETE /containers/${id}`)).to.match(
       /^409 cannot remove container "\/web\.1/,

@@ -70,10 +70,7 @@ const MODULES: readonly (readonly [commands: readonly string[], add: AddCommands
   ],
   [["upgrade"], async (to) => (await import("./commands/server/upgrade.ts")).addUpgradeCommand(to)],
   [["machine"], async (to) => (await import("./commands/server/machine.ts")).addMachineCommand(to)],
-  [
-    ["system"],
-    async (to) => (await import("./commands/server/dial-stdio.ts")).addSystemCommands(to),
-  ],
+  [["system"], async (to) => (await import("./commands/server/system.ts")).addSystemCommands(to)],
   [["context"], async (to) => (await import("./commands/swarm/context.ts")).addContextCommands(to)],
   [["audit"], async (to) => (await import("./commands/diagnose/audit.ts")).addAuditCommand(to)],
   [["logs"], async (to) => (await import("./commands/service/logs.ts")).addLogsCommand(to)],

@@ -33,7 +33,7 @@ function findFaults(machine: MachineReport): readonly string[] {
   const clock = describeClockOffset(clockOffsetMs);
   if (clock !== undefined) faults.push(`${clock}; run timedatectl set-ntp true`);
   if (diskFreeBytes < diskBytes * MACHINE_DISK_WARNING_SHARE) {
-    faults.push("the disk is nearly full; run docker system df");
+    faults.push("the disk is nearly full; run skein system df");
   }
   const kinds = Object.entries(lacks).map(([name, reason]) => ({ name, reason }));
   for (const [reason, names] of namesBy(kinds, (kind) => [kind.reason])) {

@@ -67,7 +67,7 @@ describe("warnings about machines", () => {
       "Skein versions differ (1 on a; 2 on b); run skein upgrade",
       "a, b: cannot limit cpu, pids: read-only",
       "b: the clock is 60 minutes behind this machine's; run timedatectl set-ntp true",
-      "b: the disk is nearly full; run docker system df",
+      "b: the disk is nearly full; run skein system df",
     ]);
   });
 });

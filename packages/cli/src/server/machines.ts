@@ -42,12 +42,15 @@ const nodeSchema = v.object({
   ),
 });
 
-export async function listMachines(api: ApiClient): Promise<Result<ListedMachine[], string>> {
+export async function listMachines(
+  api: ApiClient,
+  part?: MachinePart,
+): Promise<Result<ListedMachine[], string>> {
   const response = await api.call({ method: "GET", path: "/nodes" });
   if (!response.ok) {
     if (!hasMessageCode(response.error, "not-manager"))
       return fail(simplifyErrorMessage(response.error));
-    const info = await fetchMachineReport(api, SELF_NODE_ID);
+    const info = await fetchMachineReport(api, SELF_NODE_ID, part);
     if (!info.ok) return info;
     const { name, connected } = info.value;
     return ok([{ id: SELF_NODE_ID, name, role: "worker", isUp: connected, info }]);
@@ -56,7 +59,7 @@ export async function listMachines(api: ApiClient): Promise<Result<ListedMachine
   const machines: ListedMachine[] = [];
   for (let at = 0; at < nodes.length; at += MACHINE_QUERIES_MAX) {
     const some = nodes.slice(at, at + MACHINE_QUERIES_MAX);
-    machines.push(...(await Promise.all(some.map((node) => describe(api, node)))));
+    machines.push(...(await Promise.all(some.map((node) => describe(api, node, part)))));
   }
   return ok(machines.sort((a, b) => compareNames(a.name, b.name)));
 }
@@ -64,6 +67,7 @@ export async function listMachines(api: ApiClient): Promise<Result<ListedMachine
 async function describe(
   api: ApiClient,
   { ID, Description, Status, ManagerStatus }: v.InferOutput<typeof nodeSchema>,
+  part?: MachinePart,
 ): Promise<ListedMachine> {
   const managerRole = ManagerStatus?.Leader === true ? "leader" : "manager";
   return {
@@ -71,7 +75,7 @@ async function describe(
     name: Description.Hostname || ID,
     role: ManagerStatus === undefined ? "worker" : managerRole,
     isUp: Status.State === "ready" && (ManagerStatus?.Reachability ?? "reachable") === "reachable",
-    info: Status.State === "down" ? fail("it is down") : await fetchMachineReport(api, ID),
+    info: Status.State === "down" ? fail("it is down") : await fetchMachineReport(api, ID, part),
   };
 }
 

@@ -27,8 +27,11 @@ const machineCheckReportSchema = v.object({
 export type MachineCheckReport = Decoded<typeof machineCheckReportSchema>;
 
 /** Each is sent only on request, as in `?usage=1`. Earlier releases never send them. */
-export const MACHINE_PARTS = ["usage", "taskSizes", "volumes", "data", "images"] as const;
+export const MACHINE_PARTS = ["usage", "taskSizes", "volumes", "data", "images", "disk"] as const;
 export type MachinePart = (typeof MACHINE_PARTS)[number];
+
+/** The parts of a state directory that can grow large. */
+export const STATE_DIRECTORIES = "tasks containers volumes images build manager backups".split(" ");
 
 /** CPU times are counters. A rate is their difference over that of `monotonicMs`. */
 const usageSchema = v.object({
@@ -85,5 +88,7 @@ export const machineInfoSchema = v.object({
   /** The sizes of volumes and other mounts, by their names in the list of backups. */
   data: v.optional(v.array(v.object({ name: v.string(), bytes }))),
   images: v.optional(v.array(apiImageSchema)),
+  /** The sizes of `STATE_DIRECTORIES`. */
+  disk: v.optional(v.record(v.string(), bytes)),
 });
 export type MachineInfo = v.InferOutput<typeof machineInfoSchema>;

@@ -43,6 +43,7 @@ const TABLE = [
   ["GET", "/skein/v1/package", "skein-package", "any"],
   ["GET", "/skein/v1/machines/{id}", "machine-inspect", "here"],
   ["POST", "/skein/v1/machines/{id}/upgrade", "machine-upgrade", "here"],
+  ["POST", "/skein/v1/machines/{id}/prune", "machine-prune", "here"],
   ["GET", "/skein/v1/explain/{name}", "skein-explain", "cluster"],
   ["POST", "/skein/v1/plan", "skein-plan", "cluster"],
   ["GET", "/skein/v1/history/{id}", "skein-history", "cluster"],

@@ -111,7 +111,7 @@ export function readSwarmSpec(body: unknown, current: SwarmSettings): Checked<Sw
   if (isExternal || (Array.isArray(ca?.ExternalCAs) && ca.ExternalCAs.length > 0)) {
     return unsupported(
       "Cannot use that certificate authority: external CAs are not supported\n" +
-        "Run: docker swarm ca --rotate",
+        "Run: skein swarm ca --rotate",
     );
   }
   const lifeMs = ca?.NodeCertExpiry;

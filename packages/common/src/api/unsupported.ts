@@ -11,7 +11,7 @@ export interface FixedResponse {
 }
 
 /** The reason for refusing volume requests on a machine that is in no cluster. */
-const VOLUMES = "this node is not part of a cluster\nRun: docker swarm init";
+const VOLUMES = "this node is not part of a cluster\nRun: skein swarm init";
 
 const success = (body: object) => (): FixedResponse => ({ status: 200, body });
 

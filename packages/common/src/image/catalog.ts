@@ -74,7 +74,7 @@ function planPut({ images, usersOf }: ImageCatalog, content: ImageContent, stamp
   if (full !== undefined) {
     return fail({
       code: "images-full",
-      message: `${full}: remove some with docker rmi or docker image prune`,
+      message: `${full}: remove some with skein image rm or skein image prune`,
     });
   }
   const renamed = others

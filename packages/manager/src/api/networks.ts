@@ -172,7 +172,7 @@ export function createNetworkResolver(
     if (local !== undefined) {
       return badRequest(
         `network ${local.name} is local to each node, so services cannot attach to it\nOmit it, ` +
-          "or create an overlay network: docker network create --driver overlay NAME",
+          "or create an overlay network: skein network create --driver overlay NAME",
       );
     }
     const found = resolveNetwork(view, reference);

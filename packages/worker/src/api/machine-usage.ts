@@ -4,7 +4,11 @@ import { cpus, totalmem } from "node:os";
 import { join } from "node:path";
 import { containerName, isStandalone } from "@skein/common/api/container";
 import { apiImageSchema } from "@skein/common/api/engine-responses";
-import type { MachineInfo, MachinePart } from "@skein/common/api/machine-info";
+import {
+  type MachineInfo,
+  type MachinePart,
+  STATE_DIRECTORIES,
+} from "@skein/common/api/machine-info";
 import { ApiException } from "@skein/common/system/http/reply";
 import * as v from "valibot";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
@@ -28,6 +32,7 @@ export const MACHINE_PART_READERS: {
   volumes: measureVolumes,
   data: measureData,
   images: listImages,
+  disk: measureDisk,
 };
 
 async function readUsage(deps: ContainerDeps): Promise<Part<"usage">> {
@@ -93,6 +98,16 @@ async function listImages({ images }: ContainerDeps): Promise<Part<"images">> {
     throw new ApiException(503, "images-unavailable", error.message);
   });
   return v.parse(v.object({ Images: v.array(apiImageSchema) }), usage).Images;
+}
+
+async function measureDisk(deps: ContainerDeps): Promise<Part<"disk">> {
+  const measure = createMeasurer(deps);
+  const sizes: Part<"disk"> = {};
+  for (const name of STATE_DIRECTORIES) {
+    const path = join(deps.volumes.root, "..", name);
+    sizes[name] = existsSync(path) ? await measure(path) : 0;
+  }
+  return sizes;
 }
 
 function createMeasurer({ volumes }: ContainerDeps): (path: string) => Promise<number | undefined> {

@@ -22,6 +22,7 @@ import type { Cgroups } from "../engine/limits/cgroup.ts";
 import { beginUpgrade, findOwnInstallation, readLastUpgrade } from "../upgrade/begin-upgrade.ts";
 import type { ContainerDeps } from "./deps.ts";
 import { MACHINE_PART_READERS } from "./machine-usage.ts";
+import { pruneVolumes } from "./volumes.ts";
 
 /** Longest readiness timeout that an upgrade may request. */
 const UPGRADE_READY_MS_MAX = 3_600_000;
@@ -59,6 +60,12 @@ export async function inspectMachine(deps: ContainerDeps, request: RouteRequest)
     if (request.query.get(part) === "1") parts[part] = await MACHINE_PART_READERS[part](deps);
   }
   return json({ ...describe(), withoutLeader: deps.worker.leaderlessTasks?.(), checks, ...parts });
+}
+
+/** `POST /volumes/prune` for any node of the cluster. */
+export function pruneMachine(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
+  requireOwnMachine(deps, request);
+  return pruneVolumes(deps, request);
 }
 
 export async function upgradeMachine(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {

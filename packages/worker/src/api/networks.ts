@@ -105,7 +105,7 @@ export async function connectBridgeNetwork(
   const { taskId, serviceName: name } = requireContainer(deps, body.Container ?? "");
   const what = `Cannot change the networks of ${name}`;
   if (!standalone.has(taskId)) {
-    const remedy = "Use docker service update --network-add.";
+    const remedy = "Use skein service update --network-add.";
     return errorReply(501, "unsupported", `${what}: it is a service's task\n${remedy}`);
   }
   // A container can leave an overlay network without a leader.

@@ -152,13 +152,17 @@ function noSuchVolume(name: string): Reply {
   return errorReply(404, "volume-not-found", `get ${name}: no such volume`);
 }
 
-/** Since API 1.42, named volumes are kept unless the filter `all` is set. */
+/**
+ * Since API 1.42, named volumes are kept unless the filter `all` is set. `skein volume prune` lists
+ * the volumes with `dry-run`, and then deletes each one that the user confirmed by its `name`.
+ */
 export async function pruneVolumes(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
   const filters = requireFilters(request, ["all", "label", "label!"]);
   const isOld = compareApiVersions(request.apiVersion, "1.42") < 0;
   const withNamed = isOld || (filters.get("all") ?? []).some(isTruthyParameter);
   const excluded = filters.get("label!") ?? [];
-  const selected = (await deps.volumes.list()).filter(({ labels, options }) => {
+  const selected = (await deps.volumes.list()).filter(({ name, labels, options }) => {
+    if (name !== (request.query.get("name") ?? name)) return false;
     // As in Docker: removing a volume with options frees nothing, and would lose the options.
     if (options !== undefined) return false;
     if (!withNamed && !Object.hasOwn(labels, ANONYMOUS_VOLUME_LABEL)) return false;
@@ -178,7 +182,7 @@ export async function pruneVolumes(deps: ContainerDeps, request: RouteRequest): 
     const [unused] = await selectUnused(deps, [volume], "prune volumes");
     if (unused === undefined || listVolumeUsers(deps, volume.name).length > 0) continue;
     if (deps.volumes.access.checkChange(volume.name) !== undefined) continue;
-    await deps.volumes.remove(volume.name);
+    if (!hasQueryFlag(request, "dry-run")) await deps.volumes.remove(volume.name);
     names.push(volume.name);
     bytes += size;
   }

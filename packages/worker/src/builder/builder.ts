@@ -1,4 +1,4 @@
-/** Answers `POST /build` and `POST /build/prune` on a node (docs/internals/builder.md). */
+/** Answers `POST /build` and `POST /build/prune` on a node (docs/internals/images.md). */
 
 import { once } from "node:events";
 import { existsSync, promises as fs } from "node:fs";
@@ -230,7 +230,7 @@ export class ImageBuilder {
     const disk = await fs.statfs(this.#deps.stateDir).catch(() => undefined);
     if (disk === undefined || disk.bavail * disk.bsize >= BUILD_FREE_BYTES_MIN) return;
     const reason = `the node's disk has less than ${BUILD_FREE_BYTES_MIN / 2 ** 20} MiB free`;
-    stop.abort(new BuildError(`${reason}\nFree up space, for example with docker builder prune.`));
+    stop.abort(new BuildError(`${reason}\nFree up space, for example with skein build --prune.`));
   }
 
   #createClient({ request, stop, report, pulls, authFor, bases }: Build): BuilderClient {

@@ -25,8 +25,8 @@ Failures, on a local cluster:
   demo, learn        Watch a failover, or run guided experiments
   kill, start        Crash a node, and start it again
 
-Every command and global option: skein help --all
-One command, with examples:      skein COMMAND --help
+More help: skein help --all, or skein COMMAND --help for examples
+Manual: docs/README.md in Skein's package
 `;
 
 /** Also ends the help that lists every command. */

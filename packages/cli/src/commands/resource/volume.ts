@@ -5,6 +5,7 @@ import { parseTimeFlag } from "../shared/flag-parsers.ts";
 import { backUpVolume, restoreVolume } from "./volume-backup.ts";
 import { inspectVolumes, listVolumes } from "./volume-list.ts";
 import { type MoveFlags, moveVolume } from "./volume-move.ts";
+import { pruneVolumes } from "./volume-prune.ts";
 import {
   discardVolumeCopy,
   promoteVolume,
@@ -51,6 +52,12 @@ export function addVolumeCommands(program: SkeinCommand): void {
     .option("-f, --force", "Delete it even if a service names it")
     .examples("skein volume rm --node worker-1 pgdata")
     .run(removeVolumes);
+  volume
+    .subcommand("prune", "Delete unused anonymous volumes on all nodes")
+    .option("-a, --all", "Also delete named ones")
+    .option(...YES)
+    .examples("skein volume prune --all")
+    .run(pruneVolumes);
 }
 
 function addTransferCommands(volume: SkeinCommand): void {
@@ -60,7 +67,7 @@ function addTransferCommands(volume: SkeinCommand): void {
     .option("--replace", "Replace a volume of the same name on the target node")
     .option(...DETACH)
     .addOption(
-      new Option("--cancel", "Cancel its move, promotion or restore").conflicts([
+      new Option("--cancel", "Cancel its move, restore or standby promotion").conflicts([
         "replace",
         "detach",
       ]),

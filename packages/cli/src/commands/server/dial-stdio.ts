@@ -15,19 +15,9 @@ import {
   readUntil,
 } from "../../api/relay.ts";
 import { findInstallation, isSystemWideInstall } from "../../server/paths.ts";
-import type { SkeinCommand } from "../shared/command.ts";
 import { CommandError, type GlobalFlags } from "../shared/target.ts";
 
-export function addSystemCommands(program: SkeinCommand): void {
-  program
-    .command("system", { hidden: true })
-    .description("Commands that other programs run")
-    .subcommand("dial-stdio", "Connect standard input and output to this machine's node")
-    .examples("skein system dial-stdio --host /run/skein/skein.sock")
-    .run(dialStdio);
-}
-
-async function dialStdio({ host }: GlobalFlags): Promise<void> {
+export async function dialStdio({ host }: GlobalFlags): Promise<void> {
   const refuse = (reason: string): Error => new CommandError(RELAY_ERROR_PREFIX + reason);
   const given = host === undefined ? undefined : parseApiHost(host, "--host");
   const path = given?.ok && given.value.kind === "socket" ? given.value.path : undefined;

@@ -44,6 +44,7 @@ interface JoinFlags extends MembershipFlags, FromBackupFlags {
   readonly name?: string;
   readonly dispatcherHeartbeat?: number;
   readonly publishAddr?: readonly string[];
+  readonly defaultAddrPool?: string;
   readonly forceNewCluster?: boolean;
 }
 type TokenFlags = GlobalFlags & { readonly rotate?: boolean; readonly quiet?: boolean };
@@ -67,6 +68,14 @@ const HEARTBEAT = [
 const PUBLISH_ADDR = [
   "--publish-addr <list>",
   "Addresses on which published ports listen: all, advertised, or IP addresses and CIDR prefixes",
+] as const;
+const ADVERTISE_ADDR = [
+  "--advertise-addr <host[:port]>",
+  "Address that other nodes use to reach this node",
+] as const;
+const LISTEN_ADDR = [
+  "--listen-addr <host[:port]>",
+  "Address to listen on, if it differs from the advertised address",
 ] as const;
 const ROLES = ["worker", "manager"] as const;
 
@@ -99,14 +108,17 @@ function addInitAndJoin(swarm: SkeinCommand): void {
   const create = swarm
     .subcommand("init", "Create a cluster with this node as its first manager")
     .option(...NAME)
-    .option("--advertise-addr <host[:port]>", "Address that other nodes use to reach this node")
-    .option(
-      "--listen-addr <host[:port]>",
-      "Address to listen on, if it differs from the advertised address",
-    )
+    .option(...ADVERTISE_ADDR)
+    .option(...LISTEN_ADDR)
     .addOption(availability)
     .addOption(apiPort)
     .option("--autolock", "Require an unlock key after a manager's machine restarts")
+    .addOption(
+      new Option(
+        "--default-addr-pool <cidr>",
+        "Addresses of tasks (default: 10.64.0.0/16)",
+      ).conflicts("fromBackup"),
+    )
     .option(...HEARTBEAT, parseDurationFlag)
     .option(PUBLISH_ADDR[0], `${PUBLISH_ADDR[1]} (default: all)`, collectAddresses);
   addFromBackupOptions(create)
@@ -120,11 +132,8 @@ function addInitAndJoin(swarm: SkeinCommand): void {
   swarm
     .subcommand("join <host:port>", "Join a cluster as a worker or manager")
     .requiredOption("--token <token>", "Join token from skein swarm join-token")
-    .option("--advertise-addr <host[:port]>", "Address that other nodes use to reach this node")
-    .option(
-      "--listen-addr <host[:port]>",
-      "Address to listen on, if it differs from the advertised address",
-    )
+    .option(...ADVERTISE_ADDR)
+    .option(...LISTEN_ADDR)
     .addOption(availability)
     .addOption(apiPort)
     .examples("skein swarm join --token SWMTKN-1-… 10.0.0.1:2377")
@@ -192,7 +201,12 @@ async function init(flags: JoinFlags): Promise<void> {
     PublishAddresses: flags.publishAddr,
   };
   const { nodeId, report } = await createWithBackup(api, flags, (Backup) => {
-    const body = { ...toMembershipBody(flags), Spec, Backup };
+    const body = {
+      ...toMembershipBody(flags),
+      Spec,
+      Backup,
+      DefaultAddrPool: [flags.defaultAddrPool ?? []].flat(),
+    };
     // A restore has no timeout, because a backup may hold gigabytes of bundles.
     const limit = Backup === undefined ? {} : { timeoutMs: 0 };
     return callApi(api, { method: "POST", path: "/swarm/init", body, ...limit }, what);

@@ -42,7 +42,7 @@ export function decryptKeyFile(directory: string, content: string): Result<strin
   const locked = parseLocked(content);
   if (locked === undefined) return ok(content);
   const key = loadKeys(directory).find(({ id }) => id === locked.key);
-  if (key === undefined) return fail("the node is locked; run docker swarm unlock");
+  if (key === undefined) return fail("the node is locked; run skein swarm unlock");
   const opened = decryptWith(key, content);
   return opened === undefined ? fail("the file is damaged or was modified") : ok(opened);
 }

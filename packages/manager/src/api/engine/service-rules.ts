@@ -112,7 +112,7 @@ function validateBlueGreen(spec: EngineServiceSpec, what: string): Invalid {
     return undefined;
   }
   return badRequest(
-    `${what}: a blue-green update runs two sets of tasks, which cannot share a port published ` +
+    `${what}: a blue-green update runs old and new tasks, which cannot share a port published ` +
       "with mode=host\nPublish with mode=ingress, or use the update order stop-first.",
   );
 }
@@ -205,7 +205,7 @@ function validateContainer(container: EngineContainerSpec, what: string): Invali
   if (command[0] === undefined || command[0] === "") {
     return badRequest(
       `${what}: no command to run\nAdd one after the image name, ` +
-        "as in docker service create --name web host node server.js",
+        "as in skein service create --name web host node server.js",
     );
   }
   return validateProcess(container, what);

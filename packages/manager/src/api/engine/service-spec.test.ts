@@ -240,7 +240,7 @@ describe("service-spec: errors", () => {
       status: 400,
       message:
         "Cannot create service web: no command to run\nAdd one after the image name, " +
-        "as in docker service create --name web host node server.js",
+        "as in skein service create --name web host node server.js",
     },
     {
       name: "secrets",

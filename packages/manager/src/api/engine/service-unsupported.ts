@@ -24,7 +24,7 @@ const TABLE: readonly Unsupported[] = [
   ),
   spec(
     LOGS,
-    "output is stored on the node and read with docker service logs (--log-driver, --log-opt)",
+    "output is stored on the node and read with skein service logs (--log-driver, --log-opt)",
     (s) => findUnsupportedLogOption(s.TaskTemplate),
   ),
   container(

@@ -68,7 +68,7 @@ function findExternal(
   if (found !== undefined) return ok({ id: found.id, name });
   return badRequest(
     `Cannot deploy stack ${request.name}: ${noun} ${name} is external and does not exist\nRun: ` +
-      `docker ${noun} create ${name} FILE`,
+      `skein ${noun} create ${name} FILE`,
   );
 }
 

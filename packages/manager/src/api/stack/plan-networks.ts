@@ -71,7 +71,7 @@ function resolveExternal(
   if (found !== undefined) return ok(found.id);
   return badRequest(
     `Cannot deploy stack ${request.name}: network ${name} is external and does not exist\nRun: ` +
-      `docker network create -d overlay ${name}`,
+      `skein network create -d overlay ${name}`,
   );
 }
 

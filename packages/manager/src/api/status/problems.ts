@@ -240,7 +240,7 @@ function diskProblems(node: Node, raft: RaftSummary): readonly ClusterProblem[] 
 }
 
 function describeLowDisk(node: Node): ClusterProblem {
-  const remedy = "free some space in its state directory; docker system df there shows its use";
+  const remedy = "free some space in its state directory; skein system df shows its use";
   return { ...aboutNode("disk-low", node), problem: "its disk is nearly full", remedy };
 }
 

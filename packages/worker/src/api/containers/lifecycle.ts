@@ -1,6 +1,9 @@
 /**
  * The routes that start, stop, change and remove containers. Only a standalone container can be
  * started or changed: the cluster replaces a stopped task, as Swarm does.
+ *
+ * `pause` uses SIGSTOP. A program sees a difference from Docker's freezer only if its own parent
+ * waits for stopped children.
  */
 
 import { execFile } from "node:child_process";
@@ -77,7 +80,7 @@ async function restartTask(deps: ContainerDeps, request: RouteRequest): Promise<
       ? "its service's restart condition is none, so no task would replace it"
       : "the task is not running";
     const message = `Cannot restart ${containerName(container)}: ${reason}`;
-    const remedy = `Run: docker service update --force ${container.serviceName}`;
+    const remedy = `Run: skein service update --force ${container.serviceName}`;
     return errorReply(409, "task-not-restarted", `${message}\n${remedy}`);
   }
   await stopGracefully(deps, request, container, true);
@@ -230,7 +233,7 @@ export async function removeContainer(deps: ContainerDeps, request: RouteRequest
   if (!hasProcess(container) && !isStandalone(container)) {
     const message =
       `Cannot remove container ${name}: it is in the task history of service ${serviceName}\n` +
-      "Remove the service, or lower the limit with docker swarm update --task-history-limit.";
+      "Remove the service, or lower the limit with skein swarm update --task-history-limit.";
     return errorReply(409, "task-in-history", message);
   }
   if (isUp(container) && !hasQueryFlag(request, "force")) {
@@ -317,7 +320,7 @@ export async function setContainerPaused(
 /** By the last segment of the path. */
 const UNSUPPORTED: Readonly<Record<string, string>> = {
   rename: "a task's name is derived from its service, slot and id",
-  update: "a task is immutable\nUse docker service update to replace it.",
+  update: "a task is immutable\nUse skein service update to replace it.",
   ws: "WebSockets are not supported; use POST /containers/{id}/attach",
 };
 

@@ -183,7 +183,7 @@ const swarmInit: ApiHandler = async (backend, request) => {
   const what = "Cannot force a new cluster";
   const wantsLock = Reflect.get(Object(body.value), "AutoLockManagers") === true;
   if (wantsLock && backend.view.cluster?.trust?.unlockKey === undefined) {
-    const remedy = "Repeat it without --autolock, then run: docker swarm update --autolock";
+    const remedy = "Repeat it without --autolock, then run: skein swarm update --autolock=true";
     return errorReply(501, "unsupported", `${what} and lock it in one step\n${remedy}`);
   }
   // This manager is already the only member, so there is nothing to do.
@@ -201,7 +201,7 @@ const swarmInit: ApiHandler = async (backend, request) => {
   const contact = members.filter(({ voter, answers }) => voter && answers).length;
   if (contact >= quorumSize(voters)) {
     const reason = `${contact} of ${voters} managers are reachable, a majority`;
-    const remedy = "Remove the lost managers with docker node demote.";
+    const remedy = "Remove the lost managers with skein node demote.";
     return errorReply(400, "has-majority", `${what}: ${reason}\n${remedy}`);
   }
   if ((await backend.forceNewCluster?.()) === true) return json(backend.config.nodeId);

@@ -10,7 +10,7 @@ import type { ApiHandler } from "../handler.ts";
 /** The node's worker serves `connect` and `disconnect` (local-node.ts), unless it is down. */
 const NO_WORKER =
   "Cannot change the container's networks: this node's worker is not responding\n" +
-  "Run: docker node ls";
+  "Run: skein node ls";
 
 const fixed =
   (status: number, code: string, message: string): ApiHandler =>

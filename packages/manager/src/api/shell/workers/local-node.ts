@@ -72,7 +72,7 @@ export async function serveBridgeNetwork(
     return status === 404 && !isConnect ? undefined : json(payload, status);
   } catch (error) {
     if (!isCreate && !isList) return undefined;
-    const reason = `this node's worker is not responding (${error})\nRun: docker node ls`;
+    const reason = `this node's worker is not responding (${error})\nRun: skein node ls`;
     const what = isList ? "list containers" : "create the network";
     return errorReply(503, "node-unreachable", `Cannot ${what}: ${reason}`);
   }

@@ -199,7 +199,7 @@ export class TaskProxy {
     const message =
       target.what === undefined
         ? `Cannot reach node ${name}: ${reason}\nRun: skein status`
-        : `Cannot reach node ${name}, which runs ${target.what}: ${reason}\nRun: docker node ls`;
+        : `Cannot reach node ${name}, which runs ${target.what}: ${reason}\nRun: skein node ls`;
     return apiError(503, "node-unreachable", message);
   }
 }

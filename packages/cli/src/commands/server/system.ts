@@ -1,0 +1,42 @@
+/** `skein system …`. Unlike Docker's, `df` shows every node. */
+import { STATE_DIRECTORIES } from "@skein/common/api/machine-info";
+import { formatSize } from "../../output/text.ts";
+import { listMachines } from "../../server/machines.ts";
+import type { SkeinCommand } from "../shared/command.ts";
+import { connectApi } from "../shared/requests.ts";
+import { type GlobalFlags, orFail, printJson, printNotice, printTable } from "../shared/target.ts";
+import { dialStdio } from "./dial-stdio.ts";
+
+export function addSystemCommands(program: SkeinCommand): void {
+  const system = program.subcommand("system", "Inspect disks");
+  system
+    .subcommand("df", "Show each node's disk usage")
+    .examples("skein system df")
+    .run(showDiskUsage);
+  system
+    .command("dial-stdio", { hidden: true })
+    .description("Connect stdin and stdout to this machine's node")
+    .examples("skein system dial-stdio")
+    .run(dialStdio);
+}
+
+async function showDiskUsage(flags: GlobalFlags): Promise<void> {
+  const what = "show disk usage";
+  const machines = orFail(await listMachines(await connectApi(flags, what), "disk"), what);
+  const reports = machines.flatMap(({ name, info }) => {
+    if (info.ok) return { name, ...info.value.disk, free: info.value.diskFreeBytes };
+    printNotice(`! ${name}: ${info.error}`);
+    return [];
+  });
+  if (flags.json === true) return printJson(reports);
+  const columns = ["name", ...STATE_DIRECTORIES, "free"];
+  printTable(
+    columns.map((column) => column.toUpperCase()),
+    reports.map((report) => columns.map((column) => formatCell(Reflect.get(report, column)))),
+  );
+}
+
+/** A size is unknown if measuring took too long, or if the node is of an earlier release. */
+function formatCell(value: string | number = "-"): string {
+  return typeof value === "number" ? formatSize(value) : value;
+}
