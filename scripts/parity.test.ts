@@ -1,10 +1,7 @@
-/**
- * Checks that docs/reference/swarm-features.md matches its table, whose tests must exist and run.
- */
+/** Checks that the tests in the table of Swarm's features exist and run. */
 
 import { existsSync, readFileSync } from "node:fs";
 import { expect } from "chai";
-import { parityPage } from "./parity/page.ts";
 import { notShown } from "./parity/shown.ts";
 import { PARITY, type ParityRow } from "./parity/table.ts";
 import { SUITES } from "./suites.ts";
@@ -54,12 +51,8 @@ function isRun(file: string): boolean {
   return GATE_FILES.includes(file);
 }
 
-describe("the page of parity with Swarm", () => {
+describe("the table of parity with Swarm", () => {
   const rows = PARITY.flatMap((section) => section.rows);
-
-  it("is printed from its table", () => {
-    expect(source("docs/reference/swarm-features.md")).to.equal(parityPage());
-  });
 
   it("is compared with what passed in a run of tests", () => {
     const row = (file: string, title: string) => ({ feature: title, here: "yes", file, title });

@@ -1,4 +1,4 @@
-/** Which features of docs/reference/swarm-features.md a run of tests has shown. */
+/** Which features of docs/reference/swarm-differences.md a run of tests has shown. */
 import { PARITY, type ParityRow } from "./table.ts";
 
 interface PassedTest {

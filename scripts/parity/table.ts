@@ -1,8 +1,7 @@
 /**
  * Swarm's features for nodes, services, updates and placement, how far Skein has each, and the test
- * that shows it. docs/reference/swarm-features.md is generated from this table (`npx tsx
- * scripts/parity-page.ts --write`). parity.test.ts fails if a test named here is gone or the page
- * is out of date.
+ * that shows it. `npm run reference` writes this table into docs/reference/swarm-differences.md.
+ * parity.test.ts fails if a test named here is gone.
  *
  * A table.
  */

@@ -1,6 +1,7 @@
 /** Generates the reference pages. Run it from the repository's root. */
 import { readFileSync } from "node:fs";
 import { createProgram } from "@skein/cli/program";
+import { PARITY_PAGE, updateParityPage } from "../parity/page.ts";
 import { renderCliPage } from "./cli-page.ts";
 import { updateLabelsPage } from "./labels-page.ts";
 import { findErrorCodes, findMetrics, findVariables, readSource } from "./names.ts";
@@ -23,6 +24,7 @@ export function generatePages(): ReadonlyMap<string, string> {
     ["docs/reference/cli.md", renderCliPage(program)],
     [VERSIONS_PAGE, updateReleaseTable(readFileSync(VERSIONS_PAGE, "utf8"))],
     [LABELS_PAGE, updateLabelsPage(readFileSync(LABELS_PAGE, "utf8"))],
+    [PARITY_PAGE, updateParityPage(readFileSync(PARITY_PAGE, "utf8"))],
     tablePage("environment", findVariables(source)),
     tablePage("errors", findErrorCodes(source)),
     tablePage("metrics", findMetrics(source)),

@@ -32,6 +32,29 @@ describe("the reference pages", () => {
     }
   });
 
+  it("name each option at its command, or link to a command that has its group", async () => {
+    const sections = pages.get("docs/reference/cli.md")?.split("\n### ") ?? [];
+    for (const command of flattenCommands(await createProgram()).slice(1)) {
+      const path = getCommandPath(command);
+      const section = sections.find((text) => text.startsWith(`${path}\n`)) ?? "";
+      if (section.includes("Short for")) continue;
+      const missing = command.options.filter(({ flags, long, helpGroupHeading }) => {
+        const group = helpGroupHeading?.slice(0, -1).toLowerCase();
+        const names = [`\`${flags}\``, `\`${long}\``, ...(group ? [group] : [])];
+        return !names.some((name) => section.includes(name));
+      });
+      expect(
+        missing.map(({ flags }) => flags),
+        path,
+      ).to.deep.equal([]);
+    }
+  });
+
+  it("say on the page of versions which release a label needs", () => {
+    const row = /^\| 0\.10\.0 \|.*/m.exec(pages.get("docs/operations/versions.md") ?? "");
+    expect(row?.[0]).to.include("Labels: `skein.http.basic-auth.paths` |");
+  });
+
   it("gain and lose rows with the code, and keep the descriptions", () => {
     const table = (...rows: readonly string[]): string =>
       ["| Name | Type | Text |", "|---|---|---|", ...rows, "", "End."].join("\n");

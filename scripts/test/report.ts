@@ -34,7 +34,7 @@ export function printReport(outcomes: readonly JobOutcome[], options: ReportOpti
   const passes = outcomes.flatMap((outcome) => outcome.passes);
   const ranFiles = outcomes.flatMap(({ job, skipped }) => (skipped === undefined ? job.files : []));
   for (const feature of notShown(ranFiles, passes)) {
-    console.log(`docs/reference/swarm-features.md: not shown by this run: ${feature}`);
+    console.log(`docs/reference/swarm-differences.md: not shown by this run: ${feature}`);
   }
   let failed = printSkips(outcomes, options.isStrict);
   for (const { job, failures, passedOnRetry } of outcomes) {

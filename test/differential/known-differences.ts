@@ -157,7 +157,7 @@ const NETWORKS: readonly KnownDifference[] = [
     topic: "Reverse lookup of a task's address",
     docker: "`SERVICE.SLOT.TASK-ID.NETWORK`",
     skein: "`SLOT.SERVICE.skein.internal`",
-    reason: "Skein has used this name since 0.1.0, and it stays when the task is replaced",
+    reason: "This name stays when the task is replaced",
     facts: { "dns reverse": /^1\.service-\w+\.skein\.internal$/ },
   },
 ];
