@@ -3,11 +3,13 @@
  * any.
  */
 import { existsSync, readFileSync } from "node:fs";
+import { RELEASES } from "./reference/releases.ts";
 import { findFiles } from "./test/find-files.ts";
 import { checkFile, parseSource } from "./tidy/check-file.ts";
 import { checkCycles, checkFrozen, FROZEN_LIST } from "./tidy/check-graph.ts";
 import { checkLayers, checkMap, MAP_PAGE } from "./tidy/check-layout.ts";
 import { checkPages } from "./tidy/check-pages.ts";
+import { checkHistory, checkLengths } from "./tidy/check-prose.ts";
 import { checkLabels, checkNames } from "./tidy/check-tree.ts";
 import { type Finding, printFinding } from "./tidy/finding.ts";
 import { type Import, listImports } from "./tidy/imports.ts";
@@ -29,6 +31,11 @@ const production = files.filter((path) => /^packages\/.*(?<!\.test)\.tsx?$/.test
 const sources = new Map(production.map((path) => [path, read(path)]));
 findings.push(
   ...checkPages({ pages, exists: existsSync, packaged: JSON.parse(read("package.json")).files }),
+  ...checkHistory(
+    pages,
+    RELEASES.map(({ version }) => version),
+  ),
+  ...checkLengths(pages),
   ...checkLayers(production),
   ...checkMap(findFiles("packages/*/src/**"), read(MAP_PAGE)),
   ...checkCycles(graph),

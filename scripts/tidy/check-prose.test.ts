@@ -1,0 +1,53 @@
+import { expect } from "chai";
+import { checkHistory, checkLengths } from "./check-prose.ts";
+
+describe("tidy of history", () => {
+  const VERSIONS = ["0.1.0", "0.1.0", "0.2.0", "0.13.0", "0.14.0"];
+  const findLines = (text: string, path = "docs/guides/a.md") =>
+    checkHistory(new Map([[path, `# A\n${text}`]]), VERSIONS).map(({ line }) => line);
+
+  for (const text of [
+    "Since 0.2.0, it waits.",
+    "It changed in 0.13.0.",
+    "(v0.1.0 build 2)",
+    "tar -xzf skein-0.13.0.tgz",
+    "restic 0.13.0 works with Skein 0.13.0",
+  ]) {
+    it(`refuses "${text}"`, () => expect(findLines(text)).to.deep.equal([2]));
+  }
+
+  for (const text of [
+    "tar -xzf skein-0.14.0.tgz",
+    "10.0.1.0/24, 192.0.2.0 and 0.1.0.0/16",
+    "Docker 20.1.0, and 0.2.01",
+    "restic 0.13.0, `crun` 0.2.0 and left-pad@0.1.0",
+    "0.3.0 was never released",
+  ]) {
+    it(`accepts "${text}"`, () => expect(findLines(text)).to.deep.equal([]));
+  }
+
+  it("checks every page but the page of versions and the changelog", () => {
+    const paths = ["README.md", "examples/a/README.md", "docs/internals/a.md"];
+    const all = [...paths, "CHANGELOG.md", "docs/operations/versions.md"];
+    expect(all.filter((path) => findLines("0.2.0", path).length > 0)).to.deep.equal(paths);
+  });
+});
+
+describe("tidy of page lengths", () => {
+  const findLong = (words: number, paths: readonly string[]) => {
+    const pages = new Map(paths.map((path) => [path, "word\n ".repeat(words)]));
+    return checkLengths(pages).map(({ path }) => path);
+  };
+  const TASKS = ["docs/guides/a.md", "docs/operations/a.md", "docs/guides/security.md"];
+
+  it("refuses a guide or operations page above 1,500 words", () => {
+    expect(findLong(1500, TASKS)).to.deep.equal([]);
+    expect(findLong(1501, TASKS)).to.deep.equal(TASKS);
+  });
+
+  it("lets pages for look-up be longer", () => {
+    const names = ["troubleshooting", "security", "versions"];
+    const paths = names.map((name) => `docs/operations/${name}.md`);
+    expect(findLong(5000, [...paths, "docs/reference/a.md", "README.md"])).to.deep.equal([]);
+  });
+});

@@ -1,0 +1,53 @@
+/** Checks that pages stay short, and that they leave history to the pages that are for it. */
+import type { Finding } from "./finding.ts";
+
+/** The text of every page, by its path from the root. */
+type Pages = ReadonlyMap<string, string>;
+
+const HISTORY_PAGES = ["docs/operations/versions.md", "CHANGELOG.md"];
+
+/** Three numbers that are no part of an address, of a longer version, or of `name@1.2.3`. */
+const VERSION = /(?<![\d.@])\d+\.\d+\.\d+(?!\.?\d)/g;
+
+/** Programs with versions like Skein's. A number right after such a name is that program's. */
+const OTHER_PROGRAM = /\b(?:restic|crun|catatonit|nftables|esbuild|wrk|node_exporter)`?[ :=-]v?$/i;
+
+/** A reader finishes a page of this length in a few minutes. */
+const TASK_WORDS_MAX = 1500;
+const TASK_PAGE = /^docs\/(?:guides|operations)\//;
+
+/** These are for look-up, by symptom, threat or version. */
+const LONG_PAGES = ["troubleshooting", "security", "versions"].map(
+  (name) => `docs/operations/${name}.md`,
+);
+
+/** `versions` has every release, oldest first. The last is the current one, which pages may name. */
+export function checkHistory(pages: Pages, versions: readonly string[]): readonly Finding[] {
+  const past = new Set(versions.filter((version) => version !== versions.at(-1)));
+  const findPast = (line: string): readonly string[] =>
+    [...line.matchAll(VERSION)]
+      .filter((match) => past.has(match[0]) && !OTHER_PROGRAM.test(line.slice(0, match.index)))
+      .map(([version]) => version);
+  return [...pages]
+    .filter(([path]) => !HISTORY_PAGES.includes(path))
+    .flatMap(([path, text]) =>
+      text.split("\n").flatMap((line, at) =>
+        findPast(line).map((version) => ({
+          path,
+          line: at + 1,
+          rule: "past-release",
+          advice: `${version} is a past release: describe the present, or use ${HISTORY_PAGES[0]}`,
+        })),
+      ),
+    );
+}
+
+/** Counts words as `wc -w` does, with code and the bars of tables. */
+export function checkLengths(pages: Pages): readonly Finding[] {
+  return [...pages].flatMap(([path, text]) => {
+    const words = text.match(/\S+/g)?.length ?? 0;
+    if (!TASK_PAGE.test(path) || LONG_PAGES.includes(path) || words <= TASK_WORDS_MAX) return [];
+    const advice = `${words} words, above ${TASK_WORDS_MAX}: move details to the reference`;
+    return [{ path, line: 1, rule: "page-length", advice }];
+  });
+}
