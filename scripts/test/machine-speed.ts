@@ -10,7 +10,7 @@ for (let at = 0; at < 60000; at += 1) {
 }
 const { user, system } = process.cpuUsage();
 console.log((user + system) / 1e6);`;
-/** The workload's CPU time on the reference machine. */
+/** The workload's CPU time on the reference machine. A 2.0 GHz Xeon takes 1.4 times as long. */
 const REFERENCE_SECONDS = 0.25;
 /** A shared machine changes its speed, so the samples are spread over the run. */
 const SAMPLE_EVERY_MS = 30_000;

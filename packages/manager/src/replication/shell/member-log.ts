@@ -100,7 +100,10 @@ async function applyRestore(
   return again.value;
 }
 
-/** If the user forced a new cluster, makes this member the only member and clears the marker. */
+/**
+ * If the user forced a new cluster, makes this member the only member and clears the marker. The
+ * marker is a file `force-new-cluster` in the state directory. A flag of that name does the same.
+ */
 async function forceIfRequested(
   { stateDir, log }: MemberLogOptions,
   { raftId }: RaftMemberFile,
