@@ -5,7 +5,8 @@ export function plural(count: number, unit: string, units = `${unit}s`): string 
 }
 
 /** Formats a size as Docker's CLI does: "1.2 MB". Sizes below 1 MB are in kB. */
-export function formatSize(bytes: number): string {
+export function formatSize(bytes: number | undefined): string {
+  if (bytes === undefined) return "-";
   if (bytes < 1e6) return `${Math.ceil(bytes / 1000)} kB`;
   return `${(bytes / 1e6).toFixed(bytes < 1e7 ? 1 : 0)} MB`;
 }

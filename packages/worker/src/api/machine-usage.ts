@@ -9,6 +9,7 @@ import {
   type MachinePart,
   STATE_DIRECTORIES,
 } from "@skein/common/api/machine-info";
+import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { ApiException } from "@skein/common/system/http/reply";
 import * as v from "valibot";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
@@ -102,9 +103,12 @@ async function listImages({ images }: ContainerDeps): Promise<Part<"images">> {
 
 async function measureDisk(deps: ContainerDeps): Promise<Part<"disk">> {
   const measure = createMeasurer(deps);
+  const stateDir = join(deps.volumes.root, "..");
+  // Unpacked images share a directory with the bundles. For root it is outside the state directory.
+  const cache = resolveBundleDirectory(stateDir, deps.config.nodeId);
   const sizes: Part<"disk"> = {};
   for (const name of STATE_DIRECTORIES) {
-    const path = join(deps.volumes.root, "..", name);
+    const path = name === "images" ? cache : join(stateDir, name);
     sizes[name] = existsSync(path) ? await measure(path) : 0;
   }
   return sizes;

@@ -40,7 +40,7 @@ export async function listVolumes(flags: GlobalFlags & { readonly all?: boolean 
       listUsers(copy).join(", ") || "-",
       copy.node,
       describeCopyState(copy),
-      copy.bytes === undefined ? "-" : formatSize(copy.bytes),
+      formatSize(copy.bytes),
       ...columns.map(([, cell]) => cell(copy) ?? "-"),
     ]);
   printTable(

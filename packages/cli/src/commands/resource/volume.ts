@@ -16,6 +16,8 @@ import { forgetVolume, removeVolumes } from "./volume-remove.ts";
 import { showVolumeHistory, snapshotVolume } from "./volume-snapshot.ts";
 
 const HOLDER = "Node that holds the volume, if several do";
+const NODE = ["--node <node>", HOLDER] as const;
+const FROM = ["--from <node>", HOLDER] as const;
 const YES = ["-y, --yes", "Do not ask for confirmation"] as const;
 const DETACH = ["-d, --detach", "Exit once the cluster has begun"] as const;
 const NODE_IS_OFF = [
@@ -42,13 +44,13 @@ export function addVolumeCommands(program: SkeinCommand): void {
       "forget <volume>",
       "Let tasks start on other nodes without a volume's data, which is not deleted",
     )
-    .option("--from <node>", HOLDER)
+    .option(...FROM)
     .option("-y, --yes", "Do not ask, even if a snapshot has the data")
     .examples("skein volume forget pgdata")
     .run(forgetVolume);
   volume
     .subcommand("rm <volume...>", "Delete unused volumes and their data, on any node")
-    .option("--node <node>", HOLDER)
+    .option(...NODE)
     .option("-f, --force", "Delete it even if a service names it")
     .examples("skein volume rm --node worker-1 pgdata")
     .run(removeVolumes);
@@ -63,7 +65,7 @@ export function addVolumeCommands(program: SkeinCommand): void {
 function addTransferCommands(volume: SkeinCommand): void {
   const move = volume
     .subcommand("move <volume> [node]", "Move a volume to another node, with the tasks that use it")
-    .option("--from <node>", HOLDER)
+    .option(...FROM)
     .option("--replace", "Replace a volume of the same name on the target node")
     .option(...DETACH)
     .addOption(
@@ -80,7 +82,7 @@ function addTransferCommands(volume: SkeinCommand): void {
   volume
     .subcommand("backup <volume>", "Save a volume of any node to a file on this machine")
     .argument("<file>", "File to write, a gzipped tar archive")
-    .option("--node <node>", HOLDER)
+    .option(...NODE)
     .addOption(
       new Option("--copy <id>", "Save this retired copy or standby").conflicts(["node", "live"]),
     )
@@ -127,18 +129,18 @@ function addRestoreCommand(volume: SkeinCommand): void {
 function addSnapshotCommands(volume: SkeinCommand): void {
   volume
     .subcommand("snapshot <volume>", "Take a snapshot now, on the standby and off site")
-    .option("--node <node>", HOLDER)
+    .option(...NODE)
     .option("--standby-only", "Do not send it off site")
     .examples("skein volume snapshot pgdata")
     .run(snapshotVolume);
   volume
     .subcommand("history <volume>", "List the off-site snapshots of a volume")
-    .option("--node <node>", HOLDER)
+    .option(...NODE)
     .examples("skein volume history pgdata")
     .run(showVolumeHistory);
   volume
     .subcommand("promote <volume>", "Start a volume's tasks on its standby, losing later writes")
-    .option("--from <node>", HOLDER)
+    .option(...FROM)
     .option("--copy <id>", "Use this retired copy instead")
     .option(...NODE_IS_OFF)
     .option(...YES)

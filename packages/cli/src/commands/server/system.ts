@@ -14,8 +14,7 @@ export function addSystemCommands(program: SkeinCommand): void {
     .examples("skein system df")
     .run(showDiskUsage);
   system
-    .command("dial-stdio", { hidden: true })
-    .description("Connect stdin and stdout to this machine's node")
+    .subcommand("dial-stdio", "Connect stdin and stdout to this machine's node")
     .examples("skein system dial-stdio")
     .run(dialStdio);
 }
@@ -29,14 +28,10 @@ async function showDiskUsage(flags: GlobalFlags): Promise<void> {
     return [];
   });
   if (flags.json === true) return printJson(reports);
-  const columns = ["name", ...STATE_DIRECTORIES, "free"];
+  const columns = [...STATE_DIRECTORIES, "free"];
+  // A size is missing if measuring took too long, or if the node is of an earlier release.
   printTable(
-    columns.map((column) => column.toUpperCase()),
-    reports.map((report) => columns.map((column) => formatCell(Reflect.get(report, column)))),
+    ["NODE", ...columns.map((column) => column.toUpperCase())],
+    reports.map((row) => [row.name, ...columns.map((key) => formatSize(Reflect.get(row, key)))]),
   );
-}
-
-/** A size is unknown if measuring took too long, or if the node is of an earlier release. */
-function formatCell(value: string | number = "-"): string {
-  return typeof value === "number" ? formatSize(value) : value;
 }

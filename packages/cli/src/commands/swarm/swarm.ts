@@ -40,22 +40,21 @@ import { connectOwnNode } from "./own-node.ts";
 import { describeRestore } from "./restore-report.ts";
 import { waitForRootRotation } from "./root-rotation.ts";
 
-interface JoinFlags extends MembershipFlags, FromBackupFlags {
+interface SettingFlags {
   readonly name?: string;
   readonly dispatcherHeartbeat?: number;
   readonly publishAddr?: readonly string[];
+}
+interface JoinFlags extends MembershipFlags, FromBackupFlags, SettingFlags {
   readonly defaultAddrPool?: string;
   readonly forceNewCluster?: boolean;
 }
 type TokenFlags = GlobalFlags & { readonly rotate?: boolean; readonly quiet?: boolean };
 type CaFlags = TokenFlags & { readonly detach?: boolean };
 type LeaveFlags = GlobalFlags & { readonly force?: boolean };
-interface UpdateFlags extends GlobalFlags, AcmeFlags, IngressFlags {
-  readonly name?: string;
+interface UpdateFlags extends GlobalFlags, AcmeFlags, IngressFlags, SettingFlags {
   readonly certExpiry?: number;
   readonly taskHistoryLimit?: number;
-  readonly dispatcherHeartbeat?: number;
-  readonly publishAddr?: readonly string[];
   readonly autolock?: string;
   readonly endRehearsal?: boolean;
 }
@@ -361,7 +360,7 @@ async function checkPublishAddressesStored(api: ApiClient): Promise<void> {
   throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
 }
 
-function toLabels({ name }: { readonly name?: string }): Readonly<Record<string, string>> {
+function toLabels({ name }: SettingFlags): Readonly<Record<string, string>> {
   return name === undefined ? {} : { "skein.name": name };
 }
 
@@ -369,7 +368,7 @@ function collectAddresses(value: string, previous: readonly string[] = []): read
   return [...previous, ...value.split(",").map((entry) => entry.trim())];
 }
 
-function toDispatcherConfig({ dispatcherHeartbeat: ms }: UpdateFlags | JoinFlags): object {
+function toDispatcherConfig({ dispatcherHeartbeat: ms }: SettingFlags): object {
   if (ms === 0)
     throw new CommandError("Cannot set --dispatcher-heartbeat to 0\nUse a period such as 5s.");
   return ms === undefined ? {} : { HeartbeatPeriod: ms * 1_000_000 };
