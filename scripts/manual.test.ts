@@ -33,6 +33,7 @@ describe("the manual", () => {
     "CONTRIBUTING.md",
     "examples/**/*.md",
     "docs/tutorial.md",
+    "docs/concepts.md",
     "docs/guides/**",
     "docs/operations/**",
     "docs/reference/swarm-differences.md",
@@ -81,6 +82,19 @@ describe("the manual", () => {
     const index = read("docs/README.md");
     const pages = findFiles("docs/**/*.md").map((path) => path.slice("docs/".length));
     expect(pages.filter((page) => !index.includes(`](${page})`))).to.deep.equal(["README.md"]);
+  });
+
+  it("lists every page in the site's navigation", () => {
+    const listed = read("mkdocs.yml").match(/[\w/-]+\.md$/gm);
+    const pages = findFiles("docs/**/*.md").map((path) => path.slice("docs/".length));
+    expect(listed).to.have.members(pages);
+  });
+
+  it("keeps the pages that released builds name in their help and examples", () => {
+    const released = ["docs/README.md", "docs/guides/database.md"];
+    const texts = [HELP_FOOTER, ...findFiles("examples/**").map(read)];
+    const named = texts.join("\n").match(/docs\/[\w/-]+\.md/g) ?? [];
+    expect([...released, ...named].filter((path) => !existsSync(path))).to.deep.equal([]);
   });
 
   it("lists each kind of problem once, under its severity", () => {

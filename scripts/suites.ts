@@ -4,7 +4,7 @@ import { RELEASES } from "../test/support/last-release.ts";
 
 export const TIERS = ["quick", "full", "long"] as const;
 export type Tier = (typeof TIERS)[number];
-export type Capability = "root" | "docker" | "namespaces" | "nftables" | "chromium";
+export type Capability = "root" | "docker" | "namespaces" | "nftables" | "chromium" | "mkdocs";
 
 export interface Suite {
   readonly name: string;
@@ -116,6 +116,8 @@ const ONLY_LONG = [
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
   "test/machines/expired-certificates.test.ts", // the file of that name in test/integration
   "test/machines/releases.test.ts", // test/released
+  "test/production/daily-work.test.ts", // test/production/production.test.ts
+  "test/production/vpn.test.ts", // test/production/boot.test.ts, and test/kernel/reach.test.ts
   "test/production/one-server.test.ts", // test/production/boot.test.ts, and test/released
   "test/released/backups.test.ts", // test/machines/disaster.test.ts
   "test/released/basic-auth.test.ts", // service-http-labels.test.ts, and ingress-labels.test.ts
@@ -370,6 +372,7 @@ const LONG: readonly Definition[] = [
     needs: ["chromium"],
     env: LONG_ENV,
   },
+  { name: "site", background: true, mocha: ["test/site/*.test.ts"], needs: ["mkdocs"] },
 ];
 
 const DEFINITIONS: Readonly<Record<Tier, readonly Definition[]>> = {

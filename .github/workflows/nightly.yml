@@ -41,8 +41,8 @@ jobs:
           sha256sum --check docker-compose-linux-x86_64.sha256
           install docker-compose-linux-x86_64 /usr/local/bin/docker-compose
         shell: bash
-      - name: Install micromamba, which fetches Traefik
-        if: matrix.job == 'real-programs'
+      - name: Install micromamba, which fetches Traefik, MkDocs and rclone
+        if: matrix.job == 'real-programs' || matrix.job == 'long'
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

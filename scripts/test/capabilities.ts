@@ -13,6 +13,7 @@ export function probeCapabilities(): Capabilities {
     ["docker", succeeds("docker", "--version") ? undefined : "no docker CLI on PATH"],
     ["nftables", succeeds("nft", "--version") ? undefined : "nftables is not installed"],
     ["chromium", succeeds("chromium", "--version") ? undefined : "chromium is not installed"],
+    ["mkdocs", succeeds("mkdocs", "--version") ? undefined : "mkdocs-material is not installed"],
     ["namespaces", hasNamespaces ? undefined : "network namespaces need root and ip"],
   ]);
 }

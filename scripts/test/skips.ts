@@ -31,6 +31,11 @@ const ALWAYS: readonly AllowedSkip[] = [
 
 const WITHOUT_MICROMAMBA: readonly AllowedSkip[] = [
   {
+    file: "test/site/site.test.ts",
+    title: "mkdocs",
+    reason: "there is no micromamba to install Material for MkDocs",
+  },
+  {
     file: "test/machines/disaster.test.ts",
     title: "a lost site",
     reason: "Debian 12's rclone has no S3 server, and there is no micromamba to install it",
