@@ -85,7 +85,7 @@ describe("the manual", () => {
   });
 
   it("lists every page in the site's navigation", () => {
-    const listed = read("mkdocs.yml").match(/[\w/-]+\.md$/gm);
+    const listed = read("mkdocs.yml").match(/(?<= )\w[\w/-]*\.md$/gm);
     const pages = findFiles("docs/**/*.md").map((path) => path.slice("docs/".length));
     expect(listed).to.have.members(pages);
   });
