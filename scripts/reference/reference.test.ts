@@ -38,7 +38,9 @@ describe("the reference pages", () => {
       const path = getCommandPath(command);
       const section = sections.find((text) => text.startsWith(`${path}\n`)) ?? "";
       if (section.includes("Short for")) continue;
-      const missing = command.options.filter(({ flags, long, helpGroupHeading }) => {
+      // Only the global options are hidden, and the page has them at its top.
+      const own = command.options.filter(({ hidden }) => !hidden);
+      const missing = own.filter(({ flags, long, helpGroupHeading }) => {
         const group = helpGroupHeading?.slice(0, -1).toLowerCase();
         const names = [`\`${flags}\``, `\`${long}\``, ...(group ? [group] : [])];
         return !names.some((name) => section.includes(name));
