@@ -21,7 +21,7 @@ const LONG_PAGES = ["troubleshooting", "security", "versions"].map(
   (name) => `docs/operations/${name}.md`,
 );
 
-/** `versions` has every release, oldest first. The last is the current one, which pages may name. */
+/** `versions` has every release, oldest first. Pages may name the last, which is current. */
 export function checkHistory(pages: Pages, versions: readonly string[]): readonly Finding[] {
   const past = new Set(versions.filter((version) => version !== versions.at(-1)));
   const findPast = (line: string): readonly string[] =>
