@@ -38,7 +38,7 @@ describe("a command line", function () {
     },
     {
       args: ["volume", "create", "data"],
-      reason: /'create'\nA task creates its volumes\.$/,
+      reason: /'create'\nTasks create their volumes\.$/,
     },
     {
       args: ["--cluster", "two", "secret", "ps"],

@@ -218,10 +218,10 @@ describe("a service with a local volume", function volumes() {
     ]);
     expect(asked).to.contain("To confirm, add --yes.");
 
-    const late = await create("worker-1", "late");
+    await create("worker-1", "late");
     const path = `/skein/v1/machines/self/prune?name=late&filters={"all":["1"]}`;
     const { body } = await cluster().request(`POST ${path}`, on("worker-1"));
-    expect(body, late.message).to.deep.include({ VolumesDeleted: ["late"] });
+    expect(body).to.deep.include({ VolumesDeleted: ["late"] });
     const other = await cluster().request("POST /skein/v1/machines/other/prune", on("worker-1"));
     expect(other.status).to.equal(503);
 

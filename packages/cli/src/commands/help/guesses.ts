@@ -42,7 +42,7 @@ export const GUESSES: Readonly<Record<string, string>> = {
   "system prune": "Run: skein image prune",
   "push|tag": "The cluster distributes images itself. Use skein build, or skein image load.",
   "save|startup|resurrect": "The cluster remembers its services. To start at boot: skein install",
-  "volume create": "A task creates its volumes.",
+  "volume create": "Tasks create their volumes.",
   "start (-i|--name|--watch)": "To start a program, use skein run.",
   "(run|service create) --image": "To run an image, use skein service create IMAGE.",
   "run --rm": "For a command that runs once, use --mode replicated-job.",

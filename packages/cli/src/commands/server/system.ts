@@ -14,7 +14,7 @@ export function addSystemCommands(program: SkeinCommand): void {
     .examples("skein system df")
     .run(showDiskUsage);
   system
-    .subcommand("dial-stdio", "Connect stdin and stdout to this machine's node")
+    .subcommand("dial-stdio", "Connect stdio to the local node")
     .examples("skein system dial-stdio")
     .run(dialStdio);
 }
