@@ -8,15 +8,15 @@ const INTRODUCTION = `# Command line reference
 
 \`skein --help\` shows the most used commands, \`skein help --all\` lists all, and
 \`skein COMMAND --help\` describes one.
-This page describes an option at the first command that has it.
+This page describes each option once, at the first command that has it.
 A duration is one or more numbers with a unit, as in \`500ms\`, \`1.5h\` or \`1h30m\`.
 The units are \`ns\`, \`us\`, \`ms\`, \`s\`, \`m\`, \`h\`, \`d\` and \`w\`.
 See also the [environment variables](environment.md) and [labels](labels.md).
 
 The exit code is 0 on success, 1 on failure, 2 for an invalid command line, 70 for a bug and 130
-after Ctrl-C. \`skein up\` exits with 0 after Ctrl-C if the cluster was ready,
-and \`skein exec\` with
-the code of its command. Results go to standard output, and progress and notices to standard error.
+after Ctrl-C. \`skein up\` exits with 0 after Ctrl-C if the cluster was ready.
+\`skein exec\` exits with the code of its command.
+Results go to standard output, and progress and notices to standard error.
 With \`--json\`, standard output has only JSON; \`skein logs\` prints one object per line.`;
 
 /** An argument that this many commands describe alike is described once, at the top. */

@@ -105,7 +105,7 @@ export const RELEASES: readonly Release[] = [
       "the paths beside a Compose file on a remote cluster",
       "a volume's `subpath`",
       "the tmpfs options `exec`, `uid` and `gid`",
-      "internal networks on the default plane",
+      "internal networks on the loopback plane",
       "waiting for open requests before the stop signal",
       "holding a stack's changes for a running job",
       "no `HOST` and `PORT` for Docker's images in a stack",
