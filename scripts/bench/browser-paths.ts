@@ -73,24 +73,40 @@ require("tls")
   })
   .listen(Number(port), "127.0.0.1");`;
 
+/** Starts a cluster with one manager, which has the task's image and the certificate. */
+export async function startWebCluster(
+  cluster: LocalCluster,
+  workers: number,
+  directory: string,
+  pemFile: string,
+): Promise<void> {
+  await cluster.up(1, workers);
+  const imageDirectory = join(directory, cluster.name);
+  mkdirSync(imageDirectory);
+  const { archive } = makeImage(imageDirectory, { name: "web:v1", programs: ["node"] });
+  await cluster.skein("image", "load", archive);
+  await cluster.skein("secret", "create", "site", pemFile);
+}
+
+/** `flags` are separated by spaces. Returns the published port. */
+export async function createWebService(cluster: LocalCluster, flags: string): Promise<number> {
+  const port = await findFreePort();
+  const options = `${flags} -p ${port}:3000 --label skein.tls=site --stop-signal SIGKILL`;
+  await cluster.skein(
+    ...["service", "create", ...options.split(" ")],
+    ...["web:v1", "node", "-e", TASK, "3000", "0.0.0.0"],
+  );
+  return port;
+}
+
 /** Runs the task on the first of two workers. Returns the path through each of them. */
 export async function startSkeinPaths(
   cluster: LocalCluster,
   directory: string,
   pemFile: string,
 ): Promise<readonly BrowserPath[]> {
-  await cluster.up(1, 2);
-  const imageDirectory = join(directory, cluster.name);
-  mkdirSync(imageDirectory);
-  const { archive } = makeImage(imageDirectory, { name: "web:v1", programs: ["node"] });
-  await cluster.skein("image", "load", archive);
-  await cluster.skein("secret", "create", "site", pemFile);
-  const port = await findFreePort();
-  const options = `--name web -p ${port}:3000 --label skein.tls=site --stop-signal SIGKILL`;
-  await cluster.skein(
-    ...["service", "create", ...options.split(" "), "--constraint", "node.hostname==worker-1"],
-    ...["web:v1", "node", "-e", TASK, "3000", "0.0.0.0"],
-  );
+  await startWebCluster(cluster, 2, directory, pemFile);
+  const port = await createWebService(cluster, "--name web --constraint node.hostname==worker-1");
   const workers = [cluster.node("worker-1"), cluster.node("worker-2")];
   const pids = workers.map((worker) => must(worker.pids.worker, "a worker's pid"));
   return workers.map(({ address }, at) => ({

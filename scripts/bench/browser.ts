@@ -10,7 +10,7 @@ import type { PeerProcess } from "./peer-process.ts";
 import { reportSamples } from "./report.ts";
 import { takeTurns } from "./turns.ts";
 
-const POST_BYTES = 500;
+export const POST_BYTES = 500;
 /** Runs before the first measured one. The JIT compiler needs about 15,000 requests of a kind. */
 const WARM_UP_RUNS = 4;
 

@@ -18,9 +18,11 @@ export async function runH2load(
   url: string,
   pids: readonly number[],
   bodyFile?: string,
+  connections = 8,
 ): Promise<H2loadSample> {
   const body = bodyFile === undefined ? [] : ["--data", bodyFile];
-  const args = ["--duration", `${SECONDS}`, "--clients=8", "--max-concurrent-streams=4", ...body];
+  const load = [`--clients=${connections}`, "--max-concurrent-streams=4"];
+  const args = ["--duration", `${SECONDS}`, ...load, ...body];
   const before = readCpuMicroseconds(...pids);
   const { stdout } = await promisify(execFile)("h2load", [...args, url], { timeout: TIMEOUT_MS });
   const spent = readCpuMicroseconds(...pids) - before;

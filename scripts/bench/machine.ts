@@ -11,7 +11,7 @@ import type { BridgedHosts } from "../../test/hosts/network.ts";
 import { ServerCgroups } from "../../test/support/server-cgroups.ts";
 import { BENCH_CGROUP } from "./isolation.ts";
 import { type PeerHost, PeerProcess } from "./peer-process.ts";
-import { readProc } from "./usage.ts";
+import { listChildren, readProc } from "./usage.ts";
 
 /** The shell stays as the namespace's first process, which has to reap orphans. */
 const INIT = `set -e
@@ -56,6 +56,12 @@ export class BenchMachine implements PeerHost {
     const init = Number.parseInt(readProc(`${pid}/task/${pid}/children`), 10);
     if (Number.isNaN(init)) this.#process?.kill();
     else killProcess(init, "SIGKILL");
+  }
+
+  /** The server and all that it has started, without the machine's own first process. */
+  listProcesses(): readonly number[] {
+    const below = (pid: number): number[] => listChildren(pid).flatMap((id) => [id, ...below(id)]);
+    return below(must(this.#process?.pid, "a server")).slice(1);
   }
 
   /** Call after `fail`. No socket or firewall rule remains. */

@@ -96,6 +96,21 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
     },
     run: async ({ rounds }) => (await import("./idle.ts")).benchIdle(rounds),
   },
+  footprint: {
+    measures: "Memory, idle CPU and disk of a manager with ten containers, beside Swarm",
+    argument: { counts: "rounds", full: 6, short: 3, max: 20 },
+    needs: ["root", "busybox", "crun"],
+    peers: SWARM_REQUIREMENTS,
+    page: {
+      title: "What a server needs",
+      method: `
+        A cluster of one manager runs ten busybox web servers, each with a port in host mode. A minute
+        later, every process on the machine but those ten is counted: for Swarm, dockerd, containerd,
+        the shims and the port proxies. Skein has a copy of Node.js to itself, so PSS includes all
+        of its pages. CPU time is measured in windows of 10 s. The disk excludes the programs.`,
+    },
+    run: async ({ rounds }) => (await import("./footprint.ts")).benchFootprint(rounds),
+  },
   volumes: {
     measures: "Pause, downtime of a move and memory for a PostgreSQL of 0.7 and 7 GB, beside 0.6.0",
     shortForm: "0.7 GB only",

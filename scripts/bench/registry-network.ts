@@ -17,6 +17,11 @@ connections to the plain process. It parses no head, forwards no header, and wri
 remote path, it passes each request over TLS to a second one, which gives each POST a new
 connection.`;
 
+const BALANCING_METHOD = `The requests and the task are those of a browser, above. Two services
+have a replica on each of three workers. One has \`skein.lb.policy=prefer-local\`, and the other the
+default. An h2load at each worker keeps 12 requests open, or 32, of which \`prefer-local\` sends a part
+to other nodes. The services take turns of one second.`;
+
 const INGRESS_METHOD = `wrk sends GET requests on 32 connections, or on one, and a task responds
 with five bytes. The paths take turns of one second, after a warm-up. Each proxy has one thread, and
 all processes share the machine. HTTP requests are logged: Skein writes a file, and HAProxy writes
@@ -36,6 +41,13 @@ export const NETWORK_BENCHMARKS: Benchmarks = {
     needs: ["crun", "haproxy", "caddy", "h2load"],
     page: { title: "Requests of a browser", method: BROWSER_METHOD },
     run: async ({ rounds }) => (await import("./browser.ts")).benchBrowser(rounds),
+  },
+  balancing: {
+    measures: "Three replicas on three nodes with the policy prefer-local, beside round robin",
+    argument: { counts: "rounds", full: 9, short: 7, max: 15 },
+    needs: ["crun", "h2load"],
+    page: { title: "Requests served where they enter", method: BALANCING_METHOD },
+    run: async ({ rounds }) => (await import("./balancing.ts")).benchBalancing(rounds),
   },
   ingress: {
     measures: "Published ports, beside HAProxy",

@@ -122,9 +122,12 @@ describe("a label that an older manager lacks", () => {
   useCluster(10);
 
   it("is refused, unless it is removed", async () => {
+    await accepted(cluster.deploy({}));
     const responses = [
       await updateSwarm({ Labels: { "skein.acme.renewal": "fixed" } }),
       await cluster.deploy({ "skein.http.response-header.A": "b" }),
+      await cluster.deploy({ "skein.lb.policy": "prefer-local" }),
+      await cluster.update({ "skein.lb.policy": "prefer-local" }),
     ];
     for (const { status, text } of responses) {
       expect(`${status} ${text}`).to.match(/^501 .*a manager runs an earlier release/s);
@@ -133,6 +136,10 @@ describe("a label that an older manager lacks", () => {
       updateSwarm({ Labels: { "skein.acme.self-check": "", "skein.acme.email": "a@b.example" } }),
     );
     expect(cluster.fake.store.view.cluster?.labels).to.not.have.property("skein.acme.self-check");
+  });
+
+  it("is accepted with a value that the manager has", async () => {
+    await accepted(cluster.deploy({ "skein.lb.policy": "least-connections" }));
   });
 });
 

@@ -23,6 +23,8 @@ export const ingressOptionsSchema = v.object({
   /** `auto`: HTTP when the client speaks first and it is HTTP/1. */
   protocol: v.picklist(INGRESS_PROTOCOLS),
   policy: v.picklist(BALANCING_POLICIES),
+  /** Overrides `policy`. It is no value of that field, which older nodes could then not decode. */
+  prefersLocal: v.exactOptional(v.literal(true)),
   /** A task that joins gets its full share only after this long; 0: at once. */
   slowStartMs: count,
   /** Name of the cookie that keeps a client with its task. */
@@ -79,9 +81,10 @@ export function parseIngressOptions(labels: Labels): Result<IngressOptions, stri
 }
 
 function readOptions(labels: Labels): IngressOptions {
+  const policy = readIngressLabel(labels, "skein.lb.policy");
   return {
     protocol: readIngressLabel(labels, "skein.protocol"),
-    policy: readIngressLabel(labels, "skein.lb.policy"),
+    ...(policy === "prefer-local" ? { policy: "round-robin", prefersLocal: true } : { policy }),
     slowStartMs: readIngressLabel(labels, "skein.lb.slow-start"),
     ...omitUndefined({ stickyCookie: labels["skein.http.sticky"] }),
     proxyProtocol: "skein.lb.proxy-protocol" in labels,

@@ -2,6 +2,7 @@
 import { hasFeature } from "@skein/common/model/features";
 import { type IngressOptions, parseIngressOptions } from "@skein/common/model/ingress-options";
 import { findIngressRow } from "@skein/common/model/labels/ingress";
+import { findRowFeature } from "@skein/common/model/labels/row";
 import type { ServiceSpec } from "@skein/common/model/service";
 import type { ClusterView } from "./view.ts";
 
@@ -10,8 +11,8 @@ export function readStoredIngressOptions(
   { cluster }: Pick<ClusterView, "cluster">,
   labels: ServiceSpec["labels"],
 ): IngressOptions | undefined {
-  const isUnknown = Object.keys(labels).some((name) => {
-    const feature = findIngressRow(name)?.needs;
+  const isUnknown = Object.entries(labels).some(([name, text]) => {
+    const feature = findRowFeature(findIngressRow(name), text);
     return feature !== undefined && !hasFeature(cluster, feature);
   });
   const options = parseIngressOptions(labels);

@@ -5,7 +5,13 @@ import type { ServiceRoute } from "@skein/common/model/routes";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
 import * as fc from "fast-check";
-import { Balancer, EJECT_MAX_MS, EJECT_MIN_MS, stickyCookieValue } from "./balancer.ts";
+import {
+  Balancer,
+  EJECT_MAX_MS,
+  EJECT_MIN_MS,
+  LOCAL_LEAD_MAX,
+  stickyCookieValue,
+} from "./balancer.ts";
 
 const NONE: ReadonlySet<TaskId> = new Set();
 const T0 = instant(1000);
@@ -155,17 +161,17 @@ describe("balancing policies", () => {
 
   it("gives to the task with the fewest connections, in turn among equals", () => {
     const balancer = balancing.policy("least-connections", three);
-    balancer.began(taskId("a"));
-    balancer.began(taskId("a"));
-    balancer.began(taskId("b"));
+    balancer.count(taskId("a"), false, 1);
+    balancer.count(taskId("a"), false, 1);
+    balancer.count(taskId("b"), false, 1);
     expect(pickMany(balancer, 1).join("")).to.equal("c");
-    balancer.began(taskId("c"));
+    balancer.count(taskId("c"), false, 1);
     expect(pickMany(balancer, 4).join("")).to.equal("bcbc");
   });
 
   it("picks the less loaded of two random tasks, so never the busiest", () => {
     const balancer = balancing.policy("power-of-two", three);
-    for (let i = 0; i < 9; i += 1) balancer.began(taskId("b"));
+    for (let i = 0; i < 9; i += 1) balancer.count(taskId("b"), false, 1);
     const taken = pickMany(balancer, 60);
     expect(taken).to.not.include("b");
     expect(new Set(taken).size).to.equal(2);
@@ -229,6 +235,66 @@ describe("balancing policies", () => {
     expect(share(0)).to.be.within(1, 40);
     expect(share(5000)).to.be.within(40, 95);
     expect(share(10_000)).to.equal(100);
+  });
+});
+
+describe("the policy prefer-local", () => {
+  const REQUEST = { request: { host: "a", path: "/" } };
+
+  /** A task's first letter is its node, and this node is `b`. */
+  function onNodeB(...tasks: readonly string[]): Balancer {
+    const web = route("web", tasks);
+    const backends = web.backends.map((each) => ({ ...each, nodeId: nodeId(each.taskId[0]) }));
+    const balancer = new Balancer("b");
+    balancer.replace(
+      [{ ...web, backends, ingress: { ...DEFAULT_INGRESS, prefersLocal: true } }],
+      T0,
+    );
+    return balancer;
+  }
+
+  /** Leaves each of them open. */
+  function open(balancer: Balancer, count: number, client: object = REQUEST): string[] {
+    return Array.from({ length: count }, () => {
+      const task = balancer.pick("8080/web", T0, NONE, client)?.backend.taskId;
+      balancer.count(task, client === REQUEST, 1);
+      return task;
+    });
+  }
+
+  it("uses the tasks of this node in turn", () => {
+    const taken = pickMany(onNodeB("a1", "b1", "b2", "c1"), 6);
+    expect(taken.toSorted().join(" ")).to.equal("b1 b1 b1 b2 b2 b2");
+  });
+
+  it("uses all tasks in turn if this node has none", () => {
+    expect(pickMany(onNodeB("a1", "c1"), 4).toSorted().join(" ")).to.equal("a1 a1 c1 c1");
+  });
+
+  for (const [name, client] of Object.entries({ requests: REQUEST, connections: {} })) {
+    it(`uses every replica once the local task is ahead by enough ${name}`, () => {
+      const balancer = onNodeB("a1", "b1", "c1");
+      expect(new Set(open(balancer, LOCAL_LEAD_MAX, client))).to.deep.equal(new Set(["b1"]));
+      open(balancer, 30, client);
+      const loads = ["a1", "b1", "c1"].map((task) => balancer.load(taskId(task)));
+      expect(loads).to.deep.equal([10, 10 + LOCAL_LEAD_MAX, 10]);
+    });
+  }
+
+  it("keeps requests local beside many WebSockets", () => {
+    const balancer = onNodeB("a1", "b1");
+    for (let i = 0; i < 100; i += 1) balancer.count(taskId("b1"), false, 1);
+    expect(open(balancer, 3)).to.deep.equal(["b1", "b1", "b1"]);
+  });
+
+  it("goes elsewhere while the local task fails, or if it was skipped", () => {
+    const balancer = onNodeB("a1", "b1", "c1");
+    const skipped = balancer.pick("8080/web", T0, new Set([taskId("b1")]));
+    expect(skipped?.backend.taskId).to.be.oneOf(["a1", "c1"]);
+    balancer.failed(taskId("b1"), T0);
+    expect(pickMany(balancer, 4).toSorted().join(" ")).to.equal("a1 a1 c1 c1");
+    balancer.succeeded(taskId("b1"));
+    expect(pickMany(balancer, 2)).to.deep.equal(["b1", "b1"]);
   });
 });
 

@@ -40,6 +40,11 @@ import { listRoutedPorts } from "./loopback-ports.ts";
 export const EJECT_MIN_MS = 250;
 /** Longest time that a failed backend is tried last, so that a recovered one is found soon. */
 export const EJECT_MAX_MS = 5000;
+/**
+ * With `prefer-local`, a task on another node counts as having this many more open requests. So a
+ * local task gets every request until it is this far ahead, and heavier traffic uses every replica.
+ */
+export const LOCAL_LEAD_MAX = 16;
 
 /** A backend with the port to reach it at. */
 export interface PickedBackend {
@@ -56,6 +61,8 @@ export interface ClientInfo {
   readonly source?: string;
   /** The request's Cookie headers. A sticky cookie among them identifies the client's task. */
   readonly cookies?: string;
+  /** The host and path of an HTTP request. Absent for a plain connection. */
+  readonly request?: RequestTarget;
 }
 
 export interface PortRoute {
@@ -92,11 +99,15 @@ export class Balancer {
   #udpPorts = new Map<number, readonly PortRoute[]>();
   readonly #health = new EndpointHealth();
   readonly #load = new Map<TaskId, number>();
+  /** The part of each task's load that is not HTTP requests. Requests thus need no counter. */
+  readonly #plain = new Map<TaskId, number>();
+  readonly #self: string;
   readonly #offset: number;
   #seed: number;
 
   /** `self` is this node's id. It sets where the round robin starts on this node (B5). */
   constructor(self = "") {
+    this.#self = self;
     this.#offset = [...self].reduce((sum, char) => sum + (char.codePointAt(0) ?? 0), 0);
     this.#seed = hashSource(self) | 1;
   }
@@ -193,15 +204,10 @@ export class Balancer {
     this.#health.nodeResponsive(node);
   }
 
-  /** Counts a new connection or request toward the task's load, until `ended` is called. */
-  began(task: TaskId): void {
-    this.#load.set(task, (this.#load.get(task) ?? 0) + 1);
-  }
-
-  ended(task: TaskId): void {
-    const load = (this.#load.get(task) ?? 0) - 1;
-    if (load > 0) this.#load.set(task, load);
-    else this.#load.delete(task);
+  /** Counts a connection or request that begins or ends toward the task's load. */
+  count(task: TaskId, isRequest: boolean, change: 1 | -1): void {
+    addLoad(this.#load, task, change);
+    if (!isRequest) addLoad(this.#plain, task, change);
   }
 
   loads(): ReadonlyMap<string, number> {
@@ -210,6 +216,11 @@ export class Balancer {
 
   load(task: TaskId): number {
     return this.#load.get(task) ?? 0;
+  }
+
+  /** The HTTP requests that this node has open with the task. */
+  openRequests(task: TaskId): number {
+    return this.load(task) - (this.#plain.get(task) ?? 0);
   }
 
   counts(now: Instant): { readonly ejected: number; readonly silentNodes: number } {
@@ -245,26 +256,23 @@ export class Balancer {
   #byPolicy(
     route: PortRoute,
     isEligible: (backend: RouteBackend) => boolean,
-    { source = "", cookies }: ClientInfo,
+    { source = "", cookies, request }: ClientInfo,
   ): number | undefined {
     const { backends, next } = route;
-    const { stickyCookie } = route.options;
+    const { stickyCookie, policy, prefersLocal } = route.options;
     if (stickyCookie !== undefined && cookies !== undefined) {
       const sticky = findCookie(cookies, stickyCookie);
       const index = backends.findIndex((backend) => stickyCookieValue(backend.taskId) === sticky);
       const known = backends[index];
       if (known !== undefined && isEligible(known)) return index;
     }
-    const load = (task: TaskId): number => this.load(task);
+    // Idle WebSockets are no reason to send a request to another node.
+    const load = ({ taskId, nodeId }: RouteBackend): number =>
+      (prefersLocal && request ? this.openRequests(taskId) : this.load(taskId)) +
+      (prefersLocal && nodeId !== this.#self ? LOCAL_LEAD_MAX : 0);
     const random = (bound: number): number => this.#random(bound);
-    return BALANCING_POLICIES[route.options.policy]({
-      backends,
-      next,
-      isEligible,
-      load,
-      random,
-      source,
-    });
+    const choose = prefersLocal ? leastConnections : BALANCING_POLICIES[policy];
+    return choose({ backends, next, isEligible, load, random, source });
   }
 
   /** True if so many backends are ejected that ejections are ignored (B4). */
@@ -298,6 +306,12 @@ export class Balancer {
     this.#seed ^= this.#seed << 5;
     return bound < 1 ? 0 : (this.#seed >>> 0) % bound;
   }
+}
+
+function addLoad(loads: Map<TaskId, number>, task: TaskId, change: number): void {
+  const load = (loads.get(task) ?? 0) + change;
+  if (load > 0) loads.set(task, load);
+  else loads.delete(task);
 }
 
 function hasRoutingRule({ options }: { readonly options: IngressOptions }): boolean {
@@ -484,7 +498,7 @@ interface BalancingInput {
   readonly next: number;
   readonly isEligible: (backend: RouteBackend) => boolean;
   /** Connections and requests that this node has open with the task. */
-  readonly load: (task: TaskId) => number;
+  readonly load: (backend: RouteBackend) => number;
   /** Returns an integer from 0 up to, but not including, `bound`. */
   readonly random: (bound: number) => number;
   /** The client's address, for a policy that keeps clients with their tasks. */
@@ -523,7 +537,7 @@ function leastConnections({
     const index = (next + step) % backends.length;
     const backend = backends[index];
     if (backend === undefined || !isEligible(backend)) continue;
-    const current = load(backend.taskId);
+    const current = load(backend);
     if (current >= least) continue;
     [best, least] = [index, current];
   }
@@ -531,27 +545,12 @@ function leastConnections({
 }
 
 /** Picks the less loaded of two random backends (Mitzenmacher), which is nearly optimal. */
-function powerOfTwo(input: BalancingInput): number | undefined {
-  const { backends, isEligible, load, random } = input;
-  const open: number[] = [];
-  backends.forEach((backend, index) => {
-    if (isEligible(backend)) open.push(index);
-  });
+function powerOfTwo({ backends, isEligible, load, random }: BalancingInput): number | undefined {
+  const open = backends.filter(isEligible);
   const pick = random(open.length);
-  const other = (pick + 1 + random(Math.max(open.length - 1, 1))) % Math.max(open.length, 1);
   const first = open[pick];
-  const second = open[other];
-  if (first === undefined || second === undefined) return first;
-  return loadAt(backends, second, load) < loadAt(backends, first, load) ? second : first;
-}
-
-function loadAt(
-  backends: readonly RouteBackend[],
-  index: number,
-  load: BalancingInput["load"],
-): number {
-  const backend = backends[index];
-  return backend === undefined ? 0 : load(backend.taskId);
+  const second = open[(pick + 1 + random(Math.max(open.length - 1, 1))) % open.length];
+  return first && second && backends.indexOf(load(second) < load(first) ? second : first);
 }
 
 /**

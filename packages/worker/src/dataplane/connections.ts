@@ -22,7 +22,6 @@
  * C7. A request of which no byte reached its task (`unsent`) starts again, and that is no retry.
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
-import type { RequestTarget } from "@skein/common/model/request-rules";
 import type { RouteBackend, Transport } from "@skein/common/model/routes";
 import { addDelaySample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
@@ -105,8 +104,6 @@ export interface ClientRequest extends ClientInfo {
   readonly publishedPort: number;
   /** Absent: TCP. */
   readonly transport?: Transport;
-  /** The host and path of an HTTP request. Absent for a plain connection. */
-  readonly request?: RequestTarget;
   /** The client can send the task no header that the ingress has not checked. */
   readonly isChecked?: boolean;
 }
@@ -132,8 +129,6 @@ export class ProxyConnections {
   readonly #budget = new RetryBudget();
   readonly #pending = new IdMap<PendingConnection>();
   readonly #active = new IdMap<Active>();
-  /** The part of each task's load that is not HTTP requests. Requests thus need no counter. */
-  readonly #plain = new Map<TaskId, number>();
   readonly #usage: RouteUsageTable;
   /** By connection id: when to try the next backend in parallel. */
   readonly #races = new DeadlineQueue<number>(CONNECT_HEDGE_DELAY_MS, new IdMap());
@@ -186,8 +181,7 @@ export class ProxyConnections {
     recordConnectTime(now, usage, pending);
     const isRequest = client.request !== undefined;
     this.#active.set(id, { route, client, task, attempt, retries, isRequest });
-    if (!isRequest) this.#countPlain(task, 1);
-    this.#balancer.began(task);
+    this.#balancer.count(task, isRequest, 1);
     return losers.length === 0
       ? [{ kind: "pipe", id, attempt }]
       : [...losers, { kind: "pipe", id, attempt }];
@@ -216,13 +210,9 @@ export class ProxyConnections {
     const active = this.#active.get(id);
     if (active?.isRequest !== true) return [];
     active.isRequest = false;
-    this.#countPlain(active.task, 1);
+    this.#balancer.count(active.task, true, -1);
+    this.#balancer.count(active.task, false, 1);
     return [];
-  }
-
-  /** The HTTP requests that this node has open with the task. */
-  openRequests(task: TaskId): number {
-    return this.#balancer.load(task) - (this.#plain.get(task) ?? 0);
   }
 
   /** The client disconnected, or its request is complete. */
@@ -479,17 +469,10 @@ export class ProxyConnections {
     const active = this.#active.get(id);
     if (active === undefined) return undefined;
     this.#active.delete(id);
-    this.#balancer.ended(active.task);
-    if (!active.isRequest) this.#countPlain(active.task, -1);
+    this.#balancer.count(active.task, active.isRequest, -1);
     this.#usage.get(active.route).active -= 1;
     this.#usage.forgetUnused(active.route);
     return active;
-  }
-
-  #countPlain(task: TaskId, change: 1 | -1): void {
-    const count = (this.#plain.get(task) ?? 0) + change;
-    if (count > 0) this.#plain.set(task, count);
-    else this.#plain.delete(task);
   }
 
   #count(key: RouteKey, meter: ServiceCounter): void {

@@ -243,7 +243,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
 
   /** The HTTP requests that entered at this node and are open with the task. */
   openRequests(taskId: TaskId): number {
-    return this.#connections.openRequests(taskId);
+    return this.#balancer.openRequests(taskId);
   }
 
   /** Whether a task of this node may get another request on an open stream. */

@@ -35,7 +35,12 @@ export const INGRESS_LABELS = {
     secrets: "certificate",
     protects: "TLS",
   },
-  "skein.lb.policy": { on: "service", parse: oneOf(...BALANCING_POLICIES), default: "round-robin" },
+  "skein.lb.policy": {
+    on: "service",
+    parse: oneOf(...BALANCING_POLICIES, "prefer-local"),
+    default: "round-robin",
+    valueNeeds: new Map([["prefer-local", "preferLocal"]] as const),
+  },
   "skein.lb.slow-start": { on: "service", ...INGRESS_DURATION, default: "0s" },
   "skein.lb.proxy-protocol": { on: "service", parse: oneOf("v2") },
   "skein.http.host": {

@@ -3,6 +3,7 @@
 import type { Feature } from "../features.ts";
 import {
   findRowError,
+  findRowFeature,
   type LabelPlace,
   type LabelRow,
   type Labels,
@@ -73,6 +74,7 @@ export function listLabelFeatures(
 ): readonly { readonly name: string; readonly feature: Feature }[] {
   return Object.entries(labels).flatMap(([name, text]) => {
     const row = findLabelRow(name);
-    return row?.on === place && row.needs && text !== row.off ? { name, feature: row.needs } : [];
+    const feature = findRowFeature(row, text);
+    return row?.on === place && feature && text !== row.off ? { name, feature } : [];
   });
 }

@@ -28,6 +28,8 @@ export interface LabelRow {
   readonly off?: string;
   /** The label is refused until every manager has this feature. */
   readonly needs?: Feature;
+  /** Like `needs`, for values that were added after the label. */
+  readonly valueNeeds?: ReadonlyMap<string, Feature>;
   /** The label is accepted earlier, but has no effect until every manager has this feature. */
   readonly awaits?: Feature;
   /** An invalid value gets a warning instead of an error, because releases have accepted it. */
@@ -67,6 +69,11 @@ export function parseRowValue<Row extends LabelRow>(
 /** The cast is safe, because every default is valid. */
 export function readRowValue<Row extends LabelRow>(row: Row, text?: string): ValueOrDefault<Row> {
   return (parseRowValue(row, text) ?? parseRowValue(row, row.default)) as ValueOrDefault<Row>;
+}
+
+/** The feature that every manager must have before the label can have this value. */
+export function findRowFeature(row: LabelRow | undefined, text: string): Feature | undefined {
+  return row?.needs ?? row?.valueNeeds?.get(text);
 }
 
 /** Why the label's stored value is invalid, if it is. */

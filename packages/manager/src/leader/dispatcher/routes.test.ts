@@ -1,6 +1,8 @@
 import { FEATURES } from "@skein/common/model/features";
+import { ingressOptionsSchema } from "@skein/common/model/ingress-options";
 import { serviceRouteSchema } from "@skein/common/model/routes";
 import { expect } from "chai";
+import * as v from "valibot";
 import * as v from "valibot";
 import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
 import { listRoutes } from "./routes.ts";
@@ -74,6 +76,15 @@ describe("options in a route", () => {
     expect(listRoutes(cluster.view)[0]).to.not.have.property("ingress");
     cluster.change("web", { labels: { [LABEL]: "private" } });
     expect(listRoutes(cluster.view)[0]?.ingress).to.include({ usesProxyAddress: true });
+  });
+
+  it("give prefer-local in a form that older nodes read as round robin", () => {
+    const options = getOptions({ "skein.lb.policy": "prefer-local" });
+    expect(options).to.include({ policy: "round-robin", prefersLocal: true });
+    // The leader signs the JSON text, which a node makes again from the decoded options.
+    expect(JSON.stringify(v.parse(ingressOptionsSchema, options))).to.equal(
+      JSON.stringify(options),
+    );
   });
 
   it("survive an invalid timeout, which an older manager accepts", () => {

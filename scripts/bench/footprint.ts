@@ -1,0 +1,119 @@
+/** What one manager with ten containers takes from its server, beside Swarm. */
+import { execFileSync } from "node:child_process";
+import { copyFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { listAt, textAt } from "@skein/cli/api/json-path";
+import { must } from "@skein/common/assert";
+import { PROBE_IMAGE, writeProbeImage } from "../../test/differential/probe-image.ts";
+import { BridgedHosts } from "../../test/hosts/network.ts";
+import { pause, until } from "../../test/support/wait.ts";
+import { SKEIN_ENGINE, SWARM_ENGINE } from "./engines.ts";
+import { BenchMachine } from "./machine.ts";
+import { type Engine, Orchestrator } from "./orchestrator.ts";
+import { reportSamples } from "./report.ts";
+import { listMissingRequirements, SWARM_REQUIREMENTS } from "./requirements.ts";
+import { takeSamples } from "./turns.ts";
+import { measureCpuPercent, pssMegabytes, readProc } from "./usage.ts";
+
+const CONTAINERS = 10;
+const APP = "httpd";
+/** New processes compile and collect garbage for a while. */
+const SETTLE_MS = 60_000;
+const WINDOW_MS = 10_000;
+const WAIT_MS_MAX = 90_000;
+const UNITS = { memory: "MB", cpu: "% of a core", disk: "MB" } as const;
+const CASES = {
+  memory: "memory (PSS) of a manager with ten containers",
+  cpu: "CPU when idle",
+  disk: "state on disk",
+} as const;
+
+type Footprint = Readonly<Record<keyof typeof CASES, number>>;
+
+export async function benchFootprint(rounds: number): Promise<void> {
+  const hasSwarm = listMissingRequirements(SWARM_REQUIREMENTS).length === 0;
+  const engines = [withOwnNode(SKEIN_ENGINE), ...(hasSwarm ? [SWARM_ENGINE] : [])];
+  const hosts = new BridgedHosts(engines.length);
+  const machines = engines.map((_, at) => new BenchMachine(hosts, at + 1));
+  try {
+    await hosts.make();
+    const archive = join(tmpdir(), "image.tar");
+    await writeProbeImage(archive);
+    for (const [at, engine] of engines.entries()) {
+      await startContainers(engine, must(machines[at], "a machine"), archive);
+    }
+    await pause(SETTLE_MS);
+    const samples = await takeSamples(rounds, () => Promise.all(machines.map(measureFootprint)));
+    for (const key of ["memory", "cpu", "disk"] as const) {
+      const valuesOf = (at: number): number[] => samples.flatMap((both) => both[at]?.[key] ?? []);
+      reportSamples(
+        { bench: "footprint", case: CASES[key], unit: UNITS[key], better: "lower" },
+        valuesOf(0),
+        hasSwarm ? { name: SWARM_ENGINE.name, values: valuesOf(1) } : undefined,
+      );
+    }
+    for (const machine of machines) printMemory(machine);
+  } finally {
+    await Promise.all(machines.map((machine) => machine.remove()));
+    await hosts.remove();
+  }
+}
+
+/** PSS would charge a part of the shared pages of Node.js to the benchmark's own processes. */
+function withOwnNode(engine: Engine): Engine {
+  const node = join(tmpdir(), basename(process.execPath));
+  copyFileSync(process.execPath, node);
+  return { ...engine, command: (...args) => engine.command(...args).with(0, node) };
+}
+
+async function startContainers(
+  engine: Engine,
+  machine: BenchMachine,
+  archive: string,
+): Promise<void> {
+  const system = new Orchestrator(engine, [machine]);
+  await system.start();
+  const socket = must(system.targets[0], "a manager");
+  const Image = await engine.loadImage({ archive, name: PROBE_IMAGE }, socket, [socket]);
+  for (let at = 0; at < CONTAINERS; at += 1) {
+    await system.call("POST /services/create", {
+      Name: `web-${at}`,
+      TaskTemplate: { ContainerSpec: { Image, Args: [APP, "-f", "-p", "3000", "-h", "/etc"] } },
+      // Swarm's routing mesh needs IPVS, which not every kernel has.
+      EndpointSpec: {
+        Ports: [{ PublishMode: "host", PublishedPort: 3000 + at, TargetPort: 3000 }],
+      },
+    });
+  }
+  await until(WAIT_MS_MAX, `${engine.name} runs all tasks`, async () => {
+    const states = listAt(await system.call("GET /tasks")).map((task) =>
+      textAt(task, "Status", "State"),
+    );
+    return states.filter((state) => state === "running").length === CONTAINERS;
+  });
+}
+
+async function measureFootprint(machine: BenchMachine): Promise<Footprint> {
+  const pids = listDaemons(machine);
+  const cpu = await measureCpuPercent(pids, WINDOW_MS);
+  const memory = pids.map(pssMegabytes).reduce((sum, size) => sum + size, 0);
+  const disk = Number.parseInt(execFileSync("du", ["-skx", machine.directory]).toString(), 10);
+  return { memory, cpu, disk: disk / 1024 };
+}
+
+function printMemory(machine: BenchMachine): void {
+  const sizes = new Map<string, number>();
+  for (const pid of listDaemons(machine)) {
+    const [program = "", ...args] = readProc(`${pid}/cmdline`).split("\0");
+    const name = basename(args.find((arg) => arg.endsWith(".mjs")) ?? program);
+    sizes.set(name, (sizes.get(name) ?? 0) + pssMegabytes(pid));
+  }
+  console.error([...sizes].map(([name, size]) => `${name}: ${size.toFixed(1)} MB`).join(", "));
+}
+
+/** Leaves out the apps, and zombies, which have no command line. */
+function listDaemons(machine: BenchMachine): readonly number[] {
+  const isDaemon = (line: string): boolean => line !== "" && !line.startsWith(APP);
+  return machine.listProcesses().filter((pid) => isDaemon(readProc(`${pid}/cmdline`)));
+}
