@@ -18,8 +18,8 @@ import { measureCpuPercent, pssMegabytes, readProc } from "./usage.ts";
 
 const CONTAINERS = 10;
 const APP = "httpd";
-/** New processes compile and collect garbage for a while. */
-const SETTLE_MS = 60_000;
+/** An idle Go program collects its garbage every two minutes. */
+const SETTLE_MS = 130_000;
 const WINDOW_MS = 10_000;
 const WAIT_MS_MAX = 90_000;
 const UNITS = { memory: "MB", cpu: "% of a core", disk: "MB" } as const;

@@ -104,7 +104,7 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
     page: {
       title: "What a server needs",
       method: `
-        A cluster of one manager runs ten busybox web servers, each with a port in host mode. A minute
+        A cluster of one manager runs ten busybox web servers, each with a port in host mode. 130 s
         later, every process on the machine but those ten is counted: for Swarm, dockerd, containerd,
         the shims and the port proxies. Skein has a copy of Node.js to itself, so PSS includes all
         of its pages. CPU time is measured in windows of 10 s. The disk excludes the programs.`,
@@ -112,11 +112,19 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
     run: async ({ rounds }) => (await import("./footprint.ts")).benchFootprint(rounds),
   },
   volumes: {
-    measures: "Pause, downtime of a move and memory for a PostgreSQL of 0.7 and 7 GB, beside 0.6.0",
+    measures: "Pause, downtime of a move and memory for a PostgreSQL of 0.7 and 7 GB",
     shortForm: "0.7 GB only",
-    purpose: "Backs the [limits of volumes](volumes.md#snapshots)",
     argument: { counts: "moves", full: 3, short: 1, max: 10 },
     needs: ["root"],
+    page: {
+      title: "Volumes",
+      options: { rounds: 1, short: false },
+      method: `
+        PostgreSQL runs in a container on a local cluster. Half of its directory is the write-ahead
+        log, and the files are cached. A client commits one update at a time, with 40 ms between
+        them. A checkpoint writes to the whole table. The move goes to the standby, and its downtime
+        is the longest gap between two commits. \`max-pause\` is raised to 60 s.`,
+    },
     run: async (options) => (await import("./volumes.ts")).benchVolumes(options),
   },
   soak: {

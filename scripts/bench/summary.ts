@@ -20,10 +20,13 @@ export const SUMMARY_ROWS: readonly SummaryRow[] = Object.entries({
     "HTTP/2 POST, local": "HTTP/2 POST, task on the same node",
     "HTTP/2 POST, remote": "HTTP/2 POST, task on another node",
   },
+  balancing: {
+    "HTTP/2 GET of 10 kB, 12 open at each node": "HTTP/2 GET of 10 kB, `prefer-local`",
+    "HTTP/2 POST, 12 open at each node": "HTTP/2 POST, `prefer-local`",
+  },
   writes: { "64 connections": "Replicated writes from 64 connections" },
-  idle: {
-    "memory of a manager (PSS), the largest of 3": "Memory of the largest idle manager",
-    "memory of a worker (PSS), the largest of 6": "Memory of the largest idle worker",
+  footprint: {
+    "memory (PSS) of a manager with ten containers": "Memory of a manager with ten containers",
   },
   scale: {
     "leader killed, until all nodes have reconnected":

@@ -1,4 +1,4 @@
-/** Measures snapshots and moves of a running PostgreSQL, beside the move of 0.6.0. */
+/** Measures snapshots and moves of a running PostgreSQL. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -11,7 +11,6 @@ import {
   writePostgresFiles,
 } from "../../test/production/materials.ts";
 import { findFreePort } from "../../test/support/free-port.ts";
-import { buildRelease, LAST_WITHOUT_SNAPSHOTS } from "../../test/support/last-release.ts";
 import type { LocalCluster } from "../../test/support/local-cluster.ts";
 import { until } from "../../test/support/wait.ts";
 import type { BenchOptions } from "./benchmark.ts";
@@ -33,36 +32,27 @@ const count = createCountReporter("volumes");
 interface Setup {
   readonly cluster: LocalCluster;
   readonly client: DatabaseClient;
-  /** The `skein` of 0.6.0. */
-  readonly oldCommand: string;
 }
 
 export async function benchVolumes({ rounds, short }: BenchOptions): Promise<void> {
   const problem = checkBuildSupport() ?? (HAS_POSTGRES ? undefined : "postgresql");
   if (problem !== undefined) throw new Error(`Cannot measure volumes: install ${problem}`);
-  const old = buildRelease(LAST_WITHOUT_SNAPSHOTS);
-  try {
-    const oldCommand = join(old.root, "packages/cli/bin/skein");
-    await measureSize(SCALE, rounds, oldCommand);
-    if (!short) await measureSize(SCALE * 10, 1, oldCommand);
-  } finally {
-    old.remove();
-  }
+  await measureSize(SCALE, rounds);
+  if (!short) await measureSize(SCALE * 10, 1);
 }
 
-async function measureSize(scale: number, rounds: number, oldCommand: string): Promise<void> {
+async function measureSize(scale: number, rounds: number): Promise<void> {
   const bench = new BuildBench();
   try {
     await bench.up(2);
     const client = await startDatabase(bench, scale);
-    const setup = { cluster: bench.cluster, client, oldCommand };
+    const setup = { cluster: bench.cluster, client };
     const du = await run("du", ["-sm", join(bench.cluster.stateDir, "worker-1/volumes/data")]);
     const size = `${Number.parseInt(du.stdout, 10)} MiB`;
-    const before = await takeSamples(rounds, () => timeOldMove(setup));
     const memory = watchMemory(bench.cluster);
     await measureSnapshots(setup, size, rounds * SNAPSHOTS_PER_ROUND);
     const times = await takeSamples(rounds, () => timeMove(setup));
-    reportTimes("volumes", `${size}: downtime of a move`, times, { name: "0.6.0", times: before });
+    reportTimes("volumes", `${size}: downtime of a move`, times);
     for (const [name, megabytes] of memory.end()) count(`${size}: ${name}`, "MiB", megabytes);
     count(`${size}: acknowledged commits that were lost`, "commits", await client.countLost());
   } finally {
@@ -109,18 +99,6 @@ async function startDatabase(bench: BuildBench, scale: number): Promise<Database
 async function findOtherWorker(cluster: LocalCluster): Promise<string> {
   const [task] = await cluster.running("db");
   return textAt(task, "NodeID") === cluster.node("worker-1").id ? "worker-2" : "worker-1";
-}
-
-/** 0.6.0 moves only an unused volume, and the files pass through its command line. */
-async function timeOldMove({ cluster, client, oldCommand }: Setup): Promise<number> {
-  const to = await findOtherWorker(cluster);
-  return client.measureLongestWait(CHANGES_MS, async () => {
-    await cluster.skein("scale", "db=0");
-    await until(WAIT_MS, "it has stopped", async () => (await cluster.tasks("db")).length === 0);
-    const options = ["--state-dir", cluster.stateDir, "--cluster", cluster.name];
-    await run(oldCommand, [...options, "volume", "move", "data", to]);
-    await cluster.skein("scale", "db=1");
-  });
 }
 
 /** The target has the standby, and no retired copy. */

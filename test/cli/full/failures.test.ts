@@ -144,6 +144,14 @@ describe("a cluster of three managers that loses nodes", function () {
     await done("service", "rm", "demo");
   });
 
+  it("refuses the demo if the user has a service of its name", async () => {
+    await done("service", "create", "--name", "demo", "--replicas", "0", "host", "sleep", "9");
+    const { code, err } = await skein("demo");
+    expect(code).to.equal(1);
+    expect(err).to.include("you have a service named demo");
+    await done("service", "rm", "demo");
+  });
+
   describe("a smaller one that is stopped and started", () => {
     before(async () => {
       await done("down");

@@ -16,7 +16,11 @@ export function getArrivalsFile({ home }: Site): string {
   return join(home, "arrivals");
 }
 
-export async function writeDrillApp(site: Site, version: number): Promise<void> {
+export async function writeDrillApp(
+  site: Site,
+  version: number,
+  isOnLastRelease: boolean,
+): Promise<void> {
   writeApp(site.app, version, MIGRATION);
   appendFileSync(getArrivalsFile(site), "");
   const web = {
@@ -31,7 +35,8 @@ export async function writeDrillApp(site: Site, version: number): Promise<void> 
       `placement: { constraints: [node.hostname == server-${DATABASE_AT}] }`,
     );
   writeFiles(site.app, {
-    "compose.yml": compose,
+    // The last release lacks the guide's policy.
+    "compose.yml": isOnLastRelease ? compose.replace("prefer-local", "round-robin") : compose,
     serve: "#!/bin/sh\nexec node app.cjs\n",
   });
   writeOverride(site.app, { services: { web } });

@@ -244,7 +244,10 @@ describe("the policy prefer-local", () => {
   /** A task's first letter is its node, and this node is `b`. */
   function onNodeB(...tasks: readonly string[]): Balancer {
     const web = route("web", tasks);
-    const backends = web.backends.map((each) => ({ ...each, nodeId: nodeId(each.taskId[0]) }));
+    const backends = web.backends.map((each) => ({
+      ...each,
+      nodeId: nodeId(each.taskId.charAt(0)),
+    }));
     const balancer = new Balancer("b");
     balancer.replace(
       [{ ...web, backends, ingress: { ...DEFAULT_INGRESS, prefersLocal: true } }],
@@ -256,7 +259,7 @@ describe("the policy prefer-local", () => {
   /** Leaves each of them open. */
   function open(balancer: Balancer, count: number, client: object = REQUEST): string[] {
     return Array.from({ length: count }, () => {
-      const task = balancer.pick("8080/web", T0, NONE, client)?.backend.taskId;
+      const task = taskId(`${balancer.pick("8080/web", T0, NONE, client)?.backend.taskId}`);
       balancer.count(task, client === REQUEST, 1);
       return task;
     });

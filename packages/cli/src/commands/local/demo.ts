@@ -80,6 +80,7 @@ async function demo(flags: DemoFlags): Promise<void> {
   checkSize(it);
   await startAll(it);
   await checkMajority(it);
+  await removePrevious(it.api);
   let load: LoadTest | undefined;
   try {
     step(1, `${REPLICAS} replicas of examples/hello on port ${it.port} of every node`);
@@ -154,7 +155,6 @@ async function startAll({ api, stateDir }: Demo): Promise<void> {
 async function deploy({ api, stateDir, port: published }: Demo): Promise<void> {
   const script = fileURLToPath(new URL("../../../examples/hello/server.js", import.meta.url));
   if (!existsSync(script)) throw new CommandError(`Cannot ${WHAT}: ${script} is missing`);
-  await removePrevious(api);
   const body = createServiceSpec("host", [process.execPath, script], SERVICE);
   body["Mode"] = { Replicated: { Replicas: REPLICAS } };
   const container = ensureObjectAt(body, "TaskTemplate", "ContainerSpec");
@@ -179,6 +179,12 @@ async function removePrevious(api: ApiClient): Promise<void> {
   const path = `/services/${SERVICE}`;
   const previous = await tryCallRoute(api, "GET /services/{id}", { id: SERVICE });
   if (!previous.ok) return;
+  if (!previous.value.Spec.TaskTemplate?.ContainerSpec?.Dir?.endsWith("/examples/hello")) {
+    throw new CommandError(
+      `Cannot ${WHAT}: you have a service named ${SERVICE}, which the demo would replace\n` +
+        "Run: skein up --cluster demo --detach && skein demo --cluster demo",
+    );
+  }
   await callApi(api, { method: "DELETE", path }, WHAT);
   const id = previous.value.ID;
   await waitUntil("the previous demo's tasks to stop", async () => {

@@ -3,7 +3,6 @@ import { ingressOptionsSchema } from "@skein/common/model/ingress-options";
 import { serviceRouteSchema } from "@skein/common/model/routes";
 import { expect } from "chai";
 import * as v from "valibot";
-import * as v from "valibot";
 import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
 import { listRoutes } from "./routes.ts";
 
