@@ -141,4 +141,11 @@ describe("the API client", () => {
     const message = "rpc error: code = NotFound desc = node x not found";
     expect(simplifyErrorMessage({ status: 404, message })).to.equal("node x not found");
   });
+
+  it("sends no user to docker for what skein does", () => {
+    const message = 'Use "docker swarm init" or "docker swarm join" to connect this node';
+    expect(simplifyErrorMessage({ status: 503, message })).to.equal(
+      'Use "skein swarm init" or "skein swarm join" to connect this node',
+    );
+  });
 });

@@ -369,11 +369,13 @@ function parse(body: string): unknown {
   }
 }
 
-/** Strips the prefix that Docker's managers put before an error's reason. */
+/** Strips the prefix that Docker's managers put before a reason, and names `skein` in remedies. */
 export function simplifyErrorMessage(error: ApiCallError): string {
   return hasMessageCode(error, "no-leader")
     ? "there is no leader because too few managers are reachable"
-    : error.message.replace(/^rpc error: code = \w+ desc = /, "");
+    : error.message
+        .replace(/^rpc error: code = \w+ desc = /, "")
+        .replaceAll('"docker swarm ', '"skein swarm ');
 }
 
 /** The error of a response that has an error status and this body. */
