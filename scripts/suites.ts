@@ -27,8 +27,6 @@ export interface Suite {
   readonly oneProcess?: true;
   /** Uses no network. Outside the quick tier it runs at a low priority. */
   readonly background?: true;
-  /** Needs most of a small machine's CPU. Only one background job runs beside it. */
-  readonly exclusive?: true;
   /** Uses real processes and real time, so a file that only timed out is retried once. */
   readonly realProcesses?: true;
   /** The command line chose only some files of its one process. */
@@ -240,7 +238,6 @@ const FULL: readonly Definition[] = [
   {
     name: "upgrades",
     ...REAL,
-    exclusive: true,
     mocha: ["test/released/*.test.ts"],
     except: ONLY_LONG,
   },
@@ -309,7 +306,6 @@ const LONG: readonly Definition[] = [
   {
     name: "older upgrades",
     ...REAL,
-    exclusive: true,
     mocha: ["test/released/mixed-cluster.test.ts"],
     parts: RELEASES.slice(0, -1).map(({ commit }) => `from ${commit.slice(0, 7)}`),
     env: LONG_ENV,

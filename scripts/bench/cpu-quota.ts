@@ -16,9 +16,11 @@ const PERIOD_US = 100_000;
 
 export class CpuQuota {
   readonly #isV1 = existsSync(join(V1, "cpu.cfs_quota_us"));
-  readonly #directory = join(this.#isV1 ? V1 : V2, BENCH_CGROUP);
+  readonly #directory: string;
 
-  constructor() {
+  /** `suffix` tells the groups of one benchmark apart. */
+  constructor(suffix = "") {
+    this.#directory = join(this.#isV1 ? V1 : V2, `${BENCH_CGROUP}${suffix}`);
     try {
       mkdirSync(this.#directory);
       // In v2, a group whose children have controllers cannot hold processes itself.

@@ -147,4 +147,12 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
     needs: ["root"],
     run: async (options) => (await import("./overload.ts")).benchOverload(options),
   },
+  starved: {
+    measures: "Failed requests and the time to link again when a worker restarts, on slow nodes",
+    shortForm: "a shorter wait for the links",
+    purpose: "Guards that a node with a tenth of a core gets slower, and does not collapse",
+    argument: { counts: "percent of a core per node", full: 10, short: 10 },
+    needs: ["root"],
+    run: async (options) => (await import("./starved.ts")).benchStarved(options),
+  },
 };

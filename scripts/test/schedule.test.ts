@@ -60,19 +60,6 @@ describe("the schedule of test jobs", () => {
       expect(ran).to.have.members(all);
     }
   });
-
-  it("runs an exclusive job once, beside one background job at most", async () => {
-    const exclusive: Job = { ...job("x"), suite: { name: "x", tier: "full", exclusive: true } };
-    const all = [job("a"), exclusive, job("b"), background("C"), background("D")];
-    const events: string[] = [];
-    await runInLanes(all, { lanes: 3, networkLanes: 1 }, async ({ name }) => {
-      events.push(name);
-      await setImmediate();
-      if (name === "x") events.push("x ended");
-    });
-    expect(events.slice(0, 3)).to.deep.equal(["x", "C", "x ended"]);
-    expect(events.slice(3)).to.have.members(["a", "b", "D"]);
-  });
 });
 
 describe("the test runner's arguments", () => {

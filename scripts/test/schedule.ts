@@ -37,23 +37,15 @@ export function selectShard(
   });
 }
 
-/**
- * Runs the exclusive jobs one by one, then the others in their order. A lane takes background jobs
- * once it has no others left.
- */
+/** Runs the jobs in their order. A lane takes background jobs once it has no others left. */
 export async function runInLanes(
   jobs: readonly Job[],
   { lanes, networkLanes }: Lanes,
   run: (job: Job) => Promise<void>,
 ): Promise<void> {
-  const network = jobs.filter(({ suite }) => !suite.background && !suite.exclusive);
+  const network = jobs.filter(({ suite }) => !suite.background);
   const background = jobs.filter(({ suite }) => suite.background);
-  async function runExclusive(): Promise<void> {
-    for (const job of jobs.filter(({ suite }) => suite.exclusive)) await run(job);
-  }
-  const exclusive = runExclusive();
   async function drain(_: unknown, lane: number): Promise<void> {
-    if (lane < lanes) await exclusive;
     const next = () => (lane < networkLanes ? network.shift() : undefined) ?? background.shift();
     for (let job = next(); job !== undefined; job = next()) await run(job);
   }

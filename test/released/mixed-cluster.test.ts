@@ -82,7 +82,6 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
     await cluster.start();
     if (hasPeers(release)) await cluster.startPeers();
     if (hasVolumes(release)) await cluster.splitVolume();
-    await cluster.openLinks();
   });
   afterEach(function showLogs() {
     if (this.currentTest?.state === "failed") cluster.printLogs();
@@ -252,16 +251,6 @@ class MixedCluster {
 
   async #listWriters(): Promise<readonly string[]> {
     return (await Promise.all(WRITERS.map((name) => this.#processesOf(name)))).flat();
-  }
-
-  /**
-   * Reaches every task through one node after the other. Otherwise the first load opens all links
-   * at once, and on a busy machine their handshakes time out (docs/internals/gossip.md).
-   */
-  async openLinks(): Promise<void> {
-    for (const port of this.#ports) {
-      await waitForRoutes(this.#machines, { port, tasks: REPLICAS, limitMs: DEADLINE_MS });
-    }
   }
 
   async remove(): Promise<void> {

@@ -232,6 +232,15 @@ describe("nodes that cannot be dialled", () => {
     expect(received.end?.kind).to.be.oneOf(["closed", "unreachable", "timeout"]);
   });
 
+  it("fail a call at once if they exit before they answer it", () => {
+    const { world, open, shut } = settled();
+    world.wires.starve("t1", 60_000);
+    const received = open.dial(shut);
+    world.clock.runFor(1000);
+    shut.kill();
+    world.until("an end", () => received.end !== undefined, 100);
+  });
+
   it("are dialled again once they can be", () => {
     const { world, shut } = settled();
     world.wires.shield("t1", false);
@@ -277,6 +286,87 @@ describe("a pair that cannot reach each other", () => {
     open.reach.dial(gone, received);
     expect(world.until("an end", () => received.end !== undefined)).to.be.lessThan(10);
     expect(received.end?.kind).to.equal("refused");
+  });
+});
+
+/** Dials until a link is open, with a short pause after each failure, as gossip does. */
+function keepDialling(world: World, from: Node, to: Node): () => Link | undefined {
+  let received = from.dial(to);
+  const clock = world.clock.process();
+  const poll = (): void => {
+    if (received.end !== undefined) received = from.dial(to);
+    if (received.link === undefined) clock.after(250, poll);
+  };
+  poll();
+  return () => received.link;
+}
+
+describe("a node that is short of CPU", () => {
+  /** Four workers link with it both ways, twice each: for gossip and for streams. */
+  function linkAll(world: World, slow: Node, peers: readonly Node[]) {
+    const links = [...peers, ...peers].flatMap((peer) => [
+      keepDialling(world, peer, slow),
+      keepDialling(world, slow, peer),
+    ]);
+    world.until("all links", () => links.every((link) => link() !== undefined), 30_000);
+    return links.map((link) => link());
+  }
+
+  function withPeers() {
+    const world = new World();
+    const peers = ["w1", "w2", "w3", "w4"].map((name) => world.worker(name));
+    world.clock.runFor(3000);
+    return { world, peers };
+  }
+
+  for (const handshakeMs of [200, 700]) {
+    it(`is linked with one handshake a link, if each takes ${handshakeMs} ms`, () => {
+      const { world, peers } = withPeers();
+      const cpu = world.wires.starve("slow", handshakeMs);
+      const slow = world.worker("slow");
+      const links = linkAll(world, slow, peers);
+      world.clock.runFor(60_000);
+      expect(links.map((link) => link?.relay)).to.deep.equal(links.map(() => undefined));
+      expect(slow.changes, "it never counts as unreachable").to.equal(0);
+      // The check of its reachability takes three.
+      expect(cpu.handshakes).to.equal(links.length + 3);
+    });
+  }
+
+  it("costs no handshakes through managers after it was found silent", () => {
+    const { world, peers } = withPeers();
+    const slow = world.worker("slow");
+    world.clock.runFor(3000);
+    world.wires.setDown("slow", true);
+    for (const peer of peers) {
+      peer.dial(slow);
+      slow.dial(peer);
+    }
+    world.clock.runFor(3000);
+    world.wires.setDown("slow", false);
+    const cpu = world.wires.starve("slow", 300);
+    expect(linkAll(world, slow, peers)).to.have.length(cpu.handshakes);
+  });
+
+  it("is linked behind a firewall too", () => {
+    const { world, peers } = withPeers();
+    world.wires.shield("slow");
+    const slow = world.worker("slow");
+    world.until("found out", () => slow.attendance.via !== undefined);
+    world.clock.runFor(3000);
+    world.wires.starve("slow", 300);
+    for (const link of linkAll(world, slow, peers)) expect(link?.relay).to.equal(undefined);
+  });
+
+  it("is told from a silent host, whose dial still fails after 2 s", () => {
+    const { world, open } = settled();
+    const far = world.worker("w2");
+    world.wires.setDown("w2", true);
+    for (const attempt of ["direct", "with relays"]) {
+      const received = open.dial(far);
+      const tookMs = world.until("the end", () => received.end !== undefined);
+      expect([received.end?.kind, Math.round(tookMs)], attempt).to.deep.equal(["timeout", 2000]);
+    }
   });
 });
 

@@ -1,19 +1,22 @@
 /** One simulated dial: the handshake, the listener's decision, and the link's two ends. */
 import { must } from "@skein/common/assert";
-import type { Link, LinkCloseInfo, LinkReceiver } from "@skein/common/io/network";
+import type { Dial, DialTarget, Link, LinkCloseInfo, LinkReceiver } from "@skein/common/io/network";
+import { chooseTlsTimeoutMs } from "@skein/common/io/tls-timeout";
 import { DIAL_TIMEOUT_MS } from "@skein/common/limits";
 import type { SimProcessClock } from "./sim-clock.ts";
 import { SimLink } from "./sim-link.ts";
-import type { DialTarget, Endpoint, Service } from "./sim-network.ts";
+import type { Endpoint, Service } from "./sim-network.ts";
 
 /** One-way trips before the listener decides: SYN, SYN-ACK, two for TLS, the upgrade request. */
 const HANDSHAKE_TRIPS = 5;
+const RETRANSMIT_MS = 200;
 
-export class SimDial {
+export class SimDial implements Dial {
   readonly #endpoint: Endpoint;
   readonly #target: DialTarget;
   readonly #receiver: LinkReceiver;
-  readonly #timer: { cancel(): void };
+  #timer: { cancel(): void } | undefined;
+  #isConnected = false;
   #link: SimLink | undefined;
   #done = false;
 
@@ -21,10 +24,12 @@ export class SimDial {
     this.#endpoint = endpoint;
     this.#target = target;
     this.#receiver = receiver;
-    const { clock } = endpoint.process;
-    const reason = `no response from ${target.address} within ${DIAL_TIMEOUT_MS} ms`;
-    this.#timer = clock.after(DIAL_TIMEOUT_MS, () => this.#fail({ kind: "timeout", reason }));
-    clock.deliver(this.#trips(1), () => this.#arrive());
+    this.#restartDeadline(DIAL_TIMEOUT_MS);
+    endpoint.process.clock.deliver(this.#trips(1), () => this.#arrive());
+  }
+
+  isConnected(): boolean {
+    return this.#isConnected;
   }
 
   cancel(): void {
@@ -40,6 +45,13 @@ export class SimDial {
       reason: "the connection was lost while it opened",
     };
     this.#endpoint.process.clock.deliver(this.#trips(1), () => this.#fail(end));
+  }
+
+  #restartDeadline(timeoutMs: number): void {
+    const { clock } = this.#endpoint.process;
+    const reason = `no response from ${this.#target.address} within ${timeoutMs} ms`;
+    this.#timer?.cancel();
+    this.#timer = clock.after(timeoutMs, () => this.#fail({ kind: "timeout", reason }));
   }
 
   #trips(count: number): number {
@@ -76,13 +88,22 @@ export class SimDial {
     }
     const { owner } = service;
     owner.knocking.add(this);
-    owner.process.clock.deliver(this.#trips(HANDSHAKE_TRIPS - 1), () => this.#decided(service));
+    this.#isConnected = true;
+    this.#restartDeadline(chooseTlsTimeoutMs(this.#target));
+    const workMs = Math.max(...this.#hosts().map((host) => network.queueHandshake(host)));
+    const delayMs = this.#trips(HANDSHAKE_TRIPS - 1) + workMs;
+    owner.process.clock.deliver(delayMs, () => this.#decided(service));
   }
 
   /** Runs in the listening process. */
   #decided(service: Service): void {
+    if (!this.#done && this.#silent()) {
+      // TCP retransmits, so the handshake goes on if the cut heals in time.
+      service.owner.process.clock.deliver(RETRANSMIT_MS, () => this.#decided(service));
+      return;
+    }
     service.owner.knocking.delete(this);
-    if (this.#done || this.#silent()) return;
+    if (this.#done) return;
     const error = this.#decide(service);
     if (typeof error === "function") return this.#open(service, error());
     this.#endpoint.process.clock.deliver(this.#trips(1), () => this.#fail(error));
@@ -189,7 +210,7 @@ export class SimDial {
   #finish(): boolean {
     if (this.#done) return false;
     this.#done = true;
-    this.#timer.cancel();
+    this.#timer?.cancel();
     return true;
   }
 }

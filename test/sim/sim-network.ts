@@ -4,12 +4,15 @@
  * break links.
  *
  * A dial fails as on a real network. It gets `refused` only if the host is up and nothing listens.
- * A stopped process, a host that is down and a cut all look like silence and end in `timeout`.
+ * A stopped process, a host that is down and a cut all look like silence and end in `timeout`. The
+ * host of a stopped process accepts the connection, so that dial waits as long as for a slow one.
  *
  * It does not model bandwidth shared between links, certificate expiry, or TCP's window: a one-way
  * cut stops only that direction until the silence timeout.
  */
 import type {
+  Dial,
+  DialTarget,
   LinkAcceptor,
   LinkPath,
   LinkReceiver,
@@ -49,11 +52,17 @@ export interface SimEndpoint extends Network {
   kill(): void;
 }
 
-export type DialTarget = Parameters<Network["dial"]>[0];
-
 export interface Service {
   readonly owner: Endpoint;
   readonly accept: Partial<Record<LinkPath, LinkAcceptor>>;
+}
+
+/** A host that is short of CPU. It works on one handshake after the other. */
+export interface StarvedHost {
+  readonly handshakeMs: number;
+  /** Its handshakes so far, dialled or accepted. An abandoned one costs as much as any other. */
+  handshakes: number;
+  busyUntil: number;
 }
 
 const FIRST_EPHEMERAL_PORT = 40_000;
@@ -67,6 +76,7 @@ export class SimNetwork {
   readonly #cuts = new Set<string>();
   readonly #down = new Set<string>();
   readonly #shielded = new Set<string>();
+  readonly #starved = new Map<string, StarvedHost>();
   readonly services = new Map<string, Service>();
   readonly #pipes = new Set<Pipe>();
   #lossOneIn: number;
@@ -123,6 +133,23 @@ export class SimNetwork {
 
   isShielded(host: string): boolean {
     return this.#shielded.has(host);
+  }
+
+  /** From now on, each handshake takes this much of the host's time. */
+  starve(host: string, handshakeMs: number): Readonly<StarvedHost> {
+    const starved = { handshakeMs, handshakes: 0, busyUntil: 0 };
+    this.#starved.set(host, starved);
+    return starved;
+  }
+
+  /** Queues a handshake at the host. Returns the time until the host has done its part. */
+  queueHandshake(host: string): number {
+    const starved = this.#starved.get(host);
+    if (starved === undefined) return 0;
+    const now = this.#options.clock.exactNow();
+    starved.handshakes += 1;
+    starved.busyUntil = Math.max(now, starved.busyUntil) + starved.handshakeMs;
+    return starved.busyUntil - now;
   }
 
   setLoss(oneIn: number): void {
@@ -228,7 +255,7 @@ export class Endpoint implements SimEndpoint {
     };
   }
 
-  dial(target: DialTarget, receiver: LinkReceiver): { cancel(): void } {
+  dial(target: DialTarget, receiver: LinkReceiver): Dial {
     return new SimDial(this, target, receiver);
   }
 

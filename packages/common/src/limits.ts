@@ -5,8 +5,13 @@
 export const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** A link with this many unsent bytes is closed with `overflow`, so memory stays bounded. */
 export const LINK_QUEUE_BYTES_MAX = 16 * 1024 * 1024;
-/** Timeout of each step of a dial: TCP, TLS, upgrade. It does not prove that the peer is gone. */
+/** Timeout for a host to accept a connection. It does not prove that the peer is gone. */
 export const DIAL_TIMEOUT_MS = 2000;
+/**
+ * Timeout of each later step of a dial, TLS and the upgrade, so a dial takes at most 30 s. A slow
+ * peer still does the work of an abandoned handshake, and each retry would make it slower.
+ */
+export const HANDSHAKE_STEP_MS = 14_000;
 /** Connections per listener that have not shown a certificate yet. */
 export const HANDSHAKES_MAX = 256;
 /** Longest explanation of a refusal that is read from a peer. The rest is cut off. */

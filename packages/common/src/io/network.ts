@@ -95,6 +95,26 @@ export interface Listener {
   close(): void;
 }
 
+export interface DialTarget {
+  readonly address: string;
+  readonly path: LinkPath;
+  readonly query?: string;
+  readonly expect?: NodeId;
+  readonly expectRole?: PeerIdentity["role"];
+  /** A shorter wait for the host to accept the connection. The handshake has its usual time. */
+  readonly connectTimeoutMs?: number;
+  /** The wait for TLS, if not the usual one of the path (tls-timeout.ts). */
+  readonly handshakeTimeoutMs?: number;
+  /** An open link to this address has gone silent, so the direct path may be broken. */
+  readonly isSilent?: boolean;
+}
+
+export interface Dial {
+  cancel(): void;
+  /** True once the host has accepted a direct connection. The path works then. */
+  isConnected?(): boolean;
+}
+
 export interface Network {
   /**
    * Listens on "address:port"; `ready` gets undefined or the system's error text (port in use …).
@@ -108,20 +128,5 @@ export interface Network {
    * Dials "address:port". The link closes with `forbidden` if the peer does not match `expect` or
    * `expectRole`. `cancel` aborts the dial, or closes the link if it is already open.
    */
-  dial(
-    target: {
-      readonly address: string;
-      readonly path: LinkPath;
-      readonly query?: string;
-      readonly expect?: NodeId;
-      readonly expectRole?: PeerIdentity["role"];
-      /** A shorter wait for the host to accept the connection. The handshake has its usual time. */
-      readonly connectTimeoutMs?: number;
-      /** A longer wait for each step of the handshake: TLS, and the upgrade. */
-      readonly handshakeTimeoutMs?: number;
-      /** An open link to this address has gone silent, so the direct path may be broken. */
-      readonly isSilent?: boolean;
-    },
-    receiver: LinkReceiver,
-  ): { cancel(): void };
+  dial(target: DialTarget, receiver: LinkReceiver): Dial;
 }

@@ -11,6 +11,8 @@ import { hashText } from "../gossip/hash.ts";
 import type { NodeId } from "../ids.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type {
+  Dial,
+  DialTarget,
   Link,
   LinkAcceptor,
   LinkCloseInfo,
@@ -21,7 +23,8 @@ import type {
   PeerIdentity,
 } from "../io/network.ts";
 import type { Random } from "../io/random.ts";
-import { DIAL_TIMEOUT_MS } from "../limits.ts";
+import { chooseTlsTimeoutMs } from "../io/tls-timeout.ts";
+import { DIAL_TIMEOUT_MS, HANDSHAKE_STEP_MS } from "../limits.ts";
 import {
   type RelayCall,
   type RelayCallRequest,
@@ -44,6 +47,11 @@ const RELAY_UNREACHABLE_TTL_MS = 60_000;
 const RELAY_UNREACHABLE_MAX = 1024;
 /** If a route to a node has not responded after this long, the next route is tried in parallel. */
 const RELAY_HEAD_START_MS = 300;
+/**
+ * The further wait if the node's host has accepted the connection. The node is then most likely
+ * slow, and another route would only cost it another handshake. But a proxy may have accepted.
+ */
+const RELAY_CONNECTED_WAIT_MS = 5000;
 /** The longest pause between a relayed link's attempts at the direct path. */
 const RELAY_DIRECT_RETRY_MS_MAX = 8000;
 /** The same for a node that is known to accept no connections. */
@@ -74,11 +82,9 @@ export interface RelayNetworkDeps {
   readonly demoted?: DemotedNodes;
 }
 
-type Target = Parameters<Network["dial"]>[0];
-
 /** A target that can be called through a relay: its node id is known and its path is relayed. */
 interface Callee {
-  readonly target: Target;
+  readonly target: DialTarget;
   readonly to: PeerIdentity["nodeId"];
   readonly path: RelayedPath;
   readonly address: string;
@@ -122,7 +128,7 @@ export class RelayNetwork implements Network {
     return this.#deps.network.listen(address, wrapped, ready);
   }
 
-  dial(target: Target, receiver: LinkReceiver): { cancel(): void } {
+  dial(target: DialTarget, receiver: LinkReceiver): Dial {
     const { address, via } = parseNodeAddress(target.address);
     const path = toRelayedPath(target.path);
     const { network, clock } = this.#deps;
@@ -134,7 +140,10 @@ export class RelayNetwork implements Network {
     if (via === undefined && !this.#deps.isUnreachable() && !this.#isSilent(address)) {
       return network.dial(target, this.#watched(address, receiver)); // X1
     }
-    return new DialRace(clock, this.#routes({ target, to, path, address, via }), receiver);
+    // A call takes several handshakes, and nothing shows the caller their progress.
+    const timeoutMs = via === undefined ? DIAL_TIMEOUT_MS : chooseTlsTimeoutMs(target);
+    const routes = this.#routes({ target, to, path, address, via });
+    return new DialRace(clock, routes, receiver, timeoutMs);
   }
 
   /** Answers a call that a manager forwarded to this node. Returns the reason if it is refused. */
@@ -155,7 +164,7 @@ export class RelayNetwork implements Network {
       dial: (racer) =>
         network.dial({ ...relay, expectRole: "manager" }, relayedReceiver(racer, caller)),
     });
-    new DialRace(clock, routes, receiver);
+    new DialRace(clock, routes, receiver, HANDSHAKE_STEP_MS);
     return undefined;
   }
 
@@ -303,7 +312,7 @@ function withRelayedCallers(direct: LinkAcceptor, relayed: LinkAcceptor): LinkAc
 }
 
 interface DialRoute {
-  dial(receiver: LinkReceiver): { cancel(): void };
+  dial(receiver: LinkReceiver): Dial;
   /** Returns true if this failure is conclusive, so no other route is tried. */
   isConclusive?(end: LinkCloseInfo): boolean;
 }
@@ -312,25 +321,34 @@ interface DialRoute {
  * Races several routes to one node, as RFC 8305 does with addresses. The next route is tried when
  * one fails or is slow to respond. The first route to open wins and the others are cancelled.
  *
- * Invariant O1: the receiver sees one link or one end, as with a single dial.
+ * Invariants:
+ *   O1. The receiver sees one link or one end, as with a single dial.
+ *   O2. The race's deadline does not end a handshake with the node itself, which has its own.
  */
 class DialRace {
   readonly #clock: Clock;
   readonly #routes: readonly DialRoute[];
   readonly #receiver: LinkReceiver;
-  readonly #dials = new Map<number, { cancel(): void }>();
+  readonly #dials = new Map<number, Dial>();
   readonly #deadline: Timer;
   #next = 0;
   #timer: Timer | undefined;
   #winner: number | undefined;
   #isOver = false;
 
-  constructor(clock: Clock, routes: readonly DialRoute[], receiver: LinkReceiver) {
+  constructor(
+    clock: Clock,
+    routes: readonly DialRoute[],
+    receiver: LinkReceiver,
+    timeoutMs: number,
+  ) {
     this.#clock = clock;
     this.#routes = routes;
     this.#receiver = receiver;
-    const reason = `no route connected within ${DIAL_TIMEOUT_MS} ms`;
-    this.#deadline = clock.after(DIAL_TIMEOUT_MS, () => this.#finish({ kind: "timeout", reason }));
+    const reason = `no route connected within ${timeoutMs} ms`;
+    this.#deadline = clock.after(timeoutMs, () => {
+      if (!this.#isConnected()) this.#finish({ kind: "timeout", reason }); // O2
+    });
     this.#tryNext();
   }
 
@@ -348,8 +366,16 @@ class DialRace {
     const route = this.#routes[number];
     if (route === undefined || this.#isOver) return;
     this.#next += 1;
-    this.#timer = this.#clock.after(RELAY_HEAD_START_MS, () => this.#tryNext());
+    this.#timer = this.#clock.after(RELAY_HEAD_START_MS, () => {
+      if (!this.#isConnected()) return this.#tryNext();
+      this.#timer = this.#clock.after(RELAY_CONNECTED_WAIT_MS, () => this.#tryNext());
+    });
     this.#dials.set(number, route.dial(this.#receiverFor(number, route)));
+  }
+
+  /** Only the first route can lead straight to the node. */
+  #isConnected(): boolean {
+    return this.#dials.get(0)?.isConnected?.() === true;
   }
 
   #receiverFor(number: number, route: DialRoute): LinkReceiver {

@@ -18,6 +18,7 @@ import type {
   Network,
   PeerIdentity,
 } from "../io/network.ts";
+import { HANDSHAKE_STEP_MS } from "../limits.ts";
 import { decode, encode } from "../wire/codec.ts";
 import {
   addRelayCaller,
@@ -29,10 +30,6 @@ import {
 } from "../wire/relay-messages.ts";
 import { FairShareLimiter, RelayPair, type RelayPairSide } from "./relay-pair.ts";
 
-/**
- * A manager drops a request for a relayed link if the target node has not responded in this time.
- */
-const RELAY_CALL_MS = 2000;
 /** Requests for a relayed link that wait at one manager for the target node's response. */
 const RELAY_CALLS_MAX = 1024;
 /** Pairs of links that one manager relays. With all queues full they hold half a gigabyte. */
@@ -53,7 +50,8 @@ export interface RelayServerDeps {
 }
 
 interface PendingCall {
-  readonly callee: NodeId;
+  /** The link on which the call was sent. */
+  readonly client: Link | undefined;
   readonly receiver: LinkReceiver;
   readonly timer: Timer;
 }
@@ -96,11 +94,11 @@ export class RelayServer {
       return this.#deps.network.dial(target, receiver);
     }
     const key = callKey(to, call);
-    const timer = this.#deps.clock.after(client === undefined ? 0 : RELAY_CALL_MS, () => {
+    const timer = this.#deps.clock.after(client === undefined ? 0 : HANDSHAKE_STEP_MS, () => {
       const text = client === undefined ? "has no link to this manager" : "does not respond";
       this.#failed(key, { kind: "unreachable", reason: `node ${to} ${text}` });
     });
-    this.#calls.set(key, { callee: to, receiver, timer });
+    this.#calls.set(key, { client, receiver, timer });
     if (this.#calls.size > RELAY_CALLS_MAX) {
       const [oldest = key] = this.#calls.keys();
       this.#failed(oldest, {
@@ -143,9 +141,13 @@ export class RelayServer {
         const { call, refused: reason } = message.value;
         this.#failed(callKey(peer.nodeId, call), { kind: "forbidden", reason });
       },
-      closed: () => {
+      closed: (end) => {
         check?.close();
         if (this.#clients.get(peer.nodeId) === own) this.#clients.delete(peer.nodeId);
+        // A node that has restarted would never answer these, and could be called again at once.
+        for (const [key, { client }] of this.#calls) {
+          if (client === own) this.#failed(key, end);
+        }
       },
     };
   }
@@ -285,7 +287,8 @@ class ReachabilityCheck {
   ): void {
     let isOpen = false;
     this.#deps.network.dial(
-      { address, path, expect: this.#node.nodeId },
+      // A slow node must not count as unreachable: relaying would cost it further handshakes.
+      { address, path, expect: this.#node.nodeId, handshakeTimeoutMs: HANDSHAKE_STEP_MS },
       {
         opened: (link) => {
           isOpen = true;

@@ -1,6 +1,6 @@
 /** Asks whether a node's identity runs on another machine (docs/internals/trust.md). */
 import type { Clock } from "../io/clock.ts";
-import type { Link, LinkAcceptor, LinkCloseInfo, Network } from "../io/network.ts";
+import type { DialTarget, Link, LinkAcceptor, LinkCloseInfo, Network } from "../io/network.ts";
 import { parseNodeHost } from "../relay/node-address.ts";
 import { decode, encode } from "../wire/codec.ts";
 import {
@@ -46,7 +46,6 @@ export type IdentityCheckResult = IdentityAnswer & {
 };
 
 type Done = (result: IdentityCheckResult) => void;
-type Target = Parameters<Network["dial"]>[0];
 
 /** Asks the machine itself. While its worker restarts, its data plane may still answer. */
 export function askHolder(
@@ -129,7 +128,7 @@ export function checkOwnIdentity(
 }
 
 /** Calls `done` once. */
-function request({ network, clock }: IdentityCheckDeps, target: Target, done: Done): void {
+function request({ network, clock }: IdentityCheckDeps, target: DialTarget, done: Done): void {
   let link: Link | undefined;
   let isOver = false;
   const finish: Done = (result) => {

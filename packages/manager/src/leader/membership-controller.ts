@@ -6,6 +6,7 @@ import type { RaftId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Link, LinkAcceptor, Network, PeerIdentity } from "@skein/common/io/network";
+import { HANDSHAKE_STEP_MS } from "@skein/common/limits";
 import type { Result } from "@skein/common/result";
 import { untilTickMs } from "@skein/common/time";
 import { decode, encode } from "@skein/common/wire/codec";
@@ -109,7 +110,7 @@ export class MembershipController {
     }
     let reached = false;
     network.dial(
-      { address, path: "/ping", expect: peer.nodeId },
+      { address, path: "/ping", expect: peer.nodeId, handshakeTimeoutMs: HANDSHAKE_STEP_MS },
       {
         opened: (link) => {
           reached = true;

@@ -5,6 +5,7 @@
 import type { NodeId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Network } from "@skein/common/io/network";
+import { DIAL_TIMEOUT_MS } from "@skein/common/limits";
 import type { ClusterView } from "../store/view.ts";
 import type { ProbeResult } from "./dispatcher/absence.ts";
 import type { DispatcherEffect } from "./dispatcher/protocol.ts";
@@ -93,9 +94,10 @@ export class NodeProber {
     const { nodeId, address } = probe;
     const triesLeft = probe.triesLeft - 1;
     const since = clock.now();
+    const path = probe.target === "data-plane" ? "/stream" : "/ping";
     let isOpened = false;
     network.dial(
-      { address, path: probe.target === "data-plane" ? "/stream" : "/ping", expect: nodeId },
+      { address, path, expect: nodeId, handshakeTimeoutMs: DIAL_TIMEOUT_MS },
       {
         opened: (link) => {
           isOpened = true;

@@ -240,7 +240,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
     if (!this.session.owns(link)) return;
     this.restartStreams();
     if (end.cause === "removed") this.removed(ctx);
-    else this.session.closed(ctx.now, ctx);
+    else this.session.closed(ctx.now, end.kind === "timeout", ctx);
   }
 
   private restartStreams(): void {

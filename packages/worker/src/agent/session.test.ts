@@ -29,6 +29,20 @@ class Bench {
     return this.now - since;
   }
 
+  /** The last dial, and its wait for TLS if that is not the usual one. */
+  dialled(): string {
+    const dial = this.effects.findLast((effect) => effect.kind === "dial");
+    return `${dial?.address} ${dial?.handshakeTimeoutMs ?? "usual"}`;
+  }
+
+  /** Ends the dial in progress. Returns the next one. */
+  failDial(isTimeout: boolean): string {
+    this.session.closed(this.now, isTimeout, this.ctx);
+    this.now = this.session.wakeAt() ?? this.now;
+    this.session.wake(this.now, this.ctx);
+    return this.dialled();
+  }
+
   /** Opens the next link and lets its greeting time out. Returns the timeout. */
   greetInVain(): number {
     this.session.opened(this.now);
@@ -43,6 +57,29 @@ describe("the timeouts of the agent's session", () => {
     expect(waits).to.deep.equal([2000, 4000, 8000, 16_000, 16_000]);
     bench.live().untilLeft();
     expect(bench.greetInVain()).to.equal(2000);
+  });
+
+  it("waits long for TLS once the dials to all managers have timed out (L6)", () => {
+    const [slow, gone] = [new Bench(), new Bench()];
+    const dials = (bench: Bench) => [1, 2, 3].map(() => bench.failDial(bench === slow));
+    expect(dials(slow)).to.deep.equal(["m2 usual", "m3 usual", "m1 14000"]);
+    expect(dials(gone)).to.deep.equal(["m2 usual", "m3 usual", "m1 usual"]);
+    slow.live().untilLeft();
+    expect(slow.dialled()).to.equal("m2 usual");
+  });
+
+  it("waits long for a leader whose dial timed out, but not for such a follower (L6)", () => {
+    const bench = new Bench();
+    const redirect = (leader: string): string => {
+      bench.session.opened(bench.now);
+      bench.session.redirected(bench.now, leader, bench.ctx);
+      return bench.dialled();
+    };
+    expect(bench.failDial(true)).to.equal("m2 usual");
+    expect(redirect("m3")).to.equal("m3 usual");
+    expect([bench.failDial(false), bench.failDial(false)]).to.deep.equal(["m3 usual", "m1 usual"]);
+    bench.failDial(true);
+    expect(redirect("m1")).to.equal("m1 14000");
   });
 
   it("waits for the welcome while the leader sends heartbeats", () => {

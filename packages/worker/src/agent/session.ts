@@ -17,13 +17,15 @@
  *       leader would replace them elsewhere.
  *   L5. Only silence makes the agent leave a leader, not slow commits. Time during which the agent
  *       itself was stalled is not silence.
+ *   L6. A manager whose dial timed out gets the long wait for TLS only if the agent has no better
+ *       choice: a redirect names it as the leader, or the dials to all managers timed out.
  *
  * Divergence from Swarm: managers are tried in turn instead of by weight, since a redirect leads to
  * the leader in one hop.
  */
 
 import type { Random } from "@skein/common/io/random";
-import { DIAL_TIMEOUT_MS } from "@skein/common/limits";
+import { DIAL_TIMEOUT_MS, HANDSHAKE_STEP_MS } from "@skein/common/limits";
 import { type Instant, instant, later, untilTickMs } from "@skein/common/time";
 import {
   type HeartbeatResponse,
@@ -98,6 +100,8 @@ export class AgentSession {
   private failures = 0;
   /** Set once a greeting has timed out, until the next session. */
   private greetingMs: number | undefined;
+  /** The managers whose last dial timed out (L6). */
+  private timedOut: readonly string[] | undefined;
   /** The address of the current link. */
   private address: string | undefined;
   /** The longest random delay of a dial. Set only in a large cluster. */
@@ -159,6 +163,7 @@ export class AgentSession {
   }
 
   opened(now: Instant): void {
+    this.timedOut = this.timedOut?.filter((address) => address !== this.address);
     this.state = { kind: "greeting", until: later(now, this.helloTimeoutMs()) };
   }
 
@@ -215,7 +220,12 @@ export class AgentSession {
     this.lost(now, follow ? "none" : "no-leader", ctx);
   }
 
-  closed(now: Instant, ctx: AgentContext): void {
+  closed(now: Instant, isTimeout: boolean, ctx: AgentContext): void {
+    if (isTimeout && this.state.kind === "dialing") {
+      this.timedOut = this.addresses.filter(
+        (address) => address === this.address || this.timedOut?.includes(address),
+      );
+    }
     this.lost(now, "failed", ctx);
   }
 
@@ -331,6 +341,8 @@ export class AgentSession {
 
   private dial(now: Instant, ctx: AgentContext): void {
     const address = this.hint ?? this.addresses[this.cursor % this.addresses.length];
+    const choices = this.hint === undefined ? this.addresses : [this.hint];
+    const isSlow = choices.every((choice) => this.timedOut?.includes(choice)); // L6
     if (this.hint === undefined) this.cursor += 1;
     this.hint = undefined;
     if (address === undefined) {
@@ -341,8 +353,9 @@ export class AgentSession {
     this.address = address;
     this.linkNumber += 1;
     this.state = { kind: "dialing" };
-    const waitMs = Math.floor((this.spreadMs ?? 0) * HANDSHAKE_SPREAD_SHARE);
-    const limit = waitMs > 0 && { handshakeTimeoutMs: DIAL_TIMEOUT_MS + waitMs };
+    const queuedMs = DIAL_TIMEOUT_MS + Math.floor((this.spreadMs ?? 0) * HANDSHAKE_SPREAD_SHARE);
+    const handshakeTimeoutMs = Math.max(queuedMs, isSlow ? HANDSHAKE_STEP_MS : 0);
+    const limit = handshakeTimeoutMs > DIAL_TIMEOUT_MS && { handshakeTimeoutMs };
     ctx.emit({ kind: "dial", link: this.linkNumber, address, ...limit });
   }
 }

@@ -8,8 +8,7 @@ import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "../../error-message.ts";
-import type { Network } from "../../io/network.ts";
-import type { DialTarget } from "../link/link-dial.ts";
+import type { DialTarget, Network } from "../../io/network.ts";
 import { dialLinkStream } from "../link/link-duplex.ts";
 
 /** A bundle fetch fails, with a reason, if no manager sends anything for this long. */

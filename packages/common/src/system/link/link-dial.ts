@@ -5,8 +5,9 @@ import { WebSocket } from "ws";
 import { errorMessage } from "../../error-message.ts";
 import type { NodeId } from "../../ids.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
-import type { LinkCloseInfo, LinkPath, PeerIdentity } from "../../io/network.ts";
-import { DIAL_TIMEOUT_MS, LINK_REJECTION_BYTES_MAX } from "../../limits.ts";
+import type { DialTarget, LinkCloseInfo, LinkPath, PeerIdentity } from "../../io/network.ts";
+import { chooseTlsTimeoutMs } from "../../io/tls-timeout.ts";
+import { DIAL_TIMEOUT_MS, HANDSHAKE_STEP_MS, LINK_REJECTION_BYTES_MAX } from "../../limits.ts";
 import { formatDemotion } from "../../relay/demoted-nodes.ts";
 import { type NodeIdentity, type PeerCertificate, readPeerCertificate } from "../tls/identity.ts";
 import { decidePeerAccess, formatUnknownManager, type PeerCheck } from "./peer-check.ts";
@@ -16,16 +17,6 @@ export const LINK_PROTOCOL_HEADER = "x-skein-protocol";
 /** Holds the cause of a rejection. The dialler acts on the value "removed". */
 export const LINK_REJECTION_HEADER = "x-skein-refused";
 export const LINK_ADDRESS_HEADER = "x-skein-address";
-
-export interface DialTarget {
-  readonly address: string;
-  readonly path: LinkPath;
-  readonly query?: string;
-  readonly expect?: NodeId;
-  readonly expectRole?: PeerIdentity["role"];
-  readonly connectTimeoutMs?: number;
-  readonly handshakeTimeoutMs?: number;
-}
 
 /**
  * A TLS session to resume, which saves both sides the costly half of a handshake. A resumed
@@ -64,6 +55,7 @@ export interface LinkDialOptions {
  * Exactly one of `opened` and `failed` is called, never from within the constructor or `cancel`.
  */
 export class LinkDial {
+  isConnected = false;
   readonly #options: LinkDialOptions;
   #timer: Timer | undefined;
   #ws: WebSocket | undefined;
@@ -134,9 +126,12 @@ export class LinkDial {
     const readCertificate = socket.getPeerCertificate.bind(socket);
     Object.assign(socket, { getPeerCertificate: () => readCertificate(false) });
     socket.setNoDelay(true);
-    socket.once("connect", () => this.#restartDeadline(target.handshakeTimeoutMs));
+    socket.once("connect", () => {
+      this.isConnected = true;
+      this.#restartDeadline(chooseTlsTimeoutMs(target));
+    });
     socket.once("secureConnect", () => {
-      this.#restartDeadline(target.handshakeTimeoutMs);
+      this.#restartDeadline(HANDSHAKE_STEP_MS);
       const certificate = this.#identifyPeer(socket);
       if (certificate === undefined) return;
       const { check, verified } = this.#options;
@@ -253,6 +248,7 @@ function checkPeer(peer: PeerIdentity, { target, isDemoted }: LinkDialOptions): 
 
 const STATUS_KINDS: Readonly<Record<number, LinkCloseInfo["kind"]>> = {
   403: "forbidden",
+  408: "timeout",
   426: "version",
   503: "overflow",
 };

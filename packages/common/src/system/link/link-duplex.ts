@@ -13,8 +13,7 @@
  *   S3. A stream ends without error only when both sides have ended.
  */
 import { Duplex } from "node:stream";
-import type { Link, LinkCloseInfo, LinkReceiver, Network } from "../../io/network.ts";
-import type { DialTarget } from "./link-dial.ts";
+import type { DialTarget, Link, LinkCloseInfo, LinkReceiver, Network } from "../../io/network.ts";
 
 /**
  * Flow-control window of a byte stream between nodes: bytes in flight before the reader must grant

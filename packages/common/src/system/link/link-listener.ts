@@ -4,7 +4,7 @@
  *
  * A peer without a valid certificate completes the TLS handshake, so it can be told why it is
  * refused. Except for `/ca`, it gets nothing else: every request passes `authorize` first. Until
- * then it counts against HANDSHAKES_MAX and has DIAL_TIMEOUT_MS.
+ * then it counts against HANDSHAKES_MAX and has HANDSHAKE_STEP_MS for each step.
  */
 import { X509Certificate } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -21,7 +21,12 @@ import type {
   LinkReceiver,
   PeerIdentity,
 } from "../../io/network.ts";
-import { DIAL_TIMEOUT_MS, HANDSHAKES_MAX, LINK_REJECTION_BYTES_MAX } from "../../limits.ts";
+import {
+  DIAL_TIMEOUT_MS,
+  HANDSHAKE_STEP_MS,
+  HANDSHAKES_MAX,
+  LINK_REJECTION_BYTES_MAX,
+} from "../../limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
 import { readBody } from "../http/http-server.ts";
 import { HandshakeLimiter } from "../tls/handshake-limiter.ts";
@@ -124,15 +129,15 @@ export type LinkRejectionCause =
   | "cut";
 
 interface Rejection {
-  readonly status: 400 | 403 | 404 | 426 | 503;
+  readonly status: 403 | 404 | 408 | 426 | 503;
   readonly cause: LinkRejectionCause;
   readonly reason: string;
 }
 
 const STATUS_TEXT: Readonly<Record<Rejection["status"], string>> = {
-  400: "Bad Request",
   403: "Forbidden",
   404: "Not Found",
+  408: "Request Timeout",
   426: "Upgrade Required",
   503: "Service Unavailable",
 };
@@ -142,6 +147,8 @@ const NOT_UPGRADE: Rejection = {
   cause: "not-upgrade",
   reason: "This port accepts only WebSocket connections from cluster nodes.",
 };
+
+const CUT: Rejection = { status: 408, cause: "cut", reason: "no response" };
 
 export class LinkListener {
   readonly #options: LinkListenerOptions;
@@ -165,7 +172,7 @@ export class LinkListener {
       requestCert: true,
       // `authorize` checks the certificate and tells the peer the reason.
       rejectUnauthorized: false,
-      handshakeTimeout: DIAL_TIMEOUT_MS,
+      handshakeTimeout: HANDSHAKE_STEP_MS,
       maxHeaderSize: 8192,
     });
     this.#server.on("connection", (socket: Socket) => this.#admit(socket));
@@ -275,9 +282,10 @@ export class LinkListener {
       remote: formatRemote(request.socket),
       reason: rejection.reason,
     });
-    // A simulated partition sends no response, so the dialler times out.
-    if (rejection.cause === "cut") setTimeout(() => socket.destroy(), 2 * DIAL_TIMEOUT_MS).unref();
-    else sendRejection(socket, rejection, this.#options.protocol);
+    const send = (): void => sendRejection(socket, rejection, this.#options.protocol);
+    // A real partition would drop the first packet, so the dial must time out after that long.
+    if (rejection.cause === "cut") setTimeout(send, DIAL_TIMEOUT_MS).unref();
+    else send();
   }
 
   #checkUpgrade(
@@ -291,7 +299,7 @@ export class LinkListener {
     const peer = this.#options.resolve(certificate.peer);
     const header = request.headers[LINK_ADDRESS_HEADER];
     const peerHost = typeof header === "string" ? header : (socket.remoteAddress ?? "");
-    if (this.#options.isCut(peerHost, peer.nodeId)) return fail({ ...notANode(), cause: "cut" });
+    if (this.#options.isCut(peerHost, peer.nodeId)) return fail(CUT);
     const invalid = this.#checkRequest(request, peer);
     if (invalid !== undefined) return fail(invalid);
     const [pathname, query] = splitOnce(request.url ?? "/", "?");
@@ -467,7 +475,7 @@ function sendRejection(socket: Duplex, rejection: Rejection, protocol: number): 
 }
 
 /**
- * A connection carries one request, which must be complete within DIAL_TIMEOUT_MS. The HTTP
+ * A connection carries one request, which must be complete within HANDSHAKE_STEP_MS. The HTTP
  * server's own timeouts would need a timer that runs even without connections.
  */
 class RequestDeadlines {
@@ -477,7 +485,7 @@ class RequestDeadlines {
   watch(socket: Duplex): void {
     const timer = setTimeout(() => {
       if (this.#requests.get(socket)?.complete !== true) socket.destroy();
-    }, DIAL_TIMEOUT_MS).unref();
+    }, HANDSHAKE_STEP_MS).unref();
     socket.once("close", () => clearTimeout(timer));
   }
 

@@ -3,12 +3,13 @@
  * a valid node is still served.
  */
 import { connect as connectTcp, type Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
 import { expect } from "chai";
 import { clusterId, nodeId } from "../../ids.ts";
 import { type Log, silentLog } from "../../io/log.ts";
 import type { Link, LinkCloseInfo, LinkReceiver } from "../../io/network.ts";
-import { DIAL_TIMEOUT_MS } from "../../limits.ts";
+import { DIAL_TIMEOUT_MS, HANDSHAKE_STEP_MS } from "../../limits.ts";
 import { wallTime } from "../../time.ts";
 import { systemClock } from "../system-clock.ts";
 import { createMetrics } from "../telemetry/metrics.ts";
@@ -260,23 +261,17 @@ describe("the listener refuses", () => {
     });
   }
 
-  it("silent connections, before and after the handshake", async () => {
+  it("silent connections, before and after the handshake, and endless headers", async () => {
     const silent = tcp();
-    const polite = await tls(await issue("client"));
-    polite.on("error", () => undefined);
-    polite.resume();
-    silent.resume();
-    await until("both are cut", () => silent.closed && polite.closed, 4 * DIAL_TIMEOUT_MS);
-  });
-
-  it("a request with endless headers, although bytes keep coming", async () => {
-    const slow = await tls(await issue("client"));
-    slow.on("error", () => undefined);
-    slow.resume();
+    const [polite, slow] = [await tls(await issue("client")), await tls(await issue("client"))];
+    const sockets = [silent, polite, slow];
+    for (const socket of sockets) socket.on("error", () => undefined).resume();
     slow.write("GET /raft HTTP/1.1\r\nHost: ");
-    await until("it is cut", () => {
-      if (!slow.closed) slow.write("x");
-      return slow.closed;
-    });
-  });
+    const trickle = setInterval(() => slow.write("x"), 100);
+    slow.once("close", () => clearInterval(trickle));
+    await pause(2 * DIAL_TIMEOUT_MS);
+    const listClosed = () => sockets.map(({ closed }) => closed);
+    expect(listClosed(), "a slow node gets time").to.deep.equal([false, false, false]);
+    await until("all are cut", () => !listClosed().includes(false), 2 * HANDSHAKE_STEP_MS);
+  }).timeout(3 * HANDSHAKE_STEP_MS);
 });

@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import { request } from "node:https";
 import { connect as connectTcp, createServer, type Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
 import { connect as connectTls, TLSSocket } from "node:tls";
 import { expect } from "chai";
 import { WebSocket } from "ws";
@@ -10,7 +11,12 @@ import { clusterId, nodeId } from "../../ids.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { silentLog } from "../../io/log.ts";
 import type { Link, LinkCloseInfo, LinkReceiver, PeerIdentity } from "../../io/network.ts";
-import { HANDSHAKES_MAX, MESSAGE_BYTES_MAX } from "../../limits.ts";
+import {
+  DIAL_TIMEOUT_MS,
+  HANDSHAKE_STEP_MS,
+  HANDSHAKES_MAX,
+  MESSAGE_BYTES_MAX,
+} from "../../limits.ts";
 import { instant, wallTime } from "../../time.ts";
 import { systemClock } from "../system-clock.ts";
 import { createMetrics } from "../telemetry/metrics.ts";
@@ -20,6 +26,7 @@ import {
   NODE_CERTIFICATE_VALIDITY_MS,
   type RootCa,
 } from "../tls/certificates.ts";
+import { HANDSHAKE_EVICT_MS } from "../tls/handshake-limiter.ts";
 import type { NodeIdentity } from "../tls/identity.ts";
 import { createTlsNetwork, type TlsNetwork, type TlsNetworkOptions } from "./tls-network.ts";
 import { LINK_SILENCE_MAX_MS } from "./ws-link.ts";
@@ -263,7 +270,7 @@ describe("createTlsNetwork", () => {
     });
   }
 
-  it("bounds connections that show no certificate", async () => {
+  it("bounds connections that show no certificate, and admits a node beside them", async () => {
     const sockets: Socket[] = [];
     let closed = 0;
     for (let count = 0; count < HANDSHAKES_MAX + 20; count += 1) {
@@ -273,9 +280,15 @@ describe("createTlsNetwork", () => {
         closed += 1;
       });
       socket.resume();
+      // Every second one begins a TLS record that never ends.
+      if (count % 2 === 0) socket.write(Uint8Array.of(22, 3, 1, 16, 0, 1));
       sockets.push(socket);
     }
     await until("refusals", () => rejections("handshakes-full") >= 20);
+    await pause(HANDSHAKE_EVICT_MS);
+    const node = await dial(open(await issue(authority, "node")));
+    expect(node.link).not.to.equal(undefined);
+    node.link?.close("done");
     for (const socket of sockets) socket.destroy();
     await until("closed", () => closed === sockets.length);
     await until("room", () => serverNetwork.linkCount() === 0);
@@ -317,20 +330,34 @@ describe("createTlsNetwork", () => {
     expect(client.ends).to.deep.equal([]);
   });
 
-  it("gives a handshake the time that the dial asks for", async () => {
-    const hand = new HandClock();
-    let hasHello = false;
-    const silent = createServer((socket) => socket.on("data", () => (hasHello = true)));
-    await once(silent.listen(0, "127.0.0.1"), "listening");
-    const to = { address: `127.0.0.1:${Object(silent.address()).port}`, path: "/raft" } as const;
-    const client = new Recorder();
-    const network = open(await issue(authority, "client"), { clock: hand });
-    network.dial({ ...to, handshakeTimeoutMs: 9000 }, client);
-    await until("the handshake's start", () => hasHello);
-    silent.close();
-    hand.advance(9000);
-    await until("the timeout", () => client.ends.length > 0);
-    expect(client.ends[0]?.reason).to.match(/within 9000 ms$/);
+  for (const [to, waitMs] of [
+    [{ path: "/raft", handshakeTimeoutMs: 9000 }, 9000],
+    [{ path: "/raft" }, HANDSHAKE_STEP_MS],
+    [{ path: "/logs" }, DIAL_TIMEOUT_MS],
+  ] as const) {
+    it(`waits ${waitMs} ms for TLS in a dial to ${JSON.stringify(to)}`, async () => {
+      const hand = new HandClock();
+      let hasHello = false;
+      const silent = createServer((socket) => socket.on("data", () => (hasHello = true)));
+      await once(silent.listen(0, "127.0.0.1"), "listening");
+      const at = `127.0.0.1:${Object(silent.address()).port}`;
+      const client = new Recorder();
+      const network = open(await issue(authority, "client"), { clock: hand });
+      const dialled = network.dial({ ...to, address: at }, client);
+      expect(dialled.isConnected?.()).to.equal(false);
+      await until("the handshake's start", () => hasHello);
+      expect(dialled.isConnected?.()).to.equal(true);
+      silent.close();
+      hand.advance(waitMs);
+      await until("the timeout", () => client.ends.length > 0);
+      expect(client.ends[0]?.reason).to.contain(`within ${waitMs} ms`);
+    });
+  }
+
+  it("times out a dial that only the listener's side of a partition blocks", async () => {
+    serverNetwork.setCut(["127.0.0.1"]);
+    const client = await dial(open(await issue(authority, "client")));
+    expect(client.ends.map(({ kind }) => kind)).to.deep.equal(["timeout"]);
   });
 
   it("reads no certificate chain in a dial", async () => {

@@ -8,6 +8,8 @@ import type { Clock, Timer } from "../../io/clock.ts";
 import type { Log } from "../../io/log.ts";
 import type { Metrics } from "../../io/metrics.ts";
 import type {
+  Dial,
+  DialTarget,
   LinkAcceptor,
   LinkCloseInfo,
   LinkPath,
@@ -26,7 +28,7 @@ import { DelayQueue } from "../delay-queue.ts";
 import { systemRandom } from "../system-random.ts";
 import type { NodeIdentity } from "../tls/identity.ts";
 import { ConnectionRejectionLog } from "../tls/rejection-log.ts";
-import { type CachedTlsSession, type DialTarget, LinkDial } from "./link-dial.ts";
+import { type CachedTlsSession, LinkDial } from "./link-dial.ts";
 import type {
   AcceptedLink,
   CaRequestHandler,
@@ -233,7 +235,7 @@ class WsNetwork implements TlsNetwork {
     };
   }
 
-  dial(target: DialTarget, given: LinkReceiver): { cancel(): void } {
+  dial(target: DialTarget, given: LinkReceiver): Dial {
     const receiver = target.expectRole === "manager" ? this.demoted.watch(given) : given;
     const host = splitAddress(target.address)?.host ?? "";
     const identity = this.#identity;
@@ -282,6 +284,7 @@ class WsNetwork implements TlsNetwork {
         dial.cancel("cancelled");
         link?.close("cancelled");
       },
+      isConnected: () => dial.isConnected,
     };
   }
 

@@ -6,6 +6,7 @@
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Link, LinkReceiver, Network } from "@skein/common/io/network";
+import { DIAL_TIMEOUT_MS } from "@skein/common/limits";
 import { CONNECT_TIMEOUT_MS } from "../../limits.ts";
 import type { DataPlanePeer } from "../protocol.ts";
 import { MuxLink } from "./mux-link.ts";
@@ -58,9 +59,11 @@ export class StreamDialer {
   claim(target: DataPlanePeer, claim: StreamLinkRequest): () => void {
     const key = peerKey(target);
     const links = [...(this.#links.get(key) ?? [])];
-    if (links.length < STREAM_LINKS_PER_NODE) links.push(this.#dial(key, target));
-    // Prefer an open link to one that is still being dialled.
     const open = links.filter((link) => link.isOpen());
+    // One dial at a time, because two handshakes with a slow node both take twice as long.
+    if (open.length === links.length && open.length < STREAM_LINKS_PER_NODE)
+      links.push(this.#dial(key, target));
+    // Prefer an open link to one that is still being dialled.
     const usable = open.length > 0 ? open : links;
     this.#nextLink += 1;
     const chosen = usable[this.#nextLink % usable.length];
@@ -177,6 +180,8 @@ class DialledLink implements LinkReceiver {
     const { dataAddress: address, nodeId: expect } = target;
     const dialled = network.dial({ address, path: "/stream", expect }, this);
     this.#cancel = () => dialled.cancel();
+    // The handshake may go on for much longer. Meanwhile, clients prefer tasks on other nodes.
+    this.#pingTimer = this.#clock.after(DIAL_TIMEOUT_MS, () => this.#onSilent());
   }
 
   isOpen(): boolean {
