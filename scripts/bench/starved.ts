@@ -20,8 +20,10 @@ import { report } from "./report.ts";
 const NODES = 5;
 const MANAGERS = 3;
 const SERVICES = ["steady", "updated"];
-/** For each service, over all nodes. */
+/** The upgrade test's rate for each service, over all nodes. It needs most of a tenth of a core. */
 const REQUESTS_PER_SECOND = 20;
+/** The rate at a smaller quota, which could not serve the usual one even with its links open. */
+const FEW_REQUESTS_PER_SECOND = 4;
 const DATA_PORT = 4789;
 const SETUP_MS = 120_000;
 const LINKED_MS_MAX = 30_000;
@@ -47,8 +49,7 @@ export async function benchStarved({ rounds: percent, short }: BenchOptions): Pr
     if (!(await measure(stage, percent, short ? 45_000 : 90_000))) process.exitCode = 1;
   } finally {
     for (const quota of quotas) quota.set(undefined);
-    const logs = process.env["SKEIN_BENCH_LOGS"];
-    if (logs) for (const one of machines) writeFileSync(join(logs, one.name), one.output());
+    for (const machine of machines) saveLog(machine.name, machine.output());
     await Promise.all(machines.map((machine) => machine.remove()));
     for (const quota of quotas) await until(30_000, "an empty group", () => quota.remove() ?? true);
   }
@@ -88,9 +89,8 @@ async function measure(stage: Stage, percent: number, watchMs: number): Promise<
   const { restarting, others, ports } = stage;
   const hosts = await listTaskHosts(stage);
   const addresses = others.map(({ address }) => address);
-  const loads = ports.map(
-    (port) => new Load({ port, perSecond: REQUESTS_PER_SECOND, addresses: () => addresses }),
-  );
+  const perSecond = percent < 10 ? FEW_REQUESTS_PER_SECOND : REQUESTS_PER_SECOND;
+  const loads = ports.map((port) => new Load({ port, perSecond, addresses: () => addresses }));
   await restarting.stopWorker();
   const stoppedAt = performance.now();
   // On a slow node, the start can outlast the machine's own deadline.
@@ -100,6 +100,7 @@ async function measure(stage: Stage, percent: number, watchMs: number): Promise<
   addresses.push(restarting.address);
   await Promise.all([started, pause(watchMs)]);
   const sent = (await Promise.all(loads.map((load) => load.atLeast(0)))).flat();
+  saveLog("requests.json", JSON.stringify(sent));
   const atOthers = sent.filter(({ address }) => address !== restarting.address);
   const linkedMs = findLinkedAt(stage, hosts, sent, listeningAt) - listeningAt;
   const failed = failures(atOthers);
@@ -139,6 +140,11 @@ function findLinkedAt(
     return Math.min(...passed.map(({ to }) => to));
   };
   return Math.max(...others.flatMap((one) => [firstAt(one, restarting), firstAt(restarting, one)]));
+}
+
+function saveLog(name: string, text: string): void {
+  const directory = process.env["SKEIN_BENCH_LOGS"];
+  if (directory !== undefined) writeFileSync(join(directory, name), text);
 }
 
 async function isListening(host: string): Promise<boolean> {

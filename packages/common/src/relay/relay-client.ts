@@ -89,6 +89,11 @@ export class RelayClient {
     this.#reconcile();
   }
 
+  /** Without this, the caller would wait as long as for a slow node. */
+  refuse(manager: string, refusal: MessageFromRelayClient): void {
+    this.#links.get(manager)?.link?.send(encode(refusal));
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -135,10 +140,8 @@ export class RelayClient {
     const message = decode(toRelayClientSchema, bytes);
     if (!message.ok) return entry?.link?.close(`malformed message: ${message.error.reason}`);
     if (message.value.kind === "checked") return this.#checked(manager, message.value.isReachable);
-    const { call } = message.value;
-    const error = this.#deps.called(message.value, manager);
-    if (error !== undefined)
-      entry?.link?.send(encode({ call, refused: error } satisfies MessageFromRelayClient));
+    const refused = this.#deps.called(message.value, manager);
+    if (refused !== undefined) this.refuse(manager, { call: message.value.call, refused });
   }
 
   /** The node is unreachable once one manager cannot dial it, and until all of them can. */

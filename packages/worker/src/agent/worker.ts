@@ -492,6 +492,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       case "unlistened":
       case "listen-failed":
         return this.#ingress.onPortReport(message);
+      case "refused":
+        return undefined; // The relay forwards it.
       case "fault":
         return undefined; // It reaches the leader in the node's description.
       default:

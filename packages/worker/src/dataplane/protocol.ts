@@ -11,7 +11,7 @@ import type { WarningCode } from "@skein/common/model/message-codes";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { PortMap } from "@skein/common/model/port-map";
 import type { ServiceRoute, Transport } from "@skein/common/model/routes";
-import type { RelayCall } from "@skein/common/wire/relay-messages";
+import type { MessageFromRelayClient, RelayCall } from "@skein/common/wire/relay-messages";
 import type { DnsClientConfig } from "../dns/clients.ts";
 
 export interface PublishedPortId {
@@ -188,6 +188,8 @@ export interface FaultReport {
 export type MessageFromDataPlane =
   | FaultReport
   | { readonly kind: "ready" }
+  /** The response to a `call` that the data plane does not accept. */
+  | { readonly kind: "refused"; readonly manager: string; readonly refusal: MessageFromRelayClient }
   | { readonly kind: "failed"; readonly error: string }
   /** The task serves its target ports, except `closedPorts`, which `warning` names. */
   | {

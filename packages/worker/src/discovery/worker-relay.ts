@@ -14,7 +14,7 @@ import { RelayClient } from "@skein/common/relay/relay-client";
 import { RelayNetwork } from "@skein/common/relay/relay-network";
 import { untilTickMs } from "@skein/common/time";
 import type { RelayCall } from "@skein/common/wire/relay-messages";
-import type { MessageToDataPlaneHost } from "../dataplane/protocol.ts";
+import type { MessageFromDataPlane, MessageToDataPlaneHost } from "../dataplane/protocol.ts";
 
 /** A worker's data-plane thread learns of a changed set of managers within this time. */
 const RELAY_MANAGERS_POLL_MS = 1000;
@@ -26,7 +26,10 @@ export interface WorkerRelayDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  readonly dataPlane: { post(message: MessageToDataPlaneHost): void };
+  readonly dataPlane: {
+    post(message: MessageToDataPlaneHost): void;
+    onMessage(listener: (message: MessageFromDataPlane) => void): void;
+  };
   /** The managers' addresses that the worker currently knows. */
   readonly managers: () => readonly string[];
   /** Called when the addresses that this node advertises have changed. */
@@ -52,6 +55,9 @@ export class WorkerRelay {
         deps.changed();
       },
       called: (call, manager) => this.#called(call, manager),
+    });
+    deps.dataPlane.onMessage((message) => {
+      if (message.kind === "refused") this.#client.refuse(message.manager, message.refusal);
     });
     this.network = new RelayNetwork({
       ...deps,

@@ -100,7 +100,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     else if (message.kind === "placed") extension.configure?.(message);
     else if (message.kind === "overlay-options") extension.configure?.(message);
     else if (message.kind === "reach") reach = message;
-    else if (message.kind === "call") relayNetwork.acceptCall(message.call, message.manager);
+    else if (message.kind === "call") answerCall(relayNetwork, message, post);
     else if (message.kind === "peers") setPeers(network, relayNetwork, message);
     else plane.handle(message);
   };
@@ -114,6 +114,15 @@ function describeMachine({ address, controlPort }: NodeConfig): NodeMachine {
 /** The data plane outlives a change of the node's role, so `config.role` may be out of date. */
 function reachOwnManager(tls: TlsNetwork, config: NodeConfig): Network {
   return withOwnAddress(tls, { ...config, isManager: () => !tls.demoted.has(config.nodeId) });
+}
+
+function answerCall(
+  network: RelayNetwork,
+  { call, manager }: Extract<MessageToDataPlaneHost, { kind: "call" }>,
+  post: ServeDataPlaneOptions["post"],
+): void {
+  const refused = network.acceptCall(call, manager);
+  if (refused) post({ kind: "refused", manager, refusal: { call: call.call, refused } });
 }
 
 function setPeers(

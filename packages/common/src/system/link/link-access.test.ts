@@ -15,7 +15,7 @@ import type {
 import { RelayNetwork } from "../../relay/relay-network.ts";
 import { RelayServer } from "../../relay/relay-server.ts";
 import { wallTime } from "../../time.ts";
-import { decode } from "../../wire/codec.ts";
+import { decode, encode } from "../../wire/codec.ts";
 import { toRelayClientSchema } from "../../wire/relay-messages.ts";
 import { systemClock } from "../system-clock.ts";
 import { systemRandom } from "../system-random.ts";
@@ -143,8 +143,9 @@ class TestNode {
     const end = new End();
     end.message = (bytes?: Uint8Array) => {
       const message = decode(toRelayClientSchema, bytes ?? new Uint8Array());
-      if (message.ok && message.value.kind === "call")
-        this.network.acceptCall(message.value, manager.address);
+      if (!message.ok || message.value.kind !== "call") return;
+      const refused = this.network.acceptCall(message.value, manager.address);
+      if (refused !== undefined) end.link?.send(encode({ call: message.value.call, refused }));
     };
     const query = `attend=&control=${this.address}&data=${this.address}`;
     this.tls.dial({ address: manager.address, path: "/relay", query }, end);
