@@ -64,6 +64,7 @@ export class DataPlaneReportCache {
   record(message: MessageFromDataPlane): void {
     // `unreachable` is reported again for each table.
     if (message.kind === "metrics" || message.kind === "unreachable") return;
+    if (message.kind === "refused") return;
     if (message.kind === "ready" || message.kind === "failed") {
       this.#startResult = message;
     } else if (message.kind === "fault") {
