@@ -93,19 +93,21 @@ describe("simulated network", () => {
     world.clock.runFor(3000);
     client.link?.send(Uint8Array.of(2));
     world.clock.runFor(10);
-    expect(dial.kinds()).to.deep.equal(["timeout"]);
-    expect(order).to.deep.equal([]);
+    expect([dial.link, dial.kinds(), order]).to.deep.equal([undefined, [], []]);
     a.clock.continue();
     expect(order).to.deep.equal(["message", "message", "timer"]);
     world.clock.runFor(60_000);
     expect(server.ends.length + client.ends.length).to.equal(0);
+    expect(dial.link, "the handshake went on").not.to.equal(undefined);
   });
 
   it("ends the links of a process stopped for long, at the others' side", () => {
     const world = new World(3);
-    const { a, server, client } = world.pair();
+    const { a, b, server, client } = world.pair();
     a.clock.stop();
+    const dial = world.dial(b.endpoint, "a:1");
     world.clock.runFor(LINK_SILENCE_MAX_MS + 6000);
+    expect(dial.kinds()).to.deep.equal(["timeout"]);
     expect(client.kinds()).to.deep.equal(["timeout"]);
     a.clock.continue();
     world.clock.runFor(100);
