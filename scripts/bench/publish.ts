@@ -77,7 +77,6 @@ function readSavedRun(): PublishedRun {
 function describeSetup(): BenchSetup {
   const output = (program: string, ...args: readonly string[]): string =>
     spawnSync(program, args).stdout?.toString().trim() ?? "";
-  const { version } = JSON.parse(readFileSync("package.json", "utf8"));
   const commit = output("git", "rev-parse", "--short", "HEAD") || "unknown";
   const isChanged = output("git", "status", "--porcelain", "packages", "scripts") !== "";
   const disk = output("findmnt", "--noheadings", "--output=FSTYPE", "--target", tmpdir());
@@ -87,7 +86,7 @@ function describeSetup(): BenchSetup {
   );
   return {
     date: new Date().toISOString().slice(0, 10),
-    skein: `${version}, commit ${commit}${isChanged ? " with uncommitted changes" : ""}`,
+    skein: `commit ${commit}${isChanged ? " with uncommitted changes" : ""}`,
     machine: `${availableParallelism()} cores (${cpus()[0]?.model}), ${memory}, ${disk}`,
     software: [
       `Linux ${release().split("-")[0]}`,

@@ -104,10 +104,14 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
     page: {
       title: "What a server needs",
       method: `
-        A cluster of one manager runs ten busybox web servers, each with a port in host mode. 130 s
-        later, every process on the machine but those ten is counted: for Swarm, dockerd, containerd,
-        the shims and the port proxies. Skein has a copy of Node.js to itself, so PSS includes all
-        of its pages. CPU time is measured in windows of 10 s. The disk excludes the programs.`,
+        A cluster of one manager runs ten busybox web servers, each with a port in host mode. After
+        130 s, every process on the machine but those ten is counted: for Swarm, dockerd,
+        containerd, the shims and the port proxies. Skein has a copy of Node.js to itself, so PSS
+        includes all of its pages. The disk excludes the programs.
+
+        CPU time is measured in windows of 10 s. Unlike Swarm, Skein checks each container's port
+        every second. For that the kernel walks its table of connections, whose size follows the
+        machine's memory.`,
     },
     run: async ({ rounds }) => (await import("./footprint.ts")).benchFootprint(rounds),
   },

@@ -19,8 +19,8 @@ connection.`;
 
 const BALANCING_METHOD = `The requests and the task are those of a browser, above. Two services
 have a replica on each of three workers. One has \`skein.lb.policy=prefer-local\`, and the other the
-default. An h2load at each worker keeps 12 requests open, or 32, of which \`prefer-local\` sends a part
-to other nodes. The services take turns of one second.`;
+default. An h2load at each worker keeps 12 requests open, or 32, of which \`prefer-local\` sends a
+part to other nodes. The services take turns of one second.`;
 
 const INGRESS_METHOD = `wrk sends GET requests on 32 connections, or on one, and a task responds
 with five bytes. The paths take turns of one second, after a warm-up. Each proxy has one thread, and
