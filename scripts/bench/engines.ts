@@ -11,6 +11,7 @@ import { readProgramVersion } from "./requirements.ts";
 const exec = promisify(execFile);
 /** Another build can be measured, for a comparison of versions. */
 const SKEIN_ROOT = process.env["SKEIN_BENCH_ROOT"] ?? REPOSITORY;
+export const SKEIN_CLI = join(SKEIN_ROOT, "packages/cli/bin/skein");
 /** dockerd and containerd write to /run, /etc and /opt, whatever their options say. */
 const DOCKERD = `set -e
   for path in /etc /opt; do
@@ -20,7 +21,7 @@ const DOCKERD = `set -e
   mkdir -p /etc/docker
   mount -n -t tmpfs tmpfs /etc/docker
   exec dockerd --host "unix://$0/docker.sock" --data-root "$0/data" --cgroup-parent "/$1" \\
-    --exec-opt native.cgroupdriver=cgroupfs`;
+    --exec-opt native.cgroupdriver=cgroupfs --insecure-registry 10.200.0.0/16`;
 
 export const SKEIN_ENGINE: Engine = {
   name: "Skein",
@@ -32,8 +33,7 @@ export const SKEIN_ENGINE: Engine = {
   ],
   loadImage: async ({ archive, name }, manager) => {
     const env = { ...process.env, SKEIN_HOST: `unix://${manager}` };
-    const skein = join(SKEIN_ROOT, "packages/cli/bin/skein");
-    await exec(process.execPath, [skein, "image", "load", archive], { env });
+    await exec(process.execPath, [SKEIN_CLI, "image", "load", archive], { env });
     return name;
   },
 };

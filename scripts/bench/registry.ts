@@ -3,10 +3,12 @@ import type { Benchmarks } from "./benchmark.ts";
 import { CLUSTER_BENCHMARKS } from "./registry-cluster.ts";
 import { COMPONENT_BENCHMARKS } from "./registry-component.ts";
 import { NETWORK_BENCHMARKS } from "./registry-network.ts";
+import { RELEASE_BENCHMARKS } from "./registry-release.ts";
 import { SCALE_BENCHMARKS } from "./registry-scale.ts";
 
 export const BENCHMARKS: Benchmarks = {
   ...CLUSTER_BENCHMARKS,
+  ...RELEASE_BENCHMARKS,
   ...NETWORK_BENCHMARKS,
   ...SCALE_BENCHMARKS,
   ...COMPONENT_BENCHMARKS,

@@ -8,6 +8,7 @@ const PROGRAMS = {
   containerd: ["containerd", "--version"],
   crun: ["crun", "--version"],
   docker: ["docker.io", "--version"],
+  "docker-registry": ["docker-registry", "--version"],
   dockerd: ["docker.io", "--version"],
   etcd: ["etcd-server", "--version"],
   h2load: ["nghttp2-client", "--version"],

@@ -14,6 +14,11 @@ export const SUMMARY_ROWS: readonly SummaryRow[] = Object.entries({
     "worker killed -> replacement responds": "Worker killed, until a replacement responds",
     "worker silent -> replacement responds": "Worker silent, until a replacement responds",
   },
+  release: {
+    "200 MB base image: edit -> all replicas serve it":
+      "Edit to serving, on a base image of 200 MB",
+    "200 MB context: edit -> all replicas serve it": "Edit to serving, in a context of 200 MB",
+  },
   browser: {
     "HTTP/2 GET of 10 kB, local": "HTTP/2 GET of 10 kB, task on the same node",
     "HTTP/2 GET of 10 kB, remote": "HTTP/2 GET of 10 kB, task on another node",

@@ -1,0 +1,33 @@
+/** The benchmark of a release, from the source to the replicas. */
+import type { Benchmarks } from "./benchmark.ts";
+import { SWARM_REQUIREMENTS } from "./requirements.ts";
+
+export const RELEASE_BENCHMARKS: Benchmarks = {
+  release: {
+    measures: "Time from a one-line change until all replicas serve it, beside Swarm",
+    argument: { counts: "releases", full: 3, short: 1 },
+    needs: ["root", "busybox", "crun", "docker"],
+    peers: [...SWARM_REQUIREMENTS, "docker-registry"],
+    page: {
+      title: "Release",
+      options: { rounds: 3, short: false },
+      method: `
+        One line of a page changes in an app with three replicas on three managers. Its Dockerfile
+        is \`FROM\`, \`COPY . /app\` and \`CMD\`. Either the base image or the context has 200 MB of
+        random bytes, in 2,844 files of 4 kB to 20 MB. The previous version is running.
+
+        Skein gets \`skein stack deploy\` with \`build:\`. Swarm gets \`docker build\` with the
+        classic builder, \`docker push\` to a registry on the same bridge, and
+        \`docker stack deploy\`. Both update \`start-first\`, one task at a time, with the default
+        monitor period and a health check every second. Skein checks a new task sooner than that.
+
+        The clock starts with the first command. It stops when the API shows three new tasks as
+        running, which means healthy. Each must then return the new page. Skein keeps an old task
+        in service until its replacement has served for 5 s, and Swarm stops it at once, so the
+        time until no old task runs is listed too. The time after the last step ends when the
+        image is in the cluster or the registry. The rollout includes fetching and unpacking it.
+        All nodes share the machine's cores and disk. The short form leaves out Swarm.`,
+    },
+    run: async (options) => (await import("./release.ts")).benchRelease(options),
+  },
+};
