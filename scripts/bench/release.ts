@@ -62,6 +62,8 @@ export async function benchRelease({ rounds, short }: BenchOptions): Promise<voi
     const archive = join(tmpdir(), "image.tar");
     await writeProbeImage(archive);
     const base = createBuildContext(PROBE_IMAGE, true);
+    // With two sources, both builders make one layer, so both systems get the same base image.
+    writeFileSync(join(base, "Dockerfile"), `FROM ${PROBE_IMAGE}\nCOPY Dockerfile files /base/\n`);
     for (const system of systems) {
       await system.cluster.start();
       await runCli(system, system.load(archive));
@@ -119,12 +121,13 @@ async function compare(
   systems: readonly ReleaseSystem[],
   rounds: number,
 ): Promise<void> {
-  for (const system of systems) await timeRelease(system, context);
-  const [ours = [], theirs] = await takeTurns(rounds, systems, async (system) => {
+  const measure = async (system: ReleaseSystem, note: string): Promise<Phases> => {
     const phases = await timeRelease(system, context);
-    console.error(`${system.cluster.name}: ${name}: ${JSON.stringify(phases)}`);
+    console.error(`${system.cluster.name}: ${name}${note}: ${JSON.stringify(phases)}`);
     return phases;
-  });
+  };
+  for (const system of systems) await measure(system, ", first deployment");
+  const [ours = [], theirs] = await takeTurns(rounds, systems, (system) => measure(system, ""));
   for (const phase of Object.keys(ours[0] ?? {})) {
     const pick = (samples: readonly Phases[]) => samples.map((sample) => sample[phase] ?? 0);
     const peer = theirs && { name: SWARM_ENGINE.name, times: pick(theirs) };
