@@ -32,7 +32,7 @@ export const READ_BUFFER_BYTES = 64 * 1024;
 export const UDP_CLIENTS_MAX = 4096;
 
 // Health checks
-/** Default pause between health checks until a task has been healthy once. */
+/** Longest default pause between health checks until a task has been healthy once. */
 export const HEALTH_START_INTERVAL_MS = 500;
 
 // DNS

@@ -37,6 +37,13 @@ describe("the health check of a task", () => {
     expect(health.state).to.equal("healthy");
   });
 
+  it("begins with shorter pauses if the service sets no start interval", () => {
+    const { startIntervalMs: _unset, ...check } = CHECK;
+    const health = new HealthMonitor(check, instant(0), "task");
+    expect(play(health, false, 2000)).to.deep.equal([100, 300, 600, 1000, 1500, 2000]);
+    expect(health.state).to.equal("starting");
+  });
+
   it("counts no check that the node could not run, and keeps checking (C5)", () => {
     const health = new HealthMonitor(CHECK, instant(0), "adopted");
     play(health, false, 1000);

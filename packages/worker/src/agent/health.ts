@@ -24,6 +24,9 @@ import { HEALTH_START_INTERVAL_MS } from "../limits.ts";
 /** Results of health checks that `docker inspect` shows. */
 const HEALTH_LOG_ENTRIES_MAX = 5;
 
+/** The default pause grows by this with each check, so that a quick starter is not kept waiting. */
+const START_INTERVAL_STEP_MS = 100;
+
 export type HealthState = "starting" | "healthy" | "unhealthy";
 
 export class HealthMonitor {
@@ -36,6 +39,7 @@ export class HealthMonitor {
   private nextAt: Instant | undefined;
   private current: HealthState;
   private failures = 0;
+  private startPauseMs = 0;
   private error = "";
   private isUnderWay = false;
   /** The task is paused, or asked to end: no check begins. */
@@ -137,7 +141,11 @@ export class HealthMonitor {
   }
 
   private pauseMs(now: Instant): number {
-    const { intervalMs, startIntervalMs = HEALTH_START_INTERVAL_MS } = this.spec;
+    this.startPauseMs = Math.min(
+      this.startPauseMs + START_INTERVAL_STEP_MS,
+      HEALTH_START_INTERVAL_MS,
+    );
+    const { intervalMs, startIntervalMs = this.startPauseMs } = this.spec;
     const isEarly = this.extraChecksUntil === undefined || now < this.extraChecksUntil;
     return this.current === "starting" && isEarly
       ? Math.min(intervalMs, startIntervalMs)
