@@ -5,6 +5,7 @@
 
 import * as v from "valibot";
 import { parseBundleReference } from "../bundle/reference.ts";
+import { normalizeMountPath } from "../model/docker-paths.ts";
 import type { Mount } from "../model/mount.ts";
 import type { ProcessSpec } from "../model/service.ts";
 import { validateVolumeName } from "../model/volume-name.ts";
@@ -27,7 +28,7 @@ export function validateMountSettings(container: EngineMountSettings): string | 
     if (error !== undefined) {
       return `invalid mount config for type ${JSON.stringify(mount.Type ?? "")}: ${error}`;
     }
-    const target = normalizePath(mount.Target ?? "");
+    const target = normalizeMountPath(mount.Target ?? "");
     if (seen.has(target)) return `ContainerSpec: duplicate mount point: ${target}`;
     seen.add(target);
   }
@@ -58,7 +59,7 @@ function validateMount(mount: EngineMount): string | undefined {
   if (!target.startsWith("/")) {
     return `invalid mount path: '${target}' mount path must be absolute`;
   }
-  if (normalizePath(target) === "/") return "invalid specification: destination can't be '/'";
+  if (normalizeMountPath(target) === "/") return "invalid specification: destination can't be '/'";
   if (target.split("/").includes(".."))
     return `invalid mount path: '${target}' must not contain '..'`;
   if (/[\n\0]/.test(`${source}${target}`))
@@ -153,7 +154,7 @@ function readMount(mount: EngineMount): Mount {
   const { Type, Source: source = "", Target = "", ReadOnly, BindOptions, VolumeOptions } = mount;
   const base = {
     source,
-    target: normalizePath(Target),
+    target: normalizeMountPath(Target),
     ...(ReadOnly === true ? { readOnly: true } : {}),
   };
   if (Type === "tmpfs") return { kind: "tmpfs", ...base, ...readTmpfs(mount) };
@@ -188,10 +189,4 @@ function readTmpfs({ TmpfsOptions = {} }: EngineMount): Partial<Omit<Mount, "kin
     ...(Mode > 0 && { mode: Mode }),
     ...(settings.ok && settings.value),
   };
-}
-
-/** Normalises a path: "/data/" and "//data" become "/data". */
-function normalizePath(path: string): string {
-  const parts = path.split("/").filter((part) => part !== "" && part !== ".");
-  return `/${parts.join("/")}`;
 }

@@ -100,3 +100,10 @@ export function getImagePlatform({ os, architecture }: ImageConfig): string {
 export function toImageArchitecture(nodeArch: string): string {
   return { x64: "amd64", ia32: "386" }[nodeArch] ?? nodeArch;
 }
+
+/** Reads a list such as `Env`. A line without "=" has an empty value. */
+export function parseAssignments(lines: readonly string[]): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    lines.map((line) => [line.replace(/=.*/s, ""), line.replace(/^[^=]*=?/, "")]),
+  );
+}

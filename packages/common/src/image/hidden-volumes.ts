@@ -1,4 +1,5 @@
 /** Finds the paths at which an image's `VOLUME` covers a part of a named volume. */
+import { normalizeMountPath } from "../model/docker-paths.ts";
 import type { Mount } from "../model/mount.ts";
 import type { ImageConfig } from "./config.ts";
 
@@ -12,9 +13,9 @@ export function listImageVolumeWarnings(
 ): readonly string[] {
   const own = mounts
     .filter(({ kind, source }) => kind !== "volume" || source !== "")
-    .map((mount) => ({ ...mount, target: normalize(mount.target) }))
+    .map((mount) => ({ ...mount, target: normalizeMountPath(mount.target) }))
     .sort((a, b) => b.target.length - a.target.length);
-  return [...new Set(Object.keys(config.Volumes ?? {}).map(normalize))].flatMap((path) => {
+  return [...new Set(Object.keys(config.Volumes ?? {}).map(normalizeMountPath))].flatMap((path) => {
     const nearest = own.find(({ target }) => `${path}/`.startsWith(`${target}/`));
     if (nearest?.kind !== "volume" || nearest.target === path) return [];
     return (
@@ -22,9 +23,4 @@ export function listImageVolumeWarnings(
       `${nearest.source}, and a new container starts without them. Mount a volume at ${path}`
     );
   });
-}
-
-function normalize(path: string): string {
-  const parts = path.split("/").filter((part) => part !== "" && part !== ".");
-  return `/${parts.join("/")}`;
 }

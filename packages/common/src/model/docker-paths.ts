@@ -10,14 +10,15 @@ const DOCKER_VOLUMES_DIRECTORY = `${DOCKER_DATA_DIRECTORY}/volumes`;
 export type DockerPathKind = "socket" | "volumes" | "data";
 
 export function classifyDockerPath(source: string): DockerPathKind | undefined {
-  const path = cleanPath(source);
+  const path = normalizeMountPath(source);
   if (path.split("/").includes("..")) return undefined;
   if (DOCKER_SOCKET_PATHS.includes(path)) return "socket";
   if (`${path}/`.startsWith(`${DOCKER_VOLUMES_DIRECTORY}/`)) return "volumes";
   return `${path}/`.startsWith(`${DOCKER_DATA_DIRECTORY}/`) ? "data" : undefined;
 }
 
-function cleanPath(path: string): string {
+/** "/data/" and "//data" become "/data". Keeps "..". */
+export function normalizeMountPath(path: string): string {
   const parts = path.split("/").filter((part) => part !== "" && part !== ".");
   return `/${parts.join("/")}`;
 }
@@ -73,6 +74,6 @@ export function decideBindSource(
   }
   if (kind === undefined || type !== "missing" || host.hasDocker) return { kind: "keep" };
   if (kind === "data") return { kind: "empty" };
-  const source = host.volumes + cleanPath(path).slice(DOCKER_VOLUMES_DIRECTORY.length);
+  const source = host.volumes + normalizeMountPath(path).slice(DOCKER_VOLUMES_DIRECTORY.length);
   return { kind: "redirect", source };
 }

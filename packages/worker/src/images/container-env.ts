@@ -1,5 +1,10 @@
 /** Merges the environment of a container's first process. */
-import { exposesPort, type ImageConfig, isBuiltBySkein } from "@skein/common/image/config";
+import {
+  exposesPort,
+  type ImageConfig,
+  isBuiltBySkein,
+  parseAssignments,
+} from "@skein/common/image/config";
 import type { RunImageSpec, RunSpec } from "../engine/engine.ts";
 import { DEFAULT_SEARCH_PATH } from "../engine/process/resolve.ts";
 
@@ -26,10 +31,7 @@ function selectDefaults(image: ContainerEnvInput["spec"]["image"], config: Image
 /** Later layers win: Docker's defaults, Skein's defaults, the image, the task. */
 export function buildContainerEnv({ spec, config, hostname, home }: ContainerEnvInput): Variables {
   const defaultEnv = selectDefaults(spec.image, config);
-  const imageEnv = config.config.Env ?? [];
-  const own: Variables = Object.fromEntries(
-    imageEnv.map((line) => [line.replace(/=.*/s, ""), line.replace(/^[^=]*=?/, "")]),
-  );
+  const own = parseAssignments(config.config.Env ?? []);
   // The preload must not replace the image's options for Node.js, nor they the preload.
   const options = [own, defaultEnv].flatMap((layer) => layer["NODE_OPTIONS"] ?? []);
   return {

@@ -1,6 +1,8 @@
 /** The settings that a task inherits from its image: user, stop signal, health check, volumes. */
+
 import { readHealthcheck, validateHealthcheck } from "@skein/common/api/container-health";
 import type { ImageConfig } from "@skein/common/image/config";
+import { normalizeMountPath } from "@skein/common/model/docker-paths";
 import type { HealthCheck } from "@skein/common/model/service";
 import { normalizeSignal } from "@skein/common/model/signals";
 import type { RunImageSpec, RunSpec, TaskMount } from "../engine/engine.ts";
@@ -51,9 +53,8 @@ export function listImageVolumes(
   mounts: readonly Pick<TaskMount, "target">[],
 ): readonly TaskMount[] {
   const targets = Object.keys(config.Volumes ?? {})
-    .map((path) => path.split("/").filter((part) => part !== "" && part !== "."))
-    .filter((parts) => parts.length > 0 && !parts.includes(".."))
-    .map((parts) => `/${parts.join("/")}`);
+    .map(normalizeMountPath)
+    .filter((path) => path !== "/" && !path.split("/").includes(".."));
   return [...new Set(targets)]
     .filter((target) => !mounts.some((mount) => mount.target === target))
     .map((target) => ({ kind: "volume", name: "", labels: {}, target }));

@@ -1,7 +1,9 @@
 /** `skein build`: an image from a Dockerfile, or from a Node.js app without one. */
+
 import { readFileSync } from "node:fs";
 import { splitAssignment } from "@skein/common/dockerfile/instructions";
 import { BUILD_SECRETS_BYTES_MAX } from "@skein/common/dockerfile/limits";
+import { parseAssignments } from "@skein/common/image/config";
 import * as v from "valibot";
 import type { ImageBuildOptions } from "../../build/request.ts";
 import { formatSize } from "../../output/text.ts";
@@ -70,9 +72,7 @@ async function build(directory: string, flags: Flags): Promise<void> {
     directory,
     tags,
     args: parseBuildArgs(flags.buildArg),
-    labels: Object.fromEntries(
-      (flags.label ?? []).map(splitAssignment).map(([name, value = ""]) => [name, value]),
-    ),
+    labels: parseAssignments(flags.label ?? []),
     secrets: new Map(flags.secret?.map(readSecret)),
     hosts: flags.addHost,
     noCache: flags.cache === false,

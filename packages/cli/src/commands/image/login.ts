@@ -1,5 +1,5 @@
 /** `skein login` and `skein logout`. A password is never an argument, which others can read. */
-import { createInterface } from "node:readline";
+
 import { decodeText } from "@skein/common/decode-text";
 import { errorMessage } from "@skein/common/error-message";
 import { parseImageReference } from "@skein/common/image/reference";
@@ -9,6 +9,7 @@ import { type RegistryLogin, toRegistryHost } from "@skein/common/system/image/r
 import { LoginStore } from "../../registry/login-store.ts";
 import { readBoundedFile } from "../../stack/read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
+import { promptLine } from "../shared/confirm.ts";
 import { toCommandError } from "../shared/requests.ts";
 import type { GlobalFlags } from "../shared/target.ts";
 import { CommandError, print, printJson, printNotice, tryConnectApi } from "../shared/target.ts";
@@ -86,21 +87,9 @@ async function readCredentials({ username, passwordStdin }: LoginFlags) {
   if (!process.stdin.isTTY)
     throw new Error("there is no terminal to prompt on\nUse --username and --password-stdin.");
   return {
-    username: username ?? (await promptUsername()),
+    username: username ?? (await promptLine("Username: ")),
     password: await promptHidden("Password: "),
   };
-}
-
-function promptUsername(): Promise<string> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  return new Promise((resolve) => {
-    terminal.on("SIGINT", () => process.exit(130));
-    terminal.on("close", () => resolve(""));
-    terminal.question("Username: ", (reply) => {
-      resolve(reply.trim());
-      terminal.close();
-    });
-  });
 }
 
 /** The cluster checks the login, with its registry settings. Without one, this machine does. */

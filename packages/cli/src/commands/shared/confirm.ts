@@ -1,15 +1,21 @@
 /** Asks the user a question on the terminal. */
 import { createInterface } from "node:readline";
 
-/** End of input counts as no. An empty line gives `isDefault`. */
-export function confirm(question: string, isDefault: boolean): Promise<boolean> {
+/** Returns the trimmed reply, or `atEnd` if the input ends first. */
+export function promptLine(prompt: string, atEnd = ""): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   return new Promise((settle) => {
     terminal.on("SIGINT", () => process.exit(130));
-    terminal.on("close", () => settle(false));
-    terminal.question(`${question} ${isDefault ? "[Y/n]" : "[y/N]"} `, (reply) => {
-      settle(reply.trim() === "" ? isDefault : /^y(es)?$/i.test(reply.trim()));
+    terminal.on("close", () => settle(atEnd));
+    terminal.question(prompt, (reply) => {
+      settle(reply.trim());
       terminal.close();
     });
   });
+}
+
+/** End of input counts as no. An empty line gives `isDefault`. */
+export async function confirm(question: string, isDefault: boolean): Promise<boolean> {
+  const reply = await promptLine(`${question} ${isDefault ? "[Y/n]" : "[y/N]"} `, "no");
+  return reply === "" ? isDefault : /^y(es)?$/i.test(reply);
 }

@@ -1,6 +1,7 @@
 /** Parses an exec request as Docker does, and resolves it to a program to run in the task. */
 
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
+import { parseAssignments } from "@skein/common/image/config";
 import { fail, ok, type Result } from "@skein/common/result";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { hasResourceLimit } from "../../agent/check-spec.ts";
@@ -157,8 +158,7 @@ function resolveInside(
 ): Result<ExecProgram, string> {
   const entrance = engine.nsenter(taskId);
   if (entrance?.container === undefined) return fail("the container is not running");
-  const set = env.map((line) => [line.replace(/=.*/s, ""), line.replace(/^[^=]*=?/, "")]);
-  const wanted = { argv: command, env: Object.fromEntries(set), directory, user, terminal: tty };
+  const wanted = { argv: command, env: parseAssignments(env), directory, user, terminal: tty };
   const found = resolveContainerCommand(wanted, { ...entrance, container: entrance.container });
   return found.ok ? ok({ ...found.value, entrance }) : found;
 }

@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { parseAssignments } from "@skein/common/image/config";
 import { maybeCreateSecretRoot } from "@skein/common/system/fs/secret-directories";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import * as v from "valibot";
@@ -27,12 +28,7 @@ const configSchema = v.object({
 export function readContainerProcess(container: string) {
   const text = readFileSync(join(container, "config.json"), "utf8");
   const { process } = v.parse(configSchema, JSON.parse(text));
-  const entries = process.env.map((line) => [
-    line.replace(/=.*/s, ""),
-    line.replace(/^[^=]*=?/, ""),
-  ]);
-  const env: Readonly<Record<string, string>> = Object.fromEntries(entries);
-  return { ...process, env };
+  return { ...process, env: parseAssignments(process.env) };
 }
 
 /**
