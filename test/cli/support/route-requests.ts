@@ -210,6 +210,7 @@ export const ROUTE_REQUESTS: Readonly<Record<Endpoint, RouteRow>> = {
   "POST /skein/v1/registries": [200, { body: registries }],
   "POST /build": [400, { query: "version=2" }],
   "POST /build/prune": [200],
+  "POST /skein/v1/build/{id}/stamps": [200, missing],
   "POST /commit": [400],
   "POST /auth": [400, { body: [] }],
   "GET /system/df": [200, local],

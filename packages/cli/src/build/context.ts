@@ -1,14 +1,18 @@
 /** Packs a directory into the archive that `POST /build` takes. File system errors are thrown. */
+
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { decodeText } from "@skein/common/decode-text";
 import { type Dockerignore, parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import { BUILD_CONTEXT_BYTES_MAX } from "@skein/common/dockerfile/limits";
-import { UPLOADED_DOCKERFILE_NAME } from "@skein/common/dockerfile/request";
+import { UPLOADED_DOCKERFILE_NAME, UPLOADED_STAMPS_NAME } from "@skein/common/dockerfile/request";
 import { createTarStream } from "@skein/common/system/bundle/pack";
+import { hashCacheKey } from "@skein/common/system/cache-key";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
 import type { Pack } from "@skein/common/system/fs/tar";
 import { addTarEntry } from "@skein/common/system/fs/tar-entry";
+import type { PathEntry } from "../stack/project-paths/entries.ts";
+import { readPathEntry } from "../stack/project-paths/scan.ts";
 import { generateNodeDockerfile, NODE_APP_IGNORE_PATTERNS } from "./node-app.ts";
 
 export interface BuildContextSource {
@@ -24,8 +28,8 @@ export interface BuildContext {
   /** The directory has no Dockerfile, and is built as a Node.js app. */
   readonly isGenerated: boolean;
   readonly bytes: number;
-  /** What the archive holds, relative to the directory. */
-  readonly names: readonly string[];
+  /** What the archive holds. It includes every key file. */
+  readonly sent: readonly PathEntry[];
   archive(): AsyncIterable<Uint8Array>;
 }
 
@@ -34,7 +38,17 @@ interface Entry {
   readonly stats: fs.Stats;
 }
 
-export function readBuildContext({ directory, file, inline }: BuildContextSource): BuildContext {
+/**
+ * A file may change again within one tick of its timestamps, which is 2 s on FAT. As in Git's
+ * index, the timestamps of a younger file therefore prove nothing.
+ */
+const STAMP_AGE_MS_MIN = 3000;
+
+/** `kept` has the stamps of the files that the node has. Without it, the node keeps none. */
+export function readBuildContext(
+  { directory, file, inline }: BuildContextSource,
+  kept?: ReadonlySet<unknown>,
+): BuildContext {
   if (!fs.statSync(directory, { throwIfNoEntry: false })?.isDirectory()) {
     throw new Error(`${directory} is not a directory`);
   }
@@ -56,10 +70,35 @@ export function readBuildContext({ directory, file, inline }: BuildContextSource
     const max = `${BUILD_CONTEXT_BYTES_MAX / 2 ** 30} GiB`;
     throw new Error(`${directory} is larger than ${max}\nExclude files with a .dockerignore.`);
   }
+  const sent: PathEntry[] = [];
+  const stamps = new Map<string, string>();
+  const missing = entries.filter((entry) => {
+    const stamp = stampFile(entry);
+    if (stamp) stamps.set(entry.name, stamp);
+    if (kept?.has(stamp)) return false;
+    const read = readPathEntry(directory, entry.name);
+    // A key file is not kept, so every build finds it and warns.
+    if (read.isKey) stamps.delete(entry.name);
+    return sent.push(read);
+  });
   const archive = () =>
-    createTarStream((pack) => addEntries(pack, directory, entries, Buffer.from(dockerfile)));
-  const names = entries.map(({ name }) => name);
-  return { dockerfile, isGenerated: written === undefined, bytes, names, archive };
+    createTarStream(async (pack) => {
+      await addText(pack, UPLOADED_DOCKERFILE_NAME, dockerfile);
+      await addEntries(pack, directory, missing);
+      if (kept) await addText(pack, UPLOADED_STAMPS_NAME, JSON.stringify([...stamps]));
+    });
+  return { dockerfile, isGenerated: written === undefined, bytes, sent, archive };
+}
+
+/** Changes whenever the file does. No program can set the ctime back. */
+function stampFile({ name, stats }: Entry): string | undefined {
+  const { ino, size, mode, mtimeMs, ctimeMs } = stats;
+  if (!stats.isFile() || Math.max(mtimeMs, ctimeMs) > Date.now() - STAMP_AGE_MS_MIN) return;
+  return hashCacheKey(name, ino, size, mode, mtimeMs, ctimeMs);
+}
+
+function addText(pack: Pack, name: string, text: string): Promise<void> {
+  return addTarEntry(pack, { name, size: Buffer.byteLength(text) }, [Buffer.from(text)]);
 }
 
 export function findDockerfile(directory: string): string | undefined {
@@ -97,15 +136,7 @@ function* listEntries(root: string, parent: string, rules: Dockerignore): Iterab
 }
 
 /** Sockets, pipes and devices are left out. */
-async function addEntries(
-  pack: Pack,
-  root: string,
-  entries: readonly Entry[],
-  dockerfile: Buffer,
-): Promise<void> {
-  await addTarEntry(pack, { name: UPLOADED_DOCKERFILE_NAME, size: dockerfile.length }, [
-    dockerfile,
-  ]);
+async function addEntries(pack: Pack, root: string, entries: readonly Entry[]): Promise<void> {
   for (const { name, stats } of entries) {
     const path = join(root, name);
     const header = { name, mode: stats.mode & 0o7777, mtime: stats.mtime };

@@ -16,9 +16,11 @@ export interface ImageBuildOptions extends BuildContextSource {
   readonly pull?: boolean | undefined;
 }
 
-export function buildImageBuildPath(build: ImageBuildOptions): string {
+/** `remote` is the context's id, if the node keeps its files. */
+export function buildImageBuildPath(build: ImageBuildOptions, remote = ""): string {
   const query = new URLSearchParams({
     dockerfile: UPLOADED_DOCKERFILE_NAME,
+    remote,
     buildargs: JSON.stringify(build.args ?? {}),
     labels: JSON.stringify(build.labels ?? {}),
     target: build.target ?? "",

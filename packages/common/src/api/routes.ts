@@ -189,6 +189,7 @@ const TABLE = [
   ["POST", "/skein/v1/registries", "registries-update", "images"],
   ["POST", "/build", "image-build", "here"],
   ["POST", "/build/prune", "build-prune", "here"],
+  ["POST", "/skein/v1/build/{id}/stamps", "build-stamps", "here"],
   ["POST", "/commit", "commit", "here"],
   ["POST", "/auth", "auth", "images"],
   ["GET", "/system/df", "disk-usage", "here"],

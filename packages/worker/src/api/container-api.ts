@@ -110,6 +110,7 @@ const HANDLERS: Partial<Record<RouteName, Handler<State>>> = {
   "image-build": ({ builder }, request) => builder.build(request),
   "build-session": (_deps, request) => acceptBuildSession(request),
   "build-prune": ({ builder }, request) => builder.prune(request),
+  "build-stamps": ({ builder }, request) => builder.listStamps(request),
   "image-unpack": unpackImage,
   "network-list": networks.listBridgeNetworks,
   "network-inspect": networks.inspectBridgeNetwork,

@@ -4,7 +4,7 @@
  * For `ADD`, an archive with sparse files is unpacked by GNU tar and then copied. Directories that
  * exist in the image then keep their modes.
  */
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { createReadStream, createWriteStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
@@ -23,9 +23,11 @@ import { findHostTool } from "@skein/common/system/process/host-tool";
 type Bytes = AsyncIterable<Uint8Array>;
 
 /** Resolves with the program's error output if it failed, and with undefined otherwise. */
-export function waitForToolError(child: ChildProcess): Promise<string | undefined> {
+export function waitForToolError(
+  child: ChildProcessWithoutNullStreams,
+): Promise<string | undefined> {
   let stderr = "";
-  child.stderr?.on("data", (text) => {
+  child.stderr.on("data", (text) => {
     stderr = `${stderr}${text}`.slice(0, 16_000);
   });
   return new Promise((resolve) => {
@@ -36,7 +38,16 @@ export function waitForToolError(child: ChildProcess): Promise<string | undefine
   });
 }
 
-async function* bounded(source: Bytes): Bytes {
+/** Throws the program's error output after its last byte, if it failed. */
+export async function* readToolOutput(child: ChildProcessWithoutNullStreams): Bytes {
+  const ended = waitForToolError(child);
+  yield* child.stdout;
+  const stderr = await ended;
+  if (stderr !== undefined) throw new BuildError(stderr);
+}
+
+/** Returns the number of bytes. */
+async function* bounded(source: Bytes): AsyncGenerator<Uint8Array, number> {
   let bytes = 0;
   for await (const chunk of source) {
     bytes += chunk.length;
@@ -46,6 +57,7 @@ async function* bounded(source: Bytes): Bytes {
     }
     yield chunk;
   }
+  return bytes;
 }
 
 export function saveWithSizeLimit(source: Bytes, file: string): Promise<void> {
@@ -64,12 +76,9 @@ async function* decompressed(file: string): Bytes {
   if (findHostTool(tool) === "")
     throw new BuildError(`${tool} is not installed on this node\nInstall its package.`);
   const child = spawn(tool, ["-dc"]);
-  const ended = waitForToolError(child);
   // If the tool stops reading, its exit status gives the cause.
   pipeline(createReadStream(encodeFileName(file)), child.stdin).catch(() => undefined);
-  yield* child.stdout;
-  const stderr = await ended;
-  if (stderr !== undefined) throw new BuildError(stderr);
+  yield* readToolOutput(child);
 }
 
 /** Decides by the file's content, not its name. */
@@ -105,7 +114,7 @@ export async function* readTarEntries(
   const options = { filenameEncoding: "latin1", allowUnknownFormat: true } as const;
   const reader = tar.extract(options);
   // A failure destroys `reader`, and so reaches the loop.
-  pipeline(padded(bounded(decompressed(file))), reader).catch(() => undefined);
+  pipeline(readPadded(file), reader).catch(() => undefined);
   for await (const content of reader) {
     const entry = toArchiveEntry(content.header, content);
     if (entry !== undefined && !ignores(entry.name)) yield entry;
@@ -141,12 +150,8 @@ function toRelativeName(name: string): string {
 }
 
 /** Pads to a whole tar block. With a Dockerfile outside the context, the docker CLI does not. */
-async function* padded(source: Bytes): Bytes {
-  let bytes = 0;
-  for await (const chunk of source) {
-    bytes += chunk.length;
-    yield chunk;
-  }
+async function* readPadded(file: string): Bytes {
+  const bytes = yield* bounded(decompressed(file));
   yield Buffer.alloc(-bytes & (TAR_BLOCK_BYTES - 1));
 }
 
@@ -155,7 +160,7 @@ export async function extractTar(file: string, directory: string, flags: readonl
   const always = ["-xpf", "-", "--numeric-owner", "--ignore-zeros", "--delay-directory-restore"];
   const child = spawn("tar", [...always, ...flags], { cwd: directory });
   const ended = waitForToolError(child);
-  await pipeline(padded(bounded(decompressed(file))), child.stdin).catch((error: unknown) => {
+  await pipeline(readPadded(file), child.stdin).catch((error: unknown) => {
     // Ignore a broken pipe: tar reports the cause below.
     if (error instanceof BuildError) throw error;
   });

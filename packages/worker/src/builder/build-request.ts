@@ -34,7 +34,9 @@ export function parseBuildRequest(request: IncomingMessage): BuildRequest {
   // A BuildKit request is built like any other, unless its context has to be fetched by gRPC.
   if (/^(client-session$|upload-request)/.test(text("remote")))
     throw new BuildError("BuildKit is not supported\nSet DOCKER_BUILDKIT=0.");
-  if (isSet("remote"))
+  // The id is in `remote`, so that an older node refuses a context that lacks files.
+  const contextId = /^context-\w+$/.exec(text("remote"))?.[0];
+  if (isSet("remote") && !contextId)
     throw new BuildError("a remote context is not supported\nBuild from a local directory.");
   if (!/^(|default|bridge|host|none)$/.test(text("networkmode"))) {
     throw new BuildError("--network must be host or none, because steps use the node's network");
@@ -46,6 +48,7 @@ export function parseBuildRequest(request: IncomingMessage): BuildRequest {
   return {
     options: {
       dockerfile: text("dockerfile") || "Dockerfile",
+      contextId,
       names: query
         .getAll("t")
         .filter((name) => name !== "")

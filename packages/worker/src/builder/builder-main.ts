@@ -13,6 +13,7 @@ import type { Result } from "@skein/common/result";
 import { removeDeviceNodesOnce } from "../images/device-nodes.ts";
 import { extractTar, saveWithSizeLimit } from "./archives.ts";
 import { readContainerLayer } from "./container-layer.ts";
+import { syncContextFiles } from "./context-files.ts";
 import type { BuilderJob, BuilderResult, MessageFromBuilder } from "./protocol.ts";
 import { readTextInRoot, resolveInRoot } from "./rootfs.ts";
 import { BuildStageRunner } from "./stages.ts";
@@ -50,6 +51,8 @@ async function runJob(job: BuilderJob): Promise<BuilderResult> {
   try {
     if (job.kind === "container") return await readContainerLayer(job, workspace, cache);
     const context = await receiveContext(workspace);
+    const { contextId } = job.options;
+    if (contextId) syncContextFiles(context, cache.mount(contextId));
     const file = loadDockerfile(context, job.options.dockerfile);
     const runner = new BuildStageRunner({ ...job, workspace, cache, context }, file, {
       base: (name, platform) => callWorker({ kind: "base", name, platform }),

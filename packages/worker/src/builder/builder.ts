@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { existsSync, promises as fs } from "node:fs";
 import type { IncomingMessage } from "node:http";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { BuildError } from "@skein/common/dockerfile/build-error";
@@ -109,7 +109,7 @@ export class ImageBuilder {
       const parsed = parseBuildRequest(request);
       const report = parsed.isQuiet ? async () => undefined : send;
       const build = { ...parsed, request, stop, report, bases: [] };
-      const { id, pinned } = await QUEUE.run("shared", () => this.#run(build));
+      const { id, pinned } = await this.#runJob(stop, () => this.#run(build));
       await send({
         id: parsed.isBuildKit ? "moby.image.id" : undefined,
         aux: { ID: id, Pinned: pinned },
@@ -148,23 +148,23 @@ export class ImageBuilder {
         await once(client.output, "drain", { signal }).catch(() => undefined);
       }
     };
-    return QUEUE.run("shared", async () => {
+    return this.#runJob(stop, async () => {
       const job = { kind: "container", directory: this.#directory, ...wanted } as const;
-      const watch = setInterval(() => void this.#checkDisk({ stop }), DISK_CHECK_MS);
-      try {
-        await this.#checkDisk({ stop });
-        const resume = await client.pause?.();
-        const work = runBuilderProcess<ContainerLayerResult>(this.#program, job, {
-          signal,
-          read,
-          isUrgent: resume !== undefined,
-        });
-        return await client.use(await work.finally(resume));
-      } finally {
-        clearInterval(watch);
-        this.#trimSoon();
-      }
+      const resume = await client.pause?.();
+      const work = runBuilderProcess<ContainerLayerResult>(this.#program, job, {
+        signal,
+        read,
+        isUrgent: resume !== undefined,
+      });
+      return client.use(await work.finally(resume));
     });
+  }
+
+  /** Answers with the stamps of the files that are kept of a context (context-files.ts). */
+  async listStamps({ subject }: RouteRequest): Promise<Reply> {
+    const store = join(this.#directory, "mounts", basename(subject), "files");
+    const names = await fs.readdir(store).catch(() => []);
+    return json(names.map((name) => name.split(".")[0]));
   }
 
   usage(measure: DirectoryMeasurer): Promise<readonly BuildCacheRecord[]> {
@@ -203,10 +203,8 @@ export class ImageBuilder {
       options,
       hasManyIds: canMapMultipleUids(),
     } as const;
-    const watch = setInterval(() => void this.#checkDisk(build), DISK_CHECK_MS);
     this.#builds.add(build);
     try {
-      await this.#checkDisk(build);
       const built = await runBuilderProcess<BuiltImage>(
         this.#program,
         job,
@@ -220,13 +218,25 @@ export class ImageBuilder {
         names: options.names,
       });
     } finally {
-      clearInterval(watch);
       this.#builds.delete(build);
-      this.#trimSoon();
     }
   }
 
-  async #checkDisk({ stop }: Pick<Build, "stop">): Promise<void> {
+  /** Runs `work` in its turn, and aborts `stop` if the disk gets nearly full. */
+  #runJob<T>(stop: AbortController, work: () => Promise<T>): Promise<T> {
+    return QUEUE.run("shared", async () => {
+      const watch = setInterval(() => void this.#checkDisk(stop), DISK_CHECK_MS);
+      try {
+        await this.#checkDisk(stop);
+        return await work();
+      } finally {
+        clearInterval(watch);
+        this.#trimSoon();
+      }
+    });
+  }
+
+  async #checkDisk(stop: AbortController): Promise<void> {
     const disk = await fs.statfs(this.#deps.stateDir).catch(() => undefined);
     if (disk === undefined || disk.bavail * disk.bsize >= BUILD_FREE_BYTES_MIN) return;
     const reason = `the node's disk has less than ${BUILD_FREE_BYTES_MIN / 2 ** 20} MiB free`;

@@ -12,9 +12,9 @@ import { pipeline } from "node:stream/promises";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
 import { removeDeviceNodes } from "../images/device-nodes.ts";
-import { waitForToolError } from "./archives.ts";
+import { readToolOutput, waitForToolError } from "./archives.ts";
 import type { ContainerLayerJob, ContainerLayerResult, FileChange } from "./protocol.ts";
-import { lstatIfExists } from "./rootfs.ts";
+import { isDirectoryAt, lstatIfExists } from "./rootfs.ts";
 import type { BuildCache } from "./step-cache.ts";
 import type { BuildWorkspace } from "./workspace.ts";
 
@@ -64,21 +64,18 @@ async function exportTree(root: string): Promise<void> {
   const attributes = ["--xattrs", "--xattrs-include=security.capability"];
   const format = ["--format=posix", "--pax-option=delete=atime,delete=ctime", "--numeric-owner"];
   const args = ["-cf", "-", ...format, ...attributes, "--sort=name", "--null", "-T", "-"];
-  const child = spawn("tar", args, { cwd: root });
-  const ended = waitForToolError(child);
   // Naming each top-level file avoids a leading "./", which Docker's archives lack.
   const names = listFileNames(root).map((name) => Buffer.from(encodeFileName(`${name}\0`)));
+  const child = spawn("tar", args, { cwd: root });
   child.stdin.on("error", () => undefined).end(Buffer.concat(names));
-  await pipeline(child.stdout, process.stdout, { end: false });
-  const failure = await ended;
-  if (failure !== undefined) throw new BuildError(failure);
+  await pipeline(readToolOutput(child), process.stdout, { end: false });
 }
 
 /** Removes only what is still as the node made it. */
 function removeRuntimeFiles(own: string, image: string): void {
   for (const name of RUNTIME_FILES) {
     const path = join(own, name);
-    const stats = lstatIfExists(dirname(path))?.isDirectory() ? lstatIfExists(path) : undefined;
+    const stats = isDirectoryAt(dirname(path)) ? lstatIfExists(path) : undefined;
     const isMtab = stats?.isSymbolicLink() === true && readLinkTarget(path) === "/proc/mounts";
     if (isMtab || (stats?.isFile() === true && stats.size === 0)) unlinkSync(path);
   }
@@ -108,7 +105,7 @@ function* listChanges(trees: Trees, directory: string, isInImage: boolean): Gene
     const path = join(directory, name);
     const before = isInImage ? lstatIfExists(join(trees.image, path)) : undefined;
     yield { Path: path, Kind: before === undefined ? CHANGE_KINDS.added : CHANGE_KINDS.modified };
-    if (lstatIfExists(join(trees.own, path))?.isDirectory() === true)
+    if (isDirectoryAt(join(trees.own, path)))
       yield* listChanges(trees, path, before?.isDirectory() === true);
   }
 }

@@ -1,5 +1,4 @@
 /** COPY, ADD and WORKDIR. */
-import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { unescape as decodePercents } from "node:querystring";
@@ -8,13 +7,21 @@ import { parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import type { ImageSettings } from "@skein/common/dockerfile/stage-state";
 import { hasWildcard, splitPath } from "@skein/common/dockerfile/wildcard";
 import { extractTar, isTarArchive, readTarEntries, UnusualArchiveError } from "./archives.ts";
+import { splitFileTree } from "./copy-parts.ts";
 import type { CopySource, CopyStepPlan } from "./copy-plan.ts";
 import { downloadAddSource } from "./download.ts";
 import type { BuildEnvironment, BuildFileStep, LayerStack } from "./file-step.ts";
 import { findUserInRoot } from "./file-step.ts";
 import { ImageFileWriter } from "./file-writer.ts";
 import type { FileTreeEntry } from "./rootfs.ts";
-import { globInRoot, hashFileTree, lstatIfExists, resolveInRoot, walkFileTree } from "./rootfs.ts";
+import {
+  globInRoot,
+  hashFileTree,
+  isDirectoryAt,
+  lstatIfExists,
+  resolveInRoot,
+  walkFileTree,
+} from "./rootfs.ts";
 
 /** A file or a directory to copy. */
 interface SourceFile {
@@ -22,29 +29,50 @@ interface SourceFile {
   readonly name: string;
   readonly path: string;
   readonly unpacks: boolean;
+  /** Copies only these entries of the directory. */
+  readonly part?: readonly FileTreeEntry[];
+}
+
+/** Returns a step for each layer. Only a large directory of the context gives more than one. */
+export async function createContextCopySteps(
+  env: BuildEnvironment,
+  plan: CopyStepPlan,
+  layersMax: number,
+): Promise<readonly BuildFileStep[]> {
+  const found = await findAll(env, plan, env.context);
+  const [only, other] = found;
+  // A part must list every directory that it creates, which these flags would prevent.
+  const isPlain = !other && !plan.keepsParents && plan.excludes.length === 0;
+  if (only && isPlain && isDirectoryAt(only.path)) {
+    const parts = splitFileTree([...walkFileTree(only.path)]);
+    if (parts.length <= layersMax)
+      return parts.map((part) => createCopyStep(env, plan, [{ ...only, part }]));
+  }
+  return [createCopyStep(env, plan, found)];
 }
 
 export function createCopyStep(
   env: BuildEnvironment,
   plan: CopyStepPlan,
+  found: SourceFile[],
   from?: LayerStack,
 ): BuildFileStep {
-  const found: SourceFile[] = [];
   return {
     plan,
     origin: from?.diffIds,
     inputs: async () => {
-      const root =
-        from === undefined ? env.context : env.workspace.overlay(await from.directories());
-      for (const source of plan.sources) found.push(...(await find(env, plan, source, root)));
-      if (found.length === 0) console.log("[Warning] No file matches, so nothing is copied");
-      const hash = createHash("sha256");
-      for (const file of found)
-        hashFileTree(hash.update(JSON.stringify(file.name)), included(file, plan));
-      return hash.digest("hex");
+      if (from) found = await findAll(env, plan, env.workspace.overlay(await from.directories()));
+      return found.map((file) => [file.name, hashFileTree(included(file, plan))]);
     },
     perform: (layers, upper) => write(env, plan, found, env.workspace.overlay(layers, upper)),
   };
+}
+
+async function findAll(env: BuildEnvironment, plan: CopyStepPlan, root: string) {
+  const found: SourceFile[] = [];
+  for (const source of plan.sources) found.push(...(await find(env, plan, source, root)));
+  if (found.length === 0) console.log("[Warning] No file matches, so nothing is copied");
+  return found;
 }
 
 async function find(
@@ -87,11 +115,11 @@ function checkOptional({ from, keepsParents }: CopyStepPlan, pattern: string, ro
 }
 
 function* included(
-  { name, path }: SourceFile,
+  { name, path, part }: SourceFile,
   { excludes }: CopyStepPlan,
 ): Iterable<FileTreeEntry> {
   const { ignores } = parseDockerignore(excludes.join("\n"));
-  for (const entry of walkFileTree(path)) {
+  for (const entry of part ?? walkFileTree(path)) {
     if (!ignores(entry.stats.isDirectory() ? entry.name : entry.name || name)) yield entry;
   }
 }
@@ -112,13 +140,12 @@ async function write(
   const target = join("/", relative(root, real));
   const overwritten: string[] = [];
   for (const file of found) {
-    const isDirectory = lstatIfExists(file.path)?.isDirectory() === true;
+    const isDirectory = isDirectoryAt(file.path);
     if (file.unpacks && lstatIfExists(file.path)?.isFile() && (await isTarArchive(file.path))) {
       await unpack(env, writer, file, { ...plan, target });
       continue;
     }
-    const isNamed =
-      plan.keepsParents || (!isDirectory && (plan.isInto || lstatIfExists(real)?.isDirectory()));
+    const isNamed = plan.keepsParents || (!isDirectory && (plan.isInto || isDirectoryAt(real)));
     if (!isNamed && isDirectory) writer.destination(target);
     if (!isNamed && !isDirectory) overwritten.push(file.name);
     writer.copy(included(file, plan), isNamed ? join(target, file.name) : target);

@@ -27,8 +27,8 @@ export interface BuildFileStep {
   readonly plan: unknown;
   /** The layers that the step copies from. A cache hit on them saves hashing `inputs`. */
   readonly origin?: readonly string[] | undefined;
-  /** A digest of the files that the step reads. Called once, before `perform`. */
-  inputs?(): Promise<string>;
+  /** The digests of the files that the step reads. Called once, before `perform`. */
+  inputs?(): Promise<unknown>;
   /** Runs the step on top of `layers` and leaves its changes in `upper`. */
   perform(layers: readonly string[], upper: string): Promise<void>;
 }

@@ -5,7 +5,7 @@ import { BuildError } from "@skein/common/dockerfile/build-error";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
 import type { ArchiveEntry } from "./archives.ts";
 import { applyChmod } from "./copy-plan.ts";
-import { type FileTreeEntry, lstatIfExists, resolveInRoot } from "./rootfs.ts";
+import { type FileTreeEntry, isDirectoryAt, lstatIfExists, resolveInRoot } from "./rootfs.ts";
 
 interface Owner {
   readonly uid: number;
@@ -99,7 +99,7 @@ export class ImageFileWriter {
       for (const [real, entry] of directories) {
         // A later entry may have replaced it, or one of its parents, with a link.
         const isInPlace = resolveInRoot(this.#root, relative(this.#root, real)) === real;
-        if (isInPlace && lstatIfExists(real)?.isDirectory()) this.#setMetadata(real, entry);
+        if (isInPlace && isDirectoryAt(real)) this.#setMetadata(real, entry);
       }
     }
   }
@@ -129,8 +129,7 @@ export class ImageFileWriter {
     copies: Map<string, string>,
   ): void {
     const real = this.#locate(path);
-    if (lstatIfExists(real)?.isDirectory())
-      throw new BuildError(`a file cannot replace the directory ${path}`);
+    if (isDirectoryAt(real)) throw new BuildError(`a file cannot replace the directory ${path}`);
     this.#remove(real);
     const [from, to] = [encodeFileName(source), encodeFileName(real)];
     if (stats.nlink > 1) {

@@ -3,6 +3,8 @@ import type { NewImage, StoredLayer } from "../images/node-images.ts";
 
 export interface BuildOptions {
   readonly dockerfile: string;
+  /** The id of a context whose files the node keeps (context-files.ts). */
+  readonly contextId: string | undefined;
   readonly names: readonly string[];
   readonly target: string;
   /** Empty means the node's own platform. */

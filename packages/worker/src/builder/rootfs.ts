@@ -3,12 +3,13 @@
  * are no concurrent writers, because the processes of a RUN end with their step. Paths may hold
  * escaped bytes (file-names.ts).
  */
-import type { Hash } from "node:crypto";
+import { createHash } from "node:crypto";
 import { closeSync, lstatSync, openSync, readFileSync, readSync, type Stats } from "node:fs";
 import { join } from "node:path";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { DOCKERFILE_BYTES_MAX } from "@skein/common/dockerfile/limits";
 import { createNameMatcher, hasWildcard, splitPath } from "@skein/common/dockerfile/wildcard";
+import { hashCacheKey } from "@skein/common/system/cache-key";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
 import type { PasswdFiles } from "../engine/container/passwd.ts";
 
@@ -22,6 +23,11 @@ export function lstatIfExists(path: string): Stats | undefined {
     if ((error as NodeJS.ErrnoException).code === "ENOTDIR") return undefined;
     throw error;
   }
+}
+
+/** Follows no link. */
+export function isDirectoryAt(path: string): boolean {
+  return lstatIfExists(path)?.isDirectory() === true;
 }
 
 /** Resolves `path` to a path on the node that has no symbolic links. It need not exist. */
@@ -65,12 +71,12 @@ export function readUserFilesInRoot(root: string): PasswdFiles {
 export function globInRoot(root: string, pattern: string, isDeep: boolean): readonly string[] {
   const list = (path: string) => {
     const real = resolveInRoot(root, path);
-    return lstatIfExists(real)?.isDirectory() ? listFileNames(real) : [];
+    return isDirectoryAt(real) ? listFileNames(real) : [];
   };
   const andBelow = (path: string): string[] => [
     path,
     ...list(path)
-      .filter((name) => lstatIfExists(join(resolveInRoot(root, path), name))?.isDirectory())
+      .filter((name) => isDirectoryAt(join(resolveInRoot(root, path), name)))
       .flatMap((name) => andBelow(join(path, name))),
   ];
   let paths = ["."];
@@ -103,18 +109,24 @@ export function* walkFileTree(path: string, name = ""): Generator<FileTreeEntry>
 
 const chunk = Buffer.allocUnsafe(256 * 1024);
 
-/** Hashes names, modes, owners and contents, but not timestamps. */
-export function hashFileTree(hash: Hash, entries: Iterable<FileTreeEntry>): void {
-  for (const { name, path, stats } of entries) {
-    const link = stats.isSymbolicLink() ? readLinkTarget(path) : "";
-    hash.update(
-      JSON.stringify([name, stats.mode, stats.uid, stats.gid, stats.isFile() ? stats.size : link]),
-    );
-    if (!stats.isFile()) continue;
-    const file = openSync(encodeFileName(path), "r");
-    for (let bytes = readSync(file, chunk); bytes > 0; bytes = readSync(file, chunk)) {
-      hash.update(chunk.subarray(0, bytes));
-    }
-    closeSync(file);
+/** The digests that are known of the context's files, by path. A builder runs one build. */
+export const FILE_DIGESTS = new Map<string, string>();
+
+export function digestFile(path: string): string {
+  const hash = createHash("sha256");
+  const file = openSync(encodeFileName(path), "r");
+  for (let bytes = readSync(file, chunk); bytes > 0; bytes = readSync(file, chunk)) {
+    hash.update(chunk.subarray(0, bytes));
   }
+  closeSync(file);
+  return hash.digest("hex");
+}
+
+/** Hashes names, modes, owners and contents, but not timestamps. */
+export function hashFileTree(entries: Iterable<FileTreeEntry>): readonly string[] {
+  return Array.from(entries, ({ name, path, stats }) => {
+    const link = stats.isSymbolicLink() ? readLinkTarget(path) : "";
+    const content = stats.isFile() ? (FILE_DIGESTS.get(path) ?? digestFile(path)) : link;
+    return hashCacheKey(name, stats.mode, stats.uid, stats.gid, content);
+  });
 }

@@ -3,11 +3,11 @@
  */
 
 import { spawn } from "node:child_process";
-import { createHash } from "node:crypto";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { BuildError } from "@skein/common/dockerfile/build-error";
+import { hashCacheKey } from "@skein/common/system/cache-key";
 import { probeCrun } from "@skein/common/system/preflight/probes";
 import { CRUN_GLOBAL_ARGS } from "../engine/container/container.ts";
 import type { ContainerUser } from "../engine/container/passwd.ts";
@@ -18,7 +18,6 @@ import { findUserInRoot } from "./file-step.ts";
 import { hashFileTree, lstatIfExists, resolveInRoot, walkFileTree } from "./rootfs.ts";
 import { RUN_STEP_SCRIPT_PATH, type RunStepMount, type RunStepPlan } from "./run-plan.ts";
 import { isProxyBuildArg } from "./stage-order.ts";
-import { hashCacheKey } from "./step-cache.ts";
 import { runBuildTool } from "./workspace.ts";
 
 const HOSTNAME = "skein-build";
@@ -39,17 +38,15 @@ export class DockerfileRunStep implements BuildFileStep {
     this.#stacks = stacks;
   }
 
-  /** The hash covers whether each secret is given, but not its value. */
-  async inputs(): Promise<string> {
+  /** The key covers whether each secret is given, but not its value. */
+  async inputs(): Promise<unknown> {
     const { context, options } = this.#env;
-    const hash = createHash("sha256").update(JSON.stringify(options.hosts));
-    for (const mount of this.plan.mounts) {
-      const stack = this.#stacks.get(mount.from);
-      hash.update(JSON.stringify([stack?.diffIds, Object.hasOwn(options.secrets, mount.id)]));
-      if (mount.type === "bind" && stack === undefined)
-        hashFileTree(hash, walkFileTree(resolveSource(context, mount)));
-    }
-    return hash.digest("hex");
+    const mounts = this.plan.mounts.map((mount) => [
+      Object.hasOwn(options.secrets, mount.id),
+      this.#stacks.get(mount.from)?.diffIds ??
+        (mount.type === "bind" && hashFileTree(walkFileTree(resolveSource(context, mount)))),
+    ]);
+    return [options.hosts, mounts];
   }
 
   async perform(layers: readonly string[], upper: string): Promise<void> {

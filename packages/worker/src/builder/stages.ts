@@ -16,9 +16,10 @@ import {
 import { expandShellWord } from "@skein/common/dockerfile/words";
 import { toImageArchitecture } from "@skein/common/image/config";
 import { IMAGE_LAYERS_MAX } from "@skein/common/image/limits";
+import { hashCacheKey } from "@skein/common/system/cache-key";
 import * as v from "valibot";
 import { planCopyStep } from "./copy-plan.ts";
-import { createCopyStep, createWorkdirStep } from "./copy-step.ts";
+import { createContextCopySteps, createCopyStep, createWorkdirStep } from "./copy-step.ts";
 import type { BuildEnvironment, BuildFileStep, LayerStack } from "./file-step.ts";
 import type { BaseImage, BuilderWorkerApi, BuiltImage } from "./protocol.ts";
 import { planRunStep } from "./run-plan.ts";
@@ -29,10 +30,9 @@ import {
   findUnusedBuildArgs,
   resolveGlobalBuildArgs,
 } from "./stage-order.ts";
-import { hashCacheKey } from "./step-cache.ts";
 
 /** Part of every cache key. Raise it whenever the same step would write other files than before. */
-const STEP_FORMAT = 2;
+const STEP_FORMAT = 3;
 
 const NATIVE = `linux/${toImageArchitecture(process.arch)}`;
 
@@ -146,22 +146,32 @@ export class BuildStageRunner {
 
   async #step(stage: BuildStage, built: Built, step: DockerfileInstruction): Promise<Built> {
     const state = applyConfigInstruction(built.state, step, this.#values);
-    const work = await this.#fileStep(stage, state, step);
-    const result = work === undefined ? undefined : await this.#cached(work, built);
-    const next = recordBuildStep(state, step.text, result);
+    const parts = [(await this.#fileStep(stage, state, step)) ?? []].flat();
+    if (parts.length === 0) return { ...built, state: recordBuildStep(state, step.text) };
+    const startedAt = new Date().toISOString();
+    let next = state;
+    let ranAt = "";
+    for (const part of parts) {
+      const result = await this.#cached(part, built, this.#stack({ ...built, state: next }));
+      if (result.created > ranAt) ranAt = result.created;
+      next = recordBuildStep(next, step.text, { ...result, created: ranAt });
+    }
+    if (ranAt < startedAt) console.log(" ---> Using cache");
     if (next.image.rootfs.diff_ids.length > IMAGE_LAYERS_MAX) {
       throw new BuildError(`an image has at most ${IMAGE_LAYERS_MAX} layers\nCombine some steps.`);
     }
-    return { ...built, state: next, ranAt: result?.created ?? built.ranAt };
+    return { ...built, state: next, ranAt };
   }
 
   async #fileStep(stage: BuildStage, state: BuildStageState, step: DockerfileInstruction) {
     if (step.keyword === "WORKDIR") return createWorkdirStep(this.#env, state.image.config);
     if (step.keyword === "COPY" || step.keyword === "ADD") {
       const plan = planCopyStep(state, step);
-      const from =
-        plan.from === undefined ? undefined : await this.#resolveLayers(stage, plan.from);
-      return createCopyStep(this.#env, plan, from);
+      if (plan.from !== undefined)
+        return createCopyStep(this.#env, plan, [], await this.#resolveLayers(stage, plan.from));
+      // Half of an image's layers are left for the steps that follow.
+      const layersMax = IMAGE_LAYERS_MAX / 2 - state.image.rootfs.diff_ids.length;
+      return createContextCopySteps(this.#env, plan, layersMax);
     }
     if (step.keyword !== "RUN") return undefined;
     const plan = planRunStep(state, step);
@@ -191,15 +201,15 @@ export class BuildStageRunner {
     };
   }
 
-  async #cached(step: BuildFileStep, built: Built): Promise<BuildStepResult> {
-    const below = this.#stack(built);
+  /** `below` also has the earlier parts of a COPY. They are not in the key, which `built` gives. */
+  async #cached(step: BuildFileStep, built: Built, below: LayerStack): Promise<BuildStepResult> {
     const { cache, workspace, options, hasManyIds } = this.#env;
     const missed: string[] = [];
     const lookup = (inputs: unknown): BuildStepResult | undefined => {
       const key = hashCacheKey(
         STEP_FORMAT,
         hasManyIds,
-        below.diffIds,
+        built.state.image.rootfs.diff_ids,
         built.ranAt,
         step.plan,
         inputs,
@@ -214,7 +224,7 @@ export class BuildStageRunner {
       await step.perform(await below.directories(), upper);
       workspace.unmount();
       result = await cache.commit(upper, workspace);
-    } else console.log(" ---> Using cache");
+    }
     for (const key of missed) cache.put(key, result);
     return result;
   }

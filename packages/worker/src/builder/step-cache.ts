@@ -14,21 +14,16 @@ import * as fs from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
-import { BuildError } from "@skein/common/dockerfile/build-error";
 import type { BuildStepResult } from "@skein/common/dockerfile/stage-state";
 import { OPAQUE_WHITEOUT, WHITEOUT_PREFIX } from "@skein/common/image/layer-rules";
 import { decodeFileName, encodeFileName } from "@skein/common/system/fs/file-names";
 import { tar } from "@skein/common/system/fs/tar";
 import * as v from "valibot";
-import { waitForToolError } from "./archives.ts";
+import { readToolOutput } from "./archives.ts";
 import type { BuildCachePruneReport } from "./protocol.ts";
 import { type BuildWorkspace, runBuildTool } from "./workspace.ts";
 
 const resultSchema = v.object({ created: v.string(), diffId: v.optional(v.string()) });
-
-export function hashCacheKey(...inputs: readonly unknown[]): string {
-  return createHash("sha256").update(JSON.stringify(inputs)).digest("hex");
-}
 
 export class BuildCache {
   readonly #root: string;
@@ -121,20 +116,12 @@ function measureBytes(entry: string): number {
 }
 
 /** Archives what `find` selects. The list goes through a file, so a failing `find` is noticed. */
-async function* streamArchive(
-  upper: string,
-  selection: string,
-  flags: string,
-): AsyncIterable<Buffer> {
+function streamArchive(upper: string, selection: string, flags: string) {
   const script =
     `find . -mindepth 1 \\( ${selection} \\) -printf '%P\\0' >"$0" && sort -z -o "$0" "$0" && ` +
     "exec tar -cf - -b 128 --format=posix --numeric-owner --no-recursion --null --xattrs " +
     `--pax-option=delete=atime,delete=ctime,delete=mtime ${flags} -T "$0"`;
-  const child = spawn("sh", ["-c", script, `${upper}.list`], { cwd: upper });
-  const ended = waitForToolError(child);
-  yield* child.stdout;
-  const stderr = await ended;
-  if (stderr !== undefined) throw new BuildError(stderr);
+  return readToolOutput(spawn("sh", ["-c", script, `${upper}.list`], { cwd: upper }));
 }
 
 /** Overlayfs marks deletions with devices and xattrs. Node.js cannot read xattrs, but tar can. */
@@ -167,7 +154,7 @@ async function packLayer(upper: string, file: string): Promise<string> {
   for (const whiteout of whiteouts) fs.writeFileSync(encodeFileName(whiteout), "", { flag: "wx" });
   const hash = createHash("sha256");
   const attributes = "--xattrs-exclude='user.overlay.*' --xattrs-exclude=security.selinux";
-  async function* hashed(): AsyncIterable<Buffer> {
+  async function* hashed(): AsyncIterable<Uint8Array> {
     for await (const chunk of streamArchive(upper, "! -type c ! -type s", attributes)) {
       hash.update(chunk);
       yield chunk;

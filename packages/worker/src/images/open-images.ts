@@ -3,6 +3,7 @@
 import { createReadStream, existsSync, statSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { json } from "node:stream/consumers";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
@@ -41,6 +42,8 @@ export interface NodeImageServiceOptions {
 // Images are reopened at every join or leave, but each directory must keep a single owner.
 const STORES = new Map<string, Promise<LocalImageStore>>();
 const LAYERS = new Map<string, ImageLayerCache>();
+/** The files of the layers that `put` has sent to a store. It grows by a path for each new layer. */
+const SENT_LAYERS = new Set<string>();
 
 export function openNodeImageService(options: NodeImageServiceOptions): NodeImageService {
   const { stateDir, cluster, log } = options;
@@ -164,25 +167,32 @@ async function find(client: ImageClient, name: string): Promise<NodeImage | unde
 
 /** Loads the image as a `docker save` archive, without the layers that the store already has. */
 async function put(client: ImageClient, { config, layers, names }: NewImage): Promise<NodeImage> {
-  const id = computeBlobDigest(config);
-  const isKnown = (await find(client, id)) !== undefined;
-  const files = layers.flatMap((layer, at) => {
-    if (isKnown || !("file" in layer)) return [];
-    return {
-      name: String(at),
-      size: statSync(layer.file).size,
-      content: () => createReadStream(layer.file),
-    };
-  });
-  const manifest = { Config: "config", RepoTags: names, Layers: layers.map((_, at) => String(at)) };
-  await client.load(
-    streamTarFiles([
-      jsonTarFile("manifest.json", [manifest]),
-      { name: "config", size: config.length, content: () => [config] },
-      ...files,
-    ]),
+  const files = layers.flatMap((layer, at) =>
+    "file" in layer
+      ? {
+          path: layer.file,
+          name: String(at),
+          size: statSync(layer.file).size,
+          content: () => createReadStream(layer.file),
+        }
+      : [],
   );
-  return resolve(client, names[0] ?? id);
+  const manifest = { Config: "config", RepoTags: names, Layers: layers.map((_, at) => String(at)) };
+  const load = (sent: typeof files) =>
+    client.load(
+      streamTarFiles([
+        jsonTarFile("manifest.json", [manifest]),
+        { name: "config", size: config.length, content: () => [config] },
+        ...sent,
+      ]),
+    );
+  await load(files.filter(({ path }) => !SENT_LAYERS.has(path))).catch((error: unknown) => {
+    // The store has deleted a layer since, or is another store.
+    if (String(error).includes("is missing from the archive")) return load(files);
+    throw error;
+  });
+  for (const { path } of files) SENT_LAYERS.add(path);
+  return resolve(client, names[0] ?? computeBlobDigest(config));
 }
 
 /** A worker's source of images: its own store, or its node's manager. */
@@ -228,14 +238,9 @@ function createManagerImageClient(socket: string): ImageClient {
 }
 
 async function readProgress(response: IncomingMessage, report: ProgressReporter): Promise<void> {
-  let rest = "";
-  for await (const text of response.setEncoding("utf8")) {
-    const lines = `${rest}${text}`.split("\n");
-    rest = lines.pop() ?? "";
-    for (const line of lines) {
-      const message: { readonly error?: string } = JSON.parse(line);
-      if (message.error !== undefined) throw new Error(message.error);
-      report(message);
-    }
+  for await (const line of createInterface({ input: response })) {
+    const message: { readonly error?: string } = JSON.parse(line);
+    if (message.error !== undefined) throw new Error(message.error);
+    report(message);
   }
 }

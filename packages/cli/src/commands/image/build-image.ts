@@ -1,10 +1,13 @@
 /** Sends a directory to a node's builder, and shows the steps as they run. */
 
 import type { IncomingMessage } from "node:http";
+import { hostname } from "node:os";
+import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
 import { errorMessage } from "@skein/common/error-message";
+import { hashCacheKey } from "@skein/common/system/cache-key";
 import * as v from "valibot";
 import { type ApiClient, parseErrorMessage } from "../../api/client.ts";
 import { readBuildContext } from "../../build/context.ts";
@@ -14,7 +17,6 @@ import { createProgressLine } from "../../output/progress.ts";
 import { escapeControls } from "../../output/terminal.ts";
 import { formatSize } from "../../output/text.ts";
 import { suggestSecret, warnOfKeyFiles } from "../../stack/project-paths/contents.ts";
-import { readPathEntry } from "../../stack/project-paths/scan.ts";
 import { toCommandError } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 import { LoginHeaders } from "./login-headers.ts";
@@ -28,11 +30,9 @@ type BuiltImage = v.InferOutput<typeof builtSchema>;
 /** A quiet build that fails shows this many of its last characters. */
 const QUIET_TAIL = 8000;
 
-export function prepareBuild(build: ImageBuildOptions) {
+export function prepareBuild(build: ImageBuildOptions, kept?: ReadonlySet<unknown>) {
   try {
-    const context = readBuildContext(build);
-    const entries = context.names.map((name) => readPathEntry(build.directory, name));
-    return { context, entries, headers: buildSecretHeaders(build) };
+    return { context: readBuildContext(build, kept), headers: buildSecretHeaders(build) };
   } catch (error) {
     throw new CommandError(`Cannot build ${build.tags[0]}: ${errorMessage(error)}`);
   }
@@ -44,9 +44,17 @@ export async function buildImage(
   flags: { readonly quiet?: boolean },
 ): Promise<BuiltImage> {
   const what = `build ${build.tags[0]}`;
-  const { context, entries, headers } = prepareBuild(build);
+  const id = `context-${hashCacheKey(hostname(), resolve(build.directory), build.file)}`;
+  // As an upload, this goes to the node that will get the build. An older node refuses it.
+  const stamps = await api.upload(`/skein/v1/build/${id}/stamps`, {
+    type: "text/plain",
+    content: async function* () {},
+  });
+  const kept =
+    stamps.ok && Array.isArray(stamps.value) && !build.noCache ? new Set(stamps.value) : undefined;
+  const { context, headers } = prepareBuild(build, kept);
   const remedy = `COPY puts it in the image. ${suggestSecret(build.directory, ".dockerignore")}`;
-  warnOfKeyFiles(build.directory, entries, remedy).forEach(printNotice);
+  warnOfKeyFiles(build.directory, context.sent, remedy).forEach(printNotice);
   const isQuiet = flags.quiet === true;
   const how = context.isGenerated ? " as a Node.js app, because it has no Dockerfile" : "";
   if (!isQuiet)
@@ -60,7 +68,7 @@ export async function buildImage(
     content: context.archive,
     headers: { ...headers, ...logins },
   };
-  const response = await api.uploadStream(buildImageBuildPath(build), body);
+  const response = await api.uploadStream(buildImageBuildPath(build, kept && id), body);
   if (!response.ok) throw toCommandError(response.error, what);
   const status = response.value.statusCode ?? 0;
   if (status !== 200)
