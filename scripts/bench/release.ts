@@ -64,13 +64,20 @@ export async function benchRelease({ rounds, short }: BenchOptions): Promise<voi
     const base = createBuildContext(PROBE_IMAGE, true);
     // With two sources, both builders make one layer, so both systems get the same base image.
     writeFileSync(join(base, "Dockerfile"), `FROM ${PROBE_IMAGE}\nCOPY Dockerfile files /base/\n`);
-    for (const system of systems) {
-      await system.cluster.start();
-      await runCli(system, system.load(archive));
-      await runCli(system, ["build", "-t", BASE_IMAGE, base]);
-    }
-    await compare("200 MB base image", createBuildContext(BASE_IMAGE, false), systems, rounds);
-    await compare("200 MB context", createBuildContext(PROBE_IMAGE, true), systems, rounds);
+    for (const system of systems) await system.cluster.start();
+    await Promise.all(
+      systems.map(async (system) => {
+        await runCli(system, system.load(archive));
+        await runCli(system, ["build", "-t", BASE_IMAGE, base]);
+      }),
+    );
+    await compare(
+      "200 MB base image",
+      () => createBuildContext(BASE_IMAGE, false),
+      systems,
+      rounds,
+    );
+    await compare("200 MB context", () => createBuildContext(PROBE_IMAGE, true), systems, rounds);
   } finally {
     await Promise.all(machines.map((machine) => machine.remove()));
     await hosts.remove();
@@ -117,17 +124,18 @@ async function startRegistry(machine: BenchMachine): Promise<string> {
 /** The first system is Skein. */
 async function compare(
   name: string,
-  context: string,
+  createContext: () => string,
   systems: readonly ReleaseSystem[],
   rounds: number,
 ): Promise<void> {
-  const measure = async (system: ReleaseSystem, note: string): Promise<Phases> => {
+  const apps = systems.map((system) => ({ system, context: createContext() }));
+  // The first deployment is not measured.
+  await Promise.all(apps.map(({ system, context }) => timeRelease(system, context)));
+  const [ours = [], theirs] = await takeTurns(rounds, apps, async ({ system, context }) => {
     const phases = await timeRelease(system, context);
-    console.error(`${system.cluster.name}: ${name}${note}: ${JSON.stringify(phases)}`);
+    console.error(`${system.cluster.name}: ${name}: ${JSON.stringify(phases)}`);
     return phases;
-  };
-  for (const system of systems) await measure(system, ", first deployment");
-  const [ours = [], theirs] = await takeTurns(rounds, systems, (system) => measure(system, ""));
+  });
   for (const phase of Object.keys(ours[0] ?? {})) {
     const pick = (samples: readonly Phases[]) => samples.map((sample) => sample[phase] ?? 0);
     const peer = theirs && { name: SWARM_ENGINE.name, times: pick(theirs) };

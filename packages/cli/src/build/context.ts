@@ -79,7 +79,8 @@ export function readBuildContext(
     const read = readPathEntry(directory, entry.name);
     // A key file is not kept, so every build finds it and warns.
     if (read.isKey) stamps.delete(entry.name);
-    return sent.push(read);
+    sent.push(read);
+    return true;
   });
   const archive = () =>
     createTarStream(async (pack) => {

@@ -52,7 +52,7 @@ async function runJob(job: BuilderJob): Promise<BuilderResult> {
     if (job.kind === "container") return await readContainerLayer(job, workspace, cache);
     const context = await receiveContext(workspace);
     const { contextId } = job.options;
-    if (contextId) syncContextFiles(context, cache.mount(contextId));
+    if (contextId) await syncContextFiles(context, cache.mount(contextId));
     const file = loadDockerfile(context, job.options.dockerfile);
     const runner = new BuildStageRunner({ ...job, workspace, cache, context }, file, {
       base: (name, platform) => callWorker({ kind: "base", name, platform }),

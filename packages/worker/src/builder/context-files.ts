@@ -18,7 +18,7 @@ import { runBuildTool } from "./workspace.ts";
 const stampsSchema = v.array(v.tuple([v.string(), v.pipe(v.string(), v.hexadecimal())]));
 
 /** Adds the files that the client left out to `context`, and keeps its files in `store`. */
-export function syncContextFiles(context: string, store: string): void {
+export async function syncContextFiles(context: string, store: string): Promise<void> {
   const list = resolveInRoot(context, UPLOADED_STAMPS_NAME);
   const stamps = v.parse(stampsSchema, JSON.parse(fs.readFileSync(list, "utf8")));
   fs.rmSync(list);
@@ -32,24 +32,17 @@ export function syncContextFiles(context: string, store: string): void {
     if (kept === undefined) throw new BuildError(`${name} is no longer cached\nBuild again.`); // K2
     unused.delete(stamp);
     FILE_DIGESTS.set(path, extname(kept).slice(1));
-    if (isSent) keep(path, join(store, kept));
-    else restore(path, join(store, kept));
+    const file = encodeFileName(path);
+    if (isSent) {
+      // Another build may have kept it. After any other failure, the client sends it again.
+      await fs.promises.link(file, join(store, kept)).catch(() => undefined);
+      continue;
+    }
+    // COPY keeps the times of directories, so the link must not change them.
+    const parent = encodeFileName(dirname(path));
+    const { mtime } = fs.statSync(parent);
+    fs.linkSync(join(store, kept), file);
+    fs.utimesSync(parent, mtime, mtime);
   }
   for (const name of unused.values()) fs.rmSync(join(store, name), { force: true });
-}
-
-function keep(path: string, kept: string): void {
-  try {
-    fs.linkSync(encodeFileName(path), kept);
-  } catch {
-    // Another build has kept it. After any other failure, the client sends it again.
-  }
-}
-
-/** COPY keeps the times of directories, so the link must not change them. */
-function restore(path: string, kept: string): void {
-  const parent = encodeFileName(dirname(path));
-  const { mtime } = fs.statSync(parent);
-  fs.linkSync(kept, encodeFileName(path));
-  fs.utimesSync(parent, mtime, mtime);
 }

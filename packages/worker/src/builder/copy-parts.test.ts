@@ -37,6 +37,11 @@ describe("the parts of a COPY", () => {
     }
   });
 
+  it("keep small neighbors apart from a large directory", () => {
+    const tree = [...createTree(200_000), createEntry("x.js", 100), createEntry("y.js", 100)];
+    expect(splitFileTree(tree).map(listNames).at(-1)).to.equal("x.js,y.js");
+  });
+
   it("stay as they are away from a new file", () => {
     const tree = createTree(200_000);
     const before = new Set(splitFileTree(tree).map(listNames));

@@ -1,8 +1,9 @@
 /** `skein network …` manages overlay networks with Docker's commands and flags, plus `doctor`. */
+import { parseAssignments } from "@skein/common/image/config";
 import { Option } from "commander";
 import { compareNames } from "../../output/order.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { collectValues, splitKeyValue } from "../shared/flag-parsers.ts";
+import { collectValues } from "../shared/flag-parsers.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
 import { buildFilterQuery, callRoute, connectApi, inspectObjects } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, print, printJson, printTable } from "../shared/target.ts";
@@ -79,7 +80,7 @@ async function create(name: string, flags: CreateFlags): Promise<void> {
     const reason = "--ip-range and --aux-address require an IPv4 --subnet";
     throw new CommandError(`Cannot ${what}: ${reason}`);
   }
-  const AuxiliaryAddresses = reserved && Object.fromEntries(reserved.map(splitKeyValue));
+  const AuxiliaryAddresses = reserved && parseAssignments(reserved);
   const api = await connectApi(flags, what);
   const pools = subnets.map((Subnet) => ({
     Subnet,
@@ -92,8 +93,8 @@ async function create(name: string, flags: CreateFlags): Promise<void> {
     Attachable: flags.attachable ?? false,
     Internal: flags.internal ?? false,
     EnableIPv6: flags.ipv6 ?? false,
-    Options: Object.fromEntries((flags.opt ?? []).map(splitKeyValue)),
-    Labels: Object.fromEntries((flags.label ?? []).map(splitKeyValue)),
+    Options: parseAssignments(flags.opt ?? []),
+    Labels: parseAssignments(flags.label ?? []),
     IPAM: { Driver: "default", Config: pools },
   };
   const created = await callRoute(api, "POST /networks/create", what, { body });

@@ -2,12 +2,14 @@
  * `skein config …` and `skein secret …` manage small pieces of data, with Docker's commands and
  * flags. The two differ only in who may read the data, and the managers enforce that.
  */
+
 import { readFileSync } from "node:fs";
+import { parseAssignments } from "@skein/common/image/config";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";
 import { formatAge } from "../../output/age.ts";
 import { compareNames } from "../../output/order.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { collectValues, splitKeyValue } from "../shared/flag-parsers.ts";
+import { collectValues } from "../shared/flag-parsers.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
 import {
   buildFilterQuery,
@@ -71,7 +73,7 @@ async function create(noun: Noun, { name, file }: Source, flags: CreateFlags): P
   const api = await connectApi(flags, what);
   const body = {
     Name: name,
-    Labels: Object.fromEntries((flags.label ?? []).map(splitKeyValue)),
+    Labels: parseAssignments(flags.label ?? []),
     Data: data.toString("base64"),
     ...(flags.templateDriver === undefined ? {} : { Templating: { Name: flags.templateDriver } }),
   };

@@ -1,5 +1,7 @@
 /** `skein logs` and `skein service logs`: what tasks print, each line with its task and node. */
+
 import { once, setMaxListeners } from "node:events";
+import { text } from "node:stream/consumers";
 import { setFlagsFromString } from "node:v8";
 import { errorMessage } from "@skein/common/error-message";
 import { escapeJsonText } from "@skein/common/json";
@@ -171,9 +173,7 @@ export async function* streamLogs(
     if (!response.ok) throw toCommandError(response.error, what);
     const status = response.value.statusCode ?? 0;
     if (status === 200) return orFail(yield* readLogLines(response.value), what);
-    let body = "";
-    for await (const chunk of response.value) body += String(chunk);
-    const error = { status, message: parseErrorMessage(body, status) };
+    const error = { status, message: parseErrorMessage(await text(response.value), status) };
     if (kind === "tasks" || status !== 404) throw toCommandError(error, what);
     // Docker's `service logs` takes a task as well.
     if (!/^[a-z0-9]{25}$/.test(name)) throw toCommandError(error, what);

@@ -1,5 +1,6 @@
 /** Parsers for flag values. An invalid value is refused with an example of a valid one. */
 
+import { splitAssignment } from "@skein/common/dockerfile/instructions";
 import { parseDuration } from "@skein/common/duration";
 import { parseAddressedPort } from "@skein/common/model/port-address";
 import { InvalidArgumentError } from "commander";
@@ -112,8 +113,8 @@ export function parsePortFlag(text: string): number {
 
 /** "key=value" or "key". */
 export function splitKeyValue(text: string): readonly [string, string] {
-  const at = text.indexOf("=");
-  return at < 0 ? [text, ""] : [text.slice(0, at), text.slice(at + 1)];
+  const [key, value = ""] = splitAssignment(text);
+  return [key, value];
 }
 
 /** Parses a timestamp, or a duration ago such as "5m", into milliseconds since 1970. */

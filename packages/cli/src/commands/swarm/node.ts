@@ -3,6 +3,7 @@
 import type { ApiNode } from "@skein/common/api/objects";
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import type { VolumeSetList } from "@skein/common/api/volume-set-responses";
+import { parseAssignments } from "@skein/common/image/config";
 import { explainEvenManagerCount } from "@skein/common/model/manager-count";
 import { isNodeReserved } from "@skein/common/model/node";
 import { Option } from "commander";
@@ -13,7 +14,7 @@ import { describeDrain, describeLostCopies } from "../resource/volume-loss.ts";
 import { fetchVolumeSets } from "../resource/volume-sets.ts";
 import { fetchVolumeList } from "../resource/volume-table.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { collectValues, splitKeyValue } from "../shared/flag-parsers.ts";
+import { collectValues } from "../shared/flag-parsers.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
 import {
   buildFilterQuery,
@@ -138,7 +139,7 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
   const edit = ({ Spec }: ApiNode) => {
     const Labels = {
       ...Spec.Labels,
-      ...Object.fromEntries((flags.labelAdd ?? []).map(splitKeyValue)),
+      ...parseAssignments(flags.labelAdd ?? []),
     };
     for (const key of flags.labelRm ?? []) delete Labels[key];
     const { availability: Availability = Spec.Availability, role: Role = Spec.Role } = flags;

@@ -2,7 +2,7 @@
  * The table of flags for a task's environment and privileges: name servers, hosts, groups,
  * capabilities, kernel settings and logging.
  */
-import { splitKeyValue } from "../../shared/flag-parsers.ts";
+import { parseAssignments } from "@skein/common/image/config";
 import { ensureObjectAt, type SpecJson, stringsAt } from "../spec.ts";
 import {
   addToSpecList,
@@ -95,10 +95,7 @@ export const CONTAINER_FLAGS: readonly SpecFlag[] = [
   repeatableFlag(
     { use: "both", flags: "--log-opt <key=value>", help: "Set a logging driver option" },
     (spec, args) => {
-      Object.assign(
-        ensureObjectAt(spec, ...TASK, "LogDriver", "Options"),
-        Object.fromEntries(args.map(splitKeyValue)),
-      );
+      Object.assign(ensureObjectAt(spec, ...TASK, "LogDriver", "Options"), parseAssignments(args));
     },
   ),
 ];
