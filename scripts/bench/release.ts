@@ -155,7 +155,7 @@ async function timeRelease(system: ReleaseSystem, context: string): Promise<Phas
   const runCommands = async (): Promise<void> => {
     for (const args of system.release(context, file)) {
       await runCli(system, args, (line) => {
-        if (/^Step 1\//.test(line)) marks.first = now();
+        if (line.startsWith("Step 1/")) marks.first = now();
         // The last step changes no file, so it ends as it begins.
         if (/^Step (\d+)\/\1 /.test(line)) marks.last = now();
         if (system.stored.test(line)) marks.stored = now();

@@ -11,8 +11,6 @@ import { hashCacheKey } from "@skein/common/system/cache-key";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
 import type { Pack } from "@skein/common/system/fs/tar";
 import { addTarEntry } from "@skein/common/system/fs/tar-entry";
-import type { PathEntry } from "../stack/project-paths/entries.ts";
-import { readPathEntry } from "../stack/project-paths/scan.ts";
 import { generateNodeDockerfile, NODE_APP_IGNORE_PATTERNS } from "./node-app.ts";
 
 export interface BuildContextSource {
@@ -28,8 +26,6 @@ export interface BuildContext {
   /** The directory has no Dockerfile, and is built as a Node.js app. */
   readonly isGenerated: boolean;
   readonly bytes: number;
-  /** What the archive holds. It includes every key file. */
-  readonly sent: readonly PathEntry[];
   archive(): AsyncIterable<Uint8Array>;
 }
 
@@ -44,10 +40,14 @@ interface Entry {
  */
 const STAMP_AGE_MS_MIN = 3000;
 
-/** `kept` has the stamps of the files that the node has. Without it, the node keeps none. */
+/**
+ * `kept` has the stamps of the files that the node has. Without it, the node keeps none. `isKey` is
+ * called for each entry that is sent.
+ */
 export function readBuildContext(
   { directory, file, inline }: BuildContextSource,
   kept?: ReadonlySet<unknown>,
+  isKey?: (name: string) => boolean,
 ): BuildContext {
   if (!fs.statSync(directory, { throwIfNoEntry: false })?.isDirectory()) {
     throw new Error(`${directory} is not a directory`);
@@ -70,16 +70,13 @@ export function readBuildContext(
     const max = `${BUILD_CONTEXT_BYTES_MAX / 2 ** 30} GiB`;
     throw new Error(`${directory} is larger than ${max}\nExclude files with a .dockerignore.`);
   }
-  const sent: PathEntry[] = [];
   const stamps = new Map<string, string>();
   const missing = entries.filter((entry) => {
     const stamp = stampFile(entry);
     if (stamp) stamps.set(entry.name, stamp);
     if (kept?.has(stamp)) return false;
-    const read = readPathEntry(directory, entry.name);
     // A key file is not kept, so every build finds it and warns.
-    if (read.isKey) stamps.delete(entry.name);
-    sent.push(read);
+    if (isKey?.(entry.name)) stamps.delete(entry.name);
     return true;
   });
   const archive = () =>
@@ -88,7 +85,7 @@ export function readBuildContext(
       await addEntries(pack, directory, missing);
       if (kept) await addText(pack, UPLOADED_STAMPS_NAME, JSON.stringify([...stamps]));
     });
-  return { dockerfile, isGenerated: written === undefined, bytes, sent, archive };
+  return { dockerfile, isGenerated: written === undefined, bytes, archive };
 }
 
 /** Changes whenever the file does. No program can set the ctime back. */

@@ -7,8 +7,6 @@ import { buffer } from "node:stream/consumers";
 import { expect } from "chai";
 import { readBuildContext } from "./context.ts";
 
-const KEY = `-----BEGIN PRIVATE KEY-----\n${"A".repeat(64)}`;
-
 describe("the stamps of a build context", () => {
   const { now } = Date;
   let directory: string;
@@ -23,13 +21,14 @@ describe("the stamps of a build context", () => {
   });
 
   async function send(kept: ReadonlySet<unknown>) {
-    const context = readBuildContext({ directory, inline: "FROM scratch" }, kept);
+    const isKey = (name: string): boolean => name === "key";
+    const context = readBuildContext({ directory, inline: "FROM scratch" }, kept, isKey);
     const input = await buffer(context.archive());
     const tar = (...args: string[]) => execFileSync("tar", args, { input }).toString();
     const stamps = new Map<string, string>(JSON.parse(tar("-xOf", "-", ".skein-stamps")));
     const names = tar("-tf", "-").split("\n");
     const files = names.filter((name) => /^\w/.test(name));
-    return { context, files, kept: new Set(stamps.values()) };
+    return { files, kept: new Set(stamps.values()) };
   }
 
   it("leaves out the files that the node has, and still lists them", async () => {
@@ -55,9 +54,9 @@ describe("the stamps of a build context", () => {
     expect((await send(new Set())).kept.size).to.equal(0);
   });
 
-  it("finds a key file in every build", async () => {
-    fs.writeFileSync(join(directory, "b"), KEY);
-    const { context } = await send((await send(new Set())).kept);
-    expect(context.sent.map(({ path, isKey }) => [path, isKey])).to.deep.equal([["b", true]]);
+  it("sends a key file in every build", async () => {
+    fs.writeFileSync(join(directory, "key"), "1");
+    const { kept } = await send(new Set());
+    expect((await send(kept)).files).to.deep.equal(["key"]);
   });
 });

@@ -21,7 +21,10 @@ import type { StandaloneRuntime } from "../standalone/runtime.ts";
 export interface ContainerDeps {
   readonly config: Pick<NodeConfig, "name" | "nodeId"> & Partial<Pick<NodeConfig, "local">>;
   readonly images: NodeImageService;
-  readonly builder: Pick<ImageBuilder, "build" | "prune" | "usage" | "readContainer">;
+  readonly builder: Pick<
+    ImageBuilder,
+    "build" | "listStamps" | "prune" | "usage" | "readContainer"
+  >;
   /** The error for creating an overlay network. Set when the node is in no cluster. */
   readonly noOverlay?: ApiError;
   readonly worker: Pick<Worker, "watchTasks" | "readLogs"> & {

@@ -156,9 +156,9 @@ async function* readPadded(file: string): Bytes {
 }
 
 /** `directory` must be new and empty: GNU tar then writes nothing outside it. */
-export async function extractTar(file: string, directory: string, flags: readonly string[]) {
+export async function extractTar(file: string, directory: string, owners: string) {
   const always = ["-xpf", "-", "--numeric-owner", "--ignore-zeros", "--delay-directory-restore"];
-  const child = spawn("tar", [...always, ...flags], { cwd: directory });
+  const child = spawn("tar", [...always, owners], { cwd: directory });
   const ended = waitForToolError(child);
   await pipeline(readPadded(file), child.stdin).catch((error: unknown) => {
     // Ignore a broken pipe: tar reports the cause below.

@@ -68,7 +68,7 @@ async function receiveContext(workspace: BuildWorkspace): Promise<string> {
   const archive = workspace.path();
   const context = workspace.directory();
   await saveWithSizeLimit(process.stdin, archive);
-  await extractTar(archive, context, ["--no-same-owner"]).catch((error: Error) => {
+  await extractTar(archive, context, "--no-same-owner").catch((error: Error) => {
     throw new BuildError(`the context cannot be unpacked: ${error.message}`);
   });
   rmSync(archive);

@@ -130,12 +130,15 @@ async function write(
   found: readonly SourceFile[],
   root: string,
 ) {
-  const { hasManyIds } = env;
   // A numeric user without a group gets the group with the same number: "7" means "7:7".
   // "root" needs no /etc/passwd.
   const chown = plan.chown?.replace(/(?<=^|:)root(?=:|$)/g, "0").replace(/^\d+$/, "$&:$&");
   const owner = chown === undefined ? undefined : findUserInRoot(root, chown);
-  const writer = new ImageFileWriter(root, { hasManyIds, owner, chmod: plan.chmod });
+  const writer = new ImageFileWriter(root, {
+    hasManyIds: env.hasManyIds,
+    owner,
+    chmod: plan.chmod,
+  });
   const real = resolveInRoot(root, plan.target);
   const target = join("/", relative(root, real));
   const overwritten: string[] = [];
@@ -169,7 +172,7 @@ async function unpack(
     if (!(error instanceof UnusualArchiveError)) throw error;
     // GNU tar reads it, but its result does not show which directories the archive lists.
     const path = workspace.directory();
-    await extractTar(file.path, path, [hasManyIds ? "--same-owner" : "--no-same-owner"]);
+    await extractTar(file.path, path, hasManyIds ? "--same-owner" : "--no-same-owner");
     writer.copy(included({ ...file, path }, plan), target, () => true);
   }
 }

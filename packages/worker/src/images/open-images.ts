@@ -42,7 +42,7 @@ export interface NodeImageServiceOptions {
 // Images are reopened at every join or leave, but each directory must keep a single owner.
 const STORES = new Map<string, Promise<LocalImageStore>>();
 const LAYERS = new Map<string, ImageLayerCache>();
-/** The files of the layers that `put` has sent to a store. It grows by a path for each new layer. */
+/** The layer files that `put` has sent to a store. It grows by a path for each new layer. */
 const SENT_LAYERS = new Set<string>();
 
 export function openNodeImageService(options: NodeImageServiceOptions): NodeImageService {

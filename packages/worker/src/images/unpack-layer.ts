@@ -159,7 +159,7 @@ async function convertWhiteouts(directory: string) {
     "-prune",
     "-print0",
   ]);
-  const whiteouts = found.split("\0").filter((path) => path !== "");
+  const whiteouts = found.split("\0").slice(0, -1);
   if (whiteouts.length === 0) return { withWhiteouts: [], opaque: [] };
   const folders = [...new Set(whiteouts.map((path) => dirname(path)))];
   const hidden = new Set(whiteouts.map(hiddenBy));

@@ -17,6 +17,8 @@ import { createProgressLine } from "../../output/progress.ts";
 import { escapeControls } from "../../output/terminal.ts";
 import { formatSize } from "../../output/text.ts";
 import { suggestSecret, warnOfKeyFiles } from "../../stack/project-paths/contents.ts";
+import type { PathEntry } from "../../stack/project-paths/entries.ts";
+import { readPathEntry } from "../../stack/project-paths/scan.ts";
 import { toCommandError } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 import { LoginHeaders } from "./login-headers.ts";
@@ -32,7 +34,13 @@ const QUIET_TAIL = 8000;
 
 export function prepareBuild(build: ImageBuildOptions, kept?: ReadonlySet<unknown>) {
   try {
-    return { context: readBuildContext(build, kept), headers: buildSecretHeaders(build) };
+    const sent: PathEntry[] = [];
+    const context = readBuildContext(build, kept, (name) => {
+      const entry = readPathEntry(build.directory, name);
+      sent.push(entry);
+      return entry.isKey;
+    });
+    return { context, sent, headers: buildSecretHeaders(build) };
   } catch (error) {
     throw new CommandError(`Cannot build ${build.tags[0]}: ${errorMessage(error)}`);
   }
@@ -52,9 +60,9 @@ export async function buildImage(
   });
   const kept =
     stamps.ok && Array.isArray(stamps.value) && !build.noCache ? new Set(stamps.value) : undefined;
-  const { context, headers } = prepareBuild(build, kept);
+  const { context, sent, headers } = prepareBuild(build, kept);
   const remedy = `COPY puts it in the image. ${suggestSecret(build.directory, ".dockerignore")}`;
-  warnOfKeyFiles(build.directory, context.sent, remedy).forEach(printNotice);
+  warnOfKeyFiles(build.directory, sent, remedy).forEach(printNotice);
   const isQuiet = flags.quiet === true;
   const how = context.isGenerated ? " as a Node.js app, because it has no Dockerfile" : "";
   if (!isQuiet)

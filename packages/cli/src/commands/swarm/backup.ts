@@ -1,6 +1,8 @@
 /** `skein backup` saves a cluster to an encrypted file. `skein restore` makes a cluster from it. */
+
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { text } from "node:stream/consumers";
 import { getLabelDefault } from "@skein/common/model/labels/read";
 import type { BackupContents } from "@skein/common/system/backup/backup-file";
 import { readBackup, writeBackup } from "@skein/common/system/backup/backup-file";
@@ -142,9 +144,7 @@ async function backUp(path: string, flags: BackupFlags): Promise<void> {
   const response = opened.value;
   const status = response.statusCode ?? 0;
   if (status >= 400) {
-    const parts: Buffer[] = [];
-    for await (const part of response) parts.push(part);
-    const message = parseErrorMessage(Buffer.concat(parts).toString("utf8"), status);
+    const message = parseErrorMessage(await text(response), status);
     throw toCommandError({ status, message }, what);
   }
   const backup = orFail(await writeBackup(resolve(path), key, response), what);
