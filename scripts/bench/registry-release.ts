@@ -5,6 +5,7 @@ import { SWARM_REQUIREMENTS } from "./requirements.ts";
 export const RELEASE_BENCHMARKS: Benchmarks = {
   release: {
     measures: "Time from a one-line change until all replicas serve it, beside Swarm",
+    shortForm: "the context only, without Swarm",
     argument: { counts: "releases", full: 3, short: 1 },
     needs: ["root", "busybox", "crun", "docker"],
     peers: [...SWARM_REQUIREMENTS, "docker-registry"],
@@ -21,12 +22,15 @@ export const RELEASE_BENCHMARKS: Benchmarks = {
         \`docker stack deploy\`. Both update \`start-first\`, one task at a time, with the default
         monitor period and a health check every second. Skein checks a new task sooner than that.
 
+        The changed file lies beside the directory of the large files. Skein makes several layers
+        of a large \`COPY\`, and a change inside that directory would replace a larger one.
+
         The clock starts with the first command. It stops when the API shows three new tasks as
         running, which means healthy. Each must then return the new page. Skein keeps an old task
         in service until its replacement has served for 5 s, and Swarm stops it at once, so the
         time until no old task runs is listed too. The time after the last step ends when the
         image is in the cluster or the registry. The rollout includes fetching and unpacking it.
-        All nodes share the machine's cores and disk. The short form leaves out Swarm.`,
+        All nodes share the machine's cores and disk.`,
     },
     run: async (options) => (await import("./release.ts")).benchRelease(options),
   },

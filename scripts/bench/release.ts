@@ -29,6 +29,8 @@ import { takeTurns } from "./turns.ts";
 
 const WAIT_MS_MAX = 180_000;
 const POLL_MS = 100;
+/** Skein sends a younger file twice, and the unchanged files of a real project are older. */
+const FILE_AGE_MS = 3000;
 const BASE_IMAGE = "base:v1";
 const STACK = "shop";
 
@@ -61,22 +63,15 @@ export async function benchRelease({ rounds, short }: BenchOptions): Promise<voi
     }
     const archive = join(tmpdir(), "image.tar");
     await writeProbeImage(archive);
-    const base = createBuildContext(PROBE_IMAGE, true);
-    // With two sources, both builders make one layer, so both systems get the same base image.
-    writeFileSync(join(base, "Dockerfile"), `FROM ${PROBE_IMAGE}\nCOPY Dockerfile files /base/\n`);
-    for (const system of systems) await system.cluster.start();
-    await Promise.all(
-      systems.map(async (system) => {
-        await runCli(system, system.load(archive));
-        await runCli(system, ["build", "-t", BASE_IMAGE, base]);
-      }),
-    );
-    await compare(
-      "200 MB base image",
-      () => createBuildContext(BASE_IMAGE, false),
-      systems,
-      rounds,
-    );
+    for (const system of systems) {
+      await system.cluster.start();
+      await runCli(system, system.load(archive));
+    }
+    if (!short) {
+      await buildBaseImage(systems);
+      const createContext = (): string => createBuildContext(BASE_IMAGE, false);
+      await compare("200 MB base image", createContext, systems, rounds);
+    }
     await compare("200 MB context", () => createBuildContext(PROBE_IMAGE, true), systems, rounds);
   } finally {
     await Promise.all(machines.map((machine) => machine.remove()));
@@ -111,6 +106,13 @@ function describeSwarm(machines: readonly BenchMachine[], registry: string): Rel
   };
 }
 
+async function buildBaseImage(systems: readonly ReleaseSystem[]): Promise<void> {
+  const base = createBuildContext(PROBE_IMAGE, true);
+  // With two sources, both builders make one layer, so both systems get the same base image.
+  writeFileSync(join(base, "Dockerfile"), `FROM ${PROBE_IMAGE}\nCOPY Dockerfile files /base/\n`);
+  await Promise.all(systems.map((system) => runCli(system, ["build", "-t", BASE_IMAGE, base])));
+}
+
 /** Returns its address. */
 async function startRegistry(machine: BenchMachine): Promise<string> {
   const addr = `${machine.address}:5000`;
@@ -129,6 +131,7 @@ async function compare(
   rounds: number,
 ): Promise<void> {
   const apps = systems.map((system) => ({ system, context: createContext() }));
+  await pause(FILE_AGE_MS);
   // The first deployment is not measured.
   await Promise.all(apps.map(({ system, context }) => timeRelease(system, context)));
   const [ours = [], theirs] = await takeTurns(rounds, apps, async ({ system, context }) => {
