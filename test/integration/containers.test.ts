@@ -381,6 +381,7 @@ function nodePorts(cluster: FakeCluster, bugs: unknown[]): ContainerDeps {
       build: () => expect.fail("no build"),
       prune: () => expect.fail("no prune"),
       usage: async () => [],
+      listStamps: () => expect.fail("no image"),
       readContainer: () => expect.fail("no image"),
     },
     images: openNodeImageService({

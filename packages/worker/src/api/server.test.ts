@@ -57,6 +57,7 @@ describe("the Engine API of a worker node", () => {
         usage: async () => [],
         build: () => expect.fail("no build"),
         prune: () => expect.fail("no prune"),
+        listStamps: () => expect.fail("no image"),
         readContainer: () => expect.fail("no image"),
       },
       config: CONFIG,
