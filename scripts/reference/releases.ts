@@ -160,7 +160,7 @@ export const RELEASES: readonly Release[] = [
   { version: "0.13.0", formats: {}, features: [] },
   {
     version: "0.14.0",
-    formats: { COMMAND_VERSION: 15 },
+    formats: { COMMAND_VERSION: 15, STEP_FORMAT: 3 },
     features: ["The balancing policy `prefer-local`"],
   },
 ];

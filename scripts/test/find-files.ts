@@ -4,7 +4,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 
 /** What `.gitignore` names, and git's own directory. */
-const IGNORED = /^(\.git|node_modules|dist|.*\.tsbuildinfo|\.skein-stamp\.json)$/;
+const IGNORED = /^(\.git|node_modules|dist|__pycache__|.*\.tsbuildinfo|\.skein-stamp\.json)$/;
 const WILDCARDS: Readonly<Record<string, string>> = { "**/": "(?:.*/)?", "**": ".*", "*": "[^/]*" };
 
 let projectFiles: readonly string[] | undefined;
