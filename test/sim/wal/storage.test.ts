@@ -268,7 +268,7 @@ describe("write-ahead log", () => {
       }
       world.clock.run();
       expect(responses.filter((response) => response === undefined).length).to.equal(5);
-      expect(responses.find((response) => response !== undefined)).to.contain("waiting");
+      expect(responses.find((response) => response !== undefined)).to.contain("wait to be saved");
     });
 
     it("from a leader restart the log after them", () => {
