@@ -8,6 +8,7 @@ import { must } from "@skein/common/assert";
 import { PROBE_IMAGE, writeProbeImage } from "../../test/differential/probe-image.ts";
 import { BridgedHosts } from "../../test/hosts/network.ts";
 import { pause, until } from "../../test/support/wait.ts";
+import type { BenchOptions } from "./benchmark.ts";
 import { SKEIN_ENGINE, SWARM_ENGINE } from "./engines.ts";
 import { BenchMachine } from "./machine.ts";
 import { type Engine, Orchestrator } from "./orchestrator.ts";
@@ -31,7 +32,7 @@ const CASES = {
 
 type Footprint = Readonly<Record<keyof typeof CASES, number>>;
 
-export async function benchFootprint(rounds: number): Promise<void> {
+export async function benchFootprint({ rounds, short }: BenchOptions): Promise<void> {
   const hasSwarm = listMissingRequirements(SWARM_REQUIREMENTS).length === 0;
   const engines = [withOwnNode(SKEIN_ENGINE), ...(hasSwarm ? [SWARM_ENGINE] : [])];
   const hosts = new BridgedHosts(engines.length);
@@ -43,7 +44,7 @@ export async function benchFootprint(rounds: number): Promise<void> {
     for (const [at, engine] of engines.entries()) {
       await startContainers(engine, must(machines[at], "a machine"), archive);
     }
-    await pause(SETTLE_MS);
+    await pause(short ? SETTLE_MS / 2 : SETTLE_MS);
     const samples = await takeSamples(rounds, () => Promise.all(machines.map(measureFootprint)));
     for (const key of ["memory", "cpu", "disk"] as const) {
       const valuesOf = (at: number): number[] => samples.flatMap((both) => both[at]?.[key] ?? []);

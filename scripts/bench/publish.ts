@@ -77,7 +77,8 @@ function readSavedRun(): PublishedRun {
 function describeSetup(): BenchSetup {
   const output = (program: string, ...args: readonly string[]): string =>
     spawnSync(program, args).stdout?.toString().trim() ?? "";
-  const commit = output("git", "rev-parse", "--short", "HEAD") || "unknown";
+  // A later change of the manual or of a benchmark does not make it another build.
+  const commit = output("git", "log", "-1", "--format=%h", "--", "packages") || "unknown";
   const isChanged = output("git", "status", "--porcelain", "packages", "scripts") !== "";
   const disk = output("findmnt", "--noheadings", "--output=FSTYPE", "--target", tmpdir());
   const memory = `${Math.round(totalmem() / 2 ** 30)} GiB of memory`;

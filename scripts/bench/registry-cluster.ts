@@ -98,11 +98,13 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
   },
   footprint: {
     measures: "Memory, idle CPU and disk of a manager with ten containers, beside Swarm",
+    shortForm: "measures after half the time",
     argument: { counts: "rounds", full: 6, short: 3, max: 20 },
     needs: ["root", "busybox", "crun"],
     peers: SWARM_REQUIREMENTS,
     page: {
       title: "What a server needs",
+      options: { rounds: 3, short: false },
       method: `
         A cluster of one manager runs ten busybox web servers, each with a port in host mode. After
         130 s, every process on the machine but those ten is counted: for Swarm, dockerd,
@@ -113,7 +115,7 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         every second. For that the kernel walks its table of connections, whose size follows the
         machine's memory.`,
     },
-    run: async ({ rounds }) => (await import("./footprint.ts")).benchFootprint(rounds),
+    run: async (options) => (await import("./footprint.ts")).benchFootprint(options),
   },
   volumes: {
     measures: "Pause, downtime of a move and memory for a PostgreSQL of 0.7 and 7 GB",
@@ -122,7 +124,6 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
     needs: ["root"],
     page: {
       title: "Volumes",
-      options: { rounds: 1, short: false },
       method: `
         PostgreSQL runs in a container on a local cluster. Half of its directory is the write-ahead
         log, and the files are cached. A client commits one update at a time, with 40 ms between
