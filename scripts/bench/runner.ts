@@ -15,15 +15,15 @@ export interface BenchOutcome {
   readonly failure?: string;
 }
 
-/** Prints the results too. A full form has no time limit unless `fullMsMax` is given. */
+/** Prints the results too. Without `msMax`, only a short form has a time limit. */
 export async function runBenchmark(
   name: string,
   { rounds, short }: BenchOptions,
   interrupt: AbortSignal,
-  fullMsMax?: number,
+  msMax?: number,
 ): Promise<BenchOutcome> {
   const deadline = new AbortController();
-  const limitMs = short ? SHORT_MS_MAX : fullMsMax;
+  const limitMs = msMax ?? (short ? SHORT_MS_MAX : undefined);
   const expire = (afterMs: number): void =>
     deadline.abort(`it was stopped after ${afterMs / 1000} s`);
   const timer = limitMs === undefined ? undefined : setTimeout(expire, limitMs, limitMs);
