@@ -120,16 +120,9 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
   volumes: {
     measures: "Pause, downtime of a move and memory for a PostgreSQL of 0.7 and 7 GB",
     shortForm: "0.7 GB only",
+    purpose: "Backs the [sizes that suit snapshots](volumes.md#snapshots)",
     argument: { counts: "moves", full: 3, short: 1, max: 10 },
     needs: ["root"],
-    page: {
-      title: "Volumes",
-      method: `
-        PostgreSQL runs in a container on a local cluster. Half of its directory is the write-ahead
-        log, and the files are cached. A client commits one update at a time, with 40 ms between
-        them. A checkpoint writes to the whole table. The move goes to the standby, and its downtime
-        is the longest gap between two commits. \`max-pause\` is raised to 60 s.`,
-    },
     run: async (options) => (await import("./volumes.ts")).benchVolumes(options),
   },
   soak: {
