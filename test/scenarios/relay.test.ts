@@ -358,7 +358,7 @@ describe("a node that is short of CPU", () => {
     for (const link of linkAll(world, slow, peers)) expect(link?.relay).to.equal(undefined);
   });
 
-  it("is told from a silent host, whose dial still fails after 2 s", () => {
+  it("differs from a silent host, whose dial still fails after 2 s", () => {
     const { world, open } = settled();
     const far = world.worker("w2");
     world.wires.setDown("w2", true);
