@@ -27,6 +27,8 @@ export interface Suite {
   readonly oneProcess?: true;
   /** Uses no network. Outside the quick tier it runs at a low priority. */
   readonly background?: true;
+  /** Downloads packages, so it gets no network namespace of its own. */
+  readonly hostNetwork?: true;
   /** Uses real processes and real time, so a file that only timed out is retried once. */
   readonly realProcesses?: true;
   /** The command line chose only some files of its one process. */
@@ -352,6 +354,7 @@ const LONG: readonly Definition[] = [
   {
     name: "real programs",
     ...REAL,
+    hostNetwork: true,
     mocha: ["test/real-programs/stacks.test.ts"],
     needs: ["root", "namespaces", "nftables", "docker"],
   },

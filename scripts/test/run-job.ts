@@ -133,8 +133,8 @@ async function execute(
   env: Readonly<Record<string, string>>,
   { job, directory, meter, capabilities, isAlone }: JobContext,
 ): Promise<number> {
-  const { background = false, tier, env: defaults } = job.suite;
-  const hasOwnNetwork = !background && capabilities.get("namespaces") === undefined;
+  const { background = false, hostNetwork = false, tier, env: defaults } = job.suite;
+  const hasOwnNetwork = !background && !hostNetwork && capabilities.get("namespaces") === undefined;
   const prefix = hasOwnNetwork ? ["unshare", "--net", "sh", "-c", SET_UP_NETWORK, "sh"] : [];
   // A file, because a pipe would stay open for as long as any process that the test left.
   const log = join(directory, "output");

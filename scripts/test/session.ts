@@ -30,7 +30,7 @@ export function startSession(command: readonly string[], options: SessionOptions
   const nice = options.isBackground ? ["nice", "-n", BACKGROUND_NICE] : [];
   const [program = "", ...args] = [...nice, ...command];
   // With this variable, every start of Node.js parses all root certificates, which more than
-  // doubles its CPU time. No suite connects to a server outside this machine.
+  // doubles its CPU time. In no suite does Node.js connect to a server outside this machine.
   const { NODE_EXTRA_CA_CERTS: _certificates, ...inherited } = options.env;
   // A developer's proxy cannot reach the registries and authorities that tests start.
   const env = { ...inherited, SKEIN_PROXY: "off" };
