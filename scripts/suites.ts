@@ -27,6 +27,8 @@ export interface Suite {
   readonly oneProcess?: true;
   /** Uses no network. Outside the quick tier it runs at a low priority. */
   readonly background?: true;
+  /** Runs after all other jobs, with the machine to itself. */
+  readonly exclusive?: true;
   /** Downloads packages, so it gets no network namespace of its own. */
   readonly hostNetwork?: true;
   /** Uses real processes and real time, so a file that only timed out is retried once. */
@@ -144,7 +146,6 @@ const MATRICES = [
   "test/integration/volume-copy.test.ts",
   "test/failures/update-under-fire.test.ts",
   "test/images/attachable-overlays.test.ts",
-  "test/images/database-snapshots.test.ts",
   "test/images/networks.test.ts",
   "test/kernel/flows.test.ts",
   "test/kernel/planes.test.ts",
@@ -362,6 +363,15 @@ const LONG: readonly Definition[] = [
     name: "more rows",
     ...REAL,
     mocha: MATRICES,
+    needs: ["root", "namespaces", "nftables", "docker"],
+    env: LONG_ENV,
+  },
+  {
+    name: "more snapshots",
+    ...REAL,
+    // Snapshots have a low priority. Beside other jobs they are slow, while their load runs on.
+    exclusive: true,
+    mocha: ["test/images/database-snapshots.test.ts"],
     needs: ["root", "namespaces", "nftables", "docker"],
     env: LONG_ENV,
   },

@@ -60,6 +60,19 @@ describe("the schedule of test jobs", () => {
       expect(ran).to.have.members(all);
     }
   });
+
+  it("runs an exclusive job when all others have ended", async () => {
+    const exclusive = { ...job("x"), suite: { ...job("x").suite, exclusive: true } };
+    const events: string[] = [];
+    const all = [exclusive, job("a"), background("b")];
+    await runInLanes(all, { lanes: 3, networkLanes: 3 }, async ({ name }) => {
+      events.push(`start ${name}`);
+      await setImmediate();
+      events.push(`end ${name}`);
+    });
+    expect(events).to.have.length(6);
+    expect(events.slice(-2)).to.deep.equal(["start x", "end x"]);
+  });
 });
 
 describe("the test runner's arguments", () => {

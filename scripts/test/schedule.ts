@@ -43,13 +43,15 @@ export async function runInLanes(
   { lanes, networkLanes }: Lanes,
   run: (job: Job) => Promise<void>,
 ): Promise<void> {
-  const network = jobs.filter(({ suite }) => !suite.background);
-  const background = jobs.filter(({ suite }) => suite.background);
+  const shared = jobs.filter(({ suite }) => !suite.exclusive);
+  const network = shared.filter(({ suite }) => !suite.background);
+  const background = shared.filter(({ suite }) => suite.background);
   async function drain(_: unknown, lane: number): Promise<void> {
     const next = () => (lane < networkLanes ? network.shift() : undefined) ?? background.shift();
     for (let job = next(); job !== undefined; job = next()) await run(job);
   }
   await Promise.all(Array.from({ length: lanes + 1 }, drain));
+  for (const job of jobs.filter(({ suite }) => suite.exclusive)) await run(job);
 }
 
 /** The wall time of a background job says only how long it waited for the CPU. */

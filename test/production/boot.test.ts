@@ -3,7 +3,7 @@
  *
  * Both have a second interface, and one has an IPv6 address first. The worker's port 4789 is taken
  * too. libfaketime sets the clock of Skein's processes. The gate runs one seed that reaches every
- * check. The long tier runs four new seeds, and `SEED=N` repeats them.
+ * check. The long tier runs four other seeds, and `SEED=N` chooses the first.
  *
  * - At every step, no node stores or listens on another address, and nothing is written to a bare
  *   mount point.
