@@ -163,6 +163,7 @@ export const RELEASES: readonly Release[] = [
     formats: { COMMAND_VERSION: 15, STEP_FORMAT: 3 },
     features: ["The balancing policy `prefer-local`"],
   },
+  { version: "0.14.1", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

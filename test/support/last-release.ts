@@ -55,6 +55,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "c9747a79bf3022dfe3df25ddfea1b2d566abf961", commandVersion: 13, carriesPackets: true },
   { commit: "deb532f15ef1d1ca17273d3007a93d637e0f2cc0", commandVersion: 14, carriesPackets: true },
   { commit: "ab5a9107ad21072728e2728e9cf9737675fc44c2", commandVersion: 14, carriesPackets: true },
+  { commit: "d366731c3541dff865786895dcb8b8e1c4e502d8", commandVersion: 15, carriesPackets: true },
 ];
 
 export interface BuiltRelease {

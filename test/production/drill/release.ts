@@ -16,11 +16,7 @@ export function getArrivalsFile({ home }: Site): string {
   return join(home, "arrivals");
 }
 
-export async function writeDrillApp(
-  site: Site,
-  version: number,
-  isOnLastRelease: boolean,
-): Promise<void> {
+export async function writeDrillApp(site: Site, version: number): Promise<void> {
   writeApp(site.app, version, MIGRATION);
   appendFileSync(getArrivalsFile(site), "");
   const web = {
@@ -35,8 +31,7 @@ export async function writeDrillApp(
       `placement: { constraints: [node.hostname == server-${DATABASE_AT}] }`,
     );
   writeFiles(site.app, {
-    // The last release lacks the guide's policy.
-    "compose.yml": isOnLastRelease ? compose.replace("prefer-local", "round-robin") : compose,
+    "compose.yml": compose,
     serve: "#!/bin/sh\nexec node app.cjs\n",
   });
   writeOverride(site.app, { services: { web } });

@@ -57,7 +57,7 @@ export class Steps {
   /** No request may fail. */
   async deploy(): Promise<Touched> {
     this.#version += 1;
-    await writeDrillApp(this.#site, this.#version, this.isOnLastRelease);
+    await writeDrillApp(this.#site, this.#version);
     await this.#site.laptop(readBlocks("Release a new version")[0]);
     return ALL;
   }
