@@ -1,6 +1,8 @@
 /** Failures of the data plane when it runs as a separate process that outlives the agent. */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -15,13 +17,14 @@ import { startDataPlane } from "@skein/worker/planes/data-plane-runner";
 import { findDataPlanePid } from "@skein/worker/planes/find-data-plane";
 import { StallReporter } from "@skein/worker/watchdog/stall-reports";
 import { expect } from "chai";
+import { MessageSocket } from "../../packages/worker/src/dataplane/shell/process-socket.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 
 /** Reports ready and then exits, like a data plane that crashes on its routing table. */
 const PROGRAM = `
-import { appendFileSync, rmSync } from "node:fs";
+import { appendFileSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { serialize } from "node:v8";
@@ -29,6 +32,7 @@ const directory = dirname(JSON.parse(process.argv[2]).identityDirectory);
 const path = join(directory, "data-plane.sock");
 rmSync(path, { force: true });
 appendFileSync(join(directory, "starts"), "x");
+if (readFileSync(join(directory, "starts")).length === 3) process.send("the port is taken");
 createServer((socket) => {
   const body = serialize({ kind: "ready" });
   const length = Buffer.alloc(4);
@@ -89,10 +93,35 @@ describe("a data plane that cannot start", () => {
       rmSync(directory, { recursive: true, force: true });
     }
   });
+
+  it("starts no successor, which would report that it is ready", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "skein-data-plane-"));
+    const program = join(REPOSITORY, "packages/worker/dist/dataplane-process.mjs");
+    const identityDirectory = join(directory, "identity");
+    const argument = JSON.stringify({ config: CONFIG, identityDirectory, version: "old" });
+    const child = spawn(process.execPath, [program, argument], {
+      stdio: ["ignore", "pipe", "inherit", "ipc"],
+    });
+    // A successor inherits this output, so it closes only when both have ended.
+    const closed = once(child, "close");
+    let output = "";
+    child.stdout.on("data", (text) => (output += text));
+    try {
+      const [reason] = await once(child, "message");
+      expect(reason).to.include(identityDirectory);
+      const socket = connect(join(directory, "data-plane.sock"));
+      const link = new MessageSocket(socket, { message: () => undefined, closed: () => undefined });
+      link.send({ kind: "attach", version: "new", successor: ["echo", "successor"] });
+      await closed;
+      expect(output).to.equal("");
+    } finally {
+      rmSync(directory, { recursive: true, force: true });
+    }
+  });
 });
 
 describe("a data plane that exits after every start", () => {
-  it("is restarted with backoff, and each restart is reported", async () => {
+  it("is restarted with backoff, and each restart is reported with its cause", async () => {
     const directory = mkdtempSync(join(tmpdir(), "skein-data-plane-"));
     mkdirSync(join(directory, "identity"));
     writeFileSync(join(directory, "dataplane-process.mjs"), PROGRAM);
@@ -113,7 +142,7 @@ describe("a data plane that exits after every start", () => {
       expect(performance.now() - since).to.be.above(1500);
       const starts = readFileSync(join(directory, "starts"), "utf8").length;
       expect(starts).to.be.within(events.length - 1, events.length + 1);
-      expect(new Set(events)).to.deep.equal(new Set(["exit 1"]));
+      expect(new Set(events)).to.deep.equal(new Set(["exit 1", "the port is taken"]));
     } finally {
       await dataPlane.close(false);
       rmSync(directory, { recursive: true, force: true });

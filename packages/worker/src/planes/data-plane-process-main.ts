@@ -45,6 +45,7 @@ class DataPlaneProgram {
   #early: MessageToDataPlaneHost[] | undefined = [];
   #agent: MessageSocket | undefined;
   #nsenterCommand: string | undefined;
+  #hasFailed = false;
   /** Agents that wait for a successor to load. Undefined if no successor was started. */
   #waiting: MessageSocket[] | undefined;
 
@@ -103,6 +104,7 @@ class DataPlaneProgram {
     this.#reports.record(message);
     this.#agent?.send(message);
     if (message.kind !== "failed") return;
+    this.#hasFailed = true;
     // A busy agent may connect too late or see the exit first, so the reason goes by IPC too.
     if (this.#predecessor === undefined) process.send?.(message.error, () => undefined);
     this.#agent?.end(() => process.exit(1));
@@ -158,7 +160,8 @@ class DataPlaneProgram {
   #attach(link: MessageSocket, { version, successor }: AttachMessage): void {
     if (this.#waiting !== undefined) return void this.#waiting.push(link);
     if (version !== this.#argument.version) {
-      if (successor === undefined) return this.#handle({ kind: "close" });
+      // A successor reports that it is ready because its predecessor serves.
+      if (successor === undefined || this.#hasFailed) return this.#handle({ kind: "close" });
       this.#waiting = [link];
       return void this.#begin().then(() => this.#handOver(successor));
     }

@@ -31,6 +31,7 @@ import { sampleThread } from "../watchdog/shell/thread-sample.ts";
 import type { ThreadSample } from "../watchdog/stall-detector.ts";
 import type { StallReporter } from "../watchdog/stall-reports.ts";
 import { DATA_PLANE_PROGRAM, findDataPlanePid } from "./find-data-plane.ts";
+import { parseRuntimeFiles } from "./runtime-files.ts";
 
 /** The longest pause before restarting a data plane that keeps exiting. */
 const DATA_PLANE_BACKOFF_MS_MAX = 5000;
@@ -40,13 +41,8 @@ const DATA_PLANE_STABLE_MS = 10_000;
 const DATA_PLANE_CHECK_MS = 3000;
 /** Requests leave little garbage, so parallel GC threads cost more than they save. */
 export const DATA_PLANE_GC_FLAG = "--single-threaded-gc";
-/**
- * The inodes and paths of Node.js and its shared libraries, before any is loaded on demand. A
- * package update gives them new inodes, since a running data plane holds the old ones.
- */
-const RUNTIME_FILES = readProcOrEmpty("/proc/self/maps")
-  .match(/(?<= r-xp \S+ \S+ )[1-9].*/g)
-  ?.toSorted();
+/** Read before any library is loaded on demand. */
+const RUNTIME_FILES = parseRuntimeFiles(readProcOrEmpty("/proc/self/maps"));
 
 /** The worker's handle on its data plane. */
 export abstract class DataPlaneRunner implements DataPlaneChannel {
@@ -375,13 +371,17 @@ class DataPlaneProcess extends DataPlaneRunner {
     this.#child = child;
     child.unref();
     child.channel?.unref();
+    let cause: string | undefined;
     const onExit = (reason: unknown): void => {
       this.#child = undefined;
       if (!this.#isReady) return this.#failed(`the proxy exited (${String(reason)})`);
-      if (this.#closed === undefined) this.#backOff(String(reason));
+      if (this.#closed === undefined) this.#backOff(cause ?? String(reason));
     };
     // The only message on this channel says why the start failed.
-    child.on("message", (reason) => this.emit({ kind: "failed", error: String(reason) }));
+    child.on("message", (reason) => {
+      cause = String(reason);
+      this.emit({ kind: "failed", error: cause });
+    });
     child.once("error", onExit);
     // Unlike "exit", "close" comes after the channel's last message.
     child.once("close", (code, signal) => onExit(signal ?? `exit ${code}`));
