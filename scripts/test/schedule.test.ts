@@ -62,7 +62,7 @@ describe("the schedule of test jobs", () => {
   });
 
   it("runs an exclusive job when all others have ended", async () => {
-    const exclusive = { ...job("x"), suite: { ...job("x").suite, exclusive: true } };
+    const exclusive: Job = { ...job("x"), suite: { ...job("x").suite, exclusive: true } };
     const events: string[] = [];
     const all = [exclusive, job("a"), background("b")];
     await runInLanes(all, { lanes: 3, networkLanes: 3 }, async ({ name }) => {

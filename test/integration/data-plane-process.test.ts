@@ -105,7 +105,7 @@ describe("a data plane that cannot start", () => {
     // A successor inherits this output, so it closes only when both have ended.
     const closed = once(child, "close");
     let output = "";
-    child.stdout.on("data", (text) => (output += text));
+    child.stdout?.on("data", (text) => (output += text));
     try {
       const [reason] = await once(child, "message");
       expect(reason).to.include(identityDirectory);
