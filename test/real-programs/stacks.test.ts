@@ -194,11 +194,12 @@ describe("Compose files with Debian's programs, on three servers", function () {
       const results = await visitDuring(slowRequests, async () => {
         // gunicorn exits with 3 if a worker cannot load the app.
         expect(await deploy(1)).to.match(/exit\D{1,12}3\b/);
-        const { UpdateStatus } = await poll("the update is paused", async () => {
+        await poll("the update is paused", async () => {
           const service = await manager.get<ApiService>("/services/django_web");
-          return service.UpdateStatus?.State === "paused" && service;
+          return service.UpdateStatus?.State === "paused";
         });
-        expect(UpdateStatus?.Message).to.match(/exit\D{1,12}3\b/);
+        // The message in the API is Docker's, which has no reason.
+        expect(await skein("explain django_web")).to.match(/update paused.*exit\D{1,12}3\b/);
         await skein("stack rollback django");
       });
       expect(results).to.deep.equal(["200 release 2"]);
