@@ -7,7 +7,7 @@
  * Add each new release to test/support/last-release.ts.
  */
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ApiNode, ApiService, ApiTask } from "@skein/common/api/objects";
@@ -71,6 +71,22 @@ function hasVolumes(release: Release): boolean {
   return release !== FIRST_RELEASE && process.getuid?.() === 0;
 }
 
+/**
+ * The first release fails a task if another cluster removes its secret directory while the task
+ * starts. So its nodes keep their secrets where no other test does. Returns the cleanup.
+ */
+function isolateSecrets(): () => void {
+  const inherited = process.env["XDG_RUNTIME_DIR"];
+  const directory = mkdtempSync("/dev/shm/test-");
+  chmodSync(directory, 0o755);
+  process.env["XDG_RUNTIME_DIR"] = directory;
+  return () => {
+    if (inherited === undefined) delete process.env["XDG_RUNTIME_DIR"];
+    else process.env["XDG_RUNTIME_DIR"] = inherited;
+    rmSync(directory, { recursive: true });
+  };
+}
+
 function describeUpgrade(release: Release, scratch: (name: string) => string): void {
   let built: BuiltRelease | undefined;
   let cluster: MixedCluster;
@@ -78,7 +94,7 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
   before("a cluster of the release (needs the repository's history)", async function start() {
     if (!hasRelease(release)) this.skip();
     built = buildRelease(release);
-    cluster = new MixedCluster(built.root, scratch);
+    cluster = new MixedCluster(release, built.root, scratch);
     await cluster.start();
     if (hasPeers(release)) await cluster.startPeers();
     if (hasVolumes(release)) await cluster.splitVolume();
@@ -143,11 +159,13 @@ class MixedCluster {
   readonly #ports: number[] = [];
   readonly #written: string[] = [];
   readonly #sockets = taskDirectory("released");
+  readonly #endIsolation: (() => void) | undefined;
   #originals: readonly string[] = [];
   #peers: readonly string[] = [];
   #writers: readonly string[] = [];
 
-  constructor(root: string, scratch: (name: string) => string) {
+  constructor(release: Release, root: string, scratch: (name: string) => string) {
+    if (release === FIRST_RELEASE) this.#endIsolation = isolateSecrets();
     this.#scratch = scratch;
     for (const machine of this.#machines) machine.root = root;
   }
@@ -256,6 +274,7 @@ class MixedCluster {
   async remove(): Promise<void> {
     await Promise.all(this.#machines.map((machine) => machine.remove()));
     rmSync(this.#sockets, { recursive: true });
+    this.#endIsolation?.();
   }
 
   printLogs(): void {
