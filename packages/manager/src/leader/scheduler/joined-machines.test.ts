@@ -1,12 +1,13 @@
 import { must } from "@skein/common/assert";
 import { bundleId } from "@skein/common/ids";
+import type { Node } from "@skein/common/model/node";
 import { isTerminal } from "@skein/common/model/task-state";
 import { expect } from "chai";
 import { explainNodeEligibility } from "../../api/explain/placement.ts";
 import { explainUnavailableNodes } from "../../api/status/unavailable-nodes.ts";
 import { getRollout } from "../orchestrator/rollout.ts";
 import { SmallCluster, serviceSpec, taskSpec } from "../orchestrator/small-cluster.test.ts";
-import { listJoinedMachineWarnings } from "./joined-machines.ts";
+import { listJoinedMachineWarnings, needLocalFiles } from "./joined-machines.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const using = (process: object) => ({ process: { ...taskSpec().process, ...process } });
@@ -106,6 +107,28 @@ describe("scheduler: machines that have joined a local cluster", () => {
     state.converge();
     expect(runningOn(state)).to.equal("pi w1");
   });
+
+  for (const [what, options] of [
+    ["a bundle", { task: using(BUNDLE) }],
+    ["a program that may spread", { labels: SPREAD }],
+    ["a program that no local node fits", { task: { constraints: ["node.hostname!=w1"] } }],
+  ] as const) {
+    it(`reads no joined machine to see that ${what} needs no local files`, () => {
+      const state = laptop("pi", "pi2");
+      state.create("web", options);
+      const read = new Set();
+      const watch = (node: Node) =>
+        new Proxy(node, { get: (_, key) => read.add(node.id) && Reflect.get(node, key) });
+      const nodes = state.view.nodes.list().map(watch);
+      state.view.nodes.list = () => nodes;
+      const ask = () => needLocalFiles(state.view, state.service("web").spec);
+      // The first call after a change of nodes sorts them into local and joined ones.
+      ask();
+      read.clear();
+      expect(ask()).to.equal(undefined);
+      expect([...read].filter((id) => id !== "w1")).to.deep.equal([]);
+    });
+  }
 
   it("waits for a local node, and says why", () => {
     const state = laptop("pi");

@@ -17,16 +17,22 @@ import { listMachineNeeds, type MachineNeed } from "./machine-needs.ts";
 /** Bind sources that every machine has. */
 const SYSTEM_PATH = /^\/((dev|proc|sys|etc\/localtime|(var\/)?run\/docker\.sock)(\/|$)|$)/;
 
-/** Keyed by the list of nodes, which is replaced whenever a node changes. */
-const joinedByList = new WeakMap<readonly Node[], readonly Node[]>();
+interface NodeGroups {
+  readonly local: readonly Node[];
+  readonly joined: readonly Node[];
+}
 
-export function listJoinedNodes(view: ClusterView): readonly Node[] {
+/** Keyed by the list of nodes, which is replaced whenever a node changes. */
+const groupsByList = new WeakMap<readonly Node[], NodeGroups>();
+
+function groupNodes(view: ClusterView): NodeGroups {
   const nodes = view.nodes.list();
-  const joined =
-    joinedByList.get(nodes) ??
-    (nodes.some(isLocalNode) ? nodes.filter((node) => !isLocalNode(node)) : []);
-  joinedByList.set(nodes, joined);
-  return joined;
+  const known = groupsByList.get(nodes);
+  if (known !== undefined) return known;
+  const local = nodes.filter(isLocalNode);
+  const joined = local.length === 0 ? [] : nodes.filter((node) => !isLocalNode(node));
+  groupsByList.set(nodes, { local, joined });
+  return { local, joined };
 }
 
 /** True for a program without an image or a bundle, and for a bind mount of the user's files. */
@@ -48,24 +54,25 @@ function staysLocal({ labels, task }: ServiceSpec): boolean {
 function listAvoidedNodes(view: ClusterView, { name, labels, task }: ServiceSpec): readonly Node[] {
   const fits = (node: Node): boolean =>
     matchesPlacement(task, node) && !isExcludedByReservation(view, node, task.constraints);
-  const joined = listJoinedNodes(view).filter(fits);
-  if (joined.length === 0 || labels["skein.stay-local"] === "false") return [];
-  if (!view.nodes.list().some((node) => isLocalNode(node) && fits(node))) return [];
+  const { local, joined } = groupNodes(view);
+  // Every scheduler run asks for each waiting service, so the few local nodes are checked first.
+  if (labels["skein.stay-local"] === "false" || !local.some(fits)) return [];
   const hasRun = ({ serviceName, runningSince, spec }: Task): boolean =>
     serviceName === name &&
     runningSince !== undefined &&
     usesNodeFiles(spec) === usesNodeFiles(task);
-  return joined.filter(({ id }) => !view.tasksOfNode(id).some(hasRun));
+  return joined.filter((node) => fits(node) && !view.tasksOfNode(node.id).some(hasRun));
 }
 
 /** Undefined if every node that fits the service may be expected to have its files. */
 export function needLocalFiles(view: ClusterView, spec: ServiceSpec): MachineNeed | undefined {
-  const avoided = listAvoidedNodes(view, spec);
-  if (avoided.length === 0 || !staysLocal(spec)) return undefined;
+  if (!staysLocal(spec)) return undefined;
+  const avoided = new Set(listAvoidedNodes(view, spec).map(({ id }) => id));
+  if (avoided.size === 0) return undefined;
   return {
     name: "local-files",
     lack: "its files are not available",
-    isMet: ({ id }) => avoided.every((node) => node.id !== id),
+    isMet: ({ id }) => !avoided.has(id),
     describe: () => "does not have its files, which are on the machine of skein up",
     findCause: () => `it needs ${SPREAD_REMEDY}`,
   };
@@ -93,7 +100,7 @@ export function listUnfitJoinedNodes(view: ClusterView, spec: ServiceSpec): read
 export function countSpareAttempts(view: ClusterView, task: Task): number {
   const { nodeId, status, stateSince, runningSince = stateSince } = task;
   const isEarly = status.state === "failed" && stateSince - runningSince < RESTART_STABLE_MS;
-  const joined = isEarly || status.state === "rejected" ? listJoinedNodes(view) : [];
+  const joined = isEarly || status.state === "rejected" ? groupNodes(view).joined : [];
   return joined.some(({ id }) => id === nodeId) ? joined.length : 0;
 }
 
