@@ -164,6 +164,7 @@ export const RELEASES: readonly Release[] = [
     features: ["The balancing policy `prefer-local`"],
   },
   { version: "0.14.1", formats: {}, features: [] },
+  { version: "0.14.2", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */
