@@ -9,6 +9,7 @@ import { wallTime } from "../../time.ts";
 import { createRootCa, issueNodeCertificate } from "../tls/certificates.ts";
 import { readNodeIdentity, writeNodeIdentity } from "../tls/identity.ts";
 import {
+  decryptKeyFile,
   forgetUnlockKey,
   generateUnlockKey,
   isNodeLocked,
@@ -102,6 +103,19 @@ describe("locked keys", () => {
       expect(setAutolockKey(directory, key)).to.deep.equal({ ok: true, value: isChanged });
       expect(memory()).to.deep.equal([own]);
     }
+  });
+
+  it("open for a process that read them just before the unlock key changed", () => {
+    const name = `store-${storeKey.id}.key`;
+    for (const next of [second, undefined]) {
+      const content = readFileSync(join(directory, name), "utf8");
+      expect(content).to.not.include(secret);
+      expect(setAutolockKey(directory, next)).to.deep.equal({ ok: true, value: true });
+      expect(decryptKeyFile(directory, { name, content }))
+        .to.have.property("value")
+        .that.includes(secret);
+    }
+    expect(setAutolockKey(directory, first).ok).to.equal(true);
   });
 
   it("take no key from a directory that others may write to", () => {

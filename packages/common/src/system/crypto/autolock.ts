@@ -38,11 +38,17 @@ export function generateUnlockKey(): string {
 }
 
 /** Returns the plain text of a private file. Fails if the node is locked or the file is damaged. */
-export function decryptKeyFile(directory: string, content: string): Result<string, string> {
+export function decryptKeyFile(directory: string, file: PrivateFile): Result<string, string> {
+  const { name, content } = file;
   const locked = parseLocked(content);
   if (locked === undefined) return ok(content);
   const key = loadKeys(directory).find(({ id }) => id === locked.key);
-  if (key === undefined) return fail("the node is locked; run skein swarm unlock");
+  if (key === undefined) {
+    // Since the file was read, the worker may have rewritten it and dropped the old key.
+    const newer = privateFiles(directory).find((f) => f.name === name && f.content !== content);
+    if (newer !== undefined) return decryptKeyFile(directory, newer);
+    return fail("the node is locked; run skein swarm unlock");
+  }
   const opened = decryptWith(key, content);
   return opened === undefined ? fail("the file is damaged or was modified") : ok(opened);
 }
@@ -57,7 +63,7 @@ export function encryptKeyFile(directory: string, plain: string): string {
 
 /** Whether the node cannot be used until someone gives the unlock key. */
 export function isNodeLocked(directory: string): boolean {
-  return privateFiles(directory).some(({ content }) => !decryptKeyFile(directory, content).ok);
+  return privateFiles(directory).some((file) => !decryptKeyFile(directory, file).ok);
 }
 
 /** Returns false if the key is wrong. */
@@ -88,7 +94,7 @@ export function setAutolockKey(
   if (old.length === 0 && isRemembered) return ok(false);
   const plain: PrivateFile[] = [];
   for (const { name, content } of old) {
-    const opened = decryptKeyFile(directory, content);
+    const opened = decryptKeyFile(directory, { name, content });
     if (!opened.ok) return opened;
     plain.push({ name, content: opened.value });
   }

@@ -38,7 +38,8 @@ function readKeyFiles(
 ): readonly { readonly name: string; readonly key: StoreKey }[] {
   return listKeyFiles(directory).flatMap((name) => {
     try {
-      const text = decryptKeyFile(directory, readFileSync(join(directory, name), "utf8"));
+      const content = readFileSync(join(directory, name), "utf8");
+      const text = decryptKeyFile(directory, { name, content });
       const key = text.ok ? storeKeyFromJson(JSON.parse(text.value)) : text;
       return key.ok ? [{ name, key: key.value }] : [];
     } catch {

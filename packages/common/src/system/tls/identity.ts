@@ -182,7 +182,7 @@ function readKey(directory: string, name: string): Result<string, IdentityError>
   const path = join(directory, name);
   const text = readText(path);
   if (!text.ok) return text;
-  const opened = decryptKeyFile(directory, text.value);
+  const opened = decryptKeyFile(directory, { name, content: text.value });
   if (opened.ok) return opened;
   return fail({ code: "identity-locked", reason: `Cannot read ${path}: ${opened.error}` });
 }
