@@ -57,6 +57,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "ab5a9107ad21072728e2728e9cf9737675fc44c2", commandVersion: 14, carriesPackets: true },
   { commit: "d366731c3541dff865786895dcb8b8e1c4e502d8", commandVersion: 15, carriesPackets: true },
   { commit: "8f25f1d7b2887719914ff884182bf341ef386011", commandVersion: 15, carriesPackets: true },
+  { commit: "3b88b8264a8087b5e9550518b2affc5c6aa8d823", commandVersion: 15, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
