@@ -310,6 +310,8 @@ const LONG: readonly Definition[] = [
   {
     name: "older upgrades",
     ...REAL,
+    // One upgrade needs most of two cores. A starved node misses heartbeats and handshakes.
+    exclusive: true,
     mocha: ["test/released/mixed-cluster.test.ts"],
     parts: RELEASES.slice(0, -1).map(({ commit }) => `from ${commit.slice(0, 7)}`),
     env: LONG_ENV,

@@ -99,8 +99,8 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
     if (hasPeers(release)) await cluster.startPeers();
     if (hasVolumes(release)) await cluster.splitVolume();
   });
-  afterEach(function showLogs() {
-    if (this.currentTest?.state === "failed") cluster.printLogs();
+  afterEach(async function showLogs() {
+    if (this.currentTest?.state === "failed") await cluster.printLogs();
   });
   after(async () => {
     await cluster?.remove();
@@ -277,10 +277,13 @@ class MixedCluster {
     this.#endIsolation?.();
   }
 
-  printLogs(): void {
+  /** The logs do not say that a node was marked down. The timeline does. */
+  async printLogs(): Promise<void> {
     for (const machine of this.#machines) {
       console.log(`--- ${machine.name}\n${machine.output().split("\n").slice(-30).join("\n")}`);
     }
+    const timeline = await this.#first.request("GET /skein/v1/timeline").catch(() => undefined);
+    console.log(`--- timeline\n${timeline?.bytes.toString() ?? "no response"}`);
   }
 
   /**
