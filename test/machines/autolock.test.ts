@@ -79,8 +79,18 @@ describe("autolock", function () {
       .and.not.include(key);
     await docker.ok("swarm", "update", "--autolock=false");
     await until(DEADLINE_MS, "keys in the clear", () => privateKeys(machine).length > 0);
+  });
+
+  it("needs no unlock key for a store key that is made after autolock was turned off", async () => {
+    const { id } = (await machine.request("POST /skein/v1/store-key")).body as { id: string };
+    await until(DEADLINE_MS, "only the new store key", () => {
+      const names = readdirSync(join(machine.directory, "identity"));
+      return names.filter((name) => name.startsWith("store")).join() === `store-${id}.key`;
+    });
     await machine.stop();
     await machine.start();
+    const { body } = await machine.request("GET /info");
+    expect(body).to.not.have.nested.property("Swarm.LocalNodeState", "locked");
     await serves(machine);
   });
 

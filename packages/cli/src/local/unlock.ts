@@ -11,6 +11,7 @@ export function unlockNodes(stateDir: string, { nodes }: ClusterFile): string | 
   if (locked.length === 0) return undefined;
   const key = process.env["SKEIN_UNLOCK_KEY"];
   if (key === undefined) return "its managers are locked\nSet SKEIN_UNLOCK_KEY to the unlock key.";
-  if (locked.every((directory) => unlockNode(directory, key))) return undefined;
-  return "SKEIN_UNLOCK_KEY does not unlock its managers";
+  const failure = locked.map((directory) => unlockNode(directory, key)).find(({ ok }) => !ok);
+  if (failure?.ok !== false) return undefined;
+  return `SKEIN_UNLOCK_KEY does not unlock its managers: ${failure.error}`;
 }

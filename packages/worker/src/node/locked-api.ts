@@ -55,9 +55,9 @@ export function createLockedApi({
         infoReply({ id: "", name: home.name, plane: "none", swarm, containers, images: 0 }),
       "swarm-unlock": async (request) => {
         const body = await requireBody(request, SWARM_BODY_BYTES_MAX);
-        if (!unlockNode(directory, decodeSwarmRequest(unlockSchema, body).UnlockKey)) {
-          const message = "swarm could not be unlocked: invalid key provided";
-          return errorReply(400, "bad-request", message);
+        const unlocked = unlockNode(directory, decodeSwarmRequest(unlockSchema, body).UnlockKey);
+        if (!unlocked.ok) {
+          return errorReply(400, "bad-request", `swarm could not be unlocked: ${unlocked.error}`);
         }
         done((error) => sendSwarmResult(request.response, error));
         return SENT_REPLY;

@@ -1,6 +1,15 @@
 /** Tests a node's private files: unencrypted, locked, unlocked, and locked with a new key. */
 import { createHash } from "node:crypto";
-import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import fs, {
+  chmodSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
@@ -17,7 +26,7 @@ import {
   unlockNode,
 } from "./autolock.ts";
 import { generateStoreKey } from "./store-key.ts";
-import { readStoreKeys, writeStoreKey } from "./store-key-file.ts";
+import { readStoreKeys, removeStoreKey, writeStoreKey } from "./store-key-file.ts";
 
 describe("locked keys", () => {
   const directory = mkdtempSync(join(tmpdir(), "skein-lock-"));
@@ -79,17 +88,17 @@ describe("locked keys", () => {
     expect(readStoreKeys(directory)).to.deep.equal([]);
     expect(() => writeStoreKey(directory, storeKey)).to.throw("locked");
     for (const wrong of ["", "SWMKEY-1-", second, first.slice(0, -2)]) {
-      expect(unlockNode(directory, wrong), wrong).to.equal(false);
+      expect(unlockNode(directory, wrong).ok, wrong).to.equal(false);
     }
-    expect(unlockNode(directory, first)).to.equal(true);
+    expect(unlockNode(directory, first).ok).to.equal(true);
     expect(readNodeIdentity(directory).ok).to.equal(true);
   });
 
   it("accept a new unlock key, after which the old key fails", () => {
     expect(setAutolockKey(directory, second).ok).to.equal(true);
     forgetUnlockKey(directory);
-    expect(unlockNode(directory, first)).to.equal(false);
-    expect(unlockNode(directory, second)).to.equal(true);
+    expect(unlockNode(directory, first).ok).to.equal(false);
+    expect(unlockNode(directory, second).ok).to.equal(true);
   });
 
   it("stay open when their tmpfs is cleaned meanwhile, and the key is put there again", () => {
@@ -118,6 +127,63 @@ describe("locked keys", () => {
     expect(setAutolockKey(directory, first).ok).to.equal(true);
   });
 
+  it("need both unlock keys after a power cut in the middle of a rotation", () => {
+    const path = join(directory, `store-${storeKey.id}.key`);
+    for (const [one, other] of [
+      [first, second],
+      [second, first],
+    ] as const) {
+      const content = readFileSync(path);
+      setAutolockKey(directory, second);
+      writeFileSync(path, content);
+      forgetUnlockKey(directory);
+      expect(unlockNode(directory, one)).to.have.property("error").that.includes("also enter");
+      expect(unlockNode(directory, other).ok).to.equal(true);
+      expect(isNodeLocked(directory)).to.equal(false);
+      expect(setAutolockKey(directory, first).ok).to.equal(true);
+    }
+  });
+
+  it("open with the last unlock key if only a store key is still encrypted", () => {
+    const path = join(directory, `store-${storeKey.id}.key`);
+    const content = readFileSync(path);
+    setAutolockKey(directory, undefined);
+    writeFileSync(path, content);
+    expect(unlockNode(directory, first).ok).to.equal(true);
+    expect(setAutolockKey(directory, undefined).ok).to.equal(true);
+    expect(bytes()).to.include(secret);
+    setAutolockKey(directory, first);
+  });
+
+  for (const [change, from, to] of [
+    ["turned on", undefined, first],
+    ["rotated", second, first],
+    ["turned off", first, undefined],
+  ] as const) {
+    it(`include a store key that is added while autolock is ${change}`, () => {
+      const added = generateStoreKey();
+      const add = () => writeStoreKey(directory, added);
+      const lock = () => expect(setAutolockKey(directory, to).ok).to.equal(true);
+      for (const [outer, inner] of [
+        [add, lock],
+        [lock, add],
+      ] as const) {
+        for (let step = 0, isLast = false; !isLast; step += 1) {
+          setAutolockKey(directory, from);
+          isLast = !interleave(outer, inner, step);
+          forgetUnlockKey(directory);
+          if (to !== undefined) expect(unlockNode(directory, to).ok, `step ${step}`).to.equal(true);
+          expect(readStoreKeys(directory).map(({ id }) => id)).to.include(added.id);
+          expect(bytes().includes(Buffer.from(added.key).toString("base64"))).to.equal(
+            to === undefined,
+          );
+          removeStoreKey(directory, added.id);
+        }
+      }
+      setAutolockKey(directory, first);
+    });
+  }
+
   it("take no key from a directory that others may write to", () => {
     const [own = ""] = memory();
     chmodSync(own, 0o755);
@@ -132,3 +198,25 @@ describe("locked keys", () => {
     expect(bytes()).to.include("PRIVATE KEY").and.to.include(secret);
   });
 });
+
+/**
+ * Runs `inner` as another process could: just before rename number `step` of `outer`. Returns false
+ * if `outer` has fewer renames; then `inner` runs afterwards.
+ */
+function interleave(outer: () => unknown, inner: () => unknown, step: number): boolean {
+  const { renameSync } = fs;
+  let renames = 0;
+  fs.renameSync = (from, to) => {
+    if (renames++ === step) inner();
+    renameSync(from, to);
+  };
+  syncBuiltinESMExports();
+  try {
+    outer();
+  } finally {
+    fs.renameSync = renameSync;
+    syncBuiltinESMExports();
+  }
+  if (renames <= step) inner();
+  return renames > step;
+}

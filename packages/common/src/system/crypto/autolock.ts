@@ -4,12 +4,15 @@
  * can restart without an operator. After a reboot, or after the node was stopped, the operator must
  * enter the key.
  *
- * Only the worker process writes the files. The manager process and data-plane thread read them.
+ * Only the worker process changes the unlock key. Meanwhile the manager process may add or delete
+ * a store key.
  *
  * Invariants:
  *   K1. An encrypted file is never written in plain text again unless autolock was turned off.
  *   K2. At every instant, even after a crash, each file can be decrypted with a key in memory, or
  *       with the cluster's unlock key from just before or after the change.
+ *   K3. Every file ends up with the unlock key of `node.key`. A change rewrites `node.key` first
+ *       and lists the files afterwards, and a writer checks `node.key` after its write.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -25,6 +28,7 @@ import { type StoreKey, sealWithStoreKey, unsealWithStoreKey } from "./store-key
 const lockedSchema = v.object({ locked: v.object({ key: shortText, box: text }) });
 const PREFIX = "SWMKEY-1-";
 const KEY_BYTES = 32;
+const NODE_KEY = "node.key";
 const PURPOSE = "identity file";
 /**
  * Matches a node's private files. `ca.key` is left out, because it is deleted as soon as the store
@@ -53,27 +57,37 @@ export function decryptKeyFile(directory: string, file: PrivateFile): Result<str
   return opened === undefined ? fail("the file is damaged or was modified") : ok(opened);
 }
 
-/** Returns the content to write to a private file, encrypted if the node uses autolock. */
-export function encryptKeyFile(directory: string, plain: string): string {
-  const [key] = loadKeys(directory);
-  if (key !== undefined) return encryptWith(key, plain);
-  if (isNodeLocked(directory)) throw new Error("the node is locked: its keys cannot be written");
-  return plain;
+/** Writes a private file, encrypted if `node.key` is (K3). Throws if the node is locked. */
+export function writeKeyFile(directory: string, name: string, plain: string): void {
+  const path = join(directory, name);
+  const id = readUnlockKeyId(directory);
+  const key = loadKeys(directory).find((one) => one.id === id);
+  const isLocked = id !== undefined && key === undefined;
+  if (!isLocked) replaceFile(path, encryptWith(key, plain), `${path}.${process.pid}.new`);
+  if (readUnlockKeyId(directory) !== id) writeKeyFile(directory, name, plain);
+  else if (isLocked) throw new Error("the node is locked: its keys cannot be written");
 }
 
 /** Whether the node cannot be used until someone gives the unlock key. */
 export function isNodeLocked(directory: string): boolean {
-  return privateFiles(directory).some((file) => !decryptKeyFile(directory, file).ok);
+  try {
+    return privateFiles(directory).some((file) => !decryptKeyFile(directory, file).ok);
+  } catch {
+    return false; // Reading the identity reports the cause.
+  }
 }
 
-/** Returns false if the key is wrong. */
-export function unlockNode(directory: string, unlockKey: string): boolean {
+/** Fails if the key is wrong, or if some files need another key as well (K2). */
+export function unlockNode(directory: string, unlockKey: string): Result<undefined, string> {
   const key = parseUnlockKey(unlockKey);
-  if (key === undefined) return false;
   const files = privateFiles(directory);
-  if (!files.some(({ content }) => decryptWith(key, content) !== undefined)) return false;
-  remember(directory, [unlockKey]);
-  return true;
+  if (key === undefined || !files.some(({ content }) => decryptWith(key, content) !== undefined)) {
+    return fail("invalid key provided");
+  }
+  remember(directory, [unlockKey, ...loadUnlockKeys(directory)]);
+  const ids = [undefined, key.id, ...loadKeys(directory).map(({ id }) => id)];
+  if (files.every(({ content }) => ids.includes(parseLocked(content)?.key))) return ok(undefined);
+  return fail("a rotation was interrupted; also enter the unlock key from before or after it");
 }
 
 /**
@@ -86,24 +100,23 @@ export function setAutolockKey(
 ): Result<boolean, string> {
   const key = unlockKey === undefined ? undefined : parseUnlockKey(unlockKey);
   if (unlockKey !== undefined && key === undefined) return fail("the unlock key is damaged");
-  const files = privateFiles(directory);
-  const old = files.filter(({ content }) => parseLocked(content)?.key !== key?.id);
+  const listOld = () =>
+    privateFiles(directory).filter(({ content }) => parseLocked(content)?.key !== key?.id);
+  const old = listOld();
   // If the tmpfs was cleaned, write the key again for processes that start later.
   const isThere = unlockKey === undefined || existsSync(memoryPath(directory) ?? "");
   const isRemembered = isThere && loadUnlockKeys(directory)[0] === unlockKey;
   if (old.length === 0 && isRemembered) return ok(false);
-  const plain: PrivateFile[] = [];
-  for (const { name, content } of old) {
-    const opened = decryptKeyFile(directory, { name, content });
-    if (!opened.ok) return opened;
-    plain.push({ name, content: opened.value });
-  }
+  const failure = old.map((file) => decryptKeyFile(directory, file)).find((opened) => !opened.ok);
+  if (failure !== undefined) return failure;
   // K2: both keys stay in memory until every file has been rewritten.
   if (unlockKey !== undefined && !remember(directory, [unlockKey, ...loadUnlockKeys(directory)])) {
     return fail("this machine has no in-memory file system (/dev/shm, /run)");
   }
-  for (const { name, content } of plain) {
-    replaceFile(join(directory, name), key === undefined ? content : encryptWith(key, content));
+  for (let [file] = old; file !== undefined; [file] = listOld()) {
+    const opened = decryptKeyFile(directory, file);
+    if (!opened.ok) return opened;
+    replaceFile(join(directory, file.name), encryptWith(key, opened.value));
   }
   if (unlockKey === undefined) forgetUnlockKey(directory);
   else remember(directory, [unlockKey]);
@@ -122,12 +135,26 @@ interface PrivateFile {
   readonly content: string;
 }
 
+/** Lists `node.key` first. */
 function privateFiles(directory: string): readonly PrivateFile[] {
+  const names = existsSync(directory) ? readdirSync(directory).sort() : [];
+  return names
+    .filter((name) => PRIVATE.test(name))
+    .map((name) => ({ name, content: readIfExists(join(directory, name)) }))
+    .filter(({ content }) => content !== "");
+}
+
+function readUnlockKeyId(directory: string): string | undefined {
+  return parseLocked(readIfExists(join(directory, NODE_KEY)))?.key;
+}
+
+/** Other errors are thrown: a file that a change of the key skipped could never be opened. */
+function readIfExists(path: string): string {
   try {
-    const names = readdirSync(directory).filter((name) => PRIVATE.test(name));
-    return names.map((name) => ({ name, content: readFileSync(join(directory, name), "utf8") }));
-  } catch {
-    return [];
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    if (Reflect.get(Object(error), "code") === "ENOENT") return "";
+    throw error;
   }
 }
 
@@ -141,7 +168,8 @@ function parseLocked(content: string): { readonly key: string; readonly box: str
   }
 }
 
-function encryptWith(key: StoreKey, plain: string): string {
+function encryptWith(key: StoreKey | undefined, plain: string): string {
+  if (key === undefined) return plain;
   const { key: id, box } = sealWithStoreKey(key, PURPOSE, Buffer.from(plain));
   return `${JSON.stringify({ locked: { key: id, box: Buffer.from(box).toString("base64") } })}\n`;
 }

@@ -4,8 +4,7 @@
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { replaceFile } from "../fs/replace-file.ts";
-import { decryptKeyFile, encryptKeyFile } from "./autolock.ts";
+import { decryptKeyFile, writeKeyFile } from "./autolock.ts";
 import { type StoreKey, storeKeyFromJson, storeKeyToJson } from "./store-key.ts";
 
 /** `store.key` is the name on nodes created before key rotation existed. */
@@ -18,8 +17,7 @@ export function readStoreKeys(directory: string): readonly StoreKey[] {
 
 export function writeStoreKey(directory: string, key: StoreKey): void {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const text = `${JSON.stringify(storeKeyToJson(key))}\n`;
-  replaceFile(join(directory, `store-${key.id}.key`), encryptKeyFile(directory, text));
+  writeKeyFile(directory, `store-${key.id}.key`, `${JSON.stringify(storeKeyToJson(key))}\n`);
 }
 
 export function removeStoreKey(directory: string, id: string): void {

@@ -16,7 +16,7 @@ import { clusterId, nodeId } from "../../ids.ts";
 import type { PeerIdentity } from "../../io/network.ts";
 import { fail, ok, type Result } from "../../result.ts";
 import { type WallTime, wallTime } from "../../time.ts";
-import { decryptKeyFile, encryptKeyFile } from "../crypto/autolock.ts";
+import { decryptKeyFile, writeKeyFile } from "../crypto/autolock.ts";
 import { replaceFile, syncDirectory } from "../fs/replace-file.ts";
 
 export interface NodeIdentity extends PeerIdentity {
@@ -163,7 +163,7 @@ export function writeNodeIdentity(directory: string, identity: IdentityPems): vo
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   chmodSync(directory, 0o700);
   replaceFile(join(directory, FILES.ca), identity.caPem);
-  replaceFile(join(directory, FILES.nextKey), encryptKeyFile(directory, identity.privateKeyPem));
+  writeKeyFile(directory, FILES.nextKey, identity.privateKeyPem);
   replaceFile(join(directory, FILES.certificate), identity.certificatePem);
   renameSync(join(directory, FILES.nextKey), join(directory, FILES.key));
   syncDirectory(directory);
