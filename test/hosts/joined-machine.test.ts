@@ -141,7 +141,8 @@ for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
       laptop.ip(`address del ${FIRST_ADDRESS}/24 dev eth0`);
       laptop.ip(`address add ${NEW_ADDRESS}/24 dev eth0`);
       await pi.waitUntil("down");
-      await expectNoLoopbackOnPi(/not in contact|no leader/);
+      // A manager has no leader only until the laptop's leader dials it from the new address.
+      await expectNoLoopbackOnPi(/not in contact|no leader|still hears the leader/);
       const lost = new RegExp(`^.*no longer has .*${FIRST_ADDRESS}.*\\n.*`, "m");
       await waitFor(laptop, "skein doctor", lost);
       const [problem = ""] = lost.exec(await waitFor(laptop, "skein status", lost)) ?? [];

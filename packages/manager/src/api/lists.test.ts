@@ -294,5 +294,18 @@ describe("problems", () => {
     expect(problems.find(({ object }) => object === "cluster")?.problem).to.equal(
       "2 of 3 managers reachable (unreachable: manager-1). If another fails, changes stop.",
     );
+    const alone = (role: "leader" | "follower") =>
+      findClusterProblems({
+        view,
+        raft: { ...weak, role, quorum: { voters: 3, contact: 1 } },
+      }).find(({ object }) => object === "cluster");
+    expect(alone("leader")?.problem).to.include("too few to accept changes");
+    expect(alone("follower"), "its links may fail in one direction only").to.deep.include({
+      kind: "manager-unreachable",
+      problem:
+        "1 of 3 managers reachable (unreachable: manager-1) from this manager. " +
+        "It still hears the leader, which may reach more",
+      remedy: "skein doctor",
+    });
   });
 });

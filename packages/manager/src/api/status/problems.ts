@@ -146,6 +146,10 @@ function quorumProblems(
   if (names === "" || contact >= voters) return [];
   const state = `${contact} of ${voters} managers reachable (unreachable: ${names})`;
   const spare = contact - majority;
+  if (spare < 0 && !lacksMajority(raft)) {
+    const problem = `${state} from this manager. It still hears the leader, which may reach more`;
+    return [{ ...aboutCluster("manager-unreachable"), problem, remedy: "skein doctor" }];
+  }
   const margin = spare === 0 ? "If another fails, changes stop." : `${spare} more may fail.`;
   const problem = spare < 0 ? `${state}: too few to accept changes` : `${state}. ${margin}`;
   const kind = lacksMajority(raft) ? "no-majority" : "manager-unreachable";
