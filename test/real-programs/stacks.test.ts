@@ -191,8 +191,10 @@ describe("Compose files with Debian's programs, on three servers", function () {
 
     it("keeps serving through a broken release, which exits with 1 and its reason", async () => {
       edit("code/app.py", "import time", "import time, missing_module");
+      // gunicorn exits with 3 if a worker cannot load the app, but with 1 if a second worker
+      // fails while it shuts down.
+      edit("compose.yml", "--workers 2", "--workers 1");
       const results = await visitDuring(slowRequests, async () => {
-        // gunicorn exits with 3 if a worker cannot load the app.
         expect(await deploy(1)).to.match(/exit\D{1,12}3\b/);
         await poll("the update is paused", async () => {
           const service = await manager.get<ApiService>("/services/django_web");
