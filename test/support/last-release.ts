@@ -58,6 +58,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "d366731c3541dff865786895dcb8b8e1c4e502d8", commandVersion: 15, carriesPackets: true },
   { commit: "8f25f1d7b2887719914ff884182bf341ef386011", commandVersion: 15, carriesPackets: true },
   { commit: "3b88b8264a8087b5e9550518b2affc5c6aa8d823", commandVersion: 15, carriesPackets: true },
+  { commit: "b2b6bd40b73166af3d44e4e9569a3dd56c0f6519", commandVersion: 15, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
