@@ -51,18 +51,35 @@ const MTAB = `[ -L rootfs/etc ] || [ -L rootfs/etc/mtab ] || {
   ln -sfT /proc/mounts rootfs/etc/mtab
 } 2>/dev/null`;
 
+/** Directories in a volume: the prefix of a copy in progress, and the complete copy. */
+const PARTIAL = ".skein-fill.";
+const COMPLETE = ".skein-filled";
+
 /**
- * Fills an empty volume. Symlinks must not lead out of the image, and replicas may race. Files that
- * a power cut left empty would never be filled again.
+ * Fills an empty volume. Symlinks must not lead out of the image or the volume, and replicas may
+ * race. A partial copy would pass for the volume's data, so the files move into place only after
+ * all are on disk. The next start finishes an interrupted move.
  */
-const FILL = `fill() (
+export const FILL = `fill() (
   root=$(pwd -P)/rootfs
   cd -P "$root$2" 2>/dev/null || exit 0
   case $PWD/ in "$root"/*) ;; *) exit 0 ;; esac
   exec 8<"$3/.."
   flock 8
-  [ -z "$(ls -A "$1")" ] || exit 0
-  cp -a . "$1" && { [ -z "$(ls -A)" ] || sync -f "$1"; }
+  if ! ls -A "$1" | grep -qv '^${PARTIAL.replaceAll(".", "[.]")}'; then
+    chown "$(stat -c %u:%g .)" "$1" && chmod "00$(stat -c %a .)" "$1" || exit
+    [ -n "$(ls -A)" ] || exit 0
+    copy=$(mktemp -d "$1/${PARTIAL}XXXXXX") || exit
+    chmod g-s "$copy" && cp -a . "$copy" && sync -f "$1" && mv -T "$copy" "$1/${COMPLETE}" ||
+      { rm -rf "$copy"; exit 1; }
+  fi
+  cd -P "$1" 2>/dev/null || exit 0
+  volume=$PWD
+  if cd -P ${COMPLETE} 2>/dev/null && [ "$PWD" = "$volume/${COMPLETE}" ]; then
+    find . -mindepth 1 -maxdepth 1 -exec mv -n -t "$volume" {} + && sync "$volume" || exit
+  fi
+  cd "$volume" || exit
+  rm -rf ${COMPLETE} ${PARTIAL}*
 )`;
 
 /** KIND ID. The kernel would only say "invalid argument". */
