@@ -79,6 +79,15 @@ describe("the disks that hold data (needs root)", () => {
     expect(await store.findMissingDisk(volume("db"))).to.equal(undefined);
   });
 
+  it("leaves a disk at its mount point when its volume is removed", async () => {
+    const store = openStore();
+    const data = join(store.root, "db/_data");
+    await store.create("db", {});
+    mount(data);
+    expect(await store.remove("db").catch(String)).to.include("EBUSY");
+    expect(spawnSync("mountpoint", [data]).status).to.equal(0);
+  });
+
   it("waits for the inner of two nested disks", async () => {
     const inner = join(disk, "inner");
     mount(inner);

@@ -40,7 +40,7 @@ export class DataDisks {
       const record = this.#locate(missing);
       return `waiting for the disk at ${missing}; if its data has moved, run: rm ${record}`;
     }
-    const holder = parents.find((point) => this.#isMounted(point));
+    const holder = parents.find((point) => this.isMounted(point));
     if (holder !== undefined && !fs.existsSync(this.#locate(holder))) this.#remember(holder);
     return undefined;
   }
@@ -80,10 +80,10 @@ export class DataDisks {
   }
 
   #isMissing(point: string): boolean {
-    return !this.#isMounted(point) && fs.existsSync(this.#locate(point));
+    return !this.isMounted(point) && fs.existsSync(this.#locate(point));
   }
 
-  #isMounted(point: string): boolean {
+  isMounted(point: string): boolean {
     const at = performance.now();
     if (this.#table === undefined || at - this.#table.at > MOUNT_TABLE_MS) {
       const mounts = readMounts(readProcOrEmpty("/proc/self/mountinfo", "utf8"));

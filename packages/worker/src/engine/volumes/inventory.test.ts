@@ -1,10 +1,12 @@
-import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import type { VolumeReport } from "@skein/common/model/volume";
 import { expect } from "chai";
 import { ANONYMOUS_VOLUME_LABEL } from "./inventory.ts";
-import { VolumeStore } from "./store.ts";
+import { INCOMING, VolumeStore } from "./store.ts";
 
 describe("a node's inventory of volumes", () => {
   let root: string;
@@ -56,6 +58,23 @@ describe("a node's inventory of volumes", () => {
     await store.create("data", {});
     await Promise.all([store.remove("data"), store.create("data", { is: "new" })]);
     expect((await store.find("data"))?.labels).to.deep.equal({ is: "new" });
+  });
+
+  it("gives no file of an interrupted removal to the next volume of that name", async () => {
+    await store.create("data", {});
+    writeFileSync(join(root, "data/_data/file"), "");
+    // The volume is no longer listed, and none of its files is deleted yet.
+    store.inventory.onChange(() => {
+      throw new Error("crash");
+    });
+    expect(await store.remove("data").catch(String)).to.equal("Error: crash");
+    const listFiles = () => spawnSync("find", [root, "-name", "file"], { encoding: "utf8" }).stdout;
+    expect(listFiles()).not.to.equal("");
+    restart();
+    await store.create("data", {});
+    expect(readdirSync(join(root, "data/_data"))).to.deep.equal([]);
+    while (readdirSync(root).some((name) => name.startsWith(INCOMING))) await setImmediate();
+    expect(listFiles()).to.equal("");
   });
 
   it("leaves out anonymous volumes", async () => {

@@ -9,7 +9,7 @@
 
 import { execFile, spawn } from "node:child_process";
 import { existsSync, promises as fs, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
-import { join, resolve as resolvePath } from "node:path";
+import { dirname, join, resolve as resolvePath } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { validateVolumeName } from "@skein/common/model/volume-name";
@@ -252,11 +252,15 @@ export class VolumeStore {
     const directory = join(this.root, name);
     const { labels = {} } = (await this.find(name)) ?? {};
     const isUnknown = ANONYMOUS_VOLUME_LABEL in labels && !existsSync(join(directory, "identity"));
+    const real = join(await fs.realpath(this.root).catch(() => this.root), name);
+    const points = [real, join(real, "_data")];
+    const isMounted = points.some((point) => this.inventory.disks.isMounted(point));
+    // If the removal is interrupted, the next volume of this name must not get the remaining files.
+    const aside = isMounted ? undefined : setAside(directory);
     rmSync(join(directory, "volume.json"), { force: true });
     const isRecorded = isUnknown || this.inventory.recordRemoval(name);
-    await removeTree(directory);
-    const real = join(await fs.realpath(this.root).catch(() => this.root), name);
-    for (const point of [real, join(real, "_data")]) this.inventory.disks.forget(point);
+    await removeTree(aside ?? directory);
+    for (const point of points) this.inventory.disks.forget(point);
     if (!isRecorded) this.inventory.recordRemoval(name);
     // Otherwise a power cut would give the old files to the next volume of this name.
     if (existsSync(this.root)) await syncPath(this.root);
@@ -303,6 +307,17 @@ export async function chownVolume(path: string, { uid, gid, group }: VolumeOwner
   if (group !== undefined) await fs.chmod(path, 0o2775);
 }
 
+/** Returns the new path, which the next worker sweeps. A full disk may have no room for it. */
+function setAside(directory: string): string | undefined {
+  const aside = join(dirname(directory), `${INCOMING}${process.hrtime.bigint()}`);
+  try {
+    renameSync(directory, aside);
+    return aside;
+  } catch {
+    return undefined;
+  }
+}
+
 /** Puts back a volume whose replacement was cut short, before a task can create an empty one. */
 function recoverReplaced(root: string): void {
   const names = existsSync(root) ? readdirSync(root) : [];
@@ -328,7 +343,7 @@ export async function checkUnpackedVolume(directory: string): Promise<void> {
 /** Largest `volume.json` in an archive, because it is read into memory. */
 const VOLUME_FILE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Removes partly received volumes that a previous worker left. */
+/** Removes the partly received or removed volumes that a previous worker left. */
 async function sweepIncoming(root: string): Promise<void> {
   for (const name of await fs.readdir(root)) {
     if (name.startsWith(INCOMING)) await removeTree(join(root, name));
