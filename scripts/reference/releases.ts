@@ -167,6 +167,7 @@ export const RELEASES: readonly Release[] = [
   { version: "0.14.2", formats: {}, features: [] },
   { version: "0.14.3", formats: {}, features: [] },
   { version: "0.14.4", formats: {}, features: [] },
+  { version: "0.14.5", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

@@ -59,6 +59,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "8f25f1d7b2887719914ff884182bf341ef386011", commandVersion: 15, carriesPackets: true },
   { commit: "3b88b8264a8087b5e9550518b2affc5c6aa8d823", commandVersion: 15, carriesPackets: true },
   { commit: "b2b6bd40b73166af3d44e4e9569a3dd56c0f6519", commandVersion: 15, carriesPackets: true },
+  { commit: "7c88f0df50ea5dcea62b4970be25005d0822a1c3", commandVersion: 15, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
