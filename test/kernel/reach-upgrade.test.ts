@@ -100,9 +100,12 @@ describe("the proxy address beside a worker of an earlier release", function mix
       second.root = first.root;
       await second.start();
       for (const machine of cluster.machines) {
-        await until(DEADLINE_MS, `the proxy address through ${machine.name}`, async () => {
-          return (await readSource(machine, REQUESTS.get)) === PROXY_ADDRESS;
+        const source = await until(DEADLINE_MS, `a reply through ${machine.name}`, async () => {
+          const seen = await readSource(machine, REQUESTS.get);
+          // The earlier release's proxy may still answer.
+          return seen !== GATEWAY && seen;
         });
+        expect(source, machine.name).to.equal(PROXY_ADDRESS);
       }
     });
   }

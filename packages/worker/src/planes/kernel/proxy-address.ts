@@ -13,25 +13,32 @@
  * P1. No interface has the proxy address, so nothing accepts connections at it.
  * P2. Only a connection that the node opens gets it. The output hook sees no task's packets, and
  *     the egress proxy refuses aliases (bridge/cluster-filter.ts).
+ * P3. The chains exist before the ingress connects, because a pooled connection keeps its source.
+ *     So they depend on nothing else, and an upgraded agent adds them to the rules that it finds.
  */
 import { formatAddress, parseSubnet } from "@skein/common/ipv4";
 import { toTaskAlias } from "../../dataplane/task-alias.ts";
+import { interfacePrefix } from "./names.ts";
+import type { NodeNetworkConfig } from "./plan.ts";
+
+export const PROXY_CHAIN = "chain proxy_from";
 
 /**
  * In an inner network most aliases are local addresses, and the chain `alias_to` translates those
- * (client-address.ts). OWN is filled in by rules.ts.
+ * (client-address.ts).
  */
-export function buildNftProxyChains(pool: string): string {
+export function buildNftProxyChains({ id, pool }: NodeNetworkConfig): string {
+  const own = `"${interfacePrefix(id)}*"`;
   const aliases = toTaskAlias(pool);
   const proxy = formatAddress((parseSubnet(pool)?.base ?? 0) + 1);
   const first = Number.parseInt(pool, 10);
   return `
 chain proxy_to {
   type nat hook output priority -102
-  oifname OWN ip daddr ${aliases} dnat to ip daddr & 0.255.255.255 | ${first}.0.0.0
+  oifname ${own} ip daddr ${aliases} dnat to ip daddr & 0.255.255.255 | ${first}.0.0.0
 }
-chain proxy_from {
+${PROXY_CHAIN} {
   type nat hook postrouting priority 98
-  oifname OWN ct status dnat ct original ip daddr ${aliases} snat to ${proxy}
+  oifname ${own} ct status dnat ct original ip daddr ${aliases} snat to ${proxy}
 }`;
 }

@@ -103,7 +103,7 @@ export function buildNftRules(input: NftRulesInput): string {
     ...(node.isInner === true
       ? [...buildNftRelayedSet(input), ...buildNftAliasRules(input.tasks)]
       : []),
-    ...`${COMMON_CHAINS}${buildNftProxyChains(node.pool)}${planeChains}`
+    ...`${COMMON_CHAINS}${buildNftProxyChains(node)}${planeChains}`
       .replaceAll("ARRIVE-GUARD", node.isInner === true ? INNER_GUARD : guard)
       .replaceAll("ADMIT-RELAYED", isRelaying ? admitRelayed(node.pool) : "")
       .replaceAll("REFUSE-UNSERVED", isRelaying ? REFUSE_UNSERVED : "")

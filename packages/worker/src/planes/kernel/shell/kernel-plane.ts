@@ -44,6 +44,7 @@ import {
   planKernelNetworkObjects,
   type TaskNetworkConfig,
 } from "../plan.ts";
+import { buildNftProxyChains, PROXY_CHAIN } from "../proxy-address.ts";
 import { buildIpv6Rules, buildNftRules } from "../rules.ts";
 import { CoalescingRunner } from "./coalescing-runner.ts";
 import { FlowReconciler } from "./flow-reconciler.ts";
@@ -170,6 +171,10 @@ export class KernelPlane implements NetworkPlane {
     this.#runs.adopt(this.#awaited);
     const found = await this.#rules.list();
     if (found === "") this.#routes = [];
+    else if (!found.includes(PROXY_CHAIN)) {
+      // The complete rules contain these chains, and a failure to load those is logged.
+      await this.#rules.add(buildNftProxyChains(this.#node)).catch(() => undefined);
+    }
     if (found.includes(ANY_PORT_MAP)) this.#setReady();
     // Rules without this set are those of 0.2.0 or older.
     if (found !== "" && !found.includes("set unrouted") && isInner !== true && isRouter()) {
