@@ -274,6 +274,18 @@ describe("container images", function () {
       expect(await readOutput(run("cat /srv/a"))).to.equal("mine\n");
     });
 
+    it("get no directory before their volume exists, and nor does a host program", async () => {
+      mkdirSync(join(bench.directory, "volumes"));
+      await fs.writeFile(join(bench.directory, "volumes/data"), "in the way");
+      const mounts = [{ kind: "volume", name: "data", labels: {}, target: "/srv" }] as const;
+      const container = contained(await fetched(), ["ls"], { mounts });
+      for (const task of [container, spec(["ls"], { mounts })]) {
+        bench.engine.prepare(task);
+        expect((await bench.event("rejected", task.taskId)).error).to.include("not a directory");
+        expect(readdirSync(join(bench.directory, "tasks"))).not.to.include(task.taskId);
+      }
+    });
+
     it("report their image's health check, also after the agent restarts", async () => {
       const Healthcheck = { Test: ["CMD", "ls"], Interval: 2e9, Retries: 5 };
       const task = contained(await fetched({ config: { Healthcheck } }), ["sleep", "600"]);

@@ -37,10 +37,10 @@ export type ContainerPreparer = (
 ) => Promise<Result<PreparedTask, string>>;
 export type ContainerRunSpec = RunSpec & { readonly image: RunImageSpec };
 
-/** `directory` is the task's. It may not exist yet. */
+/** `createDirectory` returns the task's directory. */
 export type MountResolver = (
   spec: RunSpec,
-  directory: string,
+  createDirectory: () => Promise<string>,
 ) => Promise<{ readonly spec: RunSpec; readonly warnings: readonly string[] }>;
 
 export interface PrepareTaskDeps {
@@ -88,7 +88,7 @@ export async function prepareTask(
   const check = { spec, ...credentials, program: onHost?.value.program, covered };
   const denied = await checkTaskAccess(check);
   if (denied !== undefined) return fail(denied);
-  await deps.files.create(spec.taskId);
+  await createTaskDirectory(deps, spec);
   const owner = user?.value ?? { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   if (spec.home !== undefined) await deps.files.createHome(spec.taskId, spec.home, owner);
   const input = await createTaskStdin(deps, spec, owner);
@@ -107,6 +107,23 @@ export async function prepareTask(
   if (!created.ok) return created;
   const program = { program: created.value.program, directory: spec.directory ?? "/" };
   return finish({ ...prepared, program, namespaces: created.value });
+}
+
+/**
+ * Creates the task's volumes first. After a power cut, a task that has a directory may have run, so
+ * the cluster takes an absent volume of that task for lost data.
+ */
+export async function createTaskDirectory(
+  { files, volumes }: PrepareTaskDeps,
+  { taskId, mounts = [] }: RunSpec,
+): Promise<string> {
+  for (const mount of mounts) {
+    // `planTaskMounts` sets the owner, and reports an invalid volume.
+    if (mount.kind !== "volume" || mount.name === "") continue;
+    await volumes.create(mount.name, mount.labels, undefined, mount.options);
+  }
+  await files.create(taskId);
+  return files.directory(taskId);
 }
 
 async function createNamespaces(

@@ -48,7 +48,7 @@ import { skipHealthCheck } from "./health-check.ts";
 import { defaultOomScore } from "./limits/priority.ts";
 import { restrictAdoptedMounts } from "./mounts/adopted-mounts.ts";
 import { withFullDiskCause } from "./node-failure.ts";
-import { type PrepareTaskDeps, prepareTask } from "./prepare.ts";
+import { createTaskDirectory, type PrepareTaskDeps, prepareTask } from "./prepare.ts";
 import { TaskPrepareQueue } from "./prepare-queue.ts";
 import type { PreparedTask } from "./prepared-task.ts";
 import { buildContainerNsenter } from "./process/launch.ts";
@@ -156,14 +156,16 @@ export class ProcessEngine implements TaskEngine {
         const earlier = this.#processes.get(taskId);
         if (earlier?.kind === "prepared") earlier.namespaces?.close();
         this.#processes.delete(taskId);
-        const resolved = await this.#deps.resolveMounts?.(spec, this.directory(taskId));
-        const prepared = await this.#access.use(toVolumeUser(spec), () =>
-          prepareTask(this.#deps, resolved?.spec ?? spec),
-        );
+        const warnings: string[] = [];
+        const prepared = await this.#access.use(toVolumeUser(spec), async () => {
+          const createDirectory = () => createTaskDirectory(this.#deps, spec);
+          const resolved = await this.#deps.resolveMounts?.(spec, createDirectory);
+          warnings.push(...(resolved?.warnings ?? []));
+          return prepareTask(this.#deps, resolved?.spec ?? spec);
+        });
         if (prepared.ok) this.#processes.set(taskId, prepared.value);
         if (dropped.aborted) return;
-        for (const message of resolved?.warnings ?? [])
-          this.#emit({ kind: "warning", taskId, message });
+        for (const message of warnings) this.#emit({ kind: "warning", taskId, message });
         if (prepared.ok) this.#emit({ kind: "prepared", taskId, startsMax: this.#startsMax() });
         else this.#reject(taskId, prepared.error);
       }),

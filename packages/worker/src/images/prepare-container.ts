@@ -33,7 +33,7 @@ import {
 } from "../engine/mounts/secrets.ts";
 import { checkTmpfsOwners, planTaskMounts } from "../engine/mounts/task-mounts.ts";
 import type { ContainerRunSpec, PrepareTaskDeps } from "../engine/prepare.ts";
-import { createTaskStdin } from "../engine/prepare.ts";
+import { createTaskDirectory, createTaskStdin } from "../engine/prepare.ts";
 import type { PreparedTask } from "../engine/prepared-task.ts";
 import { readCapabilityBoundingSet } from "../engine/process/privileges.ts";
 import { DEFAULT_SEARCH_PATH } from "../engine/process/resolve.ts";
@@ -89,7 +89,7 @@ export async function prepareContainer(
   const hasOneId = process.getuid?.() !== 0 && !hasSubordinates(spec);
   const unmapped = hasOneId ? checkTmpfsOwners(spec, user.value) : undefined;
   if (unmapped !== undefined) return fail(unmapped);
-  await deps.files.create(spec.taskId);
+  await createTaskDirectory(deps, spec);
   await layOut(join(directory, CONTAINER_DIRECTORY), layers);
   const merged = { ...spec, ...inheritFromImage(spec, config) };
   const container = {

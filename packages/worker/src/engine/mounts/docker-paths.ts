@@ -25,7 +25,7 @@ export interface DockerPathOptions {
 }
 
 export function createDockerPathResolver(options: DockerPathOptions): MountResolver {
-  return async (spec, directory) => {
+  return async (spec, createDirectory) => {
     if (spec.mounts?.some(({ kind }) => kind === "bind") !== true) return { spec, warnings: [] };
     const volumes = join(options.stateDir, "volumes");
     const host = { ...options, volumes, hasDocker: isDockerInstalled() };
@@ -38,7 +38,7 @@ export function createDockerPathResolver(options: DockerPathOptions): MountResol
       if (decision.kind === "keep") return mount;
       if (decision.kind === "empty") return { kind: "tmpfs", target: mount.target };
       if (decision.kind === "proxy") {
-        proxy ??= startApiProxy(directory, options);
+        proxy ??= createDirectory().then((directory) => startApiProxy(directory, options));
         return { ...mount, source: await proxy };
       }
       await fs.mkdir(volumes, { recursive: true, mode: 0o700 });
@@ -67,7 +67,6 @@ async function resolveLinks(path: string): Promise<string> {
  * socket of its own, served by a process that lives as long as the task. Returns its path.
  */
 async function startApiProxy(directory: string, options: DockerPathOptions): Promise<string> {
-  await fs.mkdir(directory, { recursive: true, mode: 0o700 });
   // A copy, because an upgrade deletes the files of old versions.
   const program = fileURLToPath(new URL(`./${PROXY_PROGRAM}`, options.entry));
   await fs.copyFile(program, join(directory, PROXY_PROGRAM));
