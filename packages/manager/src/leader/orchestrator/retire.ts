@@ -100,8 +100,8 @@ function isStartFirst(service: Service, old: Task, task: Task | undefined): task
 }
 
 /**
- * The time until which the new task must stay in rotation (get traffic) before the old task is
- * stopped. A program without a port is briefly in rotation even if it exits at once.
+ * The time until which the new task must run before the old task is stopped. A program without a
+ * port is briefly in rotation (gets traffic) even if it exits at once.
  */
 function provenAt(service: Service, { stateSince }: Task): StoreTime {
   const { monitorMs } = getUpdateConfig(service);

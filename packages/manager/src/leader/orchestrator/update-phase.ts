@@ -41,7 +41,7 @@ export type SlotUpdatePhase =
   /** The task has the current version but is not in rotation yet. It fails at `until`. */
   | { readonly kind: "waiting"; readonly until: StoreTime }
   | { readonly kind: "failed"; readonly task: Task }
-  /** The task entered rotation at `since`, or ended then without counting as a failure. */
+  /** The task is in rotation and has run since `since`, or ended then without failing. */
   | { readonly kind: "settled"; readonly since: StoreTime };
 
 export function getUpdatePhase(

@@ -15,8 +15,8 @@
  *       such limit.
  *   O10. When more slots have failed than the ratio allows, the failure action is taken before any
  *        further slot is touched. A rollback is never rolled back.
- *   O11. `completed` is written only when every slot has been in rotation for the monitor period,
- *        or has failed within the ratio.
+ *   O11. `completed` is written only when every slot is in rotation and has run for the monitor
+ *        period, or has failed within the ratio.
  *   O16. Traffic switches only to a set whose slots have all settled or failed within the ratio,
  *        and never to a set with no task in rotation.
  */
