@@ -168,6 +168,7 @@ export const RELEASES: readonly Release[] = [
   { version: "0.14.3", formats: {}, features: [] },
   { version: "0.14.4", formats: {}, features: [] },
   { version: "0.14.5", formats: {}, features: [] },
+  { version: "0.14.6", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

@@ -60,6 +60,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "3b88b8264a8087b5e9550518b2affc5c6aa8d823", commandVersion: 15, carriesPackets: true },
   { commit: "b2b6bd40b73166af3d44e4e9569a3dd56c0f6519", commandVersion: 15, carriesPackets: true },
   { commit: "7c88f0df50ea5dcea62b4970be25005d0822a1c3", commandVersion: 15, carriesPackets: true },
+  { commit: "d0d4a32ca4a1c939c4ee43619dd1208d4f9c3084", commandVersion: 15, carriesPackets: true },
 ];
 
 export interface BuiltRelease {
