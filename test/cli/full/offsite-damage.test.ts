@@ -1,5 +1,6 @@
-/** Damage at the destination of a real cluster: `--verify` finds it, and a backup repairs it. */
-import { execFileSync } from "node:child_process";
+/** Faults at the destination of a real cluster: `--verify` finds damage, and backups recover. */
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -39,6 +40,40 @@ describe("a damaged destination", function () {
     if (!hasRestic()) return;
     await cluster.down();
     fs.rmSync(home, { recursive: true });
+  });
+
+  /** A killed `restic check` leaves an exclusive lock, unless it has ended first. */
+  async function leaveLock(repository: string): Promise<boolean> {
+    const isLocked = () => /^[0-9a-f]{64}$/m.test(fs.readdirSync(`${repository}/locks`).join("\n"));
+    const args = ["check", "--no-cache", "-r", repository, "--password-file", `${home}/word`];
+    const restic = spawn("restic", args, { stdio: "ignore" });
+    const ended = once(restic, "exit");
+    await until(60_000, "restic has a lock", () => isLocked() || restic.exitCode !== null);
+    restic.kill("SIGKILL");
+    await ended;
+    return isLocked();
+  }
+
+  it("is unlocked by the next backup after a restic was killed", async () => {
+    const repository = sh("echo $PWD/to/volumes/*/*").trim();
+    await until(120_000, "a lock is left", () => leaveLock(repository));
+    await cluster.skein("backup", "--now");
+    expect(fs.readdirSync(`${repository}/locks`)).to.deep.equal([]);
+  });
+
+  it("is freed by a volume's backup when it has no room for a lock", async function () {
+    if (process.getuid?.() !== 0) this.skip();
+    // The cluster's repository keeps its room, so only the volume's backup can free this disk.
+    sh("mv to/volumes volumes; mkdir to/volumes; mount -t tmpfs -o size=4m tmpfs to/volumes");
+    try {
+      sh("cp -a volumes/. to/volumes; cat /dev/zero >to/volumes/other 2>&- || true");
+      const { code, out } = await cluster.attempt("backup", "--now");
+      expect([code, out.includes("Free some space")], out).to.deep.equal([1, true]);
+      await cluster.skein("backup", "--now");
+    } finally {
+      sh("rm -r volumes to/volumes/other; cp -a to/volumes volumes");
+      sh("umount -l to/volumes; mv -T volumes to/volumes");
+    }
   });
 
   it("fails a verification, and is then repaired without a command", async () => {

@@ -200,23 +200,24 @@ export class OffsiteAccess {
     const destination = this.readDestination();
     const node = await deriveNodeAccess(destination, repository);
     const access = locateRepository(destination, repository);
-    const findKey = (by: RepositoryAccess) =>
-      withRestic(by, this.#options, readKeyId).catch(
+    const tryKey = (by: RepositoryAccess, read: typeof readKeyId) =>
+      withRestic(by, this.#options, read).catch(
         ignoreResticError("no-repository", "wrong-password", "damaged"),
       );
     const addKey = (by: RepositoryAccess, { password: input }: RepositoryAccess) =>
       withRestic(by, this.#options, (restic) => runLocking(restic, ["key", "add"], { input }));
-    const [ownKeyId, found] = [await findKey(access), await findKey(node)];
+    const hasOwnKey = (await tryKey(access, readRepositoryId)) !== undefined;
+    const found = await tryKey(node, readKeyId);
     // A backup that only the node's key opens would be of no use.
-    if (found && !ownKeyId) await addKey(node, access);
-    else if (!ownKeyId) {
+    if (found !== undefined && !hasOwnKey) await addKey(node, access);
+    else if (!hasOwnKey) {
       await this.check(destination);
       await setAside(access.url);
       await withRestic(access, this.#options, maybeCreateRepository).catch((error: unknown) => {
         throw new Error(`${errorMessage(error)}\n${BEYOND_REPAIR}`);
       });
     }
-    if (!found) await addKey(access, node);
+    if (found === undefined) await addKey(access, node);
     const keyId = found ?? (await withRestic(node, this.#options, readKeyId));
     const prepared = { ...node, environment: { ...node.environment, RESTIC_KEY_HINT: keyId } };
     this.#prepared.set(repository, prepared);
@@ -229,10 +230,15 @@ async function setAside(url: string): Promise<void> {
   if (existsSync(`${url}/snapshots`)) await fs.rename(url, `${url}.damaged-${Date.now()}`);
 }
 
+/**
+ * Empty if restic has opened the repository but cannot lock it: 0.14 ignores `--no-lock` here. The
+ * ID is only a hint, and it takes the node's job to remove a dead lock or make room.
+ */
 async function readKeyId(restic: Restic): Promise<string> {
   const schema = v.array(v.object({ id: v.string(), current: v.boolean() }));
-  const keys = await queryRestic(restic, ["key", "list"], schema);
-  return keys.find(({ current }) => current)?.id ?? "";
+  const listing = queryRestic(restic, ["key", "list"], schema);
+  const keys = await listing.catch(ignoreResticError("locked", "full"));
+  return keys?.find(({ current }) => current)?.id ?? "";
 }
 
 /** As costly as restic's own keys, so a node's password is no shortcut to the passphrase. */
