@@ -314,7 +314,7 @@ describe("off-site jobs", function () {
   }
 
   function testFullDisk(): void {
-    it("free a full destination, also one that has no room for a lock", async function () {
+    it("free a full destination, also one with no room for a lock (needs root)", async function () {
       if (process.getuid?.() !== 0) this.skip();
       sh(
         node.home,

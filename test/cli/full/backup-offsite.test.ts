@@ -80,7 +80,10 @@ describe("off-site backups", function () {
 
   function testBucket(): void {
     it("go to S3, name what is not covered, and show no credential", async function () {
-      if (!hasS3Server()) this.skip();
+      if (!hasS3Server()) {
+        console.log("      skipped: no rclone with an S3 server is installed");
+        this.skip();
+      }
       s3 = await startS3Server();
       await cluster.up(1, 0);
       await createDump();

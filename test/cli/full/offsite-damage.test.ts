@@ -9,7 +9,7 @@ import { LocalCluster } from "../../support/local-cluster.ts";
 import { hasRestic } from "../../support/s3-server.ts";
 import { until } from "../../support/wait.ts";
 
-describe("a damaged destination", function () {
+describe("a damaged destination (needs restic)", function () {
   this.timeout(600_000);
   let home: string;
   let cluster: LocalCluster;
@@ -61,7 +61,7 @@ describe("a damaged destination", function () {
     expect(fs.readdirSync(`${repository}/locks`)).to.deep.equal([]);
   });
 
-  it("is freed by a volume's backup when it has no room for a lock", async function () {
+  it("is freed by a volume's backup with no room for a lock (needs root)", async function () {
     if (process.getuid?.() !== 0) this.skip();
     // The cluster's repository keeps its room, so only the volume's backup can free this disk.
     sh("mv to/volumes volumes; mkdir to/volumes; mount -t tmpfs -o size=4m tmpfs to/volumes");
