@@ -35,7 +35,7 @@ import { ExitWatch } from "./node/exit-watch.ts";
 import { waitForAddress } from "./node/follow-address.ts";
 import {
   announceReady,
-  applyInjectedDelays,
+  applyLauncherSettings,
   onLauncherMessages,
   removeReadyFile,
   sendToLauncher,
@@ -176,7 +176,7 @@ async function runNode(
     bug: reportBug,
     fatal: (reason) => stop(`Cannot continue: ${reason}`),
   });
-  applyInjectedDelays(running);
+  applyLauncherSettings(running);
   const started: Promise<void> = startNode(running, pending);
   await started;
   deferredShutdown?.();

@@ -58,8 +58,8 @@ export interface TestCluster extends SkeinClient {
   /** The value for `DOCKER_HOST` or `SKEIN_HOST`. */
   readonly host: string;
   /** Runs a program as a service and waits until it serves. A crash throws with its last lines. */
-  run(program: ProgramOptions & { readonly port: number }): Promise<{ readonly url: string }>;
-  run(program: ProgramOptions): Promise<{ readonly url?: string }>;
+  run(program: ProgramOptions & { readonly port: number }): Promise<ProgramUrls>;
+  run(program: ProgramOptions): Promise<Partial<ProgramUrls>>;
   /** Waits until a manager leads, and returns its name. */
   leader(): Promise<string>;
   /** Ends the nodes and their tasks at once, as the loss of a machine does. */
@@ -80,6 +80,13 @@ export interface TestCluster extends SkeinClient {
   skein(...args: readonly string[]): Promise<string>;
   /** Ends every process and deletes every file of the cluster. */
   stop(): Promise<void>;
+}
+
+export interface ProgramUrls {
+  /** Like a load balancer, it uses the running nodes on the majority's side. */
+  readonly url: string;
+  /** Each node's own URL, by the node's name. */
+  readonly nodeUrls: Readonly<Record<string, string>>;
 }
 
 export interface ProgramOptions {

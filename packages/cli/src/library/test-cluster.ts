@@ -9,12 +9,14 @@ import { createTypedClient } from "./client.ts";
 import { ClusterCommandRunner } from "./cluster-command.ts";
 import type {
   ProgramOptions,
+  ProgramUrls,
   SkeinClient,
   SlowOptions,
   TestCluster,
   TestClusterOptions,
 } from "./declarations.ts";
 import { findFreePort } from "./free-port.ts";
+import { assignNodeUrls } from "./node-urls.ts";
 import { waitUntilTruthy } from "./until.ts";
 
 export async function startTestCluster(
@@ -42,7 +44,7 @@ export async function startTestCluster(
     ...api,
     host: `unix://${getClusterSocketPath(resolveSocketDirectory(stateDir))}`,
     // The overloads say that there is a URL whenever there is a port.
-    run: ((program) => runProgram(command, program)) as TestCluster["run"],
+    run: ((program) => runProgram(command, stateDir, program)) as TestCluster["run"],
     leader: () => waitUntilTruthy(() => leaderName(api)),
     kill: (...nodes) => act("kill", ...nodes),
     start: (...nodes) => act("start", ...nodes),
@@ -71,8 +73,9 @@ async function leaderName(api: SkeinClient): Promise<string | undefined> {
 
 async function runProgram(
   command: ClusterCommandRunner,
+  stateDir: string,
   program: ProgramOptions,
-): Promise<{ readonly url?: string }> {
+): Promise<Partial<ProgramUrls>> {
   const { name, replicas, port, cwd, env = {}, flags = [] } = program;
   const args = ["run", "--quiet", `--name=${name}`, ...flags];
   if (replicas !== undefined) args.push(`--replicas=${replicas}`);
@@ -80,6 +83,7 @@ async function runProgram(
   for (const [key, value] of Object.entries(env)) args.push(`--env=${key}=${value}`);
   const published = port === undefined ? undefined : await findFreePort();
   if (published !== undefined) args.push(`--publish=${published}:${port}`);
+  const nodeUrls = published === undefined ? {} : await assignNodeUrls(stateDir, published);
   await command.output([...args, "--", ...program.command]);
-  return published === undefined ? {} : { url: `http://127.0.0.1:${published}/` };
+  return published === undefined ? {} : { url: `http://127.0.0.1:${published}/`, nodeUrls };
 }

@@ -9,7 +9,7 @@ import type { LauncherRequest, LauncherResponse } from "./control.ts";
 import type { Launcher, NodeNetworkPartition } from "./launcher.ts";
 import { fetchManagerStatus } from "./manager-status.ts";
 import { getLocalNodeStates, getPartitionAddress, type PartitionedNode } from "./node-state.ts";
-import { killNode, pauseNode, resumeNode } from "./nodes.ts";
+import { killNode, resumeNode, suspendNode } from "./nodes.ts";
 import { formatDelays, withDelays } from "./slow-nodes.ts";
 
 /** `start` waits this long for the managers to count the node as ready, if there is a leader. */
@@ -92,7 +92,10 @@ async function actOnNode(
   if (node === undefined) return failure(`there is no node ${name}`);
   if (verb === "start") return start(launcher, node);
   if (verb === "kill") return success(await killNode({ stateDir, node }));
-  const done = await (verb === "pause" ? pauseNode : resumeNode)({ stateDir, node });
+  const done =
+    verb === "pause"
+      ? await launcher.withoutClients(name, () => suspendNode({ stateDir, node }))
+      : resumeNode({ stateDir, node });
   return done.ok ? success(done.value) : failure(done.error);
 }
 
@@ -119,16 +122,16 @@ async function waitUntilRegistered(file: ClusterFile, id: string): Promise<void>
   });
 }
 
-function cut(
+async function cut(
   launcher: Launcher,
   { groups, oneWay, joined = [] }: Extract<LauncherRequest, { readonly do: "cut" }>,
-): LauncherResponse {
+): Promise<LauncherResponse> {
   // A joined machine is blocked by its id: its address may change.
   const nodes = [...launcher.file.nodes, ...joined.map((node) => ({ ...node, address: node.id }))];
   const unknown = groups.flat().find((name) => !nodes.some((node) => node.name === name));
   if (unknown !== undefined) return failure(`there is no node ${unknown}`);
   launcher.joinedManagers = joined.filter(({ role }) => role === "manager").map(({ id }) => id);
-  launcher.cut((oneWay ? buildOneWayPartition : buildPartitionBlocklists)({ nodes }, groups));
+  await launcher.cut((oneWay ? buildOneWayPartition : buildPartitionBlocklists)({ nodes }, groups));
   const [first = "", ...others] = groups.map((group) => group.join(","));
   if (oneWay)
     return success(`partitioned one way: nothing from ${first} reaches ${others.join(",")}`);
@@ -152,9 +155,9 @@ function slow(
   return success(lines.join("\n"));
 }
 
-function heal(launcher: Launcher): LauncherResponse {
+async function heal(launcher: Launcher): Promise<LauncherResponse> {
   const slowed = [...launcher.slowNodes.keys()];
-  launcher.cut(new Map());
+  await launcher.cut(new Map());
   launcher.slow(new Map());
   const ended = slowed.length === 0 ? "" : `; removed the delays of ${slowed.join(", ")}`;
   return success(`healed: all nodes can reach each other${ended}`);

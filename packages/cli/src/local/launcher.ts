@@ -6,9 +6,10 @@
  */
 
 import type { ChildProcess } from "node:child_process";
+import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import type { MessageFromLauncher } from "@skein/common/wire/local-messages";
-import { CLUSTER_STOP_GRACE_MS } from "../limits.ts";
+import { CLUSTER_STOP_GRACE_MS, READY_POLL_MS } from "../limits.ts";
 import { ApiSocketSymlink } from "./api-symlink.ts";
 import {
   type ClusterFile,
@@ -17,6 +18,8 @@ import {
   toSocketPath,
   writeClusterFile,
 } from "./cluster-file.ts";
+import { readNodeConfig } from "./create.ts";
+import { chooseEntryNodes, type EntryCandidate } from "./entry-nodes.ts";
 import { expandListenAddress } from "./machine-addresses.ts";
 import {
   forkNodeProcess,
@@ -24,13 +27,20 @@ import {
   parseNodeMessage,
   sendToNode,
 } from "./node-process.ts";
+import { getPartitionAddress, isRunning } from "./node-state.ts";
 import { listNodeProcessKinds } from "./own-manager.ts";
 import { formatSystemError } from "./paths.ts";
 import { cleanUpNodeNetworking } from "./planes.ts";
+import { PortForwarder } from "./port-forwarder.ts";
 import { PortHandover } from "./port-handover.ts";
 import { cleanUpTasks } from "./processes.ts";
 import { readOwnBuild } from "./running-build.ts";
 import { describeSlowNodes, NO_DELAYS, type NodeDelays } from "./slow-nodes.ts";
+
+/** How often the launcher retries ports, and looks for frozen nodes and new addresses. */
+const PORT_CHECK_MS = 1000;
+/** A node drains its clients within a second, unless the machine is overloaded. */
+const WITHDRAW_TIMEOUT_MS = 5000;
 
 interface NodeProcess {
   readonly node: LocalClusterNode;
@@ -38,6 +48,8 @@ interface NodeProcess {
   readonly child: ChildProcess;
   ready: boolean;
   error: string | undefined;
+  /** It has not yet confirmed the withdrawal of its sockets. */
+  isDraining?: boolean;
 }
 
 /** A node's partition. `addresses` are blocked both ways, `deafTo` only for incoming traffic. */
@@ -63,6 +75,9 @@ export class Launcher {
   #lastChange: Promise<unknown> = Promise.resolve();
   readonly #running = new Map<string, NodeProcess>();
   readonly #handover: PortHandover;
+  readonly #forwarder = new PortForwarder();
+  /** Nodes that are about to be frozen. */
+  readonly #pausing = new Set<string>();
   readonly #apiLink: ApiSocketSymlink;
   #cuts: ReadonlyMap<string, NodeNetworkPartition> = new Map();
   #slowNodes: NodeDelays = new Map();
@@ -75,6 +90,7 @@ export class Launcher {
     this.#apiLink = new ApiSocketSymlink(toSocketPath(options.file.api), () =>
       this.#managerSockets(),
     );
+    this.#checkPortsLater();
   }
 
   get file(): ClusterFile {
@@ -96,7 +112,8 @@ export class Launcher {
   }
 
   problems(): readonly string[] {
-    return [...this.#handover.problems(), ...describeSlowNodes(this.#slowNodes)];
+    const ports = [...this.#handover.problems(), ...this.#forwarder.problems()];
+    return [...ports, ...describeSlowNodes(this.#slowNodes)];
   }
 
   startAll(): void {
@@ -114,7 +131,7 @@ export class Launcher {
   /** Serves the published ports at this address too, instead of the previous one. */
   listenAt(listen: string): void {
     this.#self = { ...this.#self, listen };
-    this.#handover.forwardFrom(expandListenAddress(listen));
+    this.#forward();
     this.save();
   }
 
@@ -178,9 +195,22 @@ export class Launcher {
   }
 
   /** Cuts the links of these nodes, and heals those of all others. */
-  cut(cuts: ReadonlyMap<string, NodeNetworkPartition>): void {
+  async cut(cuts: ReadonlyMap<string, NodeNetworkPartition>): Promise<void> {
     this.#cuts = cuts;
+    await this.#drain();
     for (const entry of this.#running.values()) this.#sendPartition(entry);
+  }
+
+  /** Moves a node's clients away, and calls `pause`. The node finds its sockets when it resumes. */
+  async withoutClients<T>(name: string, pause: () => Promise<T>): Promise<T> {
+    this.#pausing.add(name);
+    try {
+      await this.#drain();
+      return await pause();
+    } finally {
+      this.#pausing.delete(name);
+      this.#balance();
+    }
   }
 
   /** Sets the delays of these nodes, and ends those of all others. */
@@ -201,7 +231,8 @@ export class Launcher {
     this.#killOrphans();
     await cleanUpTasks(this.#options.stateDir, this.#options.file.nodes);
     cleanUpNodeNetworking(this.#options.stateDir, this.#options.file);
-    this.#handover.close();
+    this.#handover.retain([]);
+    this.#forward();
     this.#apiLink.close();
     this.save();
   }
@@ -217,6 +248,63 @@ export class Launcher {
     child.on("exit", (code, name) => this.#onExit(running, name ?? `exit ${code}`));
     // Zeros too: a data plane process that outlived the previous worker may still have a delay.
     this.#sendDelays(running);
+    if (kind === "worker") sendToNode(child, { kind: "binds-loopback" });
+  }
+
+  /** Gives the published ports to the entry nodes, and takes them from all others. */
+  #balance({ unbinds = false } = {}): void {
+    const all = [...this.#running.values()];
+    const names = this.#cuts.size > 0 ? chooseEntryNodes(this.#listCandidates()) : undefined;
+    const chosen = all.filter(({ node }) => names?.includes(node.name) ?? true);
+    const serving = chosen.filter(({ node }) => !this.#pausing.has(node.name));
+
+    for (const entry of all) {
+      if (!serving.includes(entry) && this.#handover.maybeWithdraw(entry.child))
+        entry.isDraining = isRunning(entry.child.pid);
+    }
+    if (unbinds) this.#handover.retain(chosen.map(({ child }) => child));
+    this.#handover.offer(serving.map(({ child }) => child));
+    this.#forward();
+  }
+
+  #listCandidates(): readonly EntryCandidate[] {
+    const { nodes } = this.file;
+    const local = nodes.map((node): EntryCandidate => {
+      const { addresses = [], deafTo = [] } = this.#cuts.get(node.name) ?? {};
+      const config = readNodeConfig(this.#options.stateDir, node.name);
+      const { role } = config.ok ? config.value : node;
+      const manager = isRunning(node.pids.manager) ? "running" : "stopped";
+      return {
+        name: node.name,
+        address: getPartitionAddress(node, nodes),
+        blocked: [...addresses, ...deafTo],
+        canServe: isRunning(node.pids.worker),
+        manager: role === "manager" ? manager : undefined,
+      };
+    });
+    const remote = { blocked: [], canServe: false, manager: "running" } as const;
+    return [...local, ...this.joinedManagers.map((id) => ({ name: id, address: id, ...remote }))];
+  }
+
+  async #drain(): Promise<void> {
+    this.#balance();
+    const isDone = () => ![...this.#running.values()].some(({ isDraining }) => isDraining);
+    await pollUntil(isDone, { timeoutMs: WITHDRAW_TIMEOUT_MS, intervalMs: READY_POLL_MS });
+  }
+
+  #forward(): void {
+    const { listen } = this.#self;
+    if (listen === undefined) return;
+    this.#forwarder.update(expandListenAddress(listen), this.#handover.listPublicPorts());
+  }
+
+  #checkPortsLater(): void {
+    setTimeout(async () => {
+      if (this.#stopping) return;
+      await this.#handover.check();
+      this.#balance();
+      this.#checkPortsLater();
+    }, PORT_CHECK_MS).unref();
   }
 
   #onMessage(running: NodeProcess, raw: unknown): void {
@@ -229,8 +317,12 @@ export class Launcher {
     } else if (message.kind === "failed") {
       running.error = message.error;
     } else if (message.kind === "published") {
-      const holder = { address: running.node.address, child: running.child };
-      this.#handover.onPublished(holder, message.ports);
+      const ports = new Map<number, string | undefined>(message.loopbackPorts);
+      for (const port of message.ports) ports.set(port, undefined);
+      this.#handover.setServed(running.child, ports);
+      this.#balance({ unbinds: true });
+    } else if (message.kind === "withdrawn") {
+      running.isDraining = false;
     }
     this.#notifyWaiters();
   }
@@ -238,7 +330,8 @@ export class Launcher {
   #onExit(running: NodeProcess, how: string): void {
     const key = `${running.node.name}/${running.kind}`;
     if (this.#running.get(key) !== running) return;
-    this.#handover.onExit(running.child);
+    this.#handover.setServed(running.child, undefined);
+    this.#balance();
     // A process that failed to start stays listed until the caller has read its error.
     if (running.ready || this.#stopping) this.#running.delete(key);
     else running.error ??= `exited during startup (${how})`;

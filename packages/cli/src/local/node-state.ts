@@ -31,6 +31,12 @@ export function getLocalNodeStates(
   return Object.fromEntries(nodes.map((node) => [node.name, getState(node)]));
 }
 
+/** Whether a process is neither dead nor frozen. */
+export function isRunning(pid: number | undefined): boolean {
+  const stat = pid === undefined ? undefined : readProcessStat(pid);
+  return stat !== undefined && !stat.isOver && stat.state !== "T";
+}
+
 export type PartitionedNode = Pick<LocalClusterNode, "id" | "name" | "address">;
 
 /** How a partition names a node: by its address, or by its id if other nodes have that address. */

@@ -49,8 +49,15 @@ export function formatProcesses(count: number): string {
   return count === 1 ? "1 process" : `${count} processes`;
 }
 
-/** A process stops only when it next gets a CPU, so this waits for the node's own processes. */
+/** Asks the launcher, which first moves the clients of the cluster's URLs to other nodes. */
 export async function pauseNode(target: TargetNode): Promise<Result<string, string>> {
+  const request = { do: "pause", node: target.node.name } as const;
+  const response = await askLauncher(target.stateDir, request, CLUSTER_READY_TIMEOUT_MS);
+  return response?.ok ? ok(response.message) : suspendNode(target);
+}
+
+/** A process stops only when it next gets a CPU, so this waits for the node's own processes. */
+export async function suspendNode(target: TargetNode): Promise<Result<string, string>> {
   const pids = listLiveNodePids(target.stateDir, target.node);
   const result = signalNode(target, "SIGSTOP", "paused");
   const isRunning = (pid: number): boolean => /^[RSD]/.test(readProcessStat(pid)?.state ?? "");

@@ -25,7 +25,8 @@ export class PortForwarder {
       server.close();
       this.#servers.delete(address);
     }
-    this.#failed.clear();
+    for (const address of this.#failed.keys())
+      if (!wanted.has(address)) this.#failed.delete(address);
     for (const [address, { host, port }] of wanted) {
       if (this.#servers.has(address)) continue;
       const options = { allowHalfOpen: true, noDelay: true };
@@ -33,6 +34,7 @@ export class PortForwarder {
         // The source is not 127.0.0.1, which a program may trust.
         splice(client, connect({ ...options, host: LOCALHOST, port, localAddress: host })),
       );
+      server.on("listening", () => this.#failed.delete(address));
       server.on("error", (error) => this.#failed.set(address, error.message));
       this.#servers.set(address, server.listen({ host, port }));
     }

@@ -1,5 +1,6 @@
 /** Finds an address at which a local cluster's published ports answer now. */
 import type { ApiService } from "@skein/common/api/objects";
+import { formatHostPrefix } from "@skein/common/model/port-address";
 import { SHARED_LOOPBACK } from "@skein/common/model/shared-loopback";
 import type { ApiClient } from "../api/client.ts";
 import { type ClusterFile, readClusterFile } from "./cluster-file.ts";
@@ -23,13 +24,11 @@ export async function findFallbackHost(
   api: ApiClient,
   services: readonly ApiService[],
 ): Promise<FallbackHost | undefined> {
-  const ports = services
-    .flatMap(({ Endpoint }) => Endpoint.Ports ?? [])
-    .flatMap(({ HostIP, PublishedPort = [] }) => (HostIP === undefined ? PublishedPort : []));
+  const ports = services.flatMap(({ Endpoint }) => Endpoint.Ports ?? []);
   const local = ports.length === 0 ? undefined : findClusterOfApi(api);
   if (local === undefined) return undefined;
   const { stateDir, file } = local;
-  const notice = await checkLauncher(stateDir, ports);
+  const notice = await checkLauncher(stateDir, file, ports);
   if (notice === undefined) return undefined;
   const states = getLocalNodeStates(file, new Map());
   const serving = file.nodes.find(
@@ -53,13 +52,20 @@ export function findClusterOfApi({
 
 async function checkLauncher(
   stateDir: string,
-  ports: readonly number[],
+  { nodes }: ClusterFile,
+  ports: NonNullable<ApiService["Endpoint"]["Ports"]>,
 ): Promise<string | undefined> {
   const response = await askLauncher(stateDir, { do: "problems" }, LAUNCHER_TIMEOUT_MS);
   if (response?.ok !== true) {
+    // A node binds a loopback port itself, unless all nodes share one address.
+    if (ports.every(({ HostIP }) => HostIP) && nodes[0]?.address !== SHARED_LOOPBACK)
+      return undefined;
     return "The launcher is not running, so 127.0.0.1 serves no new port.\nRun: skein up --detach";
   }
+  const addresses = ports.map(
+    ({ HostIP = "127.0.0.1", PublishedPort }) => `${formatHostPrefix(HostIP)}${PublishedPort} `,
+  );
   return response.message
     .split("\n")
-    .find((line) => ports.some((port) => line.startsWith(`127.0.0.1:${port} `)));
+    .find((line) => addresses.some((address) => line.startsWith(address)));
 }

@@ -31,6 +31,11 @@ export function blockOfPort(port: number): number {
   return Math.floor((port - FIRST_PORT) / BLOCK_PORTS) + 1;
 }
 
+/** A file in a node's directory. It has the port at which only that node serves `publishedPort`. */
+export function getNodePortFile(publishedPort: number): string {
+  return `port-${publishedPort}`;
+}
+
 /** The port that stands for a task's address, 127.(64+k).x.y. */
 export function getTaskPort(address: string): number {
   const [, second = 0, third = 0, fourth = 0] = address.split(".").map(Number);

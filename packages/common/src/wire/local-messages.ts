@@ -17,7 +17,14 @@ export const toLauncherSchema = v.variant("kind", [
   /** A manager is about to end and wants to be started again. */
   v.object({ kind: v.literal("restart") }),
   /** This node serves these published ports now: bind 127.0.0.1 and hand the sockets over. */
-  v.object({ kind: v.literal("published"), ports: v.array(count) }),
+  v.object({
+    kind: v.literal("published"),
+    ports: v.array(count),
+    /** Each with its address. They are apart, because an older launcher would expose them. */
+    loopbackPorts: v.exactOptional(v.array(v.tuple([count, shortText]))),
+  }),
+  /** The response to `withdraw`. */
+  v.object({ kind: v.literal("withdrawn") }),
 ]);
 export type MessageToLauncher = Decoded<typeof toLauncherSchema>;
 
@@ -29,6 +36,10 @@ export type InjectedDelays = Decoded<typeof injectedDelaysSchema>;
 export const fromLauncherSchema = v.variant("kind", [
   /** Tells a manager that is leaving or starting over that the worker takes the API socket. */
   v.object({ kind: v.literal("leaving") }),
+  /** The launcher binds loopback ports too. An older one leaves them to the nodes. */
+  v.object({ kind: v.literal("binds-loopback") }),
+  /** Close the sockets that were handed over, and drain their clients. */
+  v.object({ kind: v.literal("withdraw") }),
   v.object({ kind: v.literal("port"), publishedPort: count }),
   v.object({ kind: v.literal("port-failed"), publishedPort: count, error: v.string() }),
   /**

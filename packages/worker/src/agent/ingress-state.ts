@@ -22,7 +22,7 @@ export interface IngressStateDeps {
   /** The cluster's settings as last received. */
   readonly ingress?: IngressSettings | undefined;
   /** The published ports this node serves have changed. */
-  readonly published: (ports: readonly number[]) => void;
+  readonly published: (ports: readonly number[], loopback: ReadonlyMap<number, string>) => void;
 }
 
 type PortReport = Extract<
@@ -33,6 +33,7 @@ type PortReport = Extract<
 export class IngressState {
   readonly #deps: IngressStateDeps;
   readonly #published = new Set<number>();
+  readonly #loopback = new Map<number, string>();
   #table: ServedTable | undefined;
   #publishAddresses: PublishAddresses | undefined;
   #settings: IngressSettings | undefined;
@@ -80,9 +81,14 @@ export class IngressState {
     }
     // The launcher of a local cluster forwards only TCP ports on 127.0.0.1, so skip UDP.
     if (transport === "udp") return;
-    if (report.kind === "listening") this.#published.add(port);
-    else this.#published.delete(port);
-    published([...this.#published].toSorted((a, b) => a - b));
+    this.#published.delete(port);
+    this.#loopback.delete(port);
+    if (report.kind === "listening") {
+      if (report.hostAddress === undefined) this.#published.add(port);
+      else this.#loopback.set(port, report.hostAddress);
+    }
+    const ports = [...this.#published].toSorted((a, b) => a - b);
+    published(ports, this.#loopback);
   }
 
   /** The leader sends its certificates ahead of its tables. */

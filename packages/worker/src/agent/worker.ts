@@ -494,6 +494,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
         return this.#ingress.onPortReport(message);
       case "refused":
         return undefined; // The relay forwards it.
+      case "withdrawn":
+        return undefined; // The launcher gets it.
       case "fault":
         return undefined; // It reaches the leader in the node's description.
       default:

@@ -81,7 +81,10 @@ export type DataPlaneInput =
   | ({ readonly kind: "link-requests"; readonly count: number } & RelayedStream);
 
 type StreamRequest = Extract<DataPlaneInput, { kind: "stream" }>;
-type PortChange = Extract<DataPlaneInput, { kind: "port-opened" | "port-failed" }>;
+type PortChange = Extract<
+  DataPlaneInput,
+  { kind: "addresses" | "launcher" | "handed-port" | "withdraw" | "port-opened" | "port-failed" }
+>;
 type TaskChange = Extract<DataPlaneInput, { kind: "task" | "task-gone" }>;
 
 export type DataPlaneEffect =
@@ -178,16 +181,16 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     switch (input.kind) {
       case "routes":
         return this.#routes(now, input.routes);
-      case "addresses":
-        return [...this.#ports.setHosts(input.hosts), ...this.#udpPorts.setHosts(input.hosts)];
       case "task":
       case "task-gone":
         return this.#taskChanged(now, input);
       case "hosts":
       case "certificate":
         return []; // The shell handles these.
+      case "addresses":
+      case "launcher":
       case "handed-port":
-        return this.#ports.handed(input.publishedPort, input.fd);
+      case "withdraw":
       case "port-opened":
       case "port-failed":
         return this.#portChanged(now, input);
@@ -271,6 +274,12 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   }
 
   #portChanged(now: Instant, input: PortChange): readonly DataPlaneEffect[] {
+    if (input.kind === "addresses")
+      return [...this.#ports.setHosts(input.hosts), ...this.#udpPorts.setHosts(input.hosts)];
+    if (input.kind === "launcher") return this.#ports.setLauncher(input.bindsLoopback);
+    if (input.kind === "handed-port") return this.#ports.handed(input.publishedPort, input.fd);
+    if (input.kind === "withdraw") return this.#ports.withdraw();
+
     const ports = input.transport === "udp" ? this.#udpPorts : this.#ports;
     if (input.kind === "port-opened") return ports.opened(input);
     return ports.failed(now, input, input.error);

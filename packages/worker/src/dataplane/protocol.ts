@@ -79,6 +79,9 @@ export type MessageToDataPlane =
   | { readonly kind: "task-gone"; readonly taskId: TaskId }
   /** A listening socket of 127.0.0.1:<port> handed over by the launcher, as a file descriptor. */
   | { readonly kind: "handed-port"; readonly publishedPort: number; readonly fd: number }
+  /** Closes all such sockets, and drains their clients. The response is `withdrawn`. */
+  | { readonly kind: "withdraw" }
+  | { readonly kind: "launcher"; readonly bindsLoopback: boolean }
   | { readonly kind: "scrape"; readonly id: number }
   | { readonly kind: "close" };
 
@@ -188,6 +191,7 @@ export interface FaultReport {
 export type MessageFromDataPlane =
   | FaultReport
   | { readonly kind: "ready" }
+  | { readonly kind: "withdrawn" }
   /** The response to a `call` that the data plane does not accept. */
   | { readonly kind: "refused"; readonly manager: string; readonly refusal: MessageFromRelayClient }
   | { readonly kind: "failed"; readonly error: string }
@@ -223,7 +227,7 @@ export type MessageFromDataPlane =
   /** The TCP ports a task of an overlay network listens on, at every change. */
   | { readonly kind: "listens"; readonly taskId: TaskId; readonly ports: readonly number[] }
   /** A published port opened, closed, or failed to open. `error` is the system's message. */
-  | ({ readonly kind: "listening" } & PublishedPortId)
+  | ({ readonly kind: "listening"; readonly hostAddress?: string } & PublishedPortId)
   | ({ readonly kind: "unlistened" } & PublishedPortId)
   | ({ readonly kind: "listen-failed"; readonly error: string } & PublishedPortId)
   /** Response to `scrape`: metrics in the Prometheus text format. */

@@ -10,8 +10,9 @@
  *     once, and again only if it changes or the socket was open in between.
  * L3. Every socket that is handed over is adopted or dropped, so none stays open unserved.
  * L4. A change of the addresses, or a failure on one of them, leaves the other sockets open.
- * L5. A port with a loopback address has one socket, at that address. It is never reported as
- *     listening, because the launcher of a local cluster would then serve it on other addresses.
+ * L5. A port with a loopback address has one socket, at that address. While a launcher binds it,
+ *     it is reported as listening, with that address. Otherwise the node binds it, and does not
+ *     report it.
  */
 import { isLoopbackAlias } from "@skein/common/model/publish-addresses";
 import type { Transport } from "@skein/common/model/routes";
@@ -53,6 +54,7 @@ export class PublishedPorts {
   #loopback: ReadonlyMap<number, string> = new Map();
   /** Whether other nodes may be on this host. The first to bind a loopback port then serves it. */
   #sharesMachine = false;
+  #hasLauncher = false;
   /**
    * On a host with several nodes, no node owns 127.0.0.1. The first to bind a UDP port there serves
    * it. The others retry without a report, so one of them takes over when that node exits.
@@ -70,6 +72,15 @@ export class PublishedPorts {
     const isShared = this.#transport.transport === "udp" && this.#sharesMachine;
     this.#sharedHost = isShared ? LOCALHOST : undefined;
     this.#hosts = isShared ? [...hosts, LOCALHOST] : hosts;
+    return this.#bindAll();
+  }
+
+  setLauncher(bindsLoopback: boolean): readonly PortEffect[] {
+    this.#hasLauncher = bindsLoopback;
+    return this.#bindAll();
+  }
+
+  #bindAll(): readonly PortEffect[] {
     const effects = this.#sorted().flatMap((port) => this.#bind(port, this.#listHosts(port)));
     this.#schedule();
     return effects;
@@ -95,14 +106,15 @@ export class PublishedPorts {
   }
 
   handed(port: number, fd: number): readonly PortEffect[] {
-    const isWanted = this.#ports.has(port) && !this.#loopback.has(port);
+    const isWanted = this.#ports.has(port) && (this.#hasLauncher || !this.#loopback.has(port));
     if (!isWanted) return [{ kind: "drop-socket", fd }]; // L3
-    const effects: PortEffect[] = this.#inherited.has(port)
-      ? [{ kind: "close-handed", publishedPort: port }]
-      : [];
+    const closed = this.#closeHanded(port);
     this.#inherited.add(port);
-    effects.push({ kind: "adopt-socket", publishedPort: port, fd });
-    return effects;
+    return [...closed, { kind: "adopt-socket", publishedPort: port, fd }];
+  }
+
+  withdraw(): readonly PortEffect[] {
+    return this.#sorted().flatMap((port) => this.#closeHanded(port));
   }
 
   opened({ publishedPort: port, host }: PublishedSocketId): readonly PortEffect[] {
@@ -174,7 +186,8 @@ export class PublishedPorts {
 
   #listHosts(port: number): readonly string[] {
     const own = this.#loopback.get(port);
-    return own === undefined ? this.#hosts : [own];
+    if (own === undefined) return this.#hosts;
+    return this.#hasLauncher ? [] : [own];
   }
 
   #sorted(): readonly number[] {
@@ -210,25 +223,31 @@ export class PublishedPorts {
   }
 
   #close(port: number): readonly PortEffect[] {
-    const effects = [...this.#bind(port, [])];
+    const effects = this.#bind(port, []);
     this.#ports.delete(port);
-    if (this.#inherited.delete(port)) effects.push({ kind: "close-handed", publishedPort: port });
-    return effects;
+    return [...effects, ...this.#report(port), ...this.#closeHanded(port)];
+  }
+
+  #closeHanded(publishedPort: number): readonly PortEffect[] {
+    return this.#inherited.delete(publishedPort) ? [{ kind: "close-handed", publishedPort }] : [];
   }
 
   /** A port is listening from when all its sockets have been tried, and while one is open. */
   #report(port: number): readonly PortEffect[] {
-    if (this.#loopback.has(port)) return []; // L5
+    const hostAddress = this.#loopback.get(port);
     const kinds = [...(this.#ports.get(port) ?? [])]
       .filter(([host]) => host !== this.#sharedHost)
       .map(([, { kind }]) => kind);
     const wasListening = this.#listening.has(port);
-    const isListening = kinds.includes("open") && (wasListening || !kinds.includes("opening"));
+    const isOpen = kinds.includes("open") && (wasListening || !kinds.includes("opening"));
+    const isListening = hostAddress ? this.#hasLauncher && this.#ports.has(port) : isOpen; // L5
     if (isListening === wasListening) return [];
     if (isListening) this.#listening.add(port);
     else this.#listening.delete(port);
     const kind = isListening ? "listening" : "unlistened";
-    return [{ kind: "post", message: { kind, ...this.#name(port) } }];
+    return [
+      { kind: "post", message: { kind, ...this.#name(port), ...(hostAddress && { hostAddress }) } },
+    ];
   }
 
   #name(port: number): PublishedPortId {

@@ -41,6 +41,7 @@ function cacheKey(message: MessageToDataPlaneHost): string | undefined {
     case "placed":
       return `placed ${message.address}`;
     case "handed-port":
+    case "withdraw":
     case "scrape":
     case "call":
     case "close":
@@ -64,7 +65,7 @@ export class DataPlaneReportCache {
   record(message: MessageFromDataPlane): void {
     // `unreachable` is reported again for each table.
     if (message.kind === "metrics" || message.kind === "unreachable") return;
-    if (message.kind === "refused") return;
+    if (message.kind === "refused" || message.kind === "withdrawn") return;
     if (message.kind === "ready" || message.kind === "failed") {
       this.#startResult = message;
     } else if (message.kind === "fault") {

@@ -7,6 +7,7 @@ import { isDiskFullError } from "@skein/common/system/fs/no-space";
 import { setFsyncDelay } from "@skein/common/system/fs/slow-disk";
 import type { InjectedDelays, MessageToLauncher } from "@skein/common/wire/local-messages";
 import { fromLauncherSchema } from "@skein/common/wire/local-messages";
+import type { IngressStateDeps } from "../agent/ingress-state.ts";
 import type { DataPlaneRunner, RawSocketHandle } from "../planes/data-plane-runner.ts";
 import { optionOrDefault } from "./command-line.ts";
 import type { NodeContext } from "./context.ts";
@@ -26,17 +27,25 @@ export interface LauncherCallbacks {
   stop(reason: string, keepTasks: boolean): void;
 }
 
-/** The delays of `skein slow`. They may arrive before the node runs. */
+/** The launcher's settings, such as the delays of `skein slow`, may arrive before the node runs. */
 let delays: InjectedDelays | undefined;
+let bindsLoopback = false;
 
 export function onLauncherMessages(listener: LauncherCallbacks): void {
   const setDelays = (next: InjectedDelays): void => {
     delays = next;
     const node = listener.node();
-    if (node !== undefined) applyInjectedDelays(node);
+    if (node !== undefined) applyLauncherSettings(node);
+  };
+  const setBindsLoopback = (next: boolean): void => {
+    bindsLoopback = next;
+    listener.node()?.planes.dataPlane.post({ kind: "launcher", bindsLoopback });
   };
   // The worker keeps running when the launcher dies. Its delays end: nothing could end them later.
-  process.on("disconnect", () => setDelays({ diskMs: 0, linkMs: 0 }));
+  process.on("disconnect", () => {
+    setBindsLoopback(false);
+    setDelays({ diskMs: 0, linkMs: 0 });
+  });
   process.on("message", (raw, handle) => {
     const message = decodeWith(fromLauncherSchema, raw);
     // Handled even before the node runs, so that a starting cluster can be stopped at once.
@@ -44,6 +53,7 @@ export function onLauncherMessages(listener: LauncherCallbacks): void {
       return listener.stop(message.value.reason, message.value.keepTasks === true);
     }
     if (message.ok && message.value.kind === "slow") return setDelays(message.value);
+    if (message.ok && message.value.kind === "binds-loopback") return setBindsLoopback(true);
     const node = listener.node();
     if (node === undefined) return;
     const { context, peers, planes, manager } = node;
@@ -51,6 +61,8 @@ export function onLauncherMessages(listener: LauncherCallbacks): void {
     switch (message.value.kind) {
       case "port":
         return takePort(planes.dataPlane, context.log, message.value.publishedPort, handle);
+      case "withdraw":
+        return planes.dataPlane.post(message.value);
       case "port-failed":
         return context.log.write("warn", "127.0.0.1 not served", message.value);
       case "port-map":
@@ -66,7 +78,8 @@ export function onLauncherMessages(listener: LauncherCallbacks): void {
 }
 
 /** Call before a node starts, so that a slowed node is slow from its first connection. */
-export function applyInjectedDelays({ peers, planes, manager }: NodeParts): void {
+export function applyLauncherSettings({ peers, planes, manager }: NodeParts): void {
+  if (bindsLoopback) planes.dataPlane.post({ kind: "launcher", bindsLoopback });
   if (delays === undefined) return;
   const { diskMs, linkMs } = delays;
   setFsyncDelay(diskMs);
@@ -86,17 +99,19 @@ function takePort(dataPlane: DataPlaneRunner, log: Log, port: number, handle: un
  * Returns the function that tells the launcher this node's ports. The sockets that it hands over
  * end with the data plane, so they are requested again for a new one.
  */
-export function announcePorts(dataPlane: DataPlaneRunner): (ports: Iterable<number>) => void {
-  let known: number[] = [];
+export function announcePorts(dataPlane: DataPlaneRunner): IngressStateDeps["published"] {
+  const none: MessageToLauncher = { kind: "published", ports: [] };
+  let known = none;
   let hasStarted = false;
   dataPlane.onMessage(({ kind }) => {
+    if (kind === "withdrawn") sendToLauncher({ kind });
     if (kind !== "ready") return;
-    if (hasStarted) for (const ports of [[], known]) sendToLauncher({ kind: "published", ports });
+    if (hasStarted) for (const message of [none, known]) sendToLauncher(message);
     hasStarted = true;
   });
-  return (ports) => {
-    known = [...ports];
-    sendToLauncher({ kind: "published", ports: known });
+  return (ports, loopback) => {
+    known = { kind: "published", ports: [...ports], loopbackPorts: [...loopback] };
+    sendToLauncher(known);
   };
 }
 

@@ -75,7 +75,8 @@ class DataPlaneProgram {
       return this.#predecessor.loaded();
     }
     void this.#begin();
-    process.on("message", ({ publishedPort }: { publishedPort: number }, handle: unknown) => {
+    process.on("message", ({ publishedPort }: { publishedPort?: number }, handle: unknown) => {
+      if (publishedPort === undefined) return this.#handle({ kind: "withdraw" });
       handed.push(handle);
       // A raw handle, which has a descriptor.
       const { fd } = handle as { readonly fd: number };

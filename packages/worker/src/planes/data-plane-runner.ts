@@ -284,13 +284,20 @@ class DataPlaneProcess extends DataPlaneRunner {
   }
 
   post(message: MessageToDataPlaneHost): void {
+    if (message.kind === "withdraw") return this.#withdraw();
     this.#sent.record(message);
     this.#link?.send(message);
   }
 
+  /** It stays in order with the sockets. A process that could not get them back keeps them. */
+  #withdraw(): void {
+    if (this.#child?.connected) this.#child.send({}, () => undefined);
+    else this.emit({ kind: "withdrawn" });
+  }
+
   /**
    * Sockets go only to a process that this agent started. One from a previous agent has them
-   * already, or does without, because the launcher also serves 127.0.0.1.
+   * already, or does without, and leaves those ports to the other nodes.
    */
   handOverSocket(publishedPort: number, handle: RawSocketHandle): void {
     const close = (): void => handle.close();

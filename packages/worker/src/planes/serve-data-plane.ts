@@ -1,8 +1,10 @@
 /** Runs a node's data plane with real adapters, in either a thread or a process. */
+import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Network } from "@skein/common/io/network";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import {
+  getNodePortFile,
   getTaskPort,
   SHARED_LOOPBACK,
   usesSharedLoopback,
@@ -77,15 +79,16 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const tcp: TcpBackend = { ...backend, listen: (at, events) => backend.listen(claim(at), events) };
   const deps = { config, network: relayNetwork, tcp, clock, log, metrics, post };
   const extension = createPlaneExtension({ ...deps, random, claim });
+  const directory = dirname(identityDirectory);
   const plane = new DataPlaneHost({
     ...deps,
     extension,
     // DNS and virtual addresses need more than one address, so they are disabled.
-    ...(usesSharedLoopback(config) && { tcp: createOneAddressTcp(deps.tcp), extension: {} }),
-    accessDirectory: join(dirname(identityDirectory), ACCESS_LOG_DIRECTORY),
-    bodyDirectory: dirname(identityDirectory),
+    ...(usesSharedLoopback(config) && { tcp: createOneAddressTcp(tcp, directory), extension: {} }),
+    accessDirectory: join(directory, ACCESS_LOG_DIRECTORY),
+    bodyDirectory: directory,
     // The shared round-robin counter files lie next to a local cluster's node directories.
-    ...(config.local && { roundRobinPath: join(dirname(dirname(identityDirectory)), "turns-") }),
+    ...(config.local && { roundRobinPath: join(dirname(directory), "turns-") }),
     ended: () => {
       lag.close();
       ended();
@@ -136,12 +139,15 @@ function setPeers(
 }
 
 /** The data plane's sockets where all nodes and tasks share 127.0.0.1. */
-function createOneAddressTcp(tcp: TcpBackend): TcpBackend {
+function createOneAddressTcp(tcp: TcpBackend, directory: string): TcpBackend {
   return {
     connect: (taskAddress, _port, done) =>
       tcp.connect(SHARED_LOOPBACK, getTaskPort(taskAddress), done),
     listen(at, events) {
       if ("fd" in at) return tcp.listen(at, events);
+      const file = join(directory, getNodePortFile(at.port));
+      if (existsSync(file))
+        return tcp.listen({ ...at, port: Number(readFileSync(file, "utf8")) }, events);
       // The launcher binds a published port once, and hands that socket to every node.
       const immediate = setImmediate(() => events.listening());
       return { close: () => clearImmediate(immediate) };

@@ -3,6 +3,9 @@ import type { Log } from "../../io/log.ts";
 import type { Listener } from "../../io/network.ts";
 import { type PortMap, toMappedAddress } from "../../model/port-map.ts";
 
+/** How often a missing address or a taken port is tried again. */
+const RETRY_MS = 1000;
+
 type Listen = (address: string, ready: (error: string | undefined) => void) => Listener;
 
 export class MappedListener {
@@ -10,6 +13,7 @@ export class MappedListener {
   readonly #listen: Listen;
   readonly #log: Log;
   #current: { readonly address: string; readonly listener: Listener } | undefined;
+  #retry: NodeJS.Timeout | undefined;
 
   /** `own` is the port's loopback address. */
   constructor(own: string, listen: Listen, log: Log) {
@@ -18,21 +22,27 @@ export class MappedListener {
     this.#log = log;
   }
 
-  /** A failure is only logged: a laptop's cluster must also start in another network. */
+  /** A failure is logged and retried: a laptop's cluster must also start without its network. */
   follow(map: PortMap | undefined): void {
     const address = toMappedAddress(map, this.#own);
-    if (address === this.#current?.address) return;
+    if (address !== undefined && address === this.#current?.address) return;
     this.close();
-    if (address === undefined) return;
+    if (address !== undefined) this.#open(address);
+  }
+
+  #open(address: string, lastError?: string): void {
     const listener = this.#listen(address, (error) => {
-      if (error === undefined) return;
-      this.#log.write("warn", "cannot listen at the advertised address", { address, error });
-      if (this.#current?.listener === listener) this.close();
+      if (error === undefined || this.#current?.listener !== listener) return;
+      if (error !== lastError)
+        this.#log.write("warn", "cannot listen at the advertised address", { address, error });
+      this.close();
+      this.#retry = setTimeout(() => this.#open(address, error), RETRY_MS).unref();
     });
     this.#current = { address, listener };
   }
 
   close(): void {
+    clearTimeout(this.#retry);
     this.#current?.listener.close();
     this.#current = undefined;
   }

@@ -147,6 +147,8 @@ export class DataPlaneHost {
     if (message.kind === "scrape") this.#ingress.reportBytes();
     if (message.kind === "certificate") return this.#ingress.certificate(message);
     if (message.kind === "task-gone") this.#probes.forget(message.taskId);
+    if (message.kind === "withdraw")
+      void this.#ingress.drainHanded().then(() => this.#options.post({ kind: "withdrawn" }));
     this.#overlay?.handle(message);
     this.#addresses.handle(message);
     if (message.kind !== "routes") return this.#driver.submit(message);

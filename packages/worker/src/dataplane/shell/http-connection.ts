@@ -1,7 +1,7 @@
 /** One client of a published port that speaks HTTP: its requests, one after the other. */
 
 import { getLabelDefault } from "@skein/common/model/labels/read";
-import { HTTP_HEAD_FREE_BYTES } from "../../limits.ts";
+import { HTTP_HEAD_FREE_BYTES, WITHDRAWN_IDLE_MS } from "../../limits.ts";
 import { parseRequestHead, parseRequestHeadText, type RequestHead } from "../http/http-head.ts";
 import {
   buildErrorResponse,
@@ -109,7 +109,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const method = exchange?.head.method ?? "GET";
     // The connection must close if body bytes remain: they would be parsed as the next request.
     const keep = exchange !== undefined && status !== 400 && !exchange.wantsBody() && !this.#ended;
-    const close = !keep || !isKeepAlive(exchange.head) || this.context.isRetired();
+    const close = !keep || !isKeepAlive(exchange.head) || this.context.isRetired(this.server);
     const explained = this.context.policy.explain(response, exchange?.service ?? "");
     const { head: own, body } = formatOwnResponse(explained, { close, method });
     const headers = this.context.options(exchange?.service ?? "").http?.responseHeaders;
@@ -138,7 +138,9 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     else if (this.#closing) {
       if (waited > getLingerMs(this.#lastResponseBytes) + this.#bodyLingerMs) this.conn.destroy();
     } else if (this.#unread.length === 0) {
-      if (waited > this.context.policy.idleTimeoutMs) this.#closeGracefully();
+      const { idleTimeoutMs } = this.context.policy;
+      const timeoutMs = this.server.isWithdrawn?.() ? WITHDRAWN_IDLE_MS : idleTimeoutMs;
+      if (waited > timeoutMs) this.#closeGracefully();
     } else if (waited > HTTP_HEAD_WITHIN_MS) this.#reject(408, "timed out reading the request");
   }
 

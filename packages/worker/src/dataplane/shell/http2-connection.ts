@@ -45,7 +45,7 @@ export class Http2Connection implements IngressClient {
   readonly #context: IngressContext;
   readonly #socket: TLSSocket;
   readonly #session: ServerHttp2Session;
-  readonly #server: ServerAddress;
+  readonly server: ServerAddress;
   readonly #peer: ProxyAddress;
   /** Holds every stream whose response has not been sent in full. */
   #open: ServerHttp2Stream[] = [];
@@ -58,7 +58,7 @@ export class Http2Connection implements IngressClient {
   constructor(context: IngressContext, socket: TLSSocket, server: ServerAddress) {
     this.#context = context;
     this.#socket = socket;
-    this.#server = server;
+    this.server = server;
     this.#peer = server.header?.client ?? toPeer(socket.remoteAddress, socket.remotePort);
     this.#activeAt = context.now();
     // Only `tls.Server` clears this flag. The session would wait for the handshake forever.
@@ -100,7 +100,7 @@ export class Http2Connection implements IngressClient {
     if (this.#endedAt !== undefined) {
       if (now - this.#endedAt > lingerMs) this.shut();
     } else if (overdueMs > HTTP_IDLE_MS + lingerMs) this.shut();
-    else if (overdueMs > 0 || this.#context.isRetired()) this.#session.close();
+    else if (overdueMs > 0 || this.#context.isRetired(this.server)) this.#session.close();
   }
 
   isSending(): boolean {
@@ -155,13 +155,13 @@ export class Http2Connection implements IngressClient {
     }
     const parsed = request.isGrpc ? parseRequestHeadText(request.text) : undefined;
     if (parsed?.kind === "head" && !context.policy.isHealthCheck(parsed.head)) {
-      const ends = { server: this.#server, peer: this.#peer };
+      const ends = { server: this.server, peer: this.#peer };
       return new GrpcCall(context, stream, { head: parsed.head, ...ends }).begin();
     }
     const share = HTTP2_QUEUE_SHARED_BYTES / this.#open.length;
     const queueBytesMax = Math.min(HTTP2_STREAM_QUEUE_BYTES_MAX, share);
     const conn = new Http2StreamConn(stream, request, { peer: this.#peer, queueBytesMax });
-    new HttpConnection(context, conn, this.#server).startText(`${request.text}\r\n`);
+    new HttpConnection(context, conn, this.server).startText(`${request.text}\r\n`);
   }
 }
 

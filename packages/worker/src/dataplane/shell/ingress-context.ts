@@ -12,6 +12,7 @@ import type { RequestHead } from "../http/http-head.ts";
 import { LargeHeadBudget } from "../http/large-heads.ts";
 import type { RequestOrigin } from "../http/real-client.ts";
 import { IngressPolicy } from "../ingress-policy.ts";
+import type { ServerAddress } from "../proxy-header.ts";
 import type { AccessLogs } from "./access-logs.ts";
 import type { BodyBuffers } from "./body-buffer.ts";
 import type { TcpBackend } from "./conn.ts";
@@ -46,6 +47,7 @@ export interface IngressDeps {
 
 /** One client's connection. */
 export interface IngressClient extends ArraySetMember {
+  readonly server?: ServerAddress;
   /** Reports the bytes forwarded since the last call, for metrics. */
   reportBytes(): void;
   /** Called once a second to enforce timeouts. */
@@ -79,8 +81,8 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   isTransparent(transport: Transport, port: number): boolean;
   /** True if any service uses source-hash. Otherwise the peer lookup, a system call, is skipped. */
   choosesBySource(): boolean;
-  /** True once another process owns the ports. Connections close after their next response. */
-  isRetired(): boolean;
+  /** True once another process owns the port. Connections close after their next response. */
+  isRetired(server: ServerAddress): boolean;
   readonly gate: RequestGate;
   readonly pool: HttpConnectionPool;
   /** Idle HTTP/2 connections to tasks, for gRPC. */

@@ -4,6 +4,7 @@ import { closeSync } from "node:fs";
 import type { Timer } from "@skein/common/io/clock";
 import { readHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
+import { pollUntil } from "@skein/common/system/poll";
 import { untilTickMs } from "@skein/common/time";
 import { ArraySet } from "../array-set.ts";
 import type { ServingPlan } from "../dataplane.ts";
@@ -30,6 +31,8 @@ import { UdpPorts } from "./udp-ports.ts";
 import { type BackendRequester, HttpConnectionPool } from "./upstream.ts";
 
 const TICK_MS = 1000;
+/** An injected fault waits this long for the clients of withdrawn sockets. */
+const DRAIN_POLL = { timeoutMs: 1000, intervalMs: 25 };
 
 export class Ingress {
   readonly policy: IngressPolicy;
@@ -48,6 +51,7 @@ export class Ingress {
   #timer: Timer | undefined;
   #bySource = false;
   #isRetired = false;
+  #withdrawals = 0;
   #plan: ServingPlan = {
     ports: new Map(),
     certificates: new Map(),
@@ -89,7 +93,7 @@ export class Ingress {
       },
       isTransparent: (transport, port) => this.#plan.transparent[transport].has(port),
       choosesBySource: () => this.#bySource,
-      isRetired: () => this.#isRetired,
+      isRetired: (server) => this.#isRetired || server.isWithdrawn?.() === true,
       gate: new RequestGate(deps.log, deps.passwords),
       pool: this.#pool,
       sessions: this.#sessions,
@@ -168,7 +172,8 @@ export class Ingress {
   /** Serves a listening socket that the launcher bound; it is ours from here on. */
   adopt(publishedPort: number, fd: number): void {
     const { address, roundRobinPath, log, submit } = this.#deps;
-    const server = { address, port: publishedPort };
+    const before = this.#withdrawals;
+    const server = { address, port: publishedPort, isWithdrawn: () => this.#withdrawals > before };
     const shared =
       roundRobinPath === undefined
         ? undefined
@@ -196,6 +201,16 @@ export class Ingress {
   closeHanded(publishedPort: number): void {
     this.#handed.get(publishedPort)?.close();
     this.#handed.delete(publishedPort);
+  }
+
+  /** Makes the HTTP clients of the launcher's sockets connect again, between two requests. */
+  async drainHanded(): Promise<void> {
+    this.#withdrawals += 1;
+    await pollUntil(() => {
+      const left = [...this.#clients].filter(({ server }) => server?.isWithdrawn?.());
+      for (const client of left) client.tick(this.#deps.clock.now());
+      return left.length === 0;
+    }, DRAIN_POLL);
   }
 
   drop(fd: number): void {
@@ -270,7 +285,7 @@ export class Ingress {
     if (!this.policy.expectsProxyHeader(server.port, conn))
       return this.#secure(server, conn, EMPTY);
     new ProxyHeaderReader(this.#context, conn, (header, early) =>
-      this.#secure({ address: server.address, port: server.port, header }, conn, early),
+      this.#secure({ header, ...server }, conn, early),
     );
   }
 

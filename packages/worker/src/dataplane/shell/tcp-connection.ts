@@ -5,7 +5,7 @@
  * first. The protocol stays undecided until one side sends data.
  */
 
-import { SPLICE_QUEUE_BYTES_MAX } from "../../limits.ts";
+import { SPLICE_QUEUE_BYTES_MAX, WITHDRAWN_IDLE_MS } from "../../limits.ts";
 import { looksLikeHttp } from "../http/http-head.ts";
 import { encodeProxyHeader, type ProxyAddress, type ServerAddress } from "../proxy-header.ts";
 import { type Conn, discard, EMPTY, IGNORE_EVENTS } from "./conn.ts";
@@ -30,7 +30,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
   readonly #context: IngressContext;
   readonly #conn: Conn;
   /** The address and port that the client connected to. */
-  readonly #server: ServerAddress;
+  readonly server: ServerAddress;
   readonly #attempts: ConnectAttempts;
   readonly #id: number;
   readonly #isTransparent: boolean;
@@ -41,6 +41,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
   #earlyEnd = false;
   #upstream: ConnectedBackend | undefined;
   #sniffTimer: NodeJS.Timeout | undefined;
+  #withdrawnAt: number | undefined;
   #service = "";
   #reportedIn = 0;
   #reportedOut = 0;
@@ -52,7 +53,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
   ) {
     this.#context = context;
     this.#conn = conn;
-    this.#server = to.server;
+    this.server = to.server;
     this.#sniffs = to.sniffs;
     this.#isTransparent = context.isTransparent("tcp", to.server.port);
     const { tcp, dialer, submit } = context;
@@ -93,7 +94,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
     this.#upstream = upstream;
     if (this.isUnchecked()) return this.shut();
     if (!this.#isTransparent && this.#context.options(this.#service).proxyProtocol) {
-      upstream.conn.write(encodeProxyHeader(this.#peer(), this.#server));
+      upstream.conn.write(encodeProxyHeader(this.#peer(), this.server));
     }
     if (!this.#sniffs) return this.#splice(EMPTY);
     upstream.conn.listen({
@@ -118,9 +119,12 @@ export class TcpConnection implements BackendRequester, IngressClient {
     this.#context.submit({ kind: "carried", service: this.#service, bytesIn, bytesOut });
   }
 
-  tick(): void {
-    // Plain TCP connections have no idle timeout.
+  /** Plain TCP has no idle timeout. But an unused connection may be an HTTP client's spare. */
+  tick(now: number): void {
     this.#conn.closeIfBroken?.();
+    if (!this.#sniffs || !this.server.isWithdrawn?.()) return;
+    this.#withdrawnAt ??= now;
+    if (now - this.#withdrawnAt > WITHDRAWN_IDLE_MS) this.#conn.destroy();
   }
 
   isSending(): boolean {
@@ -138,14 +142,14 @@ export class TcpConnection implements BackendRequester, IngressClient {
   }
 
   #peer(): ProxyAddress {
-    return this.#server.header?.client ?? this.#conn.peer();
+    return this.server.header?.client ?? this.#conn.peer();
   }
 
   #requestBackend(): void {
     if (this.#requested) return;
     this.#requested = true;
     clearTimeout(this.#sniffTimer);
-    const request = { kind: "asked", id: this.#id, publishedPort: this.#server.port } as const;
+    const request = { kind: "asked", id: this.#id, publishedPort: this.server.port } as const;
     if (!this.#context.choosesBySource()) return this.#context.submit(request);
     this.#context.submit({ ...request, source: this.#peer().address });
   }
@@ -198,7 +202,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
       if (proxyProtocol || usesProxyAddress) discard(upstream.conn);
       else this.#context.pool.put(upstream.connect, upstream.conn);
     }
-    new HttpConnection(this.#context, this.#conn, this.#server).start(early);
+    new HttpConnection(this.#context, this.#conn, this.server).start(early);
   }
 
   #onClosed(): void {
