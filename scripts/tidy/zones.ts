@@ -46,6 +46,8 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "bridge/members",
     "bridge/overlay-interface",
     "local-routes",
+    "loopback/direct-routes",
+    "loopback/node-addresses",
     "loopback/vip-table",
     "rootless/egress-dials",
     "rootless/frame",

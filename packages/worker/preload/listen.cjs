@@ -9,8 +9,8 @@
  * localhost: it cannot collide, and the program expects to reach it at localhost.
  *
  * Runs in any Node.js version, also in workers, cluster children and tools such as npm, so it uses
- * old syntax and never prints or throws. It patches only `listen`, `dns.lookup` (lookup.cjs) and
- * `bind` of UDP sockets (bind.cjs).
+ * old syntax and never prints or throws. It patches only `listen`, `dns.lookup` (lookup.cjs),
+ * `bind` of UDP sockets (bind.cjs) and `connect` of TCP sockets (connect.cjs).
  */
 (function install() {
   const WILDCARD = ["", "0.0.0.0", "::", "[::]", "0:0:0:0:0:0:0:0", "::ffff:0.0.0.0"];
@@ -18,11 +18,11 @@
   const own = process.env.SKEIN_HOST;
   if (typeof own !== "string" || !/^127(\.\d{1,3}){3}$/.test(own)) return;
 
-  for (const part of ["./lookup.cjs", "./bind.cjs"]) {
+  for (const part of ["./lookup.cjs", "./bind.cjs", "./connect.cjs"]) {
     try {
       require(part);
     } catch {
-      // Without it, only the system resolves names, or UDP sockets bind unchanged.
+      // The program keeps that method of Node.js unchanged.
     }
   }
 

@@ -117,7 +117,8 @@ export class TestNode {
       metrics,
       post: (message: MessageFromDataPlane) => this.#posted(message),
     };
-    this.extension = random && createPlaneExtension({ ...ports, random });
+    this.extension =
+      random && createPlaneExtension({ ...ports, random, directory: this.accessDirectory });
     this.#plane = new DataPlaneHost({
       ...ports,
       ...(this.extension && { extension: this.extension }),

@@ -259,6 +259,7 @@ function buildEnvironment(
   // The DNS server for the task's networks. The preload uses it, and other programs may.
   if (assignment.networks !== undefined && defaults.dns !== undefined) {
     env.set("SKEIN_DNS", defaults.dns);
+    if (defaults.relay && !hasOwnNetwork(defaults)) env.set("SKEIN_RELAY", defaults.relay);
   }
   const hostname = expandTemplate(assignment.spec.process.hostname ?? "", assignment);
   if (!hostname.ok) return fail(`expanding hostname failed: ${hostname.error}`);

@@ -16,6 +16,8 @@ export interface TaskDefaults {
   readonly preload?: string;
   /** Where this node serves DNS: "127.0.1.4:53". */
   readonly dns?: string;
+  /** Where a local node relays connections between Node.js tasks: "127.130.8.0:4789". */
+  readonly relay?: string;
   /** The node's address in a task's own network. Absent: it follows from `dns`. */
   readonly gateway?: string;
   /** How this node networks its tasks. Defaults to "loopback": they share the host's network. */

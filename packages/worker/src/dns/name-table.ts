@@ -23,6 +23,8 @@ export interface DnsService {
 /** Maps cluster IPv4 addresses to the addresses that this node's tasks use. */
 export interface AddressMapper {
   vip(address: string): string;
+  /** An address of this node that names resolve to instead of the virtual IP. */
+  nodeVip?(address: string): string | undefined;
   task(backend: RouteBackend, network: NetworkId): string;
 }
 
@@ -89,7 +91,8 @@ export class DnsNameTable {
   vipAddresses(attachment: ServiceAttachment): readonly DnsAddressData[] {
     const { vip } = attachment;
     if (vip === undefined) return [];
-    return toAddressData(this.#mapper.vip(vip), deriveIpv6Address(attachment, vip));
+    const address = this.#mapper.nodeVip?.(vip) ?? this.#mapper.vip(vip);
+    return toAddressData(address, deriveIpv6Address(attachment, vip));
   }
 
   taskAddresses(attachment: ServiceAttachment, task: RouteBackend): readonly DnsAddressData[] {
@@ -114,6 +117,8 @@ export class DnsNameTable {
       for (const { address } of this.vipAddresses(attachment)) {
         this.#owners.set(address, { service, networkId });
       }
+      if (attachment.vip)
+        this.#owners.set(this.#mapper.vip(attachment.vip), { service, networkId });
       for (const task of tasks) {
         const owner = findTaskOwner(service, attachment, task);
         if (owner === undefined) continue;

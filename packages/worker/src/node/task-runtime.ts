@@ -31,6 +31,7 @@ import type { NodeImageService } from "../images/node-images.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import { prepareContainer } from "../images/prepare-container.ts";
 import { TASKS_DIRECTORY } from "../logs/log-files.ts";
+import { findAddressBlock, getRelayAddress } from "../planes/loopback/node-addresses.ts";
 import type { StallReporter } from "../watchdog/stall-reports.ts";
 import type { NodeContext } from "./context.ts";
 import { findManagerSocket } from "./context.ts";
@@ -139,6 +140,7 @@ export function buildTaskDefaults({ config, entry }: NodeContext, bundles: strin
   const preload = fileURLToPath(new URL("../preload/listen.cjs", entry));
   const { defaultDirectory, plane, address } = config;
   const gateway = getGatewayAddress(address);
+  const block = findAddressBlock(config);
   return {
     ...buildBaseTaskDefaults(bundles, defaultDirectory),
     preload: resolveAccessibleProgram(preload, bundles),
@@ -148,6 +150,7 @@ export function buildTaskDefaults({ config, entry }: NodeContext, bundles: strin
     // In its own network namespace a task can use port 53.
     dns: plane === "loopback" ? `${findOwnAddress(config)}:${chooseDnsPort()}` : `${gateway}:53`,
     gateway,
+    ...(block !== undefined && { relay: `${getRelayAddress(block)}:${config.dataPort}` }),
   };
 }
 

@@ -11,14 +11,16 @@ import type { DataPlaneExtension } from "../dataplane/shell/extension.ts";
 import { findOwnAddress } from "../dataplane/shell/listen-addresses.ts";
 import { chooseDnsPort } from "../dns/shell/port.ts";
 import type { DnsServerOptions } from "../dns/shell/server.ts";
+import type { OwnNode } from "./loopback/direct-routes.ts";
 import { LoopbackPlaneConnector } from "./loopback/loopback-connector.ts";
 import { OverlayServices } from "./loopback/overlay.ts";
 import { FrameTunnel } from "./rootless/frame-tunnel.ts";
 import { InnerNetworkAccess } from "./rootless/gateway.ts";
 
 export interface PlaneExtensionOptions {
-  readonly config: Pick<NodeConfig, "nodeId" | "address" | "listenAddress"> &
-    Partial<Pick<NodeConfig, "plane" | "taskPool">>;
+  readonly config: OwnNode & Partial<Pick<NodeConfig, "listenAddress" | "plane" | "taskPool">>;
+  /** The node's state directory. */
+  readonly directory: string;
   readonly network: Network;
   readonly tcp: TcpBackend;
   readonly claim?: DnsServerOptions["claim"];
@@ -61,8 +63,8 @@ export function createPlaneExtension(options: PlaneExtensionOptions): DataPlaneE
     },
     overlay: (dialer) => {
       const dns = { address: findOwnAddress(config), port: chooseDnsPort() };
-      const node = { self, address, plane, pool, dns };
-      overlay = new OverlayServices({ ...node, ...shared, dialer, broker, connector });
+      const own = { node: config, self, address, plane, pool, dns };
+      overlay = new OverlayServices({ ...own, ...shared, dialer, broker, connector });
       return overlay;
     },
   };

@@ -78,8 +78,8 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const backend = chooseTcpBackend();
   const tcp: TcpBackend = { ...backend, listen: (at, events) => backend.listen(claim(at), events) };
   const deps = { config, network: relayNetwork, tcp, clock, log, metrics, post };
-  const extension = createPlaneExtension({ ...deps, random, claim });
   const directory = dirname(identityDirectory);
+  const extension = createPlaneExtension({ ...deps, random, claim, directory });
   const plane = new DataPlaneHost({
     ...deps,
     extension,

@@ -130,7 +130,9 @@ export class DataPlaneHost {
       ...sharedCounter,
     });
     const acceptsRequests = plane.acceptsRequests.bind(plane);
-    this.#streams = new StreamServer({ tcp, connectUdp, clock, acceptsRequests, ...shared });
+    const findDirectTarget = (task: string) => this.#overlay?.findDirectTarget(task);
+    const tasks = { acceptsRequests, findDirectTarget };
+    this.#streams = new StreamServer({ tcp, connectUdp, clock, ...tasks, ...shared });
     this.#metrics = new DataPlaneMetrics(metrics);
     this.#driver = new StateMachineDriver(
       plane,

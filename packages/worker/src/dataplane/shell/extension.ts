@@ -19,6 +19,8 @@ export interface TaskConnector {
 
 /** Names and virtual addresses of overlay networks. */
 export interface OverlayExtension {
+  /** See `StreamServerOptions`. */
+  findDirectTarget(address: string): string | undefined;
   handle(message: MessageToDataPlane): void;
   shut(): void;
 }

@@ -5,7 +5,7 @@
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
-import type { Link, LinkReceiver, Network } from "@skein/common/io/network";
+import type { Link, LinkCloseInfo, LinkReceiver, Network } from "@skein/common/io/network";
 import { DIAL_TIMEOUT_MS } from "@skein/common/limits";
 import { CONNECT_TIMEOUT_MS } from "../../limits.ts";
 import type { DataPlanePeer } from "../protocol.ts";
@@ -27,7 +27,7 @@ const STREAM_LINK_IDLE_MS = 60_000;
 /** A request for a link. Exactly one of the two callbacks runs, unless it is cancelled. */
 export interface StreamLinkRequest {
   ready(mux: MuxLink, stream: number): void;
-  failed(reason: string): void;
+  failed(end: LinkCloseInfo): void;
 }
 
 export interface StreamDialerEvents {
@@ -218,14 +218,14 @@ class DialledLink implements LinkReceiver {
     this.#mux?.message(bytes);
   }
 
-  closed(end: { readonly kind: string; readonly reason: string }): void {
+  closed(end: LinkCloseInfo): void {
     this.#idle?.cancel();
     this.#pingTimer?.cancel();
     if (end.kind === "timeout") this.#events.responsive(false);
     this.#events.forget();
     const claims = [...this.#claims];
     this.#claims.clear();
-    for (const claim of claims) claim.failed(`${end.kind}: ${end.reason}`);
+    for (const claim of claims) claim.failed(end);
     this.#mux?.closed(end.reason);
   }
 

@@ -6,7 +6,7 @@ import type { TaskId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Link, LinkAcceptor, LinkReceiver } from "@skein/common/io/network";
 import { CONNECT_HEDGE_DELAY_MS } from "../../limits.ts";
-import type { DataPlaneEffect, DataPlaneInput } from "../dataplane.ts";
+import { type DataPlaneEffect, type DataPlaneInput, RELAYED_STREAMS_MAX } from "../dataplane.ts";
 import type { StreamErrorCode, StreamFrame } from "../stream-frame.ts";
 import { toTaskAlias } from "../task-alias.ts";
 import { type Conn, IGNORE_EVENTS, type PendingDial, type TcpBackend } from "./conn.ts";
@@ -25,6 +25,11 @@ export interface StreamServerOptions {
   readonly submit: (input: DataPlaneInput) => void;
   /** False for a task that is draining or gone. */
   readonly acceptsRequests: (taskId: TaskId) => boolean;
+  /**
+   * A direct connection between local tasks has the task's address in place of its id. It needs no
+   * admission, because it also reaches a task that starts or drains.
+   */
+  readonly findDirectTarget: (address: string) => string | undefined;
 }
 
 export class StreamServer {
@@ -116,7 +121,11 @@ export class StreamServer {
       id,
       new ServedStream(mux, stream, { clock, ended, acceptsRequests, asProxy }),
     );
-    this.#options.submit({ kind: "stream", id, link, taskId, port, transport });
+
+    const mayBeDirect = transport === "tcp" && this.#streams.size <= RELAYED_STREAMS_MAX;
+    const address = mayBeDirect ? this.#options.findDirectTarget(taskId) : undefined;
+    if (address !== undefined) this.relay({ kind: "relay", id, address, port, transport });
+    else this.#options.submit({ kind: "stream", id, link, taskId, port, transport });
   }
 }
 

@@ -141,8 +141,14 @@ export class ConnectAttempts<Pooled extends PooledConn = Conn> {
   }
 }
 
+export interface UpstreamFailure {
+  readonly error: string;
+  /** `silent`: the task's node did not respond. `absent`: its worker is gone, or lacks the task. */
+  readonly cause?: "silent" | "absent" | undefined;
+}
+
 /** Called once, unless the dial was cancelled. */
-export type UpstreamCallback = (result: Conn | { readonly error: string }) => void;
+export type UpstreamCallback = (result: Conn | UpstreamFailure) => void;
 
 export interface UpstreamDeps {
   readonly tcp: Pick<TcpBackend, "connect">;
@@ -200,13 +206,16 @@ class StreamDial implements PendingDial, StreamReceiver {
     if (frame.kind === "accepted") return this.#accepted();
     const reason = frame.kind === "refused" ? `${frame.code}: ${frame.reason}` : frame.kind;
     this.#closeStream(frame.kind === "refused" ? undefined : "reset");
-    this.#finish({ error: reason });
+    const isAbsent = frame.kind === "refused" && frame.code === "unknown-task";
+    this.#finish({ error: reason, cause: isAbsent ? "absent" : undefined });
   }
 
   linkClosed(reason: string): void {
     this.#opened = undefined;
     // Retry once: the link may have been dead already, while the node is fine by now.
-    if (this.#done === undefined || this.#hasRetried) return this.#finish({ error: reason });
+    if (this.#done === undefined || this.#hasRetried) {
+      return this.#finish({ error: reason, cause: "silent" });
+    }
     this.#hasRetried = true;
     this.#claim();
   }
@@ -228,7 +237,10 @@ class StreamDial implements PendingDial, StreamReceiver {
         if (asProxy) mux.markAsProxy(stream);
         mux.send(stream, { kind: "open", taskId, port, transport });
       },
-      failed: (reason) => this.#finish({ error: reason }),
+      failed: ({ kind, reason }) => {
+        const cause = kind === "refused" ? "absent" : "silent";
+        this.#finish({ error: `${kind}: ${reason}`, cause });
+      },
     });
   }
 
@@ -246,7 +258,7 @@ class StreamDial implements PendingDial, StreamReceiver {
     opened.mux.remove(opened.stream);
   }
 
-  #finish(result: Conn | { readonly error: string }): void {
+  #finish(result: Conn | UpstreamFailure): void {
     const done = this.#done;
     this.#done = undefined;
     done?.(result);

@@ -3,20 +3,14 @@
  * On the loopback plane it also listens on virtual addresses. On other planes the kernel handles
  * them.
  */
-import type { NetworkId, NodeId, TaskId } from "@skein/common/ids";
+import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Random } from "@skein/common/io/random";
 import type { PlaneName } from "@skein/common/model/cluster";
-import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
-import { parseNodeHost } from "@skein/common/relay/node-address";
-import {
-  getGatewayAddress,
-  isInSubnet,
-  sharesNodeNetwork,
-  toLoopbackAddress,
-} from "../../agent/address.ts";
+import type { ServiceRoute } from "@skein/common/model/routes";
+import { getGatewayAddress, isInSubnet, sharesNodeNetwork } from "../../agent/address.ts";
 import type {
   DnsClientMessage,
   LocalTask,
@@ -28,21 +22,21 @@ import type { Conn, TcpBackend } from "../../dataplane/shell/conn.ts";
 import type { StreamDialer } from "../../dataplane/shell/stream-dialer.ts";
 import { DnsClients, type DnsDecision } from "../../dns/clients.ts";
 import type { DnsQuestion } from "../../dns/message.ts";
-import { type AddressMapper, DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../../dns/name-table.ts";
+import { DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../../dns/name-table.ts";
 import { DnsForwarder, readSystemDnsUpstreams } from "../../dns/shell/forwarder.ts";
 import { DnsServer, type DnsServerOptions } from "../../dns/shell/server.ts";
 import { DnsSources } from "../../dns/sources.ts";
-import { VIP_PORTS_MAX } from "../../limits.ts";
 import type { EgressDestination } from "../kernel/egress-rules.ts";
 import { HOST_LINK_RANGE } from "../kernel/names.ts";
 import { isMachineAddress } from "../machine-addresses.ts";
 import type { SocketBroker } from "../rootless/socket-broker.ts";
 import type { LoopbackPlaneConnector } from "./loopback-connector.ts";
 import { ListeningPortWatcher } from "./port-watcher.ts";
+import { SharedNetwork, type SharedNetworkOptions } from "./shared-network.ts";
 import { VipServer } from "./vip-server.ts";
-import { InnerNetworkView, VipTable } from "./vip-table.ts";
+import { InnerNetworkView } from "./vip-table.ts";
 
-export interface OverlayOptions {
+export interface OverlayOptions extends Pick<SharedNetworkOptions, "node" | "directory"> {
   readonly self: NodeId;
   /** The node's advertised address. */
   readonly address: string;
@@ -67,49 +61,37 @@ export interface OverlayOptions {
   readonly pool: string;
 }
 
-/** Maps 10.x.y.z to 127.x.y.z. A task has the same address on all its networks. */
-const LOOPBACK: AddressMapper = {
-  vip: toLoopback,
-  task: ({ address }) => toLoopback(address),
-};
-
 export class OverlayServices {
   readonly #options: OverlayOptions;
   readonly #tasks = new Map<TaskId, LocalTask>();
   readonly #dnsClients = new DnsClients();
   readonly #dnsSources = new DnsSources();
-  /** The networks of each task that shares the node's network, by its address. */
-  readonly #plainTasks = new Map<string, readonly NetworkId[]>();
-  #plainNetworks: ReadonlySet<NetworkId> = new Set();
-  #bindsAll = false;
+  /** Only on the loopback plane. */
+  readonly #shared: SharedNetwork | undefined;
   #isOverLimit: boolean | undefined;
   #lacksDns: boolean | undefined;
-  readonly #vips = new VipTable({
-    mapAddress: toLoopback,
-    proxyAddresses: (backend) => this.#proxyAddresses(backend),
-    hasClient: (network) => this.#bindsAll || this.#plainNetworks.has(network),
-    portsMax: VIP_PORTS_MAX,
-  });
   readonly #inner = new InnerNetworkView();
   readonly #server: VipServer;
   readonly #watcher: ListeningPortWatcher;
   /** The last one serves the tasks of the node's plane. */
   readonly #dns: readonly DnsServer[];
-  readonly #mapper: AddressMapper;
   readonly #isShared: boolean;
-  #names: DnsNameTable;
+  #names = new DnsNameTable([], IDENTITY_ADDRESS_MAPPER);
   #table: readonly ServiceRoute[] = [];
 
   constructor(options: OverlayOptions) {
     this.#options = options;
     const { clock, address, plane, dns, claim, random, log, metrics, post, broker } = options;
     this.#isShared = plane === "loopback";
-    this.#mapper = this.#isShared ? LOOPBACK : IDENTITY_ADDRESS_MAPPER;
-    this.#names = new DnsNameTable([], this.#mapper);
+    const tcp = {
+      ...options.tcp,
+      ...(options.connector && { connect: options.connector.connect }),
+    };
+    this.#shared = this.#isShared ? new SharedNetwork({ ...options, tcp }) : undefined;
     this.#server = new VipServer({
       ...options,
-      tcp: { ...options.tcp, ...(options.connector && { connect: options.connector.connect }) },
-      next: (key, tried) => (sharesNodeNetwork(key) ? this.#vips : this.#inner).next(key, tried),
+      tcp,
+      next: (key, tried) => (sharesNodeNetwork(key) ? this.#shared : this.#inner)?.next(key, tried),
       local: (taskId) => this.#localAddress(taskId),
     });
     this.#watcher = new ListeningPortWatcher(clock, (taskId, ports) =>
@@ -148,10 +130,14 @@ export class OverlayServices {
   configure(message: DnsClientMessage | OverlayOptionsMessage): void {
     if (message.kind === "placed") return this.#place(message);
     this.#dnsSources.setRanges(message.dnsRanges);
-    this.#bindsAll = message.bindsAll;
+    if (this.#shared !== undefined) this.#shared.bindsAll = message.bindsAll;
     // A new agent sends this message, so a restart of the node tries a taken port again.
     for (const server of this.#dns) server.retry();
     this.#listen();
+  }
+
+  findDirectTarget(address: string): string | undefined {
+    return this.#shared?.findDirectTarget(address);
   }
 
   connections(): number {
@@ -167,6 +153,7 @@ export class OverlayServices {
 
   shut(): void {
     this.retire();
+    this.#shared?.shut();
     this.#server.shut();
   }
 
@@ -195,18 +182,12 @@ export class OverlayServices {
 
   #setClient(address: string, client: DnsClientMessage["client"]): void {
     this.#dnsClients.set(address, client);
-    if (!sharesNodeNetwork(address)) return;
-    const networks = client?.networks.map(({ networkId }) => networkId);
-    if (networks === undefined) this.#plainTasks.delete(address);
-    else this.#plainTasks.set(address, networks);
-    const previous = this.#plainNetworks;
-    this.#plainNetworks = new Set([...this.#plainTasks.values()].flat());
-    const isSame = [...this.#plainNetworks].every((network) => previous.has(network));
-    if (!isSame || previous.size !== this.#plainNetworks.size) this.#listen();
+    const networks = client?.networks.map(({ networkId }) => networkId) ?? [];
+    if (this.#shared?.place(address, networks) === true) this.#listen();
   }
 
   #routes(routes: readonly ServiceRoute[]): void {
-    this.#names = new DnsNameTable(routes, this.#mapper);
+    if (!this.#isShared) this.#names = new DnsNameTable(routes, IDENTITY_ADDRESS_MAPPER);
     this.#table = routes;
     this.#inner.replace(routes);
     this.#listen();
@@ -214,9 +195,11 @@ export class OverlayServices {
 
   #listen(): void {
     this.#reportDns();
-    if (!this.#isShared) return;
-    this.#server.reconcile(this.#vips.replace(this.#table));
-    const exceeded = this.#vips.isOverLimit;
+    if (this.#shared === undefined) return;
+    this.#server.reconcile(this.#shared.replace(this.#table));
+    this.#names = this.#shared.buildNames(this.#table);
+
+    const exceeded = this.#shared.isOverLimit;
     // The first report also replaces that of a previous data plane.
     if (exceeded === this.#isOverLimit) return;
     this.#isOverLimit = exceeded;
@@ -225,20 +208,10 @@ export class OverlayServices {
 
   /** On the loopback plane, containers have another DNS server. */
   #reportDns(): void {
-    const isNeeded = !this.#isShared || this.#plainNetworks.size > 0;
+    const isNeeded = this.#shared?.hasClients ?? true;
     const isPresent = isNeeded && this.#dns.at(-1)?.isFailing === true;
     if (isPresent !== this.#lacksDns) this.#options.post({ kind: "fault", name: "dns", isPresent });
     this.#lacksDns = isPresent;
-  }
-
-  /** The node listens at 127.x.y.z for each task of its machine that has a network of its own. */
-  #proxyAddresses({ taskId, address, dataAddress, framed }: RouteBackend): readonly string[] {
-    const local = this.#tasks.get(taskId)?.hostAddress;
-    const isProxied =
-      local === undefined
-        ? framed === true && isMachineAddress(parseNodeHost(dataAddress))
-        : !sharesNodeNetwork(local);
-    return isProxied ? [toLoopback(address)] : [];
   }
 
   /** A connection to the cluster's address pool is never sent outside, even if its task is gone. */
@@ -270,10 +243,4 @@ export class OverlayServices {
     const task = this.#tasks.get(taskId);
     return task === undefined || task.draining ? undefined : task.hostAddress;
   }
-}
-
-/** On this plane the store assigns only mappable addresses. Any other is returned unchanged. */
-function toLoopback(address: string): string {
-  const found = toLoopbackAddress(address);
-  return found.ok ? found.value : address;
 }

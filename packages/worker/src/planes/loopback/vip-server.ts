@@ -23,6 +23,8 @@ import type { VipPort } from "./vip-table.ts";
 const VIP_DENIED_RETRY_MS = 5000;
 /** Backends tried for one connection to a virtual address. */
 const VIP_TRIES_MAX = 3;
+/** The further wait for tasks that have neither accepted nor refused. A handshake may take as long. */
+const VIP_LATE_WAIT_MS = 20_000;
 
 export interface VipServerOptions {
   readonly self: NodeId;
@@ -154,15 +156,19 @@ export class VipServer {
   }
 }
 
-/** One client connection. Tasks are tried in turn until one accepts, before any byte is read. */
+/**
+ * One client connection. Tasks are tried in turn until one accepts, before any byte is read. A task
+ * that is late keeps its chance while the next is tried, so a slow link only delays the client.
+ */
 class VipClient {
   readonly #options: VipServerOptions;
   readonly #port: VipPort;
   readonly #conn: Conn;
   readonly #onClosed: () => void;
   readonly #tried = new Set<TaskId>();
-  #dial: PendingDial | undefined;
+  readonly #dials = new Map<TaskId, PendingDial>();
   #timer: Timer | undefined;
+  #deadline: number | undefined;
   #isOver = false;
 
   constructor(options: VipServerOptions, port: VipPort, conn: Conn, onClosed: () => void) {
@@ -184,26 +190,40 @@ class VipClient {
 
   #attempt(): void {
     if (this.#isOver) return;
+    this.#timer?.cancel();
     const { next, clock } = this.#options;
     const isLast = this.#tried.size >= VIP_TRIES_MAX;
     const backend = isLast ? undefined : next(this.#port.key, this.#tried);
-    // No task is left to try, so reset the client at once.
-    if (backend === undefined) return this.reset();
+    if (backend === undefined) return this.#awaitLateTasks();
+
     this.#tried.add(backend.taskId);
     const target = this.#resolveTarget(backend);
     if (target === undefined) return this.#attempt();
     // A busy task is chosen only if there is no better one, so wait for room in its accept queue.
     const timeoutMs = backend.suspect === "busy" ? BUSY_BACKEND_WAIT_MS : CONNECT_TIMEOUT_MS;
-    this.#timer = clock.after(timeoutMs, () => {
-      this.#dial?.cancel();
-      this.#attempt();
-    });
-    this.#dial = dialUpstream(this.#options, { target, asProxy: false }, (result) => {
-      this.#timer?.cancel();
-      this.#dial = undefined;
+    this.#timer = clock.after(timeoutMs, () => this.#attempt());
+
+    const dial = dialUpstream(this.#options, { target, asProxy: false }, (result) => {
+      this.#dials.delete(backend.taskId);
       if ("error" in result) return this.#attempt();
+      this.#cancelDials();
       splice(this.#conn, result, { onClosed: () => this.#end() });
     });
+    this.#dials.set(backend.taskId, dial);
+  }
+
+  /** No task is left to try. A replacement may enter the table while the late ones are awaited. */
+  #awaitLateTasks(): void {
+    const { clock } = this.#options;
+    this.#deadline ??= clock.now() + VIP_LATE_WAIT_MS;
+    if (this.#dials.size === 0 || clock.now() >= this.#deadline) return this.reset();
+    this.#timer = clock.after(CONNECT_TIMEOUT_MS, () => this.#attempt());
+  }
+
+  #cancelDials(): void {
+    this.#timer?.cancel();
+    for (const dial of this.#dials.values()) dial.cancel();
+    this.#dials.clear();
   }
 
   #resolveTarget({ taskId, nodeId, dataAddress }: RouteBackend) {
@@ -218,8 +238,7 @@ class VipClient {
   #end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#timer?.cancel();
-    this.#dial?.cancel();
+    this.#cancelDials();
     this.#onClosed();
   }
 }

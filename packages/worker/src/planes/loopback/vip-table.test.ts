@@ -1,7 +1,7 @@
 import { networkId, nodeId, serviceId, taskId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { expect } from "chai";
-import { VipTable } from "./vip-table.ts";
+import { listServiceTargets, listTaskTargets, VipTable } from "./vip-table.ts";
 
 function route(network: string, vip: string, listens: readonly number[]): ServiceRoute {
   const on = { networkId: networkId(network) };
@@ -25,13 +25,14 @@ function route(network: string, vip: string, listens: readonly number[]): Servic
 }
 
 function createTable(networks: readonly string[], portsMax: number) {
-  const table = new VipTable({
-    mapAddress: (address) => address,
-    proxyAddresses: ({ address }) => [address],
-    hasClient: (network) => networks.includes(network),
-    portsMax,
-  });
-  return (...routes: readonly ServiceRoute[]) => table.replace(routes).map(({ key }) => key);
+  const table = new VipTable(portsMax);
+  return (...routes: readonly ServiceRoute[]) => {
+    const vips = listServiceTargets(routes, (vip, on) => (networks.includes(on) ? vip : undefined));
+    const tasks = listTaskTargets(routes, (task) =>
+      networks.includes(task.taskId) ? [task.address] : [],
+    );
+    return table.replace([...vips, ...tasks]).map(({ key }) => key);
+  };
 }
 
 describe("the sockets of virtual addresses", () => {

@@ -3,8 +3,8 @@
  * tasks. There is one socket for each address and port that a task in rotation listens on.
  *
  * Invariants:
- * V1. A socket is wanted exactly as long as some task listens on its port, and a client of the
- *     table is on its network. Each socket keeps the host's programs from binding that port.
+ * V1. A socket is wanted exactly as long as some task listens on its port. Each socket keeps the
+ *     host's programs from binding that port.
  * V2. Round robin: `next` returns each of the port's least suspect tasks once per round, and skips
  *     those already tried.
  * V3. At the limit of sockets, those that were wanted before stay.
@@ -30,40 +30,52 @@ interface Served extends VipPort {
   position: number;
 }
 
-export interface VipTableOptions {
-  /** Maps a virtual address to the address that this table's clients use. */
-  readonly mapAddress: (address: string) => string;
-  /** Proxy addresses for one task, for clients that cannot reach it directly. */
-  readonly proxyAddresses: (backend: RouteBackend) => readonly string[];
-  /** Whether a client of this table is on the network. */
-  readonly hasClient: (network: NetworkId) => boolean;
-  readonly portsMax: number;
+/** An address that leads to these tasks. */
+export interface VipTarget {
+  readonly address: string;
+  readonly backends: readonly RouteBackend[];
+}
+
+/** `mapVip` returns the address at which clients use a virtual IP, if any do. */
+export function listServiceTargets(
+  routes: readonly ServiceRoute[],
+  mapVip: (vip: string, network: NetworkId) => string | undefined,
+): readonly VipTarget[] {
+  return routes.flatMap(({ names, backends }) =>
+    (names?.attachments ?? []).flatMap(({ vip, networkId }) => {
+      const address = vip === undefined ? undefined : mapVip(vip, networkId);
+      return address === undefined ? [] : [{ address, backends }];
+    }),
+  );
+}
+
+/** `listAddresses` returns the addresses of a task that clients cannot reach directly. */
+export function listTaskTargets(
+  routes: readonly ServiceRoute[],
+  listAddresses: (task: RouteBackend) => readonly string[],
+): readonly VipTarget[] {
+  return routes
+    .flatMap(({ backends }) => backends)
+    .flatMap((task) => listAddresses(task).map((address) => ({ address, backends: [task] })));
 }
 
 export class VipTable {
-  readonly #options: VipTableOptions;
+  readonly #portsMax: number;
   #ports = new Map<string, Served>();
   /** Whether the last `replace` left sockets out. */
   isOverLimit = false;
 
-  constructor(options: VipTableOptions) {
-    this.#options = options;
+  constructor(portsMax: number) {
+    this.#portsMax = portsMax;
   }
 
-  /** Replaces the whole serving table. Returns the sockets to listen on, in table order. */
-  replace(routes: readonly ServiceRoute[]): readonly VipPort[] {
-    const { mapAddress, proxyAddresses, hasClient, portsMax } = this.#options;
+  /** Replaces all targets. Returns the sockets to listen on, in their order. */
+  replace(targets: readonly VipTarget[]): readonly VipPort[] {
+    const portsMax = this.#portsMax;
     const previous = this.#ports;
     this.#ports = new Map();
-    for (const route of routes) {
-      for (const { vip, networkId } of route.names?.attachments ?? []) {
-        if (vip !== undefined && hasClient(networkId)) this.#serve(mapAddress(vip), route.backends);
-      }
-    }
-    for (const backend of routes.flatMap(({ backends }) => backends)) {
-      if (backend.networks?.some(({ networkId }) => hasClient(networkId)) !== true) continue;
-      for (const address of proxyAddresses(backend)) this.#serve(address, [backend]);
-    }
+    for (const { address, backends } of targets) this.#serve(address, backends);
+
     this.isOverLimit = this.#ports.size > portsMax;
     if (this.isOverLimit) {
       const kept = new Set(selectWithinLimit([...this.#ports.keys()], previous, portsMax)); // V3
@@ -99,13 +111,8 @@ export class VipTable {
   }
 }
 
-const INNER_PORTS: VipTableOptions = {
-  mapAddress: (address) => address,
-  proxyAddresses: ({ networks = [] }) => networks.map(({ address }) => address),
-  hasClient: () => true,
-  // No limit is needed: these ports open no sockets, and the serving table bounds their number.
-  portsMax: Number.POSITIVE_INFINITY,
-};
+/** These ports open no sockets, and the serving table bounds their number. */
+const INNER_PORTS_MAX = Number.POSITIVE_INFINITY;
 
 /**
  * The serving table as tasks of the inner network see it on the loopback plane: with the cluster's
@@ -113,8 +120,8 @@ const INNER_PORTS: VipTableOptions = {
  * The kernel hands over only the connections for tasks that no frame reaches, so those come first.
  */
 export class InnerNetworkView {
-  readonly #relayed = new VipTable(INNER_PORTS);
-  readonly #all = new VipTable(INNER_PORTS);
+  readonly #relayed = new VipTable(INNER_PORTS_MAX);
+  readonly #all = new VipTable(INNER_PORTS_MAX);
   #names = new DnsNameTable([], IDENTITY_ADDRESS_MAPPER);
   #pending: readonly ServiceRoute[] | undefined;
 
@@ -135,10 +142,17 @@ export class InnerNetworkView {
   #build(): void {
     if (this.#pending === undefined) return;
     this.#names = new DnsNameTable(this.#pending, IDENTITY_ADDRESS_MAPPER);
-    this.#all.replace(this.#pending);
-    this.#relayed.replace(this.#pending.map(withoutFramedTasks));
+    this.#all.replace(listInnerTargets(this.#pending));
+    this.#relayed.replace(listInnerTargets(this.#pending.map(withoutFramedTasks)));
     this.#pending = undefined;
   }
+}
+
+function listInnerTargets(routes: readonly ServiceRoute[]): readonly VipTarget[] {
+  return [
+    ...listServiceTargets(routes, (vip) => vip),
+    ...listTaskTargets(routes, ({ networks = [] }) => networks.map(({ address }) => address)),
+  ];
 }
 
 function withoutFramedTasks(route: ServiceRoute): ServiceRoute {

@@ -1,0 +1,91 @@
+"use strict";
+/**
+ * On a local cluster, sends a program's TCP connections to other tasks through its node
+ * ($SKEIN_RELAY), so that injected faults reach them. direct-relay.ts describes the protocol. If
+ * the node's worker is gone, the program connects by itself.
+ *
+ * It wraps `connect` of the native TCP handle, because net, tls, http2 and fetch all end there,
+ * after the name has been resolved. The program still sees the task's address as its peer.
+ *
+ * Runs in any Node.js version, so it uses old syntax. It never prints.
+ */
+(function install() {
+  const relay = /^(127(?:\.\d{1,3}){3}):(\d{1,5})$/.exec(process.env.SKEIN_RELAY || "");
+  if (relay === null) return;
+
+  const net = require("net");
+  const writeSync = require("fs").writeSync;
+  const errno = require("os").constants.errno;
+  const own = process.env.SKEIN_HOST;
+  const pool = own.replace(/\d+\.\d+$/, "");
+
+  // A socket whose lookup never returns has a handle, and does no I/O.
+  const sample = net.connect({ host: "skein", port: 1, lookup: () => undefined });
+  const prototype = Object.getPrototypeOf(sample._handle);
+  sample.destroy();
+  const original = prototype.connect;
+  if (typeof original !== "function") return;
+
+  /** Calls back with the words of the node's response, unless the program closes the handle. */
+  function askNode(handle, line, done) {
+    const socket = net.connect(Number(relay[2]), relay[1]);
+    let response = "";
+    let isCancelled = false;
+    handle.close = function close() {
+      isCancelled = true;
+      socket.destroy();
+      return prototype.close.apply(this, arguments);
+    };
+
+    socket.on("data", (bytes) => {
+      response += bytes;
+    });
+    socket.on("error", () => undefined);
+    socket.on("close", () => {
+      delete handle.close;
+      if (!isCancelled) done(response.split(" "));
+    });
+    socket.write(line);
+  }
+
+  /** Sends the ticket before the program learns that it is connected, and so before its bytes. */
+  function claimOnConnect(handle, request, ticket) {
+    const complete = request.oncomplete;
+    request.oncomplete = function oncomplete() {
+      const args = Array.prototype.slice.call(arguments);
+      try {
+        if (args[0] === 0) writeSync(handle.fd, `claim ${ticket}\n`);
+      } catch {
+        args[0] = -errno.ECONNRESET;
+      }
+      return complete.apply(this, args);
+    };
+  }
+
+  /** Returns 0 or a negative error number, as the native `connect` does. */
+  function follow(words, handle, request, peer) {
+    if (words[0] === "error") return -errno[words[1]];
+
+    handle.getpeername = (into) => {
+      Object.assign(into, peer);
+      return 0;
+    };
+    if (words[0] !== "ticket") {
+      return original.call(handle, request, words[1] || peer.address, peer.port);
+    }
+
+    claimOnConnect(handle, request, words[1]);
+    return original.call(handle, request, relay[1], Number(relay[2]));
+  }
+
+  prototype.connect = function connect(request, address, port) {
+    const isOtherTask = String(address).startsWith(pool) && address !== own;
+    if (!isOtherTask) return original.apply(this, arguments);
+
+    askNode(this, `dial ${address} ${port}\n`, (words) => {
+      const status = follow(words, this, request, { address, family: "IPv4", port });
+      if (status !== 0) request.oncomplete(status, this, request, false, false);
+    });
+    return 0;
+  };
+})();
