@@ -24,7 +24,7 @@ export interface TcpRow extends TcpEndpoint {
 const ENDPOINT = "((?:[0-9A-F]{32}|[0-9A-F]{8}):[0-9A-F]{4})";
 /**
  * A host may have 100,000 rows, so only those that match are decoded. The states are 01
- * ESTABLISHED, 04 FIN_WAIT1, 05 FIN_WAIT2, 08 CLOSE_WAIT and 0A LISTEN.
+ * ESTABLISHED, 04 FIN_WAIT1, 05 FIN_WAIT2, 07 CLOSE, 08 CLOSE_WAIT and 0A LISTEN.
  */
 const ROWS = {
   listening: toRowPattern("0A", "\\d+"),
@@ -32,6 +32,8 @@ const ROWS = {
   queued: toRowPattern("0[18]", "0"),
   /** Connections that a program has. */
   connected: toRowPattern("0[1458]", "[1-9]\\d*"),
+  /** In /proc/net/udp, which has the same columns: sockets without a peer. */
+  unconnected: toRowPattern("07", "[1-9]\\d*"),
 };
 
 function toRowPattern(state: string, inode: string): RegExp {

@@ -62,13 +62,13 @@ export interface TestCluster extends SkeinClient {
   run(program: ProgramOptions): Promise<Partial<ProgramUrls>>;
   /** Waits until a manager leads, and returns its name. */
   leader(): Promise<string>;
-  /** Ends the nodes and their tasks at once, as the loss of a machine does. */
-  kill(...nodes: readonly string[]): Promise<void>;
+  /** Crashes tasks such as "web.1", or nodes with their tasks, as the loss of a machine does. */
+  kill(...nodesOrTasks: readonly string[]): Promise<void>;
   start(...nodes: readonly string[]): Promise<void>;
-  /** Suspends the nodes and their tasks. Their connections stay open. */
-  freeze(...nodes: readonly string[]): Promise<void>;
-  thaw(...nodes: readonly string[]): Promise<void>;
-  /** Cuts Skein's links between these nodes and the rest. Tasks can still dial each other. */
+  /** Suspends tasks, or nodes with their tasks. Their connections stay open. */
+  freeze(...nodesOrTasks: readonly string[]): Promise<void>;
+  thaw(...nodesOrTasks: readonly string[]): Promise<void>;
+  /** Cuts these nodes off from the rest. A process warning names the services that it misses. */
   cut(...nodes: readonly string[]): Promise<void>;
   /** Slows down the disk or the link of nodes, also across their restarts, until `heal()`. */
   slow(nodes: string | readonly string[], options: SlowOptions): Promise<void>;

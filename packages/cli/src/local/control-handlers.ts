@@ -47,8 +47,15 @@ export async function handleLauncherRequest(
       const changed = await changeCluster(launcher, ctx.stateDir, request);
       return changed.ok ? success(changed.value.join("\n")) : failure(changed.error);
     }
-    case "problems":
-      return success(launcher.problems().join("\n"));
+    case "problems": {
+      const partition = launcher.partition && `the network is ${launcher.partition}: skein heal`;
+      return success(
+        launcher
+          .problems()
+          .concat(partition ?? [])
+          .join("\n"),
+      );
+    }
     case "remedies":
       return success(JSON.stringify(listRemedies(launcher)));
     case "nodes":
@@ -133,9 +140,11 @@ async function cut(
   launcher.joinedManagers = joined.filter(({ role }) => role === "manager").map(({ id }) => id);
   await launcher.cut((oneWay ? buildOneWayPartition : buildPartitionBlocklists)({ nodes }, groups));
   const [first = "", ...others] = groups.map((group) => group.join(","));
-  if (oneWay)
-    return success(`partitioned one way: nothing from ${first} reaches ${others.join(",")}`);
-  return success(`partitioned: ${[first, ...others].join(" / ")}`);
+  const [kind, sides] = oneWay
+    ? ["partitioned one way", `nothing from ${first} reaches ${others.join(",")}`]
+    : ["partitioned", [first, ...others].join(" / ")];
+  launcher.partition = `${kind} (${sides})`;
+  return success(`${kind}: ${sides}`);
 }
 
 function slow(
@@ -158,6 +167,7 @@ function slow(
 async function heal(launcher: Launcher): Promise<LauncherResponse> {
   const slowed = [...launcher.slowNodes.keys()];
   await launcher.cut(new Map());
+  launcher.partition = undefined;
   launcher.slow(new Map());
   const ended = slowed.length === 0 ? "" : `; removed the delays of ${slowed.join(", ")}`;
   return success(`healed: all nodes can reach each other${ended}`);

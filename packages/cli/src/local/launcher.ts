@@ -70,6 +70,8 @@ export interface LauncherOptions {
 export class Launcher {
   /** The ids of the managers on other machines, as of the last partition. */
   joinedManagers: readonly string[] = [];
+  /** Describes the partition, if there is one. */
+  partition: string | undefined;
   #options: LauncherOptions;
   #self: NonNullable<ClusterFile["launcher"]> = { pid: process.pid, build: readOwnBuild() };
   #lastChange: Promise<unknown> = Promise.resolve();

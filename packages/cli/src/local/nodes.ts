@@ -56,16 +56,20 @@ export async function pauseNode(target: TargetNode): Promise<Result<string, stri
   return response?.ok ? ok(response.message) : suspendNode(target);
 }
 
-/** A process stops only when it next gets a CPU, so this waits for the node's own processes. */
 export async function suspendNode(target: TargetNode): Promise<Result<string, string>> {
   const pids = listLiveNodePids(target.stateDir, target.node);
   const result = signalNode(target, "SIGSTOP", "paused");
+  await waitUntilStopped(pids);
+  return result;
+}
+
+/** A process stops only when it next gets a CPU. */
+export async function waitUntilStopped(pids: readonly number[]): Promise<void> {
   const isRunning = (pid: number): boolean => /^[RSD]/.test(readProcessStat(pid)?.state ?? "");
   await pollUntil(() => !pids.some(isRunning), {
     timeoutMs: PAUSE_WAIT_MS,
     intervalMs: PAUSE_POLL_MS,
   });
-  return result;
 }
 
 export function resumeNode(target: TargetNode): Result<string, string> {

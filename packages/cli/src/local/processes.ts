@@ -179,7 +179,16 @@ export function listRunningTasks(stateDir: string, node: NamedNode): readonly Re
 
 /** Kills all processes of one task, and returns how many there were. */
 export function killTask(task: RecordedTask): Promise<number> {
-  return killSelected(() => ({ tasks: [task], marks: [`SKEIN_TASK_ID=${task.id}`] }));
+  return killSelected(() => selectTask(task));
+}
+
+/** Signals all processes of one task, and returns them. */
+export function signalTask(task: RecordedTask, signal: FaultSignal): readonly number[] {
+  return signalSelected(() => selectTask(task), signal);
+}
+
+function selectTask(task: RecordedTask): ProcessSelection {
+  return { tasks: [task], marks: [`SKEIN_TASK_ID=${task.id}`] };
 }
 
 /**

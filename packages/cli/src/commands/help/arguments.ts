@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { flattenCommands, getCommandPath } from "../shared/command.ts";
 
 const LOCAL_NODE = 'Node name or ID, or "leader"';
+const LOCAL_NODE_OR_TASK = `${LOCAL_NODE}; or a task, such as web.1`;
 const FILE_OR_STDIN = "File with the value, or - for standard input";
 
 const BY_NAME: Readonly<Record<string, string>> = {
@@ -41,10 +42,10 @@ const BY_COMMAND: Readonly<Record<string, string>> = {
   "force-new-cluster node": "Manager to continue with",
   "image load file": "Archive to load",
   "import file": "Procfile, or PM2 file such as ecosystem.config.js",
-  "kill node|task": `${LOCAL_NODE}; or a task, such as web.1`,
+  "kill node|task": LOCAL_NODE_OR_TASK,
   "logs service": "Service name or ID, stack name, or task ID",
   "partition nodes": 'Comma-separated groups with / between them. "rest" means all other nodes',
-  "pause node": LOCAL_NODE,
+  "pause node|task": LOCAL_NODE_OR_TASK,
   "plan image": "Image name, or host to run a program installed on the nodes",
   "ps service": "Service name or ID, or stack name",
   "restore file": "File written by skein backup",

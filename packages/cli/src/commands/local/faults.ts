@@ -4,6 +4,7 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { InvalidArgumentError } from "commander";
 import { readPortMap } from "../../local/advertise.ts";
 import type { LocalClusterNode } from "../../local/cluster-file.ts";
+import { isManager } from "../../local/node-state.ts";
 import { killNode, pauseNode, resumeNode, startNode } from "../../local/nodes.ts";
 import { listLiveNodePids } from "../../local/processes.ts";
 import { printIncidentHint } from "../diagnose/incident.ts";
@@ -30,10 +31,18 @@ import { describeKillRecovery, watchKillRecovery } from "./kill-recovery.ts";
 import {
   explainRemoteTask,
   findLocalTasks,
+  isTaskVerb,
   killLocalTask,
+  type LocalTask,
   type LocalTaskLookup,
+  signalLocalTask,
 } from "./kill-task.ts";
 import { callLauncher, loadCluster } from "./target-cluster.ts";
+import {
+  describeRelayAround,
+  findUnaffectedServices,
+  type UnaffectedServices,
+} from "./unaffected.ts";
 
 /**
  * The longest delay of `slow --disk`. A starting worker syncs several times within
@@ -58,13 +67,13 @@ export function addFaultCommands(program: SkeinCommand): void {
     .examples("skein start worker-1", "skein start manager-1 worker-1", "skein start --all")
     .run(start);
   program
-    .subcommand("pause <node...>", "Pause nodes and their tasks (SIGSTOP)")
-    .examples("skein pause manager-2")
-    .run((names: string[], flags: GlobalFlags) => signalNodes("pause", names, flags));
+    .subcommand("pause <node|task...>", "Pause tasks, or nodes with their tasks (SIGSTOP)")
+    .examples("skein pause manager-2", "skein pause web.1")
+    .run((names: string[], flags: GlobalFlags) => signal("pause", names, flags));
   program
-    .subcommand("resume <node...>", "Resume paused nodes (SIGCONT)")
-    .examples("skein resume manager-2")
-    .run((names: string[], flags: GlobalFlags) => signalNodes("resume", names, flags));
+    .subcommand("resume <node|task...>", "Resume paused nodes or tasks (SIGCONT)")
+    .examples("skein resume manager-2", "skein resume web.1")
+    .run((names: string[], flags: GlobalFlags) => signal("resume", names, flags));
   program
     .subcommand("partition <nodes...>", "Partition the network between groups of nodes")
     .option("--one-way", "Drop only the traffic that the first group sends")
@@ -149,16 +158,18 @@ async function slow(names: readonly string[], flags: SlowFlags): Promise<void> {
     ...(link !== undefined && { linkMs: link }),
   };
   const response = await callLauncher(stateDir, { do: "slow", nodes, ...delays }, what);
-  report(flags, response.split("\n"));
+  const unaffected = link ? await findUnaffectedServices(stateDir, file) : undefined;
+  report(flags, response.split("\n"), { unaffected });
 }
 
 async function kill(names: readonly string[], flags: KillFlags): Promise<void> {
   const { stateDir, file } = loadCluster(flags, `kill ${names.join(", ")}`);
-  const lookup = { stateDir, file, flags, verb: "kill" } as const;
-  const found = [...new Set(names)].map((name) => ({ name, tasks: findLocalTasks(name, lookup) }));
-  const others = found.flatMap(({ name, tasks }) => (tasks.length === 0 ? name : []));
-  const killed = await findNodes(others, lookup);
-  const tasks = found.flatMap(({ tasks }) => tasks);
+  const { nodes: killed, tasks } = await findTargets(names, {
+    stateDir,
+    file,
+    flags,
+    verb: "kill",
+  });
   const messages = await Promise.all(tasks.map(killLocalTask));
   if (killed.length === 0) return report(flags, messages);
   const act = async (): Promise<void> => {
@@ -177,15 +188,17 @@ async function kill(names: readonly string[], flags: KillFlags): Promise<void> {
   printIncidentHint();
 }
 
-async function signalNodes(
+async function signal(
   verb: "pause" | "resume",
   names: readonly string[],
   flags: GlobalFlags,
 ): Promise<void> {
   const { stateDir, file } = loadCluster(flags, `${verb} ${names.join(", ")}`);
   const act = verb === "pause" ? pauseNode : resumeNode;
-  const messages: string[] = [];
-  for (const node of await findNodes(names, { stateDir, file, flags, verb })) {
+  const { nodes, tasks } = await findTargets(names, { stateDir, file, flags, verb });
+
+  const messages = await Promise.all(tasks.map((task) => signalLocalTask(verb, task)));
+  for (const node of nodes) {
     messages.push(orFail(await act({ stateDir, node }), `${verb} ${node.name}`));
   }
   report(flags, messages);
@@ -225,6 +238,15 @@ interface NodeLookup extends LocalTaskLookup {
   readonly verb: FaultVerb;
 }
 
+async function findTargets(
+  names: readonly string[],
+  lookup: NodeLookup,
+): Promise<{ readonly nodes: readonly LocalClusterNode[]; readonly tasks: readonly LocalTask[] }> {
+  const found = [...new Set(names)].map((name) => ({ name, tasks: findLocalTasks(name, lookup) }));
+  const others = found.flatMap(({ name, tasks }) => (tasks.length === 0 ? name : []));
+  return { nodes: await findNodes(others, lookup), tasks: found.flatMap(({ tasks }) => tasks) };
+}
+
 /**
  * Finds local nodes by name or id. "leader" means the current leader. An unknown name ends the
  * command. What runs on another machine makes it fail too, but the other names are still acted on.
@@ -246,13 +268,12 @@ async function findNodes(
       continue;
     }
     const joined = (await listJoinedNodes(file)).find(hasName);
-    if (joined === undefined && verb !== "kill") {
+    if (joined !== undefined) printNotice(explainJoinedNode(verb, joined.name));
+    else if (isTaskVerb(verb)) printNotice(await explainRemoteTask(verb, name, lookup));
+    else {
       const choices = file.nodes.map((node) => node.name).join(", ");
       throw new CommandError(`Cannot ${what}: no such node\nChoose one of ${choices}.`);
     }
-    printNotice(
-      joined ? explainJoinedNode(verb, joined.name) : await explainRemoteTask(name, lookup),
-    );
     process.exitCode = 1;
   }
   return [...found];
@@ -284,10 +305,21 @@ async function partition(args: readonly string[], flags: PartitionFlags): Promis
   const spared = joined.flatMap(({ name }) => (oneWay && parsed[1]?.includes(name) ? name : []));
   const groups = parsed.map((group) => group.filter((name) => !spared.includes(name)));
   const request = { do: "cut", groups, joined, ...(oneWay && { oneWay }) } as const;
-  report(flags, [
+  const unaffected = await findUnaffectedServices(stateDir, file);
+  const messages = [
     await callLauncher(stateDir, request, what),
     ...spared.map((name) => `${name} runs on another machine, and still receives everything`),
-  ]);
+  ];
+
+  const managers = [
+    ...file.nodes.filter(isManager),
+    ...joined.filter(({ role }) => role === "manager"),
+  ];
+  const relay = describeRelayAround(
+    parsed,
+    managers.map(({ name }) => name),
+  );
+  report(flags, messages, { unaffected, relay });
   printIncidentHint();
 }
 
@@ -313,7 +345,18 @@ export function parsePartitionGroups(
   return ok(groups.map((group) => group.flatMap((name) => (name === "rest" ? rest : [name]))));
 }
 
-function report(flags: GlobalFlags, messages: readonly string[]): void {
-  if (flags.json === true) printJson({ messages });
+/** What a fault does not reach. */
+interface FaultGaps {
+  readonly unaffected?: UnaffectedServices | undefined;
+  readonly relay?: string | undefined;
+}
+
+/** The library turns each warning into a process warning. */
+function report(flags: GlobalFlags, messages: readonly string[], gaps: FaultGaps = {}): void {
+  if (flags.json === true) printJson({ messages, unaffected: gaps.unaffected?.services });
   else for (const message of messages) printText(message);
+
+  for (const warning of [gaps.unaffected?.warning, gaps.relay]) {
+    if (warning !== undefined) printNotice(`Warning: ${warning}`);
+  }
 }

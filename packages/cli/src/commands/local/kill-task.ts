@@ -1,8 +1,8 @@
-/** The tasks that `skein kill` names. Those on this machine are found without a manager. */
+/** The tasks that a fault names. Those on this machine are found without a manager. */
 import { tryCallRoute } from "../../api/typed-call.ts";
 import type { ClusterFile } from "../../local/cluster-file.ts";
-import { formatProcesses } from "../../local/nodes.ts";
-import { killTask, listRunningTasks } from "../../local/processes.ts";
+import { formatProcesses, waitUntilStopped } from "../../local/nodes.ts";
+import { killTask, listRunningTasks, signalTask } from "../../local/processes.ts";
 import type { RecordedTask } from "../../local/task-records.ts";
 import { CommandError, type GlobalFlags, tryConnectApi } from "../shared/target.ts";
 import { listJoinedNodes } from "./joined-nodes.ts";
@@ -11,6 +11,13 @@ import { listJoinedNodes } from "./joined-nodes.ts";
 const SHORT_ID_LENGTH = 12;
 /** The wait for a manager, which only improves an error message. */
 const LOOKUP_TIMEOUT_MS = 2000;
+
+const SIGNALS = { kill: "KILL", pause: "STOP", resume: "CONT" };
+export type TaskVerb = keyof typeof SIGNALS;
+
+export function isTaskVerb(verb: string): verb is TaskVerb {
+  return verb in SIGNALS;
+}
 
 export type LocalTask = RecordedTask & { readonly nodeName: string };
 
@@ -38,19 +45,24 @@ function listLocalTasks({ stateDir, file }: LocalTaskLookup): readonly LocalTask
   );
 }
 
-/** Says how to kill a task on a joined machine. Any other name ends the command. */
-export async function explainRemoteTask(name: string, lookup: LocalTaskLookup): Promise<string> {
+/** Says how to signal a task on a joined machine. Any other name ends the command. */
+export async function explainRemoteTask(
+  verb: TaskVerb,
+  name: string,
+  lookup: LocalTaskLookup,
+): Promise<string> {
   const { file, flags } = lookup;
   const tasks = listLocalTasks(lookup)
     .map((task) => task.name)
     .toSorted();
-  const prefix = `Cannot kill ${name}: `;
+  const prefix = `Cannot ${verb} ${name}: `;
   const replica = tasks.find((task) => task.startsWith(`${name}.`));
   if (replica !== undefined) {
-    throw new CommandError(
-      `${prefix}it is a service. Kill one of its tasks, or remove it with ` +
-        `skein service rm ${name}\nRun: skein kill ${replica}`,
-    );
+    const remedy =
+      verb === "kill"
+        ? `Kill one of its tasks, or remove it with skein service rm ${name}`
+        : "Name one of its tasks";
+    throw new CommandError(`${prefix}it is a service. ${remedy}\nRun: skein ${verb} ${replica}`);
   }
   const service = name.replace(/\.[^.]*$/, "");
   const api = await tryConnectApi(flags);
@@ -65,7 +77,7 @@ export async function explainRemoteTask(name: string, lookup: LocalTaskLookup): 
       const node = joined.find(({ id }) => id === NodeID);
       const pid = Status.State === "running" && Status.ContainerStatus?.PID;
       if (node && pid && hasName({ id: ID, name: label }, name))
-        return `${prefix}it runs on another machine\nOn ${node.name}, run: kill -KILL -${pid}`;
+        return `${prefix}it runs on another machine\nOn ${node.name}, run: kill -${SIGNALS[verb]} -${pid}`;
     }
     if (owner.ok)
       throw new CommandError(
@@ -81,4 +93,12 @@ export async function explainRemoteTask(name: string, lookup: LocalTaskLookup): 
 
 export async function killLocalTask(task: LocalTask): Promise<string> {
   return `killed ${task.name} on ${task.nodeName} (${formatProcesses(await killTask(task))})`;
+}
+
+export async function signalLocalTask(verb: "pause" | "resume", task: LocalTask): Promise<string> {
+  const pids = signalTask(task, verb === "pause" ? "SIGSTOP" : "SIGCONT");
+  if (pids.length === 0) throw new CommandError(`Cannot ${verb} ${task.name}: it has just ended`);
+
+  if (verb === "pause") await waitUntilStopped(pids);
+  return `${verb}d ${task.name} on ${task.nodeName} (${formatProcesses(pids.length)})`;
 }

@@ -89,7 +89,7 @@ async function findSocketHolders(
   return holders;
 }
 
-function listSocketInodes(pid: number): number[] {
+export function listSocketInodes(pid: number): number[] {
   try {
     return readdirSync(`/proc/${pid}/fd`).flatMap(
       (fd) => parseSocketInode(readProcLink(`/proc/${pid}/fd/${fd}`)) ?? [],
