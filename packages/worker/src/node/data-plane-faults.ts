@@ -4,6 +4,7 @@ import { LIMIT_CHECK, type MachineFault, PART_CHECK } from "@skein/common/model/
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import type { FaultReport, MessageFromDataPlane } from "../dataplane/protocol.ts";
 import { VIP_PORTS_MAX } from "../limits.ts";
+import { NODE_VIPS_MAX } from "../planes/loopback/node-addresses.ts";
 
 type FaultName = FaultReport["name"] | "start" | "network";
 
@@ -21,7 +22,7 @@ const FAULTS: Readonly<Record<FaultName, MachineFault>> = {
     check: LIMIT_CHECK,
     problem:
       `its plain processes reach only ${VIP_PORTS_MAX} ports of other services, ` +
-      "which is the limit",
+      `which is the limit; on a local cluster, faults reach the names of ${NODE_VIPS_MAX} services`,
     remedy: "Give them a network of their own: skein service update --own-network SERVICE",
   },
   dns: {

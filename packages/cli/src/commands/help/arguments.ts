@@ -49,6 +49,7 @@ const BY_COMMAND: Readonly<Record<string, string>> = {
   "plan image": "Image name, or host to run a program installed on the nodes",
   "ps service": "Service name or ID, or stack name",
   "restore file": "File written by skein backup",
+  "resume node|task": "Node name or ID; or a task, such as web.1",
   "secret create file": FILE_OR_STDIN,
   "secret update file": FILE_OR_STDIN,
   "service create image":

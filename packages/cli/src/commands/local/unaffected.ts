@@ -38,7 +38,7 @@ export function decideUnaffected(
     case "one-address":
       return describe(tasks, "direct connections", [
         "all tasks share 127.0.0.1 on this system",
-        "Connect through a published port, or run the services on Linux with --own-network.",
+        "To include them, run these services on Linux with --own-network.",
       ]);
     case "loopback":
       return describe(tasks.filter(bypassesNode), "direct connections", [
