@@ -2,9 +2,9 @@
  * The delays that `skein slow` sets on the nodes of a local cluster.
  *
  * The launcher keeps them in memory, so they end with it. The link delay is one-way, like `tc netem
- * delay`, and a handshake takes three times as long. Not delayed: the tasks' own files and
- * connections, packets of the kernel and rootless planes, clients' connections, certificate
- * requests, WebSocket pings, and a manager's recovery of its log at its start.
+ * delay`, and a handshake takes three times as long. Not delayed: the tasks' own files, what
+ * commands/local/unaffected.ts reports, clients' connections, certificate requests, WebSocket
+ * pings, and a manager's recovery of its log at its start.
  */
 import type { InjectedDelays } from "@skein/common/wire/local-messages";
 

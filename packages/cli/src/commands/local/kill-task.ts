@@ -76,8 +76,9 @@ export async function explainRemoteTask(
       const label = owner.ok && ServiceID === owner.value.ID ? `${service}.${Slot}` : ID;
       const node = joined.find(({ id }) => id === NodeID);
       const pid = Status.State === "running" && Status.ContainerStatus?.PID;
+      const command = `kill -${SIGNALS[verb]} -${pid}`;
       if (node && pid && hasName({ id: ID, name: label }, name))
-        return `${prefix}it runs on another machine\nOn ${node.name}, run: kill -${SIGNALS[verb]} -${pid}`;
+        return `${prefix}it runs on another machine\nOn ${node.name}, run: ${command}`;
     }
     if (owner.ok)
       throw new CommandError(

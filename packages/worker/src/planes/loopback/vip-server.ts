@@ -23,7 +23,7 @@ import type { VipPort } from "./vip-table.ts";
 const VIP_DENIED_RETRY_MS = 5000;
 /** Backends tried for one connection to a virtual address. */
 const VIP_TRIES_MAX = 3;
-/** The further wait for tasks that have neither accepted nor refused. A handshake may take as long. */
+/** The further wait for tasks that have not responded. A slow handshake may take as long. */
 const VIP_LATE_WAIT_MS = 20_000;
 
 export interface VipServerOptions {
