@@ -142,6 +142,7 @@ const MATRICES = [
   "test/docker/containers.test.ts",
   "test/docker/docker.test.ts",
   "test/docker/golden.test.ts",
+  "test/failures/app-paths.test.ts",
   "test/failures/standby-faults.test.ts",
   "test/integration/volume-copy.test.ts",
   "test/failures/update-under-fire.test.ts",

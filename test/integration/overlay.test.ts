@@ -168,6 +168,27 @@ describe("overlay networks with real sockets", function () {
     await until(10_000, "the socket to close", async () => !(await isBound(PORT + 2)));
   });
 
+  it("listen for another machine's task only beside a plain process of its network", async () => {
+    const configure = (bindsAll: boolean) =>
+      nodes[0]?.extension?.configure?.({ kind: "overlay-options", dnsRanges: [], bindsAll });
+    const far = { taskId: taskId("far"), nodeId: nodeId("far"), dataAddress: "192.0.2.1:1" };
+    const networks = [{ networkId: BACK, address: "" }];
+    const backends = [{ ...far, address: VIP, networks, listens: [PORT + 2] }];
+    nodes[0]?.send({
+      kind: "routes",
+      routes: [{ serviceId: serviceId("far"), name: "far", ports: [], backends }],
+    });
+
+    await task(0, ["other"]);
+    configure(true);
+    await pause(OVERLAY_RETRY_MS);
+    expect(await isBound(PORT + 2)).to.equal(false);
+    configure(false);
+
+    await task(0);
+    await until(10_000, "the socket", () => isBound(PORT + 2));
+  });
+
   it("take a port that the host released only when a plain process starts", async () => {
     const program = await listenEverywhere(PORT + 2);
     serveContainer();
