@@ -10,7 +10,7 @@ import type { ServiceSpec } from "@skein/common/model/service";
 import type { TaskStatus } from "@skein/common/model/task";
 import type { Command, CommandOf } from "./command.ts";
 
-/** The highest command version that this binary supports. Raising it needs a new release. */
+/** The highest command version that this binary supports. A release raises it at most once. */
 export const COMMAND_VERSION = 15;
 /** The version that every binary supports. */
 export const COMMAND_VERSION_FIRST = 1;

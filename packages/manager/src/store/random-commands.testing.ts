@@ -25,6 +25,7 @@ import { FALLBACK_MAKERS } from "./random-fallbacks.testing.ts";
 import { HOLD_MAKERS } from "./random-holds.testing.ts";
 import { NETWORK_MAKERS, network } from "./random-networks.testing.ts";
 import { certified, trust } from "./random-trust.testing.ts";
+import { VERSION_MAKERS } from "./random-versions.testing.ts";
 import { VOLUME_MAKERS, VOLUME_NAMES } from "./random-volumes.testing.ts";
 import { initCluster, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
@@ -233,6 +234,7 @@ const MAKERS: readonly Maker[] = [
   ...HOLD_MAKERS,
   ...VOLUME_MAKERS,
   ...DOMAIN_MAKERS,
+  ...VERSION_MAKERS,
   writeStack,
   writeStack,
   (view, { items }) => ({
@@ -263,11 +265,23 @@ function changed(next: ServiceSpec, view: ClusterView, n: number): ServiceSpec {
 }
 
 function setUpdateStatus(view: ClusterView, { a, b, off, flag }: Draw): Command {
+  const services = view.services.list();
+  const id = (b % 2 === 1 ? services[a % services.length]?.id : undefined) ?? service(a);
   return {
     kind: "set-update-status",
-    serviceId: service(a),
-    specIndex: near(view.services.get(service(a))?.specIndex, off),
-    status: { state: "updating", startedAt: b % 2, completedAt: 0, message: pick(TEXTS, b, "") },
+    serviceId: id,
+    specIndex: near(view.services.get(id)?.specIndex, off),
+    status: {
+      state: "updating",
+      startedAt: b % 2,
+      completedAt: 0,
+      message: pick(TEXTS, b, ""),
+      ...(b % 4 > 0 &&
+        hasFeature(view.cluster, "realPrograms") && {
+          failedTask: task(view, b),
+          reason: "unhealthy",
+        }),
+    },
     rollback: flag && b % 3 === 0,
     ...(b % 3 === 1 ? { standbyMs: b } : {}),
   };

@@ -58,7 +58,14 @@ function reportBackup(view: ClusterView, { a, b, flag }: Draw): Command {
   const report = { settings: `s${b % 2}`, ...result };
   const id = nodes[a % nodes.length]?.id ?? nodeId("n9");
   if (b % 3 === 0 && hasFeature(view.cluster, "volumeSets")) {
-    return { kind: "report-offsite", nodeId: id, offsite: { settings: report.settings } };
+    const { settings } = report;
+    const checks = hasFeature(view.cluster, "backupChecks") && { location: "l", lostAt: b };
+    const saved = { settings, at: a, index: view.index, sets: b, verifiedAt: a, ...checks };
+    return {
+      kind: "report-offsite",
+      nodeId: id,
+      offsite: { settings, ...(a % 4 > 0 && { saved }) },
+    };
   }
   return { kind: "report-backup", nodeId: id, report };
 }

@@ -1,5 +1,6 @@
 /** For tests only: random secrets, certificates and cluster trust settings. */
-import { nodeId, secretId, sessionId } from "@skein/common/ids";
+import { nodeId, secretId, serviceId, sessionId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { NodeDescription } from "@skein/common/model/node";
 import type { ClusterTrust } from "@skein/common/model/trust";
 import type { Command } from "./command.ts";
@@ -72,7 +73,9 @@ function advanceRotation(view: ClusterView, { a, b }: Draw): Command {
 export function certified(view: ClusterView, { a, b }: Pick<Draw, "a" | "b">): NodeDescription {
   const issuer = b % 8 === 7 ? "d0" : (view.cluster?.trust?.next?.digest ?? "d1");
   const tls = a % 16 === 15 ? {} : { tls: { issuer, roots: [issuer] } };
-  return { ...describeNode(pick(b)), ...tls };
+  const mounts = [{ name: "/srv" }, { name: "db:/data", serviceId: serviceId(`s${a % 4}`) }];
+  const hasMounts = b % 3 > 0 && hasFeature(view.cluster, "backupChecks");
+  return { ...describeNode(pick(b)), ...tls, ...(hasMounts && { mounts }) };
 }
 
 /** Describes a node, usually in its current session. */

@@ -105,6 +105,7 @@ function writeSet(view: ClusterView, { a, b }: Numbers): Command {
     ...{ id, version, createdAt: 0, updatedAt: 0, epoch: (before?.epoch ?? 0) + 1, retired: [] },
     ...{ volumes: [directory.name], directories: [directory], slots: ["web.1"] },
     owner: { nodeId: node.id, nodeName: "owner" },
+    ...(b % 4 > 0 && hasFeature(view.cluster, "backupChecks") && makeBackupChecks({ a, b })),
   };
   const key = volumeCopyKey(directory.name, node.id);
   const copy = { ...createCopy(directory.name, node, 0), ...directory, slots: row.slots };
@@ -114,6 +115,23 @@ function writeSet(view: ClusterView, { a, b }: Numbers): Command {
     { id: key, version: b % 3 === 0 ? 0 : (view.volumes.get(key)?.version ?? 0), row: copy },
   ];
   return { kind: "write-volume-sets", sets: [{ id, version, row }], copies: before ? copies : [] };
+}
+
+/** What nodes have found out about a set's standbys and repository. */
+function makeBackupChecks({ a, b }: Numbers): Partial<VolumeSet> {
+  const place = { nodeId: nodeId(`standby${a % 2}`), nodeName: "standby" };
+  const snapshot = { takenAt: a, pauseMs: 1, bytes: b, sequences: { [`i${b}`]: a } };
+  const stored = { location: "l", repositoryId: `r${a % 2}`, volumes: ["data"], bytes: b };
+  return {
+    retired: [
+      { id: `old${a}`, ...place, retiredAt: b, volumes: [], standby: { snapshot }, isNewer: true },
+    ],
+    standbyFailures: { [place.nodeId]: { at: a, count: b } },
+    backups: { basis: "", startedAt: a, failures: 0, verifiedAt: b, checksOnly: true, takenAt: a },
+    offsite: { repository: "r", takenAt: a, savedAt: b, stored },
+    offsiteLoss: { at: a, error: "gone" },
+    writer: "a container",
+  };
 }
 
 export const VOLUME_MAKERS = [report, report, retire, label, bind, writeSet, writeSet];

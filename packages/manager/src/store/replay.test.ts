@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { logIndex } from "@skein/common/ids";
 import { expect } from "chai";
 import { COMMAND_HANDLERS } from "./apply/handlers.ts";
+import { COMMAND_VERSION } from "./command-version.ts";
 import { decodeEnvelope } from "./envelope.ts";
 import { findStoreViolations } from "./invariants.ts";
 import { createStore } from "./store.ts";
@@ -18,7 +19,7 @@ function read(name: string): Recorded {
   return JSON.parse(readFileSync(new URL(name, FOLDER), "utf8")) as Recorded;
 }
 
-/** One recording per group of command kinds that were added together. None is ever rewritten. */
+/** The recording of a released command version is never rewritten. */
 const NAMES = readdirSync(FOLDER).filter((file) => file.endsWith(".json"));
 
 for (const name of NAMES) {
@@ -52,12 +53,20 @@ for (const name of NAMES) {
 }
 
 describe("the recorded logs", () => {
+  const applied = NAMES.flatMap((name) => read(name).entries).flatMap(({ data, answer }) => {
+    const envelope = decodeEnvelope(Buffer.from(data, "base64"));
+    return envelope.ok && answer.startsWith("accepted, 0") ? [envelope.value] : [];
+  });
+
   it("hold a command of every kind that had an effect", () => {
-    const entries = NAMES.flatMap((name) => read(name).entries);
-    const kinds = entries.flatMap(({ data, answer: response }) => {
-      const envelope = decodeEnvelope(Buffer.from(data, "base64"));
-      return envelope.ok && response.startsWith("accepted, 0") ? [envelope.value.command.kind] : [];
-    });
-    expect([...new Set(kinds)].toSorted()).to.deep.equal(Object.keys(COMMAND_HANDLERS).toSorted());
+    const kinds = new Set(applied.map(({ command }) => command.kind));
+    expect([...kinds].toSorted()).to.deep.equal(Object.keys(COMMAND_HANDLERS).toSorted());
+  });
+
+  it("hold a command of every version that had an effect", () => {
+    const recorded = new Set(applied.map(({ version }) => version));
+    const versions = Array.from({ length: COMMAND_VERSION }, (_, at) => at + 1);
+    const missing = versions.filter((version) => !recorded.has(version));
+    expect(missing, "Run: npx tsx test/fixtures/store/record.ts VERSION").to.deep.equal([]);
   });
 });

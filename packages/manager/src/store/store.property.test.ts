@@ -4,6 +4,7 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { COMMAND_HANDLERS } from "./apply/handlers.ts";
 import type { CommandError, CommandResult } from "./command.ts";
+import { COMMAND_VERSION } from "./command-version.ts";
 import { decodeEnvelope, encodeEnvelope } from "./envelope.ts";
 import { findStoreViolations } from "./invariants.ts";
 import { toEnvelope } from "./random-commands.testing.ts";
@@ -61,6 +62,15 @@ describe(`store, over random commands (SEED=${RUNS.seed})`, () => {
     }
     // Check the generator: every command kind must have been fully applied at least once.
     expect([...accepted.keys()].toSorted()).to.deep.equal(kinds.toSorted());
+  });
+
+  it("reaches the newest command version in many histories", () => {
+    const versions = fc
+      .sample(history, RUNS)
+      .map((draws) => record(draws, apply).view.cluster?.clusterVersion);
+    const newest = versions.filter((version) => version === COMMAND_VERSION);
+    const remedy = "Generate what the version adds, and raise it in random-versions.testing.ts";
+    expect(newest.length, remedy).to.be.at.least(RUNS.numRuns / 10);
   });
 
   it("gives the same results and the same state on two replicas", () => {
