@@ -1,10 +1,18 @@
 /** The suites of all tiers: what runs, where it runs, and what it needs. */
 import { randomInt } from "node:crypto";
 import { RELEASES } from "../test/support/last-release.ts";
+import type { OtherNode } from "./test/other-node.ts";
 
 export const TIERS = ["quick", "full", "long"] as const;
 export type Tier = (typeof TIERS)[number];
-export type Capability = "root" | "docker" | "namespaces" | "nftables" | "chromium" | "mkdocs";
+export type Capability =
+  | "root"
+  | "docker"
+  | "namespaces"
+  | "nftables"
+  | "chromium"
+  | "mkdocs"
+  | OtherNode;
 
 export interface Suite {
   readonly name: string;
@@ -17,6 +25,8 @@ export interface Suite {
   /** Only the files that contain this text. */
   readonly containing?: string;
   readonly needs?: readonly Capability[];
+  /** Repeats files of other suites. The tests and their clusters run on this Node.js. */
+  readonly node?: OtherNode;
   /** Defaults. A variable that the user has set wins. */
   readonly env?: Readonly<Record<string, string>>;
   /** The seed in `env`, if each run draws a new one. */
@@ -247,6 +257,20 @@ const FULL: readonly Definition[] = [
     except: ONLY_LONG,
   },
   {
+    // These depend on internals of Node.js: raw TCP and TLS handles.
+    name: "node-newest",
+    ...REAL,
+    oneProcess: true,
+    node: "node-newest",
+    mocha: [
+      "test/contract/tcp.test.ts",
+      "test/contract/tls-conn.test.ts",
+      "test/images/attachable-overlays.test.ts",
+      "test/images/bridges.test.ts",
+      "test/integration/ingress-http2.test.ts",
+    ],
+  },
+  {
     name: "simulators",
     ...SIMULATED,
     mocha: ["test/sim/**/*.test.ts"],
@@ -384,6 +408,19 @@ const LONG: readonly Definition[] = [
     mocha: [...ONLY_LONG_PAGES, "test/dashboard/full/*screens.test.ts"],
     needs: ["chromium"],
     env: LONG_ENV,
+  },
+  {
+    name: "node-22",
+    ...REAL,
+    node: "node-22",
+    mocha: [
+      "test/contract/tcp.test.ts",
+      "test/contract/tls-conn.test.ts",
+      "test/images/*.test.ts",
+      "test/ingress/*.test.ts",
+      "test/integration/images.test.ts",
+      "test/integration/ingress-*.test.ts",
+    ],
   },
   { name: "site", background: true, mocha: ["test/site/*.test.ts"], needs: ["mkdocs"] },
 ];

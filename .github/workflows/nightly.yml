@@ -41,7 +41,7 @@ jobs:
           sha256sum --check docker-compose-linux-x86_64.sha256
           install docker-compose-linux-x86_64 /usr/local/bin/docker-compose
         shell: bash
-      - name: Install micromamba, which fetches Traefik, MkDocs and rclone
+      - name: Install micromamba, which fetches Traefik, MkDocs, rclone, Compose and Node.js 22
         if: matrix.job == 'real-programs' || matrix.job == 'long'
         uses: mamba-org/setup-micromamba@v2
         with:

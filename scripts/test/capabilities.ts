@@ -1,6 +1,7 @@
 /** What this machine offers to the suites. */
 import { spawnSync } from "node:child_process";
 import type { Capability } from "../suites.ts";
+import { probeOtherNode } from "./other-node.ts";
 
 /** For each capability, why it is missing, or undefined if it is there. */
 export type Capabilities = ReadonlyMap<Capability, string | undefined>;
@@ -15,6 +16,8 @@ export function probeCapabilities(): Capabilities {
     ["chromium", succeeds("chromium", "--version") ? undefined : "chromium is not installed"],
     ["mkdocs", succeeds("mkdocs", "--version") ? undefined : "mkdocs-material is not installed"],
     ["namespaces", hasNamespaces ? undefined : "network namespaces need root and ip"],
+    ["node-22", probeOtherNode("node-22")],
+    ["node-newest", probeOtherNode("node-newest")],
   ]);
 }
 

@@ -15,7 +15,8 @@ export function listJobs(suite: Suite): readonly Job[] {
   const files = listSuiteFiles(suite);
   // A suite without files also gets a job, which then fails.
   if (suite.oneProcess === true || files.length === 0) return [{ name: suite.name, suite, files }];
-  const suffix = suite.tier === "long" ? " (long)" : "";
+  const variant = suite.node ?? (suite.tier === "long" ? "long" : undefined);
+  const suffix = variant === undefined ? "" : ` (${variant})`;
   return files.flatMap((file) => {
     const job = { name: file + suffix, suite, files: [file] };
     return suite.parts?.map((part) => ({ ...job, name: `${job.name}, ${part}`, part })) ?? [job];

@@ -1,6 +1,6 @@
 /** Runs one job: in its own session and, as root, in its own network namespace. */
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import type { MochaOutcome } from "../test-reporter.ts";
 import { type Bundles, listHooks, REPORTER } from "./bundles.ts";
 import type { Capabilities } from "./capabilities.ts";
@@ -8,6 +8,7 @@ import type { Times } from "./cpu-meter.ts";
 import { CpuMeter } from "./cpu-meter.ts";
 import { findFiles } from "./find-files.ts";
 import type { Job } from "./jobs.ts";
+import { linkOtherNode } from "./other-node.ts";
 import type { SuiteResult, TestId } from "./retry.ts";
 import { filesToRetry, mergeRuns } from "./retry.ts";
 import { startSession } from "./session.ts";
@@ -46,10 +47,15 @@ const NOTHING: JobResult = {
 const SET_UP_NETWORK = 'ip link set lo up && ip address add 192.0.2.7/32 dev lo && exec "$@"';
 
 export async function runJob(job: Job, options: JobOptions): Promise<JobOutcome> {
-  const skipped = job.suite.needs?.map((need) => options.capabilities.get(need)).find(Boolean);
+  const { needs = [], node } = job.suite;
+  const skipped = needs
+    .concat(node ?? [])
+    .map((need) => options.capabilities.get(need))
+    .find(Boolean);
   if (skipped !== undefined) return { job, times: { wall: 0, cpu: 0 }, skipped, ...NOTHING };
   mkdirSync("dist", { recursive: true });
   const directory = mkdtempSync(join("dist", "test-"));
+  if (node !== undefined) linkOtherNode(node, directory);
   const meter = new CpuMeter(directory, options.isAlone);
   const context = { job, directory, meter, ...options };
   const startedAt = performance.now();
@@ -90,14 +96,18 @@ async function runMocha(files: readonly string[], context: JobContext): Promise<
   rmSync(outcomeFile, { force: true });
   const reporter = bundles.findBundle(REPORTER);
   const tests = files.map(bundles.findBundle);
-  const command = [process.execPath, "--enable-source-maps", "node_modules/mocha/bin/mocha.js"];
+  const node = suite.node === undefined ? process.execPath : resolve(directory, "node");
+  const command = [node, "--enable-source-maps", "node_modules/mocha/bin/mocha.js"];
   // At a low priority a computation may take many times as long.
   const timeout = suite.background === true ? "900000" : "120000";
   const options = ["--no-config", "--reporter", reporter, "--timeout", timeout];
   options.push("--exit", "--forbid-only", "--fail-zero");
   if (job.part !== undefined) options.push("--fgrep", job.part);
   for (const hook of listHooks(job)) options.push("--require", bundles.findBundle(hook));
-  const env = { SKEIN_TEST_OUTCOME: outcomeFile };
+  const env = {
+    SKEIN_TEST_OUTCOME: outcomeFile,
+    ...(suite.node && { PATH: `${dirname(node)}:${process.env["PATH"]}` }),
+  };
   const code = await execute([...command, ...options, ...tests], env, context);
   try {
     const outcome = readOutcome(outcomeFile, bundles);

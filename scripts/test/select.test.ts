@@ -29,7 +29,9 @@ describe("the selection of suites", () => {
   });
 
   it("runs no test file twice on a commit", () => {
-    const files = SUITES.filter(({ tier }) => tier !== "long").flatMap(listSuiteFiles);
+    const files = SUITES.filter(({ tier, node }) => tier !== "long" && !node).flatMap(
+      listSuiteFiles,
+    );
     expect(files.filter((file, at) => files.indexOf(file) !== at)).to.deep.equal([]);
   });
 

@@ -9,7 +9,7 @@ export type Selection = { readonly suites: readonly Suite[] } | { readonly error
 /**
  * Without names, the whole tier. A named suite runs whichever tier it belongs to, and `unit` names
  * every suite `unit: …`. A named test file selects its suite, reduced to the named files: the one
- * in `tier` if there is one.
+ * in `tier` if there is one, but none that repeats it on another Node.js.
  */
 export function selectSuites(
   all: readonly Suite[],
@@ -21,7 +21,9 @@ export function selectSuites(
   if (unknown !== undefined) return { error: describeUnknownSuite(all, unknown) };
   const files = names.filter(isTestFile).map((file) => relative(".", file));
   const owners = files.map((file) => {
-    const candidates = all.filter((suite) => listSuiteFiles(suite).includes(file));
+    const candidates = all.filter(
+      (suite) => suite.node === undefined && listSuiteFiles(suite).includes(file),
+    );
     return candidates.find((suite) => suite.tier === tier) ?? candidates[0];
   });
   const lost = files.find((_, at) => owners[at] === undefined);

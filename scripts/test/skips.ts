@@ -1,6 +1,8 @@
 /** The only tests that CI may skip. Any other skip means that something was not installed. */
 import { existsSync } from "node:fs";
+import { SUITES } from "../suites.ts";
 import { succeeds } from "./capabilities.ts";
+import { listJobs } from "./jobs.ts";
 import type { TestId } from "./retry.ts";
 import type { JobOutcome } from "./run-job.ts";
 
@@ -86,9 +88,17 @@ export const LISTED_SKIPS = [...ALWAYS, ...WITHOUT_MICROMAMBA, ...WITH_CGROUP_V2
 export function listAllowedSkips(): readonly AllowedSkip[] {
   return [
     ...ALWAYS,
-    ...(succeeds("micromamba", "--version") ? [] : WITHOUT_MICROMAMBA),
+    ...(succeeds("micromamba", "--version")
+      ? []
+      : [...WITHOUT_MICROMAMBA, ...listOtherNodeSkips()]),
     ...(existsSync("/sys/fs/cgroup/cgroup.controllers") ? WITH_CGROUP_V2 : []),
   ];
+}
+
+function listOtherNodeSkips(): readonly AllowedSkip[] {
+  const jobs = SUITES.filter(({ node }) => node !== undefined).flatMap(listJobs);
+  const reason = "there is no micromamba to install another Node.js";
+  return jobs.map(({ name }) => ({ file: name, title: "is not the path of Node.js", reason }));
 }
 
 /** A job that could not run at all counts as one skip. */

@@ -21,6 +21,8 @@ const measurements: string[] = [];
 let shared: LocalCluster | undefined;
 
 before(function build() {
+  // `npm test` has built already. On another Node.js, a build would reinstall the dependencies.
+  if (process.env["SKEIN_TEST_OUTCOME"] !== undefined) return;
   this.timeout(180_000);
   const built = spawnSync(process.execPath, ["scripts/bootstrap.mjs", "build"], {
     cwd: REPOSITORY,

@@ -27,7 +27,7 @@ export async function checkRootlessPlane(): Promise<string | undefined> {
 /** Checks for the programs that an inner network needs. Undefined if all are present. */
 export async function checkInnerNetworkTools(): Promise<string | undefined> {
   if (loadTcpBinding() === undefined)
-    return `Node.js ${process.version} cannot pass raw sockets between processes`;
+    return `Node.js ${process.version} cannot pass raw sockets between processes; use Node.js 22`;
   for (const name of ["unshare", "nsenter"]) {
     if (findHostTool(name) === "")
       return `${name} is not installed; install the package util-linux`;
