@@ -9,6 +9,7 @@ import { expect } from "chai";
 import { require as requireSource } from "tsx/cjs/api";
 import { findCommandLines, findUsageError } from "./manual/command-lines.ts";
 import { findFiles } from "./test/find-files.ts";
+import { anchorsIn } from "./tidy/check-pages.ts";
 
 const UNITS: Readonly<Record<string, number>> = {
   "": 1,
@@ -95,6 +96,23 @@ describe("the manual", () => {
     const texts = [HELP_FOOTER, ...findFiles("examples/**").map(read)];
     const named = texts.join("\n").match(/docs\/[\w/-]+\.md/g) ?? [];
     expect([...released, ...named].filter((path) => !existsSync(path))).to.deep.equal([]);
+  });
+
+  it("keeps the anchors that released source and upgrade notes link to", () => {
+    const versions = "010 020 030 040 050 060 090 0100 0110 0120 0130 0142".split(" ");
+    const released = {
+      "docs/guides/stacks.md": ["programs-that-exit"],
+      "docs/reference/networking.md": ["driver-options"],
+      "docs/reference/volumes.md": ["driver-options"],
+      "docs/operations/versions.md": [
+        "command-versions",
+        "builds-that-share-a-version",
+        ...versions.map((version) => `from-${version}`),
+      ],
+    };
+    for (const [path, anchors] of Object.entries(released)) {
+      expect([...anchorsIn(read(path))], path).to.include.members(anchors);
+    }
   });
 
   it("lists each kind of problem once, under its severity", () => {

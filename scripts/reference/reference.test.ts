@@ -53,8 +53,8 @@ describe("the reference pages", () => {
   });
 
   it("say on the page of versions which release a label needs", () => {
-    const row = /^\| 0\.10\.0 \|.*/m.exec(pages.get("docs/operations/versions.md") ?? "");
-    expect(row?.[0]).to.include("Labels: `skein.http.basic-auth.paths` |");
+    const row = /^\| 0\.14\.6 \|.*/m.exec(pages.get("docs/operations/versions.md") ?? "");
+    expect(row?.[0]).to.match(/Labels: .*`skein\.http\.basic-auth\.paths`/);
   });
 
   it("gain and lose rows with the code, and keep the descriptions", () => {

@@ -2,7 +2,7 @@ import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { expect } from "chai";
 import { RELEASES as RELEASED_BUILDS } from "../../test/support/last-release.ts";
 import { readSource } from "./names.ts";
-import { checkReleases, findFormats, getFormats, RELEASES } from "./releases.ts";
+import { checkReleases, checkUnreleased, findFormats, getFormats, RELEASES } from "./releases.ts";
 
 describe("the table of releases", () => {
   const released = [{ version: "0.9.0", formats: { A_FORMAT: 1 }, features: [] }];
@@ -13,20 +13,37 @@ describe("the table of releases", () => {
 
   it("ends with the package's version and the source's formats", () => {
     const problems = checkReleases(RELEASES, SKEIN_VERSION, findFormats(readSource()));
-    const remedy = "Raise the version in package.json, and add a row to releases.ts";
+    const remedy = "List the format in the unreleased row of releases.ts. Add one with set-version";
     expect(problems, remedy).to.deep.equal([]);
   });
 
   it("keeps the command version of each released build", () => {
     const listed = RELEASED_BUILDS.map((_, at) => getFormats(RELEASES.slice(0, at + 1)));
-    const remedy = "A released row must not change: add a row to releases.ts";
+    const remedy = "A released row must not change. Run: npm run set-version X.Y.Z";
     expect(
       listed.map(({ COMMAND_VERSION }) => COMMAND_VERSION),
       remedy,
     ).to.deep.equal(RELEASED_BUILDS.map(({ commandVersion }) => commandVersion));
   });
 
-  it("rejects every format that rises without the package's version", () => {
+  it("has at most one unreleased version, which adds at most one command version", () => {
+    expect(checkUnreleased(RELEASES, RELEASED_BUILDS.length)).to.deep.equal([]);
+
+    const check = (...commandVersions: readonly number[]) => {
+      const rows = commandVersions.map((COMMAND_VERSION, at) => ({
+        version: `1.${at}.0`,
+        formats: { COMMAND_VERSION },
+        features: [],
+      }));
+      return checkUnreleased(rows, 1);
+    };
+    expect(check(7)).to.deep.equal([]);
+    expect(check(7, 8)).to.deep.equal([]);
+    expect(check(7, 9)).to.deep.equal(["1.1.0 may add only command version 8"]);
+    expect(check(7, 8, 9)).to.deep.equal(["1.2.0 follows 1.1.0, which is not released"]);
+  });
+
+  it("rejects every format that rises without its row", () => {
     const formats = getFormats(RELEASES);
     for (const [name, value] of Object.entries(formats)) {
       const problems = checkReleases(RELEASES, SKEIN_VERSION, { ...formats, [name]: value + 1 });

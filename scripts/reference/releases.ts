@@ -1,6 +1,6 @@
 /**
  * Every release, with its stored and wire formats and the features that depend on them. A row does
- * not change once it is released. A new format needs a new row, and a new version in package.json.
+ * not change once it is released. `npm run set-version` adds the row of the next release.
  */
 
 /** Format numbers, by the name of the constant that has the number in the source. */
@@ -9,7 +9,7 @@ export type Formats = Readonly<Record<string, number>>;
 export interface Release {
   /** The version in package.json. */
   readonly version: string;
-  /** Distinguishes the releases before 0.3.0 that reported the same version. */
+  /** Distinguishes the two releases that reported the same version. */
   readonly build?: number;
   /** The formats that this release added or raised. */
   readonly formats: Formats;
@@ -50,20 +50,12 @@ export const RELEASES: readonly Release[] = [
   },
   {
     version: "0.2.0",
-    build: 1,
-    formats: { COMMAND_VERSION: 5 },
+    formats: { COMMAND_VERSION: 7, STEP_FORMAT: 2 },
     features: [
       "[Keeping tasks that are suspect](failures.md), and the related changes to updates",
       "changing `--dispatcher-heartbeat`",
       "a `ForceUpdate` above 2^53 - 1",
-    ],
-  },
-  {
-    version: "0.2.0",
-    build: 2,
-    formats: { COMMAND_VERSION: 6, STEP_FORMAT: 2 },
-    features: [
-      "Domains",
+      "domains",
       "alerts",
       "scheduled backups",
       "read-only certificates",
@@ -79,41 +71,11 @@ export const RELEASES: readonly Release[] = [
       "a job's last success",
       "low disk space and failed machine checks in `skein status`",
       "a starting task's health check output",
+      "a service's versions keep their numbers when its history drops old ones",
     ],
   },
   {
-    version: "0.2.0",
-    build: 3,
-    formats: { COMMAND_VERSION: 7 },
-    features: ["A service's versions keep their numbers when its history drops old ones"],
-  },
-  {
-    version: "0.3.0",
-    formats: { COMMAND_VERSION: 8 },
-    features: ["Codes of task errors and warnings, stored beside their texts"],
-  },
-  {
-    version: "0.4.0",
-    formats: { COMMAND_VERSION: 9 },
-    features: ["The table of volumes"],
-  },
-  {
-    version: "0.5.0",
-    formats: { COMMAND_VERSION: 10 },
-    features: [
-      "Ports on a loopback address",
-      "the paths beside a Compose file on a remote cluster",
-      "a volume's `subpath`",
-      "the tmpfs options `exec`, `uid` and `gid`",
-      "internal networks on the loopback plane",
-      "waiting for open requests before the stop signal",
-      "holding a stack's changes for a running job",
-      "no `HOST` and `PORT` for Docker's images in a stack",
-    ],
-  },
-  { version: "0.6.0", formats: {}, features: [] },
-  {
-    version: "0.7.0",
+    version: "0.9.0",
     formats: {
       COMMAND_VERSION: 11,
       VOLUME_LOCKS_FORMAT: 1,
@@ -123,7 +85,17 @@ export const RELEASES: readonly Release[] = [
       STANDBY_FORMAT: 1,
     },
     features: [
-      "Snapshots of volumes",
+      "Codes of task errors and warnings, stored beside their texts",
+      "the table of volumes",
+      "ports on a loopback address",
+      "the paths beside a Compose file on a remote cluster",
+      "a volume's `subpath`",
+      "the tmpfs options `exec`, `uid` and `gid`",
+      "internal networks on the loopback plane",
+      "waiting for open requests before the stop signal",
+      "holding a stack's changes for a running job",
+      "no `HOST` and `PORT` for Docker's images in a stack",
+      "snapshots of volumes",
       "off-site backups of volumes",
       "moving, promoting and restoring a volume through the leader",
       "the labels for prefixes, passwords, response headers and redirects",
@@ -131,44 +103,22 @@ export const RELEASES: readonly Release[] = [
       "the settings for proxies in front, the self-check and renewal",
     ],
   },
-  { version: "0.8.0", formats: {}, features: [] },
-  { version: "0.9.0", formats: {}, features: [] },
   {
-    version: "0.10.0",
-    formats: { COMMAND_VERSION: 12 },
-    features: ["A password for some of a service's paths"],
-  },
-  {
-    version: "0.11.0",
-    formats: { COMMAND_VERSION: 13 },
+    version: "0.14.6",
+    formats: { COMMAND_VERSION: 15, STEP_FORMAT: 3 },
     features: [
-      "Backups of every volume without a label",
+      "A password for some of a service's paths",
+      "backups of every volume without a label",
       "moving a standby that fails",
       "reports of an older disk, of lost backups and of data outside named volumes",
-    ],
-  },
-  {
-    version: "0.12.0",
-    formats: { COMMAND_VERSION: 14 },
-    features: [
-      "The defaults of new services",
+      "the defaults of new services",
       "the labels for request bodies and the proxy address",
       "dots in service names",
       "the stored reason of a failed update",
+      "the balancing policy `prefer-local`",
     ],
   },
-  { version: "0.13.0", formats: {}, features: [] },
-  {
-    version: "0.14.0",
-    formats: { COMMAND_VERSION: 15, STEP_FORMAT: 3 },
-    features: ["The balancing policy `prefer-local`"],
-  },
-  { version: "0.14.1", formats: {}, features: [] },
-  { version: "0.14.2", formats: {}, features: [] },
-  { version: "0.14.3", formats: {}, features: [] },
-  { version: "0.14.4", formats: {}, features: [] },
-  { version: "0.14.5", formats: {}, features: [] },
-  { version: "0.14.6", formats: {}, features: [] },
+  { version: "0.15.0", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */
@@ -200,12 +150,32 @@ export function checkReleases(
   return problems;
 }
 
-/** The only versions that several builds share. */
-const REUSED_VERSIONS = ["0.1.0", "0.2.0"];
+/** Returns what is wrong with the rows that follow the first `releasedCount`. */
+export function checkUnreleased(
+  releases: readonly Release[],
+  releasedCount: number,
+): readonly string[] {
+  const [next, later] = releases.slice(releasedCount);
+  if (next === undefined) return [];
+  if (later !== undefined)
+    return [`${later.version} follows ${next.version}, which is not released`];
+
+  const { COMMAND_VERSION: released = 0 } = getFormats(releases.slice(0, releasedCount));
+  const { COMMAND_VERSION: raised } = next.formats;
+  if (raised === undefined || raised === released + 1) return [];
+  return [`${next.version} may add only command version ${released + 1}`];
+}
+
+/** The only version that two releases share. */
+const REUSED_VERSION = "0.1.0";
+
+export function compareVersions(a: string, b: string): number {
+  return a.localeCompare(b, "en", { numeric: true });
+}
 
 function mayFollow(previous: Release, next: Release): boolean {
-  const order = next.version.localeCompare(previous.version, "en", { numeric: true });
-  return order > 0 || (order === 0 && REUSED_VERSIONS.includes(next.version));
+  const order = compareVersions(next.version, previous.version);
+  return order > 0 || (order === 0 && next.version === REUSED_VERSION);
 }
 
 export function findFormats(source: string): Formats {

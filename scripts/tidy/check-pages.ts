@@ -49,7 +49,7 @@ function isPackaged({ packaged }: Manual, path: string): boolean {
 }
 
 /** The anchors that GitHub generates. Repeated headings get the suffixes -1, -2 and so on. */
-function anchorsIn(page: string): ReadonlySet<string> {
+export function anchorsIn(page: string): ReadonlySet<string> {
   const anchors = new Set<string>();
   for (const [, heading = ""] of withoutCodeBlocks(page).matchAll(/^#+ (.*)$/gm)) {
     const text = heading.replace(/\]\([^)]*\)/g, "").toLowerCase();
@@ -58,6 +58,8 @@ function anchorsIn(page: string): ReadonlySet<string> {
     for (let count = 1; anchors.has(anchor); count += 1) anchor = `${slug}-${count}`;
     anchors.add(anchor);
   }
+  // An anchor in HTML keeps the links to a heading that is gone.
+  for (const [, id = ""] of page.matchAll(/<a id="([^"]+)">/g)) anchors.add(id);
   return anchors;
 }
 

@@ -9,6 +9,7 @@ describe("tidy of history", () => {
   for (const text of [
     "Since 0.2.0, it waits.",
     "It changed in 0.13.0.",
+    "0.3.0 was a development build",
     "(v0.1.0 build 2)",
     "tar -xzf skein-0.13.0.tgz",
     "restic 0.13.0 works with Skein 0.13.0",
@@ -21,7 +22,7 @@ describe("tidy of history", () => {
     "10.0.1.0/24, 192.0.2.0 and 0.1.0.0/16",
     "Docker 20.1.0, and 0.2.01",
     "restic 0.13.0, `crun` 0.2.0 and left-pad@0.1.0",
-    "0.3.0 was never released",
+    "0.0.9 and 0.15.0 were never released",
   ]) {
     it(`accepts "${text}"`, () => expect(findLines(text)).to.deep.equal([]));
   }

@@ -1,4 +1,5 @@
 /** Checks that pages stay short, and that they leave history to the pages that are for it. */
+import { compareVersions } from "../reference/releases.ts";
 import type { Finding } from "./finding.ts";
 
 /** The text of every page, by its path from the root. */
@@ -7,7 +8,7 @@ type Pages = ReadonlyMap<string, string>;
 const HISTORY_PAGES = ["docs/operations/versions.md", "CHANGELOG.md"];
 
 /** Three numbers that are no part of an address, of a longer version, or of `name@1.2.3`. */
-const VERSION = /(?<![\d.@])\d+\.\d+\.\d+(?!\.?\d)/g;
+const VERSION = /(?<![\d.@])\d+(?:\.(?:0|[1-9]\d*)){2}(?!\.?\d)/g;
 
 /** Programs with versions like Skein's. A number right after such a name is that program's. */
 const OTHER_PROGRAM = /\b(?:restic|crun|catatonit|nftables|esbuild|wrk|node_exporter)`?[ :=-]v?$/i;
@@ -23,10 +24,13 @@ const LONG_PAGES = ["troubleshooting", "security", "versions"].map(
 
 /** `versions` has every release, oldest first. Pages may name the last, which is current. */
 export function checkHistory(pages: Pages, versions: readonly string[]): readonly Finding[] {
-  const past = new Set(versions.filter((version) => version !== versions.at(-1)));
+  const [first = "", current = ""] = [versions[0], versions.at(-1)];
+  // Development builds had the numbers between the releases.
+  const isPast = (version: string): boolean =>
+    compareVersions(first, version) <= 0 && compareVersions(version, current) < 0;
   const findPast = (line: string): readonly string[] =>
     [...line.matchAll(VERSION)]
-      .filter((match) => past.has(match[0]) && !OTHER_PROGRAM.test(line.slice(0, match.index)))
+      .filter((match) => isPast(match[0]) && !OTHER_PROGRAM.test(line.slice(0, match.index)))
       .map(([version]) => version);
   return [...pages]
     .filter(([path]) => !HISTORY_PAGES.includes(path))

@@ -1,7 +1,13 @@
 /** A cluster of an earlier release gets today's network rules while its containers keep running. */
 import { expect } from "chai";
 import { needContainerNetworks } from "../images/busybox.ts";
-import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
+import {
+  type BuiltRelease,
+  buildRelease,
+  hasRelease,
+  RELEASE_0_2,
+  RELEASE_0_9,
+} from "../support/last-release.ts";
 import { until } from "../support/wait.ts";
 import { DEADLINE_MS, HOSTS, PORTS, ReachCluster } from "./reach-cluster.ts";
 import {
@@ -12,11 +18,14 @@ import {
   readSource,
 } from "./reach-source.ts";
 
-/** The last release whose nodes were open to their neighbours. */
-const RELEASE = RELEASES.find(({ commandVersion }) => commandVersion === 7);
-
-/** The last release that has no loopback ports, and would drop their address. */
-const WITHOUT_LOOPBACK_PORTS = RELEASES.find(({ commandVersion }) => commandVersion === 9);
+/**
+ * A development build that has no loopback ports, and would drop their address. The releases that
+ * lack them are also open to their neighbours, so they cannot pass the table.
+ */
+const WITHOUT_LOOPBACK_PORTS = {
+  commit: "8b368171c4af9287098fc779b969034a02b0ca08",
+  commandVersion: 9,
+};
 
 describe("who can reach whom beside a worker of an earlier release", function mixed() {
   this.timeout(300_000);
@@ -25,8 +34,7 @@ describe("who can reach whom beside a worker of an earlier release", function mi
 
   before("the release", function build() {
     needContainerNetworks(this);
-    const wanted = WITHOUT_LOOPBACK_PORTS;
-    if (wanted !== undefined && hasRelease(wanted)) release = buildRelease(wanted);
+    if (hasRelease(WITHOUT_LOOPBACK_PORTS)) release = buildRelease(WITHOUT_LOOPBACK_PORTS);
     else this.skip();
   });
   afterEach("no trace", () => cluster?.remove());
@@ -77,8 +85,7 @@ describe("the proxy address beside a worker of an earlier release", function mix
 
   before("the release", function build() {
     needContainerNetworks(this);
-    const wanted = RELEASES.find(({ commandVersion }) => commandVersion === 13);
-    if (wanted !== undefined && hasRelease(wanted)) release = buildRelease(wanted);
+    if (hasRelease(RELEASE_0_9)) release = buildRelease(RELEASE_0_9);
     else this.skip();
   });
   afterEach("no trace", () => cluster?.remove());
@@ -118,7 +125,8 @@ describe("who can reach whom after an upgrade", function upgrade() {
 
   before("the release", function build() {
     needContainerNetworks(this);
-    if (RELEASE !== undefined && hasRelease(RELEASE)) release = buildRelease(RELEASE);
+    // The last release whose nodes were open to their neighbours.
+    if (hasRelease(RELEASE_0_2)) release = buildRelease(RELEASE_0_2);
     else console.log("    skipped: this clone lacks the release's commit");
     if (release === undefined) this.skip();
   });

@@ -1,10 +1,14 @@
 /** One installed server with a taken DNS port, a replaced Node.js, a restart, and an upgrade. */
-import { must } from "@skein/common/assert";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";
-import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
+import {
+  type BuiltRelease,
+  buildRelease,
+  hasRelease,
+  RELEASE_0_9,
+} from "../support/last-release.ts";
 import { Server } from "../support/server.ts";
 import { eventually, until } from "../support/wait.ts";
 import * as late from "./boot/late-server.ts";
@@ -13,10 +17,7 @@ const DEADLINE_MS = 120_000;
 const CLI = "packages/cli/bin/skein";
 const UNIT = "/etc/systemd/system/skein.service";
 /** It moves to another interface if its own is late, and its unit is older than today's. */
-const OLD_RELEASE = must(
-  RELEASES.find(({ commandVersion }) => commandVersion === 12),
-  "a release",
-);
+const OLD_RELEASE = RELEASE_0_9;
 
 describe("one server", function () {
   this.timeout(5 * DEADLINE_MS);

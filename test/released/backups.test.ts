@@ -9,7 +9,7 @@ import {
   type BuiltRelease,
   buildRelease,
   hasRelease,
-  LAST_WITHOUT_PASSWORD_PATHS,
+  RELEASE_0_9,
 } from "../support/last-release.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
@@ -81,9 +81,8 @@ describe("standbys and backups of an earlier release", function backups() {
   }
 
   before("its cluster (needs root, restic and the repository's history)", async function start() {
-    if (process.getuid?.() !== 0 || !hasRestic() || !hasRelease(LAST_WITHOUT_PASSWORD_PATHS))
-      this.skip();
-    built = buildRelease(LAST_WITHOUT_PASSWORD_PATHS);
+    if (process.getuid?.() !== 0 || !hasRestic() || !hasRelease(RELEASE_0_9)) this.skip();
+    built = buildRelease(RELEASE_0_9);
     home = mkdtempSync(join(tmpdir(), "skein-released-"));
     writeFileSync(join(home, "pass"), "a passphrase for a test");
     [manager, worker, fresh] = [new Machine(1), new Machine(2), new Machine(3)];

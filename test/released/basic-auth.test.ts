@@ -6,12 +6,7 @@ import type { ApiTask } from "@skein/common/api/objects";
 import { expect } from "chai";
 import { findFreePort } from "../support/free-port.ts";
 import type { BuiltRelease } from "../support/last-release.ts";
-import {
-  buildRelease,
-  hasRelease,
-  LAST_WITHOUT_PASSWORD_PATHS,
-  LAST_WITHOUT_SNAPSHOTS,
-} from "../support/last-release.ts";
+import { buildRelease, hasRelease, RELEASE_0_2, RELEASE_0_9 } from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { until } from "../support/wait.ts";
 
@@ -32,8 +27,8 @@ describe("basic authentication with a worker of an earlier release", function ()
   let port: number;
 
   before("a cluster with such a worker (needs the repository's history)", async function start() {
-    if (!hasRelease(LAST_WITHOUT_SNAPSHOTS)) this.skip();
-    built = buildRelease(LAST_WITHOUT_SNAPSHOTS);
+    if (!hasRelease(RELEASE_0_2)) this.skip();
+    built = buildRelease(RELEASE_0_2);
     scratch = mkdtempSync(join(tmpdir(), "skein-basic-auth-"));
     [manager, worker] = [new Machine(1), new Machine(2)];
     worker.root = built.root;
@@ -128,7 +123,7 @@ describe("basic authentication with a worker of an earlier release", function ()
   });
 
   it("covers listed paths, and all paths on a worker that lacks that label", async () => {
-    later = { built: buildRelease(LAST_WITHOUT_PASSWORD_PATHS), worker: new Machine(3) };
+    later = { built: buildRelease(RELEASE_0_9), worker: new Machine(3) };
     const old = later.worker;
     old.root = later.built.root;
     await old.start();

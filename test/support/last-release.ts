@@ -27,40 +27,23 @@ export const FIRST_RELEASE: Release = {
   commit: "a78643f15f2130ecdc713a281eaf92d96b325f51",
   commandVersion: 2,
 };
-export const LAST_WITHOUT_SNAPSHOTS: Release = {
-  commit: "bb4cefae9ee2f699a30046400fc4b765ddad45d8",
-  commandVersion: 10,
+export const RELEASE_0_2: Release = {
+  commit: "933a52118baa7c42a8f86b61aae9ea7495c59b7e",
+  commandVersion: 7,
   carriesPackets: true,
 };
-export const LAST_WITHOUT_PASSWORD_PATHS: Release = {
+export const RELEASE_0_9: Release = {
   commit: "abd893ffc304ab86ad83c69e8b4dc4fd6ecb8527",
   commandVersion: 11,
   carriesPackets: true,
 };
-/** Oldest first. */
+/** Oldest first. Adding a commit here freezes its row in scripts/reference/releases.ts. */
 export const RELEASES: readonly Release[] = [
   FIRST_RELEASE,
   { commit: "1810f6bf3773e4255cf2052d0b7596d6aaddb708", commandVersion: 4 },
-  { commit: "b35cce49c9f40448aa7680f7b36df60ac53b48d9", commandVersion: 5 },
-  { commit: "2e10f1f1de8b06960b0adfd27bdda92f9f3981c6", commandVersion: 6, carriesPackets: true },
-  { commit: "933a52118baa7c42a8f86b61aae9ea7495c59b7e", commandVersion: 7, carriesPackets: true },
-  { commit: "2f626462a48878b860b2f5b5e6267adc1295e66c", commandVersion: 8, carriesPackets: true },
-  { commit: "8b368171c4af9287098fc779b969034a02b0ca08", commandVersion: 9, carriesPackets: true },
-  { commit: "4157a2ed26faa9dc4474455755fc64eaa442c0aa", commandVersion: 10, carriesPackets: true },
-  LAST_WITHOUT_SNAPSHOTS,
-  { commit: "fa01001fac28521212c8529ec830173934d98440", commandVersion: 11, carriesPackets: true },
-  { commit: "a4ce477ede3b5debf8977c4ba240016a7b305495", commandVersion: 11, carriesPackets: true },
-  LAST_WITHOUT_PASSWORD_PATHS,
-  { commit: "dd31aa8b75291880980ada654dd6ff8e197934d5", commandVersion: 12, carriesPackets: true },
-  { commit: "c9747a79bf3022dfe3df25ddfea1b2d566abf961", commandVersion: 13, carriesPackets: true },
-  { commit: "deb532f15ef1d1ca17273d3007a93d637e0f2cc0", commandVersion: 14, carriesPackets: true },
-  { commit: "ab5a9107ad21072728e2728e9cf9737675fc44c2", commandVersion: 14, carriesPackets: true },
-  { commit: "d366731c3541dff865786895dcb8b8e1c4e502d8", commandVersion: 15, carriesPackets: true },
-  { commit: "8f25f1d7b2887719914ff884182bf341ef386011", commandVersion: 15, carriesPackets: true },
-  { commit: "3b88b8264a8087b5e9550518b2affc5c6aa8d823", commandVersion: 15, carriesPackets: true },
-  { commit: "b2b6bd40b73166af3d44e4e9569a3dd56c0f6519", commandVersion: 15, carriesPackets: true },
-  { commit: "7c88f0df50ea5dcea62b4970be25005d0822a1c3", commandVersion: 15, carriesPackets: true },
-  { commit: "d0d4a32ca4a1c939c4ee43619dd1208d4f9c3084", commandVersion: 15, carriesPackets: true },
+  RELEASE_0_2,
+  RELEASE_0_9,
+  { commit: "dac70de202340037370bf368683ba6ccad5068c2", commandVersion: 15, carriesPackets: true },
 ];
 
 export interface BuiltRelease {

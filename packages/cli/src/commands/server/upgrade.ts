@@ -59,7 +59,7 @@ export function addUpgradeCommand(program: SkeinCommand): void {
       "Roll back a node that is not ready within this time (default: 45s)",
       parseDurationFlag,
     )
-    .examples("skein upgrade skein-0.14.6.tgz", "skein upgrade --rollback")
+    .examples("skein upgrade skein-X.Y.Z.tgz", "skein upgrade --rollback")
     .run(upgrade);
 }
 
