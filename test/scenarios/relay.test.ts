@@ -1,5 +1,5 @@
 /**
- * Simulates nodes behind firewalls: two managers, one worker that can be dialled, and two workers
+ * Simulates nodes behind firewalls: one or two managers, a worker that can be dialled, and two
  * that cannot. Only the network and the clock are simulated; the rest is production code.
  */
 import { must } from "@skein/common/assert";
@@ -29,10 +29,13 @@ class World {
   readonly wires: SimNetwork;
   readonly managers;
 
-  constructor(seed = 4) {
+  readonly addresses: readonly string[];
+
+  constructor(seed = 4, managers = 2) {
+    this.addresses = MANAGERS.slice(0, managers);
     this.random = new SimRandom(seed);
     this.wires = new SimNetwork({ clock: this.clock, random: this.random });
-    this.managers = MANAGERS.map((address) => this.#manager(address.replace(":2377", "")));
+    this.managers = this.addresses.map((address) => this.#manager(address.replace(":2377", "")));
   }
 
   worker(name: string): Node {
@@ -61,7 +64,7 @@ class World {
       self,
       host: name,
       relayServer,
-      managers: () => MANAGERS,
+      managers: () => this.addresses,
       isUnreachable: () => false,
     });
     reach.listen(`${name}:2377`, { "/relay": relayServer.accept }, () => undefined);
@@ -110,7 +113,7 @@ class Node {
       network,
       clock,
       log: silentLog,
-      managers: () => MANAGERS,
+      managers: () => world.addresses,
       control: `${name}:7946`,
       data: `${name}:4789`,
       changed: () => (this.changes += 1),
@@ -122,7 +125,7 @@ class Node {
       random: world.random,
       self,
       host: name,
-      managers: () => MANAGERS,
+      managers: () => world.addresses,
       isUnreachable: () => this.attendance.isUnreachable,
     });
     const serve = (peer: PeerIdentity) => {
@@ -153,8 +156,8 @@ class Node {
 }
 
 /** One worker that can be dialled, and two that cannot and have detected that. */
-function settled() {
-  const world = new World();
+function settled(managers = 2) {
+  const world = new World(4, managers);
   for (const host of ["t1", "t2"]) world.wires.shield(host);
   const open = world.worker("w1");
   const shut = world.worker("t1");
@@ -171,45 +174,142 @@ function settled() {
   return { world, open, shut, other };
 }
 
-describe("nodes that cannot be dialled", () => {
-  it("detect it and name a relay in their address; other nodes name none", () => {
-    const { open, shut } = settled();
-    expect(parseNodeAddress(shut.address)).to.deep.equal({ address: "t1:4789", via: "m1:2377" });
-    expect(parseNodeAddress(open.address)).to.deep.equal({ address: "w1:4789" });
-    expect([open.changes, shut.changes]).to.deep.equal([0, 1]);
-  });
+for (const [managers, size] of [
+  [1, "one manager"],
+  [2, "two managers"],
+] as const) {
+  describe(`nodes that cannot be dialled, with ${size}`, () => {
+    it("detect it and name a relay in their address; other nodes name none", () => {
+      const { open, shut } = settled(managers);
+      expect(parseNodeAddress(shut.address)).to.deep.equal({ address: "t1:4789", via: "m1:2377" });
+      expect(parseNodeAddress(open.address)).to.deep.equal({ address: "w1:4789" });
+      expect([open.changes, shut.changes]).to.deep.equal([0, 1]);
+    });
 
-  it("dial back a reachable caller, so no manager relays the data", () => {
-    const { world, open, shut } = settled();
-    const received = open.dial(shut);
-    const tookMs = world.until("a link", () => received.link !== undefined);
-    expect(tookMs).to.be.lessThan(100);
-    expect(received.link?.relay).to.equal(undefined);
-    expect(received.link?.peer.nodeId).to.equal("t1");
-    expect(shut.peers.map((peer) => peer.nodeId)).to.deep.equal(["w1"]);
-    talk(world, received, shut);
-  });
-
-  it("reach each other through a manager, which both see", () => {
-    const { world, shut, other } = settled();
-    const received = shut.dial(other);
-    const tookMs = world.until("a link", () => received.link !== undefined);
-    expect(tookMs).to.be.lessThan(100);
-    expect([received.link?.relay, received.link?.peer.nodeId]).to.deep.equal(["m1", "t2"]);
-    expect(other.peers).to.deep.equal([{ nodeId: "t1", role: "worker", clusterId: CLUSTER }]);
-    expect(other.served[0]?.link?.relay).to.equal("m1");
-    talk(world, received, other);
-  });
-
-  it("are reached by every manager, the one that relays included", () => {
-    const { world, shut, open } = settled();
-    for (const { reach } of world.managers) {
-      const received = open.dial(shut, reach);
-      world.until("a link", () => received.link !== undefined, 500);
+    it("dial back a reachable caller, so no manager relays the data", () => {
+      const { world, open, shut } = settled(managers);
+      const received = open.dial(shut);
+      const tookMs = world.until("a link", () => received.link !== undefined);
+      expect(tookMs).to.be.lessThan(100);
       expect(received.link?.relay).to.equal(undefined);
-    }
+      expect(received.link?.peer.nodeId).to.equal("t1");
+      expect(shut.peers.map((peer) => peer.nodeId)).to.deep.equal(["w1"]);
+      talk(world, received, shut);
+    });
+
+    it("reach each other through a manager, which both see", () => {
+      const { world, shut, other } = settled(managers);
+      const received = shut.dial(other);
+      const tookMs = world.until("a link", () => received.link !== undefined);
+      expect(tookMs).to.be.lessThan(100);
+      expect([received.link?.relay, received.link?.peer.nodeId]).to.deep.equal(["m1", "t2"]);
+      expect(other.peers).to.deep.equal([{ nodeId: "t1", role: "worker", clusterId: CLUSTER }]);
+      expect(other.served[0]?.link?.relay).to.equal("m1");
+      talk(world, received, other);
+    });
+
+    it("are reached by every manager, the one that relays included", () => {
+      const { world, shut, open } = settled(managers);
+      for (const { reach } of world.managers) {
+        const received = open.dial(shut, reach);
+        world.until("a link", () => received.link !== undefined, 500);
+        expect(received.link?.relay).to.equal(undefined);
+      }
+    });
+
+    it("never look like a refused connection, which would prove them dead", () => {
+      const { world, open, shut } = settled(managers);
+      shut.kill();
+      const received = open.dial(shut);
+      world.until("an end", () => received.end !== undefined);
+      expect(received.end?.kind).to.be.oneOf(["closed", "unreachable", "timeout"]);
+    });
+
+    it("fail a call at once if they exit before they answer it", () => {
+      const { world, open, shut } = settled(managers);
+      world.wires.starve("t1", 60_000);
+      const received = open.dial(shut);
+      world.clock.runFor(1000);
+      shut.kill();
+      world.until("an end", () => received.end !== undefined, 100);
+    });
+
+    it("are reached by a first dial whose address names no relay yet", () => {
+      const { world, open, shut } = settled(managers);
+      for (const { reach } of [open, ...world.managers]) {
+        const received = new Received();
+        shut.served.length = 0;
+        reach.dial({ address: "t1:4789", path: "/stream", expect: shut.id }, received);
+        world.until("a link", () => received.link !== undefined, 2100);
+        talk(world, received, shut);
+      }
+    });
+
+    it("get no link from a dial that is cancelled as it turns to the relays", () => {
+      const { world, open, shut } = settled(managers);
+      const received = new Received();
+      const dial = open.reach.dial(
+        { address: "t1:4789", path: "/stream", expect: shut.id },
+        received,
+      );
+      world.clock.runFor(2001);
+      dial.cancel();
+      world.clock.runFor(5000);
+      expect([received.link, received.end?.kind]).to.deep.equal([undefined, "timeout"]);
+    });
+
+    it("are dialled again once they can be", () => {
+      const { world, shut } = settled(managers);
+      world.wires.shield("t1", false);
+      world.until("found out", () => shut.attendance.via === undefined, 120_000);
+      expect(shut.address).to.equal("t1:4789");
+    });
   });
 
+  describe(`a pair that cannot reach each other, with ${size}`, () => {
+    it("is relayed by a manager when the first dial times out, and sooner afterwards", () => {
+      const { world, open } = settled(managers);
+      const far = world.worker("w2");
+      world.clock.runFor(3000);
+      far.served.length = 0;
+      far.peers.length = 0;
+      world.wires.cut("w1", "w2");
+      const first = open.dial(far);
+      expect(world.until("a relay", () => first.link !== undefined)).to.be.within(2000, 2100);
+      talk(world, first, far);
+      far.served.length = 0;
+      far.peers.length = 0;
+      const second = open.dial(far);
+      expect(world.until("a way", () => second.link !== undefined)).to.be.within(300, 500);
+      expect(second.link?.relay).to.be.oneOf(["m1", "m2"]);
+      expect(far.peers.map((peer) => peer.nodeId)).to.deep.equal(["w1"]);
+      talk(world, second, far);
+    });
+
+    it("is relayed at the first dial after a link has closed for silence", () => {
+      const { world, open } = settled(managers);
+      const far = world.worker("w2");
+      const first = open.dial(far);
+      world.clock.runFor(3000);
+      world.wires.cut("w1", "w2");
+      world.wires.cut("w2", "w1");
+      world.until("silence", () => first.end?.kind === "timeout");
+      const second = open.dial(far);
+      expect(world.until("a way", () => second.link !== undefined)).to.be.within(300, 500);
+    });
+
+    it("gets `refused` at once from a port without a listener", () => {
+      const { world, open } = settled(managers);
+      const received = new Received();
+      const gone = { address: "w1:9999", path: "/stream", expect: nodeId("w1") } as const;
+      open.reach.dial(gone, received);
+      expect(world.until("an end", () => received.end !== undefined)).to.be.lessThan(10);
+      expect(received.end?.kind).to.equal("refused");
+    });
+  });
+}
+
+describe("relayed nodes", () => {
   it("switch to another manager when theirs dies, and stay reachable meanwhile", () => {
     const { world, shut, other } = settled();
     const before = shut.dial(other);
@@ -222,70 +322,6 @@ describe("nodes that cannot be dialled", () => {
     expect(world.until("another", () => received.link !== undefined)).to.be.lessThan(100);
     expect(received.link?.relay).to.equal("m2");
     expect(parseNodeAddress(other.address).via).to.equal("m2:2377");
-  });
-
-  it("never look like a refused connection, which would prove them dead", () => {
-    const { world, open, shut } = settled();
-    shut.kill();
-    const received = open.dial(shut);
-    world.until("an end", () => received.end !== undefined);
-    expect(received.end?.kind).to.be.oneOf(["closed", "unreachable", "timeout"]);
-  });
-
-  it("fail a call at once if they exit before they answer it", () => {
-    const { world, open, shut } = settled();
-    world.wires.starve("t1", 60_000);
-    const received = open.dial(shut);
-    world.clock.runFor(1000);
-    shut.kill();
-    world.until("an end", () => received.end !== undefined, 100);
-  });
-
-  it("are dialled again once they can be", () => {
-    const { world, shut } = settled();
-    world.wires.shield("t1", false);
-    world.until("found out", () => shut.attendance.via === undefined, 120_000);
-    expect(shut.address).to.equal("t1:4789");
-  });
-});
-
-describe("a pair that cannot reach each other", () => {
-  it("is relayed by a manager after the first dial times out", () => {
-    const { world, open } = settled();
-    const far = world.worker("w2");
-    world.clock.runFor(3000);
-    far.served.length = 0;
-    far.peers.length = 0;
-    world.wires.cut("w1", "w2");
-    const first = open.dial(far);
-    world.until("silence", () => first.end !== undefined);
-    expect(first.end?.kind).to.equal("timeout");
-    const second = open.dial(far);
-    expect(world.until("a way", () => second.link !== undefined)).to.be.within(300, 500);
-    expect(second.link?.relay).to.be.oneOf(["m1", "m2"]);
-    expect(far.peers.map((peer) => peer.nodeId)).to.deep.equal(["w1"]);
-    talk(world, second, far);
-  });
-
-  it("is relayed at the first dial after a link has closed for silence", () => {
-    const { world, open } = settled();
-    const far = world.worker("w2");
-    const first = open.dial(far);
-    world.clock.runFor(3000);
-    world.wires.cut("w1", "w2");
-    world.wires.cut("w2", "w1");
-    world.until("silence", () => first.end?.kind === "timeout");
-    const second = open.dial(far);
-    expect(world.until("a way", () => second.link !== undefined)).to.be.within(300, 500);
-  });
-
-  it("gets `refused` at once from a port without a listener", () => {
-    const { world, open } = settled();
-    const received = new Received();
-    const gone = { address: "w1:9999", path: "/stream", expect: nodeId("w1") } as const;
-    open.reach.dial(gone, received);
-    expect(world.until("an end", () => received.end !== undefined)).to.be.lessThan(10);
-    expect(received.end?.kind).to.equal("refused");
   });
 });
 
@@ -342,7 +378,7 @@ describe("a node that is short of CPU", () => {
       peer.dial(slow);
       slow.dial(peer);
     }
-    world.clock.runFor(3000);
+    world.clock.runFor(5000);
     world.wires.setDown("slow", false);
     const cpu = world.wires.starve("slow", 300);
     expect(linkAll(world, slow, peers)).to.have.length(cpu.handshakes);
@@ -358,15 +394,18 @@ describe("a node that is short of CPU", () => {
     for (const link of linkAll(world, slow, peers)) expect(link?.relay).to.equal(undefined);
   });
 
-  it("differs from a silent host, whose dial still fails after 2 s", () => {
+  it("differs from a silent host, whose dial fails after 2 s, and at first 2 s of relays", () => {
     const { world, open } = settled();
     const far = world.worker("w2");
     world.wires.setDown("w2", true);
-    for (const attempt of ["direct", "with relays"]) {
+    for (const wantedMs of [4000, 2000]) {
       const received = open.dial(far);
       const tookMs = world.until("the end", () => received.end !== undefined);
-      expect([received.end?.kind, Math.round(tookMs)], attempt).to.deep.equal(["timeout", 2000]);
+      expect([received.end?.kind, Math.round(tookMs)]).to.deep.equal(["timeout", wantedMs]);
     }
+    const probe = new Received();
+    world.managers[0]?.reach.dial({ address: "w2:7946", path: "/ping", expect: far.id }, probe);
+    expect(Math.round(world.until("a probe", () => probe.end !== undefined))).to.equal(2000);
   });
 });
 
@@ -379,7 +418,7 @@ function frameHost(world: World, host: string, other: string, sweeps: boolean) {
     random: world.random,
     self,
     host,
-    managers: () => MANAGERS,
+    managers: () => world.addresses,
     isUnreachable: () => false,
   });
   const [here, there] = [toInnerAddress(host), toInnerAddress(other)];
@@ -464,8 +503,6 @@ function relayedPair(seed?: number) {
   const [near, far] = [world.worker("w1"), world.worker("w2")];
   world.clock.runFor(3000);
   world.wires.cut("w1", "w2");
-  const first = near.dial(far);
-  world.until("silence", () => first.end !== undefined);
   const caller = near.dial(far);
   world.until("a way", () => caller.link !== undefined);
   return { world, near, far, caller, callee: must(far.served.at(-1), "the other end") };

@@ -158,10 +158,10 @@ export class RelayClient {
       this.#deps.log.write("info", text, { manager, control: this.#deps.control });
     }
     this.#isUnreachable = isUnreachable;
+    this.#chooseVia();
     for (const finish of this.#waiting) finish();
     if (isUnreachable) return this.#reconcile();
     this.#closeLinks();
-    this.#chooseVia();
     this.#timer?.cancel();
     this.#timer = this.#deps.clock.after(RELAY_RECHECK_MS, () => this.#reconcile());
   }

@@ -58,6 +58,8 @@ const RELAY_DIRECT_RETRY_MS_MAX = 8000;
 const RELAY_SHUT_RETRY_MS_MAX = 60_000;
 /** The query parameter that names a relayed link, when it is made and when it is moved. */
 const MOVE = "move";
+/** Silence is the result that these dials test for, and relays would delay it. */
+const PROBE_PATHS: ReadonlySet<LinkPath> = new Set(["/ping", "/identity"]);
 
 /** A node that this one reaches through a manager. */
 export interface RelayedPeer {
@@ -137,13 +139,14 @@ export class RelayNetwork implements Network {
       return network.dial({ ...target, address }, receiver);
     }
     if (target.isSilent === true) this.#markSilent(address);
+    const callee = { target, to, path, address, via };
     if (via === undefined && !this.#deps.isUnreachable() && !this.#isSilent(address)) {
-      return network.dial(target, this.#watched(address, receiver)); // X1
+      return this.#dialDirectFirst(callee, receiver); // X1
     }
     // A call takes several handshakes, and nothing shows the caller their progress.
     const timeoutMs = via === undefined ? DIAL_TIMEOUT_MS : chooseTlsTimeoutMs(target);
-    const routes = this.#routes({ target, to, path, address, via });
-    return new DialRace(clock, routes, receiver, timeoutMs);
+    const direct = via === undefined ? [this.#directRoute(callee)] : [];
+    return new DialRace(clock, [...direct, ...this.#relayRoutes(callee)], receiver, timeoutMs);
   }
 
   /** Answers a call that a manager forwarded to this node. Returns the reason if it is refused. */
@@ -206,10 +209,10 @@ export class RelayNetwork implements Network {
     };
   }
 
-  #routes(callee: Callee): readonly DialRoute[] {
+  #relayRoutes(callee: Callee): readonly DialRoute[] {
     const { relayServer, managers } = this.#deps;
     const { to, address, via } = callee;
-    const routes: DialRoute[] = via === undefined ? [this.#directRoute(callee)] : [];
+    const routes: DialRoute[] = [];
     if (relayServer !== undefined) routes.push(this.#localRelayRoute(relayServer, callee));
     // The order of managers depends on the called node's id. So all callers reach a node through
     // the same manager, and different nodes are spread over all managers.
@@ -274,15 +277,38 @@ export class RelayNetwork implements Network {
     return { call, path, query, back, to, address, shut: via === undefined ? "" : "yes" };
   }
 
-  /** Records an unanswered dial or a silent link, so that the next dial tries other routes too. */
-  #watched(address: string, receiver: LinkReceiver): LinkReceiver {
-    return {
-      ...bindReceiver(receiver),
-      closed: (end) => {
-        if (end.kind === "timeout" || end.kind === "unreachable") this.#markSilent(address);
-        receiver.closed(end);
-      },
+  /**
+   * If the host does not answer, the dial continues through the relays. Later dials then try them
+   * from the start, as they do after a link has gone silent.
+   */
+  #dialDirectFirst(callee: Callee, receiver: LinkReceiver): Dial {
+    const { network, clock } = this.#deps;
+    let mayContinue = !PROBE_PATHS.has(callee.path);
+    let race: Dial | undefined;
+    let isOpen = false;
+    const opened = (link: Link): void => {
+      isOpen = true;
+      receiver.opened(link);
     };
+    const bound = { ...bindReceiver(receiver), opened };
+    const isConnected = (): boolean => isOpen || direct.isConnected?.() === true;
+
+    const closed = (end: LinkCloseInfo): void => {
+      if (end.kind !== "timeout" && end.kind !== "unreachable") return receiver.closed(end);
+      this.#markSilent(callee.address);
+      const routes = mayContinue && !isConnected() ? this.#relayRoutes(callee) : [];
+      if (routes.length === 0) return receiver.closed(end);
+      // If the relays fail too, the direct dial's error says more.
+      const ended = (last: LinkCloseInfo): void => receiver.closed(isOpen ? last : end);
+      race = new DialRace(clock, routes, { ...bound, closed: ended }, DIAL_TIMEOUT_MS);
+    };
+    const direct = network.dial(callee.target, { ...bound, closed });
+
+    const cancel = (): void => {
+      mayContinue = false;
+      (race ?? direct).cancel();
+    };
+    return { cancel, isConnected };
   }
 
   #markSilent(address: string): void {
