@@ -4,10 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { clusterId, nodeId, raftId } from "@skein/common/ids";
 import type { NodeConfig } from "@skein/common/model/node-config";
-import {
-  EXPULSION_MESSAGES,
-  parseExpulsionReason,
-} from "@skein/manager/replication/member-messages";
+import { EXPULSION_MESSAGES } from "@skein/manager/replication/member-messages";
 import {
   loadLogIncarnation,
   loadRaftMember,
@@ -16,6 +13,7 @@ import {
   replaceRaftMember,
 } from "@skein/manager/replication/shell/member-file";
 import { expect } from "chai";
+import { decodeRefusalCode } from "@skein/common/trust/refusal-cause";
 
 const first = { raftId: raftId("r1"), nodeId: nodeId("m1"), address: "127.0.1.1:2377" };
 const second = { raftId: raftId("r2"), nodeId: nodeId("m2"), address: "127.0.1.2:2377" };
@@ -88,10 +86,10 @@ describe("scenarios: identity of a manager process", () => {
   });
 
   it("R50: an expelled member can read the reason", () => {
-    for (const why of ["removed", "disk-lost", "too-old"] as const) {
-      expect(parseExpulsionReason(`127.0.1.1:2377: ${EXPULSION_MESSAGES[why]}`)).to.equal(why);
+    for (const why of ["expelled", "disk-lost", "too-old"] as const) {
+      expect(decodeRefusalCode(EXPULSION_MESSAGES[why])).to.equal(why);
     }
-    expect(parseExpulsionReason("this is Raft member r1, not r2")).to.equal(undefined);
+    expect(decodeRefusalCode("this is Raft member r1, not r2")).to.equal(undefined);
   });
 });
 

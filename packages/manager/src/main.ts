@@ -6,7 +6,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { BugError } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
-import type { LinkAcceptor } from "@skein/common/io/network";
+import type { LinkAcceptor, RefusalCause } from "@skein/common/io/network";
 import { type NodeConfig, nodeConfigSchema } from "@skein/common/model/node-config";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
 import type { ClusterTrust } from "@skein/common/model/trust";
@@ -54,7 +54,7 @@ import { ClusterImageStore } from "./images/cluster-images.ts";
 import { LogCopyStore } from "./log-copies/log-copies.ts";
 import { Manager } from "./manager.ts";
 import { StoreRecorder } from "./recording/store-recorder.ts";
-import { EXPULSION_MESSAGES, type ExpulsionReason } from "./replication/member-messages.ts";
+import { EXPULSION_MESSAGES } from "./replication/member-messages.ts";
 import { listManagerAddresses } from "./replication/redirect.ts";
 import {
   loadLogIncarnation,
@@ -75,6 +75,11 @@ import { listUnappliedTrusts } from "./trust/own-authority.ts";
 import { followOwnIdentity } from "./trust/own-identity.ts";
 import type { MemberKnowledge } from "./trust/peer-standing.ts";
 import { TableSigner } from "./trust/table-signer.ts";
+import {
+  explainRemoval,
+  isMarkedRemoved,
+  markRemoved,
+} from "@skein/common/system/config/removal-mark";
 
 /** How long a graceful stop waits for the leader to transfer its leadership. */
 const RESIGN_TIMEOUT_MS = 1000;
@@ -107,6 +112,8 @@ async function main(): Promise<void> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const lock = lockDirectory(directory);
   if (!lock.ok) throw new ManagerStartError(lock.error.message);
+  // A worker writes the mark and then ends the lock's holder, so this check follows the lock.
+  if (isMarkedRemoved(stateDir)) stop(`Cannot start manager: ${explainRemoval(adapters.config)}`);
   const opened = openRecording(stateDir, "manager", adapters.log);
   recording = opened && {
     ...opened,
@@ -330,11 +337,12 @@ function createManager(adapters: Adapters, { member, opened }: OpenedMemberLog):
   });
 }
 
-/** Exits after an expulsion. If the process starts again, it does so as a new Raft member. */
-function leave({ config, random, log: logger }: Adapters, expulsion: ExpulsionReason): void {
-  replaceRaftMember(stateDir, config, random);
+/** A removed node keeps its log and stays stopped. Any other starts again as a new Raft member. */
+function leave({ config, random, log: logger }: Adapters, expulsion: RefusalCause): void {
+  if (expulsion === "removed") markRemoved(stateDir, logger);
+  else replaceRaftMember(stateDir, config, random);
   logger.write("warn", "stopping", { reason: EXPULSION_MESSAGES[expulsion] });
-  process.exit(expulsion === "removed" ? 0 : 1);
+  process.exit(expulsion === "disk-lost" ? 1 : 0);
 }
 
 function startManager(manager: Manager): Promise<void> {

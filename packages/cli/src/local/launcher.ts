@@ -165,10 +165,11 @@ export class Launcher {
   async ready(nodes: readonly LocalClusterNode[], timeoutMs: number): Promise<string | undefined> {
     const deadline = performance.now() + timeoutMs;
     const { stateDir } = this.#options;
-    const keys = nodes.flatMap((node) =>
-      listNodeProcessKinds(stateDir, node).map((kind) => `${node.name}/${kind}`),
-    );
     for (;;) {
+      // A manager that learns of its removal meanwhile is no longer listed.
+      const keys = nodes.flatMap((node) =>
+        listNodeProcessKinds(stateDir, node).map((kind) => `${node.name}/${kind}`),
+      );
       if (this.#stopping) return "the cluster was stopped during startup";
       const all = keys.map((key) => this.#running.get(key));
       const failed = all.find((entry) => entry?.error !== undefined);

@@ -5,6 +5,8 @@
 import type { LocalClusterNode } from "./cluster-file.ts";
 import { readNodeConfig } from "./create.ts";
 import type { NodeProcessKind } from "./node-process.ts";
+import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
+import { getNodeDirectory } from "./paths.ts";
 
 /** Must match the worker's rule. Otherwise both would start a manager, or neither would. */
 export function listNodeProcessKinds(
@@ -15,5 +17,6 @@ export function listNodeProcessKinds(
   const isFounder = config.ok
     ? config.value.role === "manager" && config.value.bootstrap !== undefined
     : node.role === "manager";
-  return isFounder ? ["manager", "worker"] : ["worker"];
+  const isRemoved = isMarkedRemoved(getNodeDirectory(stateDir, node.name));
+  return isFounder && !isRemoved ? ["manager", "worker"] : ["worker"];
 }

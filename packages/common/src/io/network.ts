@@ -22,9 +22,12 @@ export interface LinkCloseInfo {
     | "protocol"
     | "closed";
   readonly reason: string;
-  /** Set when an authenticated manager of this cluster says that this node was removed. */
-  readonly cause?: "removed";
+  /** Set only if a current manager of this cluster refused the dial (trust/refusal-cause.ts). */
+  readonly cause?: RefusalCause;
 }
+
+/** Why a manager refuses for good. `removed` concerns the node, and the others its Raft member. */
+export type RefusalCause = "removed" | "expelled" | "disk-lost" | "too-old";
 
 /**
  * One message-preserving, ordered, mutually authenticated connection (a WebSocket over mutual TLS).

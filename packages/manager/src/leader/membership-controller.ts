@@ -98,7 +98,7 @@ export class MembershipController {
       return respond({ kind: "refused", reason: EXPULSION_MESSAGES["too-old"], final: true });
     }
     if (isExpelled(configuration, raftId)) {
-      return respond({ kind: "refused", reason: EXPULSION_MESSAGES.removed, final: true });
+      return respond({ kind: "refused", reason: EXPULSION_MESSAGES.expelled, final: true });
     }
     const node = view.nodes.get(peer.nodeId);
     if (node?.spec.role !== "manager") {

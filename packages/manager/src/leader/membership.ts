@@ -3,19 +3,19 @@
  * member, manages all members while it leads, and handles its own expulsion.
  */
 import type { RaftId } from "@skein/common/ids";
-import type { LinkAcceptor } from "@skein/common/io/network";
+import type { LinkAcceptor, RefusalCause } from "@skein/common/io/network";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { MemberChange, MemberChangeRejectReason, RaftInput } from "../raft/protocol.ts";
 import { isMember } from "../raft/quorum.ts";
 import { ManagerAnnouncer } from "../replication/announcer.ts";
 import type { ManagerDeps, ManagerStatus } from "../replication/dependencies.ts";
-import type { ExpulsionReason } from "../replication/member-messages.ts";
-import { EXPULSION_MESSAGES, parseExpulsionReason } from "../replication/member-messages.ts";
+import { EXPULSION_MESSAGES } from "../replication/member-messages.ts";
 import type { ProposalCallback } from "../replication/proposals.ts";
 import { redirectAnnouncement } from "../replication/redirect.ts";
 import type { Command } from "../store/command.ts";
 import type { ClusterView } from "../store/view.ts";
 import { type MemberChangeCallback, MembershipController } from "./membership-controller.ts";
+import { decodeRefusalCode } from "@skein/common/trust/refusal-cause";
 
 export interface RaftMembershipOptions {
   readonly deps: ManagerDeps;
@@ -83,9 +83,14 @@ export class RaftMembership {
     done?.(result);
   }
 
-  expelled(expulsion: ExpulsionReason): void {
+  expelled(expulsion: RefusalCause): void {
     if (this.#closed) return;
-    const { log, expelled, fatal } = this.#options.deps;
+    const { log, expelled, fatal, raftId } = this.#options.deps;
+    // A new member replays old configurations, and so dials managers before it reads of their
+    // removal. It cannot lead yet, and its worker knows whom to believe.
+    const { configuration } = this.#options.status().raft;
+    if (expulsion === "removed" && !isMember(configuration, raftId)) return;
+
     log.write("error", "expelled from the Raft cluster", { why: EXPULSION_MESSAGES[expulsion] });
     // The manager keeps its log and id, so a newer version can resume with them.
     if (expulsion === "too-old") return fatal(`Cannot take part: ${EXPULSION_MESSAGES[expulsion]}`);
@@ -123,7 +128,7 @@ export class RaftMembership {
         return isMember(configuration, raftId) && known === address;
       },
       leads: () => status().raft.role === "leader",
-      refused: (reason) => this.expelled(parseExpulsionReason(reason) ?? "removed"),
+      refused: (reason) => this.expelled(decodeRefusalCode(reason) ?? "expelled"),
     });
   }
 }

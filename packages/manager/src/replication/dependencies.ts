@@ -3,7 +3,7 @@ import type { LogIndex, RaftId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
-import type { LinkAcceptor, LinkPath, Network } from "@skein/common/io/network";
+import type { LinkAcceptor, LinkPath, Network, RefusalCause } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-job";
@@ -16,7 +16,6 @@ import type { RaftStatus } from "../raft/status.ts";
 import type { StoreRecorder } from "../recording/store-recorder.ts";
 import type { SecretDecryptor } from "../store/open-secret.ts";
 import type { RaftStorage } from "../wal/raft-storage.ts";
-import type { ExpulsionReason } from "./member-messages.ts";
 
 export type OffsiteJob = VolumeJobOf<"backup" | "restore">;
 
@@ -35,8 +34,8 @@ export interface ManagerDeps {
   readonly announceTo?: () => readonly string[];
   /** Adds this manager's signature to the route and member tables that are sent to workers. */
   readonly signTables?: (message: MessageToWorker) => MessageToWorker;
-  /** Called when this Raft id is rejected permanently. The process exits or takes a new id. */
-  expelled?(expulsion: ExpulsionReason): void;
+  /** Called when this node or its Raft id is rejected permanently. The process must exit. */
+  expelled?(expulsion: RefusalCause): void;
   readonly clock: Clock;
   readonly random: Random;
   readonly network: Network;

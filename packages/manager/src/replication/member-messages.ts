@@ -2,6 +2,8 @@
 import type { RaftId } from "@skein/common/ids";
 import { count, type Decoded, id, shortText } from "@skein/common/schema";
 import * as v from "valibot";
+import type { RefusalCause } from "@skein/common/io/network";
+import { REFUSAL_CODES } from "@skein/common/trust/refusal-cause";
 
 export const managerAnnouncementSchema = v.object({
   kind: v.literal("announce"),
@@ -27,16 +29,11 @@ export type ManagerAnnouncementResponse = Decoded<typeof managerAnnouncementResp
  * Reasons for rejecting a member permanently. They are sent when its connection is rejected, so
  * that the member does not keep waiting for a response.
  */
-export const EXPULSION_MESSAGES = {
-  removed: "[removed] this Raft member was removed from the cluster",
-  "disk-lost": "[disk-lost] this Raft member lost its log: it must join again under another id",
+export const EXPULSION_MESSAGES: Readonly<Record<RefusalCause, string>> = {
+  removed: "this node was removed from the cluster",
+  expelled: `${REFUSAL_CODES.expelled} this Raft member was removed from the cluster`,
+  "disk-lost": `${REFUSAL_CODES["disk-lost"]} this Raft member lost its log: it must join again under another id`,
   "too-old":
-    "[too-old] the cluster uses commands that this manager does not support: " +
+    `${REFUSAL_CODES["too-old"]} the cluster uses commands that this manager does not support: ` +
     "install the version of Skein that the other managers run",
-} as const;
-export type ExpulsionReason = keyof typeof EXPULSION_MESSAGES;
-
-export function parseExpulsionReason(reason: string): ExpulsionReason | undefined {
-  const all = Object.keys(EXPULSION_MESSAGES) as ExpulsionReason[];
-  return all.find((expulsion) => reason.includes(`[${expulsion}]`));
-}
+};

@@ -8,7 +8,13 @@ import { compareIds, type NodeId, nodeId, type RaftId, raftId } from "@skein/com
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
-import type { Link, LinkAcceptor, LinkCloseInfo, Network } from "@skein/common/io/network";
+import type {
+  Link,
+  LinkAcceptor,
+  LinkCloseInfo,
+  Network,
+  RefusalCause,
+} from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
 import { FEATURES } from "@skein/common/model/features";
 import type { Instant } from "@skein/common/time";
@@ -16,8 +22,7 @@ import { decode, encode } from "@skein/common/wire/codec";
 import { type RaftConfiguration, type RaftMessage, raftMessageSchema } from "../raft/protocol.ts";
 import { isExpelled } from "../raft/quorum.ts";
 import { COMMAND_VERSION, COMMAND_VERSION_FIRST } from "../store/command-version.ts";
-import type { ExpulsionReason } from "./member-messages.ts";
-import { EXPULSION_MESSAGES, parseExpulsionReason } from "./member-messages.ts";
+import { EXPULSION_MESSAGES } from "./member-messages.ts";
 import { type DigestMessage, type RaftPeerNotice, raftPeerNoticeSchema } from "./peer-messages.ts";
 
 /** First delay before a manager redials another manager. It doubles up to the maximum. */
@@ -44,7 +49,7 @@ export interface RaftPeersOptions {
   linked(peer: RaftId): void;
   gone(peer: RaftId): void;
   /** Called when a peer says that this member is expelled from the cluster. */
-  expelled(expulsion: ExpulsionReason): void;
+  expelled(expulsion: RefusalCause): void;
 }
 
 interface Peer {
@@ -115,7 +120,7 @@ export class RaftPeers {
     }
     // A removed member dials again, and the rejection then tells it that it was removed.
     for (const id of (configuration.removed ?? []).filter((id) => isExpelled(configuration, id))) {
-      for (const link of this.#incoming.get(id) ?? []) link.close(EXPULSION_MESSAGES.removed);
+      for (const link of this.#incoming.get(id) ?? []) link.close(EXPULSION_MESSAGES.expelled);
     }
     for (const key of Object.keys(configuration.addresses).sort(compareIds)) {
       const member = configuration.addresses[key];
@@ -229,7 +234,7 @@ export class RaftPeers {
 
   #checkPeer(from: RaftId, node: NodeId, incarnation: string | undefined): string | undefined {
     const configuration = this.#configuration;
-    if (configuration && isExpelled(configuration, from)) return EXPULSION_MESSAGES.removed;
+    if (configuration && isExpelled(configuration, from)) return EXPULSION_MESSAGES.expelled;
     const member = configuration?.addresses[from];
     if (member !== undefined && member.nodeId !== node)
       return `Raft member ${from} is another node`;
@@ -321,8 +326,7 @@ export class RaftPeers {
       return;
     }
     if (end.kind === "refused") this.#options.gone(peer.id);
-    const expulsion = end.kind === "forbidden" ? parseExpulsionReason(end.reason) : undefined;
-    if (expulsion !== undefined) this.#options.expelled(expulsion);
+    if (end.cause !== undefined) this.#options.expelled(end.cause);
     const wait = peer.backoffMs + this.#options.random.below(peer.backoffMs);
     peer.backoffMs = Math.min(peer.backoffMs * 2, REDIAL_MS_MAX);
     peer.timer = this.#options.clock.after(wait, () => {

@@ -145,6 +145,8 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
         return this.verdicts.add(ctx, input, this.session);
       case "reconnect":
         return this.reconnect(ctx);
+      case "removed":
+        return this.removed(ctx);
       case "described":
         return this.described(ctx);
       case "leave":

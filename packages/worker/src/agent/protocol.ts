@@ -66,6 +66,8 @@ export type AgentInput =
   | { readonly kind: "reconnect" }
   /** The node's description has changed. */
   | { readonly kind: "described" }
+  /** The node has learnt of its removal outside the session. */
+  | { readonly kind: "removed" }
   /**
    * A planned shutdown. With `keepTasks`, the agent returns within `backWithinMs` to adopt them.
    * With `machineStops`, the tasks that it stops may start again after the next boot.

@@ -50,6 +50,7 @@ import type { TaskDatabaseEntry } from "./task-record.ts";
 import { type JobHost, JobRunner } from "./volumes/job-runner.ts";
 import { VolumeReporter } from "./volumes/reporter.ts";
 import { VolumeStartGuard } from "./volumes/start-guard.ts";
+import { filterRemovals, type RemovalFilterDeps } from "./removal-filter.ts";
 
 /** The task database's journal is never compacted while it is smaller than this. */
 const JOURNAL_REWRITE_BYTES = 1024 * 1024;
@@ -60,7 +61,11 @@ export interface DataPlaneChannel {
   onFramed?(listener: (report: FramedReport) => void): void;
 }
 
-export interface WorkerDeps extends GossipHostDeps, LeaderLinksDeps, IngressStateDeps {
+export interface WorkerDeps
+  extends GossipHostDeps,
+    LeaderLinksDeps,
+    IngressStateDeps,
+    RemovalFilterDeps {
   /** The node's state directory; the engine keeps its tasks in `tasks/` below it. */
   readonly disk: Disk;
   readonly engine: TaskEngine;
@@ -166,7 +171,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       deliver: (event) => this.#fromEngine(event),
     });
     const submit = (input: AgentInput): void => this.#submit(input);
-    this.#gate = new PeerGate(deps, {
+    const filtered = filterRemovals(deps, config.managers);
+    this.#gate = new PeerGate(filtered, {
       session: () => agent.info(),
       table: () => this.#gossip.newestRoutes(),
       withdraw: (taskId, reason) => this.#driver.submit({ kind: "withdrawn", taskId, reason }),
@@ -181,7 +187,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     });
     this.#volumeJobs = deps.volumeJobs && new JobRunner(deps.volumeJobs, deps);
     const volumes = { reporter: this.volumeReporter, jobs: this.#volumeJobs };
-    this.#links = new LeaderLinks(deps, submit, this.#engine, volumes);
+    this.#links = new LeaderLinks(filtered, submit, this.#engine, volumes);
     this.#gossip = new GossipHost(deps, {
       declaredDead: (nodeId, evidence) =>
         this.#driver.submit({ kind: "verdict", nodeId, evidence }),
@@ -289,6 +295,11 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
   /** Starts a new session, as a new certificate requires. */
   reconnect(): void {
     this.#driver.submit({ kind: "reconnect" });
+  }
+
+  /** Stops all tasks for good, because the node was removed. */
+  removed(): void {
+    if (!this.#hasLeft) this.#driver.submit({ kind: "removed" });
   }
 
   /** Tells the leader what `describe` returns now. */

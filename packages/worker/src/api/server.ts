@@ -42,12 +42,14 @@ export interface WorkerApiDeps {
   readonly expiry?:
     | { problems(): readonly ClusterProblem[]; rejoin(body: Buffer): Promise<Reply> }
     | undefined;
+  /** Explains why the manager of this removed node stays stopped. */
+  readonly removal?: string | undefined;
   /** Receives an error that a request handler threw, to log and count it. */
   readonly bug: (error: unknown) => void;
 }
 
 export function createWorkerApi(deps: WorkerApiDeps): RequestListener {
-  const notManager = () => errorReply(503, "not-manager", NOT_A_MANAGER_MESSAGE);
+  const notManager = () => errorReply(503, "not-manager", deps.removal ?? NOT_A_MANAGER_MESSAGE);
   return createRouter({
     handlers: {
       ...deps.containers.handlers,
@@ -62,6 +64,11 @@ export function createWorkerApi(deps: WorkerApiDeps): RequestListener {
         deps.expiry?.rejoin(await requireBody(request, SWARM_BODY_BYTES_MAX)) ??
         ALREADY_IN_SWARM_REPLY,
       "swarm-leave": (request) => leaveSwarm(deps, request),
+      ...(deps.removal !== undefined && {
+        "skein-status": notManager,
+        "swarm-init": notManager,
+        "swarm-join": notManager,
+      }),
     },
     scopes: {
       images: (request) => deps.images.serve(request),
@@ -73,17 +80,23 @@ export function createWorkerApi(deps: WorkerApiDeps): RequestListener {
   }).handler;
 }
 
-async function leaveSwarm({ leave }: WorkerApiDeps, { response }: RouteRequest): Promise<Reply> {
+async function leaveSwarm(
+  { leave, removal }: WorkerApiDeps,
+  { query, response }: RouteRequest,
+): Promise<Reply> {
   if (leave === undefined) {
     const message = "Cannot leave the swarm: this node belongs to a local cluster\nRun: skein down";
     return errorReply(501, "unsupported", message);
   }
+  // Leaving deletes the manager's log, which may have changes that the cluster lacks.
+  const isForced = ["1", "true"].includes(query.get("force") ?? "");
+  if (removal !== undefined && !isForced) return errorReply(503, "not-manager", removal);
   await leave();
   response.setHeader("Connection", "close");
   return empty();
 }
 
-async function serveInfo({ config, info, images, expiry }: WorkerApiDeps): Promise<Reply> {
+async function serveInfo({ config, info, images, expiry, removal }: WorkerApiDeps): Promise<Reply> {
   const [expired] = expiry?.problems() ?? [];
   const { connected, managers, running, ended } = info();
   const swarm = {
@@ -91,7 +104,7 @@ async function serveInfo({ config, info, images, expiry }: WorkerApiDeps): Promi
     NodeAddr: config.address,
     LocalNodeState: "active",
     ControlAvailable: false,
-    Error: connected ? "" : (expired?.problem ?? "no manager can be reached"),
+    Error: connected ? "" : (removal ?? expired?.problem ?? "no manager can be reached"),
     // Docker also gives the managers' ids, but a worker knows only their addresses.
     RemoteManagers: listDialled(config, managers).map((Addr) => ({ NodeID: "", Addr })),
   };

@@ -40,6 +40,7 @@ import type { RunningNode } from "./running-node.ts";
 import type { SocketHolder } from "./socket-holder.ts";
 import { buildTaskDefaults, openContent, openTaskRuntime } from "./task-runtime.ts";
 import { listVolumeCapabilities, NodeVolumeJobs } from "./volume-jobs.ts";
+import { endRemovedManager } from "./removed-manager.ts";
 
 /** What a node needs from the process that runs it. */
 export interface WorkerProcess {
@@ -238,6 +239,7 @@ function createWorker(
     membersListed: (members, isCached) => access.setMembers(members, isCached),
     managersListed: (addresses) => machine.setManagers(addresses),
     trusted: (notice) => events.emit("trusted", notice),
+    removed: () => endRemovedManager(context),
     published: announcePorts(planes.dataPlane),
     fatal,
   });

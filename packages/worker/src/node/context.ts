@@ -38,6 +38,8 @@ export interface NodeStatus {
   /** The agent's session with the leader. There is none until the node is assembled. */
   session: () => Pick<WorkerInfo, "connected" | "managers">;
   isEnding: boolean;
+  /** True once a manager node knows of its removal, even if it could not store that. */
+  isRemoved?: boolean;
 }
 
 export interface NodeContext {

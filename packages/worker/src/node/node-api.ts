@@ -33,9 +33,9 @@ export class WorkerApiListener {
     this.#identity = options.identity;
   }
 
-  async serve(): Promise<void> {
+  async serve(removal?: string): Promise<void> {
     const { config, clock, log, metrics, containers, audit } = this.#options;
-    const deps = { ...this.#options, expiry: this.#expiry };
+    const deps = { ...this.#options, expiry: this.#expiry, removal };
     const server = await serveUnixSocket({
       path: config.apiSocket,
       group: getApiGroupId(),
@@ -47,6 +47,8 @@ export class WorkerApiListener {
     });
     if (!server.ok) throw new WorkerStartError(`Cannot start worker: ${server.error.reason}`);
     this.#server = server.value;
+    // With the port closed, a context goes on to its next manager.
+    if (removal !== undefined) return;
     this.#listener = await serveApiOverTls(config, {
       log,
       metrics,

@@ -24,6 +24,8 @@ import { removeStandaloneFiles } from "./standalone-engine.ts";
 import { type Content, rememberDisks, type TaskRuntime } from "./task-runtime.ts";
 import type { NodeVolumeJobs } from "./volume-jobs.ts";
 import type { PendingSwarmRequest } from "./wait-for-cluster.ts";
+import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
+import { watchRemoval } from "./removed-manager.ts";
 
 /**
  * How long the leader is asked to wait for an agent that restarts with its tasks running. No leader
@@ -69,23 +71,24 @@ export async function startNode(
   pending: PendingSwarmRequest | undefined,
 ): Promise<void> {
   const { context, runtime, content, peers, worker, machine, manager, api, closers } = node;
-  const { stateDir, config, log } = context;
+  const { stateDir, config, log, status } = context;
   closers.push(watchChecks(context, runtime.base.namespaces), startVolumeJobs(node));
-  const managing = manager.start(config);
+  const managing = isMarkedRemoved(stateDir) ? undefined : manager.start(config);
   await startServing(node);
   const failed = await managing;
-  if (failed !== undefined) throw new WorkerStartError(failed);
+  if (failed !== undefined && !status.isRemoved) throw new WorkerStartError(failed);
   const expiry = watchExpiry(context, peers.renewer, worker, machine);
   api.setExpiry(expiry);
   closers.push(expiry.close);
   if (config.role === "worker") await api.serve();
+  closers.push(await watchRemoval(node));
   if (!config.local) await machine.recordInterface(pending?.isNew === true);
   void node.exits.started().then(() => worker.openSession());
   void rememberDisks(runtime.base.volumes, [...worker.tasks(), ...node.standalone.tasks()]);
   closers.push(startLogMaintenance(context, peers.reach.network, worker));
   closers.push(startBundleSweeper(content.bundles, content.images, worker));
   if (pending !== undefined) {
-    await waitUntilConnected(worker, stateDir);
+    if (!status.isRemoved) await waitUntilConnected(worker, stateDir);
     if (pending.isNew) await copyLocalImagesToCluster(stateDir, config, log);
     pending.respond(undefined);
   }

@@ -12,6 +12,7 @@ import { formatDemotion } from "../../relay/demoted-nodes.ts";
 import { type NodeIdentity, type PeerCertificate, readPeerCertificate } from "../tls/identity.ts";
 import { decidePeerAccess, formatUnknownManager, type PeerCheck } from "./peer-check.ts";
 import { WEBSOCKET_OPTIONS } from "./ws-link.ts";
+import { readRefusalCause } from "../../trust/refusal-cause.ts";
 
 export const LINK_PROTOCOL_HEADER = "x-skein-protocol";
 /** Holds the cause of a rejection. The dialler acts on the value "removed". */
@@ -44,6 +45,7 @@ export interface LinkDialOptions {
   readonly delay: (start: () => void) => void;
   readonly clock: Clock;
   readonly isDemoted: (node: NodeId) => boolean;
+  readonly isRemoved: (node: NodeId) => boolean;
   readonly check: PeerCheck | undefined;
   /** Called after the handshake, even if the peer then refuses the link. */
   readonly verified: (certificate: PeerCertificate) => void;
@@ -183,7 +185,10 @@ export class LinkDial {
 
   #rejected(request: ClientRequest, response: IncomingMessage): void {
     let body = "";
-    const isRemoval = this.#isRemoval(response);
+    const { identity, isDemoted, isRemoved } = this.#options;
+    const isFormer = (node: NodeId): boolean => isDemoted(node) || isRemoved(node);
+    const by = this.#socket && this.#identifyPeer(this.#socket)?.peer;
+    const isRemoval = response.headers[LINK_REJECTION_HEADER] === "removed";
     response.setEncoding("utf8");
     response.on("data", (text: string) => {
       if (body.length < LINK_REJECTION_BYTES_MAX)
@@ -192,20 +197,11 @@ export class LinkDial {
     const finish = () => {
       request.destroy();
       const reason = body || `status ${response.statusCode}`;
-      this.#fail(classifyStatus(response.statusCode), reason, isRemoval);
+      const cause = readRefusalCause({ by, isRemoval, reason }, identity.clusterId, isFormer);
+      this.#fail(classifyStatus(response.statusCode), reason, cause);
     };
     response.on("end", finish);
     response.on("error", finish);
-  }
-
-  /** Any peer can send "removed", so it is trusted only from a manager of our cluster. */
-  #isRemoval(response: IncomingMessage): boolean {
-    if (response.headers[LINK_REJECTION_HEADER] !== "removed" || this.#socket === undefined)
-      return false;
-    const { identity, isDemoted } = this.#options;
-    const peer = this.#identifyPeer(this.#socket)?.peer;
-    if (peer?.role !== "manager" || isDemoted(peer.nodeId)) return false;
-    return peer.clusterId === identity.clusterId;
   }
 
   #onError(error: Error): void {
@@ -213,11 +209,11 @@ export class LinkDial {
     this.#fail(classifyError(code), `${this.#options.target.address}: ${errorMessage(error)}`);
   }
 
-  #fail(kind: LinkCloseInfo["kind"], reason: string, isRemoval = false): void {
+  #fail(kind: LinkCloseInfo["kind"], reason: string, cause?: LinkCloseInfo["cause"]): void {
     if (!this.#finish()) return;
     this.#ws?.terminate();
     this.#socket?.destroy();
-    const end: LinkCloseInfo = isRemoval ? { kind, reason, cause: "removed" } : { kind, reason };
+    const end: LinkCloseInfo = { kind, reason, ...(cause && { cause }) };
     setImmediate(() => this.#options.failed(end));
   }
 

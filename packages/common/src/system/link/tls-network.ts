@@ -255,6 +255,7 @@ class WsNetwork implements TlsNetwork {
       delay: (start) => this.#handshakes.run(start),
       clock: this.#options.clock,
       isDemoted: (node) => this.demoted.has(node),
+      isRemoved: (node) => this.#removed.has(node),
       check: this.#options.check,
       verified: (certificate) => this.#expiry.observe(certificate),
       opened: (socket, ws, certificate) => {
