@@ -2,6 +2,9 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { listAt, numberAt, textAt } from "@skein/cli/api/json-path";
+import { getNodeDirectory } from "@skein/cli/local/paths";
+import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
+import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { expect } from "chai";
 import type { LocalClusterNode } from "../support/local-cluster.ts";
 import { timeUntil } from "../support/wait.ts";
@@ -114,5 +117,17 @@ describe("managers change", function managersChange() {
     await cluster().skein("kill", third.name);
     await timeUntil(15_000, "removed", async () => !(await remove()).includes("Cannot"));
     await timeUntil(15_000, "2 voters", async () => (await voters(first)) === 2);
+  });
+
+  it("the removed manager stops when skein up starts it, and is not started again", async () => {
+    const [first, , third] = managers();
+    if (first === undefined || third === undefined) throw new Error("too few managers");
+    const directory = getNodeDirectory(cluster().stateDir, third.name);
+    const isStopped = (): boolean => findLockHolder(join(directory, "manager")) === undefined;
+    await cluster().skein("up", "--detach");
+    await timeUntil(15_000, "it stops", () => isMarkedRemoved(directory) && isStopped());
+    await cluster().skein("up", "--detach");
+    expect(isStopped()).to.equal(true);
+    expect((await cluster().writeConfig("without-it", first)).status).to.equal(201);
   });
 });

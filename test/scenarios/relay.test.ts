@@ -204,6 +204,7 @@ for (const [managers, size] of [
       expect(tookMs).to.be.lessThan(100);
       expect([received.link?.relay, received.link?.peer.nodeId]).to.deep.equal(["m1", "t2"]);
       expect(other.peers).to.deep.equal([{ nodeId: "t1", role: "worker", clusterId: CLUSTER }]);
+      world.until("its other end", () => other.served[0]?.link !== undefined, 10);
       expect(other.served[0]?.link?.relay).to.equal("m1");
       talk(world, received, other);
     });

@@ -1,9 +1,9 @@
 /** Messages on `/members`: a manager process announces itself, and the leader responds. */
 import type { RaftId } from "@skein/common/ids";
-import { count, type Decoded, id, shortText } from "@skein/common/schema";
-import * as v from "valibot";
 import type { RefusalCause } from "@skein/common/io/network";
+import { count, type Decoded, id, shortText } from "@skein/common/schema";
 import { REFUSAL_CODES } from "@skein/common/trust/refusal-cause";
+import * as v from "valibot";
 
 export const managerAnnouncementSchema = v.object({
   kind: v.literal("announce"),
@@ -32,7 +32,9 @@ export type ManagerAnnouncementResponse = Decoded<typeof managerAnnouncementResp
 export const EXPULSION_MESSAGES: Readonly<Record<RefusalCause, string>> = {
   removed: "this node was removed from the cluster",
   expelled: `${REFUSAL_CODES.expelled} this Raft member was removed from the cluster`,
-  "disk-lost": `${REFUSAL_CODES["disk-lost"]} this Raft member lost its log: it must join again under another id`,
+  "disk-lost":
+    `${REFUSAL_CODES["disk-lost"]} this Raft member lost its log: ` +
+    "it must join again under another id",
   "too-old":
     `${REFUSAL_CODES["too-old"]} the cluster uses commands that this manager does not support: ` +
     "install the version of Skein that the other managers run",

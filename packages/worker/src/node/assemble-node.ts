@@ -36,11 +36,11 @@ import { announcePorts } from "./launcher-channel.ts";
 import { connectPeers, openPlanes } from "./networking.ts";
 import { WorkerApiListener } from "./node-api.ts";
 import { createOverlayAttachments, createStandaloneRuntime } from "./open-standalone.ts";
+import { endRemovedManager } from "./removed-manager.ts";
 import type { RunningNode } from "./running-node.ts";
 import type { SocketHolder } from "./socket-holder.ts";
 import { buildTaskDefaults, openContent, openTaskRuntime } from "./task-runtime.ts";
 import { listVolumeCapabilities, NodeVolumeJobs } from "./volume-jobs.ts";
-import { endRemovedManager } from "./removed-manager.ts";
 
 /** What a node needs from the process that runs it. */
 export interface WorkerProcess {

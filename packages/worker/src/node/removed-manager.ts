@@ -28,7 +28,8 @@ export function endRemovedManager({ stateDir, own, log, status }: NodeContext): 
   if (status.isRemoved || !own.isManager()) return;
   status.isRemoved = true;
   markRemoved(stateDir, log);
-  killProcess(findLockHolder(join(stateDir, "manager")), "SIGKILL");
+  const pid = findLockHolder(join(stateDir, "manager"));
+  if (pid !== undefined) killProcess(pid, "SIGKILL");
 }
 
 /** Polls for the mark, because the manager that writes it may have no channel to this process. */
@@ -48,7 +49,8 @@ export async function watchRemoval({
     endRemovedManager(context);
     worker.removed();
     await manager.stop();
-    if (status.isEnding) return;
+    // The clients of a local cluster go on to the next manager only if this socket is closed.
+    if (status.isEnding || config.local) return;
 
     await api.close();
     await api.serve(reason);

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LinkAcceptor } from "@skein/common/io/network";
 import { SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
+import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import type { ProcessRecording } from "@skein/common/system/telemetry/node-recording";
 import type { Worker } from "../agent/worker.ts";
@@ -20,12 +21,11 @@ import { startLogMaintenance } from "./log-jobs.ts";
 import { waitUntilConnected } from "./membership.ts";
 import type { Peers, Planes } from "./networking.ts";
 import type { WorkerApiListener } from "./node-api.ts";
+import { watchRemoval } from "./removed-manager.ts";
 import { removeStandaloneFiles } from "./standalone-engine.ts";
 import { type Content, rememberDisks, type TaskRuntime } from "./task-runtime.ts";
 import type { NodeVolumeJobs } from "./volume-jobs.ts";
 import type { PendingSwarmRequest } from "./wait-for-cluster.ts";
-import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
-import { watchRemoval } from "./removed-manager.ts";
 
 /**
  * How long the leader is asked to wait for an agent that restarts with its tasks running. No leader

@@ -1,4 +1,4 @@
-/** The mark of a manager whose node was removed. Leaving the cluster deletes it with the identity. */
+/** The mark of a removed manager. Leaving the cluster deletes it with the identity. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "../../error-message.ts";
@@ -25,5 +25,6 @@ export function explainRemoval({ local }: { readonly local: boolean }): string {
   const remedy = local
     ? "To replace it, run: skein node promote NODE"
     : "To join again as a new node with its volumes, first run here: skein swarm leave --force";
-  return `this node was removed from the cluster, so its manager stays stopped\nIts data is kept. ${remedy}`;
+  const cause = "this node was removed from the cluster, so its manager stays stopped";
+  return `${cause}\nIts data is kept. ${remedy}`;
 }

@@ -9,10 +9,10 @@ import type { DialTarget, LinkCloseInfo, LinkPath, PeerIdentity } from "../../io
 import { chooseTlsTimeoutMs } from "../../io/tls-timeout.ts";
 import { DIAL_TIMEOUT_MS, HANDSHAKE_STEP_MS, LINK_REJECTION_BYTES_MAX } from "../../limits.ts";
 import { formatDemotion } from "../../relay/demoted-nodes.ts";
+import { readRefusalCause } from "../../trust/refusal-cause.ts";
 import { type NodeIdentity, type PeerCertificate, readPeerCertificate } from "../tls/identity.ts";
 import { decidePeerAccess, formatUnknownManager, type PeerCheck } from "./peer-check.ts";
 import { WEBSOCKET_OPTIONS } from "./ws-link.ts";
-import { readRefusalCause } from "../../trust/refusal-cause.ts";
 
 export const LINK_PROTOCOL_HEADER = "x-skein-protocol";
 /** Holds the cause of a rejection. The dialler acts on the value "removed". */

@@ -95,9 +95,10 @@ describe("the listener refuses", () => {
       void logged.push(`${level}: ${message}: ${fields?.["cause"]}`),
   };
   const rejections = (cause: string) => counted("skein_link_refusals_total", `cause="${cause}"`);
-  const dial = async (identity: NodeIdentity): Promise<Recorder> => {
+  const dial = async (identity: NodeIdentity, removed: string[] = []): Promise<Recorder> => {
     const network = createTlsNetwork({ identity, clock, log: silentLog, metrics });
     networks.push(network);
+    network.setDenyList({ removed: new Set(removed), demoted: new Set() });
     const client = new Recorder();
     network.dial({ address: `127.0.0.1:${port}`, path: "/raft" }, client);
     await until("an answer", () => client.link !== undefined || client.ends.length > 0);
@@ -217,6 +218,12 @@ describe("the listener refuses", () => {
     server.setIdentity(await issue("server", { role: "worker" }));
     const byWorker = await dial(await issue("gone"));
     expect(byWorker.ends).to.deep.equal([{ kind: "forbidden", reason }]);
+  });
+
+  it("a removed node, which ignores a manager that it knows to be removed", async () => {
+    server.setDenyList({ removed: new Set(["gone"]), demoted: new Set() });
+    const { ends } = await dial(await issue("gone"), ["server"]);
+    expect(ends.map(({ kind, cause }) => [kind, cause])).to.deep.equal([["forbidden", undefined]]);
   });
 
   it("a client without TLS, or with an old TLS version", async () => {
