@@ -1,5 +1,11 @@
 /** All planted bugs, grouped by the component that they are planted in. */
-import { AGENT_BUGS, DISPATCHER_BUGS, PROPOSAL_BUGS, TIMEOUT_BUGS } from "./cluster-bugs.ts";
+import {
+  AGENT_BUGS,
+  DISPATCHER_BUGS,
+  PROPOSAL_BUGS,
+  REMOVAL_BUGS,
+  TIMEOUT_BUGS,
+} from "./cluster-bugs.ts";
 import { MEMBERSHIP_BUGS } from "./membership-bugs.ts";
 import { ORCHESTRATOR_BUGS } from "./orchestrator-bugs.ts";
 import type { PlantedBug } from "./planted-bug.ts";
@@ -14,6 +20,7 @@ export const PLANTED_BUGS: readonly {
 }[] = [
   { area: "raft", bugs: RAFT_BUGS },
   { area: "membership", bugs: MEMBERSHIP_BUGS },
+  { area: "removal", bugs: REMOVAL_BUGS },
   { area: "write-ahead log", bugs: WAL_BUGS },
   { area: "store", bugs: STORE_BUGS },
   { area: "proposals", bugs: PROPOSAL_BUGS },

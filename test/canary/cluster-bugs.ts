@@ -214,3 +214,36 @@ export const TIMEOUT_BUGS: readonly PlantedBug[] = [
     hunt: SIMULATOR,
   },
 ];
+
+export const REMOVAL_BUGS: readonly PlantedBug[] = [
+  {
+    name: "a manager looks for its removal in the text of a refusal",
+    edits: [
+      {
+        file: `${REPLICATION}/peers.ts`,
+        from: "if (end.cause !== undefined)",
+        to: `if (end.cause !== undefined && end.reason.startsWith("["))`,
+      },
+    ],
+    why: "removed managers that return elect a second leader",
+    hunt: SIMULATOR,
+  },
+  {
+    name: "a node believes a manager that its cluster removed",
+    edits: [
+      {
+        file: "packages/common/src/trust/refusal-cause.ts",
+        from: "  if (isFormerManager(by.nodeId)) return undefined;\n",
+        to: "",
+      },
+    ],
+    why: "the old managers stop the survivor of a lost quorum",
+    hunt: SIMULATOR,
+  },
+  {
+    name: "a worker believes a manager that its leader no longer lists",
+    edits: [{ file: `${AGENT}/removal-filter.ts`, from: "    listed = addresses;\n", to: "" }],
+    why: "the old managers stop the survivor before it has removed them",
+    hunt: SIMULATOR,
+  },
+];

@@ -8,6 +8,7 @@
  * - No deadline may be missed, or restarted by a new leader.
  * - Marking a node down must stop no task before its replacement serves (no-harm-checks.ts).
  * - With syncs of 2 s, there must be a leader and all sessions within a minute (slow-disks.ts).
+ * - After `force-new-cluster`, only the old managers may stop (quorum-recovery.ts).
  * - In the end the tasks must match the specs, or the reason must be shown.
  */
 import { expect } from "chai";

@@ -3,6 +3,7 @@ import { must } from "@skein/common/assert";
 import type { Dial, DialTarget, Link, LinkCloseInfo, LinkReceiver } from "@skein/common/io/network";
 import { chooseTlsTimeoutMs } from "@skein/common/io/tls-timeout";
 import { DIAL_TIMEOUT_MS } from "@skein/common/limits";
+import { readRefusalCause } from "@skein/common/trust/refusal-cause";
 import type { SimProcessClock } from "./sim-clock.ts";
 import { SimLink } from "./sim-link.ts";
 import type { Endpoint, Service } from "./sim-network.ts";
@@ -117,12 +118,19 @@ export class SimDial implements Dial {
       const reason = `This node belongs to cluster ${own.clusterId}, not ${dialler.clusterId}.`;
       return { kind: "forbidden", reason };
     }
+    const isRemoval = service.owner.removed.has(dialler.nodeId);
+    const refuse = (reason: string): LinkCloseInfo => {
+      const isFormer = (node: string): boolean => this.#endpoint.removed.has(node);
+      const cause = readRefusalCause({ by: own, isRemoval, reason }, dialler.clusterId, isFormer);
+      return { kind: "forbidden", reason, ...(cause && { cause }) };
+    };
+    if (isRemoval) return refuse(`Node ${dialler.nodeId} was removed from the cluster.`);
     const accept = service.accept[path];
     if (accept === undefined) {
       return { kind: "protocol", reason: `Nothing is served at ${path} here.` };
     }
     const receiver = accept(dialler, new URLSearchParams(query ?? ""));
-    return typeof receiver === "string" ? { kind: "forbidden", reason: receiver } : () => receiver;
+    return typeof receiver === "string" ? refuse(receiver) : () => receiver;
   }
 
   #open(service: Service, serverReceiver: LinkReceiver): void {
@@ -189,6 +197,8 @@ export class SimDial implements Dial {
       this.#misfit(`${address}: the node at this address is ${nodeId}, not ${expect}`);
     } else if (expectRole !== undefined && expectRole !== role) {
       this.#misfit(`${address}: node ${nodeId} is a ${role}, not a ${expectRole}`);
+    } else if (this.#endpoint.removed.has(nodeId)) {
+      this.#misfit(`Node ${nodeId} was removed from the cluster.`);
     } else {
       this.#finish();
       this.#receiver.opened(link);

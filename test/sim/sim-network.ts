@@ -48,6 +48,8 @@ export interface SimEndpoint extends Network {
     accept: Partial<Record<LinkPath, LinkAcceptor>>,
     ready: (error: string | undefined) => void,
   ): Listener & { port(): number };
+  /** Refuses these nodes as removed, and closes their links. */
+  setRemoved(nodes: Iterable<string>): void;
   /** kill -9: the process stops for good, its ports refuse dials, and its links close. */
   kill(): void;
 }
@@ -225,6 +227,7 @@ export class Endpoint implements SimEndpoint {
   readonly links = new Set<SimLink>();
   /** Dials that have reached this process but are not yet accepted or refused. */
   readonly knocking = new Set<SimDial>();
+  removed: ReadonlySet<string> = new Set();
   readonly #addresses = new Set<string>();
 
   constructor(network: SimNetwork, process: SimProcess) {
@@ -257,6 +260,13 @@ export class Endpoint implements SimEndpoint {
 
   dial(target: DialTarget, receiver: LinkReceiver): Dial {
     return new SimDial(this, target, receiver);
+  }
+
+  setRemoved(nodes: Iterable<string>): void {
+    this.removed = new Set(nodes);
+    for (const link of this.links) {
+      if (link.isOpen() && this.removed.has(link.peer.nodeId)) link.close("on the deny list");
+    }
   }
 
   kill(): void {

@@ -12,6 +12,7 @@ import { OPERATIONS_MIN, SeedError, type SeedReport, VIRTUAL_MS_MIN } from "../r
 import { managersAgree, routesAgree, SafetyChecks, served } from "./checks.ts";
 import { injectFaults } from "./faults.ts";
 import { Operator, serviceSpec } from "./operator.ts";
+import { tryQuorumRecovery } from "./quorum-recovery.ts";
 import { trySlowDisks } from "./slow-disks.ts";
 import { tryLosses } from "./trials.ts";
 import { World } from "./world.ts";
@@ -25,6 +26,7 @@ export function runSeed({ seed, faultMs = FAULT_MS }: SeedOptions): SeedReport {
   const managers = 1 + 2 * (seed % 3);
   const options = { seed, managers, workers: 2 + (seed % 4) };
   trySlowDisks(options);
+  tryQuorumRecovery(seed);
   const world = new World(options);
   try {
     return run(seed, world, faultMs);

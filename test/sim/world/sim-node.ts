@@ -5,6 +5,7 @@ import { assert } from "@skein/common/assert";
 import { type ClusterId, type NodeId, type RaftId, raftId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
+import type { RefusalCause } from "@skein/common/io/network";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { LEASES_CAPABILITY } from "@skein/common/model/singleton";
 import { Manager } from "@skein/manager/manager";
@@ -14,6 +15,7 @@ import { Worker, type WorkerDeps } from "@skein/worker/agent/worker";
 import type { SimClock, SimProcessClock, SimProcessOptions } from "../sim-clock.ts";
 import type { SimEndpoint, SimNetwork } from "../sim-network.ts";
 import type { SimRandom } from "../sim-random.ts";
+import { followDenyList, openForcedStorage } from "./manager-shell.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { SimDataPlane } from "./sim-data-plane.ts";
 import { SimEngine, SimMachine } from "./sim-engine.ts";
@@ -66,6 +68,12 @@ export class SimNode {
   #isSwitchedOff = false;
   /** How often the manager's disk was wiped. Each wipe gives the manager a new Raft id. */
   #wipes = 0;
+  /** The worker's saved deny list. */
+  #denied: readonly string[] = [];
+  /** The mark of a removed node. No manager starts while it is set. */
+  isRemoved = false;
+  /** Whether a trial has dropped this manager from the configuration. */
+  mayBeExpelled = false;
 
   constructor(options: SimNodeOptions) {
     this.config = options.config;
@@ -155,9 +163,10 @@ export class SimNode {
     this.#managerDisk = new NodeDisk(this.#options.random.fork(`manager-disk-${this.#wipes}`));
   }
 
-  startManager(): void {
+  /** With `isForced`, as after `force-new-cluster`. */
+  startManager(isForced = false): void {
     const id = this.raftId;
-    if (this.#managerProcess !== undefined || id === undefined) return;
+    if (this.#managerProcess !== undefined || id === undefined || this.isRemoved) return;
     const process = this.#newProcess();
     this.#managerProcess = process;
     this.#managerDisk.attach(process.clock);
@@ -165,7 +174,7 @@ export class SimNode {
     const bootstrap = this.#wipes === 0 ? (this.config.bootstrap ?? []) : [];
     const random = this.#options.random.fork(`manager-${this.#lives}`);
     const log = this.#log("manager");
-    openRaftStorage(
+    (isForced ? openForcedStorage : openRaftStorage)(
       {
         disk: this.#managerDisk.disk,
         directory: "raft",
@@ -187,7 +196,7 @@ export class SimNode {
           raftId: id,
           incarnation: `${this.name}-${this.#wipes}`,
           announceTo: () => this.config.managers,
-          expelled: (why) => assert(false, () => `${this.name}: ${id} has no place: ${why}`),
+          expelled: (why) => this.#expelled(process, why),
           clock: process.clock,
           random,
           network: process.endpoint,
@@ -207,6 +216,7 @@ export class SimNode {
             this.#options.note(`${this.name} ${raft.role} term ${raft.term} of ${raft.leader}`),
           ...this.#options.extras?.manager(this.name, process.clock),
         });
+        followDenyList(this.#manager, process.endpoint);
         this.#options.managerMade(this.name, this.#manager);
         this.#manager.start((error) => assert(error === undefined, () => `${this.name}: ${error}`));
       },
@@ -220,6 +230,7 @@ export class SimNode {
     this.#workerDisk.attach(process.clock);
     const random = this.#options.random.fork(`worker-${this.#lives}`);
     this.#dataPlane = new SimDataPlane(process.clock);
+    process.endpoint.setRemoved(this.#denied);
     this.#worker = new Worker({
       config: this.config,
       clock: process.clock,
@@ -236,6 +247,11 @@ export class SimNode {
       metrics: noMetrics,
       fatal: (reason) => assert(false, () => `${this.name}: ${reason}`),
       published: () => undefined,
+      trusted: ({ removed }) => {
+        this.#denied = removed;
+        process.endpoint.setRemoved(removed);
+      },
+      removed: () => this.#expelled(process, "removed"),
       ...this.#options.extras?.worker(this.name, process.clock),
     });
     this.#hasWorkerStarted = false;
@@ -365,6 +381,18 @@ export class SimNode {
     assert(/simulated io/.test(reason), () => `${this.name}: ${reason}`);
     this.#options.clock.after(0, () => {
       if (this.#managerProcess === process) this.killManager(false);
+    });
+  }
+
+  /** As in the real processes, a removed node stays stopped, and an expelled member rejoins. */
+  #expelled(process: Process, cause: RefusalCause): void {
+    const isExpected = this.mayBeExpelled && (cause === "removed" || cause === "expelled");
+    assert(isExpected, () => `${this.name}: ${this.raftId} has no place: ${cause}`);
+    this.isRemoved ||= cause === "removed";
+    process.clock.after(0, () => {
+      if (this.isRemoved) return this.killManager(false);
+      this.wipeManager();
+      this.startManager();
     });
   }
 

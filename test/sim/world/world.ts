@@ -8,6 +8,7 @@ import { clusterId, nodeId, raftId, requestId } from "@skein/common/ids";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Result } from "@skein/common/result";
 import type { Manager } from "@skein/manager/manager";
+import { createRaft } from "@skein/manager/raft/raft";
 import type { ReplicationError } from "@skein/manager/replication/errors";
 import type { CommittedWrite } from "@skein/manager/replication/proposals";
 import type { Command } from "@skein/manager/store/command";
@@ -26,6 +27,8 @@ export interface WorldOptions {
   readonly managers: number;
   readonly workers: number;
   readonly extras?: ExtraDeps;
+  /** A forced cluster forks the log, so the checks that assume one history are off. */
+  readonly mayFork?: boolean;
   /** Called for each manager process, before it starts. */
   readonly follow?: (manager: Manager) => void;
 }
@@ -58,8 +61,9 @@ export class World implements ClientWorld {
           network: this.network,
           random: this.random.fork(config.name),
           note: (line) => this.note(line),
-          createRaft: this.raft.create,
+          createRaft: options.mayFork ? createRaft : this.raft.create,
           managerMade: (name, manager) => {
+            if (options.mayFork) return;
             this.watches.follow(name, manager);
             this.noHarm.follow(manager);
             options.follow?.(manager);

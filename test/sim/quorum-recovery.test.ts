@@ -1,0 +1,10 @@
+/** Every recovery of world/quorum-recovery.ts. A seed of the cluster simulator tries only one. */
+import { RECOVERIES, tryQuorumRecovery } from "./world/quorum-recovery.ts";
+
+describe("after force-new-cluster, simulated", () => {
+  for (const [name, recover] of Object.entries(RECOVERIES)) {
+    it(name, () => {
+      for (const seed of [1, 4]) tryQuorumRecovery(seed, recover);
+    });
+  }
+});

@@ -1,0 +1,27 @@
+/** The parts of a manager's process that lie outside `Manager`, and that a recovery needs. */
+import { assert } from "@skein/common/assert";
+import { ok } from "@skein/common/result";
+import type { Manager } from "@skein/manager/manager";
+import { forceNewCluster } from "@skein/manager/raft/force-new-cluster";
+import { openRaftStorage } from "@skein/manager/wal/open-storage";
+import type { SimEndpoint } from "../sim-network.ts";
+
+export const openForcedStorage: typeof openRaftStorage = (options, done) =>
+  openRaftStorage(options, (opened) => {
+    if (!opened.ok) return done(opened);
+    const { hardState, entries, recovered } = forceNewCluster(
+      opened.value.recovered,
+      options.raftId,
+    );
+    opened.value.storage.persist([{ kind: "persist", hardState, entries }], (error) => {
+      assert(error === undefined, () => `cannot force a new cluster: ${error}`);
+      done(ok({ ...opened.value, recovered }));
+    });
+  });
+
+export function followDenyList(manager: Manager, endpoint: SimEndpoint): void {
+  const update = (): void =>
+    endpoint.setRemoved((manager.view.cluster?.removed ?? []).map(({ nodeId }) => nodeId));
+  manager.store.onChange(update);
+  update();
+}
