@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { clusterId, nodeId, raftId } from "@skein/common/ids";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { decodeRefusalCode } from "@skein/common/trust/refusal-cause";
 import { EXPULSION_MESSAGES } from "@skein/manager/replication/member-messages";
 import {
   loadLogIncarnation,
@@ -13,7 +14,6 @@ import {
   replaceRaftMember,
 } from "@skein/manager/replication/shell/member-file";
 import { expect } from "chai";
-import { decodeRefusalCode } from "@skein/common/trust/refusal-cause";
 
 const first = { raftId: raftId("r1"), nodeId: nodeId("m1"), address: "127.0.1.1:2377" };
 const second = { raftId: raftId("r2"), nodeId: nodeId("m2"), address: "127.0.1.2:2377" };

@@ -17,6 +17,11 @@ import { decodeWith } from "@skein/common/schema";
 import { parseApiPortFlag, saveApiPort } from "@skein/common/system/config/api-port";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import {
+  explainRemoval,
+  isMarkedRemoved,
+  markRemoved,
+} from "@skein/common/system/config/removal-mark";
+import {
   readStoreKeys,
   removeStoreKey,
   writeStoreKey,
@@ -75,11 +80,6 @@ import { listUnappliedTrusts } from "./trust/own-authority.ts";
 import { followOwnIdentity } from "./trust/own-identity.ts";
 import type { MemberKnowledge } from "./trust/peer-standing.ts";
 import { TableSigner } from "./trust/table-signer.ts";
-import {
-  explainRemoval,
-  isMarkedRemoved,
-  markRemoved,
-} from "@skein/common/system/config/removal-mark";
 
 /** How long a graceful stop waits for the leader to transfer its leadership. */
 const RESIGN_TIMEOUT_MS = 1000;

@@ -28,6 +28,7 @@ export interface ApiCallError {
   readonly message: string;
   /** Absent in the responses of 0.2.0 and of Docker. */
   readonly code?: string;
+  readonly isTimeout?: boolean;
 }
 
 export interface ApiRequest {
@@ -265,7 +266,7 @@ function upgrade(
   };
   const call = open(endpoint, { method: "POST", path, headers, timeout: REQUEST_TIMEOUT_MS });
   return new Promise((resolve) => {
-    call.on("timeout", () => call.destroy(new Error("request timed out")));
+    call.on("timeout", () => call.destroy(new RequestTimeout("request timed out")));
     call.on("upgrade", (_response, socket, head) => {
       socket.setTimeout(0);
       socket.unshift(head);
@@ -311,7 +312,7 @@ function startAttempt(
   });
   const result = new Promise<Result<IncomingMessage, ConnectionFailure>>((resolve) => {
     call.on("response", (response) => resolve(ok(response)));
-    call.on("timeout", () => call.destroy(new Error("request timed out")));
+    call.on("timeout", () => call.destroy(new RequestTimeout("request timed out")));
     call.on("error", (error) => resolve(fail(toFailure(error))));
   });
   call.on("information", onProcessing);
@@ -328,11 +329,14 @@ function open(endpoint: ApiAddress, options: RequestOptions): ClientRequest {
   return httpsRequest({ ...options, ...endpoint, minVersion: "TLSv1.3", agent: false });
 }
 
+class RequestTimeout extends Error {}
+
 function toFailure(error: Error): ConnectionFailure {
   const code = String(Reflect.get(error, "code"));
   return {
     status: 0,
     message: REASONS[code] ?? error.message,
+    ...(error instanceof RequestTimeout && { isTimeout: true }),
     refused: code === "ECONNREFUSED" || code === "ENOENT",
     broken: code === "ECONNRESET" || code === "EPIPE",
   };

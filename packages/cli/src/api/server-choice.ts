@@ -1,5 +1,5 @@
 /** Chooses one of a context's servers. Only reads are sent until the choice is made. */
-import { fail, ok, type Result } from "@skein/common/result";
+import { type CodedResult, fail, failWithCode, ok, type Result } from "@skein/common/result";
 import { type ApiAddress, ApiClient } from "./client.ts";
 import type { TcpEndpoint } from "./contexts.ts";
 
@@ -20,10 +20,13 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 export async function readNodeState(
   address: ApiAddress,
   timeoutMs: number,
-): Promise<Result<string, string>> {
+): Promise<CodedResult<string, "timeout">> {
   const request = { method: "GET", path: "/_ping", timeoutMs, once: true } as const;
   const response = await new ApiClient([address]).stream(request);
-  if (!response.ok) return fail(response.error.message);
+  if (!response.ok) {
+    const { isTimeout, message } = response.error;
+    return failWithCode(isTimeout ? "timeout" : undefined, message);
+  }
   response.value.on("error", () => undefined).resume();
   return ok(String(response.value.headers["swarm"] ?? MANAGER));
 }

@@ -107,7 +107,7 @@ export class SshTunnel {
     const state = await readNodeState(path, SSH_PROBE_MS);
     if (state.ok) return this.#needsManager && describeNodeState(state.value) !== undefined;
     // A new connection to the same server helps only if this one is silent.
-    return this.#needsManager || state.error.includes("timed out");
+    return this.#needsManager || state.code === "timeout";
   }
 }
 

@@ -16,6 +16,8 @@ describe("the notice of skein down", () => {
       "These machines keep running: pi, nuc\nTo stop one and its tasks, run on it: skein leave",
     );
     expect(formatJoinedNotice([left], 3)).to.equal(undefined);
+    const reworded = { ...left, message: "reworded", cause: "stopped" };
+    expect(formatJoinedNotice([reworded], 3)).to.equal(undefined);
   });
 
   it("says that the cluster goes on only if they have a majority", () => {

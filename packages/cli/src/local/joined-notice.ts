@@ -1,5 +1,6 @@
 /** Tells the user who stops a local cluster which machines it leaves running. */
 import type { StatusNode } from "@skein/common/api/status-response";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { readPortMap } from "./advertise.ts";
 import { readClusterFile } from "./cluster-file.ts";
 import { fetchManagerStatus } from "./manager-status.ts";
@@ -23,7 +24,9 @@ export async function fetchJoinedNotice(stateDir: string) {
 
 export function formatJoinedNotice(joined: readonly StatusNode[], voters: number) {
   // A machine that is only silent may still run its tasks.
-  const running = joined.filter(({ message }) => message !== "worker was stopped");
+  const running = joined.filter(
+    ({ message, cause }) => !hasMessageCode({ message, code: cause }, "stopped"),
+  );
   const majority =
     running.filter(({ role }) => role === "manager").length * 2 > voters
       ? "\nThey have a majority of the managers, so the cluster goes on without this machine."

@@ -2,10 +2,11 @@
  * Decides which of a node's processes the launcher starts. It starts the founding managers. A node
  * that was promoted later has its manager started by its worker (see the worker's follow-role.ts).
  */
+
+import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
 import type { LocalClusterNode } from "./cluster-file.ts";
 import { readNodeConfig } from "./create.ts";
 import type { NodeProcessKind } from "./node-process.ts";
-import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
 import { getNodeDirectory } from "./paths.ts";
 
 /** Must match the worker's rule. Otherwise both would start a manager, or neither would. */

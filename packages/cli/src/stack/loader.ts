@@ -47,7 +47,7 @@ export class ComposeLoader {
       const text = readTextFile(resolve(file));
       if (!text.ok) {
         // The default `.env` is optional. A file that was named must exist.
-        const isAbsent = /\((?:ENOENT|EISDIR)\)$/.test(text.error);
+        const isAbsent = text.code === "ENOENT" || text.code === "EISDIR";
         if (envFiles.length > 0 || !isAbsent) this.errors.push(text.error);
         continue;
       }

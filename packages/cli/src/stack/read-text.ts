@@ -1,13 +1,13 @@
 /** Reads the user's files, up to a size limit. "-" is standard input. */
 import { closeSync, openSync, readSync } from "node:fs";
 import { decodeText } from "@skein/common/decode-text";
-import { fail, ok, type Result } from "@skein/common/result";
+import { type CodedResult, fail, failWithCode, ok } from "@skein/common/result";
 import { COMPOSE_FILE_BYTES_MAX } from "../limits.ts";
 
 /** The chunk size for reading a file of unknown size. */
 const READ_CHUNK_BYTES = 64 * 1024;
 
-export function readTextFile(path: string): Result<string, string> {
+export function readTextFile(path: string): CodedResult<string> {
   const bytes = readBoundedFile(path, COMPOSE_FILE_BYTES_MAX);
   if (!bytes.ok) return bytes;
   const text = decodeText(bytes.value);
@@ -15,7 +15,7 @@ export function readTextFile(path: string): Result<string, string> {
 }
 
 /** Reads at most one chunk past the limit, whatever size the file reports. */
-export function readBoundedFile(path: string, bytesMax: number): Result<Buffer, string> {
+export function readBoundedFile(path: string, bytesMax: number): CodedResult<Buffer> {
   let file = 0;
   try {
     if (path !== "-") file = openSync(path, "r");
@@ -29,7 +29,8 @@ export function readBoundedFile(path: string, bytesMax: number): Result<Buffer, 
     }
     return fail(`${path} is larger than ${bytesMax} bytes`);
   } catch (error) {
-    return fail(`${path} cannot be read (${String(Reflect.get(Object(error), "code"))})`);
+    const code = String(Reflect.get(Object(error), "code"));
+    return failWithCode(code, `${path} cannot be read (${code})`);
   } finally {
     if (file !== 0) closeSync(file);
   }

@@ -112,7 +112,7 @@ function fromFiles(field: ComposeField, variables: ComposeVariables): YamlMap {
     }
     const text = readTextFile(path);
     if (!text.ok) {
-      if (isRequired || !text.error.endsWith("(ENOENT)")) file.reject(text.error);
+      if (isRequired || text.code !== "ENOENT") file.reject(text.error);
       continue;
     }
     const read = isRaw ? ok(parseRawEnvFile(text.value)) : parseEnvFile(text.value, known);

@@ -36,6 +36,8 @@ const nodeSchema = v.object({
   local: v.exactOptional(v.literal(true)),
   state: v.string(),
   message: v.string(),
+  /** The code of `message`, while the node is down. */
+  cause: v.exactOptional(v.string()),
   address: v.string(),
   leader: v.boolean(),
   processes: v.object({ worker: v.string(), manager: v.exactOptional(v.string()) }),

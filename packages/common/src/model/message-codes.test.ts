@@ -53,6 +53,8 @@ const RELEASED: Record<MessageCode, readonly string[]> = {
   "disk-full": ["its disk is full: its manager cannot write the log"],
   silent: ["silent for 3 s"],
   "node-too-old": ["Cannot read the recording of node worker-1: it answered 404"],
+  stopped: ["worker was stopped"],
+  "node-shut-down": ["node shut down"],
   "link-rejected": ["more statuses than can be stored: come back"],
 };
 

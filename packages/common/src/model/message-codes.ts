@@ -7,7 +7,7 @@
  * reworded message must still match its pattern.
  */
 
-/** The texts of 0.2.0. A new code needs no pattern. */
+/** The texts that released nodes send without a code. A new code needs no pattern. */
 const PATTERNS = {
   // API errors.
   "no-leader": /does not have a leader/,
@@ -33,6 +33,7 @@ const PATTERNS = {
   "start-failed": /^starting container failed: /,
   "non-zero-exit": /^task: non-zero exit/,
   "out-of-memory": /killed for lack of memory$/,
+  "node-shut-down": /^node shut down$/,
   // Task warnings.
   "not-listening": / yet$/,
   "partly-listening": / serves its other ports, but does not listen on (.*)/,
@@ -40,6 +41,7 @@ const PATTERNS = {
   "port-taken": / is served by a process other than /,
   // Nodes and their links.
   "disk-full": /^its disk is full/,
+  stopped: /^worker was stopped$/,
   silent: /^silent for |: no answer$/,
   "link-rejected":
     /message refused|malformed|dispatch version|more statuses|were not taken|do not follow/,

@@ -5,6 +5,7 @@
 import type { RaftId } from "@skein/common/ids";
 import type { LinkAcceptor, RefusalCause } from "@skein/common/io/network";
 import { fail, ok, type Result } from "@skein/common/result";
+import { decodeRefusalCode } from "@skein/common/trust/refusal-cause";
 import type { MemberChange, MemberChangeRejectReason, RaftInput } from "../raft/protocol.ts";
 import { isMember } from "../raft/quorum.ts";
 import { ManagerAnnouncer } from "../replication/announcer.ts";
@@ -15,7 +16,6 @@ import { redirectAnnouncement } from "../replication/redirect.ts";
 import type { Command } from "../store/command.ts";
 import type { ClusterView } from "../store/view.ts";
 import { type MemberChangeCallback, MembershipController } from "./membership-controller.ts";
-import { decodeRefusalCode } from "@skein/common/trust/refusal-cause";
 
 export interface RaftMembershipOptions {
   readonly deps: ManagerDeps;

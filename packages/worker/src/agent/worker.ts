@@ -42,6 +42,7 @@ import { listLeaderlessTasks } from "./leaderless-tasks.ts";
 import { LeasedEngine } from "./leased-engine.ts";
 import { type ManagerTable, PeerGate } from "./peer-gate.ts";
 import type { AgentEffect, AgentInput, AgentOptions } from "./protocol.ts";
+import { filterRemovals, type RemovalFilterDeps } from "./removal-filter.ts";
 import { type KeptFiles, type RestartGate, RestartHost } from "./restart-gate.ts";
 import type { AgentTask } from "./task.ts";
 import { openTaskDatabase, type TaskDatabase } from "./task-database.ts";
@@ -50,7 +51,6 @@ import type { TaskDatabaseEntry } from "./task-record.ts";
 import { type JobHost, JobRunner } from "./volumes/job-runner.ts";
 import { VolumeReporter } from "./volumes/reporter.ts";
 import { VolumeStartGuard } from "./volumes/start-guard.ts";
-import { filterRemovals, type RemovalFilterDeps } from "./removal-filter.ts";
 
 /** The task database's journal is never compacted while it is smaller than this. */
 const JOURNAL_REWRITE_BYTES = 1024 * 1024;

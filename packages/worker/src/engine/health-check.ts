@@ -3,9 +3,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
 import type { Clock } from "@skein/common/io/clock";
-import { ok, type Result } from "@skein/common/result";
+import { type CodedResult, ok } from "@skein/common/result";
 import { killProcessGroup } from "@skein/common/system/process/kill";
-import { CONTAINER_NOT_RUNNING, resolveContainerCommand } from "./container/container-command.ts";
+import { resolveContainerCommand } from "./container/container-command.ts";
 import type { HealthCheckResult, HealthCheckSpec } from "./engine.ts";
 import { HELPER_FAILED_LINE, isNodeError } from "./node-failure.ts";
 import { buildSpawnCommand } from "./process/launch.ts";
@@ -68,7 +68,7 @@ async function run(
             { ...entrance, container: entrance.container },
           );
     if (!launch.ok) {
-      const skipped = launch.error === CONTAINER_NOT_RUNNING;
+      const skipped = launch.code === "not-running";
       return { exitCode: NO_EXIT_CODE, reason: launch.error, skipped };
     }
     const { oomScoreAdj, ulimits, cgroups } = spec;
@@ -92,7 +92,7 @@ function toStartError(error: unknown): CheckEnd {
   };
 }
 
-async function resolveOnHost(spec: HealthCheckSpec): Promise<Result<LaunchSpec, string>> {
+async function resolveOnHost(spec: HealthCheckSpec): Promise<CodedResult<LaunchSpec, never>> {
   const user = spec.user === undefined ? undefined : await resolveHostUser(spec.user);
   if (user?.ok === false) return user;
   const rights = await buildSetprivCommand(spec, user?.value);

@@ -186,9 +186,10 @@ async function put(client: ImageClient, { config, layers, names }: NewImage): Pr
         ...sent,
       ]),
     );
-  await load(files.filter(({ path }) => !SENT_LAYERS.has(path))).catch((error: unknown) => {
-    // The store has deleted a layer since, or is another store.
-    if (String(error).includes("is missing from the archive")) return load(files);
+  const unsent = files.filter(({ path }) => !SENT_LAYERS.has(path));
+  await load(unsent).catch((error: unknown) => {
+    // The store may have deleted a layer since, or be another store.
+    if (unsent.length < files.length) return load(files);
     throw error;
   });
   for (const { path } of files) SENT_LAYERS.add(path);

@@ -252,6 +252,7 @@ export class StandaloneContainer {
         state,
         at,
         message: this.machineStops ? NODE_SHUT_DOWN_MESSAGE : "ended",
+        ...(this.machineStops && { errorCode: "node-shut-down" }),
         exitCode,
         ...(outOfMemory && { error: OOM_KILLED_SUFFIX, outOfMemory }),
       },

@@ -68,6 +68,7 @@ async function create(name: string, flags: CreateFlags): Promise<void> {
   const proof = signKeyProof(readOnly ? "read-only-client" : "client", key);
   const body = { name, ...proof, ...life, readOnly };
   const response = await tryCallRoute(api, "POST /skein/v1/clients", { body });
+  // A released manager without read-only clients rejects their proof with this text.
   if (readOnly && !response.ok && response.error.message.includes("invalid proof")) {
     throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
   }

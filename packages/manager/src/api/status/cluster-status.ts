@@ -115,6 +115,7 @@ function nodeRow(node: Node, { config, raft }: ClusterStatusInput, message: stri
     ...(isLocalNode(node) && { local: true }),
     state: node.status.state,
     message,
+    ...(node.status.state === "down" && node.status.cause && { cause: node.status.cause }),
     address: toDialledAddress(config, node.description.address),
     leader: raft.leader?.nodeId === node.id,
     processes: {

@@ -41,7 +41,10 @@ import {
   selectCopies,
 } from "./select-copies.ts";
 
-const STILL_STOPPING = "the previous task is still stopping there";
+interface Obstacle {
+  readonly why: string;
+  readonly errorCode?: MessageCode;
+}
 
 /** Lasts for one scheduler run, in which each placement counts for the later ones. */
 export class VolumePlacer {
@@ -126,18 +129,18 @@ export class VolumePlacer {
       .map((copy) => `${describeData(copy.name)} on ${getCopyNodeName(view, copy)}`);
     if (volumes.length === 0) return { error: "waiting for its volumes" };
     const candidate = this.#tracker.candidates(task).find(({ info }) => info.id === nodeId);
-    const why = nodeId
+    const obstacle: Obstacle | undefined = nodeId
       ? this.#explainNode(task, candidate)
-      : "the volumes must be on the same node";
+      : { why: "the volumes must be on the same node" };
+    const { why, errorCode = "volume-unavailable" } = obstacle ?? {};
     const text = `waiting for ${volumes.join(" and ")}${why ? ` (${why})` : ""}`;
-    const errorCode: MessageCode = why === STILL_STOPPING ? "volume-in-use" : "volume-unavailable";
     return { error: text.slice(0, SHORT_TEXT_MAX), errorCode };
   }
 
-  #explainNode(task: Task, candidate: NodeCandidate | undefined): string | undefined {
-    if (candidate === undefined) return "the node was removed";
+  #explainNode(task: Task, candidate: NodeCandidate | undefined): Obstacle | undefined {
+    if (candidate === undefined) return { why: "the node was removed" };
     const unfit = explainNodeRejection(buildPipeline(this.#view, task), candidate);
-    return unfit ?? this.#findObstacle(task, candidate.info.id);
+    return unfit === undefined ? this.#findObstacle(task, candidate.info.id) : { why: unfit };
   }
 
   #placePreferred(
@@ -152,10 +155,10 @@ export class VolumePlacer {
     return [];
   }
 
-  #findObstacle(task: Task, nodeId: NodeId): string | undefined {
+  #findObstacle(task: Task, nodeId: NodeId): Obstacle | undefined {
     const names = listPinningData(this.#view, task);
     if (names.flatMap(this.#lookup).some((copy) => copy.isMissing && copy.nodeId === nodeId)) {
-      return "its directory is missing there";
+      return { why: "its directory is missing there" };
     }
     // The node itself makes a successor wait, but not before 0.4.0. A task that is held at `ready`
     // may prepare: promote.ts starts it after its predecessor.
@@ -169,7 +172,8 @@ export class VolumePlacer {
       .filter((other) => !isActiveTask(other) && !isTerminal(other.status.state))
       .filter((other) => maySucceed(task, other))
       .some((other) => listTaskData(this.#view, other).some((name) => names.includes(name)));
-    return isInUse ? STILL_STOPPING : undefined;
+    if (!isInUse) return undefined;
+    return { why: "the previous task is still stopping there", errorCode: "volume-in-use" };
   }
 
   /** Adds the copies that these placements will write to the table. */

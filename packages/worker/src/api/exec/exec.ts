@@ -146,6 +146,7 @@ function markRunning(deps: ContainerDeps, exec: ExecInstance): LocalContainer {
 /** Sets a shell's exit code (127: not found, 126: not executable), and returns the message. */
 function markStartFailed(exec: ExecInstance, reason: string): string {
   exec.state = "ended";
+  // The reason is in the words of crun or of Docker.
   exec.exitCode = /not found|no such file/.test(reason) ? 127 : 126;
   return `exec failed: ${reason}`;
 }

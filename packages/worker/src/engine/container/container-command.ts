@@ -6,7 +6,7 @@
 
 import { closeSync, constants, fstatSync, openSync, readFileSync, readSync } from "node:fs";
 import { dirname, posix } from "node:path";
-import { fail, ok, type Result } from "@skein/common/result";
+import { type CodedResult, fail, failWithCode, ok, type Result } from "@skein/common/result";
 import type { LaunchSpec, NsenterCommand } from "../process/launch-spec.ts";
 import { readContainerPid } from "./container.ts";
 import { readContainerProcess } from "./container-exec.ts";
@@ -31,9 +31,9 @@ type ContainerEntrance = NsenterCommand & { readonly container: string };
 export function resolveContainerCommand(
   wanted: ContainerCommand,
   entrance: ContainerEntrance,
-): Result<LaunchSpec, string> {
+): CodedResult<LaunchSpec, "not-running"> {
   const pid = readContainerPid(dirname(entrance.container));
-  if (pid === undefined) return fail(CONTAINER_NOT_RUNNING);
+  if (pid === undefined) return failWithCode("not-running", CONTAINER_NOT_RUNNING);
   const files = new ContainerFiles({ source: `/proc/${pid}/root/.`, readOnly: true }, []);
   const base = readContainerProcess(entrance.container);
   const user = resolveUser(wanted.user ?? "", entrance, { files, pid });

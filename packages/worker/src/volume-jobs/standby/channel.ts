@@ -43,7 +43,7 @@ const messageSchema = v.variant("kind", [
     snapshot: v.exactOptional(snapshotSchema),
   }),
   v.object({ kind: v.literal("stored"), warning: v.exactOptional(text) }),
-  v.object({ kind: v.literal("error"), error: text }),
+  v.object({ kind: v.literal("error"), error: text, isRefusal: v.exactOptional(v.boolean()) }),
 ]);
 type Message = Decoded<typeof messageSchema>;
 export type MessageOf<Kind extends Message["kind"]> = Extract<Message, { kind: Kind }>;
@@ -175,6 +175,11 @@ export class TransferChannel {
 function decodeMessage(body: Buffer): Message {
   const message = decodeJson(messageSchema, body.toString());
   if (message === undefined) throw new Error("the other node sent an invalid message");
-  if (message.kind === "error") throw new Error(message.error);
+  if (message.kind === "error") {
+    throw message.isRefusal ? new StandbyRefusal(message.error) : new Error(message.error);
+  }
   return message;
 }
+
+/** The standby takes no patch now, which is no fault of its node. */
+export class StandbyRefusal extends Error {}

@@ -6,7 +6,7 @@ import { errorMessage } from "@skein/common/error-message";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import { getLowBytes, measureDiskSpace } from "../../engine/disk-space.ts";
 import type { CopyOptions, PatchSummary } from "../copy/interfaces.ts";
-import type { MessageOf, TransferChannel } from "./channel.ts";
+import { type MessageOf, StandbyRefusal, type TransferChannel } from "./channel.ts";
 import { createDirectory, requireRoom, saveFile, unwrap, withTemporaryPath } from "./files.ts";
 import {
   getHeldSequences,
@@ -52,7 +52,9 @@ export async function receivePatch(
     bootId: deps.bootId,
     hasFiles: existsSync(standby.data),
   };
-  const plan = unwrap(planTransfer(standby.state, transfer));
+  const planned = planTransfer(standby.state, transfer);
+  if (!planned.ok) throw new StandbyRefusal(planned.error);
+  const plan = planned.value;
   if (plan === "seed") await createDirectory(deps.root, deps.root);
   const sequences = getHeldSequences(standby.state);
   await channel.send({ kind: "ready", plan, sequence: getNextSequence(standby.state), sequences });

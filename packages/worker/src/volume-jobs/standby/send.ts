@@ -22,7 +22,7 @@ import { dialLinkStream } from "@skein/common/system/link/link-duplex";
 import { INDEXES, sweepIndexes, type VolumeStore } from "../../engine/volumes/store.ts";
 import { NODE_FREE_BYTES_MIN } from "../../limits.ts";
 import type { JobContext, VolumeWriters } from "../interfaces.ts";
-import { TransferChannel } from "./channel.ts";
+import { StandbyRefusal, TransferChannel } from "./channel.ts";
 import {
   joinId,
   requireRoom,
@@ -79,7 +79,7 @@ export async function sendPatch(
   if (isOutdated(sequences, job.sequences)) return OUTDATED; // B8
   await requireRoom(deps.root, 0, reserveBytes);
   const channel = await connect(deps, job, signal);
-  if (typeof channel === "string") return toStandbyFailure(channel);
+  if (!(channel instanceof TransferChannel)) return channel;
   const cancel = (): void => channel.close(signal.reason);
   signal.addEventListener("abort", cancel);
   try {
@@ -91,15 +91,17 @@ export async function sendPatch(
   } catch (error) {
     const { reason } = channel.signal;
     if (!reason || signal.aborted || channel.isOwnStall) throw reason ?? error;
-    return toStandbyFailure(errorMessage(reason));
+    return toStandbyFailure(errorMessage(reason), reason);
   } finally {
     signal.removeEventListener("abort", cancel);
     channel.close();
   }
 }
 
-function toStandbyFailure(error: string): VolumeJobResult {
-  const isRefusal = Object.values(REFUSALS).some((text) => error.includes(text));
+function toStandbyFailure(error: string, cause: unknown): VolumeJobResult {
+  // A released standby sends only the text, and so does a refused link.
+  const isRefusal =
+    cause instanceof StandbyRefusal || Object.values(REFUSALS).some((text) => error.includes(text));
   return isRefusal ? { error } : { error, isStandbyFault: true };
 }
 
@@ -242,19 +244,19 @@ async function requireSources({ volumes, nodeName }: SendDeps, job: Job): Promis
   }
 }
 
-/** Returns the cause if it gives up. */
+/** Returns the failure if it gives up. */
 async function connect(
   deps: SendDeps,
   job: Job,
   signal: AbortSignal,
-): Promise<TransferChannel | string> {
+): Promise<TransferChannel | VolumeJobResult> {
   const deadline = performance.now() + deps.dialMs;
   for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, STANDBY_REDIAL_MS_MAX)) {
     try {
       return await dial(deps, job);
     } catch (error) {
       const cause = `cannot reach the standby at ${job.to.controlAddress}: ${errorMessage(error)}`;
-      if (performance.now() > deadline) return cause;
+      if (performance.now() > deadline) return toStandbyFailure(cause, error);
     }
     await sleep(pauseMs, undefined, { signal });
   }
@@ -266,7 +268,7 @@ async function dial(deps: SendDeps, { to, epoch }: Job): Promise<TransferChannel
     const [input, output] = [new PassThrough(), new PassThrough()];
     const isAccepted = deps.standbys.receive({ ...to, epoch }, output, input);
     if (isAccepted) return new TransferChannel(input, output, stallMs);
-    throw new Error(REFUSALS.unlisted);
+    throw new StandbyRefusal(REFUSALS.unlisted);
   }
   const query = new URLSearchParams({ id: to.standbyId, epoch: `${epoch}` }).toString();
   const target = {

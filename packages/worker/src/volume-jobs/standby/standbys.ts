@@ -7,7 +7,7 @@ import type { Snapshot } from "@skein/common/model/volume-set";
 import { isDiskFullError } from "@skein/common/system/fs/no-space";
 import { createLinkDuplex } from "@skein/common/system/link/link-duplex";
 import type { Standbys } from "../interfaces.ts";
-import { TransferChannel } from "./channel.ts";
+import { StandbyRefusal, TransferChannel } from "./channel.ts";
 import type { StandbyDeps } from "./files.ts";
 import { receivePatch } from "./receive.ts";
 import { isListedSender, REFUSALS, type Sender } from "./rules.ts";
@@ -89,7 +89,12 @@ export class NodeStandbys implements Standbys {
         await Promise.all([channel.finish(stored), standby.replay()]);
       });
     } catch (error) {
-      await channel.finish({ kind: "error", error: `${place}: ${explainFailure(error, root)}` });
+      const reason = `${place}: ${explainFailure(error, root)}`;
+      await channel.finish({
+        kind: "error",
+        error: reason,
+        isRefusal: error instanceof StandbyRefusal,
+      });
     }
   }
 

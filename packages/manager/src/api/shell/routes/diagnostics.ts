@@ -16,7 +16,7 @@ import {
 import type { ApiBackend } from "../backend.ts";
 import type { ApiHandler } from "../handler.ts";
 import { getParameter } from "../request.ts";
-import { pollNode, requestNode, UNKNOWN_ROUTE_ERROR } from "../workers/request.ts";
+import { pollNode, requestNode } from "../workers/request.ts";
 import { rejectUnknownParameter } from "./skein.ts";
 
 /** How long a manager waits for a node's traffic counters. `service top` polls every second. */
@@ -130,7 +130,7 @@ export const recordingHandler: ApiHandler = async (backend, request) => {
   });
   if (result.ok) return json(result.value);
   const message = `Cannot read the recording of node ${node}: ${result.error}`;
-  if (result.error === UNKNOWN_ROUTE_ERROR) return errorReply(503, "node-too-old", message);
+  if (result.code === "node-too-old") return errorReply(503, "node-too-old", message);
   return errorReply(503, "node-unreachable", message);
 };
 

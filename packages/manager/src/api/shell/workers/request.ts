@@ -2,7 +2,7 @@
 
 import type { ClientRequest } from "node:http";
 import { tryParseJson } from "@skein/common/json";
-import { fail, ok, type Result } from "@skein/common/result";
+import { type CodedResult, fail, failWithCode, ok } from "@skein/common/result";
 import {
   fetchHttpText,
   type HttpRequestOptions,
@@ -28,12 +28,11 @@ export interface NodeRequestOptions {
   readonly bytesMax: number;
 }
 
-/** The error of a request for a route that the node's version lacks. */
-export const UNKNOWN_ROUTE_ERROR = "it responded with status 404";
-
 type Dialer = Pick<ApiBackend, "dialNode">;
-type NodeResult = Promise<Result<unknown, string>>;
-type NodeText = Promise<Result<string, string>>;
+/** `node-too-old`: the node's version lacks the route. */
+type NodeResponse<Value> = CodedResult<Value, "node-too-old">;
+type NodeResult = Promise<NodeResponse<unknown>>;
+type NodeText = Promise<NodeResponse<string>>;
 
 /** Resolves to the parsed JSON response, or to the reason why there is none. */
 export function requestNode(
@@ -101,11 +100,11 @@ async function send(agent: NodeHttpAgent, host: string, options: NodeRequestOpti
   const canRetry = sent?.reusedSocket === true && options.signal?.aborted !== true;
   if (!response.ok) return canRetry ? send(agent, host, options) : response;
   const { status, text } = response.value;
-  if (status === 404) return fail(UNKNOWN_ROUTE_ERROR);
+  if (status === 404) return failWithCode("node-too-old", "it responded with status 404");
   return status === 200 ? ok(text) : fail(`it responded with status ${status}`);
 }
 
-function parseResponse(response: Result<string, string>): Result<unknown, string> {
+function parseResponse(response: NodeResponse<string>): NodeResponse<unknown> {
   if (!response.ok) return response;
   const value = tryParseJson(response.value);
   return value === undefined ? fail("response is not valid JSON") : ok(value);

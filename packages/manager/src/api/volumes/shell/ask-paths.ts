@@ -10,7 +10,7 @@ import type { Node } from "@skein/common/model/node";
 import { decodeWith } from "@skein/common/schema";
 import { nodeName } from "../../../store/node-name.ts";
 import type { ApiBackend } from "../../shell/backend.ts";
-import { requestNode, UNKNOWN_ROUTE_ERROR } from "../../shell/workers/request.ts";
+import { requestNode } from "../../shell/workers/request.ts";
 import { planBindReports } from "../locate-binds.ts";
 
 /** Longer than a node's own deadline, so that its reason arrives. */
@@ -40,7 +40,7 @@ async function askNode(backend: ApiBackend, node: Node, body: string): Promise<N
     bytesMax: PATH_CHECK_BYTES_MAX,
   });
   if (!response.ok) {
-    const isOld = response.error === UNKNOWN_ROUTE_ERROR;
+    const isOld = response.code === "node-too-old";
     return failed(isOld ? "the node runs a version before 0.5.0" : response.error);
   }
   const decoded = decodeWith(pathCheckSchema, response.value);

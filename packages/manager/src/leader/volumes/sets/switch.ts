@@ -34,7 +34,8 @@ import {
 } from "./rows.ts";
 import { isSetSound } from "./standbys.ts";
 
-export const CANCELLED = "it was cancelled";
+export const CANCELLED = { error: "it was cancelled", isCancelled: true } as const;
+type Failure = string | typeof CANCELLED;
 
 type Start = Omit<VolumeOperation, "id" | "startedAt">;
 
@@ -49,16 +50,15 @@ export function beginOperation(
   };
 }
 
-export function endOperation(set: VolumeSet, endedAt: number, error?: string): VolumeSet {
+export function endOperation(set: VolumeSet, endedAt: number, error?: Failure): VolumeSet {
   if (set.operation === undefined) return set;
   const { id, kind, warning } = set.operation;
   const lastOperation = {
     id,
     kind,
     endedAt,
-    ...(error !== undefined && { error: toShortText(error) }),
+    ...(typeof error === "string" ? { error: toShortText(error) } : error),
     ...(warning !== undefined && { warning }),
-    ...(error === CANCELLED && { isCancelled: true as const }),
   };
   return patchRow(set, { operation: undefined, lastOperation });
 }
@@ -74,7 +74,7 @@ export function releaseTarget(set: VolumeSet, wall: number): VolumeSet {
 }
 
 /** Only before the switch. */
-export function abortOperation(set: VolumeSet, wall: number, error: string): VolumeSet {
+export function abortOperation(set: VolumeSet, wall: number, error: Failure): VolumeSet {
   const drainFailures = set.operation?.isDrain ? (set.drainFailures ?? 0) + 1 : set.drainFailures;
   const ended = endOperation(releaseTarget(set, wall), wall, error);
   return patchRow(ended, { epoch: set.epoch + 1, drainFailures }); // S6
