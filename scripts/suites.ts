@@ -153,6 +153,7 @@ const MATRICES = [
   "test/docker/docker.test.ts",
   "test/docker/golden.test.ts",
   "test/failures/app-paths.test.ts",
+  "test/failures/printed-url.test.ts",
   "test/failures/standby-faults.test.ts",
   "test/integration/volume-copy.test.ts",
   "test/failures/update-under-fire.test.ts",

@@ -7,10 +7,15 @@ import { execSync } from "node:child_process";
 import { startCluster } from "skein";
 const cluster = await startCluster({ managers: 3, workers: 2 });
 const command = ["node", "examples/hello/server.js"];
-const { url } = await cluster.run({ name: "web", command, replicas: 3, port: 3000 });
+const { url, nodeUrls } = await cluster.run({ name: "web", command, replicas: 3, port: 3000 });
 const curl = () => String(execSync("curl -sSf " + url)).match(/web\\.\\d/)[0];
 const allAnswer = () => new Set([curl(), curl(), curl()]).size === 3;
 await cluster.until(allAnswer);
+const answers = (at) => fetch(at).then((response) => response.ok, () => false);
+for (const each of Object.values(nodeUrls)) await cluster.until(() => answers(each));
+const printed = await cluster.skein("run", "--name=own", "-p", "127.0.0.1::3000", "--", ...command);
+await cluster.until(() => answers(printed.match(/http:\\S+/)[0]));
+await cluster.removeService("own");
 const inTerminal = "stty rows 33 cols 99; skein --host " + cluster.host + " exec -t web stty size";
 const size = String(execSync("true | script -q /dev/null /bin/sh -c '" + inTerminal + "'"));
 const lesson = await cluster.skein("learn", "partition", "--yes");
@@ -21,10 +26,13 @@ await cluster.leader();
 const pids = (await cluster.tasks()).map((task) => task.Status.ContainerStatus.PID);
 const killed = await cluster.skein("kill", "worker-1");
 await cluster.until(allAnswer);
+const byNode = [await answers(nodeUrls["worker-1"]), await answers(nodeUrls["worker-2"])];
+await cluster.start("worker-1");
+await cluster.until(() => answers(nodeUrls["worker-1"]));
 const addresses = [...new Set((await cluster.nodes()).map((node) => node.Status.Addr))];
 await cluster.stop();
 const left = String(execSync("ps -o state= -p " + pids.join() + " | tr -d 'Z\\n'"));
-console.log(JSON.stringify({ addresses, killed, lesson, size, left }));`;
+console.log(JSON.stringify({ addresses, byNode, killed, lesson, size, left }));`;
 
 describe("a machine with one loopback address and no /proc", () => {
   it("runs three replicas, survives a partition and two lost nodes, and stops", async () => {
@@ -32,7 +40,7 @@ describe("a machine with one loopback address and no /proc", () => {
     try {
       const options = { cwd: HOST_CHECKOUT, env: { VISIT } };
       const seen = JSON.parse(await host.ok('node --input-type=module -e "$VISIT"', options));
-      expect(seen).to.deep.include({ addresses: ["127.0.0.1"], left: "" });
+      expect(seen).to.deep.include({ addresses: ["127.0.0.1"], byNode: [false, true], left: "" });
       expect(seen.killed).to.match(/1 process, [1-9] processes of its tasks/);
       expect(seen.size).to.include("33 99");
       expect(seen.lesson).to.include("The old leader stepped down");

@@ -101,8 +101,52 @@ describe("skein up and skein join", function () {
     expect(await get(second, web)).to.include("Hello from web.1");
     await get(second, `-H 'Host: localhost:9000' ${page}`);
     await second.fail(`curl -fsS -H 'Host: localhost:9001' ${page}`);
+
+    await first.type(`skein run --name own -p 127.0.0.1:8081:3000 ${HELLO}`);
+    await get(first, "http://127.0.0.1:8081/");
+    await second.fail(`curl -sS http://${FIRST_ADDRESS}:8081/`);
+    await first.fail(`curl -sS http://${SECOND_ADDRESS}:8081/`);
+    await first.type("skein service update --publish-add 0.0.0.0:8081:3000 own");
+    await get(second, `http://${FIRST_ADDRESS}:8081/`);
+    await first.type("skein service rollback own");
+    await until(WAIT_MS, "it is closed", () =>
+      second.fail(`curl -sS http://${FIRST_ADDRESS}:8081/`),
+    );
+    await get(first, "http://127.0.0.1:8081/");
+    await second.fail(`curl -sS http://${FIRST_ADDRESS}:8081/`);
+    await first.type("skein rm own");
+
     await first.type("skein up --listen 127.0.0.1");
     for (const url of [web, page]) await second.fail(`curl -sS ${url}`);
+  });
+
+  it("a cluster that started offline listens when its address is back", async () => {
+    await first.type("skein down");
+    first.ip(`address del ${FIRST_ADDRESS}/24 dev eth0`);
+    expect((await first.try("skein up -d --listen 0.0.0.0")).err).to.include("no longer has");
+    first.ip(`address add ${FIRST_ADDRESS}/24 dev eth0`);
+    await get(second, `http://${FIRST_ADDRESS}:8080/`);
+    await until(WAIT_MS, "it is open", async () =>
+      (await first.type("skein up")).includes("can join"),
+    );
+    await get(first, `http://${SECOND_ADDRESS}:8080/`);
+  });
+
+  it("up and status name a program on an advertised port, until it has ended", async () => {
+    await first.type("skein down");
+    const server = `http.createServer((_, to) => to.end("other")).listen(2378, "${FIRST_ADDRESS}")`;
+    const pid = (await first.type(`node -e '${server}' >/dev/null 2>&1 & echo $!`)).trim();
+    await get(first, `http://${FIRST_ADDRESS}:2378/`);
+    const problem = `manager-1 cannot listen at ${FIRST_ADDRESS}:2378, where pid ${pid}`;
+    const { out, err } = await first.try("skein up -d");
+    expect(out + err)
+      .to.include(problem)
+      .and.not.include("can join");
+    expect((await first.try("skein status")).out).to.include(problem);
+    await first.type(`kill ${pid}`);
+    await until(WAIT_MS, "it is open", async () =>
+      (await first.type("skein up")).includes("can join"),
+    );
   });
 
   it("up adds managers, and brings back a lost majority", async () => {

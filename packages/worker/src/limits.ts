@@ -17,7 +17,7 @@ export const BUSY_BACKEND_WAIT_MS = 60_000;
 /** Pause between attempts to open a port that could not be opened. */
 export const LISTEN_RETRY_MS = 2000;
 /** The idle timeout on a withdrawn socket. Closing at once would cross a busy client's request. */
-export const WITHDRAWN_IDLE_MS = 250;
+export const WITHDRAWN_IDLE_MS = 1000;
 /** Completed connections the kernel keeps for us while the thread is busy. */
 export const LISTEN_BACKLOG_MAX = 1024;
 /** Idle time of a client's connection before TCP keep-alive probes start. */

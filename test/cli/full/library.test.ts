@@ -30,8 +30,11 @@ describe("the library", () => {
 
   it("runs a program, reads its logs, scales and removes it", async () => {
     const program = { name: "web", command: ["node", "-e", SERVER], env: { WORD: "a b=$c" } };
-    const { url } = await cluster.run({ ...program, port: 3000 });
+    const { url, nodeUrls } = await cluster.run({ ...program, port: 3000 });
     expect(await (await fetch(url)).text()).to.equal("a b=$c");
+    expect(nodeUrls).to.have.keys("manager-1", "worker-1");
+    for (const own of Object.values(nodeUrls))
+      await cluster.until(async () => (await fetch(own)).ok);
     const api = await connect({ host: cluster.host });
     expect((await api.logs("web")).map(({ text }) => text)).to.deep.equal(["up"]);
     await api.scale("web", 2);

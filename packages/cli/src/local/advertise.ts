@@ -1,6 +1,4 @@
 /** Opens a running local cluster to other machines, or closes it (common/model/port-map.ts). */
-import { connect } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import {
   MAPPED_PORTS_MAX,
   MAPPED_PORTS_PER_NODE,
@@ -8,17 +6,21 @@ import {
   toMappedAddress,
 } from "@skein/common/model/port-map";
 import { fail, ok, type Result } from "@skein/common/result";
-import { CLUSTER_READY_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
+import { pollUntil } from "@skein/common/system/poll";
+import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
+import { CLUSTER_READY_TIMEOUT_MS } from "../limits.ts";
 import { checkEndpointsFree } from "./address-claim.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { readNodeConfig, readNodeConfigs, writeNodeConfig } from "./create.ts";
 import type { Launcher } from "./launcher.ts";
 import { getNodeEndpoint, getPortPlan, listNodePorts, NODE_PORT_CHOICES } from "./layout.ts";
 import type { MachineAddress } from "./machine-addresses.ts";
+import { isRunning } from "./node-state.ts";
 
 /** The value of `--advertise-addr` that closes the cluster. */
 export const ADVERTISE_NONE = "none";
 const FIRST_PORT_MAX = 65_536 - MAPPED_PORTS_MAX;
+const LISTENER_POLL_MS = 200;
 
 /** Turns ADDRESS[:PORT] or INTERFACE[:PORT] into ADDRESS[:PORT]. */
 export function resolveAdvertiseAddress(
@@ -59,18 +61,45 @@ export async function advertiseCluster(
     writeNodeConfig(stateDir, { ...config, ...(portMap && { portMap }) });
   }
   launcher.broadcast({ kind: "port-map", ...(portMap && { portMap }) });
-  const deadline = performance.now() + CLUSTER_READY_TIMEOUT_MS;
-  for (const config of configs.value) {
-    for (const port of listNodePorts(config)) {
-      const own = `${config.address}:${port}`;
-      const mapped = toMappedAddress(portMap, own);
-      while (mapped !== undefined && !(await isListening(mapped)) && (await isListening(own))) {
-        if (performance.now() > deadline) return `${config.name} cannot listen at ${mapped}`;
-        await sleep(READY_POLL_MS);
+  return checkAdvertisedPorts(stateDir, launcher.file, CLUSTER_READY_TIMEOUT_MS);
+}
+
+/** Waits until the running nodes listen at the advertised address. Returns the failure. */
+export async function checkAdvertisedPorts(
+  stateDir: string,
+  file: ClusterFile,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  const configs = readNodeConfigs(stateDir, file);
+  if (!configs.ok) return configs.error;
+  const pids = file.nodes.flatMap((node) => Object.values(node.pids)).filter(isRunning);
+  const findOwner = async (address: string) => {
+    const [host = "", port] = address.split(":");
+    const owners = await findPortListeners(host, Number(port));
+    return {
+      isNode: owners.some(({ process }) => pids.includes(process?.pid ?? 0)),
+      owner: owners[0],
+    };
+  };
+
+  const findFailure = async (): Promise<string | undefined> => {
+    for (const config of configs.value) {
+      for (const own of listNodePorts(config).map((port) => `${config.address}:${port}`)) {
+        const mapped = toMappedAddress(config.portMap, own);
+        if (mapped === undefined) continue;
+        const { isNode, owner } = await findOwner(mapped);
+        if (isNode || !(await findOwner(own)).isNode) continue;
+        const cause = owner ? `, where ${formatSocketOwner(owner)} listens` : "";
+        return `${config.name} cannot listen at ${mapped}${cause}`;
       }
     }
-  }
-  return undefined;
+    return undefined;
+  };
+  return pollUntil(findFailure, {
+    timeoutMs,
+    intervalMs: LISTENER_POLL_MS,
+    isDone: (failure) => !failure,
+  });
 }
 
 async function choosePortMap(
@@ -98,17 +127,4 @@ async function choosePortMap(
     if (problem === undefined) return ok({ address, firstPort, firstNode });
   }
   return fail(`${problem}\nChoose another first port with --advertise-addr ${address}:PORT.`);
-}
-
-/** The address is on this machine, so the answer comes at once unless a firewall drops it. */
-function isListening(address: string): Promise<boolean> {
-  const [host = "", port] = address.split(":");
-  return new Promise((resolve) => {
-    const socket = connect({ host, port: Number(port), timeout: 1000 });
-    const end = (isOpen: boolean) => (): void => {
-      socket.destroy();
-      resolve(isOpen);
-    };
-    socket.on("connect", end(true)).on("error", end(false)).on("timeout", end(false));
-  });
 }

@@ -6,9 +6,14 @@ import { CLUSTER_READY_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
 import { changeCluster } from "./change.ts";
 import type { ClusterFile, LocalClusterNode } from "./cluster-file.ts";
 import type { LauncherRequest, LauncherResponse } from "./control.ts";
-import type { Launcher, NodeNetworkPartition } from "./launcher.ts";
+import type { Launcher } from "./launcher.ts";
 import { fetchManagerStatus } from "./manager-status.ts";
-import { getLocalNodeStates, getPartitionAddress, type PartitionedNode } from "./node-state.ts";
+import {
+  getLocalNodeStates,
+  getPartitionAddress,
+  type NodeNetworkPartition,
+  type PartitionedNode,
+} from "./node-state.ts";
 import { killNode, resumeNode, suspendNode } from "./nodes.ts";
 import { formatDelays, withDelays } from "./slow-nodes.ts";
 

@@ -27,7 +27,7 @@ import {
   parseNodeMessage,
   sendToNode,
 } from "./node-process.ts";
-import { getPartitionAddress, isRunning } from "./node-state.ts";
+import { getPartitionAddress, isRunning, type NodeNetworkPartition } from "./node-state.ts";
 import { listNodeProcessKinds } from "./own-manager.ts";
 import { formatSystemError } from "./paths.ts";
 import { cleanUpNodeNetworking } from "./planes.ts";
@@ -39,7 +39,7 @@ import { describeSlowNodes, NO_DELAYS, type NodeDelays } from "./slow-nodes.ts";
 
 /** How often the launcher retries ports, and looks for frozen nodes and new addresses. */
 const PORT_CHECK_MS = 1000;
-/** A node drains its clients within a second, unless the machine is overloaded. */
+/** A node drains its clients within 2 s, unless the machine is overloaded. */
 const WITHDRAW_TIMEOUT_MS = 5000;
 
 interface NodeProcess {
@@ -50,12 +50,6 @@ interface NodeProcess {
   error: string | undefined;
   /** It has not yet confirmed the withdrawal of its sockets. */
   isDraining?: boolean;
-}
-
-/** A node's partition. `addresses` are blocked both ways, `deafTo` only for incoming traffic. */
-export interface NodeNetworkPartition {
-  readonly addresses: readonly string[];
-  readonly deafTo?: readonly string[];
 }
 
 export interface LauncherOptions {
@@ -296,16 +290,21 @@ export class Launcher {
   }
 
   #forward(): void {
-    const { listen } = this.#self;
-    if (listen === undefined) return;
-    this.#forwarder.update(expandListenAddress(listen), this.#handover.listPublicPorts());
+    this.#forwarder.update(
+      expandListenAddress(this.#self.listen),
+      this.#handover.listPublicPorts(),
+    );
   }
 
   #checkPortsLater(): void {
     setTimeout(async () => {
       if (this.#stopping) return;
-      await this.#handover.check();
-      this.#balance();
+      try {
+        await this.#handover.check();
+        this.#balance();
+      } catch (error) {
+        this.#options.warn(`cannot check the published ports: ${formatSystemError(error)}`);
+      }
       this.#checkPortsLater();
     }, PORT_CHECK_MS).unref();
   }

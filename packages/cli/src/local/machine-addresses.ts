@@ -20,7 +20,7 @@ export function hasMachineAddress(wanted: string): boolean {
 }
 
 /** The addresses, other than loopback, that a value of `--listen` stands for. */
-export function expandListenAddress(listen: string): readonly string[] {
-  const all = listMachineAddresses().map(({ address }) => address);
-  return all.filter((address) => listen === "0.0.0.0" || listen === address);
+export function expandListenAddress(listen = "127.0.0.1"): readonly string[] {
+  if (listen === "0.0.0.0") return listMachineAddresses().map(({ address }) => address);
+  return listen === "127.0.0.1" ? [] : [listen];
 }

@@ -2,10 +2,15 @@
 
 import { readProcessStat } from "@skein/common/system/process/process-stat";
 import type { ClusterFile, LocalClusterNode } from "./cluster-file.ts";
-import type { NodeNetworkPartition } from "./launcher.ts";
 
 export const LOCAL_NODE_STATES = ["running", "killed", "frozen", "cut"] as const;
 export type LocalNodeState = (typeof LOCAL_NODE_STATES)[number];
+
+/** A node's partition. `addresses` are blocked both ways, `deafTo` only for incoming traffic. */
+export interface NodeNetworkPartition {
+  readonly addresses: readonly string[];
+  readonly deafTo?: readonly string[];
+}
 
 /** Returns each node's state by its name. */
 export function getLocalNodeStates(

@@ -55,8 +55,8 @@ async function checkLauncher(
   { nodes }: ClusterFile,
   ports: NonNullable<ApiService["Endpoint"]["Ports"]>,
 ): Promise<string | undefined> {
-  const response = await askLauncher(stateDir, { do: "problems" }, LAUNCHER_TIMEOUT_MS);
-  if (response?.ok !== true) {
+  const problems = await fetchPortProblems(stateDir);
+  if (problems === undefined) {
     // A node binds a loopback port itself, unless all nodes share one address.
     if (ports.every(({ HostIP }) => HostIP) && nodes[0]?.address !== SHARED_LOOPBACK)
       return undefined;
@@ -65,7 +65,12 @@ async function checkLauncher(
   const addresses = ports.map(
     ({ HostIP = "127.0.0.1", PublishedPort }) => `${formatHostPrefix(HostIP)}${PublishedPort} `,
   );
-  return response.message
-    .split("\n")
-    .find((line) => addresses.some((address) => line.startsWith(address)));
+  return problems.find((line) => addresses.some((address) => line.startsWith(address)));
+}
+
+/** Returns a line for each address and port that is not served, or undefined without a launcher. */
+export async function fetchPortProblems(stateDir: string): Promise<readonly string[] | undefined> {
+  const response = await askLauncher(stateDir, { do: "problems" }, LAUNCHER_TIMEOUT_MS);
+  if (response?.ok !== true) return undefined;
+  return response.message.split("\n").filter((line) => line.includes(" is not served: "));
 }

@@ -41,7 +41,6 @@ export const fromLauncherSchema = v.variant("kind", [
   /** Close the sockets that were handed over, and drain their clients. */
   v.object({ kind: v.literal("withdraw") }),
   v.object({ kind: v.literal("port"), publishedPort: count }),
-  v.object({ kind: v.literal("port-failed"), publishedPort: count, error: v.string() }),
   /**
    * Simulates a partition without root. Frames to and from `addresses` are refused, and so are
    * frames from `deafTo`. Links to all other nodes are healed.

@@ -31,8 +31,8 @@ export interface ProxyHeader {
 /** The address and port that a client connected to, and the header that it began with. */
 export interface ServerAddress extends ProxyAddress {
   readonly header?: ProxyHeader;
-  /** True once a launcher has taken the socket back. Its clients should connect again. */
-  readonly isWithdrawn?: (() => boolean) | undefined;
+  /** When a launcher took the socket back. Its clients should connect again. */
+  readonly withdrawn?: { readonly at?: number };
 }
 
 export function encodeProxyHeader(client: ProxyAddress, server: ProxyAddress): Uint8Array {

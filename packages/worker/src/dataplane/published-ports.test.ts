@@ -144,6 +144,22 @@ describe("a port with a loopback address (L5)", () => {
     expect(ports.openCount()).to.equal(1);
   });
 
+  it("is left to a launcher while that lives, and reported with its address", () => {
+    const ports = onOneAddress();
+    ports.setLauncher(true);
+    expect(formatEffects(ports.reconcile([80], own))).to.deep.equal(["listening 80 127.0.0.1"]);
+    expect(formatEffects(ports.handed(80, 7))).to.deep.equal(["adopt-socket 80 7"]);
+    expect(formatEffects(ports.withdraw())).to.deep.equal(["close-handed 80"]);
+    expect(formatEffects(ports.reconcile([]))).to.deep.equal(["unlistened 80 127.0.0.1"]);
+
+    ports.reconcile([80], own);
+    ports.handed(80, 8);
+    expect(formatEffects(ports.setLauncher(false))).to.deep.equal([
+      "open-port 80 127.0.0.1",
+      "unlistened 80 127.0.0.1",
+    ]);
+  });
+
   it("first closes the sockets that it had while it was public", () => {
     const ports = onOneAddress();
     ports.reconcile([80]);

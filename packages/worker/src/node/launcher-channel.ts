@@ -63,8 +63,6 @@ export function onLauncherMessages(listener: LauncherCallbacks): void {
         return takePort(planes.dataPlane, context.log, message.value.publishedPort, handle);
       case "withdraw":
         return planes.dataPlane.post(message.value);
-      case "port-failed":
-        return context.log.write("warn", "127.0.0.1 not served", message.value);
       case "port-map":
         peers.network.setPortMap(message.value.portMap);
         manager.relay(message.value);

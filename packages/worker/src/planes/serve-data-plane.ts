@@ -1,6 +1,7 @@
 /** Runs a node's data plane with real adapters, in either a thread or a process. */
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { Log } from "@skein/common/io/log";
 import type { Network } from "@skein/common/io/network";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import {
@@ -58,11 +59,6 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const lag = watchEventLoopLag(metrics);
   const shared = { log, metrics, clock, host: config.address };
   const network = createTlsNetwork({ identity: identity.value, ...shared, config, claim });
-  const renewIdentity = (): void => {
-    const renewed = readNodeIdentity(identityDirectory);
-    if (renewed.ok) network.setIdentity(renewed.value);
-    else log.write("warn", "cannot load the renewed certificate", { reason: renewed.error.reason });
-  };
   const random = systemRandom();
   let reach: Extract<MessageToDataPlaneHost, { kind: "reach" }> | undefined;
   const relayNetwork = new RelayNetwork({
@@ -98,7 +94,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     if (message.kind === "cut") network.setCut(message.addresses, message.deafTo);
     else if (message.kind === "slow") network.setDelay(message.linkMs);
     else if (message.kind === "port-map") network.setPortMap(message.portMap);
-    else if (message.kind === "identity") renewIdentity();
+    else if (message.kind === "identity") renewIdentity(network, identityDirectory, log);
     else if (message.kind === "way") extension.connector?.enter(message.command);
     else if (message.kind === "placed") extension.configure?.(message);
     else if (message.kind === "overlay-options") extension.configure?.(message);
@@ -108,6 +104,12 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     else plane.handle(message);
   };
   return ok({ handle, retire: () => plane.retire(), network: relayNetwork });
+}
+
+function renewIdentity(network: TlsNetwork, directory: string, log: Log): void {
+  const renewed = readNodeIdentity(directory);
+  if (renewed.ok) network.setIdentity(renewed.value);
+  else log.write("warn", "cannot load the renewed certificate", { reason: renewed.error.reason });
 }
 
 function describeMachine({ address, controlPort }: NodeConfig): NodeMachine {

@@ -29,7 +29,8 @@ export async function applyLocalRemedies(
   reported: readonly ClusterProblem[],
 ): Promise<readonly ClusterProblem[]> {
   const map = readPortMap(stateDir, file);
-  const [lost, remedy = ""] = (map && explainClosedCluster(map, flags))?.split("\n") ?? [];
+  const closed = map && (await explainClosedCluster({ stateDir, file }, flags));
+  const [lost, remedy = ""] = closed?.split("\n") ?? [];
   const problems = lost
     ? [{ object: "this machine", problem: lost, remedy }, ...reported]
     : reported;

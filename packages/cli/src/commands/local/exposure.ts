@@ -3,7 +3,8 @@ import { MAPPED_PORTS_PER_NODE } from "@skein/common/model/port-map";
 import type { ApiClient } from "../../api/client.ts";
 import { readPortMap } from "../../local/advertise.ts";
 import type { ClusterFile } from "../../local/cluster-file.ts";
-import { expandListenAddress } from "../../local/machine-addresses.ts";
+import { expandListenAddress, hasMachineAddress } from "../../local/machine-addresses.ts";
+import { fetchPortProblems } from "../../local/published-host.ts";
 import { type GlobalFlags, print, printNotice, printText } from "../shared/target.ts";
 import { explainClosedCluster, printJoinLine } from "../swarm/join-line.ts";
 
@@ -13,11 +14,13 @@ export async function printExposure(
   { stateDir, file }: { readonly stateDir: string; readonly file: ClusterFile },
   flags: GlobalFlags & { readonly advertiseAddr?: string },
 ): Promise<void> {
-  const hosts = expandListenAddress(file.launcher?.listen ?? "").join(", ");
+  const hosts = expandListenAddress(file.launcher?.listen).filter(hasMachineAddress).join(", ");
   if (hosts !== "") print(`Published TCP ports also listen on ${hosts}.`);
+  for (const problem of (await fetchPortProblems(stateDir)) ?? []) printNotice(problem);
+
   const map = readPortMap(stateDir, file);
   if (map === undefined) return;
-  const closed = explainClosedCluster(map, flags);
+  const closed = await explainClosedCluster({ stateDir, file }, flags);
   if (closed !== undefined) return printNotice(closed);
   const last = map.firstPort + file.nodes.length * MAPPED_PORTS_PER_NODE - 1;
   print(`Other machines can join at ${map.address}, TCP ports ${map.firstPort} to ${last}.`);

@@ -1,15 +1,19 @@
 /** Prints the line that joins another machine to the cluster. */
 import { NODE_VERSION_RANGE } from "@skein/common/api/api-version";
 import { PACKAGE_DOWNLOAD_PATH } from "@skein/common/api/machine-info";
-import { type PortMap, toMappedAddress } from "@skein/common/model/port-map";
+import { toMappedAddress } from "@skein/common/model/port-map";
 import { CLI_SCRIPT_PATH } from "@skein/common/system/install/program-package";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
-import { readPortMap } from "../../local/advertise.ts";
+import { checkAdvertisedPorts, readPortMap } from "../../local/advertise.ts";
+import type { ClusterFile } from "../../local/cluster-file.ts";
 import { hasMachineAddress, listMachineAddresses } from "../../local/machine-addresses.ts";
 import { findClusterOfApi } from "../../local/published-host.ts";
 import { callRoute } from "../shared/requests.ts";
 import { formatClusterFlag, type GlobalFlags, printNotice, printText } from "../shared/target.ts";
+
+/** Nodes try every second to listen at an address that has just returned. */
+const LISTEN_WAIT_MS = 3000;
 
 type Role = "worker" | "manager";
 
@@ -32,7 +36,7 @@ export async function printJoinLine(api: ApiClient, role: Role, flags: GlobalFla
     return printDownloadLine(api, own, `install --join ${own} --token ${token}`);
   }
   const map = readPortMap(local.stateDir, local.file);
-  const closed = explainClosedCluster(map, flags);
+  const closed = await explainClosedCluster(local, flags);
   if (closed !== undefined) {
     printText(`    skein swarm join --token ${token} ${own}\n`);
     return printNotice(closed);
@@ -43,16 +47,19 @@ export async function printJoinLine(api: ApiClient, role: Role, flags: GlobalFla
 }
 
 /** Returns undefined if other machines can reach the local cluster. */
-export function explainClosedCluster(
-  map: PortMap | undefined,
+export async function explainClosedCluster(
+  { stateDir, file }: { readonly stateDir: string; readonly file: ClusterFile },
   flags: GlobalFlags,
-): string | undefined {
-  if (map !== undefined && hasMachineAddress(map.address)) return undefined;
-  const why =
-    map === undefined
-      ? "it listens on loopback only"
-      : `this machine no longer has the address ${map.address}`;
-  return `Other machines cannot reach this local cluster: ${why}.\nRun: ${suggestAdvertise(flags)}`;
+): Promise<string | undefined> {
+  const explain = (why: string, remedy = `Run: ${suggestAdvertise(flags)}`): string =>
+    `Other machines cannot reach this local cluster: ${why}.\n${remedy}`;
+  const address = readPortMap(stateDir, file)?.address;
+  if (address === undefined) return explain("it listens on loopback only");
+  if (!hasMachineAddress(address))
+    return explain(`this machine no longer has the address ${address}`);
+
+  const failure = await checkAdvertisedPorts(stateDir, file, LISTEN_WAIT_MS);
+  return failure && explain(failure, `Free that port, or use --advertise-addr ${address}:PORT.`);
 }
 
 export function suggestAdvertise(flags: GlobalFlags): string {

@@ -138,9 +138,9 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     else if (this.#closing) {
       if (waited > getLingerMs(this.#lastResponseBytes) + this.#bodyLingerMs) this.conn.destroy();
     } else if (this.#unread.length === 0) {
-      const { idleTimeoutMs } = this.context.policy;
-      const timeoutMs = this.server.isWithdrawn?.() ? WITHDRAWN_IDLE_MS : idleTimeoutMs;
-      if (waited > timeoutMs) this.#closeGracefully();
+      const isLeftOver =
+        Math.min(waited, now - (this.server.withdrawn?.at ?? now)) > WITHDRAWN_IDLE_MS;
+      if (isLeftOver || waited > this.context.policy.idleTimeoutMs) this.#closeGracefully();
     } else if (waited > HTTP_HEAD_WITHIN_MS) this.#reject(408, "timed out reading the request");
   }
 

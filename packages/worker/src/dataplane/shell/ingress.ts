@@ -32,7 +32,7 @@ import { type BackendRequester, HttpConnectionPool } from "./upstream.ts";
 
 const TICK_MS = 1000;
 /** An injected fault waits this long for the clients of withdrawn sockets. */
-const DRAIN_POLL = { timeoutMs: 1000, intervalMs: 25 };
+const DRAIN_POLL = { timeoutMs: 2000, intervalMs: 25 };
 
 export class Ingress {
   readonly policy: IngressPolicy;
@@ -51,7 +51,8 @@ export class Ingress {
   #timer: Timer | undefined;
   #bySource = false;
   #isRetired = false;
-  #withdrawals = 0;
+  /** Shared by the sockets that were handed over since the last withdrawal. */
+  #withdrawn: { at?: number } = {};
   #plan: ServingPlan = {
     ports: new Map(),
     certificates: new Map(),
@@ -93,7 +94,7 @@ export class Ingress {
       },
       isTransparent: (transport, port) => this.#plan.transparent[transport].has(port),
       choosesBySource: () => this.#bySource,
-      isRetired: (server) => this.#isRetired || server.isWithdrawn?.() === true,
+      isRetired: (server) => this.#isRetired || server.withdrawn?.at !== undefined,
       gate: new RequestGate(deps.log, deps.passwords),
       pool: this.#pool,
       sessions: this.#sessions,
@@ -172,8 +173,7 @@ export class Ingress {
   /** Serves a listening socket that the launcher bound; it is ours from here on. */
   adopt(publishedPort: number, fd: number): void {
     const { address, roundRobinPath, log, submit } = this.#deps;
-    const before = this.#withdrawals;
-    const server = { address, port: publishedPort, isWithdrawn: () => this.#withdrawals > before };
+    const server = { address, port: publishedPort, withdrawn: this.#withdrawn };
     const shared =
       roundRobinPath === undefined
         ? undefined
@@ -205,9 +205,12 @@ export class Ingress {
 
   /** Makes the HTTP clients of the launcher's sockets connect again, between two requests. */
   async drainHanded(): Promise<void> {
-    this.#withdrawals += 1;
+    const withdrawn = this.#withdrawn;
+    withdrawn.at = this.#deps.clock.now();
+    this.#withdrawn = {};
+
     await pollUntil(() => {
-      const left = [...this.#clients].filter(({ server }) => server?.isWithdrawn?.());
+      const left = [...this.#clients].filter(({ server }) => server?.withdrawn === withdrawn);
       for (const client of left) client.tick(this.#deps.clock.now());
       return left.length === 0;
     }, DRAIN_POLL);

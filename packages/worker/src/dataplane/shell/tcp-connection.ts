@@ -41,7 +41,6 @@ export class TcpConnection implements BackendRequester, IngressClient {
   #earlyEnd = false;
   #upstream: ConnectedBackend | undefined;
   #sniffTimer: NodeJS.Timeout | undefined;
-  #withdrawnAt: number | undefined;
   #service = "";
   #reportedIn = 0;
   #reportedOut = 0;
@@ -122,9 +121,8 @@ export class TcpConnection implements BackendRequester, IngressClient {
   /** Plain TCP has no idle timeout. But an unused connection may be an HTTP client's spare. */
   tick(now: number): void {
     this.#conn.closeIfBroken?.();
-    if (!this.#sniffs || !this.server.isWithdrawn?.()) return;
-    this.#withdrawnAt ??= now;
-    if (now - this.#withdrawnAt > WITHDRAWN_IDLE_MS) this.#conn.destroy();
+    const withdrawnMs = now - (this.server.withdrawn?.at ?? now);
+    if (this.#sniffs && withdrawnMs > WITHDRAWN_IDLE_MS) this.#conn.destroy();
   }
 
   isSending(): boolean {
