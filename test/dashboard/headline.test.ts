@@ -84,6 +84,19 @@ describe("dashboard: the first line", () => {
     expect(title).to.equal("Checking for problems");
   });
 
+  it("leads from a service's problem to its cause, and does not offer to kill the leader", () => {
+    const state = stateAt("calm");
+    const [crashing, pending] = ["crash-loop", "task-pending"].map((kind) => {
+      const problems = [
+        { kind, severity: "critical", object: "service web", text: "", remedy: "" },
+      ];
+      return headlineFor({ ...state, cluster: { ...state.cluster, problems } });
+    });
+    expect(crashing?.actions).to.deep.equal([]);
+    expect(crashing?.link?.to).to.deep.equal({ screen: "service", name: "web", tab: "logs" });
+    expect(pending?.link?.to).to.deep.equal({ screen: "service", name: "web" });
+  });
+
   it("has a title for every kind of problem", () => {
     expect(PROBLEM_TITLES).to.have.all.keys(Object.keys(PROBLEM_SEVERITIES));
   });

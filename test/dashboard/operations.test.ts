@@ -9,6 +9,7 @@ import {
   decodeLogViewLines,
   encodeLogViewLine,
   LOG_VIEW_LINES_MAX,
+  selectLogExcerpt,
   splitAtMatches,
 } from "@skein/dashboard/model/log-lines";
 import { formatRoute, parseRoute } from "@skein/dashboard/model/route";
@@ -31,6 +32,20 @@ describe("dashboard: daily work", () => {
         { ...line, text: text.replaceAll("\n", " ") },
       ]);
     });
+  });
+
+  it("keeps the error message and the last line in an excerpt, after a stack of any length", () => {
+    for (let frames = 0; frames < 40; frames += 1) {
+      const stack = Array.from({ length: frames }, () => "    at onError (a.js:1:1)");
+      const excerpt = selectLogExcerpt([
+        "Error: earlier",
+        "TypeError: x",
+        ...stack,
+        "npm error code 1",
+      ]);
+      expect(excerpt).to.include.members(["TypeError: x", "npm error code 1"]);
+      expect(excerpt).to.have.length.at.most(11);
+    }
   });
 
   it("searches for any text literally", () => {

@@ -18,7 +18,7 @@ import {
   formatRoughAge,
 } from "./format.ts";
 import { type ListedProblem, listDashboardProblems } from "./problems.ts";
-import type { DashboardRoute } from "./route.ts";
+import type { DashboardRoute, NamedRoute } from "./route.ts";
 import { getServiceStatus } from "./service-status.ts";
 import { findNodeName, listRows } from "./tables.ts";
 
@@ -49,6 +49,8 @@ export interface DashboardHeadline {
   readonly result?: { readonly text: string; readonly good: boolean };
   /** One list of actions for each button. A click runs the whole list. */
   readonly actions: readonly (readonly UserAction[])[];
+  /** The button that leads to the cause of a service's problem. */
+  readonly link?: { readonly label: string; readonly to: DashboardRoute };
   /** How many problems there are besides this one. */
   readonly otherProblems?: number;
   /** The title contains a running clock. */
@@ -59,6 +61,8 @@ export interface DashboardHeadline {
 const RECENT_MS = 60_000;
 /** Managers report at least this often. After a longer silence, the title shows its length. */
 const SILENCE_MS = 5000;
+/** Kinds of problem that the program's own output explains. */
+const LOGGED_PROBLEMS = new Set(["crash-loop", "task-failed", "job-failed"]);
 
 export function buildHeadline(view: HeadlineInput): DashboardHeadline {
   const { state, link, now, past } = view;
@@ -225,6 +229,8 @@ function problemHeadline(
     detail: text,
     actions: buttons(state),
     ...(subject && { subject }),
+    ...(subject?.screen === "service" &&
+      serviceButtons(state, subject, LOGGED_PROBLEMS.has(kind ?? ""))),
     ...(isRecentLoss && describeRecovery(state, loss)),
   };
 }
@@ -284,12 +290,13 @@ function serviceHeadline(state: DashboardState, service: DashboardService): Dash
   const cause = task?.error === undefined ? "." : `: ${task.error}`;
   const condition = task?.state === "failed" ? "failed" : `is ${task?.state}`;
   const detail = task && `${task.key} ${condition}${cause}`;
+  const subject = { screen: "service", name } as const;
   return {
     title: `${name}: ${isShort ? count : label}`,
     tone: "warning",
-    subject: { screen: "service", name },
+    subject,
     detail: detail ?? "Open the service to see why.",
-    actions: buttons(state),
+    ...serviceButtons(state, subject, task?.state === "failed"),
   };
 }
 
@@ -331,6 +338,20 @@ function describeHealth(state: DashboardState): Pick<DashboardHeadline, "title" 
   if (connectedManagers(state) < voters)
     return { title: "A manager does not respond", tone: "warning" };
   return { title: unchecked ? "Checking for problems" : "The cluster is healthy", tone: "calm" };
+}
+
+/** Beside a service's problem, "Kill the leader" would look like its remedy. */
+function serviceButtons(
+  state: DashboardState,
+  to: NamedRoute,
+  isLogged: boolean,
+): Pick<DashboardHeadline, "actions" | "link"> {
+  return {
+    actions: listRecoveryActions(state),
+    link: isLogged
+      ? { label: "Open the log", to: { ...to, tab: "logs" } }
+      : { label: "Open the service", to },
+  };
 }
 
 function buttons(state: DashboardState): readonly (readonly UserAction[])[] {

@@ -3,6 +3,10 @@
 /** A view keeps this many of the newest lines, and of their characters. */
 export const LOG_VIEW_LINES_MAX = 50_000;
 const LOG_VIEW_CHARACTERS_MAX = 16_000_000;
+/** Lines in each of the two parts of an excerpt. */
+const EXCERPT_PART_LINES = 5;
+/** How Node.js, Python, Java and Go begin to report a crash. */
+const ERROR_MESSAGE = /^\S*(error|exception|panic)\b/i;
 
 export interface LogViewLine {
   /** RFC 3339, in UTC. Empty for a message about the stream itself. */
@@ -48,6 +52,15 @@ export function addLogViewLines(
     return characters > LOG_VIEW_CHARACTERS_MAX || all.length - at > LOG_VIEW_LINES_MAX;
   });
   return { lines: all.slice(lastDropped + 1), isTruncated: buffer.isTruncated || lastDropped >= 0 };
+}
+
+/** The end of a failed task's log, and its last error message if a long stack trace follows it. */
+export function selectLogExcerpt(lines: readonly string[]): readonly string[] {
+  // npm's own report comes last, but its lines begin with "npm".
+  const at = lines.findLastIndex((line) => ERROR_MESSAGE.test(line));
+  const end = lines.slice(-2 * EXCERPT_PART_LINES);
+  if (at < 0 || at >= lines.length - end.length) return end;
+  return [...lines.slice(at, at + EXCERPT_PART_LINES), "…", ...end.slice(EXCERPT_PART_LINES)];
 }
 
 /** Splits at literal matches, ignoring case. The parts at odd positions are the matches. */

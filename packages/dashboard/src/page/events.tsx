@@ -39,7 +39,10 @@ export function RecoveryPanel() {
 }
 
 interface PanelProps {
-  /** Leaves out what is about other services. The headline still counts their problems. */
+  /**
+   * Leaves out what is about other services. The headline still counts their problems.
+   * Also leaves out crashes, which the service's own screen shows in full.
+   */
   readonly service?: string | undefined;
 }
 
@@ -50,8 +53,10 @@ function concerns(shown: string | undefined, about: string | undefined): boolean
 /** The problems that the cluster reports, each with its remedy. */
 export function ProblemsPanel({ service }: PanelProps) {
   const all = shownState.value === undefined ? [] : listDashboardProblems(shownState.value);
-  const problems = all.filter(({ subject }) =>
-    concerns(service, subject?.screen === "service" ? subject.name : undefined),
+  const problems = all.filter(
+    ({ subject, kind }) =>
+      !(service && kind === "crash-loop") &&
+      concerns(service, subject?.screen === "service" ? subject.name : undefined),
   );
   if (problems.length === 0) return null;
   return (
@@ -92,9 +97,9 @@ export function EventsPanel({ service }: PanelProps) {
     all.filter(({ kind }) => kind === "crash").map((event) => [event.service, event]),
   );
   const events = all.filter(
-    (event) => event.kind !== "crash" || crashes.get(event.service) === event,
+    (event) => event.kind !== "crash" || (!service && crashes.get(event.service) === event),
   );
-  if (shownState.value === undefined) return null;
+  if (shownState.value === undefined || (service && events.length === 0)) return null;
   return (
     <section>
       <h2>Events</h2>

@@ -1,7 +1,8 @@
 import { formatCount } from "../model/format.ts";
+import { formatRoute } from "../model/route.ts";
 import { ActionButton } from "./action-button.tsx";
 import { RouteLink } from "./link.tsx";
-import { currentHeadline, currentRoute } from "./store.ts";
+import { canShowRoute, currentHeadline, currentRoute } from "./store.ts";
 import { showPresentState } from "./time.ts";
 
 interface Props {
@@ -20,15 +21,19 @@ export function HeadlineView({ compact = false, withActions = !compact }: Props)
     command,
     result,
     actions,
+    link,
     subject,
     otherProblems = 0,
   } = currentHeadline.value;
   const text = subject === undefined ? title : <RouteLink to={subject}>{title}</RouteLink>;
+  // A service's own screen has the detail in its sidebar.
+  const isRepeated =
+    subject?.screen === "service" && formatRoute(subject) === formatRoute(currentRoute.value);
   return (
     <header class={`headline ${tone} ${compact ? "compact" : ""}`}>
       {compact ? <b>{text}</b> : <h1>{text}</h1>}
       <p class="detail">
-        {detail} {command !== undefined && <code>{command}</code>}
+        {!isRepeated && detail} {command !== undefined && <code>{command}</code>}
         {result !== undefined && (
           <strong class={result.good ? "good" : "bad"}>{result.text}.</strong>
         )}
@@ -37,6 +42,11 @@ export function HeadlineView({ compact = false, withActions = !compact }: Props)
         {compact && otherProblems > 0 && currentRoute.value.screen !== "alerts" && (
           <RouteLink class="inline" to={{ screen: "alerts" }}>
             {formatCount(otherProblems, "more problem")}
+          </RouteLink>
+        )}
+        {withActions && link && canShowRoute(link.to) && (
+          <RouteLink class="action" to={link.to}>
+            {link.label}
           </RouteLink>
         )}
         {withActions &&

@@ -7,6 +7,7 @@ import {
   decodeLogViewLines,
   type LogViewBuffer,
   type LogViewLine,
+  selectLogExcerpt,
   splitAtMatches,
 } from "../model/log-lines.ts";
 import { openServerStream } from "./connection.ts";
@@ -16,7 +17,8 @@ import { connectionState, serverNow } from "./store.ts";
 import { formatTaskName } from "./task-tables.tsx";
 
 const RECENT_LINES = 500;
-const EXCERPT_LINES = 8;
+/** Lines that an excerpt is selected from. */
+const EXCERPT_LINES = 100;
 /** Lines that are drawn at first, and added by "Show earlier lines". */
 const PAGE_LINES = 500;
 const SEARCH_DELAY_MS = 250;
@@ -49,10 +51,8 @@ export function LogExcerpt({ object }: { readonly object: string }) {
   const { lines, hasEnded } = useLog({ object, tail: EXCERPT_LINES, once: true });
   return (
     <pre>
-      {lines
-        .slice(-EXCERPT_LINES)
-        .map(({ text }) => text)
-        .join("\n") || (hasEnded ? "No output." : "Loading the log…")}
+      {selectLogExcerpt(lines.map(({ text }) => text)).join("\n") ||
+        (hasEnded ? "No output." : "Loading the log…")}
     </pre>
   );
 }
