@@ -109,6 +109,15 @@ describe("the run spec", () => {
     expect(path(true, "/venv/bin", ["PATH=/x"])).to.equal("/x");
   });
 
+  it("makes only a bundle writable, by its label, unless it is read-only", () => {
+    const [image, labels] = [`bundle:a@sha256:${"0".repeat(64)}`, { "skein.writable": "true" }];
+    const isWritable = (process: Partial<ProcessSpec>) =>
+      built({ process }, { bundles: "/b" }).isWritable;
+    expect(isWritable({ image, labels })).to.equal(true);
+    for (const process of [{ image }, { labels }, { image, labels, readOnly: true as const }])
+      expect(isWritable(process)).to.equal(undefined);
+  });
+
   it("expands templates in values", () => {
     expect(env(["N={{.Service.Name}}-{{.Task.Slot}}"])).to.include({ N: "web-1" });
   });

@@ -329,7 +329,7 @@ function optional<Key extends string, Value>(
 
 type FileSystemSpec = Pick<
   RunSpec,
-  "mounts" | "readOnly" | "hosts" | "hostGateway" | "names" | "nameServer"
+  "mounts" | "readOnly" | "isWritable" | "hosts" | "hostGateway" | "names" | "nameServer"
 >;
 
 /** Builds the part of a run spec that sets a task's mounts, hosts entries and name servers. */
@@ -337,13 +337,18 @@ function buildFileSystemSpec(
   { spec, networks }: Assignment,
   { dns, plane, users, bundles }: TaskDefaults,
 ): FileSystemSpec {
-  const { mounts, readOnly, hosts, dns: names } = spec.process;
+  const { mounts, readOnly, hosts, dns: names, image, labels } = spec.process;
+  const isWritable =
+    !readOnly &&
+    readLabel(labels, "skein.writable") === "true" &&
+    parseBundleReference(image) !== undefined;
   // A task in its own network namespace may be unable to reach any other name server.
   const isNamed = networks !== undefined || (plane ?? "loopback") !== "loopback";
   const nameServer = isNamed ? toNameServer(dns) : undefined;
   return {
     ...(mounts && { mounts: mounts.map((mount) => toRunMount(mount, { users, bundles })) }),
     ...(readOnly === true ? { readOnly } : {}),
+    ...(isWritable ? { isWritable } : {}),
     ...(hosts === undefined ? {} : { hosts }),
     ...optional("hostGateway", hosts && plane === "kernel" ? nameServer : undefined),
     ...(names === undefined ? {} : { names }),

@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { BundleCache, type BundleCacheOptions } from "./bundle-cache.ts";
 
 describe("the cache of bundles", () => {
-  it("closes earlier bundles, unless a program runs in them", async function close() {
+  it("closes earlier bundles, unless a program runs in them or in a copy", async function close() {
     if (process.platform !== "linux") this.skip();
     const directory = await fs.mkdtemp(join(tmpdir(), "skein-cache-"));
     const entries = [{ kind: "file", path: "a", bytes: 1, isExecutable: false }] as const;
@@ -18,6 +18,8 @@ describe("the cache of bundles", () => {
     const { digest } = await digestArchive(packDirectory(running, entries));
     const old = join(directory, digest.slice(7));
     await fs.cp(running, old, { recursive: true });
+    const copied = ["", ".task-t1"].map((end) => join(directory, "1".repeat(64) + end));
+    for (const path of copied) await fs.mkdir(path);
     const { ino } = await fs.stat(old);
     // Without a network, a fetch would fail.
     const options = { directory, clock: { now: () => 0 }, metrics: { count: () => undefined } };
@@ -26,7 +28,8 @@ describe("the cache of bundles", () => {
     try {
       await once(program, "spawn");
       cache.closeMountedBundles();
-      expect((await fs.lstat(running)).isDirectory()).to.equal(true);
+      for (const path of [running, ...copied])
+        expect((await fs.lstat(path)).isDirectory()).to.equal(true);
       expect(await fs.readlink(old)).to.equal(join(directory, "mounted", digest.slice(7)));
       expect((await fs.stat(join(directory, "mounted"))).mode & 0o777).to.equal(0o700);
       expect(await cache.open(digest, () => undefined)).to.equal(undefined);

@@ -34,6 +34,7 @@ import { listBundleDirectory } from "@skein/common/system/bundle/list-directory"
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
 import { removeTree, unpackBundleArchive } from "@skein/common/system/bundle/unpack";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
+import { BUNDLE_COPY_INFIX } from "../engine/bundle-copy.ts";
 import { MOUNTED_BUNDLES } from "../engine/engine.ts";
 
 /** An unpacked bundle that no task has used for this long is deleted: it can be fetched again. */
@@ -103,8 +104,11 @@ export class BundleCache {
       if (idle < UNUSED_BUNDLE_RETENTION_MS || this.#opening.has(join(dirname(path), key)))
         continue;
       this.#stamps.delete(path);
-      await removeTree(path);
-      log.write("info", "an unused bundle was deleted", { digest: key });
+      // This includes the copies of ended tasks, which the engine may be removing too.
+      await removeTree(path).then(
+        () => log.write("info", "an unused bundle was deleted", { digest: key }),
+        (error: unknown) => log.write("warn", "cannot delete a bundle", { error: String(error) }),
+      );
     }
   }
 
@@ -124,10 +128,15 @@ export class BundleCache {
    * C3, for the bundles that an earlier release unpacked. Call it before a task is prepared. Mounts
    * survive the move, and a link keeps their sources valid for the worker. A plain process needs
    * its path, so a bundle stays if it is a working directory, as it always is of a task's wrapper.
+   * Tasks' copies stay too, and so do the bundles that they link to.
    */
   closeMountedBundles(): void {
     try {
-      const paths = listBundlePaths(this.directory).filter((path) => lstatSync(path).isDirectory());
+      const all = listBundlePaths(this.directory);
+      const copies = all.filter((path) => path.includes(BUNDLE_COPY_INFIX, this.directory.length));
+      const paths = all.filter(
+        (path) => lstatSync(path).isDirectory() && !copies.some((copy) => copy.startsWith(path)),
+      );
       if (paths.length === 0 || process.platform !== "linux") return;
       const working = readdirSync("/proc").map(readWorkingDirectory);
       mkdirSync(this.#mounted, { recursive: true, mode: 0o700 });

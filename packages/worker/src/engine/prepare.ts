@@ -8,6 +8,7 @@ import {
   FILE_MODE_EXECUTE,
   FILE_MODE_READ,
 } from "@skein/common/system/fs/file-access";
+import { createBundleCopy } from "./bundle-copy.ts";
 import type { RunImageSpec, RunSpec, TaskMount } from "./engine.ts";
 import type { Cgroups } from "./limits/cgroup.ts";
 import { containsPath } from "./mounts/mount-plan.ts";
@@ -88,7 +89,7 @@ export async function prepareTask(
   const check = { spec, ...credentials, program: onHost?.value.program, covered };
   const denied = await checkTaskAccess(check);
   if (denied !== undefined) return fail(denied);
-  await createTaskDirectory(deps, spec);
+  const taskDirectory = await createTaskDirectory(deps, spec);
   const owner = user?.value ?? { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   if (spec.home !== undefined) await deps.files.createHome(spec.taskId, spec.home, owner);
   const input = await createTaskStdin(deps, spec, owner);
@@ -100,12 +101,21 @@ export async function prepareTask(
   const prepared = { kind: "prepared", spec: finalSpec, ...credentials } as const;
   const finish = (task: PreparedTask): Result<PreparedTask, string> =>
     ok(spec.terminal === true ? wrapInTerminal(task) : task);
+
+  const { directory = "/" } = spec;
+  const copy = spec.isWritable && (await createBundleCopy(directory, taskDirectory, owner));
+  const startSpec = copy ? { ...searchSpec, directory: copy } : searchSpec;
   if (onHost !== undefined) {
-    return finish({ ...prepared, program: onHost.value, namespaces: undefined });
+    const found = copy ? await resolveProgram(startSpec) : onHost;
+    return found.ok ? finish({ ...prepared, program: found.value, namespaces: undefined }) : found;
   }
-  const created = await createNamespaces(deps, searchSpec, written.value?.mounts ?? [], owner);
+
+  const mounts: TaskMount[] = [...(written.value?.mounts ?? [])];
+  // The copy's packages are links into the bundle.
+  if (copy) mounts.unshift({ kind: "bind", source: directory, target: directory, readOnly: true });
+  const created = await createNamespaces(deps, startSpec, mounts, owner);
   if (!created.ok) return created;
-  const program = { program: created.value.program, directory: spec.directory ?? "/" };
+  const program = { program: created.value.program, directory: copy ?? directory };
   return finish({ ...prepared, program, namespaces: created.value });
 }
 

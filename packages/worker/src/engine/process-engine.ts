@@ -23,6 +23,7 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import type { ScannedProcess } from "@skein/common/system/process/task-marks";
 import { StallReporter } from "../watchdog/stall-reports.ts";
+import { findBundleCopy } from "./bundle-copy.ts";
 import { isContainerTask } from "./container/container.ts";
 import { CONTAINER_NOT_RUNNING } from "./container/container-command.ts";
 import { hasContainerStarted, readStartError } from "./container/container-start.ts";
@@ -200,12 +201,14 @@ export class ProcessEngine implements TaskEngine {
   }
 
   async #runCheck(spec: HealthCheckSpec): Promise<Result<HealthCheckResult, string>> {
+    const directory = findBundleCopy(this.directory(spec.taskId));
     const isInside = isContainerTask(this.directory(spec.taskId));
     const nsenter = this.nsenter(spec.taskId);
     // A container's check may come from its image, so it must never run outside the container.
     if (isInside && nsenter === undefined) return fail(CONTAINER_NOT_RUNNING);
     const { env, ...settings } = this.execSettings(spec.taskId, spec.isLimited === true);
-    return this.#spawner.check({ ...spec, ...settings, env: { ...spec.env, ...env } }, nsenter);
+    const check = { ...spec, ...settings, ...(directory && { directory }) };
+    return this.#spawner.check({ ...check, env: { ...spec.env, ...env } }, nsenter);
   }
 
   stop(taskId: TaskId, graceMs?: number): void {

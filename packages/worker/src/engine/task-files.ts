@@ -30,6 +30,7 @@ import { count, type Decoded, decodeWith, shortText, strings } from "@skein/comm
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
 import * as v from "valibot";
+import { findBundleCopy } from "./bundle-copy.ts";
 import type { RunSpec } from "./engine.ts";
 import { isShortageError } from "./node-failure.ts";
 
@@ -184,6 +185,8 @@ export class TaskFiles {
   async remove(task: TaskId): Promise<void> {
     const home = await fs.readlink(join(this.directory(task), "home")).catch(() => undefined);
     if (home !== undefined) await fs.rm(home, { recursive: true, force: true });
+    const copy = findBundleCopy(this.directory(task));
+    if (copy !== undefined) await removeTree(copy);
     // A container may have changed the modes and owners of its files and volumes.
     for (const name of [CONTAINER_DIRECTORY, "mounts"])
       await removeTree(join(this.directory(task), name));

@@ -16,6 +16,7 @@ import { empty, errorReply, orThrow, streamReply } from "@skein/common/system/ht
 import { hasQueryFlag, type RouteRequest } from "@skein/common/system/http/router";
 import { resolveWorkingDirectory } from "../../agent/run-spec.ts";
 import { listVolumeMounts } from "../../agent/task-conflict.ts";
+import { findBundleCopy } from "../../engine/bundle-copy.ts";
 import { buildSpawnCommand } from "../../engine/process/launch.ts";
 import { requireContainer } from "../containers/lookup.ts";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
@@ -136,7 +137,8 @@ async function resolveTarget(
   container: LocalContainer,
 ): Promise<Checked<CopyTarget>> {
   const wanted = query.get("path") ?? "";
-  const root = await realPath(getTaskDirectory(deps, container));
+  const copy = findBundleCopy(deps.engine.directory(container.taskId));
+  const root = await realPath(copy ?? getTaskDirectory(deps, container));
   const path = resolve(root ?? "/", wanted);
   // The last component may be a link to copy as a link, so resolve only its parent.
   const parent = path === root ? root : await realPath(dirname(path));

@@ -6,6 +6,7 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { hasResourceLimit } from "../../agent/check-spec.ts";
 import { buildRunSpec } from "../../agent/run-spec.ts";
+import { findBundleCopy } from "../../engine/bundle-copy.ts";
 import { resolveContainerCommand } from "../../engine/container/container-command.ts";
 import { findExecutableInNamespaces } from "../../engine/process/launch.ts";
 import type { LaunchSpec, NsenterCommand } from "../../engine/process/launch-spec.ts";
@@ -134,7 +135,8 @@ async function resolveLaunch(
   }
   // The client cannot override this: it is how an exec's processes are ended with their task.
   env["SKEIN_TASK_ID"] = container.taskId;
-  const directory = spec.directory === "" ? task.value.directory : spec.directory;
+  const copy = findBundleCopy(deps.engine.directory(container.taskId));
+  const directory = spec.directory === "" ? (copy ?? task.value.directory) : spec.directory;
   if (directory !== undefined && !directory.startsWith("/")) {
     return fail(`the working directory '${directory}' is invalid, it needs to be an absolute path`);
   }

@@ -97,7 +97,7 @@ async function readNodeDnsFiles(): Promise<NodeDnsFiles> {
 
 /** Keeps the working directory visible if it is a bundle or lies in a hidden directory. */
 function keepDirectory(
-  { directory, bundle, readOnly = bundle === undefined ? undefined : true }: RunSpec,
+  { directory, bundle, isWritable, readOnly = !bundle || isWritable ? undefined : true }: RunSpec,
   hidden: readonly string[],
 ): readonly PlannedMount[] {
   if (directory === undefined) return [];
