@@ -1,12 +1,8 @@
 /** `skein run DIRECTORY` prints the full command that it stands for, and then runs that command. */
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { validateStackName } from "@skein/common/model/stack";
 import type { Command } from "commander";
-import { findDockerfile, peekDockerfile } from "../../build/context.ts";
-import { findStartCommand, readNodeManifest } from "../../build/node-app.ts";
-import { ImportReport } from "../../import/imported.ts";
-import { parseProcfile } from "../../import/procfile.ts";
 import { shellQuote } from "../../output/text.ts";
 import { DEFAULT_COMPOSE_FILES } from "../../stack/load.ts";
 import { derivePathName } from "../../stack/project-paths/decide.ts";
@@ -14,11 +10,13 @@ import { readTextFile } from "../../stack/read-text.ts";
 import { deriveNameFromDirectory } from "../image/push-bundle.ts";
 import { CommandError, findLocalCluster, orFail, printNotice } from "../shared/target.ts";
 import type { ServiceCommandFlags } from "./finish.ts";
+import { readProject, STATIC_SERVER_PATH } from "./read-project.ts";
 import { formatRunOptions, parseRunLine, type RunLine } from "./run-line.ts";
 import { formatSelfCommand } from "./self-command.ts";
 import { isProgramHere } from "./workdir.ts";
+import { planWritableCopy, type WritableFlags } from "./writable.ts";
 
-export interface RunFlags extends ServiceCommandFlags {
+export interface RunFlags extends ServiceCommandFlags, WritableFlags {
   readonly build?: string;
   readonly buildArg?: readonly string[];
   readonly update?: boolean;
@@ -30,8 +28,6 @@ export interface RunFlags extends ServiceCommandFlags {
 
 /** With one of these, the user has decided how the service is reached. */
 const REACH_FLAGS = ["publish", "domain", "schedule", "endpointMode"];
-const DOCKERFILE_PORT = /^\s*(?:EXPOSE|(?:ENV|ARG)\s+PORT)[\s=]+(\d+)\b(?!\/udp)/im;
-const PORT_IN_CODE = /(?:\.listen\(|\bPORT|\bport ?=|--port|http\.server)\W*(\d{2,5})\b/;
 
 /** A name without a slash may be a program, also one that only a remote cluster's nodes have. */
 export function namesProject({ command: [word = ""], isSeparated }: RunLine, flags: RunFlags) {
@@ -55,7 +51,10 @@ export async function runProject(
   const line = parseRunLine(given, operands, isLogged);
   const plan = planProjectRun(directory, line, flags, findLocalCluster(flags) !== undefined);
   printNotice(plan.notice);
-  return rerun(plan.words).catch((error: unknown) => {
+  const words = plan.words.map((word) =>
+    word === STATIC_SERVER_PATH ? readFileSync(word, "utf8") : word,
+  );
+  return rerun(words).catch((error: unknown) => {
     throw error instanceof CommandError ? new CommandError(error.message + plan.fallback) : error;
   });
 }
@@ -83,13 +82,17 @@ export function planProjectRun(
       notes += `\nNo port is published. To reach a server, add -p 8080:${target ?? "PORT"}.`;
   }
   const format = (words: readonly string[]): string =>
-    `skein ${formatRunOptions(line)} ${words.map(shellQuote).join(" ")}`;
-  const bundled = [...added, "--bundle", directory, "--", ...command];
+    `skein ${formatRunOptions(line)} ${words.map(quoteWord).join(" ")}`;
+  const isImage = kind === "dockerfile" || kind === "node";
+  const mayWrite = kind !== "dockerfile" && kind !== "static";
+  const copy = mayWrite ? planWritableCopy(directory, flags, kind === "vite") : undefined;
+  if (copy && !isImage) notes += copy.note;
+  const bundled = [...added, ...(copy?.options ?? []), "--bundle", directory, "--", ...command];
   const built = [...added, "--build", directory, ...(args.length > 0 ? ["--", ...args] : [])];
-  const words = kind === "dockerfile" || kind === "node" ? built : bundled;
+  const words = isImage ? built : bundled;
   const compose = line.command.length === 0 && DEFAULT_COMPOSE_FILES.find(has);
+  const cd = directory === "." ? "" : `cd ${shellQuote(directory)} && `;
   if (compose || isStack) {
-    const cd = directory === "." ? "" : `cd ${shellQuote(directory)} && `;
     const convert = compose ? "" : "skein import Procfile -o compose.yml && ";
     const isNamed =
       compose && /^name:/m.test(orFail(readTextFile(join(directory, compose)), "run the project"));
@@ -106,6 +109,13 @@ export function planProjectRun(
         `script\nAdd one, or name the program: ${format(words)}`,
     );
   }
+  if (kind === "vite" && !(isLocal && has("node_modules/.bin/vite"))) {
+    const cause = isLocal ? "Vite is not installed in it" : "Vite runs only on a local cluster";
+    throw new CommandError(
+      `Cannot run ${directory}: ${cause}\n` +
+        `Run: ${cd}npm install && npx vite build && ${format([...added, "./dist"])}`,
+    );
+  }
   if (kind === "node" && has(".env"))
     notes += "\nThe image leaves out .env. Pass its values with --env-file or --secret.";
   return {
@@ -118,44 +128,6 @@ export function planProjectRun(
   };
 }
 
-/**
- * The kind `node` is an image without a Dockerfile, and `guess` only a command to try. A bundle
- * runs `command`, and an image gets `args`. `given` replaces the project's own command.
- */
-function readProject(
-  directory: string,
-  has: (name: string) => boolean,
-  given: readonly string[],
-  isLocal: boolean,
-) {
-  if (findDockerfile(directory)) {
-    const stages = peekDockerfile({ directory }).split(/^\s*FROM\s/im);
-    const port = stages.map((stage) => DOCKERFILE_PORT.exec(stage)?.[1]).findLast(Boolean);
-    return { kind: "dockerfile", command: given, args: given, port };
-  }
-  const read = (name: string) => readTextFile(join(directory, name));
-  const what = `run ${directory}`;
-  const procfile = has("Procfile") && given.length === 0 ? orFail(read("Procfile"), what) : "";
-  const report = new ImportReport();
-  const processes = parseProcfile(procfile, report);
-  const [script] = processes.has("web") ? [processes.get("web")] : processes.values();
-  const args = script ? ["sh", "-c", script] : given;
-  const manifest = orFail(readNodeManifest(directory), what);
-  const python = ["app.py", "main.py", "server.py"].find(has);
-  const start = findStartCommand(manifest, has) ?? (python ? ["python3", python] : ["PROGRAM"]);
-  const command = args.length > 0 ? args : start;
-  // A Ruby or Python app may have a package.json for its assets.
-  const isNode = has("package.json") && /\b(?:node|npm|npx)\b/.test(command.join());
-  // The port shows in the command, or in a file that it names.
-  const words = [...command, isNode && manifest.scripts["start"]].join(" ").split(" ");
-  const code = [words, words.map(read).map((file) => file.ok && file.value)].flat().join(" ");
-  const isServer = processes.has("web") || /\.listen\(|\bPORT\b/.test(code);
-  const port = isServer ? (PORT_IN_CODE.exec(code)?.[1] ?? "3000") : undefined;
-  // Packages that are installed here may be compiled for another machine than a remote node.
-  const isReady =
-    !("build" in manifest.scripts) &&
-    Object.keys(manifest.dependencies).every((name) => isLocal && has(`node_modules/${name}`));
-  const kind = isNode ? (isReady ? "bundle" : "node") : args.length > 0 ? "bundle" : "guess";
-  const isStack = processes.size + report.findings.length > 1 || processes.has("release");
-  return { kind, command, args, port, isStack };
+function quoteWord(word: string): string {
+  return word === STATIC_SERVER_PATH ? `"$(cat ${shellQuote(word)})"` : shellQuote(word);
 }

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import type { ApiService } from "@skein/common/api/objects";
 import { expect } from "chai";
 import { fieldAt } from "../../api/json-path.ts";
+import { WRITABLE_BYTES_MAX, WRITABLE_ENTRIES_MAX } from "../../stack/project-paths/limits.ts";
 import { buildRedeploySpec } from "./run.ts";
 import { parseRunLine } from "./run-line.ts";
 import { namesProject, planProjectRun, type RunFlags } from "./run-project.ts";
@@ -44,8 +45,17 @@ describe("skein run DIRECTORY", () => {
   });
   afterEach(() => fs.rmSync(root, { recursive: true }));
 
-  /** Returns what the command prints, with DIR for the directory. */
+  const WRITABLE = "--container-label skein.writable=true ";
+
+  /** Leaves out the writable copy, which has tests of its own. */
   function plan(files: Files, given: Given = {}): string {
+    return planInFull(files, given)
+      .replace(WRITABLE, "")
+      .replace(/\nEach task writes.*/, "");
+  }
+
+  /** Returns what the command prints, with DIR for the directory. */
+  function planInFull(files: Files, given: Given = {}): string {
     const { name = "shop", options = [], command = [], flags = {}, isLocal = true } = given;
     const directory = join(root, name);
     fs.rmSync(directory, { recursive: true, force: true });
@@ -129,6 +139,42 @@ describe("skein run DIRECTORY", () => {
     );
   });
 
+  it("asks for a writable copy, unless the project is large or the user has decided", () => {
+    const large = "x".repeat(WRITABLE_BYTES_MAX);
+    const many = Array.from({ length: WRITABLE_ENTRIES_MAX }, (_, at) => [at, ""]);
+    expect(planInFull({ ...SERVER, "node_modules/a/large": large }))
+      .to.include(`${WRITABLE}--bundle`)
+      .and.include("deleted with the task");
+    for (const files of [{ large }, Object.fromEntries(many)])
+      expect(planInFull({ ...SERVER, ...files })).to.match(
+        /3000 --bundle.*\n.* read-only .*64 MiB/,
+      );
+    for (const flags of [{ readOnly: true }, { containerLabel: ["skein.writable=false"] }])
+      expect(planInFull(SERVER, { flags })).not.to.include("writ");
+  });
+
+  it("serves a static site, but not the files of a server or of an unbuilt site", () => {
+    const site = { "index.html": "", "app.js": "document.title = 1" };
+    expect(planInFull(site)).to.match(/3000 --bundle DIR -- node -e "\$\(cat .*server\.cjs'?\)"$/);
+    const unbuilt = { "package.json": { scripts: { build: "parcel" } } };
+    for (const files of [{ "server.js": "a.listen(80)" }, { "app.py": "" }, unbuilt])
+      expect(plan({ "index.html": "", ...files })).to.include("Cannot run");
+  });
+
+  it("builds and serves a Vite project, or says how to", () => {
+    const vite = {
+      "package.json": { scripts: { dev: "vite", build: "vite build" } },
+      "main.js": "",
+    };
+    const installed = { ...vite, "node_modules/.bin/vite": "" };
+    expect(planInFull(installed)).to.match(
+      /=true --bundle .*vite build && exec vite preview --strictPort/,
+    );
+    for (const printed of [plan(vite), plan(installed, { isLocal: false })])
+      expect(printed).to.match(/\nRun: cd DIR && npm install && npx vite build && .* \.\/dist$/);
+    expect(plan({ ...SERVER, ...installed })).to.include("--build DIR");
+  });
+
   it("keeps the user's name, port and command", () => {
     const options = ["--name", "a", "-p", "80:81"];
     const given = { options, flags: { name: "a", publish: [] }, command: ["./go", "a b"] };
@@ -178,6 +224,7 @@ describe("skein run DIRECTORY", () => {
       [{}, "--bundle DIR -- PROGRAM"],
       [{ "package.json": { scripts: { test: "mocha" } } }, "--bundle DIR -- PROGRAM"],
       [{ "app.py": "PORT = 8000" }, "-p 127.0.0.1::8000 --bundle DIR -- python3 app.py"],
+      [{ "package.json": { scripts: { dev: "astro" } } }, "--bundle DIR -- npm run dev"],
       [{ "index.js": "" }, "--bundle DIR -- node index.js"],
     ] as const) {
       expect(plan(files))
@@ -193,6 +240,17 @@ describe("skein run DIRECTORY", () => {
     const act = () => Promise.reject(new Error("redeployed"));
     const ended = await watchDirectory({ directory: root, ignored: [] }, edit, act).catch(String);
     expect(ended).to.include("redeployed");
+  });
+
+  it("is not redeployed for a log file, unless the user asks for that", async () => {
+    const first = async (): Promise<void> => {
+      await fs.promises.mkdir(join(root, "logs"));
+      for (const name of ["a.log", "logs/b.log.1"]) fs.writeFileSync(join(root, name), "");
+      setTimeout(() => fs.writeFileSync(join(root, "wanted.log"), ""), 1200);
+    };
+    const act = () => Promise.reject(new Error(fs.readdirSync(root).join()));
+    const watched = { directory: root, ignored: ["!wanted.log"] };
+    expect(await watchDirectory(watched, first, act).catch(String)).to.include("wanted.log");
   });
 
   it("leaves programs and their arguments alone", () => {

@@ -36,6 +36,7 @@ import { keepAutomaticNetwork } from "./fixed-port.ts";
 import { addSecretConfigFlags, resolveSecretConfigFlags } from "./flags/secret-config.ts";
 import { addSpecFlags, applyCreateFlags } from "./flags/spec-flags.ts";
 import { printLogs } from "./logs.ts";
+import { describeDroppedVariables, describeOtherSource, SOURCE_DIRECTORY_LABEL } from "./rerun.ts";
 import {
   checkQuotedCommand,
   describeMisplacedOptions,
@@ -67,7 +68,7 @@ export function addRunCommand(program: SkeinCommand): void {
     .summary("Run a project or a program as a service")
     .description(
       "Run a program from the current directory as a service. " +
-        "Given a directory, run its project by its Dockerfile, Procfile or package.json. " +
+        "Given a directory, run its project by its Dockerfile, Procfile, package.json or index.html. " +
         "To run a container image, use skein service create.",
     )
     .option("--name <name>", "Service name")
@@ -122,7 +123,7 @@ async function run(line: RunLine, flags: RunFlags): Promise<void> {
     finishServiceCommand(flags, [started], started);
   if (flags.watch !== true) return finish(await startAndWarn(line, flags));
   const name = flags.name ?? deriveNameFromDirectory(directory);
-  const again = { ...flags, name, update: true };
+  const again = { ...flags, name };
   const first = async (): Promise<void> => {
     const started = await startAndWarn(line, again);
     void runAndPrintError(() => printLogs(name, { ...flags, follow: true, tail: 0 }));
@@ -171,7 +172,12 @@ async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Pr
   const api = await connectApi(flags, what);
   const spec = createServiceSpec(image, line.command, flags.name ?? "");
   applyCreateFlags(spec, flags);
-  if (flags.build === undefined && findLocalCluster(flags) !== undefined) {
+  const isLocal = findLocalCluster(flags) !== undefined;
+  const source = flags.build ?? flags.bundle;
+  // A deployment to servers must give the same spec from any checkout.
+  if (source !== undefined && (isLocal || flags.watch))
+    ensureObjectAt(spec, "Labels")[SOURCE_DIRECTORY_LABEL] ??= resolve(source);
+  if (flags.build === undefined && isLocal) {
     addShellPath(spec);
     if (flags.bundle !== undefined) keepEnvironmentLocal(spec, line.command[0] ?? "");
   }
@@ -188,7 +194,7 @@ async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Pr
   if (other === undefined) throw error;
   const explained = await tryCallRoute(api, "GET /skein/v1/explain/{name}", { id: other });
   const { serving, problems = [] } = explained.ok ? explained.value : {};
-  if (exists && (flags.update === true || isInteractive(flags))) {
+  if (exists && (flags.update || flags.watch || isInteractive(flags))) {
     const written = await updateExisting(api, spec, flags);
     if (written === undefined) throw error;
     return { ...written, isFresh: serving === 0 };
@@ -230,7 +236,13 @@ async function updateExisting(
   const code = tasks === 0 ? "" : `, ${plural(tasks, "task")} replaced, with the code in ${from}`;
   printNotice(`${name} exists: ${plural(changes.length, "setting")} changed${code}`);
   printSpecChanges(changes, printNotice);
-  if (flags.update !== true && !(await confirm("Roll it out?", true))) return undefined;
+
+  const otherSource = flags.watch && describeOtherSource(current.Spec, spec);
+  for (const warning of [describeDroppedVariables(current.Spec, spec), otherSource])
+    if (warning) printNotice(warning);
+  const shouldAsk = !flags.update && isInteractive(flags) && (!flags.watch || otherSource);
+  if (shouldAsk && !(await confirm("Roll it out?", !otherSource))) return undefined;
+
   const { warnings, ...written } = await updateSpec({ api, kind: "services", name, what, edit });
   warnings.forEach(printNotice);
   return written;

@@ -8,6 +8,8 @@ import { CommandError, printNotice } from "../shared/target.ts";
 
 /** `run --watch` scans its directory this often, and waits as long for further changes. */
 const WATCH_POLL_MS = 300;
+/** A program that logs into its directory would otherwise be redeployed without end. */
+const UNWATCHED = ["node_modules", "*.log", "*.log.[0-9]*", "nohup.out"];
 
 export interface WatchedDirectory {
   readonly directory: string;
@@ -50,12 +52,12 @@ export async function runAndPrintError(act: () => Promise<void>): Promise<void> 
 
 /** Returns undefined if files vanish during the listing. */
 function readStamp({ directory, ignored }: WatchedDirectory): string | undefined {
-  const { paths } = listPaths(directory, { isBundle: true }, ["node_modules", ...ignored]);
+  const { paths } = listPaths(directory, { isBundle: true }, [...UNWATCHED, ...ignored]);
   try {
-    // A file's ctime changes with every edit. A directory's also changes with its ignored files.
-    const stamps = paths.map((path) => {
+    // A file's ctime changes with every edit. A directory may hold only ignored files.
+    const stamps = paths.flatMap((path) => {
       const stats = lstatSync(encodeFileName(`${directory}/${path}`));
-      return [path, stats.isDirectory() || stats.ctimeMs, stats.ino];
+      return stats.isDirectory() ? [] : [path, stats.ctimeMs, stats.ino];
     });
     return stamps.join();
   } catch {

@@ -1,0 +1,119 @@
+/** `skein run .` with projects that write files, static sites, and directories of the same name. */
+import fs from "node:fs";
+import { get, type IncomingMessage } from "node:http";
+import { dirname, join } from "node:path";
+import { text } from "node:stream/consumers";
+import { shellQuote } from "@skein/cli/output/text";
+import { expect } from "chai";
+import fc from "fast-check";
+import { eventually } from "../support/wait.ts";
+import { SHORT_MONITOR, Shell, SKEIN } from "./support/shell.ts";
+
+describe("a project on a local cluster", function () {
+  this.timeout(90_000);
+  const shell = new Shell();
+  const cluster = ["--state-dir", shell.stateDir("one")];
+
+  /** Returns all that the command printed. */
+  async function skein(...args: readonly string[]): Promise<string> {
+    const { code, out, err } = await shell.skein([...cluster, ...args]);
+    expect(code, err).to.equal(0);
+    return err + out;
+  }
+
+  function writeProject(name: string, files: Readonly<Record<string, string>>): string {
+    const directory = join(shell.home, name);
+    for (const [path, data] of Object.entries(files)) {
+      fs.mkdirSync(dirname(join(directory, path)), { recursive: true });
+      fs.writeFileSync(join(directory, path), data);
+    }
+    return directory;
+  }
+
+  /** Unlike `fetch`, it sends the path as it is. */
+  async function request(printed: string, path: string) {
+    const port = /is running: .*:(\d+)\/$/m.exec(printed)?.[1];
+    expect(port, printed).to.be.a("string");
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      get({ host: "127.0.0.1", port, path, agent: false }, resolve).on("error", reject);
+    });
+    return { ...response.headers, status: response.statusCode, body: await text(response) };
+  }
+
+  before(() => skein("up", "--detach", "--no-dashboard", "--managers", "1", "--workers", "1"));
+  after(() => shell.close());
+
+  for (const [name, options] of Object.entries({ plain: [], mounted: ["-v", "data:/data"] })) {
+    it(`writes to a copy that goes with its task: ${name}`, async () => {
+      const directory = writeProject(name, {
+        "package.json": "{}",
+        "db.txt": "packed",
+        "node_modules/word/index.js": "module.exports = ' written'",
+        "server.js": `require("fs").appendFileSync(__dirname + "/db.txt", require("word"));
+          require("http").createServer((_, response) => response.end(__dirname)).listen(3000)`,
+      });
+      const health = [
+        "--health-cmd",
+        "grep written db.txt",
+        "--health-interval",
+        "1s",
+        "--health-retries",
+        "30",
+      ];
+      const printed = await skein("run", directory, ...health, ...options);
+      expect(printed).to.include("its own copy of the directory");
+      expect(await skein("exec", `${name}.1`, "cat", "db.txt")).to.equal("packed written");
+      const { body: copy } = await request(printed, "/");
+      expect(fs.readdirSync(copy)).to.include("db.txt");
+
+      await skein("rm", name);
+      await eventually(30_000, "the copy is deleted", () => {
+        expect(fs.existsSync(copy)).to.equal(false);
+      });
+    });
+  }
+
+  it("serves a static site, but no dotfile and nothing outside it", async () => {
+    const site = { "index.html": "home", "app.js": "", "a b/index.html": "inner" };
+    const directory = writeProject("site", { ...site, ".env": "private", ".d/a": "private" });
+    fs.symlinkSync(".env", join(directory, "link"));
+    const outside = join(writeProject("outside", { a: "private" }), "a");
+    const printed = await skein("run", directory);
+
+    expect(await request(printed, "/?a=/.")).to.include({ status: 200, body: "home" });
+    expect(await request(printed, "/app.js")).to.include({ "content-type": "text/javascript" });
+    expect(await request(printed, "/a%20b?c")).to.include({ status: 302, location: "a%20b/?c" });
+    expect(await request(printed, "/a%20b/")).to.include({ body: "inner" });
+    const escapes = ["/", "/..", "/%2e%2e"].map((step) => step.repeat(12) + outside);
+    for (const path of ["/.env", "/%2eenv", "/.d/a", "/link", "/%", "/%00", ...escapes])
+      expect(await request(printed, path), path).to.include({ status: 404 });
+    const part = fc.constantFrom("/", "%2f", ".", "%2e", "env", "link", "a%20b", "%", "?", "\\");
+    await fc.assert(
+      fc.asyncProperty(fc.array(part), async (parts) => {
+        expect((await request(printed, `/${parts.join("")}`)).body).not.to.equal("private");
+      }),
+    );
+    await skein("rm", "site");
+  });
+
+  it("asks or warns before --watch replaces the service of another directory", async () => {
+    const alpha = writeProject("alpha/api", { Procfile: "worker: exec sleep 600" });
+    const beta = writeProject("beta/api", { Procfile: "worker: exec sleep 601" });
+    const watch = [...cluster, "run", beta, "--watch", "--detach", ...SHORT_MONITOR];
+    const warning = `--watch replaces api, which comes from ${alpha}.`;
+    await skein("run", alpha, "--detach", "-e", "TOKEN=1");
+
+    const typed = [process.execPath, SKEIN, ...watch].map(shellQuote).join(" ");
+    const declined = await shell.run(["sh", "-c", 'echo | script -qec "$0" /dev/null', typed]);
+    expect(declined.out).to.include(warning).and.include("[y/N]");
+    expect(declined.code).to.equal(1);
+
+    const options = { signalOn: { text: "Watching", signal: "SIGINT" } } as const;
+    expect((await shell.skein(watch, options)).err)
+      .to.include(warning)
+      .and.include("unsets TOKEN");
+    expect((await shell.skein(watch, options)).err)
+      .to.include("Watching")
+      .and.not.include("Warning");
+  });
+});
