@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { startCluster } from "skein";
 
-it("the app has a new leader after its leader's node is lost", async function () {
-  this.timeout(60_000);
-  const cluster = await startCluster({ workers: 2 });
+it("the app replaces a lost leader, and has none in a minority", async function () {
+  this.timeout(120_000);
+  const cluster = await startCluster({ workers: 4 });
   try {
     await cluster.skein("network", "create", "peers");
-    const { url } = await cluster.run({
+    const { url, nodeUrls } = await cluster.run({
       name: "app",
       command: ["node", "app.mjs"],
       cwd: import.meta.dirname,
@@ -15,8 +15,12 @@ it("the app has a new leader after its leader's node is lost", async function ()
       port: 3000,
       flags: ["--network", "peers"],
     });
+    const getView = async (from = url) => {
+      const response = await fetch(from, { signal: AbortSignal.timeout(5000) });
+      return JSON.parse(await response.text());
+    };
     const allThree = async () => {
-      const view = JSON.parse(await (await fetch(url)).text());
+      const view = await getView();
       return view.members.length === 3 && view;
     };
     const before = await cluster.until(allThree);
@@ -27,6 +31,17 @@ it("the app has a new leader after its leader's node is lost", async function ()
     assert.notEqual(after.leader.node, before.leader.node);
     // A survivor took over, not one of the replacements.
     assert.ok(after.leader.since <= before.members[2].since);
+
+    const [leader, follower] = after.members;
+    await cluster.cut(leader.node);
+
+    const minority = await cluster.until(() => getView(nodeUrls[leader.node]));
+    assert.equal(minority.self.task, leader.task);
+    assert.equal(minority.leader, null);
+    const elected = await cluster.until(
+      async () => (await getView(nodeUrls[follower.node])).leader,
+    );
+    assert.notEqual(elected.node, leader.node);
   } finally {
     await cluster.stop();
   }

@@ -76,6 +76,22 @@ for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
         await skein("rm old site");
       });
 
+      it("gives examples/leader one leader across both machines", async () => {
+        await skein("network create peers");
+        const run = `${RUN} --name app --replicas 3 --network peers -p 8082:3000`;
+        await laptop.type(`${run} --bundle ~/checkout/examples/leader -- node app.mjs`);
+        const leaders = new Map<string, string | undefined>();
+        await until(WAIT_MS, "each replica reaches all three", async () => {
+          const { out } = await laptop.try("curl -sS 127.0.0.1:8082");
+          const { self, leader, members } = JSON.parse(out);
+          if (members.length === 3) leaders.set(self.node, leader?.task);
+          return leaders.size === 3;
+        });
+        expect(leaders.get("pi")).to.be.a("string");
+        expect(new Set(leaders.values())).to.have.length(1);
+        await skein("rm app");
+      });
+
       it("runs the demo", async () => {
         if (isManager) {
           const said = await skein("demo 2>&1");
